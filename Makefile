@@ -58,7 +58,7 @@ needs: ## what the tests need beside Go: built, or named; in CI it is installed
 .PHONY: cards
 cards: needs build ## try our transports from outside and write their cards to bin/cards/
 	@mkdir -p $(BIN)/cards
-	$(PURE) $(GO) build -o $(BIN)/ ./internal/mosquitto/longshore-mqtt-outside ./internal/pulsarbroker/longshore-pulsar ./internal/pulsarbroker/longshore-pulsar-outside
+	$(PURE) $(GO) build -o $(BIN)/ ./internal/testkit/mosquitto/longshore-mqtt-outside ./internal/testkit/pulsarbroker/longshore-pulsar ./internal/testkit/pulsarbroker/longshore-pulsar-outside
 	@./tools/cards.sh $(BIN)/cards
 
 .PHONY: check
@@ -92,20 +92,20 @@ RUNS ?= 50
 
 .PHONY: soak
 soak: ## the suite RUNS times in a row on a correct plugin: not one case may fail
-	$(GO) test -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/conform/liar
+	$(GO) test -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/testkit/liar
 
 .PHONY: soak-mqtt
 soak-mqtt: ## storms over MQTT: 100,000 messages, 50 cuts, 20 stops of the broker, 20 kills of the plugin each; prints what came twice
-	$(GO) test -count=1 -timeout 2h -v -run '^TestStormOverMQTT$$' ./internal/cases -soak
+	$(GO) test -count=1 -timeout 2h -v -run '^TestStormOverMQTT$$' ./test/e2e -soak
 
 .PHONY: soak-pulsar
 soak-pulsar: ## storms over Pulsar: three hosts, 100,000 messages, 5 restarts of the broker, 20 kills of a plugin each; prints what came twice, and memory
-	$(GO) test -count=1 -timeout 2h -v -run '^TestStormOverPulsar$$' ./internal/cases -soak
+	$(GO) test -count=1 -timeout 2h -v -run '^TestStormOverPulsar$$' ./test/e2e -soak
 
 .PHONY: bench
 bench: ## hop, stream files, ZeroMQ, MQTT, Pulsar, handlers, waiting copies, idle subscriptions: ratios from interleaved runs, JSON beside the text
 	@mkdir -p $(BIN)
-	$(PURE) $(GO) build -o $(BIN)/ ./internal/bench/... ./plugins/file/longshore-transport-file ./plugins/zmq/longshore-transport-zmq ./plugins/mqtt/longshore-transport-mqtt ./plugins/pulsar/longshore-transport-pulsar
+	$(PURE) $(GO) build -o $(BIN)/ ./bench/... ./plugins/file/longshore-transport-file ./plugins/zmq/longshore-transport-zmq ./plugins/mqtt/longshore-transport-mqtt ./plugins/pulsar/longshore-transport-pulsar
 	$(BIN)/longshore-bench -json bench-hop.json
 
 .PHONY: fuzz

@@ -1,7 +1,7 @@
 version: v2
 # Messages and the service descriptor only: the gRPC service is served by
-# internal/link, whose hot streams carry structs of internal/frame.
+# internal/wire/link, whose hot streams carry structs of internal/wire/frame.
 plugins:
   - local: ["go", "tool", "-modfile=tools/go.mod", "protoc-gen-go"]
-    out: internal/transportpb
-    opt: module=github.com/longshore-go/longshore/internal/transportpb
+    out: internal/wire/transportpb
+    opt: module=github.com/longshore-go/longshore/internal/wire/transportpb

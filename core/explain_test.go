@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/rows"
+	"github.com/longshore-go/longshore/internal/testkit/rows"
 )
 
 var update = flag.Bool("update", false, "write the golden files of testdata/explain")

@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // bin is where the programs are that the examples need.

@@ -5,7 +5,7 @@ package examples
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 )
 
 func TestExamplesOverMQTT(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/mosquitto"
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 func TestExamplesOverPulsar(t *testing.T) {

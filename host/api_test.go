@@ -133,7 +133,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		top, _, _ := strings.Cut(inner, "/")
 		for _, i := range imported {
 			// Plugins that break the rules on purpose need it as well.
-			user := pkg == module+"internal/process" || pkg == module+"pluginapi" || strings.HasPrefix(pkg, module+"internal/testplugin")
+			user := pkg == module+"internal/process" || pkg == module+"pluginapi" || strings.HasPrefix(pkg, module+"internal/testkit/testplugin")
 			if strings.HasPrefix(i, "github.com/hashicorp/go-plugin") && !user {
 				t.Errorf("%s imports %s", pkg, i)
 			}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/rows"
+	"github.com/longshore-go/longshore/internal/testkit/rows"
 )
 
 // genHost are the rows of table S-GEN that a whole host is driven through, and the

@@ -19,7 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/rows"
+	"github.com/longshore-go/longshore/internal/testkit/rows"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

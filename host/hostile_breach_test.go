@@ -19,7 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	pb "github.com/longshore-go/longshore/internal/transportpb"
+	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // A plugin that breaks the protocol on a subscription's stream ends its

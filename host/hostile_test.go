@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/handshake"
-	pb "github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // hostile is a plugin that breaks the rules of the protocol: without the SDK,

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // way is one way in which messages go from subscription to subscription: what

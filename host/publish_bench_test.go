@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
 // BenchmarkPublishToAProcess compares waiting for each receipt with not waiting,

@@ -10,9 +10,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/memtest"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/memory/transport"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
 // exchange is a memory broker with its transport in this process, and a service

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // publisher is a [Publisher] without its type.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // The bounds of what one delivery holds back: an endpoint's publish window,

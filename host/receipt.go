@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // ErrEndpointDown says that an endpoint has no running plugin, or that the host

@@ -6,7 +6,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/longshore-go/longshore/internal/link"
+	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 // Instance is one life of a transport, ready to be called by a host: what Serve

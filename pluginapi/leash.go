@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // flushLimit is how long accepted publishes may take once the host is gone.

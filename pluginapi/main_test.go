@@ -5,7 +5,7 @@ package pluginapi
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

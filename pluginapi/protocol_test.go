@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
-	"github.com/longshore-go/longshore/internal/link"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 func TestHostThatBreaksTheProtocol(t *testing.T) {

@@ -4,7 +4,7 @@ package pluginapi
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // maxFreeCalls is how many finished calls are kept for the next ones.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 func TestRequest(t *testing.T) {

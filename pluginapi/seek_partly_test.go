@@ -5,8 +5,8 @@ package pluginapi
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/frame"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // A seek that has moved some scopes is answered with a fault and a first id; one that has

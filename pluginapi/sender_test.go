@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
-	"github.com/longshore-go/longshore/internal/link"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 // sender is the host's side of the publish stream.

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/handshake"
-	"github.com/longshore-go/longshore/internal/link"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // Serve runs a plugin: it is the whole main of longshore-transport-<name>. It

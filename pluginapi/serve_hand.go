@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/longshore-go/longshore/internal/handshake"
-	"github.com/longshore-go/longshore/internal/link"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 // byHand is what a plugin does that no host started; it returns the exit

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // maxResults is how many results go into one frame.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // A host that cut a stream off may open the registration again at once; the

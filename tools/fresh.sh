@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 made=$(mktemp -d)
 trap 'rm -rf "$made"' EXIT
 CGO_ENABLED=0 .cache/tools/buf generate -o "$made"
-if ! diff -rq "$made/internal/transportpb" internal/transportpb; then
+if ! diff -rq "$made/internal/wire/transportpb" internal/wire/transportpb; then
 	echo "generated code is stale: commit what make generate writes" >&2
 	exit 1
 fi

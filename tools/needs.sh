@@ -4,7 +4,7 @@
 # names the command that installs what is missing, or runs it. Then it builds or
 # fetches what the tests need of other languages.
 set -euo pipefail
-# At least the rust-version of internal/interop/seastreamer/Cargo.toml.
+# At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
 rust=1.85
 # What Pulsar 4.0 runs on.
 java=17

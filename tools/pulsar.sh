@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # pulsar.sh: fetches the jars of a Pulsar broker through Maven, once for each
-# version of internal/pulsarbroker/pom.xml, outside the checkout (the kit finds
+# version of internal/testkit/pulsarbroker/pom.xml, outside the checkout (the kit finds
 # them there), and prints their folder. Beside them it keeps an archive of the
 # classes that a broker loads, made anew for another Java.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C
 sum() { if command -v sha256sum >/dev/null; then sha256sum; else shasum -a 256; fi; }
-pom=internal/pulsarbroker/pom.xml
+pom=internal/testkit/pulsarbroker/pom.xml
 key=$(sum <"$pom" | cut -c1-16)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/longshore/pulsar
 folder=$cache/$key
@@ -36,7 +36,7 @@ java=$(java -version 2>&1)
 if [ "$(cat "$folder/java" 2>/dev/null)" != "$java" ] || [ ! -f "$folder/classes.jsa" ]; then
 	[ -n "$build" ] || build=$(mktemp -d "$cache/build.XXXXXX")
 	echo "archiving the classes of Pulsar, about 30 s on two cores" >&2
-	if CGO_ENABLED=0 "${GO:-go}" run ./internal/pulsarbroker/longshore-pulsar -archive "$build/classes.jsa" >&2 && [ -f "$build/classes.jsa" ]; then
+	if CGO_ENABLED=0 "${GO:-go}" run ./internal/testkit/pulsarbroker/longshore-pulsar -archive "$build/classes.jsa" >&2 && [ -f "$build/classes.jsa" ]; then
 		mv "$build/classes.jsa" "$folder/classes.jsa"
 		printf '%s\n' "$java" >"$build/java"
 		mv "$build/java" "$folder/java"

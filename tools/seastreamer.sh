@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # seastreamer.sh: builds the SeaStreamer client for tests of interoperability,
 # once for each version of its sources, outside the checkout (Build in
-# internal/interop finds it there), and prints its path.
+# internal/testkit/interop finds it there), and prints its path.
 set -euo pipefail
-cd "$(dirname "$0")/../internal/interop/seastreamer"
+cd "$(dirname "$0")/../internal/testkit/interop/seastreamer"
 export LC_ALL=C
 sum() { if command -v sha256sum >/dev/null; then sha256sum; else shasum -a 256; fi; }
 key=$(cat Cargo.toml Cargo.lock src/*.rs | sum | cut -c1-16)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/conform/card"
-	"github.com/longshore-go/longshore/internal/conform/liar/liartest"
+	"github.com/longshore-go/longshore/internal/testkit/liar/liartest"
 )
 
 // plugin is the path of a plugin that was built.

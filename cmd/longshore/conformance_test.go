@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/golden"
-	"github.com/longshore-go/longshore/internal/mosquitto"
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 //go:generate go test . -run ^TestConformance -update

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/golden"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
 //go:generate go test . -run ^TestSettlementPages$ -update

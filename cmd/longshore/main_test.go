@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // bin is where the programs under test are: what a user has in one folder.
@@ -36,8 +36,8 @@ func TestMain(m *testing.M) {
 		defer os.RemoveAll(dir)
 		if err := programtest.Folder(dir,
 			"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file",
-			"./plugins/zmq/longshore-transport-zmq", "./plugins/mqtt/longshore-transport-mqtt", "./internal/mosquitto/longshore-mqtt-outside",
-			"./plugins/pulsar/longshore-transport-pulsar", "./internal/pulsarbroker/longshore-pulsar-outside"); err != nil {
+			"./plugins/zmq/longshore-transport-zmq", "./plugins/mqtt/longshore-transport-mqtt", "./internal/testkit/mosquitto/longshore-mqtt-outside",
+			"./plugins/pulsar/longshore-transport-pulsar", "./internal/testkit/pulsarbroker/longshore-pulsar-outside"); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}

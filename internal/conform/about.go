@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // About is what is known of a subject before the first case: what the plugin

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/handshake"
 	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 const (

@@ -4,7 +4,7 @@ package conform
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // creditCases lean on the watch over every stream, which knows how much is

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/convert"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 func inspectCases() []Case {

@@ -6,7 +6,7 @@ import (
 	"bytes"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // payloadCases send payloads of sizes at which things go wrong.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 func processCases() []Case {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/memtest"
-	"github.com/longshore-go/longshore/internal/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 func TestMemory(t *testing.T) {

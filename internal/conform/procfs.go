@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // descendants returns the children of a process and all of theirs, as far as

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/convert"
-	"github.com/longshore-go/longshore/internal/handshake"
-	"github.com/longshore-go/longshore/internal/link"
 	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // Options tune a run.

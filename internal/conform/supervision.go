@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/link"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 const (

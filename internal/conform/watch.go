@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // identify checks that a message is not delivered again while a delivery of it

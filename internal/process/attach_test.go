@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/handshake"
-	"github.com/longshore-go/longshore/internal/testplugin/control"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // byHand starts the plugin under test as its author would, and returns the line

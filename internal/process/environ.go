@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // passedOn returns the names of the host's environment that every plugin gets:

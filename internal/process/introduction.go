@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // coreVersion is go-plugin's own version, the first field of a handshake.

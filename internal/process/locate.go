@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // nameLimit keeps file names of plugins far below every file system's limit.

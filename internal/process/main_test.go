@@ -16,17 +16,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/handshake"
-	"github.com/longshore-go/longshore/internal/leaktest"
-	"github.com/longshore-go/longshore/internal/programtest"
-	"github.com/longshore-go/longshore/internal/testplugin/control"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 const (
 	envBin  = "LONGSHORE_TEST_BIN"  // folder with the plugin under test
 	envHost = "LONGSHORE_TEST_HOST" // set in a test binary that is to be a host
 
-	testPlugin = "github.com/longshore-go/longshore/internal/testplugin/longshore-transport-test"
+	testPlugin = "github.com/longshore-go/longshore/internal/testkit/testplugin/longshore-transport-test"
 )
 
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }

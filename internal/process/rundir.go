@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // L-07: a folder that cannot hold a socket is passed over, and named when none

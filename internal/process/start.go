@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/go-plugin"
 
-	"github.com/longshore-go/longshore/internal/link"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // Start locates, checks, starts and describes a plugin. Its error is a

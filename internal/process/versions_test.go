@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // TestOlderHost executes a plugin as hosts do that speak other versions only: it

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/interop"
+	"github.com/longshore-go/longshore/internal/testkit/interop"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 	"github.com/longshore-go/longshore/plugins/file/internal/writer"

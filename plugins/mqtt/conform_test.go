@@ -10,10 +10,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/conform/outside"
-	"github.com/longshore-go/longshore/internal/mosquitto"
-	"github.com/longshore-go/longshore/internal/mosquitto/proxy"
-	"github.com/longshore-go/longshore/internal/programtest"
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
@@ -35,7 +35,7 @@ const (
 // what is published is read by a client of another make.
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	collect := outside.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/mosquitto/longshore-mqtt-outside"), "collect"})
+	collect := outside.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
 	for _, tt := range []struct {
 		name string
 		kept bool

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"

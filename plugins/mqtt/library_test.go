@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 // files calls f for each file below this folder whose name ends so.

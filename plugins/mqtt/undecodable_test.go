@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/mosquitto/proxy"
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 

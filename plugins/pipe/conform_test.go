@@ -5,7 +5,7 @@ package pipe_test
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"

@@ -5,7 +5,7 @@ package pulsar_test
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 // The table of ADR 0120 names tests that are there, at least one for each promise.

@@ -15,10 +15,10 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
-	"github.com/longshore-go/longshore/internal/pulsarbroker/proxy"
-	"github.com/longshore-go/longshore/internal/servicetest"
-	"github.com/longshore-go/longshore/internal/tcpproxy"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/apache/pulsar-client-go/pulsar/log"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/programtest"
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 

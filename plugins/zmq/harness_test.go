@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/freeport"
-	"github.com/longshore-go/longshore/internal/leaktest"
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"

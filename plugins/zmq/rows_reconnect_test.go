@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 

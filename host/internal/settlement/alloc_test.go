@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // quickStream is a subscription's stream without a plugin: frames come from a

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // User code that ends its goroutine in a batch: each delivery counts as one whose

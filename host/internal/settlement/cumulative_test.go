@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
-	"github.com/longshore-go/longshore/internal/rows"
+	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // The ack of a cumulative source that failed is made good by the next one, so a

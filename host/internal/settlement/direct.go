@@ -4,7 +4,7 @@ package settlement
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // acked is the outcome of a nil.

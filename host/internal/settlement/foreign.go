@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/link"
+	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 var errKeyExited = errors.New("key function ended its goroutine with runtime.Goexit")

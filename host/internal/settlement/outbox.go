@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
-	"github.com/longshore-go/longshore/internal/link"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 // ErrDown says that an endpoint has no running plugin; nothing was sent.

@@ -5,7 +5,7 @@ package settlement
 import (
 	"time"
 
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // begun notes when p was handed over, for those who want to know how long it

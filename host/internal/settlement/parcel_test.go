@@ -16,8 +16,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
-	"github.com/longshore-go/longshore/internal/rows"
+	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // What is packed comes back, in as much memory as it needs.

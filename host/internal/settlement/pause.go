@@ -5,7 +5,7 @@ package settlement
 import (
 	"time"
 
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // Pause has the lane begin nothing more and takes the credit back. Handlers that

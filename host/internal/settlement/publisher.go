@@ -3,7 +3,7 @@
 package settlement
 
 import (
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // Sending is one publish of the application. It may be sent again once its

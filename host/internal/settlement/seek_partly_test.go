@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/convert"
-	"github.com/longshore-go/longshore/internal/transportpb"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // A refusal with a first id says that some scopes may have moved, one without that none

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // answers takes the one receipt of a publish that somebody waits for.

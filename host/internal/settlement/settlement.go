@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/frame"
-	"github.com/longshore-go/longshore/internal/link"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 // Delivery is one message on its way through a handler. It and all that it

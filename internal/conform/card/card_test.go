@@ -13,7 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/golden"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
 // everything is a report that has all there is.

@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/golden"
 	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
 func TestWords(t *testing.T) {

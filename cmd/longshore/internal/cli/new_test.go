@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/scaffold"
-	"github.com/longshore-go/longshore/internal/golden"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
 func TestNewHelp(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/longshore-go/longshore/internal/golden"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
 // environment is what the test files find.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // limit is what any command here may take.

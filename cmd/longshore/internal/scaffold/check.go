@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // ArgumentError says that something that was given cannot be used. Nothing has

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/longshore-go/longshore/internal/handshake"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // Longshore is the path of the module that a transport needs.

@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/golden"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
 // The module as it is written, whole.

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/interop"
+	"github.com/longshore-go/longshore/internal/testkit/interop"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )

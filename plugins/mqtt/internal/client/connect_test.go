@@ -17,7 +17,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )

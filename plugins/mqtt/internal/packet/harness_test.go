@@ -9,7 +9,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/mosquitto"
-	"github.com/longshore-go/longshore/internal/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/outbox"

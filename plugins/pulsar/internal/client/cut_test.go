@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 

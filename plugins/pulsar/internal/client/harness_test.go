@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 // patience is how long a test waits for what must come.

@@ -5,7 +5,7 @@ package client
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 // shared is a broker that wants tokens, lets roles do what they are granted, and has

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 

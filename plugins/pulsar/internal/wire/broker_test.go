@@ -19,8 +19,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
-	"github.com/longshore-go/longshore/internal/tcpproxy"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 )
 
 // wait is how long a broker has for an answer.

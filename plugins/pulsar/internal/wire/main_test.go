@@ -5,7 +5,7 @@ package wire
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 // broker keeps what was acked of a batch.

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
