@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package backoff computes exponential retry delays.
+package backoff
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// Sequence yields the delays of one retry loop. It is not safe for concurrent use.
+type Sequence struct {
+	First, Limit time.Duration // see [Delay]
+	Jitter       float64       // see [Jitter]
+
+	n int
+}
+
+// Next returns the delay before the next attempt.
+func (s *Sequence) Next() time.Duration {
+	d := Delay(s.First, s.Limit, s.n)
+	s.n++
+	return Jitter(d, s.Jitter)
+}
+
+// Reset restarts the sequence at First.
+func (s *Sequence) Reset() { s.n = 0 }
+
+// Delay returns first doubled n times, but at most limit. It never overflows.
+// Negative arguments count as zero.
+func Delay(first, limit time.Duration, n int) time.Duration {
+	first, limit, n = max(first, 0), max(limit, 0), max(n, 0)
+	if first > limit>>n {
+		return limit
+	}
+	return first << n
+}
+
+// Jitter shortens d by a random part of at most share (0 to 1), so that clients
+// that failed together do not retry together. A positive d stays positive.
+func Jitter(d time.Duration, share float64) time.Duration {
+	if d <= 0 || share <= 0 {
+		return d
+	}
+	cut := time.Duration(min(share, 1) * rand.Float64() * float64(d))
+	return d - min(cut, d-1)
+}
