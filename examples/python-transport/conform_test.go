@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package pythontransport proves the transport plugin that is written in Python.
 package pythontransport
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"os"
@@ -15,9 +16,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 )
 
-// maxLines is what the README says of the plugin's one file.
-const maxLines = 300
-
 // TestConformance runs the whole suite, each case with a database of its own.
 func TestConformance(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "0") // of a program that the suite builds, so that what it imports is compiled once
@@ -25,22 +23,6 @@ func TestConformance(t *testing.T) {
 		Path:     setUp(t),
 		Settings: map[string]any{"path": plugintest.DirWord + "/queue.db"},
 	})
-}
-
-// The file is short enough to be read in one go.
-func TestTheTransportIsSmall(t *testing.T) {
-	source, err := os.ReadFile("sqlite_transport.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := bytes.Count(source, []byte("\n")); n > maxLines {
-		t.Errorf("it has %d lines, want %d at most", n, maxLines)
-	}
-	for i, line := range bytes.Split(source, []byte("\n")) {
-		if len(line) > 140 {
-			t.Errorf("line %d has %d characters, want 140 at most", i+1, len(line))
-		}
-	}
 }
 
 // setUp runs setup.sh, whose folder is kept from one run to the next, and

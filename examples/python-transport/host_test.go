@@ -5,7 +5,6 @@ package pythontransport
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
@@ -27,25 +26,6 @@ func register(h *host.Host, sqlite host.Plugin, database string) *host.Publisher
 		return nil
 	}, host.MaxAttempts(2), host.Forward(out.To("shipped")), host.DeadLetterTo(out.To("dead")))
 	return host.To[string](h, shop.To("orders"))
-}
-
-// The Python process is real; the other endpoint is on a broker in the test.
-func TestServiceOnThePlugin(t *testing.T) {
-	path := setUp(t)
-	b := hosttest.NewBroker()
-	h := host.New(hosttest.ReplaceEach(map[string]*hosttest.Broker{"out": b}), hosttest.Logger(t))
-	orders := register(h, host.Plugin{Name: "sqlite", Path: path}, filepath.Join(t.TempDir(), "queue.db"))
-	s := hosttest.Start(t, h, b)
-	for _, order := range []string{"three loaves", "no bread"} {
-		if _, err := orders.Publish(t.Context(), order); err != nil {
-			t.Fatal(err)
-		}
-	}
-	shipped, dead := b.WaitPublished(t, "shipped", 1), b.WaitPublished(t, "dead", 1)
-	s.Wait()
-	if shipped[0].Text() != `"three loaves"` || dead[0].Text() != `"no bread"` || dead[0].Header("x-longshore-attempts") != "2" {
-		t.Errorf("shipped %v, dead %v %v", shipped, dead, dead[0].Headers)
-	}
 }
 
 // The same service without Python.

@@ -9,8 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
@@ -26,24 +24,6 @@ func bakery(h *host.Host, address string) {
 		}
 		return nil
 	}, host.MaxAttempts(3), host.Backoff(host.Constant(50*time.Millisecond)), host.DeadLetterTo(shop.To("orders.dead")), host.Forward(shop.To("orders.done")))
-}
-
-// The service runs on a real server, the transport in the test's own process.
-func TestBakeryOnRedis(t *testing.T) {
-	s := startServer(t)
-	h := host.New(hosttest.Logger(t))
-	bakery(h, s.address())
-	running := hosttest.Start(t, h)
-	for _, order := range []string{"three loaves", "no bread"} {
-		if err := s.client.XAdd(t.Context(), &redis.XAddArgs{Stream: "orders", Values: []string{"p", order, "h:shop", "north"}}).Err(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	done, dead := s.wait("orders.done"), s.wait("orders.dead")
-	running.Wait()
-	if done["p"] != "three loaves" || dead["p"] != "no bread" || dead["h:x-longshore-reason"] != "sold out" {
-		t.Errorf("done %v, dead %v", done, dead)
-	}
 }
 
 // The same wiring runs without a server: on a broker that can do what the

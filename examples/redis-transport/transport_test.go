@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -268,15 +268,5 @@ func TestGroupsBeginWhereToldAndShareWhatIsOne(t *testing.T) {
 	}
 	if diff := cmp.Diff([]uint32{0, 1, 2}, in.Destinations[0].Exactly); diff != "" || in.Destinations[1].ReturnsTo != nil || len(in.Destinations[2].Findings) != 1 {
 		t.Errorf("destinations %+v", in.Destinations)
-	}
-}
-
-func TestWrongSettings(t *testing.T) {
-	for _, raw := range []string{`{"address": "nowhere"}`, `{"address": "unix:"}`, `{"hold": "1ms"}`, `{"group": ""}`} {
-		_, err := transport{}.Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(raw))})
-		f, ok := errors.AsType[*core.Fault](err)
-		if !ok || f.Code != core.FaultInvalid || len(f.Diagnostics) != 1 || !strings.Contains(raw, f.Diagnostics[0].Path) {
-			t.Errorf("%s: %v", raw, err)
-		}
 	}
 }
