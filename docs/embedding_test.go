@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package docs_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// snippetHeader supplies the imports that the manual's Go snippets leave out.
+const snippetHeader = `package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+)
+`
+
+func TestEmbeddingGuide(t *testing.T) {
+	const (
+		orders  = `printf '[orders] {"ID":1,"Address":"Pier 4"}\n[orders] {"ID":2}\n'`
+		shipped = `| shipped | 0] {"ID":1,"Address":"Pier 4"}`
+		dead    = `| dead | 0] `
+	)
+	page := readFile(t, "embedding.md")
+	code := codeBlocks(t, page, "go")
+	program, snippets := code[0], code[1:]
+	blockUnder := func(t *testing.T, heading, language string) string {
+		_, rest, _ := strings.Cut(page, "# "+heading+"\n")
+		return codeBlocks(t, rest, language)[0]
+	}
+
+	t.Run("go run finds the plugin", func(t *testing.T) {
+		run(t, newModule(t, program), blockUnder(t, "Run with `go run`", "sh"), shipped)
+	})
+	t.Run("built directory runs after a move", func(t *testing.T) {
+		build := blockUnder(t, "Service and plugins", "sh")
+		run(t, newModule(t, program), build+"mv dist moved\n"+orders+" | env -i moved/shop", shipped, dead)
+	})
+	t.Run("one binary needs no plugin", func(t *testing.T) {
+		dir := newModule(t, applyDiff(t, program, blockUnder(t, "One binary", "diff")))
+		run(t, dir, "go build\n"+orders+" | env -i ./shop", shipped, dead)
+	})
+	t.Run("snippets compile and the sample test passes", func(t *testing.T) {
+		dir := newModule(t, program)
+		retries := codeBlocks(t, readFile(t, "retries.md"), "go")
+		writeFile(t, dir, "main_test.go", snippetHeader+strings.Join(snippets, "")+strings.Join(retries, ""))
+		run(t, dir, "go test -vet=off -v", "--- PASS: TestOrderWithoutAddressIsDeadLettered")
+	})
+}
+
+// newModule creates a user's module that depends on this checkout. It starts from
+// the checkout's go.mod and go.sum so that it needs no network.
+func newModule(t *testing.T, program string) string {
+	t.Helper()
+	const module = "github.com/longshore-go/longshore"
+	root, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	writeFile(t, dir, "main.go", program)
+	writeFile(t, dir, "go.mod", readFile(t, "../go.mod"))
+	writeFile(t, dir, "go.sum", readFile(t, "../go.sum"))
+	edit := exec.CommandContext(t.Context(), "go", "mod", "edit", "-module=example.com/shop",
+		"-require="+module+"@v0.0.0", "-replace="+module+"="+root,
+		"-tool="+module+"/plugins/pipe/longshore-transport-pipe", filepath.Join(dir, "go.mod"))
+	if out, err := edit.CombinedOutput(); err != nil {
+		t.Fatalf("go mod edit: %v\n%s", err, out)
+	}
+	return dir
+}
+
+// run runs a shell script in dir and checks that it prints each wanted string once.
+func run(t *testing.T, dir, script string, want ...string) {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", script, err, out, &stderr)
+	}
+	for _, w := range want {
+		if n := strings.Count(string(out), w); n != 1 {
+			t.Errorf("output has %q %d times, want once:\n%s%s", w, n, out, &stderr)
+		}
+	}
+}
+
+// applyDiff applies a diff whose hunks are separated by blank lines.
+func applyDiff(t *testing.T, source, diff string) string {
+	t.Helper()
+	for hunk := range strings.SplitSeq(diff, "\n\n") {
+		var before, after string
+		for line := range strings.Lines(strings.TrimSuffix(hunk, "\n") + "\n") {
+			if line[0] != '+' {
+				before += line[1:]
+			}
+			if line[0] != '-' {
+				after += line[1:]
+			}
+		}
+		if !strings.Contains(source, before) {
+			t.Fatalf("hunk does not apply:\n%s", hunk)
+		}
+		source = strings.Replace(source, before, after, 1)
+	}
+	return source
+}
+
+// codeBlocks returns the fenced blocks of a language. There must be at least one.
+func codeBlocks(t *testing.T, markdown, language string) []string {
+	t.Helper()
+	var blocks []string
+	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(markdown, -1) {
+		blocks = append(blocks, m[1])
+	}
+	if len(blocks) == 0 {
+		t.Fatalf("found no %s block", language)
+	}
+	return blocks
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+func writeFile(t *testing.T, dir, name, content string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}

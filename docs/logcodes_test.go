@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package docs_test
+
+import (
+	"math"
+	"regexp"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+func TestEveryLogCodeIsDocumented(t *testing.T) {
+	// A row has a code, a level, a meaning and advice.
+	row := regexp.MustCompile("(?m)^\\| `(L-[A-Z-]+)` \\|(?: [^|]+ \\|){3}$")
+	documented := map[string]bool{}
+	for _, m := range row.FindAllStringSubmatch(readFile(t, "log-codes.md"), -1) {
+		documented[m[1]] = true
+	}
+	defined := map[string]bool{}
+	for code := core.LogNone + 1; code < math.MaxUint8; code++ {
+		if name, err := code.MarshalText(); err == nil {
+			defined[string(name)] = true
+		}
+	}
+	if diff := cmp.Diff(documented, defined); diff != "" {
+		t.Errorf("log-codes.md (-documented +defined):\n%s", diff)
+	}
+}
