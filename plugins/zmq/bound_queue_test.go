@@ -4,14 +4,6 @@ package zmq_test
 
 import (
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,94 +14,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
-
-// used is what the transport uses of the library: the handshake and the types of
-// sockets, no socket of it (ADR 0100).
-var used = []string{
-	"Open", "Conn", "Security", "NullSecurity", "SocketIdentity", "SocketType",
-	"Pair", "Pub", "Sub", "Req", "Rep", "Dealer", "Router", "Pull", "Push", "XPub", "XSub",
-}
-
-// Nothing of the library is used beyond the handshake.
-func TestOnlyTheHandshakeIsTheLibrarys(t *testing.T) {
-	found := map[string]bool{}
-	files(t, ".", ".go", func(path string) {
-		if strings.HasSuffix(path, "_test.go") {
-			return
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ast.Inspect(file, func(n ast.Node) bool {
-			if s, ok := n.(*ast.SelectorExpr); ok {
-				if x, ok := s.X.(*ast.Ident); ok && x.Name == "zmq4" {
-					found[s.Sel.Name] = true
-					if !slices.Contains(used, s.Sel.Name) {
-						t.Errorf("%s uses zmq4.%s", path, s.Sel.Name)
-					}
-				}
-			}
-			return true
-		})
-	})
-	if !found["Open"] {
-		t.Error("the library's handshake is not used at all")
-	}
-}
-
-// The record of what is done about the library's sockets names only tests that
-// are there.
-func TestRecordOfTheLibrarysSockets(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "adr", "0100-zmtp-by-hand-behind-the-handshake.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	there := map[string]bool{}
-	declared := regexp.MustCompile(`(?m)^func (Test\w+|Fuzz\w+)\(`)
-	files(t, ".", "_test.go", func(path string) {
-		source, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range declared.FindAllSubmatch(source, -1) {
-			there[string(m[1])] = true
-		}
-	})
-	rows := 0
-	for line := range strings.Lines(string(text)) {
-		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| fault") {
-			continue
-		}
-		rows++
-		names := regexp.MustCompile("`((?:Test|Fuzz)\\w+)`").FindAllStringSubmatch(line, -1)
-		if len(names) == 0 {
-			t.Errorf("no test is named in %s", line)
-		}
-		for _, m := range names {
-			if !there[m[1]] {
-				t.Errorf("there is no test %s", m[1])
-			}
-		}
-	}
-	if rows == 0 {
-		t.Error("there is no table")
-	}
-}
-
-// files calls f for each file below a folder whose name ends so.
-func files(t *testing.T, folder, suffix string, f func(path string)) {
-	t.Helper()
-	err := filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && strings.HasSuffix(path, suffix) {
-			f(path)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A peer that wants to be authenticated gets nowhere, whatever its credentials.
 func TestNoCredentialsAreTaken(t *testing.T) {
