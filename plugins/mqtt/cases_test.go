@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
@@ -34,7 +36,7 @@ func nothingLeft(t *testing.T, b *mosquitto.Broker, qos int) {
 }
 
 // One slow handler holds up nobody else's ack.
-func TestM_01_SettlingOutOfOrder(t *testing.T) {
+func TestSettlingOutOfOrder(t *testing.T) {
 	t.Parallel()
 	const n = 100
 	s := newService(t, rowOptions{set: func(s *settings.Settings) {
@@ -64,7 +66,7 @@ func TestM_01_SettlingOutOfOrder(t *testing.T) {
 }
 
 // A stop the moment the last handler returns leaves no ack behind.
-func TestM_02_AcksAtStop(t *testing.T) {
+func TestAcksAtStop(t *testing.T) {
 	t.Parallel()
 	const n, rounds = 200, 10
 	b := mosquitto.Start(t, mosquitto.Config{})
@@ -94,7 +96,7 @@ func TestM_02_AcksAtStop(t *testing.T) {
 
 // Handlers that are busy over a restart of the broker: nothing is lost, also where
 // the plugin is killed right behind their acks, and nobody else's packet is acked.
-func TestM_03_BusyOverAReconnect(t *testing.T) {
+func TestBusyOverAReconnect(t *testing.T) {
 	t.Parallel()
 	const busy, more = 3, 30
 	s := newService(t, rowOptions{
@@ -152,7 +154,7 @@ func TestM_03_BusyOverAReconnect(t *testing.T) {
 }
 
 // A broker that comes back without its state is subscribed to again.
-func TestM_04_SubscriptionsGone(t *testing.T) {
+func TestSubscriptionsGone(t *testing.T) {
 	t.Parallel()
 	const restarts, n = 3, 10
 	s := newService(t, rowOptions{})
@@ -177,7 +179,7 @@ func TestM_04_SubscriptionsGone(t *testing.T) {
 }
 
 // A message of QoS 2 reaches the handler once, wherever the connection is cut.
-func TestM_07_CutInTheMiddle(t *testing.T) {
+func TestCutInTheMiddle(t *testing.T) {
 	t.Parallel()
 	const n = 50
 	b := mosquitto.Start(t, mosquitto.Config{})
@@ -211,7 +213,7 @@ func (s *service) kill() {
 
 // A PUBREL for what a former process has received is answered, and its packet
 // identifier is free again.
-func TestM_08_QoS2AfterARestart(t *testing.T) {
+func TestQoS2AfterARestart(t *testing.T) {
 	t.Parallel()
 	const n = 5
 	b := mosquitto.Start(t, mosquitto.Config{})
@@ -259,7 +261,7 @@ func TestM_08_QoS2AfterARestart(t *testing.T) {
 
 // A retained message is handled once for a subscription, not once for each
 // connection.
-func TestM_10_Retained(t *testing.T) {
+func TestRetained(t *testing.T) {
 	t.Parallel()
 	const reconnects = 3
 	b := mosquitto.Start(t, mosquitto.Config{})
@@ -283,7 +285,7 @@ func TestM_10_Retained(t *testing.T) {
 }
 
 // A dead letter that nobody reads is published, and that is said.
-func TestM_12_NobodySubscribed(t *testing.T) {
+func TestNobodySubscribed(t *testing.T) {
 	t.Parallel()
 	s := newService(t, rowOptions{})
 	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.in.To("dlq/x")))
@@ -299,7 +301,7 @@ func TestM_12_NobodySubscribed(t *testing.T) {
 }
 
 // A message over the limit is none of ours, and the next one is.
-func TestM_13_PacketSize(t *testing.T) {
+func TestPacketSize(t *testing.T) {
 	t.Parallel()
 	s := newService(t, rowOptions{})
 	s.Handle(s.reads("t", 1), servicetest.Always(nil))
@@ -315,7 +317,7 @@ func TestM_13_PacketSize(t *testing.T) {
 
 // What a session has kept is handled by the next service, and what nobody reads
 // any more blocks nothing.
-func TestM_14_BeforeTheHandlerExists(t *testing.T) {
+func TestBeforeTheHandlerExists(t *testing.T) {
 	t.Parallel()
 	const n, places = 50, 5
 	set := func(s *settings.Settings) {

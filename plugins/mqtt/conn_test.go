@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
@@ -136,7 +138,7 @@ func TestLinkStates(t *testing.T) {
 
 // All that was subscribed to is subscribed to again after each loss of the
 // session, which the log tells.
-func TestResubscribes_M_04(t *testing.T) {
+func TestResubscribes(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{})
 	u := usage(registration(t, "a/+", settings.SubscribeOptions{Filter: true}), registration(t, "b", settings.SubscribeOptions{}))

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
@@ -24,7 +26,7 @@ func copyOf(x *pluginapi.Delivery, to string, purpose pluginapi.Purpose) plugina
 }
 
 // A copy has its delivery's QoS, at least 1, and what is left of its expiry; a dead
-// letter does not expire; neither is retained (D19, S-MQT-14).
+// letter does not expire; neither is retained (S-MQT-14).
 func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{})

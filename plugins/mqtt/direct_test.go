@@ -3,6 +3,7 @@
 package mqtt_test
 
 import (
+	"errors"
 	"bytes"
 	"context"
 	"fmt"
@@ -260,4 +261,55 @@ func (s *states) all() []pluginapi.LinkState {
 func (s *states) last() pluginapi.LinkState {
 	all := s.all()
 	return all[len(all)-1]
+}
+
+// responder answers requests to a topic until the test ends. answer returns the
+// replies to one; nil messages are none.
+func (d *direct) responder(topic string, answer func(m core.Message) []string) {
+	d.t.Helper()
+	s, err := d.conn.Subscribe(d.ctx, pluginapi.Registration{Name: topic})
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(d.ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			b, err := s.Receive(ctx, servicetest.Plenty)
+			for i := range b.Deliveries {
+				m := b.Deliveries[i].Message.Clone()
+				to, _ := m.Headers.Get("reply-to")
+				id, _ := m.Headers.Get("correlation-id")
+				for _, text := range answer(m) {
+					reply := servicetest.Message(string(to), text, "correlation-id", string(id))
+					reply.Purpose = pluginapi.PurposeReply
+					d.conn.Publish(ctx, []pluginapi.Outgoing{reply}, func(int, pluginapi.Receipt) {})
+				}
+				s.Settle(ctx, []pluginapi.Verdict{{Handle: b.Deliveries[i].Handle, Kind: core.VerdictAck}})
+			}
+			if err != nil {
+				return
+			}
+		}
+	})
+	d.t.Cleanup(func() {
+		stop()
+		running.Wait()
+		if err := s.Close(context.Background()); err != nil {
+			d.t.Error(err)
+		}
+	})
+}
+
+// echo answers with what it is asked.
+func echo(m core.Message) []string { return []string{string(m.Payload)} }
+
+// fault returns the fault that an error must be.
+func fault(t testing.TB, err error) *core.Fault {
+	t.Helper()
+	f, ok := errors.AsType[*core.Fault](err)
+	if !ok {
+		t.Fatalf("%v is no fault", err)
+	}
+	return f
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// embedded is a server within the test, for what Mosquitto cannot play.
+// embedded is an in-process broker. The default tier runs on it, and it can also
+// misbehave in ways that Mosquitto cannot.
 type embedded struct {
 	t       *testing.T
 	server  *mochi.Server

@@ -22,3 +22,11 @@ func kept(set settings.Settings) settings.Settings {
 	set.CleanStart, set.SessionExpiry = new(false), core.Duration(time.Hour)
 	return set
 }
+
+// keptSession has the server keep the session over a reconnect.
+func keptSession(s *settings.Settings) {
+	s.CleanStart, s.SessionExpiry = new(false), core.Duration(time.Hour)
+}
+
+// clientID is the service's name at the broker.
+const clientID = "svc"

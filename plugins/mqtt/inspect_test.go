@@ -134,7 +134,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		{"no filter", "", filter, "name; empty"},
 		{"a long name", strings.Repeat("n", 1<<16), settings.SubscribeOptions{}, "name; 65536 bytes; 65535"},
 		{"a control character", "a\x07", settings.SubscribeOptions{}, "name; U+0007"},
-		{"M-06, # before the end", "a/#/b", filter, "name; a/#/b; last level"},
+		{"# before the end", "a/#/b", filter, "name; a/#/b; last level"},
 		{"a part of a level", "a/b+", filter, "name; a/b+; alone"},
 		{"a group in the name", "$share/g/a", settings.SubscribeOptions{}, "name; $share/g/a; option group"},
 		{"a group in the filter", "$share/g/a/+", filter, "name; $share/g/a/+; option group"},

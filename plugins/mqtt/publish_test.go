@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
@@ -17,11 +19,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
-
-// keptSession has the server keep the session over a reconnect.
-func keptSession(s *settings.Settings) {
-	s.CleanStart, s.SessionExpiry = new(false), core.Duration(time.Hour)
-}
 
 // Options and headers become what a foreign client sees.
 func TestPublishOptions(t *testing.T) {
@@ -93,7 +90,7 @@ func TestPublishRefuses(t *testing.T) {
 	}
 }
 
-// M-13: the server's limit is kept to before any byte of a message is written.
+// The server's limit is kept to before any byte of a message is written.
 func TestServersPacketSize(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Lines: []string{"max_packet_size 1048576", "max_qos 1", "retain_available false"}})
@@ -114,7 +111,7 @@ func TestServersPacketSize(t *testing.T) {
 	}
 }
 
-// M-12: nobody has subscribed: the publish succeeds, and says so.
+// Nobody has subscribed: the publish succeeds, and says so.
 func TestPublishUnrouted(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{})
@@ -145,7 +142,7 @@ func TestPublishDenied(t *testing.T) {
 	}
 }
 
-// M-07, outgoing: the connection is cut again and again in the middle of
+// Outgoing: the connection is cut again and again in the middle of
 // handshakes, and everything arrives once.
 func TestExactlyOnceOverCuts(t *testing.T) {
 	t.Parallel()

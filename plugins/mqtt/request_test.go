@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -18,60 +19,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// responder answers requests to a topic until the test ends. answer returns the
-// replies to one; nil messages are none.
-func (d *direct) responder(topic string, answer func(m core.Message) []string) {
-	d.t.Helper()
-	s, err := d.conn.Subscribe(d.ctx, pluginapi.Registration{Name: topic})
-	if err != nil {
-		d.t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(d.ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			b, err := s.Receive(ctx, servicetest.Plenty)
-			for i := range b.Deliveries {
-				m := b.Deliveries[i].Message.Clone()
-				to, _ := m.Headers.Get("reply-to")
-				id, _ := m.Headers.Get("correlation-id")
-				for _, text := range answer(m) {
-					reply := servicetest.Message(string(to), text, "correlation-id", string(id))
-					reply.Purpose = pluginapi.PurposeReply
-					d.conn.Publish(ctx, []pluginapi.Outgoing{reply}, func(int, pluginapi.Receipt) {})
-				}
-				s.Settle(ctx, []pluginapi.Verdict{{Handle: b.Deliveries[i].Handle, Kind: core.VerdictAck}})
-			}
-			if err != nil {
-				return
-			}
-		}
-	})
-	d.t.Cleanup(func() {
-		stop()
-		running.Wait()
-		if err := s.Close(context.Background()); err != nil {
-			d.t.Error(err)
-		}
-	})
-}
-
-// echo answers with what it is asked.
-func echo(m core.Message) []string { return []string{string(m.Payload)} }
-
 func (d *direct) ask(ctx context.Context, topic, text string, headers ...string) (string, error) {
 	m, err := d.conn.(pluginapi.Requester).Request(ctx, servicetest.Message(topic, text, headers...))
 	return string(m.Payload), err
-}
-
-// fault returns the fault that an error must be.
-func fault(t testing.TB, err error) *core.Fault {
-	t.Helper()
-	f, ok := errors.AsType[*core.Fault](err)
-	if !ok {
-		t.Fatalf("%v is no fault", err)
-	}
-	return f
 }
 
 // Many requests at a time each get their own reply, at each QoS.

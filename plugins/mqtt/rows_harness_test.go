@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
@@ -14,9 +16,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
-
-// clientID is the service's name at the broker.
-const clientID = "svc"
 
 // service is a host with this plugin as a process, and a broker.
 type service struct {

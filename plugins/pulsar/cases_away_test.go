@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -19,10 +21,10 @@ import (
 func TestBrokerIsAway(t *testing.T) {
 	t.Parallel()
 	b := pulsarbroker.Start(t, pulsarbroker.Config{})
-	t.Run("P-10 back before they end", func(t *testing.T) { acksWithTheBrokerAway(t, b, true) })
-	t.Run("P-10 away when they end", func(t *testing.T) { acksWithTheBrokerAway(t, b, false) })
-	t.Run("P-11", func(t *testing.T) { publishWithTheBrokerGone(t, b) })
-	t.Run("P-13", func(t *testing.T) {
+	t.Run("acks, broker back before they end", func(t *testing.T) { acksWithTheBrokerAway(t, b, true) })
+	t.Run("acks, broker away when they end", func(t *testing.T) { acksWithTheBrokerAway(t, b, false) })
+	t.Run("publish", func(t *testing.T) { publishWithTheBrokerGone(t, b) })
+	t.Run("partitions added", func(t *testing.T) {
 		grows(t, b, func(p *proxy.Proxy, grow func()) {
 			grow()
 			p.Await(proxy.ToServer, proxy.Subscribe, 3) // it has found them
@@ -32,9 +34,9 @@ func TestBrokerIsAway(t *testing.T) {
 	})
 }
 
-// P-10: the broker is stopped while thirty handlers work, and comes back before they
+// The broker is stopped while thirty handlers work, and comes back before they
 // are done, or behind that. Each message is handled once more at most; the broker's
-// count begins anew with it, so that this is a first attempt again (docs/pulsar.md).
+// count begins anew with it, so that this is a first attempt again (docs/transports/pulsar.md).
 // Then nothing is left.
 func acksWithTheBrokerAway(t *testing.T, b *pulsarbroker.Broker, back bool) {
 	const n = 30
@@ -83,7 +85,7 @@ func acksWithTheBrokerAway(t *testing.T, b *pulsarbroker.Broker, back bool) {
 	next.stop(0)
 }
 
-// P-11: a publisher is in use when the broker is killed: what is published meanwhile
+// A publisher is in use when the broker is killed: what is published meanwhile
 // has its error in time, what comes later is stored, and nothing is left of them.
 func publishWithTheBrokerGone(t *testing.T, b *pulsarbroker.Broker) {
 	const (

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -17,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// P-06: the dead letter of a message after two runs. All that its publisher gave it is
+// The dead letter of a message after two runs. All that its publisher gave it is
 // there, and stays his where a name is one of those that are added.
-func TestP06DeadLetterIsTheMessage(t *testing.T) {
+func TestDeadLetterIsTheMessage(t *testing.T) {
 	t.Parallel()
 	event := time.UnixMilli(1_700_000_000_123)
 	own := map[string]string{"a": "1", "empty": "", "grüße": "☕", "x-tenant": "acme", "Case": "Kept", "properties": "ORIGIN"}
@@ -38,10 +40,10 @@ func TestP06DeadLetterIsTheMessage(t *testing.T) {
 	s.stop(0)
 }
 
-// P-07: a pattern that is part of other names: neither the archive nor the service's
+// A pattern that is part of other names: neither the archive nor the service's
 // own dead letters are read. Where it matches the dead letter the start is refused:
 // TestS_PUL_20.
-func TestP07PatternIsTheWholeName(t *testing.T) {
+func TestPatternIsTheWholeName(t *testing.T) {
 	t.Parallel()
 	const looks = time.Second
 	s := newService(t, rowOptions{set: func(set *settings.Settings) { set.DiscoveryInterval = core.Duration(looks) }})
@@ -69,9 +71,9 @@ func TestP07PatternIsTheWholeName(t *testing.T) {
 	s.Stop()
 }
 
-// P-08: a dead letter whose topic nobody has made or read before is there for who
+// A dead letter whose topic nobody has made or read before is there for who
 // comes later.
-func TestP08DeadLetterWaits(t *testing.T) {
+func TestDeadLetterWaits(t *testing.T) {
 	t.Parallel()
 	s := row(t, settings.SubscribeOptions{}, servicetest.Always(host.Retry(nil)), toQ(host.MaxAttempts(1)))
 	s.put("t", texts("bad")...)
@@ -94,8 +96,8 @@ func TestP08DeadLetterWaits(t *testing.T) {
 	}
 }
 
-// P-18: two services whose consumers have one name, and one dead letter.
-func TestP18ReplicasWithOneName(t *testing.T) {
+// Two services whose consumers have one name, and one dead letter.
+func TestReplicasWithOneName(t *testing.T) {
 	t.Parallel()
 	const n = 50
 	o := settings.SubscribeOptions{ConsumerName: "replica"}

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -11,10 +13,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// P-17: a handler that takes longer than ack_timeout, with a second service idle. The
+// A handler that takes longer than ack_timeout, with a second service idle. The
 // message runs twice at most and ends acked, and the late ack takes no other message
 // away. Without ack_timeout it stays with its handler.
-func TestP17HandlerOutlivesAckTimeout(t *testing.T) {
+func TestHandlerOutlivesAckTimeout(t *testing.T) {
 	t.Parallel()
 	const limit = 3 * time.Second // what is settled at once is so before
 	for name, timeout := range map[string]time.Duration{"with": limit, "without": 0} {
@@ -59,10 +61,10 @@ func TestP17HandlerOutlivesAckTimeout(t *testing.T) {
 	}
 }
 
-// P-17: a delay that reaches ack_timeout is refused at the start where it is a rule,
+// A delay that reaches ack_timeout is refused at the start where it is a rule,
 // see TestS_PUL_37. Where a handler asks for it, it is said, and the message comes
 // when ack_timeout is over.
-func TestP17RetryAfterBeyondAckTimeout(t *testing.T) {
+func TestRetryAfterBeyondAckTimeout(t *testing.T) {
 	t.Parallel()
 	const limit = time.Second
 	o := settings.SubscribeOptions{AckTimeout: core.Duration(limit)}

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -16,10 +18,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// P-12: payloads below the broker's limit are carried byte for byte; above it they
+// Payloads below the broker's limit are carried byte for byte; above it they
 // are refused with both numbers, at once, also where the service's own limit is
 // higher than the broker's, and what comes next is carried.
-func TestP12LargePayloads(t *testing.T) {
+func TestLargePayloads(t *testing.T) {
 	t.Parallel()
 	for name, limit := range map[string]int64{"default": 0, "above-the-brokers": 64 << 20} {
 		t.Run(name, func(t *testing.T) {

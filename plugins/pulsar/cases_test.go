@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -17,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// P-09: the host is told to stop the moment the 500th handler returns, five times:
+// The host is told to stop the moment the 500th handler returns, five times:
 // the broker has all acks, and the next host runs none of them again.
-func TestP09AcksAtStop(t *testing.T) {
+func TestAcksAtStop(t *testing.T) {
 	t.Parallel()
 	const rounds, n = 5, 500
 	for round := range rounds {
@@ -53,11 +55,11 @@ func TestP09AcksAtStop(t *testing.T) {
 	}
 }
 
-// P-16: KeyShared with hosts that come and go: of two hosts a third one is started
+// KeyShared with hosts that come and go: of two hosts a third one is started
 // when 30 % are handled, and one is stopped when 60 % are. All are handled, and
 // those of a key in order at first, but for what stands behind a message that came
 // again later.
-func TestP16KeySharedWhileScaling(t *testing.T) {
+func TestKeySharedWhileScaling(t *testing.T) {
 	t.Parallel()
 	const keys, each = 20, 100
 	const n, late = keys * each, "key 7 number 9"

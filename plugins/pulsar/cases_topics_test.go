@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -19,11 +21,11 @@ import (
 // looking has a service look for new partitions once a second.
 func looking(set *settings.Settings) { set.DiscoveryInterval = core.Duration(time.Second) }
 
-// P-13: two partitions become four while the service runs. All that is published is
+// Two partitions become four while the service runs. All that is published is
 // handled, also where the subscribing to a new one is cut off once, which takes the
 // connection of the others with it. With a broker that is restarted meanwhile:
 // TestBrokerIsAway.
-func TestP13PartitionsAdded(t *testing.T) {
+func TestPartitionsAdded(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]proxy.Place{"in-peace": -1, "cut-off": proxy.Inside, "cut-behind": proxy.Behind} {
 		t.Run(name, func(t *testing.T) {
@@ -72,9 +74,9 @@ func grows(t *testing.T, b *pulsarbroker.Broker, disturb func(p *proxy.Proxy, gr
 	endAll(s)
 }
 
-// P-14: a topic is deleted under a service that runs, and made again, at once or after
+// A topic is deleted under a service that runs, and made again, at once or after
 // a while. All that is published then is handled.
-func TestP14TopicMadeAgain(t *testing.T) {
+func TestTopicMadeAgain(t *testing.T) {
 	t.Parallel()
 	const limit = time.Minute
 	for name, wait := range map[string]bool{"at once": false, "after a while": true} {

@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // broker is one for all tests of the package; each has topics of its own.
@@ -60,4 +61,12 @@ func finds(got []pluginapi.Finding, warning bool, words string) string {
 		}
 	}
 	return ""
+}
+
+// sub is the subscription of a service, unless a test says another.
+const sub = "s"
+
+func pluginPath(t *testing.T) string {
+	t.Helper()
+	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/pulsar/longshore-transport-pulsar")
 }

@@ -302,7 +302,7 @@ func TestInspectRefusesDestinations_S_PUL_16(t *testing.T) {
 	}
 }
 
-// P-08: where nothing sees to it that a dead letter is kept there is a warning.
+// Where nothing sees to it that a dead letter is kept there is a warning.
 func TestInspectWarnsOfDeadLettersThatNobodyKeeps(t *testing.T) {
 	set := nowhere()
 	set.DeadLetterSubscription = new("")

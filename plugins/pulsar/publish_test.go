@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -168,9 +170,9 @@ func TestPublishRefused(t *testing.T) {
 }
 
 // A dead letter keeps payload, key, event time and every property, and says where it
-// comes from; what it said itself of that stays (P-06). The count of copies is left
+// comes from; what it said itself of that stays. The count of copies is left
 // off (S-PUL-08).
-func TestP06DeadLetterContent(t *testing.T) {
+func TestDeadLetterContent(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
 	const origin, dead = "p06-origin", "p06-dead"
@@ -222,8 +224,8 @@ func delivered(m client.Message) *wire.Message {
 }
 
 // A dead letter that nobody has ever read is kept: its topic has a subscription from
-// the start on, each partition too (P-08).
-func TestP08DeadLetterKept(t *testing.T) {
+// the start on, each partition too.
+func TestDeadLetterKept(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
 	b.CreatePartitioned("p08-parts", 3)

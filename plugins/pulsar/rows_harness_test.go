@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -17,19 +19,10 @@ import (
 	"github.com/apache/pulsar-client-go/pulsar/log"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
-
-// sub is the subscription of a service, unless a test says another.
-const sub = "s"
-
-func pluginPath(t *testing.T) string {
-	t.Helper()
-	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/pulsar/longshore-transport-pulsar")
-}
 
 // service is a host with this plugin as a process, and topics of a test's own on
 // the broker that all tests share.

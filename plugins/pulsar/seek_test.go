@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
@@ -47,7 +49,7 @@ func (c *counted) of(n int) []int {
 	return out
 }
 
-// P-15: a seek to the earliest message while eight handlers work. What comes behind
+// A seek to the earliest message while eight handlers work. What comes behind
 // it is all there is, once more, whatever handlers of before say.
 func TestSeekUnderLoad(t *testing.T) {
 	t.Parallel()

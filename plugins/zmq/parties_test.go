@@ -7,13 +7,11 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -46,131 +44,12 @@ type end interface {
 	close()
 }
 
-// parties runs a test with each kind of far end, beside each other: they wait a lot.
+// parties runs a test against the far end of this tier: see farParty.
 func parties(t *testing.T, f func(t *testing.T, p party)) {
-	for name, p := range map[string]party{"libzmq": foreign{}, "longshore": own{}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f(t, p)
-		})
-	}
-}
-
-// foreign opens sockets of libzmq, each in a process of its own.
-type foreign struct{}
-
-type foreignEnd struct {
-	t    *testing.T
-	kind string
-	p    *libzmq.Peer
-	s    *libzmq.Socket
-	from string // the peer whose request came last
-}
-
-func (foreign) open(t *testing.T, kind string, w where) end {
-	t.Helper()
-	return openForeign(t, kind, w)
-}
-
-func openForeign(t *testing.T, kind string, w where) *foreignEnd {
-	t.Helper()
-	o := libzmq.Options{Connect: w.connect}
-	if w.bind != "" {
-		o.Bind = []string{strings.Replace(w.bind, ":0", ":*", 1)}
-	}
-	e := &foreignEnd{t: t, kind: kind, p: libzmq.Start(t)}
-	switch kind {
-	case "SUB":
-		o.Subscribe = []string{w.prefix}
-	case "PUB":
-		kind = "XPUB" // which hears of subscriptions
-	}
-	e.s = e.p.Open(kind, o)
-	return e
-}
-
-func (e *foreignEnd) address() string { return e.s.Address() }
-
-func (e *foreignEnd) put(name, payload string, headers ...string) {
-	e.t.Helper()
-	var lines []string
-	for i := 0; i < len(headers); i += 2 {
-		lines = append(lines, headers[i]+": "+headers[i+1])
-	}
-	frames := []string{name, strings.Join(lines, "\n"), payload}
-	switch {
-	case e.kind == "PUB" && e.from == "":
-		e.subscribed()
-	case e.kind == "ROUTER":
-		frames = append([]string{e.from}, frames...)
-	}
-	e.s.Send(frames...)
-}
-
-// subscribed waits for the first subscription.
-func (e *foreignEnd) subscribed() {
-	e.t.Helper()
-	e.from = string(e.s.Receive(1)[0][0])
-	if !strings.HasPrefix(e.from, "\x01") {
-		e.t.Errorf("the first subscription is %q", e.from)
-	}
-}
-
-func (e *foreignEnd) try(name, payload string) {
-	e.t.Helper()
-	e.s.Send(name, "", payload)
-}
-
-func (e *foreignEnd) got(n int) []string {
-	e.t.Helper()
-	return e.read(e.s.Receive(n))
-}
-
-func (e *foreignEnd) rest() []string {
-	e.t.Helper()
-	if e.kind == "PUB" {
-		return nil // what comes are subscriptions
-	}
-	return e.read(e.s.Rest())
-}
-
-func (e *foreignEnd) loses() {
-	e.t.Helper()
-	e.s.Sees("DISCONNECTED")
-}
-
-func (e *foreignEnd) close() {
-	e.t.Helper()
-	e.p.Kill()
-}
-
-// read takes messages apart as reference 3.1 has them on the wire, by a reader of
-// its own: three frames, headers as lines "name: value", an empty frame without
-// any.
-func (e *foreignEnd) read(msgs [][][]byte) []string {
-	e.t.Helper()
-	var texts []string
-	for _, frames := range msgs {
-		if e.kind == "ROUTER" {
-			e.from, frames = string(frames[0]), frames[1:]
-		}
-		if len(frames) != 3 {
-			e.t.Errorf("%q has not three frames", frames)
-			continue
-		}
-		var hs core.Headers
-		if len(frames[1]) > 0 {
-			for line := range strings.SplitSeq(string(frames[1]), "\n") {
-				name, value, ok := strings.Cut(line, ": ")
-				if !ok || name != strings.TrimSpace(name) || value != strings.TrimSpace(value) {
-					e.t.Errorf("the header line %q", line)
-				}
-				hs = append(hs, core.Header{Name: name, Value: []byte(value)})
-			}
-		}
-		texts = append(texts, servicetest.Text(string(frames[0]), frames[2], hs))
-	}
-	return texts
+	t.Run(farName, func(t *testing.T) {
+		t.Parallel()
+		f(t, farParty{})
+	})
 }
 
 // own opens endpoints of this transport, without a host.

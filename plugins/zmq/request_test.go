@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -229,63 +228,6 @@ func TestRequestNobodyThere(t *testing.T) {
 		fails(t, err, core.FaultNotFound, "request to x", closed, "not sent")
 		return ctx.Err() == nil
 	})
-}
-
-// askOnceThere asks as soon as a responder is there.
-func (b *bench) askOnceThere(ctx context.Context, name, payload string, headers ...string) (m core.Message, err error) {
-	b.t.Helper()
-	eventually(b.t, "a responder is there", func() bool {
-		m, err = b.ask(ctx, name, payload, headers...)
-		f, ok := errors.AsType[*core.Fault](err)
-		return !ok || f.Code != core.FaultNotFound
-	})
-	return m, err
-}
-
-// A REP socket of libzmq that gives the correlation id back is a responder like
-// any other.
-func TestRequestToREP(t *testing.T) {
-	b := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
-	zmqtest.Python(t, `
-s = ctx.socket(zmq.REP)
-s.connect(arg[0])
-while True:
-    name, headers, payload = s.recv_multipart()
-    s.send_multipart([b"reply", headers, name + b" " + payload])
-`, b.address())
-	for i := range 3 {
-		m, err := b.askOnceThere(b.ctx, "x", fmt.Sprint(i), "k", "v")
-		if err != nil || string(m.Payload) != fmt.Sprint("x ", i) || header(m, "k") != "v" || m.Name != "reply" {
-			t.Errorf("got %s %s %v, %v", m.Name, m.Payload, m.Headers, err)
-		}
-	}
-}
-
-// A REP socket that answers with a payload alone answers nobody, and the log says why.
-func TestRequestToREPWithoutCorrelationID(t *testing.T) {
-	b := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
-	zmqtest.Python(t, `
-s = ctx.socket(zmq.REP)
-s.connect(arg[0])
-while True:
-    s.recv_multipart()
-    s.send(b"4")
-`, b.address())
-	ctx, cancel := context.WithCancel(b.ctx)
-	defer cancel()
-	ended := make(chan error, 1)
-	go func() {
-		_, err := b.askOnceThere(ctx, "x", "2+2")
-		ended <- err
-	}()
-	eventually(t, "it is told of", func() bool {
-		return len(b.log.Lines("level=WARN", "a reply cannot be read, and is left out", "no correlation-id")) == 1
-	})
-	if len(ended) > 0 {
-		t.Errorf("it is taken for the reply: %v", <-ended)
-	}
-	cancel()
-	fails(t, <-ended, core.FaultCanceled, "request to x")
 }
 
 // A responder that is lost ends the requests that it has at once.

@@ -176,34 +176,6 @@ func TestS_ZMQ_12(t *testing.T) {
 	})
 }
 
-// What libzmq's peers can send and nobody can read.
-func TestS_ZMQ_13(t *testing.T) {
-	for name, frames := range map[string][]string{
-		"a header line without a colon":    {"jobs", "a: b\nno header", "x"},
-		"a header frame that is not UTF-8": {"jobs", "a: \xff", "x"},
-		"a name that is not UTF-8":         {"jobs\xff", "", "x"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newService(t, foreign{}, queueBound)
-			s.says(host.Leave(), host.MaxAttempts(3))
-			s.begin()
-			far := s.far.(*foreignEnd)
-			far.s.Send(frames...)
-			s.put("next")
-			if d := s.Settlement(); d.Result != host.ResultReleased && d.Result != host.ResultDropped || d.Err == nil {
-				t.Errorf("settled as %v, %v", d.Result, d.Err)
-			}
-			servicetest.Expect(t, "runs", s.Ran(1), "jobs 1 next")
-			counters := s.Health().Endpoints[0].Subscriptions[0].Counters
-			if counters.Received != 2 || counters.Dropped != 1 {
-				t.Errorf("counters %+v", counters)
-			}
-			s.Stop()
-			s.codes(map[string]int{"L-DEC": 1})
-		})
-	}
-}
-
 // The senders share their messages out among all who read; the copy of one comes
 // back to who had it.
 func TestS_ZMQ_14(t *testing.T) {

@@ -68,7 +68,7 @@ func (b *bench) wait(what string, done func(v memory.View) bool) {
 	b.must(b.Wait(b.ctx, what, done))
 }
 
-// kinds are the capability sets of reference 2.1 that the cases are tried on,
+// kinds are the capability sets that the engine is tested on,
 // each standing for a family of transports.
 var kinds = []struct {
 	name string

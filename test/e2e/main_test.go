@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 // TestMain is a host in a process of its own where the environment says so, see
@@ -50,3 +51,6 @@ func filesIn(dir string) []string {
 	}
 	return out
 }
+
+// pulsarShared is the broker of the tests that do not end it.
+var pulsarShared pulsarbroker.Shared

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package e2e
 
 import (
@@ -17,9 +19,6 @@ import (
 
 // pulsarSub is the subscription of the services.
 const pulsarSub = "svc"
-
-// pulsarShared is the broker of the tests that do not end it.
-var pulsarShared pulsarbroker.Shared
 
 func pulsarPlugin(t *testing.T) string {
 	t.Helper()

@@ -60,7 +60,7 @@ func (b *book) Write(p []byte) (int, error) {
 	}
 }
 
-// of returns the lines with a code of reference 1.15, on one subscription
+// of returns the lines with a log code, on one subscription
 // unless that is "".
 func (b *book) of(code, subscription string) []line {
 	return b.with(strconv.Quote(code), func(l line) bool {

@@ -42,9 +42,9 @@ func between(t *testing.T, b *bench) string {
 // lineForm is the documented form of a line.
 var lineForm = regexp.MustCompile(`^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| ([A-Za-z0-9_.-]+) \| (\d+)\] (.+)\n$`)
 
-// S-01: ten lines, one of 70 KiB, one of 8 MiB: all of them arrive byte-equal. A
+// Ten lines, one of 70 KiB, one of 8 MiB: all of them arrive byte-equal. A
 // line beyond the limit is one report, and the next one is handled.
-func TestS01VeryLongLine(t *testing.T) {
+func TestVeryLongLine(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	var want []string
@@ -79,9 +79,9 @@ func TestS01VeryLongLine(t *testing.T) {
 	}
 }
 
-// S-03: with debug logs, a handler that panics, a plugin that logs and one that
+// With debug logs, a handler that panics, a plugin that logs and one that
 // writes to its own standard output, standard output has message lines alone.
-func TestS03StrayOutput(t *testing.T) {
+func TestStrayOutput(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	var out bytes.Buffer
@@ -133,9 +133,9 @@ func TestS03StrayOutput(t *testing.T) {
 	}
 }
 
-// S-04: what follows the form is handled byte-equal, anything else is one report
+// What follows the form is handled byte-equal, anything else is one report
 // with the number of its line; together they are all lines.
-func TestS04LineSyntax(t *testing.T) {
+func TestLineSyntax(t *testing.T) {
 	t.Parallel()
 	lines := []struct {
 		text, want string
@@ -187,10 +187,10 @@ func TestS04LineSyntax(t *testing.T) {
 	}
 }
 
-// S-05: the next stage does not read. Memory stays flat, the input is not read
+// The next stage does not read. Memory stays flat, the input is not read
 // on, and a stop with a limit of 3 s ends soon after that and says how many
 // messages were not settled.
-func TestS05SlowNextStage(t *testing.T) {
+func TestSlowNextStage(t *testing.T) {
 	t.Parallel()
 	const (
 		lines = 10_000
@@ -274,10 +274,10 @@ func resident(t *testing.T, pid int) int {
 	return 0
 }
 
-// S-06: of two plugins one has the host's standard input and output. All lines
+// Of two plugins one has the host's standard input and output. All lines
 // are handled, all come out, and after kill -9 of the host the writer before it
 // gets a broken pipe.
-func TestS06WhoReadsStdin(t *testing.T) {
+func TestWhoReadsStdin(t *testing.T) {
 	t.Parallel()
 	const lines = 1000
 	b := newBench(t)

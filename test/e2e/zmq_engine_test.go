@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package e2e
 
 import (
@@ -23,9 +25,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// L-01: kill -9 of a host that listens, under load. Its port is free at once, and
+// kill -9 of a host that listens, under load. Its port is free at once, and
 // the next host takes it and is sent to.
-func TestL01PortsAreFree(t *testing.T) {
+func TestKilledHostFreesPorts(t *testing.T) {
 	t.Parallel()
 	address := freeAddress(t)
 	zmqPlugin(t) // beside the command
@@ -65,10 +67,10 @@ subscriptions:
 	}
 }
 
-// L-01 with sockets by name: their files are gone soon after kill -9 of the host,
+// IPC sockets: their files are gone soon after kill -9 of the host,
 // though nobody has closed them. After kill -9 of its plugin the next one takes
 // the file that it has left.
-func TestL01SocketFilesAreGone(t *testing.T) {
+func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(socketFolder(t), "s.sock")
 	c := childConfig{
@@ -99,10 +101,10 @@ func TestL01SocketFilesAreGone(t *testing.T) {
 	}
 }
 
-// E-03: two services hand a failing message to and fro. One of them is killed when
+// Two services hand a failing message to and fro. One of them is killed when
 // its copy has left, and the count goes on where it was, in the other one and in
 // the one that is started again.
-func TestE03CountOverZeroMQ(t *testing.T) {
+func TestAttemptCountOverZeroMQ(t *testing.T) {
 	t.Parallel()
 	address := freeAddress(t)
 	b := newService(t)
@@ -147,8 +149,8 @@ func TestE03CountOverZeroMQ(t *testing.T) {
 	b.stops()
 }
 
-// E-13: what each outcome comes to on ZeroMQ, which answers none of them.
-func TestE13SettlementAnswersOverZeroMQ(t *testing.T) {
+// What each outcome comes to on ZeroMQ, which answers none of them.
+func TestSettlementAnswersOverZeroMQ(t *testing.T) {
 	t.Parallel()
 	const each = 1000
 	for outcome, tt := range map[string]struct {
@@ -197,10 +199,10 @@ func TestE13SettlementAnswersOverZeroMQ(t *testing.T) {
 	}
 }
 
-// E-15: what comes over one connection is handled in order, within each key and
+// What comes over one connection is handled in order, within each key and
 // over both. Number 10 of key a, which fails twice, comes again behind others, as
 // Explain says, and key b is not disturbed.
-func TestE15OrderOverZeroMQ(t *testing.T) {
+func TestOrderOverZeroMQ(t *testing.T) {
 	t.Parallel()
 	for name, rules := range map[string][]host.Rule{
 		"one worker": nil, "by key": {host.Workers(4), host.ByKey()},
@@ -257,10 +259,10 @@ func (s *service) explainedOrder(t *testing.T) string {
 	return afterRetry(t, tables)
 }
 
-// E-16: a bridge from queue to queue that passes headers on as they are. The far
+// A bridge from queue to queue that passes headers on as they are. The far
 // side always fails: it has three runs, whatever count the message brought, and
 // none of its copies carries two counts.
-func TestE16BridgeOverZeroMQ(t *testing.T) {
+func TestBridgeOverZeroMQ(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		headers string

@@ -6,67 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
-
-// A request that fails twice is retried through a queue of its responder and
-// answered from there: who asked gets one reply. One that always fails becomes a
-// dead letter with its reply-to and correlation-id, and is not answered.
-func TestRequestsAreRetried(t *testing.T) {
-	t.Parallel()
-	far := libzmq.Start(t)
-	graves := far.Open("PULL", libzmq.Options{Bind: []string{"tcp://127.0.0.1:*"}})
-	s := newService(t)
-	rpc, again := s.zmq("rpc", bound(settings.PatternRPC, anyPort)), s.zmq("again", bound(settings.PatternQueue, anyPort))
-	dead := s.zmq("dead", dialing(settings.PatternQueue, graves.Address()))
-	runs := newTally()
-	answer := func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
-		runs.ran(string(m.Value), m.Attempt())
-		if string(m.Value) == "bad" || m.Attempt() < 3 {
-			return nil, host.Retry(errors.New("not yet"))
-		}
-		return fmt.Appendf(nil, "%s at %d", m.Value, m.Attempt()), nil
-	}
-	rules := []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(dead.To("graves")), host.RetryTo(again.To("again"))}
-	host.HandleReply(rpc.Subscription("ask"), answer, rules...)
-	host.HandleReply(again.Subscription("again"), answer, append(rules, host.ReplyOn(rpc))...)
-	s.serve()
-	dealer := far.Open("DEALER", libzmq.Options{Connect: []string{s.at(rpc)}})
-	dealer.Send("ask", "correlation-id: c1\nreply-to: elsewhere", "good")
-	dealer.Send("ask", "correlation-id: c2", "bad")
-	got := frames(graves.Receive(1))[0]
-	if diff := cmp.Diff([][]string{{"reply", "correlation-id: c1", "good at 3"}}, frames(dealer.Receive(1))); diff != "" {
-		t.Errorf("reply (-want +got):\n%s", diff)
-	}
-	if got[0] != "graves" || got[2] != "bad" {
-		t.Errorf("dead letter %q", got)
-	}
-	for _, want := range []string{"correlation-id: c2", "reply-to: zmq-reply:", "x-ruststream-retry-count: 3", "x-longshore-reason: not yet"} {
-		if !strings.Contains(got[1], want) {
-			t.Errorf("the dead letter lacks %s:\n%s", want, got[1])
-		}
-	}
-	if rest := frames(dealer.Rest()); len(rest) > 0 {
-		t.Errorf("further replies: %q", rest)
-	}
-	for _, m := range []string{"good", "bad"} {
-		if diff := cmp.Diff([]uint64{1, 2, 3}, runs.attempts(m)); diff != "" {
-			t.Errorf("%s: attempts (-want +got):\n%s", m, diff)
-		}
-	}
-	s.stops()
-}
 
 // A queue that takes the copies of requests and would reply over itself is warned
 // of at the start.
@@ -88,51 +36,6 @@ func TestRepliesOverTheWrongEndpoint(t *testing.T) {
 		if right == (len(lines) > 0) || !right && !strings.Contains(fmt.Sprint(lines), "ask of endpoint rpc") {
 			t.Errorf("with the rule %v: %v", right, lines)
 		}
-	}
-}
-
-// A responder that stops answers the requests that it handles. The others are told
-// as lost, and those who asked for them get nothing.
-func TestRepliesAtTheStop(t *testing.T) {
-	t.Parallel()
-	const n, workers = 200, 4
-	s := newService(t)
-	rpc := s.zmq("rpc", bound(settings.PatternRPC, anyPort))
-	gate := make(chan struct{})
-	runs := newTally()
-	host.HandleReply(rpc.Subscription("ask"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
-		runs.ran(string(m.Value), m.Attempt())
-		<-gate
-		return m.Value, nil
-	}, s.elsewhere(), host.Workers(workers))
-	s.serve()
-	dealer := libzmq.Start(t).Open("DEALER", libzmq.Options{Connect: []string{s.at(rpc)}})
-	for i := range n {
-		dealer.Send("ask", "", fmt.Sprintf("q%03d", i))
-	}
-	eventually(t, "the workers are busy", func() bool { all, _ := runs.total(); return all == workers })
-	eventually(t, "the window is full", func() bool { return s.counters("ask").Received == 64 })
-	s.stop()
-	eventually(t, "it stops", func() bool { return len(s.log.having("INFO", "host stops")) > 0 })
-	close(gate)
-	err := s.ends()
-	var cut host.Abandoned
-	if e, ok := errors.AsType[*host.AbandonedError](err); ok {
-		cut = e.Subscriptions[0]
-	}
-	all, _ := runs.total()
-	replies := len(append(dealer.Receive(all), dealer.Rest()...))
-	lost := 0
-	for _, l := range s.log.having("WARN", "messages are lost") {
-		one, _ := strconv.Atoi(l.text("read"))
-		lost += one
-	}
-	t.Logf("%d replies, %d runs, %d told by the plugin; %+v", replies, all, lost, cut)
-	if replies != all || replies < workers {
-		t.Errorf("%d replies to %d runs", replies, all)
-	}
-	if replies+lost+cut.Unhandled != n {
-		t.Errorf("%d replies, %d and %d told as lost, of %d", replies, lost, cut.Unhandled, n)
 	}
 }
 

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"os"
 	"slices"
@@ -210,4 +211,13 @@ func frames(messages [][][]byte) [][]string {
 		out = append(out, one)
 	}
 	return out
+}
+
+// greeting is what a peer of a socket type says first, and its READY (RFC 23).
+func greeting(kind string) []byte {
+	b := make([]byte, 64)
+	b[0], b[9], b[10] = 0xff, 0x7f, 3
+	copy(b[12:], "NULL")
+	ready := "\x05READY" + "\x0bSocket-Type" + string(binary.BigEndian.AppendUint32(nil, uint32(len(kind)))) + kind
+	return append(b, append([]byte{4, byte(len(ready))}, ready...)...)
 }

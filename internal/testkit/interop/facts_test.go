@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// What ADR 0078 says of the client is so. A later client may differ; then
+// The file transport relies on these facts about the client. A later client may differ; then
 // longshore's tests with it, and that page, are looked at again.
 
 // names shows records as key, sequence and length.

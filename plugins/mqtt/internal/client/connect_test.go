@@ -75,9 +75,9 @@ func TestCleanStart(t *testing.T) {
 // passing are the codes behind which a CONNECT is tried again.
 var passing = map[byte]bool{0x88: true, 0x89: true, 0x97: true, 0x9F: true}
 
-// M-05: a refusal that will not change ends the start with its reason in
+// A refusal that will not change ends the start with its reason in
 // words, and there are no further attempts. The others are tried again.
-func TestM05Refusals(t *testing.T) {
+func TestRefusals(t *testing.T) {
 	for code := 0x80; code <= 0xA2; code++ {
 		if strings.HasPrefix(packet.Word(packet.TypeConnack, byte(code)), "unknown") {
 			continue

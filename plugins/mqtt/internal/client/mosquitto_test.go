@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package client
 
 import (
@@ -73,9 +75,9 @@ func (r *recorder) payload(t *testing.T) string {
 	}
 }
 
-// M-05 against a server with users and a list of who may what: the reason in words
+// Refusals by a server with users and a list of who may what: the reason in words
 // with the first answer, no further connects, and no password anywhere.
-func TestM05WrongPassword(t *testing.T) {
+func TestWrongPassword(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{Users: map[string]string{"ann": "hunter2"}})
 	for name, c := range map[string]struct{ user, password string }{
 		"wrong password": {"ann", "hunter3"},
@@ -139,9 +141,9 @@ func TestTakenOverWithoutAWord(t *testing.T) {
 	}
 }
 
-// M-04: the log says of each restart whether the session was lost or resumed, and the
+// The log says of each restart whether the session was lost or resumed, and the
 // handler is told.
-func TestM04Restarts(t *testing.T) {
+func TestBrokerRestarts(t *testing.T) {
 	for persistent, word := range map[bool]string{false: "level=WARN msg=\"MQTT connected again: session lost, and", true: "level=INFO msg=\"MQTT connected again: session resumed"} {
 		t.Run(word, func(t *testing.T) {
 			b := mosquitto.Start(t, mosquitto.Config{Persistent: persistent})
@@ -319,9 +321,9 @@ func TestHalfOpenAndStalled(t *testing.T) {
 	}
 }
 
-// M-13: a message beyond the limit is not sent to us, what is within it
+// A message beyond the limit is not sent to us, what is within it
 // comes, on the same link.
-func TestM13LargeMessages(t *testing.T) {
+func TestLargeMessages(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{})
 	a, _ := of(t, b.URL())
 	s := subjectOf(t, Config{Address: a, Connect: packet.ConnectParams{MaxPacket: 1 << 20}})

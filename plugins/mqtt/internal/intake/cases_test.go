@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// M-01: nobody waits for a slow one.
-func TestM_01_AcksInTheOrderOfVerdicts(t *testing.T) {
+// Nobody waits for a slow one.
+func TestAcksInTheOrderOfVerdicts(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
@@ -30,9 +30,9 @@ func TestM_01_AcksInTheOrderOfVerdicts(t *testing.T) {
 	want(t, "writes for three acks", b.link.pieces-pieces, 1)
 }
 
-// M-03: a handler that is busy over a reconnect acks nothing that was not
+// A handler that is busy over a reconnect acks nothing that was not
 // delivered on the link that is there.
-func TestM_03_BusyOverReconnects(t *testing.T) {
+func TestBusyOverReconnects(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
@@ -53,9 +53,9 @@ func TestM_03_BusyOverReconnects(t *testing.T) {
 	want(t, "voids", n, 3)
 }
 
-// M-07: a QoS 2 message is handled once in the life of a process as long as its
+// A QoS 2 message is handled once in the life of a process as long as its
 // session is kept, wherever the link is cut.
-func TestM_07_CutAnywhere(t *testing.T) {
+func TestCutAnywhere(t *testing.T) {
 	s := q2(7, "a", "x", "a")
 	cuts := []string{"queued", "in hand", "acked between the links", "acked before it comes again", "PUBREC", "PUBREL"}
 	for i, name := range cuts {
@@ -102,7 +102,7 @@ func TestM_07_CutAnywhere(t *testing.T) {
 	}
 }
 
-func TestM_08_PUBRELOfAFormerProcess(t *testing.T) {
+func TestPUBRELOfAFormerProcess(t *testing.T) {
 	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
 	rc := b.open("a", 2)
 	b.up(intake.Session{Present: true, Kept: true})
@@ -117,9 +117,9 @@ func TestM_08_PUBRELOfAFormerProcess(t *testing.T) {
 	want(t, "slots", b.in.State().Flight, 0)
 }
 
-// M-14: what comes before a subscription is opened waits for it; what nobody wants
+// What comes before a subscription is opened waits for it; what nobody wants
 // does not block the rest.
-func TestM_14_BeforeTheHandlerExists(t *testing.T) {
+func TestBeforeTheHandlerExists(t *testing.T) {
 	b := newBench(t)
 	rt := b.route("a", 1)
 	b.up(intake.Session{Present: true, Kept: true})
@@ -132,7 +132,7 @@ func TestM_14_BeforeTheHandlerExists(t *testing.T) {
 	want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBACK 2"})
 }
 
-func TestM_14_LeftOverFilter(t *testing.T) {
+func TestLeftOverFilter(t *testing.T) {
 	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 5 })
 	rc := b.open("a", 2)
 	b.up(intake.Session{Present: true, Kept: true})

@@ -52,7 +52,7 @@ func TestRoomIsObeyed(t *testing.T) {
 	want(t, "small ones in a batch", len(batch.Deliveries), 256)
 }
 
-// M-14, D14: what is read as fast as it comes and handled slowly has a bound, and
+// What is read as fast as it comes and handled slowly has a bound, and
 // what is beyond it is counted and told.
 func TestQoS0QueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -252,8 +252,7 @@ func TestS_MQT_38_LetGoThenReconnected(t *testing.T) {
 	want(t, "answers", b.answers(), []string{"PUBACK 1"})
 }
 
-// One packet for several filters is acked behind all of them, whatever the order
-// (D23, M-09).
+// One packet for several filters is acked behind all of them, whatever the order.
 func TestS_MQT_40_OneAckBehindAll(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		for _, first := range []int{0, 1, 2} {

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// What the reference publishes shows the same to a stranger: as mosquitto_sub
+// What RustStream publishes shows the same to a stranger: as mosquitto_sub
 // printed it, line by line.
 func TestSampleProperties(t *testing.T) {
 	sample, err := os.ReadFile("testdata/properties.txt")

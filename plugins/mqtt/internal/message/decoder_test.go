@@ -23,7 +23,7 @@ const (
 		packet.PropResponseTopic, packet.PropCorrelationData, packet.PropIdentifier, packet.PropUser
 )
 
-// Headers come in the order of their properties, with case and repeats (D25); what
+// Headers come in the order of their properties, with case and repeats; what
 // is no header is left out.
 func TestDecode(t *testing.T) {
 	for name, tt := range map[string]struct {

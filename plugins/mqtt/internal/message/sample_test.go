@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// session are the packets of one direction of the reference's session: a shared
+// session are the packets of one direction of RustStream's session: a shared
 // subscription, a capped retry, a dead letter.
 func session(t *testing.T, direction string) []packet.Packet {
 	t.Helper()
@@ -66,7 +66,7 @@ func decode(t *testing.T, p *packet.Packet) (packet.Publish, core.Message) {
 	return pub, m
 }
 
-// The reference's session is read, and its client's packets are written byte by
+// RustStream's session is read, and its client's packets are written byte by
 // byte as it did: the copy with its count, and the dead letter.
 func TestSampleSession(t *testing.T) {
 	client, broker := session(t, "client"), session(t, "broker")

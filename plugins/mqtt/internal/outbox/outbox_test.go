@@ -39,7 +39,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// M-12: the server says that nobody has subscribed.
+// The server says that nobody has subscribed.
 func TestUnrouted(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -89,7 +89,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// What the server says is checked before anything of a message is written (M-13).
+// What the server says is checked before anything of a message is written.
 func TestServerLimits(t *testing.T) {
 	r := newRig(t, Config{MaxPacket: 2000})
 	r.up(Server{MaximumQoS: 1, NoRetain: true, MaxPacket: 1000})

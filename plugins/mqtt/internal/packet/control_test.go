@@ -210,7 +210,7 @@ func parse(p *packet.Packet) error {
 }
 
 // The guard before the library refuses what it takes, or gives up on in words of
-// its own: that is the reason for the guard (ADR 0111).
+// its own: that is the reason for the guard.
 func TestControlGuard(t *testing.T) {
 	big := strings.Repeat("\x26\x00\x00\x00\x00", 14_000)
 	for name, tt := range map[string]struct {

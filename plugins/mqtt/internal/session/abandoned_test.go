@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package session
 
 import (
@@ -17,7 +19,7 @@ import (
 // A session that is abandoned does not wait for the answers to what it has
 // published: on another connection it would take itself from the next who begins
 // with it. One that is closed does.
-func TestAbandoned_L_01(t *testing.T) {
+func TestAbandoned(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{})
 	for abandoned, want := range map[bool]struct {
 		connections int

@@ -17,7 +17,7 @@ import (
 
 // A refusal names filter and code in words. Later on, one that may pass is tried
 // again with growing pauses, and any other ends what the filter is for.
-func TestSubscribeRefused_M_06(t *testing.T) {
+func TestSubscribeRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, w, r := newDesk(t), &wire{}, &target{}
 		d.up(w, false, all)
@@ -107,7 +107,7 @@ func TestPauseEndsWithItsConnection(t *testing.T) {
 }
 
 // What is granted less is said, and is all that is asked for from then on.
-func TestSubscribeGrantedLess_M_06(t *testing.T) {
+func TestSubscribeGrantedLess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, w, r := newDesk(t), &wire{}, &target{}
 		d.up(w, false, all)

@@ -37,7 +37,7 @@ func TestSubscribe_S_MQT_28(t *testing.T) {
 
 // Without a session all that was subscribed to is asked for again, at once; a
 // resumed one has it.
-func TestSubscribeAgain_M_04(t *testing.T) {
+func TestSubscribeAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, w := newDesk(t), &wire{}
 		a, b := d.declare(jobs(), &target{}), d.declare(group(), &target{})

@@ -60,7 +60,7 @@ func TestCheckGroup(t *testing.T) {
 	})
 }
 
-// The identifiers are the reference's (3.4), and all are ones of the standard.
+// The identifiers are RustStream's, and all are ones of the standard.
 func TestIdentifier(t *testing.T) {
 	for wire, want := range map[string]uint32{
 		topic.Wire("orders", ""):              31745138,

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package feed
 
 import (
@@ -18,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
-// P-13: partitions that are added are read from their first message, and the others go
+// Partitions that are added are read from their first message, and the others go
 // on.
 func TestPartitionsAdded(t *testing.T) {
 	t.Parallel()
@@ -99,7 +101,7 @@ func TestPatternMatchesNothingYet(t *testing.T) {
 	eventually(t, "the new topic's messages", func() bool { return f.got("m") == 3 })
 }
 
-// P-14: a topic is deleted under the subscription, and made again after a while.
+// A topic is deleted under the subscription, and made again after a while.
 func TestTopicMadeAgain(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -123,7 +125,7 @@ func TestTopicMadeAgain(t *testing.T) {
 			eventually(t, "the first messages", func() bool { return f.got("before-") == 10 })
 			p.Close()
 			remove()
-			// The case's pause, shortened: the subscription has to live without its topic.
+			// The subscription has to live without its topic.
 			eventually(t, "a line about the topic", func() bool { return strings.Contains(f.log.String(), "cannot be read for now") })
 			create()
 			publish(t, producer(t, peer, n), "after-", 10)

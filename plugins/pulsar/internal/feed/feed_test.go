@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package feed
 
 import (
@@ -14,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
-// All partitions of all topics are subscribed to when Open returns (D22), each
+// All partitions of all topics are subscribed to when Open returns, each
 // message comes once, in its partition's order, and acks reach the broker.
 func TestReadsAllPartitions(t *testing.T) {
 	t.Parallel()

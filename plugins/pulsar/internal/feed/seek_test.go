@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package feed
 
 import (
@@ -16,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
-// P-15: a seek to the beginning under load brings every message again, in all
+// A seek to the beginning under load brings every message again, in all
 // partitions; what was handed out before is stale.
 func TestSeekToTheBeginning(t *testing.T) {
 	t.Parallel()

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package intake_test
 
 import (
@@ -13,9 +15,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
-// P-01: 20 messages, each retried once, come again at once: a library's own delay is a
+// 20 messages, each retried once, come again at once: a library's own delay is a
 // minute.
-func TestP01RetryAtOnce(t *testing.T) {
+func TestRetryAtOnce(t *testing.T) {
 	t.Parallel()
 	k := open(t, broker.Broker(t), options{kind: wire.Shared})
 	k.publish(0, 20, false)
@@ -31,9 +33,9 @@ func TestP01RetryAtOnce(t *testing.T) {
 	k.backlog(0)
 }
 
-// P-09: no ack is lost at the end: 500 messages are acked, and nothing of them comes
+// No ack is lost at the end: 500 messages are acked, and nothing of them comes
 // again.
-func TestP09AcksAtEnd(t *testing.T) {
+func TestAcksAtEnd(t *testing.T) {
 	b := broker.Broker(t)
 	topic := name(t)
 	for round := range 5 {
@@ -52,8 +54,8 @@ func TestP09AcksAtEnd(t *testing.T) {
 	}
 }
 
-// P-10: acks that are given while the broker is away count when it is back.
-func TestP10AcksWhileTheBrokerIsAway(t *testing.T) {
+// Acks that are given while the broker is away count when it is back.
+func TestAcksWhileTheBrokerIsAway(t *testing.T) {
 	b := pulsarbroker.Start(t, pulsarbroker.Config{})
 	for name, kind := range map[string]wire.SubscriptionType{"shared": wire.Shared, "exclusive": wire.Exclusive} {
 		t.Run(name, func(t *testing.T) {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package intake_test
 
 import (
@@ -140,7 +142,7 @@ func TestPUL04RewindBesideWaits(t *testing.T) {
 	k.quiet(50 * time.Millisecond)
 }
 
-// S-PUL-05, S-PUL-36, P-02: a retry later comes when its time is over, not before.
+// S-PUL-05, S-PUL-36: a retry later comes when its time is over, not before.
 func TestPUL05RetryLater(t *testing.T) {
 	for name, kind := range types {
 		t.Run(name, func(t *testing.T) {
@@ -237,7 +239,7 @@ func TestPUL34ReleaseWithoutAckTimeout(t *testing.T) {
 	}
 }
 
-// S-PUL-22, P-17: a handler that outlives the ack timeout. Its late ack counts; what
+// S-PUL-22: a handler that outlives the ack timeout. Its late ack counts; what
 // came again meanwhile runs once more and is not settled by it.
 func TestPUL22LateAck(t *testing.T) {
 	for name, kind := range types {

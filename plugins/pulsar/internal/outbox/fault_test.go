@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package outbox_test
 
 import (
@@ -15,11 +17,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/outbox"
 )
 
-// timeout sets how long a message may wait.
-func timeout(d time.Duration) func(*outbox.Config) {
-	return func(c *outbox.Config) { c.Timeout = d }
-}
-
 // behind returns an outbox whose connections pass a proxy.
 func behind(t *testing.T, change ...func(*outbox.Config)) (*kit, *proxy.Proxy) {
 	t.Helper()
@@ -28,10 +25,10 @@ func behind(t *testing.T, change ...func(*outbox.Config)) (*kit, *proxy.Proxy) {
 	return openAt(t, p.URL(), change...), p
 }
 
-// Where the broker answers nothing, every message has its receipt in time (P-11):
+// Where the broker answers nothing, every message has its receipt in time:
 // what was sent may have been stored, what there was no room for was not. What
 // was given up is not sent when the broker is back.
-func TestP11Stalled(t *testing.T) {
+func TestPublishToAStalledBroker(t *testing.T) {
 	t.Parallel()
 	const limit = hasty
 	k, p := behind(t, timeout(limit), func(c *outbox.Config) { c.Window = 4 })

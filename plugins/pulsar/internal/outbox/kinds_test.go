@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package outbox_test
 
 import (
@@ -166,9 +168,8 @@ func TestSequenceIDs(t *testing.T) {
 	}
 }
 
-// Two processes cannot have one name at a topic; without a name there is no conflict
-// (P-18).
-func TestP18Names(t *testing.T) {
+// Two processes cannot have one name at a topic; without a name there is no conflict.
+func TestProducerNames(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
 	to := name(t, "t")

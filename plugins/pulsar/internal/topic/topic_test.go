@@ -122,7 +122,7 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// A pattern matches whole names, of its own namespace alone (S-PUL-20, P-07).
+// A pattern matches whole names, of its own namespace alone (S-PUL-20).
 func TestPattern(t *testing.T) {
 	for _, tt := range []struct {
 		pattern string

@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// What the reference's reader tolerates is read; names stay as they were sent,
-// all lines in order (D25).
+// What RustStream's reader tolerates is read; names stay as they were sent,
+// all lines in order.
 func TestDecode(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frames [][]byte

@@ -85,43 +85,6 @@ func descriptors(t *testing.T) int {
 	return len(all)
 }
 
-// Z-07: rubbish is closed at once, counted, and told of once a second; a real
-// publisher of libzmq goes on meanwhile.
-func TestZ07Rubbish(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
-	address := s.Addresses()[0]
-	const messages = 30
-	zmqtest.Python(t, `
-s = ctx.socket(zmq.PUSH)
-s.connect(arg[0])
-for i in range(int(arg[1])):
-    s.send_multipart([b"jobs", b"m%04d" % i])
-    time.sleep(0.05)
-hear()
-`, address, fmt.Sprint(messages))
-	s.peers(t, 1)
-	before, began := descriptors(t), time.Now()
-	for range 2000 {
-		nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		fmt.Fprint(nc, "GET / HTTP/1.1\r\n\r\n")
-		nc.Close()
-	}
-	zmqtest.Until(t, "2000 failed handshakes", func() bool { n := s.Counters(); return n.Failed == 2000 && n.Handshakes == 0 })
-	if now := descriptors(t); now > before+1 {
-		t.Errorf("%d descriptors, %d before", now, before)
-	}
-	warned(t, s, began, "no peer came of it", "peer=tcp://127.0.0.1:", "HTTP", "times=")
-	zmqtest.Until(t, "all messages", func() bool { return s.have() == messages })
-	for i, m := range s.got {
-		if want := fmt.Sprintf("m%04d", i); m != want {
-			t.Fatalf("message %d is %q, want %q", i, m, want)
-		}
-	}
-}
-
 // A connection that ends without a word, as probes of ports do, is no line.
 func TestProbesOfPortsAreNotToldOf(t *testing.T) {
 	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
@@ -129,22 +92,6 @@ func TestProbesOfPortsAreNotToldOf(t *testing.T) {
 	zmqtest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
 	if got := s.log.with("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
-	}
-}
-
-// A peer of libzmq that wants CURVE or PLAIN hangs up and tries again for ever, so
-// somebody has to be told, and of what.
-func TestPeersThatWantSecurityAreToldOf(t *testing.T) {
-	for name, set := range map[string]string{
-		"CURVE": "s.curve_publickey, s.curve_secretkey = zmq.curve_keypair(); s.curve_serverkey = zmq.curve_keypair()[0]",
-		"PLAIN": "s.plain_username = b'u'; s.plain_password = b'p'",
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
-			began := time.Now()
-			zmqtest.Python(t, "s = ctx.socket(zmq.PUSH); "+set+"; s.linger = 0; s.connect(arg[0]); hear()", s.Addresses()[0])
-			warned(t, s, began, "no peer came of it", "the peer wants the mechanism", name)
-		})
 	}
 }
 

@@ -44,7 +44,7 @@ func TestCloseLingers(t *testing.T) {
 	}
 }
 
-// Z-12: a peer that does not read holds Close up for as long as it may, and what
+// A peer that does not read holds Close up for as long as it may, and what
 // was not written is answered.
 func TestCloseIsBounded(t *testing.T) {
 	for _, c := range []struct {
@@ -150,7 +150,7 @@ func TestWhyPeersEnd(t *testing.T) {
 	}
 	bad := foreign(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
-	if _, err := bad.NetConn().Write([]byte{0x02, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}); err != nil { // Z-08
+	if _, err := bad.NetConn().Write([]byte{0x02, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}); err != nil { // an oversized frame
 		t.Fatal(err)
 	}
 	if !ends(bad.NetConn(), patience) {

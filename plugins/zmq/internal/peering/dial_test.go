@@ -175,7 +175,7 @@ func TestDialedSilence(t *testing.T) {
 	}
 }
 
-// S-ZMQ-42, Z-03, Z-04: who dials is there again after the other has come back.
+// S-ZMQ-42: who dials is there again after the other has come back.
 func TestPeersThatRestart(t *testing.T) {
 	for _, c := range []struct{ name, address string }{
 		{"tcp", fmt.Sprintf("tcp://127.0.0.1:%d", freeport.Hold(t))},

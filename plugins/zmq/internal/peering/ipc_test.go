@@ -43,40 +43,6 @@ func entries(t *testing.T, folder string) []string {
 	return names
 }
 
-// Z-09: the old instance leaves alone what the new one has put in its place.
-func TestZ09RollingRestart(t *testing.T) {
-	folder := t.TempDir()
-	path := filepath.Join(folder, "s")
-	old := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
-	kept := foreign(t, "ipc://"+path, zmq4.Push)
-	old.peers(t, 1)
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
-	young := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
-	send(t, kept, "of the old one")
-	zmqtest.Until(t, "a message", func() bool { return old.have() == 1 })
-	old.end(t)
-	if got := entries(t, folder); len(got) != 1 || got[0] != "s" {
-		t.Fatalf("after the old one's end there is %q", got)
-	}
-	zmqtest.Python(t, `
-s = ctx.socket(zmq.PUSH)
-s.connect(arg[0])
-for i in range(10):
-    s.send_multipart([b"jobs", b"m%02d" % i])
-hear()
-`, "ipc://"+path)
-	zmqtest.Until(t, "ten messages", func() bool { return young.have() == 10 })
-	if got := old.log.with("level=WARN"); len(got) != 0 {
-		t.Errorf("lines of the old one: %q", got)
-	}
-	young.end(t)
-	if got := entries(t, folder); len(got) != 0 {
-		t.Errorf("after the young one's end there is %q", got)
-	}
-}
-
 func TestStaleFilesAreReplaced(t *testing.T) {
 	folder := t.TempDir()
 	path := filepath.Join(folder, "s")

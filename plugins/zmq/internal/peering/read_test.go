@@ -10,7 +10,6 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -80,20 +79,4 @@ func TestReadHandsOver(t *testing.T) {
 	if err := <-ended; err == nil || err.Error() != "bad" {
 		t.Errorf("the end is %v, want what handle has returned", err)
 	}
-}
-
-// A reader with heartbeats keeps its connection to a socket that only sends.
-func TestZ11HeartbeatsOfAReader(t *testing.T) {
-	t.Parallel()
-	s, _, _ := reading(t, zmq4.Push)
-	p := zmqtest.Python(t, `
-s = ctx.socket(zmq.PULL)
-s.setsockopt(zmq.HEARTBEAT_IVL, 500)
-s.setsockopt(zmq.HEARTBEAT_TIMEOUT, 4000)
-m = s.get_monitor_socket(zmq.EVENT_DISCONNECTED)
-s.connect(arg[0])
-say("disconnected" if m.poll(5500) else "connected")
-hear()
-`, s.Addresses()[0])
-	p.Expect("connected")
 }

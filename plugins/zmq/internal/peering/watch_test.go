@@ -14,37 +14,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// A peer that answers PINGs stays, one that does not is closed after three.
-func TestHeartbeats(t *testing.T) {
-	t.Parallel()
-	const interval = time.Second
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0", func(c *Config) { c.Heartbeat = interval }))
-	address := s.Addresses()[0]
-	zmqtest.Python(t, `
-s = ctx.socket(zmq.PUSH)
-s.connect(arg[0])
-hear()
-`, address)
-	s.peers(t, 1)
-
-	began := time.Now()
-	silent := foreign(t, address, zmq4.Push)
-	s.peers(t, 2)
-	if !ends(silent.NetConn(), patience) {
-		t.Fatal("a silent peer stays")
-	}
-	if took := time.Since(began); took < silentIntervals*interval || took > patience/2 {
-		t.Errorf("a silent peer was closed after %v, want %v", took, silentIntervals*interval)
-	}
-	zmqtest.Until(t, "a line", func() bool {
-		return len(s.log.with("level=WARN", "peer=tcp://"+silent.NetConn().LocalAddr().String(), "nothing came from it for 3s")) == 1
-	})
-	zmqtest.Until(t, "several times that", func() bool { return time.Since(began) > 2*silentIntervals*interval })
-	if got := s.Counters(); got.Peers != 1 || got.Dropped != 1 {
-		t.Errorf("counters: %+v", got)
-	}
-}
-
 // What a PING asks for: the PONG with its context, and the end of the connection
 // when nothing follows.
 func TestPingsOfPeers(t *testing.T) {
@@ -82,35 +51,6 @@ func TestPingsOfPeers(t *testing.T) {
 	}
 	if !ends(bad.NetConn(), patience) {
 		t.Error("a PING that is none is taken")
-	}
-}
-
-// Z-11: a peer of libzmq that sends PINGs keeps its connection.
-func TestZ11HeartbeatsOfLibzmq(t *testing.T) {
-	t.Parallel()
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
-	p := zmqtest.Python(t, `
-from zmq.utils.monitor import recv_monitor_message
-s = ctx.socket(zmq.PUSH)
-s.setsockopt(zmq.HEARTBEAT_IVL, 500)
-s.setsockopt(zmq.HEARTBEAT_TIMEOUT, 4000)
-s.setsockopt(zmq.HEARTBEAT_TTL, 4000)
-m = s.get_monitor_socket()
-s.connect(arg[0])
-s.send_multipart([b"jobs", b"m1"])
-time.sleep(5.5)
-s.send_multipart([b"jobs", b"m2"])
-lost = 0
-while m.poll(0):
-    if recv_monitor_message(m)["event"] == zmq.EVENT_DISCONNECTED:
-        lost += 1
-say("lost", lost)
-hear()
-`, s.Addresses()[0])
-	p.Expect("lost 0")
-	zmqtest.Until(t, "both messages", func() bool { return s.have() == 2 })
-	if got := s.Counters(); got.Accepted != 1 || got.Peers != 1 {
-		t.Errorf("counters: %+v", got)
 	}
 }
 

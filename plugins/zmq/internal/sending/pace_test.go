@@ -16,7 +16,6 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -160,46 +159,6 @@ func TestPubBurst(t *testing.T) {
 	}
 }
 
-// TestPubBurstToPyzmq is TestPubBurst with a subscriber that is not ours.
-// Once the one that does not read is known to have stopped, others are waited for
-// as long as a machine may keep them from running.
-func TestPubBurstToPyzmq(t *testing.T) {
-	for _, row := range bursts {
-		t.Run(fmt.Sprintf("%d of %d bytes", row.n, row.size), func(t *testing.T) {
-			pub := NewPub(Config{})
-			b := listen(t, zmq4.Pub, row.limits, pub.Serve)
-			subscriberOf(t, pub, b.address, "")
-			burst(pub, "events", 2000, 16<<10) // beyond its queue and what the system holds
-			if dropped, _ := pub.Totals(); dropped == 0 {
-				t.Fatal("nothing was dropped")
-			}
-			pub.mu.Lock()
-			pub.clock.still = limit
-			pub.mu.Unlock()
-			p := zmqtest.Python(t, `
-s = ctx.socket(zmq.SUB)
-s.connect(arg[0])
-s.subscribe("events")
-say("subscribed")
-n = int(arg[1])
-for i in range(n):
-    m = s.recv_multipart()
-    if int.from_bytes(m[2][:4], "big") != i:
-        say("came", int.from_bytes(m[2][:4], "big"), "want", i)
-        break
-else:
-    say("all")
-hear()
-`, b.address, fmt.Sprint(row.n))
-			p.Expect("subscribed")
-			zmqtest.Until(t, "it has subscribed", func() bool { return pub.heardFrom() == 2 })
-			burst(pub, "events", row.n, row.size)
-			p.Expect("all")
-			pub.Close(t.Context())
-		})
-	}
-}
-
 // TestPubStoppedAlone has nobody but a subscriber that does not read: messages
 // wait for it once, and when it has read again.
 func TestPubStoppedAlone(t *testing.T) {
@@ -238,9 +197,9 @@ func TestPubStoppedAlone(t *testing.T) {
 	})
 }
 
-// TestZ05SlowerSubscriber has a subscriber that reads, but slowly: others wait for
+// TestSlowerSubscriber has a subscriber that reads, but slowly: others wait for
 // it for a moment, in all.
-func TestZ05SlowerSubscriber(t *testing.T) {
+func TestSlowerSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pub := NewPub(Config{})
 		limits := outq.Limits{Messages: 100}

@@ -95,7 +95,7 @@ func TestPubByPrefix(t *testing.T) {
 	pub.Close(t.Context())
 }
 
-func TestZ05OneSlowSubscriber(t *testing.T) {
+func TestOneSlowSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines := &logged{}
 		pub := NewPub(Config{Address: at("tcp://here:1"), Log: lines.logger()})
@@ -146,7 +146,7 @@ func TestZ05OneSlowSubscriber(t *testing.T) {
 	})
 }
 
-func TestZ06MemoryOfAStoppedSubscriber(t *testing.T) {
+func TestMemoryOfAStoppedSubscriber(t *testing.T) {
 	pub := NewPub(Config{})
 	b := listen(t, zmq4.Pub, outq.Limits{}, pub.Serve)
 	stopped := subscriberOf(t, pub, b.address, "")

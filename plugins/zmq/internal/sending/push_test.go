@@ -67,7 +67,7 @@ func TestPushTwoPeersFourMessages(t *testing.T) {
 	}
 }
 
-func TestZ01ThreePeersShare(t *testing.T) {
+func TestThreePeersShare(t *testing.T) {
 	const n = 3000
 	push := newPush(Config{})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
@@ -105,8 +105,8 @@ func TestZ01ThreePeersShare(t *testing.T) {
 	push.Close(t.Context())
 }
 
-// TestZ02NoPeer has nobody there for the default of five seconds.
-func TestZ02NoPeer(t *testing.T) {
+// TestNoPeer has nobody there for the default of five seconds.
+func TestNoPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		push := NewPush(Config{Address: at("tcp://127.0.0.1:5901")})
 		r := newReceipts()
@@ -138,7 +138,7 @@ func TestZ02NoPeer(t *testing.T) {
 	})
 }
 
-func TestZ02WorksOnceAPeerAppears(t *testing.T) {
+func TestWorksOnceAPeerAppears(t *testing.T) {
 	push := newPush(Config{Wait: 20 * time.Millisecond})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	r := newReceipts()
@@ -220,7 +220,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 	push.Close(t.Context())
 }
 
-func TestZ12CloseWithABlockedPeer(t *testing.T) {
+func TestCloseWithABlockedPeer(t *testing.T) {
 	push := NewPush(Config{Linger: 50 * time.Millisecond})
 	b := listen(t, zmq4.Push, outq.Limits{Messages: 20}, push.Serve)
 	join(t, b.address, zmq4.Pull, "") // and never reads

@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 )
 
-// TestZ06MemoryOfManyThatStop has twenty subscribers that stop reading at
+// TestMemoryOfManyThatStop has twenty subscribers that stop reading at
 // different times, so that no two share what waits for them, and one that reads.
-func TestZ06MemoryOfManyThatStop(t *testing.T) {
+func TestMemoryOfManyThatStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory, lines := &outq.Memory{}, &logged{}
 		const stops, each, size, total = 20, 20, 256 << 10, 16 << 20

@@ -27,7 +27,7 @@ func sampleMessages() []core.Message {
 	return ms
 }
 
-// The reference's PUSH is read from its greeting to its second message, and
+// RustStream's PUSH is read from its greeting to its second message, and
 // answered with the bytes that its PULL answers.
 func TestSampleRead(t *testing.T) {
 	c, heard, err := against(t, sample(t, "push"), true, zmtp.Options{Type: zmq4.Pull})
@@ -60,7 +60,7 @@ func TestSampleRead(t *testing.T) {
 	}
 }
 
-// What we write as PUSH is what the reference writes.
+// What we write as PUSH is what RustStream writes.
 func TestSampleWritten(t *testing.T) {
 	ours, peer := pair(t)
 	done := make(chan []byte, 1)
@@ -86,7 +86,7 @@ func TestSampleWritten(t *testing.T) {
 	}
 }
 
-// The bytes of reference 3.1, written.
+// Messages are written in the three-frame wire format.
 func TestReferenceBytes(t *testing.T) {
 	m := core.Message{Name: "jobs", Payload: []byte(`{"id":7}`)}
 	copied := m

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mqtt_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+// persistentService returns a host whose plugin process has a persistent session
+// at url.
+func persistentService(t *testing.T, url string) (*servicetest.Service, *host.Endpoint) {
+	t.Helper()
+	s := servicetest.New(t)
+	return s, s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(url, clientID)))
+}
+
+func TestFailingMessageIsRetriedThenDeadLettered(t *testing.T) {
+	t.Parallel()
+	for qos, wantAcks := range [][2]int{{0, 0}, {3, 0}, {0, 3}} {
+		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
+			broker := embed(t, false)
+			p := proxy.Start(t, broker.address)
+			s, in := persistentService(t, p.URL())
+			s.Handle(in.Subscription("orders", host.Options(settings.SubscribeOptions{QoS: new(qos)})),
+				servicetest.Always(errors.New("out of stock")), host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
+			peer := connectAs(t, "mqtt://"+broker.address, "peer")
+			dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
+			s.Start()
+
+			order := servicetest.Message("orders", "x", "tenant", "a")
+			order.Options = options(t, settings.PublishOptions{QoS: new(qos)})
+			peer.confirmed(order)
+			servicetest.Expect(t, "runs", s.Handled(3), "orders 1 x", "orders 2 x", "orders 3 x")
+			letter := peer.one(dead).Message
+			tenant, _ := letter.Headers.Get("tenant")
+			attempts, _ := letter.Headers.Get("x-longshore-attempts")
+			servicetest.Expect(t, "dead letter", []string{string(letter.Payload), string(tenant), string(attempts)}, "x", "a", "3")
+			s.Stop()
+			p.Await(proxy.ToServer, proxy.Disconnect, 1)
+			if got := [2]int{p.Count(proxy.ToServer, proxy.Puback), p.Count(proxy.ToServer, proxy.Pubrec)}; got != wantAcks {
+				t.Errorf("PUBACKs and PUBRECs: got %v, want %v", got, wantAcks)
+			}
+		})
+	}
+}
+
+func TestUnackedMessageIsRedeliveredAfterPluginCrash(t *testing.T) {
+	t.Parallel()
+	broker := embed(t, false)
+	s, in := persistentService(t, "mqtt://"+broker.address)
+	results := make(chan error, 1)
+	results <- host.Leave()
+	close(results)
+	s.Handle(in.Subscription("orders"), func(*host.Message[[]byte]) error { return <-results })
+	s.Start()
+	broker.publish("orders", "x")
+	servicetest.Expect(t, "before the crash", s.Ran(1), "orders 1 x")
+	killPlugin(t, s.Log.Lines(" pid=")[0])
+	servicetest.Expect(t, "after the crash", s.Ran(1), "orders 1 x")
+	s.Stop()
+}

@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package zmq_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/settings"
+)
+
+// flooder is a PUSH of libzmq that sends numbered messages without a pause until
+// it is told not to, then one that says "last", and how many those were.
+const flooder = `
+s = ctx.socket(zmq.PUSH)
+s.setsockopt(zmq.RECONNECT_IVL, 10)
+s.setsockopt(zmq.SNDTIMEO, 100)
+getattr(s, arg[0])(arg[1])
+say(s.getsockopt_string(zmq.LAST_ENDPOINT))
+ended = threading.Event()
+def wait():
+    hear()
+    ended.set()
+    hear()
+threading.Thread(target=wait, daemon=True).start()
+n = 0
+tail = b" " + 200 * b"x"
+def send(what):
+    while True:
+        try:
+            s.send_multipart([b"jobs", b"", what])
+            return
+        except zmq.Again:
+            if ended.is_set():
+                return
+while not ended.is_set():
+    send(b"%d" % n + tail)
+    n += 1
+while True:
+    try:
+        s.send_multipart([b"jobs", b"", b"last"])
+        break
+    except zmq.Again:
+        pass
+say(n)
+threading.Event().wait()
+`
+
+// What libzmq loses with a connection on its own: what it has encoded, 8 KiB at a
+// time, and where it binds the queue of that peer (ZMQ_SNDHWM).
+const (
+	engineMessages = 8<<10/200 + 1
+	queueMessages  = 1000
+)
+
+// A sender of libzmq hears the end of a reader just so, and nothing goes missing
+// but what it loses itself.
+func TestStopInFloodOfLibzmq(t *testing.T) {
+	for _, network := range []string{"tcp", "ipc"} {
+		for _, binding := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s/reader binds=%v", network, binding), func(t *testing.T) { t.Parallel(); stopInFloodOfLibzmq(t, network, binding) })
+		}
+	}
+}
+
+func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
+	const stops = 20
+	address := floodAddress(t, network)
+	way := map[bool]string{true: "connect", false: "bind"}[binding]
+	open := func() *bench { return connect(t, floodReader(address, binding), reading("jobs")) }
+	sender := zmqtest.Python(t, flooder, way, address)
+	sender.Line()
+	reader := open()
+	had, told := handled{}, 0
+	for i := range stops {
+		s := reader.subscribe("jobs")
+		had.some(reader, s, 100+150*(i%20))
+		if i%2 == 0 {
+			s.(pluginapi.IntakeStopper).StopIntake()
+		}
+		reader.end()
+		told += lost(t, reader.log)
+		reader = open()
+	}
+	rest := reader.subscribe("jobs")
+	had.some(reader, rest, 100)
+	sender.Say("stop")
+	for had.upTo(reader, rest, "last") {
+	}
+	sent, err := strconv.Atoi(sender.Line())
+	if err != nil {
+		t.Fatal(err)
+	}
+	untold := sent - len(had) - told
+	t.Logf("%d sent = %d handled + %d told lost + %d", sent, len(had), told, untold)
+	most := stops * engineMessages
+	if !binding {
+		most += stops * queueMessages
+	}
+	if untold < 0 || untold > most {
+		t.Errorf("of %d sent %d were handled and %d told lost: %d are missing, want at most %d", sent, len(had), told, untold, most)
+	}
+}
+
+// In the integration tier the transport talks to libzmq.
+type farParty = foreign
+
+const farName = "libzmq"
+
+// foreign opens sockets of libzmq, each in a process of its own.
+type foreign struct{}
+
+type foreignEnd struct {
+	t    *testing.T
+	kind string
+	p    *libzmq.Peer
+	s    *libzmq.Socket
+	from string // the peer whose request came last
+}
+
+func (foreign) open(t *testing.T, kind string, w where) end {
+	t.Helper()
+	return openForeign(t, kind, w)
+}
+
+func openForeign(t *testing.T, kind string, w where) *foreignEnd {
+	t.Helper()
+	o := libzmq.Options{Connect: w.connect}
+	if w.bind != "" {
+		o.Bind = []string{strings.Replace(w.bind, ":0", ":*", 1)}
+	}
+	e := &foreignEnd{t: t, kind: kind, p: libzmq.Start(t)}
+	switch kind {
+	case "SUB":
+		o.Subscribe = []string{w.prefix}
+	case "PUB":
+		kind = "XPUB" // which hears of subscriptions
+	}
+	e.s = e.p.Open(kind, o)
+	return e
+}
+
+func (e *foreignEnd) address() string { return e.s.Address() }
+
+func (e *foreignEnd) put(name, payload string, headers ...string) {
+	e.t.Helper()
+	var lines []string
+	for i := 0; i < len(headers); i += 2 {
+		lines = append(lines, headers[i]+": "+headers[i+1])
+	}
+	frames := []string{name, strings.Join(lines, "\n"), payload}
+	switch {
+	case e.kind == "PUB" && e.from == "":
+		e.subscribed()
+	case e.kind == "ROUTER":
+		frames = append([]string{e.from}, frames...)
+	}
+	e.s.Send(frames...)
+}
+
+// subscribed waits for the first subscription.
+func (e *foreignEnd) subscribed() {
+	e.t.Helper()
+	e.from = string(e.s.Receive(1)[0][0])
+	if !strings.HasPrefix(e.from, "\x01") {
+		e.t.Errorf("the first subscription is %q", e.from)
+	}
+}
+
+func (e *foreignEnd) try(name, payload string) {
+	e.t.Helper()
+	e.s.Send(name, "", payload)
+}
+
+func (e *foreignEnd) got(n int) []string {
+	e.t.Helper()
+	return e.read(e.s.Receive(n))
+}
+
+func (e *foreignEnd) rest() []string {
+	e.t.Helper()
+	if e.kind == "PUB" {
+		return nil // what comes are subscriptions
+	}
+	return e.read(e.s.Rest())
+}
+
+func (e *foreignEnd) loses() {
+	e.t.Helper()
+	e.s.Sees("DISCONNECTED")
+}
+
+func (e *foreignEnd) close() {
+	e.t.Helper()
+	e.p.Kill()
+}
+
+// read takes messages apart as they are on the wire, by a reader of
+// its own: three frames, headers as lines "name: value", an empty frame without
+// any.
+func (e *foreignEnd) read(msgs [][][]byte) []string {
+	e.t.Helper()
+	var texts []string
+	for _, frames := range msgs {
+		if e.kind == "ROUTER" {
+			e.from, frames = string(frames[0]), frames[1:]
+		}
+		if len(frames) != 3 {
+			e.t.Errorf("%q has not three frames", frames)
+			continue
+		}
+		var hs core.Headers
+		if len(frames[1]) > 0 {
+			for line := range strings.SplitSeq(string(frames[1]), "\n") {
+				name, value, ok := strings.Cut(line, ": ")
+				if !ok || name != strings.TrimSpace(name) || value != strings.TrimSpace(value) {
+					e.t.Errorf("the header line %q", line)
+				}
+				hs = append(hs, core.Header{Name: name, Value: []byte(value)})
+			}
+		}
+		texts = append(texts, servicetest.Text(string(frames[0]), frames[2], hs))
+	}
+	return texts
+}
+
+// askOnceThere asks as soon as a responder is there.
+func (b *bench) askOnceThere(ctx context.Context, name, payload string, headers ...string) (m core.Message, err error) {
+	b.t.Helper()
+	eventually(b.t, "a responder is there", func() bool {
+		m, err = b.ask(ctx, name, payload, headers...)
+		f, ok := errors.AsType[*core.Fault](err)
+		return !ok || f.Code != core.FaultNotFound
+	})
+	return m, err
+}
+
+// A REP socket of libzmq that gives the correlation id back is a responder like
+// any other.
+func TestRequestToREP(t *testing.T) {
+	b := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
+	zmqtest.Python(t, `
+s = ctx.socket(zmq.REP)
+s.connect(arg[0])
+while True:
+    name, headers, payload = s.recv_multipart()
+    s.send_multipart([b"reply", headers, name + b" " + payload])
+`, b.address())
+	for i := range 3 {
+		m, err := b.askOnceThere(b.ctx, "x", fmt.Sprint(i), "k", "v")
+		if err != nil || string(m.Payload) != fmt.Sprint("x ", i) || header(m, "k") != "v" || m.Name != "reply" {
+			t.Errorf("got %s %s %v, %v", m.Name, m.Payload, m.Headers, err)
+		}
+	}
+}
+
+// A REP socket that answers with a payload alone answers nobody, and the log says why.
+func TestRequestToREPWithoutCorrelationID(t *testing.T) {
+	b := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
+	zmqtest.Python(t, `
+s = ctx.socket(zmq.REP)
+s.connect(arg[0])
+while True:
+    s.recv_multipart()
+    s.send(b"4")
+`, b.address())
+	ctx, cancel := context.WithCancel(b.ctx)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := b.askOnceThere(ctx, "x", "2+2")
+		ended <- err
+	}()
+	eventually(t, "it is told of", func() bool {
+		return len(b.log.Lines("level=WARN", "a reply cannot be read, and is left out", "no correlation-id")) == 1
+	})
+	if len(ended) > 0 {
+		t.Errorf("it is taken for the reply: %v", <-ended)
+	}
+	cancel()
+	fails(t, <-ended, core.FaultCanceled, "request to x")
+}
+
+// What libzmq's peers can send and nobody can read.
+func TestS_ZMQ_13(t *testing.T) {
+	for name, frames := range map[string][]string{
+		"a header line without a colon":    {"jobs", "a: b\nno header", "x"},
+		"a header frame that is not UTF-8": {"jobs", "a: \xff", "x"},
+		"a name that is not UTF-8":         {"jobs\xff", "", "x"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newService(t, foreign{}, queueBound)
+			s.says(host.Leave(), host.MaxAttempts(3))
+			s.begin()
+			far := s.far.(*foreignEnd)
+			far.s.Send(frames...)
+			s.put("next")
+			if d := s.Settlement(); d.Result != host.ResultReleased && d.Result != host.ResultDropped || d.Err == nil {
+				t.Errorf("settled as %v, %v", d.Result, d.Err)
+			}
+			servicetest.Expect(t, "runs", s.Ran(1), "jobs 1 next")
+			counters := s.Health().Endpoints[0].Subscriptions[0].Counters
+			if counters.Received != 2 || counters.Dropped != 1 {
+				t.Errorf("counters %+v", counters)
+			}
+			s.Stop()
+			s.codes(map[string]int{"L-DEC": 1})
+		})
+	}
+}
