@@ -1,6 +1,7 @@
 version: "2"
 run:
   timeout: 10m
+  build-tags: [integration]
 linters:
   default: none
   enable:
@@ -26,6 +27,10 @@ linters:
   settings:
     depguard:
       rules:
+        product:
+          files: ["!$test", "!**/internal/testkit/**", "!**/bench/**"]
+          deny:
+            - {pkg: github.com/longshore-go/longshore/internal/testkit, desc: product code must not import test kits}
         core:
           files: ["**/core/*.go", "!$test"]
           list-mode: strict
@@ -34,10 +39,13 @@ linters:
             - github.com/longshore-go/longshore/core
         plugins:
           files: ["**/plugins/**/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/longshore-go/longshore/internal/backoff
           deny:
-            - {pkg: github.com/longshore-go/longshore/host, desc: plugins import pluginapi and core only}
-            - {pkg: github.com/longshore-go/longshore/internal, desc: plugins import pluginapi and core only}
-            - {pkg: github.com/longshore-go/longshore/cmd, desc: plugins import pluginapi and core only}
+            - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core and internal/backoff"}
+            - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core and internal/backoff"}
+            - {pkg: github.com/longshore-go/longshore/cmd, desc: "plugins import only pluginapi, core and internal/backoff"}
         pluginapi:
           files: ["**/pluginapi/**/*.go", "!$test"]
           deny:

@@ -1,119 +1,125 @@
 # SPDX-License-Identifier: Apache-2.0
-# `make demo` and `make test` are all the set-up there is; `make help` lists the rest.
+# `make demo` and `make test` need only Go. `make help` lists the other targets.
 
 SHELL   := /bin/bash
 GO      ?= go
-NICE    ?= nice
 BIN     := bin
 TOOLS   := .cache/tools
 PROTO   := pluginapi/proto
 IMAGE   := $(PROTO)/image.binpb
 FUZZTIME ?= 15s
 
-# A library of the Pulsar transport brings C, which is left out of what is built
-# here, and which tests need not wait for a minute to be optimised. The race
-# detector alone needs it: with all else without, everything is compiled twice, not
-# three times.
+# Only the race detector needs cgo. Everything else is built without it, so all
+# other targets share their compiled packages.
 PURE := CGO_ENABLED=0
+# The Pulsar client in the integration tests has C code that is slow to optimise.
 export CGO_CFLAGS ?= -O0
-# A program with the race detector sleeps for a second at its end, for goroutines
-# that are about to race: tests leave none running.
+# A race-enabled program sleeps for a second at exit to catch late goroutines.
+# The tests leave none running.
 export GORACE ?= atexit_sleep_ms=0
 
 PROGRAMS := ./cmd/longshore ./plugins/pipe/longshore-transport-pipe ./plugins/file/longshore-transport-file ./plugins/zmq/longshore-transport-zmq ./plugins/mqtt/longshore-transport-mqtt ./plugins/pulsar/longshore-transport-pulsar
-# Modules of their own.
+# Examples that are separate Go modules.
 MODULES := examples/custom-transport examples/redis-transport
+
+# RACE is -race if cgo is enabled and a C compiler works. Set RACE= to turn it off.
+RACE ?= $(shell [ "$$($(GO) env CGO_ENABLED)" = 1 ] && $$($(GO) env CC) -E -include stdlib.h - </dev/null >/dev/null 2>&1 && echo -race)
+# `make lint` runs vet.
+GOTEST = $(if $(RACE),,env $(PURE)) $(GO) test $(RACE) -vet=off -timeout 20m
+NORACE = env $(PURE) $(GO) test -vet=off -timeout 20m
+# Leaving out packages without tests avoids compiling the benchmarks' client libraries.
+TESTED = $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## build the command and its transports into bin/
+build: ## build the CLI and the transport plugins into bin/
 	@mkdir -p $(BIN)
 	$(PURE) $(GO) build -o $(BIN)/ $(PROGRAMS)
 
 .PHONY: demo
-demo: build ## send real lines through real plugins: ack, retry, drop, panic, dead letter, a connection that is cut
+demo: build ## show acks, retries, dead letters and a reconnect on real plugins
 	$(BIN)/longshore demo
 
 .PHONY: test
-test: needs build ## all tests with the race detector, examples and their modules included
-	$(PURE) $(GO) vet ./...
-	$(GO) test -race -vet=off -timeout 20m ./...
-	@$(MAKE) -s -j3 -Otarget norace $(MODULES)
+test: ## run the tests that need only Go
+	$(if $(RACE),,@echo "Testing without the race detector, which needs cgo and a C compiler.")
+	$(GOTEST) $$($(TESTED))
+	cd examples/custom-transport && $(GOTEST) ./...
+	$(if $(RACE),./tools/select-tests.sh norace $(NORACE))
 
-# Side by side: most of what they take is waiting.
-.PHONY: norace $(MODULES)
-norace:
-	@$(PURE) GO="$(GO)" ./tools/norace.sh
-$(MODULES):
-	@echo "$(GO) test in $@"
-	@cd $@ && $(PURE) $(GO) vet ./... && $(GO) test -race -vet=off -timeout 10m ./...
+.PHONY: test-integration
+test-integration: needs ## install brokers and clients, then run the integration tests and make cards
+	./tools/select-tests.sh integration $(GOTEST) -tags integration
+	cd examples/redis-transport && $(GOTEST) -tags integration ./...
+	$(if $(RACE),./tools/select-tests.sh integration-norace $(NORACE) -tags integration)
+	@$(MAKE) --no-print-directory -o needs cards
 
 .PHONY: needs
-needs: ## what the tests need beside Go: built, or named; in CI it is installed
-	@./tools/needs.sh $(if $(CI),--install)
+needs: ## install the programs that integration tests need (uses apt-get and sudo)
+	@./tools/needs.sh
 
 .PHONY: cards
-cards: needs build ## try our transports from outside and write their cards to bin/cards/
+cards: needs build ## write a conformance report for each transport to bin/cards/
 	@mkdir -p $(BIN)/cards
-	$(PURE) $(GO) build -o $(BIN)/ ./internal/testkit/mosquitto/longshore-mqtt-outside ./internal/testkit/pulsarbroker/longshore-pulsar ./internal/testkit/pulsarbroker/longshore-pulsar-outside
+	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/mosquitto/longshore-mqtt-outside ./internal/testkit/pulsarbroker/longshore-pulsar ./internal/testkit/pulsarbroker/longshore-pulsar-outside
 	@./tools/cards.sh $(BIN)/cards
 
 .PHONY: check
-check: lint fresh vuln ## lint, generated files, protocol compatibility, known vulnerabilities
+check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## golangci-lint and buf lint
+lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## run golangci-lint (on integration tests too) and buf lint
 	$(PURE) $(TOOLS)/golangci-lint run ./...
 	@set -e; for m in $(MODULES); do (cd $$m && $(PURE) $(CURDIR)/$(TOOLS)/golangci-lint run -c $(CURDIR)/.golangci.yml ./...); done
 	$(TOOLS)/buf lint
 
 .PHONY: fresh
-fresh: $(TOOLS)/buf ## generated code is up to date (pages are compared by tests) and the protocol is compatible
+fresh: $(TOOLS)/buf ## check that generated code is current and the protocol is compatible
 	$(TOOLS)/buf breaking --against $(IMAGE)
 	@./tools/fresh.sh
 
 .PHONY: vuln
-vuln: $(TOOLS)/govulncheck ## known vulnerabilities, where the database can be reached
+vuln: $(TOOLS)/govulncheck ## run govulncheck, if its database is reachable
 	@./tools/vuln.sh
 
 .PHONY: generate
-generate: $(TOOLS)/buf build ## write generated code and pages again
+generate: $(TOOLS)/buf build ## regenerate protocol code, the schema and generated docs
 	$(PURE) $(TOOLS)/buf generate
 	$(PURE) $(GO) generate ./...
 
 .PHONY: image
-image: $(TOOLS)/buf ## accept the protocol as it is; needs an ADR
+image: $(TOOLS)/buf ## make the current protocol the baseline for compatibility checks
 	$(TOOLS)/buf build --exclude-source-info -o $(IMAGE)
 
 RUNS ?= 50
 
 .PHONY: soak
-soak: ## the suite RUNS times in a row on a correct plugin: not one case may fail
-	$(GO) test -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/testkit/liar
+soak: ## run the conformance suite RUNS times on a correct plugin to find flaky cases
+	$(GO) test -tags integration -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/testkit/liar
 
 .PHONY: soak-mqtt
-soak-mqtt: ## storms over MQTT: 100,000 messages, 50 cuts, 20 stops of the broker, 20 kills of the plugin each; prints what came twice
-	$(GO) test -count=1 -timeout 2h -v -run '^TestStormOverMQTT$$' ./test/e2e -soak
+soak-mqtt: needs ## send 100,000 messages over MQTT through disconnects, broker restarts and plugin crashes
+	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^TestStormOverMQTT$$' ./test/e2e -soak
 
 .PHONY: soak-pulsar
-soak-pulsar: ## storms over Pulsar: three hosts, 100,000 messages, 5 restarts of the broker, 20 kills of a plugin each; prints what came twice, and memory
-	$(GO) test -count=1 -timeout 2h -v -run '^TestStormOverPulsar$$' ./test/e2e -soak
+soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts and plugin crashes
+	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^TestStormOverPulsar$$' ./test/e2e -soak
 
 .PHONY: bench
-bench: ## hop, stream files, ZeroMQ, MQTT, Pulsar, handlers, waiting copies, idle subscriptions: ratios from interleaved runs, JSON beside the text
+bench: ## run the benchmarks (see docs/performance.md)
 	@mkdir -p $(BIN)
 	$(PURE) $(GO) build -o $(BIN)/ ./bench/... ./plugins/file/longshore-transport-file ./plugins/zmq/longshore-transport-zmq ./plugins/mqtt/longshore-transport-mqtt ./plugins/pulsar/longshore-transport-pulsar
 	$(BIN)/longshore-bench -json bench-hop.json
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME each
+fuzz: ## run each fuzz target for FUZZTIME
 	@./tools/fuzz.sh $(FUZZTIME)
 
 .PHONY: clean
-clean: ## remove what the targets made
+clean: ## remove build output
 	rm -rf $(BIN) .cache bench-*.json
 
 $(TOOLS)/golangci-lint: tools/go.sum

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# needs.sh [--install]: what the tests need beside Go, as Debian packages. It
-# names the command that installs what is missing, or runs it. Then it builds or
-# fetches what the tests need of other languages.
+# Installs the Debian packages that the integration tests need, builds the
+# SeaStreamer client and downloads Pulsar. Without apt-get it lists the missing
+# packages and fails.
 set -euo pipefail
 # At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
 rust=1.85
-# What Pulsar 4.0 runs on.
+# The oldest Java that runs Pulsar 4.0.
 java=17
 missing=()
 command -v redis-server >/dev/null || missing+=(redis-server)
@@ -23,20 +23,15 @@ has=$(java -version 2>&1 | sed -n 's/.* version "\([0-9]*\).*/\1/p') || has=0
 [ "${has:-0}" -ge "$java" ] || missing+=(default-jre-headless)
 command -v mvn >/dev/null || missing+=(maven)
 if [ ${#missing[@]} -gt 0 ]; then
-	if [ "${1:-}" != --install ]; then
-		echo "the tests need ${missing[*]}: run apt-get install ${missing[*]}" >&2
-		case " ${missing[*]} " in
-		*" cargo "*) echo "cargo must be $rust or newer: cargo-web on Debian 12, or https://rustup.rs" >&2 ;;
-		esac
-		case " ${missing[*]} " in
-		*" default-jre-headless "*) echo "Java must be $java or newer: openjdk-$java-jre-headless where the default is older" >&2 ;;
-		esac
+	echo "the integration tests need these Debian packages: ${missing[*]}" >&2
+	if ! command -v apt-get >/dev/null; then
+		echo "apt-get not found: install their equivalents (cargo $rust or newer, Java $java or newer)" >&2
 		exit 1
 	fi
 	sudo=()
 	[ "$(id -u)" = 0 ] || sudo=(sudo)
 	export DEBIAN_FRONTEND=noninteractive
-	# A service that the package would start is not ours: tests start their own.
+	# Keep the packages from starting their services: tests start their own brokers.
 	policy=/usr/sbin/policy-rc.d
 	ours=0
 	if [ ! -e "$policy" ]; then
@@ -50,7 +45,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 	if dpkg --compare-versions "$candidate" lt "$rust"; then
 		missing=("${missing[@]/#cargo/cargo-web}")
 	fi
-	# Its versions are as 2:1.17-74.
+	# Its versions look like 2:1.17-74.
 	candidate=$(apt-cache policy default-jre-headless | sed -n 's/^  Candidate: .*:1\.\([0-9]*\).*/\1/p')
 	if [ "${candidate:-0}" -lt "$java" ]; then
 		missing=("${missing[@]/#default-jre-headless/openjdk-$java-jre-headless}")
@@ -59,7 +54,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 	"${sudo[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 	for service in redis-server mosquitto; do
 		case " ${missing[*]} " in
-		# Nor is it ours at the next start of this machine.
+		# Do not start newly installed brokers at boot either.
 		*" $service "*) "${sudo[@]}" systemctl disable --quiet "$service" 2>/dev/null || true ;;
 		esac
 	done

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# pulsar.sh: fetches the jars of a Pulsar broker through Maven, once for each
-# version of internal/testkit/pulsarbroker/pom.xml, outside the checkout (the kit finds
-# them there), and prints their folder. Beside them it keeps an archive of the
-# classes that a broker loads, made anew for another Java.
+# Downloads a Pulsar broker's jars with Maven and prints their directory. They
+# are cached outside the checkout, keyed by internal/testkit/pulsarbroker/pom.xml.
+# A class data archive beside them speeds up broker startup. It is rebuilt when
+# the Java version changes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C
@@ -28,7 +28,7 @@ if [ ! -d "$folder/jars" ]; then
 		echo "trying again" >&2
 	done
 	mkdir -p "$folder"
-	# Who comes second has the same jars, and drops its own.
+	# A concurrent run may have stored the same jars already.
 	[ -d "$folder/jars" ] || mv "$build/jars" "$folder/jars"
 	echo "fetched Pulsar in $((SECONDS - start)) s" >&2
 fi
@@ -36,7 +36,7 @@ java=$(java -version 2>&1)
 if [ "$(cat "$folder/java" 2>/dev/null)" != "$java" ] || [ ! -f "$folder/classes.jsa" ]; then
 	[ -n "$build" ] || build=$(mktemp -d "$cache/build.XXXXXX")
 	echo "archiving the classes of Pulsar, about 30 s on two cores" >&2
-	if CGO_ENABLED=0 "${GO:-go}" run ./internal/testkit/pulsarbroker/longshore-pulsar -archive "$build/classes.jsa" >&2 && [ -f "$build/classes.jsa" ]; then
+	if CGO_ENABLED=0 "${GO:-go}" run -tags integration ./internal/testkit/pulsarbroker/longshore-pulsar -archive "$build/classes.jsa" >&2 && [ -f "$build/classes.jsa" ]; then
 		mv "$build/classes.jsa" "$folder/classes.jsa"
 		printf '%s\n' "$java" >"$build/java"
 		mv "$build/java" "$folder/java"

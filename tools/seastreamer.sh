@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# seastreamer.sh: builds the SeaStreamer client for tests of interoperability,
-# once for each version of its sources, outside the checkout (Build in
-# internal/testkit/interop finds it there), and prints its path.
+# Builds the SeaStreamer client for interoperability tests and prints its path.
+# The binary is cached outside the checkout, keyed by its sources, where
+# interop.Program finds it.
 set -euo pipefail
 cd "$(dirname "$0")/../internal/testkit/interop/seastreamer"
 export LC_ALL=C

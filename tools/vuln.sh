@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Runs govulncheck where its database can be reached, and says so where not.
+# Runs govulncheck. An unreachable database is reported but is not a failure.
 set -uo pipefail
 cd "$(dirname "$0")/.."
 out=$(.cache/tools/govulncheck ./... 2>&1)
