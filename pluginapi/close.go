@@ -158,7 +158,7 @@ func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, 
 			// The limit came first: what is missing is unknown, and the next life
 			// needs the resume bytes all the more.
 			if !killed {
-				s.log.Warn("the endpoint was closed at its limit, before everything was flushed")
+				s.log.Warn("close timed out before everything was flushed")
 			}
 			return a.resume, nil
 		}
@@ -179,7 +179,7 @@ func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, 
 	case a := <-done:
 		return answered(a)
 	case <-last.C:
-		return nil, newFault(core.FaultTimeout, "close: the transport does not return from Close")
+		return nil, newFault(core.FaultTimeout, "close: the transport's Close did not return")
 	}
 }
 
@@ -245,7 +245,7 @@ func (s *server) Request(ctx context.Context, r *transportpb.RequestRequest) (*t
 	}
 	requester, ok := conn.(Requester)
 	if !ok || !d.spec.Requests {
-		return nil, newFault(core.FaultUnsupported, "request: transport %s has no requests", d.spec.Name)
+		return nil, newFault(core.FaultUnsupported, "request: transport %s does not support requests", d.spec.Name)
 	}
 	out := outgoing(r.GetOutgoing())
 	check := publishCheck{spec: &d.spec, good: &s.goodOptions}

@@ -227,7 +227,7 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// L-06: a message over the limit is one error on that message; the stream stays.
+// A message over the limit is one error on that message; the stream stays.
 func TestTooLargeAndUnreadableMessages(t *testing.T) {
 	big := make([]byte, frame.MaxPayload-5)
 	for _, tc := range []struct {
@@ -309,8 +309,8 @@ func TestCountsNeedAttempts(t *testing.T) {
 	st.credit(10, 1<<20)
 	st.wait("Ended", func() bool { return len(st.ended) == 1 })
 	want := []core.Diagnostic{{
-		Path: "deliveries.attempt", Message: "is 0 and profile 0 says that the source counts",
-		Fix: "set Attempt, the first delivery is 1, or leave Counts at CountNone",
+		Path: "deliveries.attempt", Message: "is 0, but profile 0 declares a delivery count",
+		Fix: "set Attempt, starting at 1, or leave Counts at CountNone",
 	}}
 	if d := cmp.Diff(want, convert.ToFault(st.ended[0].GetFault()).Diagnostics); d != "" {
 		t.Errorf("ended with (-want +got):\n%s", d)

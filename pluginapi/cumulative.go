@@ -9,17 +9,20 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Cumulative lets deliveries of a source with cumulative acks be acked in any
-// order: an ack is accepted at once, and the source is told as far as everything
-// before is acked, within each scope. A released delivery pins the mark of its
-// scope: nothing at or behind it is acked any more, so it comes back as the
-// source's Unsettled says. The pin lasts until the scope is void or the
-// subscription seeks.
+// Cumulative wraps a subscription whose source has cumulative acks, so that
+// deliveries can be acked in any order. Each ack is accepted immediately. The
+// source is acked up to the last delivery in the scope that has no unacked delivery
+// before it.
+//
+// A released delivery stops that position from advancing: neither it nor any later
+// delivery in its scope is acked, and the source's Unsettled capability decides how
+// they are redelivered. This lasts until the scope is voided or the subscription
+// seeks.
 //
 // # Caveats
 //
-// Handles must be comparable, and Receive must return the deliveries of a scope
-// in the order of the source.
+// Handles must be comparable, and Receive must return the deliveries of a scope in
+// source order.
 func Cumulative(sub Subscription) Subscription {
 	return &cumulative{sub: sub, inner: powersOf(sub), scopes: make(map[string]*mark), open: make(map[any]*markNode)}
 }

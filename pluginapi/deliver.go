@@ -69,12 +69,12 @@ func (r *receiver) fit(d *Delivery) *core.Fault {
 			fmt.Sprintf("is %d: there are %d profiles", d.Profile, len(x.profiles)), "use an index into Profiles")
 	}
 	if !utf8.ValidString(d.Scope) {
-		return breach(x.where, "deliveries.scope", fmt.Sprintf("%q is not UTF-8", d.Scope), "use text")
+		return breach(x.where, "deliveries.scope", fmt.Sprintf("%q is not UTF-8", d.Scope), "use a UTF-8 string")
 	}
 	aside := len(d.Message.Name) + len(d.Scope) + len(d.Identity) + len(d.Position) + len(d.Carry)
 	if aside > maxAside {
 		return breach(x.where, "deliveries",
-			fmt.Sprintf("one has %d bytes of name, scope, identity, position and carry: the limit is %d", aside, maxAside),
+			fmt.Sprintf("include one with %d bytes of name, scope, identity, position and carry: the limit is %d", aside, maxAside),
 			"keep them short")
 	}
 	switch counts := x.profiles[d.Profile].Counts == core.CountNative; {
@@ -82,8 +82,8 @@ func (r *receiver) fit(d *Delivery) *core.Fault {
 		d.Attempt = 0
 	case d.Attempt == 0: // no cap would ever apply
 		return breach(x.where, "deliveries.attempt",
-			fmt.Sprintf("is 0 and profile %d says that the source counts", d.Profile),
-			"set Attempt, the first delivery is 1, or leave Counts at CountNone")
+			fmt.Sprintf("is 0, but profile %d declares a delivery count", d.Profile),
+			"set Attempt, starting at 1, or leave Counts at CountNone")
 	}
 	r.readable(d)
 	return nil
@@ -253,7 +253,7 @@ func matcher(where string, v *Void) (func(handle any, scope string) bool, *core.
 	for _, h := range v.Handles {
 		if !reflect.ValueOf(h).Comparable() {
 			return nil, breach(where, "voids.handles", fmt.Sprintf("holds a %T, which cannot be compared", h),
-				"make handles pointers, numbers or texts, or void by scope")
+				"use pointers, numbers or strings as handles, or void by scope")
 		}
 		set[h] = struct{}{}
 	}

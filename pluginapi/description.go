@@ -23,7 +23,7 @@ func describe(log *slog.Logger, t Transport) (*description, error) {
 		return nil, f
 	}
 	if spec.Name == "" {
-		return nil, breach("Describe", "name", "is empty", "give the transport's name, as in longshore-transport-<name>")
+		return nil, breach("Describe", "name", "is empty", "set Spec.Name to the <name> in longshore-transport-<name>")
 	}
 	where := "Describe of transport " + spec.Name
 	if f := crowd(where, "ceilings", len(spec.Ceilings)); f != nil {
@@ -35,7 +35,7 @@ func describe(log *slog.Logger, t Transport) (*description, error) {
 		}
 	}
 	if path, what := badPublishing(spec.Publishing); path != "" {
-		return nil, breach(where, "publishing."+path, what, "give 0 where there is no limit")
+		return nil, breach(where, "publishing."+path, what, "use 0 for no limit")
 	}
 	return &description{spec: spec}, nil
 }
@@ -64,11 +64,11 @@ func (d *description) message() *transportpb.DescribeResponse {
 // powers checks that a connection has the powers that the Spec announces.
 func (d *description) powers(conn Conn) *core.Fault {
 	if _, ok := conn.(Requester); d.spec.Requests && !ok {
-		return breach("Connect", "requests", "is announced and the Conn is no Requester",
+		return breach("Connect", "requests", "is declared, but the Conn does not implement Requester",
 			"implement Request or leave Spec.Requests false")
 	}
 	if _, ok := conn.(LinkReporter); d.spec.LinkStates && !ok {
-		return breach("Connect", "link_states", "is announced and the Conn is no LinkReporter",
+		return breach("Connect", "link_states", "is declared, but the Conn does not implement LinkReporter",
 			"implement ReportLink or leave Spec.LinkStates false")
 	}
 	return nil

@@ -1,75 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pluginapi is the contract with authors of transports, and the SDK
-// that serves a transport as a plugin.
+// Package pluginapi is the SDK for writing transport plugins.
 //
-// A transport is three interfaces that return each other: [Transport] is
-// configured to an [Endpoint], which connects to a [Conn], which opens
-// [Subscription] values. [Serve] is the whole main of a plugin. What a transport
-// can do is data: a [Spec] for all of it, capability sets for each subscription,
-// a core.Publishing for each destination; the host plans by them and never asks
-// for more.
+// A [Transport] is configured into an [Endpoint], which connects to give a [Conn],
+// which opens each [Subscription]. Pass the Transport to [Serve] in main.
+//
+// A transport declares its capabilities as data: a [Spec] for the whole transport,
+// [core.Capabilities] for each subscription and [core.Publishing] for each
+// destination. The host plans acks and retries from them and never requests
+// anything else. See docs/writing-a-transport.md for a tutorial.
 //
 // # Lifecycle
 //
-//  1. Describe: says what the transport is. No I/O, any number of times, the
-//     same answer every time.
-//  2. Configure: binds settings, which fit the schema already. No I/O, once.
-//  3. Inspect: sees all registrations and destinations of the endpoint at once
-//     and answers what each can do, and what is refused. No I/O, any number of
-//     times.
-//  4. Connect: opens the endpoint's connections, with what the last life handed
-//     over. Once, again only after it failed.
-//  5. Subscribe, Publish, Request: work. One Receive and one Settle run beside
-//     each other on each subscription; Publish is one call at a time for the
-//     endpoint.
-//  6. Subscription.Close: after a stop, when the last verdicts are carried out.
-//     Also when the host is gone; nothing was settled then.
-//  7. Conn.Close: ends intake, flushes accepted publishes and given verdicts
-//     within its context, and hands over what the next life needs.
+//  1. Describe returns the same Spec on every call. No I/O.
+//  2. Configure receives settings that already match the schema. Called once. No
+//     I/O.
+//  3. Inspect reports capabilities and configuration errors for all registrations
+//     and destinations. May be repeated. No I/O.
+//  4. Connect opens connections, given the previous process's resume state.
+//     Repeated only after a failure.
+//  5. Subscribe, Publish and Request handle traffic. Each subscription runs one
+//     Receive and one Settle concurrently. Each endpoint runs one Publish at a
+//     time.
+//  6. Subscription.Close follows the last verdicts at shutdown. If the host exits,
+//     it is called without further verdicts.
+//  7. Conn.Close stops receiving, flushes accepted publishes and verdicts within
+//     its context, and returns resume state.
 //
-// The SDK keeps this order and answers a call out of order by itself.
+// The SDK rejects out-of-order calls before they reach the transport.
 //
 // # What the SDK does
 //
-// Ids, credit, frames and receipts never reach an author. A [Delivery] carries a
-// Handle, any value, that comes back in its [Verdict]; Receive is told its
-// [Room]; Publish gets messages and one function to call for each. Options and
-// settings are checked against their schemas before the transport sees them,
-// verdicts against the delivery's profile, messages against the limits of
-// protocol and destination. What a transport says of itself is checked too: a
-// subscription that promises more than its Inspect did is ended with a fault
-// that names the field. A panic in any of these calls ends what it belongs to,
-// not the process.
+// The SDK handles delivery ids, flow control and framing. A [Delivery] has a Handle
+// of your choice that is returned in its [Verdict], and [Room] tells Receive how
+// much to return. Deliveries are batched into frames automatically, so Receive may
+// return one at a time.
 //
-// Deliveries that come while others are on their way to the host share the next
-// frame, so Receive may as well return them one at a time.
+// The SDK validates settings and options against their schemas, verdicts against
+// the delivery's profile, and messages against protocol and destination limits. A
+// subscription that declares more than Inspect did ends with a fault naming the
+// field. A panic in a call from the SDK fails that call or stream, not the process.
 //
 // # Errors
 //
-// Return a [Fault] where the host shall decide by its class: Transient says that
-// trying again can help, Diagnostics point at fields. Any other error becomes an
-// internal fault with its text. Texts are for people, nothing decides by them.
+// Return a [Fault] to classify an error: Transient means that a retry may succeed,
+// and Diagnostics identify invalid fields. Other errors become internal faults with
+// the same message. The host never interprets message text.
 //
 // # Caveats
 //
-// Whatever a call returned or was given stays as it is: payloads and headers
-// that Receive returned may be read at any later time, so they come out of
-// buffers that are not used again before the [Memory] of their [Batch] is
-// released, if it names one. The slices of a Batch themselves may be used again
-// in the next Receive. The bytes of messages that Publish is given
-// (payload, header values, Carry, Options) are valid until their done is called,
-// and not after: what is kept longer must be cloned. Their strings may be kept.
+// Do not modify data passed to or returned from a call. Payloads and headers
+// returned by Receive may be read at any later time. Reuse their buffers only after
+// the batch's [Memory], if any, is released. The slices of the [Batch] itself may
+// be reused in the next Receive.
 //
-// Receive is called with a Room of 0 messages while the window is used up, so
-// that voids, reports and the end come through; it is cancelled and called
-// again when there is room. Every blocking call gets a context: one that is not
-// looked at within five seconds of its end is left behind with an error in the
-// log, and what it returns later is lost.
+// The payload, header values, Carry and Options passed to Publish are valid only
+// until done is called. Clone them to keep them. Strings may be kept.
 //
-// Handles that appear in a [Void], or that [Held] and [Cumulative] see, must be
-// comparable.
+// While the flow-control window is full, Receive is called with a Room of 0
+// messages so that it can still return voids, reports or an error. That call is
+// canceled and repeated when there is room.
 //
-// A panic on a goroutine of the transport's own ends the process; the host
-// starts it again.
+// A call that has not returned five seconds after its context is done is abandoned.
+// The SDK logs an error and discards its result.
+//
+// Handles used with [Void], [Held] or [Cumulative] must be comparable.
+//
+// A panic on a goroutine that the transport started terminates the process, and the
+// host restarts it.
 package pluginapi

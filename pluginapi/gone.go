@@ -7,7 +7,7 @@ import "context"
 // hostGone marks the context of a Close that no host has asked for.
 type hostGone struct{}
 
-// HostGone reports whether the context of a [Conn]'s Close says that the host is
-// gone without having closed the endpoint. A transport whose peers can be told
-// that somebody is missing tells them then; it flushes all the same.
+// HostGone reports whether [Conn.Close] was called with ctx because the host exited
+// without closing the endpoint. A transport can use it to notify peers of an
+// unclean disconnect. It must still flush.
 func HostGone(ctx context.Context) bool { return ctx.Value(hostGone{}) != nil }

@@ -121,7 +121,7 @@ func (h *held) handBack(ctx context.Context, due []*hold) {
 func (h *held) again(x *hold, r Result) {
 	_, fault := settleStatus(r)
 	if fault == nil {
-		fault = newFault(core.FaultUnsupported, "requeue: the source does not take it")
+		fault = newFault(core.FaultUnsupported, "requeue: the source rejected the request")
 	}
 	h.reports = append(h.reports, Report{Fault: fault})
 	if len(h.reports) > maxSignals {

@@ -13,12 +13,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// DefaultMaxHeld is how many deliveries [Held] accepts at a time by default.
+// DefaultMaxHeld is the default number of delayed requeues that [Held] accepts at a
+// time.
 const DefaultMaxHeld = 10_000
 
-// HeldCapabilities returns what a subscription whose deliveries have c can do
-// under [Held], for Inspect: a requeue at once becomes a delayed one. A hold of
-// the source bounds the delay.
+// HeldCapabilities returns the capabilities that c becomes under [Held], for use in
+// Inspect. An immediate requeue becomes a delayed one, limited by the source's
+// MaxHold.
 func HeldCapabilities(c core.Capabilities) core.Capabilities {
 	if c.Requeue == core.RequeueNow {
 		c.Requeue, c.MaxDelay = core.RequeueDelayed, c.MaxHold
@@ -26,25 +27,26 @@ func HeldCapabilities(c core.Capabilities) core.Capabilities {
 	return c
 }
 
-// Held turns the requeue at once of sub into a delayed one: the delivery stays
-// unsettled at the source and in the plugin until its delay is over, and is
-// handed back then, in the order of the due times. The profiles of sub are the
-// source's own: those with RequeueNow become delayed, those that cannot be
-// handed back stay as they are, and one that says RequeueDelayed is a breach of
-// the contract when the subscription opens. Verdicts are accepted, and
-// their credit returns, as long as less than maxHeld are held (0 =
-// DefaultMaxHeld); those beyond it are held all the same and accepted as others
-// leave.
+// Held adds delayed requeues to a subscription that can only requeue immediately. A
+// delayed delivery stays unacked at the source until it is due. Deliveries are
+// requeued in order of due time.
 //
-// A [Holder] is told what is held.
+// sub must report the source's own profiles. RequeueNow becomes RequeueDelayed, and
+// profiles without requeue are unchanged. A profile that already has RequeueDelayed
+// makes the subscription fail to open.
 //
-// Close hands nothing back: what is held stays unsettled, and the source's
-// Unsettled says what becomes of it, as after a crash. A [Finisher] is told of it.
+// While fewer than maxHeld deliveries are waiting, a requeue is accepted and
+// returns its credit immediately. Further requeues are also held, but are accepted
+// only as others leave. A maxHeld of 0 means [DefaultMaxHeld]. A sub that
+// implements [Holder] is notified of held deliveries.
+//
+// Close requeues nothing. As after a crash, the source's Unsettled capability
+// decides what happens to held deliveries. A [Finisher] receives their handles.
 //
 // # Caveats
 //
-// Handles must be comparable. Wrap nothing else around the result: the SDK would
-// not see that it is a Held one.
+// Handles must be comparable. Held must be the outermost wrapper, or the SDK will
+// not recognize it.
 func Held(sub Subscription, maxHeld int) Subscription {
 	if maxHeld <= 0 {
 		maxHeld = DefaultMaxHeld
@@ -126,8 +128,8 @@ func (h *held) misfit(where string) *core.Fault {
 	h.mu.Unlock()
 	switch {
 	case i >= 0:
-		return breach(where, fmt.Sprintf("profiles[%d].requeue", i), "is delayed without Held already",
-			"let the wrapped subscription say RequeueNow and announce HeldCapabilities of it, or leave Held out")
+		return breach(where, fmt.Sprintf("profiles[%d].requeue", i), "is already delayed without Held",
+			"report RequeueNow from the wrapped subscription and declare its HeldCapabilities, or remove Held")
 	case h.inner.misfit != nil:
 		return h.inner.misfit(where)
 	}

@@ -35,7 +35,7 @@ func (s *server) Inspect(ctx context.Context, r *transportpb.InspectRequest) (*t
 	case closed:
 		return nil, closedFault("inspect")
 	case endpoint == nil:
-		return nil, misuse("inspect", "configure comes before it")
+		return nil, misuse("inspect", "call configure first")
 	}
 	q := newInquiry(d, r)
 	var in Inspection
@@ -206,11 +206,11 @@ type inspectionCheck struct {
 func (c *inspectionCheck) check(u Usage, in Inspection) *core.Fault {
 	if len(in.Registrations) != len(u.Registrations) {
 		return breach(c.where, "registrations",
-			fmt.Sprintf("has %d entries for %d", len(in.Registrations), len(u.Registrations)), "answer index by index")
+			fmt.Sprintf("has %d entries, want %d", len(in.Registrations), len(u.Registrations)), "return one report per registration, in order")
 	}
 	if len(in.Destinations) != len(u.Destinations) {
 		return breach(c.where, "destinations",
-			fmt.Sprintf("has %d entries for %d", len(in.Destinations), len(u.Destinations)), "answer index by index")
+			fmt.Sprintf("has %d entries, want %d", len(in.Destinations), len(u.Destinations)), "return one report per destination, in order")
 	}
 	if f := c.findings("findings", in.Findings); f != nil {
 		return f
@@ -230,7 +230,7 @@ func (c *inspectionCheck) check(u Usage, in Inspection) *core.Fault {
 
 func (c *inspectionCheck) registration(path string, regs int, r *RegistrationReport) *core.Fault {
 	if len(r.Profiles) == 0 && !refused(r.Findings) {
-		return breach(c.where, path+".profiles", "is empty", "name at least one capability set, or refuse with a finding")
+		return breach(c.where, path+".profiles", "is empty", "return at least one capability set, or a finding that rejects the registration")
 	}
 	if f := crowd(c.where, path+".profiles", len(r.Profiles)); f != nil {
 		return f
@@ -257,18 +257,18 @@ func profileBreach(where, path string, p core.Capabilities, tops []core.Capabili
 		return nil
 	}
 	if field == "" {
-		return breach(where, path, "lies within no "+top+": there is none", "announce one")
+		return breach(where, path, "matches no "+top+": none is declared", "declare one")
 	}
-	return breach(where, path+"."+field, "is wider than every "+top, "announce it there, or narrow it here")
+	return breach(where, path+"."+field, "is wider than every "+top, "declare it there, or narrow it here")
 }
 
 func (c *inspectionCheck) target(path string, regs int, t *TargetReport) *core.Fault {
 	if field, what := badPublishing(t.Publishing); field != "" {
-		return breach(c.where, path+".publishing."+field, what, "give 0 where there is no limit")
+		return breach(c.where, path+".publishing."+field, what, "use 0 for no limit")
 	}
 	if field := publishesMore(t.Publishing, c.spec.Publishing); field != "" && !refused(t.Findings) {
-		return breach(c.where, path+".publishing."+field, "is wider than what Describe said",
-			"announce it in Spec.Publishing, or narrow it here")
+		return breach(c.where, path+".publishing."+field, "is wider than Describe declared",
+			"declare it in Spec.Publishing, or narrow it here")
 	}
 	if f := c.ids(path+".returns_to", regs, t.ReturnsTo); f != nil {
 		return f
@@ -278,8 +278,8 @@ func (c *inspectionCheck) target(path string, regs int, t *TargetReport) *core.F
 	}
 	for _, id := range t.Exactly {
 		if !slices.Contains(t.ReturnsTo, id) {
-			return breach(c.where, path+".exactly", fmt.Sprintf("names registration %d, returns_to does not", id),
-				"exactly is a part of returns_to")
+			return breach(c.where, path+".exactly", fmt.Sprintf("lists registration %d, which is not in returns_to", id),
+				"make exactly a subset of returns_to")
 		}
 	}
 	return c.findings(path+".findings", t.Findings)
@@ -289,7 +289,7 @@ func (c *inspectionCheck) ids(path string, regs int, ids []uint32) *core.Fault {
 	for i, id := range ids {
 		if int(id) >= regs {
 			return breach(c.where, fmt.Sprintf("%s[%d]", path, i), fmt.Sprintf("is %d: there are %d registrations", id, regs),
-				"use the ids that Usage gives")
+				"use the ids from Usage")
 		}
 	}
 	return nil
@@ -298,7 +298,7 @@ func (c *inspectionCheck) ids(path string, regs int, ids []uint32) *core.Fault {
 func (c *inspectionCheck) findings(path string, fs []Finding) *core.Fault {
 	for i, f := range fs {
 		if f.Message == "" {
-			return breach(c.where, fmt.Sprintf("%s[%d].message", path, i), "is empty", "say what is wrong")
+			return breach(c.where, fmt.Sprintf("%s[%d].message", path, i), "is empty", "describe the problem")
 		}
 	}
 	return nil

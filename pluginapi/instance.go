@@ -9,25 +9,23 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// Instance is one life of a transport, ready to be called by a host: what Serve
-// puts behind a socket and package inproc behind plain calls. Authors of
-// transports need neither it nor its methods, and only this module can use what
-// they return.
+// Instance is a running transport that a host can call. [Serve] exposes it on a
+// socket, and package inproc calls it directly. Transport authors do not need it;
+// its methods return types internal to this module.
 type Instance struct{ server *server }
 
-// NewInstance returns a life of t that logs to logger and passes on stdio. Both
-// may be nil.
+// NewInstance returns an instance of t that uses logger and stdio. Either may be
+// nil.
 func NewInstance(t Transport, logger *slog.Logger, stdio *Stdio) *Instance {
 	return &Instance{server: newServer(t, serverOptions{Logger: logger, Stdio: stdio})}
 }
 
-// Server returns what the host calls.
+// Server returns the protocol server that the host calls.
 func (i *Instance) Server() link.Server { return i.server }
 
-// Abandon tells the transport that its host is gone: nothing is received any
-// more, no verdict is carried out, accepted publishes are flushed within ctx and
-// the connection is closed. A Close that looks at its context has some time
-// beyond that to return.
+// Abandon shuts the transport down after the host has exited. It stops receiving
+// and settling, flushes accepted publishes within ctx and closes the connection.
+// Close has a short grace period to return after ctx is done.
 func (i *Instance) Abandon(ctx context.Context) {
 	i.server.abandonWithin(ctx, i.server.options.AuthorLimit)
 }

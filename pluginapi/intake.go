@@ -61,7 +61,7 @@ func (x *subscription) stopIntake() {
 	}
 	x.stopped = true
 	x.limit = time.AfterFunc(x.server.options.AuthorLimit, func() {
-		x.end(newFault(core.FaultTimeout, "transport does not return from Receive"))
+		x.end(newFault(core.FaultTimeout, "transport did not return from Receive"))
 	})
 	if x.recall != nil {
 		x.recall()
@@ -95,7 +95,7 @@ func (x *subscription) queue(runs []frame.VerdictRun) *core.Fault {
 	defer x.mu.Unlock()
 	if len(x.runs)+len(runs) > maxVerdictRuns {
 		return newFault(core.FaultExhausted,
-			"%d verdict runs wait on the subscription: send no more verdicts than there are deliveries", len(x.runs))
+			"%d verdict runs are pending on the subscription: send no more verdicts than there are deliveries", len(x.runs))
 	}
 	from := len(x.runs)
 	x.runs = append(x.runs, runs...)
@@ -120,7 +120,7 @@ func (x *subscription) queueSeek(p *transportpb.Seek) *core.Fault {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if len(x.seeks) >= maxSeeks {
-		return newFault(core.FaultExhausted, "%d seeks wait on the subscription: wait for their answers", len(x.seeks))
+		return newFault(core.FaultExhausted, "%d seeks are pending on the subscription: wait for their responses", len(x.seeks))
 	}
 	x.seeks = append(x.seeks, asked{position(p), x.queued})
 	if x.recall != nil {

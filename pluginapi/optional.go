@@ -8,56 +8,57 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Releaser is a Subscription that is told when deliveries are released: nothing
-// goes to the source, and no verdict follows. Most transports need not know.
-// Release runs in order with Settle, on the same goroutine, and does not block.
+// Releaser is a [Subscription] that is notified of released deliveries. A release
+// sends nothing to the source, and no verdict follows it. Most transports do not
+// need this. Release is called in order with Settle, on the same goroutine, and
+// must not block.
 type Releaser interface {
 	Release(handles []any)
 }
 
-// LateAcker is a Subscription whose source still takes an ack by identity after
-// the delivery became void, as after an ack timeout. AckLate runs in order with
-// Settle, on the same goroutine, and answers ResultDone or ResultStale for each
-// handle.
+// LateAcker is a [Subscription] whose source accepts an ack by message identity
+// after the delivery was voided, for example after an ack timeout. AckLate is
+// called in order with Settle, on the same goroutine. It returns ResultDone or
+// ResultStale for each handle.
 type LateAcker interface {
 	AckLate(ctx context.Context, handles []any) []Result
 }
 
-// IntakeStopper is a Subscription that is told that no Receive follows: the host
-// has stopped or half-closed the stream or is gone, the endpoint closes, or
-// Receive itself has ended the subscription. StopIntake is called at most once,
-// by the goroutine that calls Receive and after its last Receive has returned.
-// Where the host is there still, it comes before the host learns that the
-// subscription has ended, so Settle may run beside it and may be called behind
-// it. What the last Receive returned has been passed on by then, or stays
-// unsettled. It does not block.
+// IntakeStopper is a [Subscription] that is notified when Receive will not be
+// called again. That happens when the host stops or half-closes the stream, the
+// host exits, the endpoint closes, or Receive ends the subscription.
 //
-// A Subscription whose Receive does not return within the SDK's limit is closed
-// without it.
+// StopIntake is called at most once, on the Receive goroutine, after the last
+// Receive has returned. By then the last batch has been sent to the host or stays
+// unsettled. A running host learns that the subscription ended only afterwards, so
+// Settle may be called during or after StopIntake. StopIntake must not block.
+//
+// It is not called if Receive fails to return within the SDK's timeout.
 type IntakeStopper interface {
 	StopIntake()
 }
 
-// Finisher is a Subscription that is told that its stream ends in order: the
-// host has half-closed it, and all its verdicts were carried out. What has had
-// neither a verdict nor a release by then, in the host's hands or on the way to
-// it, no handler has begun, or one has put it off. A source that counts need not
-// count it; anything else is a delivery like others. held are the handles of
-// what [Held] has taken a delayed requeue of and not handed back: they have had
-// their verdict, though Settle was not called.
+// Finisher is a [Subscription] that is notified of a graceful shutdown: the host
+// has half-closed the stream and all its verdicts have been applied.
 //
-// Finish is called at most once, behind the last Receive and Settle and before
-// Close, and ctx bounds it. It is not called where the stream was cancelled, the
-// host is gone, the endpoint was closed under the stream, or a call of the
-// subscription did not return within the SDK's limit.
+// At that point, a delivery with neither a verdict nor a release never reached a
+// handler, or its handler postponed it. A source that counts deliveries need not
+// count these; all others count as usual. held lists the handles whose delayed
+// requeue is still waiting in [Held]. They do have a verdict, although Settle has
+// not seen it.
+//
+// Finish is called at most once, after the last Receive and Settle and before
+// Close, and must return when ctx is done. It is not called if the stream was
+// canceled, the host exited, the endpoint closed first, or a call on the
+// subscription failed to return within the SDK's timeout.
 type Finisher interface {
 	Finish(ctx context.Context, held []any)
 }
 
-// Holder is a Subscription that is told which deliveries [Held] has taken a delayed
-// requeue of: it comes when the delay is over, so a timer of the source that counts
-// for unsettled deliveries need not count until then. Hold runs in order with Settle,
-// on the same goroutine, and does not block.
+// Holder is a [Subscription] that is notified when [Held] starts delaying a
+// requeue. The requeue follows when the delay expires, so the transport can suspend
+// its ack timeout until then. Hold is called in order with Settle, on the same
+// goroutine, and must not block.
 type Holder interface {
 	Hold(handles []any)
 }

@@ -77,7 +77,7 @@ func (c *publishCall) receipt(life uint64, i int, r Receipt) {
 		first := p.double == 1
 		p.mu.Unlock()
 		if first {
-			p.log.Warn("transport called done for a message that has its receipt, or that there is not; it is ignored", "index", i)
+			p.log.Warn("transport called done twice or with an invalid index; ignoring the call", "index", i)
 		}
 		return
 	}

@@ -74,7 +74,7 @@ func (s *server) Publish(stream link.ServerPublishStream) error {
 		if closed {
 			return closedFault("publish")
 		}
-		return misuse("publish", "the endpoint's publish stream is open already")
+		return misuse("publish", "the endpoint's publish stream is already open")
 	}
 	s.publish = p
 	s.mu.Unlock()
@@ -110,7 +110,7 @@ func (p *publisher) run() error {
 	select {
 	case <-handed:
 	case <-limit.C:
-		p.log.Error("transport does not return from Publish; it is left behind")
+		p.log.Error("transport did not return from Publish; abandoning the call")
 	}
 	if double > 0 {
 		p.log.Warn("transport called done more than once for a message", "calls", double)
@@ -351,7 +351,7 @@ func (p *publisher) settleAll() {
 	for call := range p.calls {
 		// The transport may still look at the messages: nothing of the call is
 		// used again.
-		p.giveUp(call, frame.ReceiptUnknown, newFault(core.FaultClosed, "publish: the transport was closed and gave no receipt"))
+		p.giveUp(call, frame.ReceiptUnknown, newFault(core.FaultClosed, "publish: the transport closed without a receipt"))
 		delete(p.calls, call)
 	}
 	wake(p.toWriter)

@@ -2,14 +2,14 @@
 
 package pluginapi
 
-// Confirmed answers a message that has come as far as the destination's Confirms
-// says.
+// Confirmed returns the receipt for a message that has met the destination's
+// Confirms guarantee.
 func Confirmed() Receipt { return Receipt{Status: ReceiptConfirmed} }
 
-// Refused answers a message that was not sent and says why. With Transient set
-// the host tries again.
+// Refused returns the receipt for a message that was not sent. The host retries if
+// why.Transient is set.
 func Refused(why *Fault) Receipt { return Receipt{Status: ReceiptRefused, Fault: why} }
 
-// Unknown answers a message of which nobody can tell whether it was sent. The
+// Unknown returns the receipt for a message that may or may not have been sent. The
 // host may send it again.
 func Unknown(why *Fault) Receipt { return Receipt{Status: ReceiptUnknown, Fault: why} }

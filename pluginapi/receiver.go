@@ -228,7 +228,7 @@ func (r *receiver) yawn(said bool, room Room) {
 	case room.Messages == 0:
 		r.wait(dullPause)
 	case r.dull == maxDull:
-		r.x.log.Warn("transport returns from Receive with nothing; it should block until there is something")
+		r.x.log.Warn("transport returned an empty batch from Receive; it should block instead")
 		fallthrough
 	case r.dull > maxDull:
 		r.wait(dullPause)
@@ -251,7 +251,7 @@ func (r *receiver) report(b *Batch, room Room) bool {
 	if n := len(b.Deliveries); n > 0 {
 		if n > room.Messages && !r.overfills {
 			r.overfills = true
-			r.x.log.Warn("transport returns more deliveries than its room; what is beyond waits in the plugin",
+			r.x.log.Warn("transport returned more deliveries than Room allows; buffering the excess",
 				"deliveries", n, "room", room.Messages)
 		}
 		r.deliver(b.Deliveries, b.Memory)
@@ -274,9 +274,9 @@ func (r *receiver) drop() {
 			}
 		}
 		r.pending = nil
-		r.x.log.Warn("deliveries were read and not passed on; they stay unsettled", "deliveries", n)
+		r.x.log.Warn("deliveries were received but not sent to the host; they stay unsettled", "deliveries", n)
 		if lost > 0 {
-			r.x.log.Error("messages were read and not passed on before the end; the source does not give them again", "lost", lost)
+			r.x.log.Error("messages were lost: the subscription ended before they reached the host, and the source does not redeliver", "lost", lost)
 			r.tellLost(lost)
 		}
 	}
@@ -295,7 +295,7 @@ func (r *receiver) tellLost(n int) {
 	if over || x.ctx.Err() != nil {
 		return
 	}
-	f := newFault(core.FaultCanceled, "%d messages were read and not passed on before the end; the source does not give them again", n)
+	f := newFault(core.FaultCanceled, "%d messages were lost: the subscription ended before they reached the host, and the source does not redeliver", n)
 	x.tell(&frame.SubscribeResponse{Report: &transportpb.Report{Fault: convert.FromFault(f)}})
 }
 
@@ -349,9 +349,9 @@ func (r *receiver) move(to Position, over bool) (f *core.Fault, partly bool) {
 	x := r.x
 	switch {
 	case x.powers.seeker == nil || !x.canSeek:
-		return newFault(core.FaultUnsupported, "seek: the transport cannot move a subscription"), false
+		return newFault(core.FaultUnsupported, "seek: this transport does not support seeking"), false
 	case to.Kind == PositionUnspecified:
-		return newFault(core.FaultInvalid, "seek: the kind of position is not known"), false
+		return newFault(core.FaultInvalid, "seek: unknown position kind"), false
 	case over:
 		return newFault(core.FaultClosed, "seek: the subscription has ended"), false
 	}

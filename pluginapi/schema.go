@@ -8,43 +8,42 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/internal/schema"
 )
 
-// Schema is a JSON Schema (draft 2020-12) derived from a tagged struct, see
-// [SchemaOf]. The zero value describes an object without any field.
+// Schema is a JSON Schema (draft 2020-12) derived from a tagged struct by
+// [SchemaOf]. The zero value describes an object with no fields.
 type Schema struct {
 	json []byte // nil = no settings
 	typ  *schema.Type
 	any  bool
 }
 
-// AnySchema describes an object with any fields, for transports that stand in
-// for others or pass options on. They read them with [Options.JSON]; a log shows
-// none of them, since any could be a secret.
+// AnySchema returns a schema that accepts any object, for mocks and for transports
+// that forward their options. Read the values with [Options.JSON]. They are never
+// logged, because any of them could be a secret.
 func AnySchema() Schema {
 	return Schema{json: []byte(`{"type":"object"}`), any: true}
 }
 
-// SchemaOf derives the schema of T, a struct. Fields are read by their tags:
+// SchemaOf derives a schema from the struct type T, using these field tags:
 //
-//	json      the name, as in encoding/json; "-" leaves the field out
-//	doc       one line for people
-//	required  "true": must be given
-//	default   taken when the field is not given; plain for texts, durations and
-//	          secrets, JSON for everything else
-//	min, max  least and most value; of a text its characters, of a list or map
-//	          its entries
-//	enum      comma-separated texts, one of which it must be
+//   - json: the name, as in encoding/json; "-" omits the field
+//   - doc: a one-line description
+//   - required: "true" if the field must be set
+//   - default: the value of an unset field; plain text for strings, durations and
+//     secrets, JSON for other types
+//   - min, max: bounds on a value, on the characters in a string, or on the entries
+//     in a slice or map
+//   - enum: the allowed strings, separated by commas
 //
-// A blank field (_ struct{}) with the tags unsupported and fix says of a name that
-// people may know from elsewhere that there is no such field, and what to do in
-// its place.
+// A blank field (_ struct{}) tagged unsupported and fix names a setting that users
+// may expect but that does not exist, and says what to use instead.
 //
 // Fields can be strings, booleans, numbers, [core.Duration], [core.Secret],
-// types that read themselves from text (encoding.TextUnmarshaler), nested
-// structs, slices and maps with string keys, and pointers to these where "not
-// given" and zero differ. Unknown fields and doubled ones are refused.
+// encoding.TextUnmarshaler implementations, nested structs, slices and maps with
+// string keys. Use a pointer to distinguish unset from zero. Unknown and duplicate
+// fields in the input are rejected.
 //
-// SchemaOf panics on any other type and on tags that contradict each other: both
-// are mistakes in the transport's own source.
+// SchemaOf panics on other types and on contradictory tags, since both are
+// programming errors.
 func SchemaOf[T any]() Schema {
 	t, err := schema.Of(reflect.TypeFor[T]())
 	if err != nil {
@@ -57,7 +56,7 @@ func SchemaOf[T any]() Schema {
 	return Schema{json: b, typ: t}
 }
 
-// JSON returns the schema as it travels, nil for the zero value.
+// JSON returns the encoded schema, or nil for the zero value.
 func (s Schema) JSON() []byte { return append([]byte(nil), s.json...) }
 
 // MarshalJSON returns the schema, null for the zero value.

@@ -26,30 +26,29 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Serve runs a plugin: it is the whole main of longshore-transport-<name>. It
-// does not return.
+// Serve runs t as a plugin and never returns. Call it from the main function of
+// longshore-transport-<name>.
 //
-//  1. Started by a host, it serves t until the host drops the leash, which is
-//     the plugin's standard input: at its end the host is gone. Then nothing is
-//     received or settled any more, accepted publishes are flushed for at most
-//     one second, and the process ends.
-//  2. Started by hand with --describe it prints what the transport is, as JSON.
-//  3. Started by hand with --listen it serves hosts that are told its address,
-//     which it prints: for debuggers.
-//  4. Started by hand otherwise it says what it is and exits with status 1.
+// When a host starts the plugin, Serve runs until standard input reaches EOF, which
+// means that the host has exited. It then stops receiving and settling, flushes
+// accepted publishes for up to one second and exits.
+//
+// When run from a shell, --describe prints the transport's description as JSON, and
+// --listen prints an address that hosts can attach to for debugging. Otherwise the
+// plugin prints its usage and exits with status 1.
 //
 // # Caveats
 //
-// Served, os.Stdin is empty. What is printed to os.Stdout or os.Stderr becomes
-// the host's log, as warnings; use the Logger of Settings. Interrupt, terminate,
-// hangup and broken pipe are ignored: the host decides when the plugin ends.
+// Under a host, os.Stdin is empty, and writes to os.Stdout and os.Stderr appear as
+// warnings in the host's log; use Settings.Logger instead. SIGINT, SIGTERM, SIGHUP
+// and SIGPIPE are ignored, because the host controls shutdown.
 func Serve(t Transport) {
 	if os.Getenv(handshake.CookieKey) != handshake.CookieValue {
 		os.Exit(byHand(t, os.Args[1:]))
 	}
 	if spoken := os.Getenv(handshake.EnvVersions); !slices.Contains(strings.Split(spoken, ","), strconv.Itoa(handshake.Version)) {
 		// go-plugin would announce its own version all the same.
-		fmt.Fprintf(os.Stderr, "%s speaks version %d of the plugin protocol, and its host speaks %q: install a plugin and a host that fit\n",
+		fmt.Fprintf(os.Stderr, "%s uses plugin protocol version %d, but the host supports %q: install compatible versions\n",
 			filepath.Base(os.Args[0]), handshake.Version, spoken)
 		os.Exit(1)
 	}
@@ -147,7 +146,7 @@ func (s servedPlugin) GRPCServer(_ *plugin.GRPCBroker, r *grpc.Server) error {
 
 // GRPCClient is for hosts.
 func (servedPlugin) GRPCClient(context.Context, *plugin.GRPCBroker, *grpc.ClientConn) (any, error) {
-	return nil, newFault(core.FaultUnsupported, "a plugin is no host")
+	return nil, newFault(core.FaultUnsupported, "a plugin cannot act as a host")
 }
 
 // firstCall does something once before the call that opens the conversation.

@@ -34,8 +34,8 @@ func byHand(t Transport, args []string) int {
 	case len(args) >= 1 && len(args) <= 2 && args[0] == "--listen":
 		err = listen(t, args[1:])
 	default:
-		fmt.Fprintf(os.Stderr, "%s is a transport plugin of longshore: a host starts it, as does \"longshore run\"; "+
-			"by hand only --describe (what it is, as JSON) and --listen [socket] (for a debugger) are of use\n", filepath.Base(os.Args[0]))
+		fmt.Fprintf(os.Stderr, "%s is a transport plugin of longshore, started by a host such as \"longshore run\"; "+
+			"to run it directly, use --describe (print its description as JSON) or --listen [socket] (debug it)\n", filepath.Base(os.Args[0]))
 		return 1
 	}
 	if err != nil {
@@ -105,7 +105,7 @@ func listen(t Transport, args []string) error {
 	defer func() { _ = lis.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = lis.Close() })()
 
-	fmt.Fprintf(os.Stderr, "serving transport %s; give a host this, and end with Ctrl-C:\n", d.spec.Name)
+	fmt.Fprintf(os.Stderr, "serving transport %s until Ctrl-C; set this in the host's environment:\n", d.spec.Name)
 	fmt.Fprintf(os.Stderr, "export %s=%s=%s\n", handshake.EnvReattach, d.spec.Name, path)
 	for {
 		conn, err := lis.Accept()

@@ -137,7 +137,7 @@ func (s *server) Configure(ctx context.Context, r *transportpb.ConfigureRequest)
 	case closed:
 		return nil, closedFault("configure")
 	case done:
-		return nil, misuse("configure", "the endpoint is configured already")
+		return nil, misuse("configure", "the endpoint is already configured")
 	}
 	if f := s.configure(d, r); f != nil {
 		return &transportpb.ConfigureResponse{Fault: convert.FromFault(f)}, nil
@@ -201,9 +201,9 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	case closed:
 		return nil, closedFault("connect")
 	case endpoint == nil:
-		return nil, misuse("connect", "configure comes before it")
+		return nil, misuse("connect", "call configure first")
 	case done:
-		return nil, misuse("connect", "the endpoint is connected already")
+		return nil, misuse("connect", "the endpoint is already connected")
 	}
 	var resume []byte
 	if len(r.GetResume()) > 0 {
@@ -249,7 +249,7 @@ func (s *server) addresses(conn Conn) []string {
 	_ = contain(s.log, "Addresses", func() { all = a.Addresses() }) // its panic is logged
 	kept, left := convert.Addresses(all)
 	if left > 0 {
-		s.log.Error("transport's addresses are left out: over the limits, or no printable text", "addresses", left, "kept", len(kept))
+		s.log.Error("omitted transport addresses that exceed the limits or are not printable", "addresses", left, "kept", len(kept))
 	}
 	return kept
 }
@@ -272,7 +272,7 @@ func (s *server) connected(call string) (*description, Conn, error) {
 	case s.closed:
 		return nil, nil, closedFault(call)
 	case s.conn == nil:
-		return nil, nil, misuse(call, "connect comes before it")
+		return nil, nil, misuse(call, "call connect first")
 	}
 	return s.described, s.conn, nil
 }

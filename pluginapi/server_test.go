@@ -130,7 +130,7 @@ func TestBreachesOfTheContract(t *testing.T) {
 		{"shares with nobody", func(t *queueTransport) {
 			t.inspect = func(_ Usage, in *Inspection) { in.Registrations[0].Shares = []uint32{7} }
 		}, "registrations[0].shares[0]"},
-		{"finding without a text", func(t *queueTransport) {
+		{"finding without a string", func(t *queueTransport) {
 			t.inspect = func(_ Usage, in *Inspection) { in.Registrations[0].Findings = []Finding{{Warning: true}} }
 		}, "registrations[0].findings[0].message"},
 		{"destination is wider", func(t *queueTransport) {
@@ -264,7 +264,7 @@ func TestOptionsAreCheckedBeforeInspect(t *testing.T) {
 	want := &transportpb.InspectResponse{
 		Registrations: []*transportpb.RegistrationReport{
 			{Findings: []*transportpb.Finding{
-				{Option: "group", Message: "is a number", Fix: "give a text"},
+				{Option: "group", Message: "is a number", Fix: "use a string"},
 				{Option: "sise", Message: "is not known", Fix: "did you mean size?"},
 			}},
 			{Profiles: profiles, Shares: []uint32{1}, Findings: []*transportpb.Finding{{Warning: true, Message: "seen b"}}},
@@ -273,7 +273,7 @@ func TestOptionsAreCheckedBeforeInspect(t *testing.T) {
 		},
 		Destinations: []*transportpb.TargetReport{
 			{Publishing: r.GetDestinations()[0].GetPublishing(), ReturnsTo: []uint32{3}},
-			{Findings: []*transportpb.Finding{{Option: "z", Message: "is not known", Fix: "leave it out: nothing can be set here"}}},
+			{Findings: []*transportpb.Finding{{Option: "z", Message: "is not known", Fix: "remove it: nothing can be set here"}}},
 		},
 	}
 	if d := cmp.Diff(want, r, protocmp.Transform()); d != "" {
@@ -288,7 +288,7 @@ func TestOptionsAreCheckedBeforeInspect(t *testing.T) {
 	}
 }
 
-// L-05, E-12: wrong settings are answered with the field and the fix, and the
+// Wrong settings are answered with the field and the fix, and the
 // transport does not see them.
 func TestWrongSettings(t *testing.T) {
 	type settings struct {
@@ -317,8 +317,8 @@ func TestWrongSettings(t *testing.T) {
 	}
 	f := configure(`{"token":17}`)
 	want := []*transportpb.Diagnostic{
-		{Path: "url", Message: "is missing", Fix: "set it: it is a text"},
-		{Path: "token", Message: "is a number", Fix: "give a text"},
+		{Path: "url", Message: "is missing", Fix: "set it: it is a string"},
+		{Path: "token", Message: "is a number", Fix: "use a string"},
 	}
 	if d := cmp.Diff(want, f.GetDiagnostics(), protocmp.Transform()); d != "" {
 		t.Errorf("diagnostics (-want +got):\n%s", d)

@@ -12,35 +12,34 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/internal/schema"
 )
 
-// Options are settings of one subscription or one message, as the JSON object
-// that the schema describes. The zero value is the empty object. Printed or
-// logged they show no secret.
+// Options holds the options of a subscription or message as a JSON object. The zero
+// value is the empty object. Secrets are redacted when it is printed or logged.
 type Options struct {
 	raw []byte
 	typ *schema.Type // what the Spec says of them; nil = unknown
 }
 
-// Settings are what Configure gets.
+// Settings is the input to [Transport.Configure].
 type Settings struct {
-	Options                 // bind them with Bind
-	Endpoint   string       // the name that the host gave the endpoint
-	Generation uint64       // life of this endpoint's process, from 1
-	Logger     *slog.Logger // its records become records of the host's log; never nil from the SDK
-	Stdio      *Stdio       // the host's stdin and stdout, where the endpoint was attached with them
+	Options                 // the endpoint's settings; decode them with Bind
+	Endpoint   string       // the endpoint's name in the host
+	Generation uint64       // starts at 1 and increases with each plugin restart
+	Logger     *slog.Logger // writes to the host's log; the SDK never passes nil
+	Stdio      *Stdio       // the host's stdin and stdout, if the endpoint is attached with them
 }
 
-// NewOptions returns options that hold raw, one JSON object, for tests of a
-// transport's own types. Nothing is checked before Bind.
+// NewOptions wraps the JSON object raw, for use in a transport's tests. It is not
+// validated until Bind is called.
 func NewOptions(raw []byte) Options { return Options{raw: raw} }
 
-// Bind reads the options into the tagged struct that into points to, defaults
-// applied; see [SchemaOf] for the tags. On an error, which is a *core.Fault of
-// code FaultInvalid with a diagnostic for each field that is wrong, into stays
-// as it was.
+// Bind decodes the options into the struct that into points to and applies
+// defaults. See [SchemaOf] for the tags. Invalid options leave the struct unchanged
+// and return a *core.Fault with code FaultInvalid and a diagnostic for each invalid
+// field.
 func (o Options) Bind(into any) error {
 	v := reflect.ValueOf(into)
 	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
-		return newFault(core.FaultInternal, "bind options into %T: give a pointer to a struct", into)
+		return newFault(core.FaultInternal, "bind options into %T: pass a pointer to a struct", into)
 	}
 	t := o.typ
 	if t == nil || t.Go != v.Elem().Type() {
@@ -55,14 +54,14 @@ func (o Options) Bind(into any) error {
 // IsEmpty reports whether nothing is set.
 func (o Options) IsEmpty() bool { return len(o.raw) == 0 || string(o.raw) == "{}" }
 
-// Equal reports whether both hold the same bytes, so that whoever has read one of
-// them need not read the other.
+// Equal reports whether o and other hold the same bytes. Use it to avoid decoding
+// the same options twice.
 func (o Options) Equal(other Options) bool {
 	return bytes.Equal(o.raw, other.raw) || o.IsEmpty() && other.IsEmpty()
 }
 
-// Clone returns options that share no memory with o: those of a message are valid
-// no longer than its other bytes.
+// Clone returns a deep copy of o. Use it to keep a message's options after its done
+// callback has been called.
 func (o Options) Clone() Options {
 	o.raw = bytes.Clone(o.raw)
 	return o
@@ -76,8 +75,8 @@ func (o Options) JSON() []byte {
 	return append([]byte(nil), o.raw...)
 }
 
-// String returns the options as JSON with every secret replaced by a mark.
-// Options that no schema is known of show nothing.
+// String returns the options as JSON with secrets redacted. If the schema is
+// unknown, all values are hidden.
 func (o Options) String() string {
 	if len(o.raw) == 0 {
 		return "{}"
@@ -85,29 +84,29 @@ func (o Options) String() string {
 	return o.typ.Redact(o.raw)
 }
 
-// GoString returns what String returns.
+// GoString returns the same redacted text as String.
 func (o Options) GoString() string { return o.String() }
 
-// Format writes what String returns, whatever the verb.
+// Format writes the same redacted text as String for every verb.
 func (o Options) Format(f fmt.State, _ rune) { _, _ = fmt.Fprint(f, o.String()) }
 
-// LogValue returns what String returns.
+// LogValue returns the same redacted text as String.
 func (o Options) LogValue() slog.Value { return slog.StringValue(o.String()) }
 
-// EncodeSettings returns settings as the JSON object that Configure takes. v is
-// a tagged struct, a pointer to one, a map with string keys, or nil. Secrets
-// are written out, here and nowhere else: do not log the result. Zero fields of
-// a struct are left out, so that their defaults apply; where zero itself is
-// meant the settings type has a pointer.
+// EncodeSettings encodes v as the JSON object that Configure takes. v is a tagged
+// struct, a pointer to one, a map with string keys, or nil. Zero struct fields are
+// omitted so that defaults apply; use a pointer field for an explicit zero.
+//
+// The result contains secrets in plain text. Do not log it.
 func EncodeSettings(v any) ([]byte, error) { return schema.Encode(v) }
 
-// EncodeOptions returns what [EncodeSettings] returns as options.
+// EncodeOptions is like [EncodeSettings] but returns [Options].
 func EncodeOptions(v any) (Options, error) {
 	raw, err := schema.Encode(v)
 	return Options{raw: raw}, err
 }
 
-// Diagnostic points at one field of settings or options.
+// Diagnostic describes a problem with one setting or option.
 type Diagnostic = core.Diagnostic
 
 // invalid returns the fault of wrong settings or options, nil without any

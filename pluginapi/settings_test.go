@@ -52,7 +52,7 @@ func TestBindFaults(t *testing.T) {
 	if !errors.As(err, &f) || f.Code != core.FaultInvalid || len(f.Diagnostics) != 2 {
 		t.Fatalf("error %#v", err)
 	}
-	if want := "bind options: url: is missing; set it: it is a text"; err.Error() != want {
+	if want := "bind options: url: is missing; set it: it is a string"; err.Error() != want {
 		t.Errorf("error %q, want %q", err, want)
 	}
 	if into.URL != "before" {

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// E-10: of several verdicts on one delivery the first wins, in whatever order
+// Of several verdicts on one delivery the first wins, in whatever order
 // and grouping they come; every verdict is answered once.
 func TestEveryVerdictIsAnsweredOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {

@@ -64,7 +64,7 @@ func (s *settler) run() {
 	defer close(s.x.settled)
 	defer func() {
 		if s.stale > 0 {
-			s.x.log.Info("verdicts came too late", "stale", s.stale)
+			s.x.log.Info("verdicts arrived too late", "stale", s.stale)
 		}
 	}()
 	for s.next() {
@@ -220,7 +220,7 @@ func (s *settler) carryOut() {
 		if f := contain(x.log, "Settle", func() { settled = x.sub.Settle(x.ctx, s.verdicts) }); f != nil {
 			settled = failed(n, f)
 		} else if len(settled) != n {
-			x.log.Error("transport answers Settle short", "verdicts", n, "results", len(settled))
+			x.log.Error("transport returned the wrong number of results from Settle", "verdicts", n, "results", len(settled))
 		}
 	}
 	if len(s.lates) > 0 {
@@ -320,7 +320,7 @@ func (s *settler) accept(ids []uint64) {
 // the rest.
 func pop(rs []Result) (Result, []Result) {
 	if len(rs) == 0 {
-		return Result{Status: ResultFailed, Fault: newFault(core.FaultInternal, "settle: the transport gave no result")}, nil
+		return Result{Status: ResultFailed, Fault: newFault(core.FaultInternal, "settle: the transport returned no result")}, nil
 	}
 	return rs[0], rs[1:]
 }
@@ -378,31 +378,31 @@ func unsupported(c *core.Capabilities, run *frame.VerdictRun) *core.Fault {
 		if c.Reject != core.RejectNone {
 			return nil
 		}
-		return newFault(core.FaultUnsupported, "reject: the source has no reject")
+		return newFault(core.FaultUnsupported, "reject: this transport cannot reject messages")
 	case core.VerdictRelease:
 		return nil
 	case core.VerdictExtend:
 		switch {
 		case !c.Extend || run.Hold <= 0:
-			return newFault(core.FaultUnsupported, "extend by %v: the hold cannot be prolonged", run.Hold)
+			return newFault(core.FaultUnsupported, "extend by %v: this transport cannot extend leases", run.Hold)
 		case run.Hold >= c.MaxHold:
 			return newFault(core.FaultUnsupported, "extend by %v: the source's limit is %v", run.Hold, c.MaxHold)
 		}
 		return nil
 	}
-	return newFault(core.FaultUnsupported, "verdict kind %s is not known", strconv.Itoa(int(run.Kind)))
+	return newFault(core.FaultUnsupported, "unknown verdict kind %s", strconv.Itoa(int(run.Kind)))
 }
 
 func unsupportedRequeue(c *core.Capabilities, run *frame.VerdictRun) *core.Fault {
 	switch {
 	case c.Requeue == core.RequeueNone:
-		return newFault(core.FaultUnsupported, "requeue: the source takes nothing back")
+		return newFault(core.FaultUnsupported, "requeue: this transport cannot requeue messages")
 	case run.Delay == 0:
 		return nil
 	case run.Delay < 0:
 		return newFault(core.FaultUnsupported, "requeue: delay %v is negative", run.Delay)
 	case c.Requeue != core.RequeueDelayed:
-		return newFault(core.FaultUnsupported, "requeue after %v: the source requeues at once only", run.Delay)
+		return newFault(core.FaultUnsupported, "requeue after %v: this transport cannot delay a requeue", run.Delay)
 	case c.MaxDelay != 0 && run.Delay >= c.MaxDelay:
 		return newFault(core.FaultUnsupported, "requeue after %v: the source's limit is %v", run.Delay, c.MaxDelay)
 	}

@@ -12,21 +12,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Stdio is the host's standard input and output, for the one endpoint that was
-// attached with them.
+// Stdio gives access to the host's standard input and output. Only one endpoint can
+// be attached with them.
 //
 // # Caveats
 //
-// Both descriptors are shared with other processes: a shell, the stages before
-// and behind. Their flags are never changed; a descriptor that came
-// non-blocking stays so, one that came blocking stays so.
+// The descriptors are shared with the shell and other pipeline stages, so their
+// flags, including O_NONBLOCK, are never changed.
 type Stdio struct {
 	In  *StdioReader
 	Out *StdioWriter
 }
 
-// NewStdio returns Stdio over duplicates of in and out, which stay the
-// caller's. Close closes the duplicates.
+// NewStdio returns a Stdio that uses duplicates of in and out. Close closes the
+// duplicates; the caller still owns the originals.
 func NewStdio(in, out *os.File) (*Stdio, error) {
 	r, err := duplicate(in)
 	if err != nil {
@@ -45,8 +44,7 @@ func NewStdio(in, out *os.File) (*Stdio, error) {
 	return s, err
 }
 
-// Close closes both descriptors. A Read or Write under way ends with
-// os.ErrClosed.
+// Close closes both descriptors. A blocked Read or Write returns os.ErrClosed.
 func (s *Stdio) Close() error {
 	return errors.Join(s.In.Close(), s.Out.Close())
 }
@@ -55,9 +53,9 @@ func (s *Stdio) Close() error {
 // time; Close may be called from any.
 type StdioReader struct{ p *polled }
 
-// Read fills p with what is there, and waits for at least one byte. It returns
-// io.EOF at the end of the input, the context's error when ctx ends first, and
-// os.ErrClosed after Close. Nothing is consumed when it returns an error.
+// Read waits for at least one byte and reads the available data into p. It returns
+// io.EOF at the end of the input, ctx.Err() if ctx is done first, and os.ErrClosed
+// after Close. No input is consumed on error.
 func (r *StdioReader) Read(ctx context.Context, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, ctx.Err()
@@ -92,9 +90,9 @@ type StdioWriter struct{ p *polled }
 // context.
 const pipeAtom = 4096
 
-// Write writes all of p and waits while nobody reads. It returns how much of p
-// was written before an error: the context's when ctx ends first, os.ErrClosed
-// after Close, and one that is syscall.EPIPE when the next stage is gone.
+// Write blocks until all of p is written and returns the number of bytes written.
+// It returns ctx.Err() if ctx is done first, os.ErrClosed after Close, and an error
+// matching syscall.EPIPE if the reader has exited.
 func (w *StdioWriter) Write(ctx context.Context, p []byte) (int, error) {
 	w.p.use.Lock()
 	defer w.p.use.Unlock()

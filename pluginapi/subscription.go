@@ -93,12 +93,12 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 	var r frame.SubscribeRequest
 	if err := stream.Recv(&r); err != nil {
 		if errors.Is(err, io.EOF) {
-			return misuse("subscribe", "the first message is start")
+			return misuse("subscribe", "the first message must be start")
 		}
 		return err
 	}
 	if r.Start == nil {
-		return misuse("subscribe", "the first message is start")
+		return misuse("subscribe", "the first message must be start")
 	}
 	x, err := s.open(stream, r.Start.GetRegistration())
 	if err != nil {
@@ -159,14 +159,14 @@ func (s *server) admit(ctx context.Context, id uint32, x *subscription) error {
 			return err
 		}
 		if old.ctx.Err() == nil {
-			return misuse("subscribe", fmt.Sprintf("registration %d is open already", id))
+			return misuse("subscribe", fmt.Sprintf("registration %d is already open", id))
 		}
 		select {
 		case <-old.forgotten:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-limit.C:
-			return misuse("subscribe", fmt.Sprintf("registration %d was cut off and has not ended", id))
+			return misuse("subscribe", fmt.Sprintf("registration %d was canceled but has not closed yet", id))
 		}
 	}
 }
@@ -230,7 +230,7 @@ func (x *subscription) check(d *description, reg Registration) *core.Fault {
 		return f
 	}
 	if len(profiles) == 0 {
-		return breach(x.where, "profiles", "is empty", "name at least one capability set")
+		return breach(x.where, "profiles", "is empty", "return at least one capability set")
 	}
 	if f := crowd(x.where, "profiles", len(profiles)); f != nil {
 		return f
@@ -254,7 +254,7 @@ func (x *subscription) check(d *description, reg Registration) *core.Fault {
 		}
 	}
 	if d.spec.Seeks && x.powers.seeker == nil {
-		return breach(x.where, "seeks", "is announced and the Subscription is no Seeker",
+		return breach(x.where, "seeks", "is declared, but the Subscription does not implement Seeker",
 			"implement Seek or leave Spec.Seeks false")
 	}
 	x.profiles = append([]core.Capabilities(nil), profiles...)
@@ -338,7 +338,7 @@ func (x *subscription) await(done <-chan struct{}, call string) bool {
 	if x.within(done) {
 		return true
 	}
-	x.log.Error("transport does not return from a call that was cancelled; it is left behind", "in", call)
+	x.log.Error("transport did not return from a canceled call; abandoning it", "in", call)
 	return false
 }
 
@@ -377,7 +377,7 @@ func (x *subscription) read() error {
 		case r.Stop:
 			x.stopIntake()
 		case r.Start != nil:
-			return misuse("subscribe", "start comes once")
+			return misuse("subscribe", "start was already sent")
 		}
 	}
 }

@@ -74,7 +74,7 @@ func TestStopTellsWhatIsLost(t *testing.T) {
 	if len(st.items) != 0 {
 		t.Fatalf("%d deliveries came without credit", len(st.items))
 	}
-	if len(st.reports) != 1 || !strings.Contains(st.reports[0].GetFault().GetMessage(), "2 messages were read") {
+	if len(st.reports) != 1 || !strings.Contains(st.reports[0].GetFault().GetMessage(), "2 messages were lost") {
 		t.Errorf("reports %v, want one about 2 messages", st.reports)
 	}
 	st.finish()

@@ -66,7 +66,7 @@ func (v *supervision) link(st LinkState) {
 // keep keeps new resume bytes for the host.
 func (v *supervision) keep(resume []byte) {
 	if len(resume) > maxResume {
-		v.log.Error("transport's resume bytes are over the limit; the last ones stay", "bytes", len(resume), "limit", maxResume)
+		v.log.Error("transport's resume state is too large; keeping the previous state", "bytes", len(resume), "limit", maxResume)
 		return
 	}
 	v.mu.Lock()
@@ -110,7 +110,7 @@ func (s *server) Supervise(stream link.ServerSuperviseStream) error {
 	v.mu.Lock()
 	if v.open {
 		v.mu.Unlock()
-		return misuse("supervise", "it is open already")
+		return misuse("supervise", "the stream is already open")
 	}
 	v.open = true
 	if len(v.links) == 0 && v.last != nil {
@@ -176,7 +176,7 @@ func (v *supervision) write(stream link.ServerSuperviseStream, stop <-chan struc
 func (s *server) setLevel(name string) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(name)); err != nil {
-		s.log.Warn("log level is not known", "level", name)
+		s.log.Warn("unknown log level", "level", name)
 		return
 	}
 	if s.options.Level != nil {

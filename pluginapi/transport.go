@@ -9,124 +9,130 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Transport is a kind of transport. Both methods return at once and do no I/O.
+// Transport is the entry point of a transport. Its methods must not block or do
+// I/O.
 type Transport interface {
-	// Describe says what the transport is; it returns the same every time.
+	// Describe returns the transport's description, which must never change.
 	Describe() Spec
-	// Configure binds settings to one endpoint. It is called once per process.
-	// A *Fault with diagnostics points at the fields that are wrong.
+	// Configure validates the settings and returns an endpoint. It is called once per
+	// process. Return a *Fault with diagnostics to identify invalid fields.
 	Configure(s Settings) (Endpoint, error)
 }
 
 // Endpoint is a configured transport that is not connected yet.
 type Endpoint interface {
-	// Inspect sees all registrations and destinations of the endpoint at once
-	// and says what each can do and what is refused. It does no I/O and may be
-	// called several times; the last answer counts. Those whose options do not
-	// fit the schema are not among them.
+	// Inspect reports the capabilities of all the endpoint's registrations and
+	// destinations, and rejects those that cannot work. It must not do I/O. It may be
+	// called several times; the last result applies. Entries whose options fail schema
+	// validation are not passed to it.
 	Inspect(u Usage) Inspection
-	// Connect opens what the registrations need. resume is what the last
-	// generation handed over, nil for the first. ctx bounds Connect alone: the
-	// connection outlives it. A failed Connect may be called again.
+	// Connect opens the connections that the registrations need. resume is the state
+	// saved by the previous plugin process, or nil for the first. ctx limits only the
+	// call, not the connection. Connect may be called again after it fails.
 	Connect(ctx context.Context, resume []byte) (Conn, error)
 }
 
 // Conn is a connected endpoint. Its methods may be called from any goroutine.
 type Conn interface {
-	// Subscribe opens one registration, at most once at a time. Nothing may be
-	// received before the first Receive. ctx ends with the subscription's stream.
+	// Subscribe opens a subscription. Each registration has at most one open at a
+	// time. It must not consume messages before the first Receive. ctx is canceled
+	// when the subscription's stream ends.
 	Subscribe(ctx context.Context, r Registration) (Subscription, error)
-	// Publish takes messages in order and calls done once for each, from any
-	// goroutine, before or after it returns. It is called by one goroutine at a
-	// time. A blocked destination must not hold up others. The bytes of the
-	// messages are valid until their done is called, their strings may be kept. A
-	// message whose done is not called by the end of Close has an unknown receipt;
-	// further calls are ignored.
+	// Publish sends msgs in order and calls done once for each, from any goroutine,
+	// before or after returning. Calls to Publish never overlap. A blocked destination
+	// must not delay others.
+	//
+	// A message's byte slices are valid until its done call; its strings may be kept.
+	// A message with no done call when Close returns gets an unknown receipt. Extra
+	// done calls are ignored.
 	Publish(ctx context.Context, msgs []Outgoing, done func(i int, r Receipt))
-	// Close stops intake, flushes accepted publishes and given verdicts within
-	// ctx, and returns resume bytes for the next generation; at the end of ctx it
-	// returns them with ctx's error or without one. It sends no verdict of its own.
-	// [HostGone] tells of ctx whether a host has asked for it.
+	// Close stops receiving, flushes accepted publishes and verdicts, and returns
+	// resume state for the next plugin process. If ctx is done first, it must still
+	// return the state, with or without ctx.Err(). Close must not settle any other
+	// delivery. Use [HostGone] to find out whether the host requested the close.
 	Close(ctx context.Context) (resume []byte, err error)
 }
 
-// Subscription delivers. Receive and Settle run beside each other; each is
-// called by one goroutine at a time.
+// Subscription receives and settles messages. Receive and Settle run concurrently
+// with each other, but neither runs concurrently with itself.
 type Subscription interface {
-	// Profiles are the capability sets of its deliveries. They may be narrower
-	// than what Inspect said, never wider. It is called once.
+	// Profiles returns the capability sets of the subscription's deliveries. They may
+	// be narrower than those from Inspect, but not wider. It is called once.
 	Profiles() []core.Capabilities
-	// Receive blocks until there is at least one thing to report or ctx ends,
-	// and returns ctx's error then, beside what it has taken already. At a stop
-	// it has five seconds for that; what comes later is not passed on and stays
-	// unsettled. It returns no more deliveries than room allows; with a room of 0
-	// messages it waits for voids, reports and the end alone. io.EOF ends the
-	// subscription, any other error ends it with that cause; what is in the batch
-	// comes first.
+	// Receive blocks until it has a non-empty batch or ctx is done. In the latter case
+	// it returns ctx.Err() along with any messages already consumed. At shutdown it
+	// has five seconds to return; later deliveries are discarded and stay unsettled.
+	//
+	// The deliveries must fit in room. If room.Messages is 0, Receive waits only for
+	// voids, reports or the end of the subscription.
+	//
+	// io.EOF ends the subscription normally, and any other error ends it with that
+	// cause. A batch returned with an error is delivered first.
 	Receive(ctx context.Context, room Room) (Batch, error)
-	// Settle carries out verdicts in order and returns a result for each. It
-	// does not wait for delays. Its verdicts fit the deliveries' profiles and
-	// are acks, requeues, rejects and extends; see Releaser for releases. A
-	// delivery that is not there any more is ResultStale. ctx ends when the host
-	// is gone: what has not left by then stays unsettled.
+	// Settle applies verdicts in order and returns one result for each. It must not
+	// wait for a requeue's delay. Verdicts are acks, requeues, rejects and extends
+	// that the delivery's profile allows; see [Releaser] for releases. Return
+	// ResultStale for a delivery that is no longer outstanding. ctx is canceled if the
+	// host exits; deliveries whose verdict has not been sent then stay unsettled.
 	Settle(ctx context.Context, vs []Verdict) []Result
-	// Close ends the subscription, once Receive and Settle have returned.
-	// Unsettled deliveries stay as Unsettled says.
+	// Close ends the subscription after Receive and Settle have returned. The
+	// Unsettled capability describes what happens to outstanding deliveries.
 	Close(ctx context.Context) error
 }
 
-// Requester is a Conn that can send a request and wait for its reply. The Spec
-// announces it with Requests.
+// Requester is a [Conn] that can send a request and wait for the reply. Declare it
+// with Spec.Requests.
 type Requester interface {
 	Request(ctx context.Context, m Outgoing) (core.Message, error)
 }
 
-// Seeker is a Subscription that can move its position. The Spec announces it
-// with Seeks. Seek runs between two calls of Receive and between two of Settle,
-// behind the verdicts that were given before it was asked for; its ctx ends after a
-// minute. What was received before and is unsettled becomes void: behind it neither
-// Settle nor AckLate names it any more, and what Settle has taken over and not sent
-// yet has to be sent or dropped by Seek. After an error the position is as before,
-// unless it is a [*PartlyMovedError].
+// Seeker is a [Subscription] that can change its position. Declare it with
+// Spec.Seeks.
+//
+// Seek never overlaps Receive or Settle, and runs after all earlier verdicts. Its
+// context times out after one minute. Outstanding deliveries become void and are
+// never passed to Settle or AckLate again. Seek must send or discard any verdicts
+// that Settle has buffered. On error the position must be unchanged, unless the
+// error is a [*PartlyMovedError].
 type Seeker interface {
 	Seek(ctx context.Context, to Position) error
 }
 
-// PartlyMovedError is a Seek that has failed, where some scopes of the subscription have
-// moved all the same, or may have. The host tells its caller so.
+// PartlyMovedError reports a failed Seek that may have moved some of the
+// subscription's scopes. The host passes this on to its caller.
 type PartlyMovedError struct {
-	Err error // why it has failed
+	Err error // the cause of the failure
 }
 
-// Error is the reason's text.
+// Error returns the message of Err.
 func (e *PartlyMovedError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the reason.
+// Unwrap returns Err.
 func (e *PartlyMovedError) Unwrap() error { return e.Err }
 
-// LinkReporter is a Conn that reports the state of its connection to the
-// transport. The Spec announces it with LinkStates. report may be called from
-// any goroutine until Close returns.
+// LinkReporter is a [Conn] that reports the state of its broker connection. Declare
+// it with Spec.LinkStates. report may be called from any goroutine until Close
+// returns.
 type LinkReporter interface {
 	ReportLink(report func(LinkState))
 }
 
-// Resumer is a Conn whose resume bytes change while it runs. keep is called
-// with each new value, since a crash never calls Close.
+// Resumer is a [Conn] whose resume state changes while it runs. Call keep with each
+// new value, because Close is not called after a crash.
 type Resumer interface {
 	ReportResume(keep func(resume []byte))
 }
 
-// Addresser is a Conn of a transport that listens. Addresses says where, with the
-// ports that were chosen: what others dial, "tcp://127.0.0.1:40913". It is asked
-// once, after Connect. The service gets at most 64 of them, of at most 1,024
-// bytes of printable text each; what is more, or no such text, is left out and
-// logged as an error.
+// Addresser is a [Conn] that listens for connections. Addresses returns the
+// addresses that peers dial, with the actual ports, such as
+// "tcp://127.0.0.1:40913". It is called once, after Connect. The limit is 64
+// addresses of 1,024 bytes of printable text each; others are omitted and logged as
+// an error.
 type Addresser interface {
 	Addresses() []string
 }
 
-// LinkState is the state of an endpoint's connection to its transport.
+// LinkState is the state of an endpoint's connection to its broker or peers.
 type LinkState struct {
 	Up     bool
 	Reason string // one line, "" when up
@@ -134,20 +140,20 @@ type LinkState struct {
 
 // Spec describes a transport.
 type Spec struct {
-	Name         string // as in the binary's name
+	Name         string // the <name> in longshore-transport-<name>
 	Version      string
-	NeverRestart bool // a crash ends the endpoint
+	NeverRestart bool // do not restart the plugin after a crash
 	WantsStdio   bool // the endpoint must be attached with the host's stdin and stdout
 
-	Settings     Schema // of an endpoint, see SchemaOf
+	Settings     Schema // endpoint settings; see SchemaOf
 	Subscription Schema // options of a subscription
 	Publish      Schema // options of one message
 
-	// Ceilings are the widest sets that any subscription can have: each profile
-	// lies within one of them. Single and cumulative acks, the two rejects, and
-	// the values of Unsettled but lost do not include each other; any Address
-	// stands for "can have one of its own". Publishing is the widest that any
-	// destination can have.
+	// Ceilings are the widest capability sets that any subscription can have. Every
+	// profile must fit within one of them. Single and cumulative acks do not include
+	// each other; nor do the two reject modes, or the Unsettled values other than
+	// lost. A non-empty Address means that subscriptions may have their own address.
+	// Publishing is the ceiling for destinations.
 	Ceilings   []core.Capabilities
 	Publishing core.Publishing
 
@@ -156,22 +162,22 @@ type Spec struct {
 	LinkStates bool // Conn is a LinkReporter
 }
 
-// Usage is all that a host wants of one endpoint.
+// Usage lists the subscriptions and destinations that a host uses on one endpoint.
 type Usage struct {
 	Registrations []Registration
 	Destinations  []Target
 }
 
-// Registration is one subscription and what is declared for it.
+// Registration describes a subscription and its retry policy.
 type Registration struct {
 	ID         uint32 // index in Usage
 	Name       string // what to read: a topic, key, queue or filter
 	Options    Options
-	Attempts   uint32        // MaxAttempts, 0 = none
-	DeadLetter string        // the dead letter, "" = none; "name@endpoint" on another endpoint
-	RetryTo    string        // as DeadLetter
-	Backoff    time.Duration // longest delay of a declared Backoff
-	Elapsed    time.Duration // MaxElapsed: time in which a message is tried, 0 = no limit
+	Attempts   uint32        // attempt limit (MaxAttempts); 0 if none
+	DeadLetter string        // dead-letter destination, if any; "name@endpoint" on another endpoint
+	RetryTo    string        // destination of retry copies, in the same form
+	Backoff    time.Duration // longest delay of the configured Backoff
+	Elapsed    time.Duration // time limit for retries (MaxElapsed); 0 if none
 	Batch      bool          // handled in batches
 	Decoded    bool          // handled with a codec
 }
@@ -179,38 +185,39 @@ type Registration struct {
 // Target is a destination that the host may publish to.
 type Target struct {
 	Name    string
-	Purpose Purpose  // why; a destination used for several purposes appears once for each
+	Purpose Purpose  // a destination with several purposes appears once for each
 	For     []uint32 // ids of the registrations that use it, for copies and dead letters
 	Options Options
 }
 
-// Inspection answers Usage, index by index.
+// Inspection is the result of Inspect. Its reports match the entries of [Usage] by
+// index.
 type Inspection struct {
 	Registrations []RegistrationReport
 	Destinations  []TargetReport
 	Findings      []Finding // about the endpoint as a whole
 }
 
-// RegistrationReport is what one registration can do: at least one profile, or
-// a finding that refuses it.
+// RegistrationReport gives the capabilities of one registration. It must have at
+// least one profile, or a finding that rejects the registration.
 type RegistrationReport struct {
 	Profiles []core.Capabilities
-	Shares   []uint32 // ids of registrations that share its intake
+	Shares   []uint32 // ids of registrations that compete for the same messages
 	Findings []Finding
 }
 
-// TargetReport is what one destination can do.
+// TargetReport gives the capabilities of one destination.
 type TargetReport struct {
 	Publishing core.Publishing
 	ReturnsTo  []uint32 // ids of registrations of this endpoint that would receive it
-	Exactly    []uint32 // those of ReturnsTo that read exactly this name, not a pattern
+	Exactly    []uint32 // the subset of ReturnsTo that subscribes by exact name, not by pattern
 	Findings   []Finding
 }
 
-// Finding is a refusal or a warning at start.
+// Finding is a configuration error or warning reported at startup.
 type Finding struct {
-	Warning bool   // does not refuse
-	Option  string // the option or setting that is wrong, by its field path
+	Warning bool   // if false, startup fails
+	Option  string // field path of the option or setting
 	Message string
 	Fix     string
 }
@@ -218,11 +225,11 @@ type Finding struct {
 // Purpose says why a message is published.
 type Purpose uint8
 
-// The purposes.
+// Reasons for publishing a message.
 const (
 	PurposeUnspecified Purpose = iota
-	PurposeApplication         // by the service
-	PurposeRetry               // a copy below the cap
+	PurposeApplication         // published by the service
+	PurposeRetry               // a retry copy
 	PurposeDeadLetter          // a dead letter
 	PurposeReply               // a reply
 )
@@ -231,116 +238,114 @@ const (
 type Outgoing struct {
 	Message      core.Message
 	Purpose      Purpose
-	Carry        []byte        // of the delivery that a copy or dead letter stems from
-	DeliverAfter time.Duration // the transport delivers it later
-	DedupID      string        // "" = none
+	Carry        []byte        // Delivery.Carry of the original, for a copy or dead letter
+	DeliverAfter time.Duration // delivery delay, applied by the transport
+	DedupID      string        // deduplication id; empty if none
 	Options      Options
 }
 
-// ReceiptStatus is what became of a publish.
+// ReceiptStatus is the outcome of a publish.
 type ReceiptStatus uint8
 
-// The receipt's three values.
+// Publish outcomes.
 const (
 	ReceiptUnspecified ReceiptStatus = iota
-	ReceiptConfirmed                 // as the destination's Confirms says
-	ReceiptRefused                   // not sent, and why; Fault.Transient says whether to try again
-	ReceiptUnknown                   // perhaps sent
+	ReceiptConfirmed                 // the destination's Confirms guarantee is met
+	ReceiptRefused                   // not sent; Fault.Transient says whether to retry
+	ReceiptUnknown                   // may or may not have been sent
 )
 
-// Receipt answers one Outgoing.
+// Receipt is the result of publishing one [Outgoing].
 type Receipt struct {
 	Status   ReceiptStatus
-	Fault    *core.Fault // of refused and unknown ones
-	Unrouted bool        // accepted, but nobody reads it
+	Fault    *core.Fault // the cause, if refused or unknown
+	Unrouted bool        // accepted, but there is no subscriber
 	Position []byte
 }
 
-// Room is what Receive may return. Bytes is soft: it is exceeded by one
-// message at most.
+// Room limits how much Receive may return. The last message may exceed Bytes.
 type Room struct {
 	Messages int
 	Bytes    int64
 }
 
-// Batch is what Receive reports, in this order: voids, reports, deliveries,
-// then caught up.
+// Batch is the result of Receive. The host sees its voids first, then reports,
+// deliveries and CaughtUp.
 type Batch struct {
 	Voids      []Void
 	Reports    []Report
 	Deliveries []Delivery
-	CaughtUp   bool // all there is has been delivered; the subscription stays open
-	// Memory is what the deliveries lie in, where it can be used again. See
-	// [Memory].
+	CaughtUp   bool // the backlog is empty; the subscription stays open
+	// Memory optionally lets the transport reuse the deliveries' buffers.
 	Memory Memory
 }
 
-// Memory is what byte slices and lists of headers of a batch lie in. Release is
-// called at most once, from any goroutine, when all of the batch has been written
-// to a host: the transport may write there again. It does not block. Where that
-// memory is a host's, as it is in the same process, or the batch is not passed on
-// whole, Release is never called.
+// Memory owns the buffers behind a batch's byte slices and header lists. Release is
+// called at most once, from any goroutine, after the whole batch has been written
+// to the host. The transport may then reuse the buffers. Release must not block. It
+// is never called for an in-process transport, or if only part of the batch was
+// sent.
 type Memory interface{ Release() }
 
-// Delivery is one message received.
+// Delivery is a received message.
 type Delivery struct {
-	Handle  any // the transport's own, another one for each delivery; comes back in the Verdict
+	Handle  any // any value unique to this delivery; returned in its Verdict
 	Message core.Message
-	// Attempt is the source's own count, first delivery = 1. Where the profile
-	// says that the source counts, 0 ends the subscription with a fault; where it
-	// does not, whatever stands here is passed on as 0.
+	// Attempt is the source's delivery count, starting at 1. If the profile declares a
+	// count, 0 ends the subscription with a fault. Otherwise Attempt is ignored.
 	Attempt     uint32
 	Profile     uint32 // index into Profiles
-	Scope       string // partition or session; order, cumulative acks and voids go by it
-	Identity    []byte // the same on every redelivery; nil = none
+	Scope       string // partition or session; the unit of ordering, cumulative acks and voids
+	Identity    []byte // message id that is stable across redeliveries; optional
 	Position    []byte // for Seek
-	Carry       []byte // comes back on copies and dead letters
+	Carry       []byte // opaque data, returned with copies and dead letters
 	PublishedAt time.Time
-	// Undecodable is why the transport itself could not read the message.
+	// Undecodable is set if the transport could not parse the message.
 	Undecodable *core.Fault
 }
 
-// Void says that deliveries ended without a verdict.
+// Void reports deliveries that ended without a verdict, for example because the
+// connection was lost. Select them with Handles, Scope or All.
 type Void struct {
-	Handles []any  // these, or
-	Scope   string // all of this scope, or
-	All     bool   // all of the subscription
-	Returns bool   // they come back
+	Handles []any  // specific deliveries
+	Scope   string // all outstanding deliveries in this scope
+	All     bool   // all outstanding deliveries
+	Returns bool   // the source will redeliver them
 }
 
-// Report is an error that is bound to no delivery. The subscription goes on.
+// Report is an error that is not tied to a delivery. The subscription continues.
 type Report struct {
 	Fault    *core.Fault
-	Position string // where, for people: a line number, an offset
+	Position string // human-readable location, such as a line number or offset
 }
 
-// Verdict is what is decided of a delivery.
+// Verdict is the host's instruction for settling a delivery.
 type Verdict struct {
 	Handle any
 	Kind   core.VerdictKind
-	Delay  time.Duration // of a requeue
-	Hold   time.Duration // of an extend
-	Reason string        // of a reject
+	Delay  time.Duration // for a requeue
+	Hold   time.Duration // for an extend
+	Reason string        // for a reject
 
 	id uint64 // of the delivery, for wrappers of this package
 }
 
-// ResultStatus is what became of a verdict.
+// ResultStatus is the outcome of a verdict.
 type ResultStatus uint8
 
 // The results of verdicts.
 const (
 	ResultUnspecified ResultStatus = iota
 	ResultDone                     // accepted
-	ResultStale                    // too late: the delivery is not there any more
-	ResultUnsupported              // not among the capabilities
-	ResultFailed                   // could not be carried out; see Fault
+	ResultStale                    // the delivery is no longer outstanding
+	ResultUnsupported              // the capabilities do not allow it
+	ResultFailed                   // could not be applied; see Fault
 
 	// resultLater is Held's: accepted later, see laterAccepter.
 	resultLater ResultStatus = 255
 )
 
-// Result answers one Verdict.
+// Result is the result of applying one [Verdict].
 type Result struct {
 	Status ResultStatus
 	Fault  *core.Fault
@@ -365,5 +370,5 @@ type Position struct {
 	Value []byte
 }
 
-// Fault is the error of the contract; it crosses the process boundary whole.
+// Fault is a structured error that keeps its fields across the process boundary.
 type Fault = core.Fault

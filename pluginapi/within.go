@@ -23,14 +23,14 @@ func crowd(where, path string, n int) *core.Fault {
 	if n <= maxProfiles {
 		return nil
 	}
-	return breach(where, path, fmt.Sprintf("has %d entries, the limit is %d", n, maxProfiles), "name each set once")
+	return breach(where, path, fmt.Sprintf("has %d entries, the limit is %d", n, maxProfiles), "list each set once")
 }
 
 // contradiction is the breach of a capability set that contradicts itself, nil
 // when it does not.
 func contradiction(where, path string, c core.Capabilities) *core.Fault {
 	if n := len(c.Address); n > maxAddress {
-		return breach(where, path+".address", fmt.Sprintf("has %d bytes, the limit is %d", n, maxAddress), "give a name")
+		return breach(where, path+".address", fmt.Sprintf("has %d bytes, the limit is %d", n, maxAddress), "use a shorter name")
 	}
 	err := c.Valid()
 	if err == nil {

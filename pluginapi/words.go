@@ -12,22 +12,22 @@ func word[T ~uint8](v T, what string, names ...string) string {
 	return fmt.Sprintf("%s %d", what, v)
 }
 
-// String returns the purpose in words.
+// String returns the name of the purpose.
 func (p Purpose) String() string {
 	return word(p, "purpose", "unspecified", "application", "retry", "dead letter", "reply")
 }
 
-// String returns the status in words.
+// String returns the name of the status.
 func (s ReceiptStatus) String() string {
 	return word(s, "receipt status", "unspecified", "confirmed", "refused", "unknown")
 }
 
-// String returns the status in words.
+// String returns the name of the status.
 func (s ResultStatus) String() string {
 	return word(s, "result status", "unspecified", "done", "stale", "unsupported", "failed")
 }
 
-// String returns the kind in words.
+// String returns the name of the kind.
 func (k PositionKind) String() string {
 	return word(k, "position kind", "unspecified", "beginning", "end", "time", "exact")
 }

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package inproc runs a transport without a process of its own: the same
-// interfaces, order of calls, credit and receipts as behind Serve, without
-// serialisation and without the protection of a process. It is for tests of
-// transports and of services, and the baseline that benchmarks compare with.
+// Package inproc runs a transport inside the host's process. The interfaces, call
+// order, flow control and receipts are the same as with [pluginapi.Serve], without
+// serialization or process isolation. Services use it through host.Plugin; it
+// also serves tests and benchmark baselines.
 //
 // # Caveats
 //
-// A panic on a goroutine that the transport started itself, or a fatal error of
-// the Go runtime, ends the host. What a transport returns from Receive is read
-// by handlers as it is: it must not be changed afterwards, and the Memory of a
-// Batch is not released.
+// A panic on a goroutine that the transport started, or a fatal runtime error,
+// terminates the host. Handlers read the data that Receive returns without copying
+// it, so the transport must not modify it afterwards. A Batch's Memory is never
+// released.
 package inproc
 
 import (
@@ -33,15 +33,15 @@ import (
 // close what it holds.
 const cleanLimit = 5 * time.Second
 
-// Options say what a generation knows of its host. The zero value is usable.
+// Options configures a [Generation]. The zero value is ready to use.
 type Options struct {
 	Endpoint   string
-	Generation uint64           // 0 is read as 1
-	Logger     *slog.Logger     // what Settings.Logger is; nil = discarded
-	Stdio      *pluginapi.Stdio // the host's stdin and stdout, nil = not passed on
+	Generation uint64           // 0 means 1
+	Logger     *slog.Logger     // passed as Settings.Logger; nil discards logs
+	Stdio      *pluginapi.Stdio // the host's stdin and stdout; optional
 }
 
-// Generation is one life of a transport within this process.
+// Generation is one run of an in-process transport, from startup to exit.
 type Generation struct {
 	instance    *pluginapi.Instance
 	link        *link.LocalLink
@@ -53,7 +53,7 @@ type Generation struct {
 	exit   process.Exit // set before done is closed
 }
 
-// New makes a generation of t and describes it. Its error is a *core.Fault.
+// New starts a generation of t and calls Describe. Errors wrap a *core.Fault.
 func New(t pluginapi.Transport, o Options) (*Generation, error) {
 	g := &Generation{
 		instance: pluginapi.NewInstance(t, o.Logger, o.Stdio),
@@ -72,30 +72,30 @@ func New(t pluginapi.Transport, o Options) (*Generation, error) {
 	return g, nil
 }
 
-// Link is the connection to the transport.
+// Link returns the connection to the transport.
 func (g *Generation) Link() link.Link { return g.link }
 
-// Description is what Describe answered.
+// Description returns the result of Describe.
 func (g *Generation) Description() *transportpb.DescribeResponse { return g.description }
 
-// Generation returns the number of this life.
+// Generation returns the generation number, starting at 1.
 func (g *Generation) Generation() uint64 { return g.number }
 
 // PID returns the id of this process.
 func (g *Generation) PID() int { return os.Getpid() }
 
-// Done is closed when the generation has ended.
+// Done returns a channel that is closed when the generation has ended.
 func (g *Generation) Done() <-chan struct{} { return g.done }
 
-// Exit says how the generation ended; it is valid after Done.
+// Exit reports how the generation ended. It is valid once Done is closed.
 func (g *Generation) Exit() process.Exit { return g.exit }
 
-// Stderr returns nil: what the transport logs goes to the logger.
+// Stderr returns nil, because an in-process transport logs to Options.Logger.
 func (g *Generation) Stderr() []string { return nil }
 
-// End ends the generation and returns when nothing of it is left, or ctx ends.
-// The host has called Close before; without it the transport is closed with
-// accepted publishes flushed within ctx.
+// End shuts the generation down and waits until it has stopped or ctx is done. If
+// the host has not called Close, End closes the transport and flushes accepted
+// publishes within ctx.
 func (g *Generation) End(ctx context.Context) error {
 	g.ending.Do(func() {
 		go func() {
@@ -112,10 +112,9 @@ func (g *Generation) End(ctx context.Context) error {
 	}
 }
 
-// Kill ends the generation as kill -9 ends a plugin: calls and streams break at
-// once and nothing is flushed. The transport's Close is still called, with a
-// context that has ended, since its connections would outlive it here. Kill does
-// not wait for it, Done tells.
+// Kill simulates SIGKILL: calls and streams fail immediately and nothing is
+// flushed. The transport's Close is still called, with a canceled context, so that
+// its connections do not leak. Kill does not wait; use Done.
 func (g *Generation) Kill() {
 	g.ending.Do(func() {
 		g.exit = process.Exit{Code: -1, Signal: syscall.SIGKILL}
@@ -132,7 +131,7 @@ func (g *Generation) Kill() {
 	})
 }
 
-// Crash is Kill for tests: it returns when the generation has ended.
+// Crash calls Kill and waits for the generation to end. It is intended for tests.
 func (g *Generation) Crash() {
 	g.Kill()
 	<-g.done

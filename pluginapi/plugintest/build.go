@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// Build builds the Go command in folder, "." for the test's own, as the plugin
-// called name, and returns the path of its binary: longshore-transport-<name>
-// in a folder of the test's.
+// Build compiles the Go command in the given directory ("." for the test's own) and
+// returns the path of the binary. It is named longshore-transport-<name> and placed
+// in a temporary directory.
 func Build(t testing.TB, name, folder string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "longshore-transport-"+name)

@@ -1,21 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package plugintest proves in a Go test that a transport plugin keeps the
-// promises of the protocol. It runs the built binary, whatever language it is
-// written in, as a host does; `longshore conform` runs the same cases from the
-// command line.
+// Package plugintest runs the transport conformance suite from a Go test. It starts
+// the plugin binary as a host would, so the plugin can be written in any language.
+// The "longshore conform" command runs the same cases.
 //
-//	func TestConformance(t *testing.T) {
-//		plugintest.Run(t, plugintest.Subject{
-//			Path:     plugintest.Build(t, "queue", "."),
-//			Settings: map[string]any{"address": startBroker(t)},
-//		})
-//	}
+// Compile the plugin with [Build] and pass its path and settings to [Run]. A
+// project created by "longshore new transport" includes such a test.
 //
 // # Caveats
 //
-// It starts and kills processes, also one that acts as a host, which it builds
-// with the go command. Cases run beside each other, each with names of its own.
+// The suite starts and kills processes, including a test host that it builds with
+// the go command. Cases run in parallel, each with its own names.
 package plugintest
 
 import (
@@ -35,75 +30,75 @@ import (
 	"github.com/longshore-go/longshore/internal/conform/card"
 )
 
-// Placeholders that are filled in, for each case, in names and in every text of
-// settings and options.
+// Placeholders that each case expands in names and in all strings of settings and
+// options.
 const (
-	// CaseWord stands for a word that no other case and no other run has.
+	// CaseWord expands to a word that is unique to the case and the run.
 	CaseWord = conform.CaseWord
-	// DirWord stands for a folder of the case's own, removed behind it.
+	// DirWord expands to a temporary directory that is removed after the case.
 	DirWord = conform.DirWord
 )
 
-// Place is where the messages of one case go or come from.
+// Place identifies where one case reads or writes messages.
 type Place struct {
-	Name string // of the subscription or the destination
-	Dir  string // the case's folder
-	// Settings are what the case's plugin got, as JSON, placeholders filled in and
-	// secrets written out.
+	Name string // subscription or destination name
+	Dir  string // the case's temporary directory
+	// Settings are the plugin's settings as JSON, with placeholders expanded and
+	// secrets in plain text.
 	Settings []byte
-	// Stdin is the writing end of the plugin's standard input and Stdout the
-	// reading end of its standard output, where the plugin wants them, else nil.
+	// Stdin writes to the transport's standard input and Stdout reads its standard
+	// output. Both are nil unless the transport sets WantsStdio.
 	Stdin, Stdout *os.File
 }
 
-// Subject is a plugin with what is needed to try it. Only Path is required.
+// Subject describes the plugin under test. Only Path is required.
 type Subject struct {
 	// Path is the plugin's binary, named longshore-transport-<name>.
 	Path string
-	// Settings of the endpoint: a settings struct, a map, or a json.RawMessage;
-	// nil is {}. Lease times and the like should be short, since cases wait for
-	// them.
+	// Settings are the endpoint's settings: a struct, a map or a json.RawMessage. Nil
+	// means {}. Keep leases and timeouts short, because cases wait for them.
 	Settings any
-	// Env names variables of the environment that the plugin is given.
+	// Env lists the names of environment variables to pass to the plugin.
 	Env []string
 
-	// Subscription is what is read; default "conform-{case}". Options are its own.
+	// Subscription is the name to subscribe to, by default "conform-{case}". Options
+	// are its subscription options.
 	Subscription string
 	Options      any
-	// SendOnly leaves the subscription out: nothing is read, as by a service that
-	// only publishes or only asks.
+	// SendOnly tests without a subscription, like a service that only publishes or
+	// sends requests.
 	SendOnly bool
-	// Destination is what is published to; default the subscription's name.
-	// SendOptions are those of each message.
+	// Destination is the name to publish to, by default Subscription. SendOptions
+	// apply to each published message.
 	Destination string
 	SendOptions any
 
-	// Inject puts messages where the subscription reads them, in order, and
-	// returns once the transport has them. nil: they are published through the
-	// plugin, whose Inspect must say that the destination returns to the
-	// subscription. It may be called from several goroutines.
+	// Inject sends messages to the subscription in order and returns once the broker
+	// has them. It may be called concurrently. If Inject is nil, the suite publishes
+	// through the plugin, and Inspect must list the subscription in the destination's
+	// ReturnsTo.
 	Inject func(ctx context.Context, at Place, messages []core.Message) error
-	// Collect reads what reaches the destination and calls got with each message,
-	// until ctx ends; it calls ready once, as soon as nothing published from then
-	// on is missed. nil: they are read through the plugin.
+	// Collect calls got for each message that reaches the destination until ctx is
+	// done. It calls ready once, when it can no longer miss a new message. If Collect
+	// is nil, the suite reads through the plugin.
 	Collect func(ctx context.Context, at Place, ready func(), got func(core.Message)) error
-	// Disconnect cuts the plugin's connection to its transport, which takes a new
-	// one at once. nil: the case that needs it is not run.
+	// Disconnect drops the plugin's connection to the broker, which must accept a new
+	// one immediately. If nil, cases that need it are skipped.
 	Disconnect func(ctx context.Context, at Place) error
-	// Restart restarts the transport itself, and returns when it takes connections
-	// again. nil: the case that needs it is not run.
+	// Restart restarts the broker and returns when it accepts connections again. If
+	// nil, cases that need it are skipped.
 	Restart func(ctx context.Context, at Place) error
-	// Stalled names a destination that takes nothing and answers nothing. "": the
-	// case that needs it is not run.
+	// Stalled names a destination that never accepts or answers a message. If empty,
+	// cases that need it are skipped.
 	Stalled string
-	// Echo names a destination that answers each request with its payload. "": the
-	// case that needs it is not run.
+	// Echo names a destination that replies to each request with its payload. If
+	// empty, cases that need it are skipped.
 	Echo string
 
-	Wait    time.Duration // the longest that anything may take; default 1 min
-	Quiet   time.Duration // how long nothing may come where nothing may come; default 500 ms
-	Late    time.Duration // the latest that something delayed may come; default 10 s
-	MaxHold time.Duration // cases that outlast a longer hold are not run; default 1 min
+	Wait    time.Duration // timeout for an expected event; default 1m
+	Quiet   time.Duration // how long to check that nothing arrives; default 500ms
+	Late    time.Duration // how late a delayed event may be; default 10s
+	MaxHold time.Duration // skip cases that wait for a longer lease; default 1m
 }
 
 // subject is what the suite takes.
@@ -133,7 +128,7 @@ func (s Subject) subject() conform.Subject {
 	return c
 }
 
-// Option tunes a run.
+// Option configures [Run].
 type Option func(*options)
 
 type options struct {
@@ -144,16 +139,15 @@ type options struct {
 // Only runs the cases whose id matches, such as "^settle/".
 func Only(id *regexp.Regexp) Option { return func(o *options) { o.only = id } }
 
-// Card writes the capability card, once all cases have run, to each path: as
-// JSON where it ends in .json, else as Markdown.
+// Card writes the conformance report to each path after all cases have run. A path
+// ending in .json gets JSON; any other gets Markdown.
 func Card(paths ...string) Option {
 	return func(o *options) { o.cards = append(o.cards, paths...) }
 }
 
-// Run runs the cases that apply to the subject. Each is a subtest that fails
-// with what the plugin did wrong; one that does not apply, or that the subject
-// lacks something for, is skipped with the reason. t fails at once where there
-// is no plugin, where it refuses the settings or does not connect.
+// Run runs each conformance case as a subtest. Cases that do not apply, or that
+// need something s does not provide, are skipped with a reason. The test fails
+// immediately if the plugin is missing, rejects its settings or cannot connect.
 func Run(t *testing.T, s Subject, opts ...Option) {
 	t.Helper()
 	var o options

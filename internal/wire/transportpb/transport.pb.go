@@ -6,8 +6,8 @@
 // 	protoc        (unknown)
 // source: longshore/transport/v1/transport.proto
 
-// The contract between a longshore host and a transport plugin. docs/protocol.md
-// says who may call what when; this file says what travels.
+// The protocol between a longshore host and a transport plugin. This file defines
+// the messages; docs/protocol.md defines their order and rules.
 
 package transportpb
 
@@ -30,11 +30,11 @@ const (
 type AckMode int32
 
 const (
-	// Nothing can be acked.
+	// Acks are not supported.
 	AckMode_ACK_MODE_UNSPECIFIED AckMode = 0
-	// Each delivery by itself.
+	// Each delivery is acked individually.
 	AckMode_ACK_MODE_SINGLE AckMode = 1
-	// Everything up to the delivery, within its scope.
+	// An ack also covers all earlier deliveries in its scope.
 	AckMode_ACK_MODE_CUMULATIVE AckMode = 2
 )
 
@@ -79,15 +79,15 @@ func (AckMode) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{0}
 }
 
-// RequeueMode says whether deliveries can be handed back.
+// RequeueMode says whether deliveries can be requeued (nacked).
 type RequeueMode int32
 
 const (
-	// They cannot.
+	// Requeue is not supported.
 	RequeueMode_REQUEUE_MODE_UNSPECIFIED RequeueMode = 0
-	// They come back at once.
+	// Requeued messages are redelivered immediately.
 	RequeueMode_REQUEUE_MODE_NOW RequeueMode = 1
-	// They come back after a delay below max_delay.
+	// A requeue can have a delay below max_delay.
 	RequeueMode_REQUEUE_MODE_DELAYED RequeueMode = 2
 )
 
@@ -136,11 +136,11 @@ func (RequeueMode) EnumDescriptor() ([]byte, []int) {
 type RejectMode int32
 
 const (
-	// There is no reject.
+	// Reject is not supported.
 	RejectMode_REJECT_MODE_UNSPECIFIED RejectMode = 0
-	// The delivery is gone for good.
+	// The message is discarded permanently.
 	RejectMode_REJECT_MODE_DROPS RejectMode = 1
-	// The source moves it to a dead letter of its own.
+	// The source moves the message to its own dead-letter queue.
 	RejectMode_REJECT_MODE_DEAD_LETTERS RejectMode = 2
 )
 
@@ -189,9 +189,9 @@ func (RejectMode) EnumDescriptor() ([]byte, []int) {
 type CountMode int32
 
 const (
-	// It does not.
+	// Deliveries are not counted.
 	CountMode_COUNT_MODE_UNSPECIFIED CountMode = 0
-	// It counts every delivery, the first one is 1.
+	// The source counts every delivery, starting at 1.
 	CountMode_COUNT_MODE_NATIVE CountMode = 1
 )
 
@@ -234,17 +234,17 @@ func (CountMode) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{3}
 }
 
-// Unsettled says what becomes of deliveries that end without a verdict.
+// Unsettled says what happens to deliveries that end without a verdict.
 type Unsettled int32
 
 const (
-	// Never delivered again.
+	// They are lost.
 	Unsettled_UNSETTLED_UNSPECIFIED Unsettled = 0
-	// Again when the kept session resumes.
+	// Redelivered when the persistent session resumes.
 	Unsettled_UNSETTLED_ON_RESUME Unsettled = 1
-	// Again when the source's connection ends.
+	// Redelivered when the connection to the source closes.
 	Unsettled_UNSETTLED_ON_DISCONNECT Unsettled = 2
-	// Again when the hold ends.
+	// Redelivered when the lease (max_hold) expires.
 	Unsettled_UNSETTLED_ON_TIMEOUT Unsettled = 3
 )
 
@@ -295,11 +295,11 @@ func (Unsettled) EnumDescriptor() ([]byte, []int) {
 type OrderMode int32
 
 const (
-	// In none.
+	// No ordering guarantee.
 	OrderMode_ORDER_MODE_UNSPECIFIED OrderMode = 0
 	// In order within a scope.
 	OrderMode_ORDER_MODE_PER_SCOPE OrderMode = 1
-	// In order.
+	// In order across the subscription.
 	OrderMode_ORDER_MODE_TOTAL OrderMode = 2
 )
 
@@ -344,11 +344,11 @@ func (OrderMode) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{5}
 }
 
-// Confirm says what a confirmed receipt is worth.
+// Confirm is the guarantee that a confirmed receipt gives.
 type Confirm int32
 
 const (
-	// Nothing.
+	// No guarantee.
 	Confirm_CONFIRM_UNSPECIFIED Confirm = 0
 	// Queued in the plugin or its client.
 	Confirm_CONFIRM_QUEUED Confirm = 1
@@ -405,7 +405,7 @@ func (Confirm) EnumDescriptor() ([]byte, []int) {
 type Retention int32
 
 const (
-	// Nobody.
+	// The message is not retained.
 	Retention_RETENTION_UNSPECIFIED Retention = 0
 	// Only this process reads it.
 	Retention_RETENTION_PROCESS Retention = 1
@@ -454,17 +454,17 @@ func (Retention) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{7}
 }
 
-// HeaderMode says how headers travel.
+// HeaderMode says how headers are transmitted.
 type HeaderMode int32
 
 const (
-	// Not at all.
+	// Headers are not supported.
 	HeaderMode_HEADER_MODE_UNSPECIFIED HeaderMode = 0
-	// Beside the payload, as text.
+	// Native headers with text values.
 	HeaderMode_HEADER_MODE_NATIVE_TEXT HeaderMode = 1
-	// Beside the payload, as any bytes.
+	// Native headers with binary values.
 	HeaderMode_HEADER_MODE_NATIVE_BYTES HeaderMode = 2
-	// Inside the payload, whose bytes they change.
+	// Headers are encoded into the payload.
 	HeaderMode_HEADER_MODE_ENVELOPED HeaderMode = 3
 )
 
@@ -519,27 +519,27 @@ const (
 	FaultCode_FAULT_CODE_UNSPECIFIED FaultCode = 0
 	// The request or a setting is wrong; see the diagnostics.
 	FaultCode_FAULT_CODE_INVALID FaultCode = 1
-	// Not among the capabilities.
+	// The capabilities do not allow the operation.
 	FaultCode_FAULT_CODE_UNSUPPORTED FaultCode = 2
-	// The named thing does not exist.
+	// The resource does not exist.
 	FaultCode_FAULT_CODE_NOT_FOUND FaultCode = 3
-	// Credentials or permissions.
+	// Authentication or authorization failed.
 	FaultCode_FAULT_CODE_DENIED FaultCode = 4
-	// Somebody else holds it.
+	// The resource is in use or already exists.
 	FaultCode_FAULT_CODE_CONFLICT FaultCode = 5
 	// Over a size limit.
 	FaultCode_FAULT_CODE_TOO_LARGE FaultCode = 6
-	// Not reachable now.
+	// Currently unreachable.
 	FaultCode_FAULT_CODE_UNAVAILABLE FaultCode = 7
-	// No answer in time.
+	// The operation timed out.
 	FaultCode_FAULT_CODE_TIMEOUT FaultCode = 8
-	// Cut by a stop.
+	// Canceled by shutdown.
 	FaultCode_FAULT_CODE_CANCELED FaultCode = 9
-	// A bound is reached.
+	// A resource limit was reached.
 	FaultCode_FAULT_CODE_EXHAUSTED FaultCode = 10
 	// Already closed.
 	FaultCode_FAULT_CODE_CLOSED FaultCode = 11
-	// A defect.
+	// A bug.
 	FaultCode_FAULT_CODE_INTERNAL FaultCode = 12
 )
 
@@ -657,11 +657,11 @@ func (RestartMode) EnumDescriptor() ([]byte, []int) {
 type Purpose int32
 
 const (
-	// Not said.
+	// No purpose given.
 	Purpose_PURPOSE_UNSPECIFIED Purpose = 0
-	// By the service.
+	// Published by the service.
 	Purpose_PURPOSE_APPLICATION Purpose = 1
-	// A copy below the cap.
+	// A retry copy.
 	Purpose_PURPOSE_RETRY Purpose = 2
 	// A dead letter.
 	Purpose_PURPOSE_DEAD_LETTER Purpose = 3
@@ -714,21 +714,21 @@ func (Purpose) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{11}
 }
 
-// VerdictKind is what is decided of a delivery.
+// VerdictKind says how to settle a delivery.
 type VerdictKind int32
 
 const (
 	// Answered UNSUPPORTED.
 	VerdictKind_VERDICT_KIND_UNSPECIFIED VerdictKind = 0
-	// Done.
+	// Acknowledge the message.
 	VerdictKind_VERDICT_KIND_ACK VerdictKind = 1
-	// Comes back, after delay where it is set.
+	// Redeliver the message, after delay if set.
 	VerdictKind_VERDICT_KIND_REQUEUE VerdictKind = 2
-	// Gone for good without being accepted.
+	// Remove the message permanently without acking it.
 	VerdictKind_VERDICT_KIND_REJECT VerdictKind = 3
-	// Nothing goes to the source, the plugin forgets it.
+	// Forget the delivery without notifying the source.
 	VerdictKind_VERDICT_KIND_RELEASE VerdictKind = 4
-	// Its hold is prolonged.
+	// Extend the lease.
 	VerdictKind_VERDICT_KIND_EXTEND VerdictKind = 5
 )
 
@@ -779,19 +779,19 @@ func (VerdictKind) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{12}
 }
 
-// PositionKind says where to.
+// PositionKind selects the target of a seek.
 type PositionKind int32
 
 const (
-	// Refused.
+	// Invalid.
 	PositionKind_POSITION_KIND_UNSPECIFIED PositionKind = 0
-	// The first message there is.
+	// The oldest available message.
 	PositionKind_POSITION_KIND_BEGINNING PositionKind = 1
-	// Behind the last.
+	// After the newest message.
 	PositionKind_POSITION_KIND_END PositionKind = 2
-	// The first after a time.
+	// The first message after a time.
 	PositionKind_POSITION_KIND_TIME PositionKind = 3
-	// A position that a delivery had.
+	// The position of an earlier delivery.
 	PositionKind_POSITION_KIND_EXACT PositionKind = 4
 )
 
@@ -840,7 +840,7 @@ func (PositionKind) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{13}
 }
 
-// SettleStatus is what became of a verdict.
+// SettleStatus is the outcome of a verdict.
 type SettleStatus int32
 
 const (
@@ -848,11 +848,11 @@ const (
 	SettleStatus_SETTLE_STATUS_UNSPECIFIED SettleStatus = 0
 	// Accepted.
 	SettleStatus_SETTLE_STATUS_DONE SettleStatus = 1
-	// Too late: the delivery is not there any more.
+	// The delivery is no longer outstanding.
 	SettleStatus_SETTLE_STATUS_STALE SettleStatus = 2
-	// Not among the capabilities.
+	// The capabilities do not allow the verdict.
 	SettleStatus_SETTLE_STATUS_UNSUPPORTED SettleStatus = 3
-	// Could not be carried out.
+	// The verdict could not be applied.
 	SettleStatus_SETTLE_STATUS_FAILED SettleStatus = 4
 )
 
@@ -901,17 +901,17 @@ func (SettleStatus) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{14}
 }
 
-// ReceiptStatus is what became of a publish.
+// ReceiptStatus is the outcome of a publish.
 type ReceiptStatus int32
 
 const (
 	// Read as UNKNOWN.
 	ReceiptStatus_RECEIPT_STATUS_UNSPECIFIED ReceiptStatus = 0
-	// As Confirms says.
+	// The destination's confirms guarantee is met.
 	ReceiptStatus_RECEIPT_STATUS_CONFIRMED ReceiptStatus = 1
 	// Not sent.
 	ReceiptStatus_RECEIPT_STATUS_REFUSED ReceiptStatus = 2
-	// Perhaps sent.
+	// May or may not have been sent.
 	ReceiptStatus_RECEIPT_STATUS_UNKNOWN ReceiptStatus = 3
 )
 
@@ -958,7 +958,7 @@ func (ReceiptStatus) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{15}
 }
 
-// Header is one header, with the case and the bytes as the transport has them.
+// Header is a message header. Its case and bytes are preserved.
 type Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name.
@@ -1013,12 +1013,12 @@ func (x *Header) GetValue() []byte {
 	return nil
 }
 
-// Message is what is delivered and published.
+// Message is a named payload with headers.
 type Message struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Topic, key or queue.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// In order, repeats included.
+	// Headers in order, including repeated names.
 	Headers []*Header `protobuf:"bytes,2,rep,name=headers,proto3" json:"headers,omitempty"`
 	// The payload.
 	Payload       []byte `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
@@ -1082,31 +1082,30 @@ type Capabilities struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How deliveries are acked.
 	Ack AckMode `protobuf:"varint,1,opt,name=ack,proto3,enum=longshore.transport.v1.AckMode" json:"ack,omitempty"`
-	// Whether they can be handed back.
+	// Whether deliveries can be requeued.
 	Requeue RequeueMode `protobuf:"varint,2,opt,name=requeue,proto3,enum=longshore.transport.v1.RequeueMode" json:"requeue,omitempty"`
 	// Limit of a delayed requeue, nanoseconds.
 	MaxDelay int64 `protobuf:"varint,3,opt,name=max_delay,json=maxDelay,proto3" json:"max_delay,omitempty"`
-	// Limit of the time a delivery may stay unsettled, nanoseconds.
+	// Lease or ack timeout, nanoseconds.
 	MaxHold int64 `protobuf:"varint,4,opt,name=max_hold,json=maxHold,proto3" json:"max_hold,omitempty"`
-	// Whether that time can be prolonged.
+	// Whether the lease can be extended.
 	Extend bool `protobuf:"varint,5,opt,name=extend,proto3" json:"extend,omitempty"`
 	// What a reject does.
 	Reject RejectMode `protobuf:"varint,6,opt,name=reject,proto3,enum=longshore.transport.v1.RejectMode" json:"reject,omitempty"`
-	// Whether the source counts.
+	// Whether the source counts deliveries.
 	Counts CountMode `protobuf:"varint,7,opt,name=counts,proto3,enum=longshore.transport.v1.CountMode" json:"counts,omitempty"`
-	// Publishing this name on this endpoint returns here; empty = no own address.
+	// Name on this endpoint that routes back to this subscription; empty if none.
 	Address string `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"`
-	// What becomes of unsettled deliveries.
+	// What happens to unsettled deliveries.
 	Unsettled Unsettled `protobuf:"varint,9,opt,name=unsettled,proto3,enum=longshore.transport.v1.Unsettled" json:"unsettled,omitempty"`
-	// What is unsettled survives the source's own restart.
+	// Unsettled messages survive a broker restart.
 	Durable bool `protobuf:"varint,10,opt,name=durable,proto3" json:"durable,omitempty"`
 	// The order of deliveries.
 	Order OrderMode `protobuf:"varint,11,opt,name=order,proto3,enum=longshore.transport.v1.OrderMode" json:"order,omitempty"`
-	// The count lies in the source's memory.
+	// The source keeps the delivery count in memory, so it can reset.
 	Recounts bool `protobuf:"varint,12,opt,name=recounts,proto3" json:"recounts,omitempty"`
-	// A requeue takes the scope back to it, and so does the end of its hold where
-	// unsettled deliveries return on timeout: what was delivered from behind it is
-	// void and comes again in order.
+	// A requeue rewinds the scope to that message. So does lease expiry with
+	// UNSETTLED_ON_TIMEOUT. Later deliveries are voided and redelivered in order.
 	Rewinds       bool `protobuf:"varint,13,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1233,25 +1232,24 @@ func (x *Capabilities) GetRewinds() bool {
 	return false
 }
 
-// Publishing is what a destination can do.
+// Publishing describes the capabilities of a destination.
 type Publishing struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What a receipt is worth.
+	// What a confirmed receipt guarantees.
 	Confirms Confirm `protobuf:"varint,1,opt,name=confirms,proto3,enum=longshore.transport.v1.Confirm" json:"confirms,omitempty"`
 	// Who keeps a message.
 	Retains Retention `protobuf:"varint,2,opt,name=retains,proto3,enum=longshore.transport.v1.Retention" json:"retains,omitempty"`
-	// Limit of the delay that the transport itself carries out, nanoseconds,
-	// exclusive; 0 = it has none.
+	// Exclusive limit of native delayed delivery, nanoseconds; 0 = not supported.
 	MaxDelay int64 `protobuf:"varint,3,opt,name=max_delay,json=maxDelay,proto3" json:"max_delay,omitempty"`
-	// A message sent again under one dedup_id arrives once.
+	// Messages with the same dedup_id are delivered once.
 	Dedups bool `protobuf:"varint,4,opt,name=dedups,proto3" json:"dedups,omitempty"`
-	// How headers travel.
+	// How headers are transmitted.
 	Headers HeaderMode `protobuf:"varint,5,opt,name=headers,proto3,enum=longshore.transport.v1.HeaderMode" json:"headers,omitempty"`
 	// Largest payload plus headers; 0 = the protocol's limit.
 	MaxBytes int64 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	// Most headers; 0 = no limit.
+	// Maximum number of headers; 0 = no limit.
 	MaxHeaders int32 `protobuf:"varint,7,opt,name=max_headers,json=maxHeaders,proto3" json:"max_headers,omitempty"`
-	// Several headers may have one name.
+	// Header names may repeat.
 	Repeats       bool `protobuf:"varint,8,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1343,10 +1341,10 @@ func (x *Publishing) GetRepeats() bool {
 	return false
 }
 
-// Diagnostic points at one field of settings or options.
+// Diagnostic describes a problem with one setting or option.
 type Diagnostic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Field path such as "tls.ca_file"; empty = the whole.
+	// Field path such as "tls.ca_file"; empty for the whole object.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// What is wrong.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
@@ -1407,16 +1405,16 @@ func (x *Diagnostic) GetFix() string {
 	return ""
 }
 
-// Fault is the error of the contract. RPC errors carry one as a status detail.
+// Fault is a structured error. RPC errors carry one as a status detail.
 type Fault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its class.
+	// The kind of error.
 	Code FaultCode `protobuf:"varint,1,opt,name=code,proto3,enum=longshore.transport.v1.FaultCode" json:"code,omitempty"`
-	// One line for people.
+	// A human-readable line.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// Trying again can help.
+	// A retry may succeed.
 	Transient bool `protobuf:"varint,3,opt,name=transient,proto3" json:"transient,omitempty"`
-	// When, nanoseconds; 0 = unknown.
+	// Delay before retrying, nanoseconds; 0 = unknown.
 	RetryAfter int64 `protobuf:"varint,4,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	// The fields that are wrong.
 	Diagnostics   []*Diagnostic `protobuf:"bytes,5,rep,name=diagnostics,proto3" json:"diagnostics,omitempty"`
@@ -1489,7 +1487,7 @@ func (x *Fault) GetDiagnostics() []*Diagnostic {
 	return nil
 }
 
-// DescribeRequest opens the conversation.
+// DescribeRequest is the host's first request.
 type DescribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The host's name and version, for the plugin's log.
@@ -1538,7 +1536,7 @@ func (x *DescribeRequest) GetHost() string {
 // DescribeResponse describes the transport.
 type DescribeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The transport's name, as in its binary's.
+	// The <name> in longshore-transport-<name>.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The plugin's own version.
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
@@ -1554,11 +1552,11 @@ type DescribeResponse struct {
 	PublishSchema []byte `protobuf:"bytes,7,opt,name=publish_schema,json=publishSchema,proto3" json:"publish_schema,omitempty"`
 	// The widest capability sets of any subscription.
 	Ceilings []*Capabilities `protobuf:"bytes,8,rep,name=ceilings,proto3" json:"ceilings,omitempty"`
-	// The widest of any destination.
+	// The widest capabilities of any destination.
 	Publishing *Publishing `protobuf:"bytes,9,opt,name=publishing,proto3" json:"publishing,omitempty"`
-	// Request is served.
+	// Request is supported.
 	Requests bool `protobuf:"varint,10,opt,name=requests,proto3" json:"requests,omitempty"`
-	// Seek is served.
+	// Seek is supported.
 	Seeks bool `protobuf:"varint,11,opt,name=seeks,proto3" json:"seeks,omitempty"`
 	// Link states are reported.
 	LinkStates    bool `protobuf:"varint,12,opt,name=link_states,json=linkStates,proto3" json:"link_states,omitempty"`
@@ -1685,7 +1683,7 @@ type ConfigureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The endpoint's name in the host.
 	Endpoint string `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	// Life of this endpoint's process, from 1.
+	// Starts at 1 and increases with each plugin restart.
 	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	// The settings, one JSON object.
 	Settings []byte `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -1799,10 +1797,10 @@ func (x *ConfigureResponse) GetFault() *Fault {
 	return nil
 }
 
-// Finding is a refusal or a warning at start.
+// Finding is a configuration error or warning reported at startup.
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// It does not refuse.
+	// If false, startup fails.
 	Warning bool `protobuf:"varint,1,opt,name=warning,proto3" json:"warning,omitempty"`
 	// The option or setting, by its field path.
 	Option string `protobuf:"bytes,2,opt,name=option,proto3" json:"option,omitempty"`
@@ -1872,20 +1870,20 @@ func (x *Finding) GetFix() string {
 	return ""
 }
 
-// Registration is one subscription and what is declared for it.
+// Registration describes a subscription and its retry policy.
 type Registration struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Index in the InspectRequest.
 	Id uint32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// What to read.
+	// Topic, key, queue or filter to read.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Options, one JSON object.
 	Options []byte `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// MaxAttempts, 0 = none.
+	// Attempt limit; 0 = none.
 	Attempts uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
-	// The dead letter, "name" or "name@endpoint"; empty = none.
+	// Dead-letter destination, "name" or "name@endpoint"; empty = none.
 	DeadLetter string `protobuf:"bytes,5,opt,name=dead_letter,json=deadLetter,proto3" json:"dead_letter,omitempty"`
-	// Where copies go, likewise.
+	// Destination of retry copies, in the same form.
 	RetryTo string `protobuf:"bytes,6,opt,name=retry_to,json=retryTo,proto3" json:"retry_to,omitempty"`
 	// Longest delay of a declared backoff, nanoseconds.
 	Backoff int64 `protobuf:"varint,7,opt,name=backoff,proto3" json:"backoff,omitempty"`
@@ -1893,7 +1891,7 @@ type Registration struct {
 	Batch bool `protobuf:"varint,8,opt,name=batch,proto3" json:"batch,omitempty"`
 	// Handled with a codec.
 	Decoded bool `protobuf:"varint,9,opt,name=decoded,proto3" json:"decoded,omitempty"`
-	// MaxElapsed, nanoseconds; 0 = none.
+	// Time limit for retries, nanoseconds; 0 = none.
 	Elapsed       int64 `protobuf:"varint,10,opt,name=elapsed,proto3" json:"elapsed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2004,7 +2002,7 @@ type Target struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Why.
+	// Why the host publishes there.
 	Purpose Purpose `protobuf:"varint,2,opt,name=purpose,proto3,enum=longshore.transport.v1.Purpose" json:"purpose,omitempty"`
 	// Ids of the registrations whose copies or dead letters go there.
 	For []uint32 `protobuf:"varint,3,rep,packed,name=for,proto3" json:"for,omitempty"`
@@ -2072,7 +2070,7 @@ func (x *Target) GetOptions() []byte {
 	return nil
 }
 
-// InspectRequest carries all that the host wants of the endpoint.
+// InspectRequest lists the endpoint's subscriptions and destinations.
 type InspectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All registrations.
@@ -2132,9 +2130,9 @@ type RegistrationReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The capability sets of its deliveries.
 	Profiles []*Capabilities `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"`
-	// Ids of registrations that share its intake.
+	// Ids of registrations that compete for the same messages.
 	Shares []uint32 `protobuf:"varint,2,rep,packed,name=shares,proto3" json:"shares,omitempty"`
-	// Refusals and warnings.
+	// Errors and warnings.
 	Findings      []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2194,13 +2192,13 @@ func (x *RegistrationReport) GetFindings() []*Finding {
 // TargetReport says what one destination can do.
 type TargetReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What it can do.
+	// The destination's capabilities.
 	Publishing *Publishing `protobuf:"bytes,1,opt,name=publishing,proto3" json:"publishing,omitempty"`
 	// Ids of registrations of this endpoint that would receive it.
 	ReturnsTo []uint32 `protobuf:"varint,2,rep,packed,name=returns_to,json=returnsTo,proto3" json:"returns_to,omitempty"`
-	// Those of returns_to that read exactly this name.
+	// The subset of returns_to that subscribes by exact name, not by pattern.
 	Exactly []uint32 `protobuf:"varint,3,rep,packed,name=exactly,proto3" json:"exactly,omitempty"`
-	// Refusals and warnings.
+	// Errors and warnings.
 	Findings      []*Finding `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2264,7 +2262,7 @@ func (x *TargetReport) GetFindings() []*Finding {
 	return nil
 }
 
-// InspectResponse answers index by index.
+// InspectResponse has reports in the same order as the request.
 type InspectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each registration.
@@ -2331,7 +2329,7 @@ func (x *InspectResponse) GetFindings() []*Finding {
 // ConnectRequest opens the endpoint.
 type ConnectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the last generation handed over; empty for the first.
+	// Resume state from the previous generation; empty for the first.
 	Resume        []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2377,11 +2375,11 @@ func (x *ConnectRequest) GetResume() []byte {
 // ConnectResponse answers Connect.
 type ConnectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Resume bytes as of now.
+	// The current resume state.
 	Resume []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
-	// Where the endpoint listens, with the ports that were chosen: what others
-	// dial. For people and for the service; the host dials none of them. At most
-	// 64, of at most 1,024 bytes of printable text each.
+	// Addresses that the endpoint listens on, with the actual ports. The host exposes
+	// them to the service and never dials them. At most 64, each at most 1,024 bytes
+	// of printable text.
 	Addresses     []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2431,7 +2429,7 @@ func (x *ConnectResponse) GetAddresses() []string {
 	return nil
 }
 
-// SubscribeRequest is one message of the host on a subscription's stream.
+// SubscribeRequest is a host message on a subscription's stream.
 type SubscribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly one part.
@@ -2555,7 +2553,7 @@ type SubscribeRequest_Seek struct {
 }
 
 type SubscribeRequest_Stop struct {
-	// Ends intake; verdicts are taken until the host half-closes.
+	// Stops receiving; verdicts are accepted until the host half-closes.
 	Stop *SubscribeStop `protobuf:"bytes,5,opt,name=stop,proto3,oneof"`
 }
 
@@ -2615,9 +2613,9 @@ func (x *SubscribeStart) GetRegistration() *Registration {
 	return nil
 }
 
-// Credit is an absolute window over unsettled deliveries. Sent again it
-// replaces the former one. A delivery may be sent while both counts are below
-// it, so bytes are exceeded by one message at most; 0 messages pauses.
+// Credit sets the flow-control window for unsettled deliveries, replacing the
+// previous one. A delivery may be sent while both totals are below the window, so
+// the last message may exceed bytes. A window of 0 messages pauses delivery.
 type Credit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unsettled deliveries.
@@ -2672,22 +2670,22 @@ func (x *Credit) GetBytes() uint64 {
 	return 0
 }
 
-// VerdictRun decides consecutive deliveries alike.
+// VerdictRun applies one verdict to consecutive deliveries.
 type VerdictRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the first.
+	// Id of the first delivery.
 	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
 	// How many; 0 is read as 1.
 	Count uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
-	// What is decided.
+	// The verdict.
 	Kind VerdictKind `protobuf:"varint,3,opt,name=kind,proto3,enum=longshore.transport.v1.VerdictKind" json:"kind,omitempty"`
-	// Of a requeue, nanoseconds.
+	// Requeue delay, nanoseconds.
 	Delay int64 `protobuf:"varint,4,opt,name=delay,proto3" json:"delay,omitempty"`
-	// Of an extend, nanoseconds from now.
+	// New lease for an extend, nanoseconds from now.
 	Hold int64 `protobuf:"varint,5,opt,name=hold,proto3" json:"hold,omitempty"`
-	// Of a reject, one line.
+	// Reason for a reject, one line.
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
-	// A result is wanted even when it is DONE.
+	// Send a result even if it is DONE.
 	WantResult    bool `protobuf:"varint,7,opt,name=want_result,json=wantResult,proto3" json:"want_result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2772,7 +2770,7 @@ func (x *VerdictRun) GetWantResult() bool {
 	return false
 }
 
-// Settle carries verdicts, carried out in order.
+// Settle carries verdicts to apply in order.
 type Settle struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The runs.
@@ -2821,11 +2819,11 @@ func (x *Settle) GetRuns() []*VerdictRun {
 // Seek moves a subscription.
 type Seek struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where to.
+	// The kind of target.
 	Kind PositionKind `protobuf:"varint,1,opt,name=kind,proto3,enum=longshore.transport.v1.PositionKind" json:"kind,omitempty"`
-	// Nanoseconds since 1970, of TIME.
+	// Unix time in nanoseconds, for TIME.
 	Time int64 `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
-	// Of EXACT.
+	// A delivery's position, for EXACT.
 	Value         []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2882,7 +2880,7 @@ func (x *Seek) GetValue() []byte {
 	return nil
 }
 
-// SubscribeStop ends intake.
+// SubscribeStop tells the plugin to stop receiving.
 type SubscribeStop struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2919,7 +2917,7 @@ func (*SubscribeStop) Descriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{25}
 }
 
-// SubscribeResponse is one message of the plugin on a subscription's stream.
+// SubscribeResponse is a plugin message on a subscription's stream.
 type SubscribeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly one part.
@@ -3078,12 +3076,12 @@ type SubscribeResponse_Sought struct {
 }
 
 type SubscribeResponse_CaughtUp struct {
-	// All there is has been delivered; the subscription stays open.
+	// The backlog is empty; the subscription stays open.
 	CaughtUp *CaughtUp `protobuf:"bytes,6,opt,name=caught_up,json=caughtUp,proto3,oneof"`
 }
 
 type SubscribeResponse_Report struct {
-	// An error bound to no delivery.
+	// An error that is not tied to a delivery.
 	Report *Report `protobuf:"bytes,7,opt,name=report,proto3,oneof"`
 }
 
@@ -3111,7 +3109,7 @@ func (*SubscribeResponse_Ended) isSubscribeResponse_Part() {}
 // Started opens a subscription.
 type Started struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As Inspect said, or narrower.
+	// The capability sets from Inspect, or narrower ones.
 	Profiles      []*Capabilities `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3157,29 +3155,29 @@ func (x *Started) GetProfiles() []*Capabilities {
 // Delivery is one message received.
 type Delivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From 1, rising by 1 on its stream, never used again.
+	// Sequential from 1 on each stream; never reused.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Topic, key or queue.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// In order, repeats included.
+	// Headers in order, including repeated names.
 	Headers []*Header `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"`
 	// The payload.
 	Payload []byte `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
-	// The source's count, first delivery = 1; 0 where it does not count.
+	// The source's delivery count, starting at 1; 0 if it does not count.
 	Attempt uint32 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// Index into the profiles of Started.
 	Profile uint32 `protobuf:"varint,6,opt,name=profile,proto3" json:"profile,omitempty"`
 	// Partition or session.
 	Scope string `protobuf:"bytes,7,opt,name=scope,proto3" json:"scope,omitempty"`
-	// The same on every redelivery; empty = none.
+	// Message id that is stable across redeliveries; optional.
 	Identity []byte `protobuf:"bytes,8,opt,name=identity,proto3" json:"identity,omitempty"`
 	// For Seek.
 	Position []byte `protobuf:"bytes,9,opt,name=position,proto3" json:"position,omitempty"`
-	// Comes back on copies and dead letters.
+	// Opaque data, returned with copies and dead letters.
 	Carry []byte `protobuf:"bytes,10,opt,name=carry,proto3" json:"carry,omitempty"`
 	// Nanoseconds since 1970; 0 = unknown.
 	PublishedAt int64 `protobuf:"varint,11,opt,name=published_at,json=publishedAt,proto3" json:"published_at,omitempty"`
-	// Why the transport itself could not read it.
+	// Set if the transport could not parse the message.
 	Undecodable   *Fault `protobuf:"bytes,12,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3352,9 +3350,9 @@ type SettleResult struct {
 	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
 	// How many share the result; 0 is read as 1.
 	Count uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
-	// What became of it.
+	// The outcome.
 	Status SettleStatus `protobuf:"varint,3,opt,name=status,proto3,enum=longshore.transport.v1.SettleStatus" json:"status,omitempty"`
-	// Why.
+	// The cause of a failure.
 	Fault         *Fault `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3418,8 +3416,7 @@ func (x *SettleResult) GetFault() *Fault {
 	return nil
 }
 
-// Settled carries results: of all that did not come to DONE, and of those
-// whose result was wanted.
+// Settled carries every result other than DONE, and requested DONE results.
 type Settled struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The results.
@@ -3465,18 +3462,18 @@ func (x *Settled) GetResults() []*SettleResult {
 	return nil
 }
 
-// Void tells that deliveries ended without a verdict. Their credit returns.
+// Void reports deliveries that ended without a verdict, and returns their credit.
 type Void struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the first, where ids are meant.
+	// Id of the first delivery, when selecting by id.
 	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
-	// How many; 0 = scope or all is meant.
+	// Number of deliveries; 0 when selecting by scope or all.
 	Count uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
-	// All unsettled of this scope.
+	// Selects all unsettled deliveries in this scope.
 	Scope string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
-	// All unsettled of the subscription.
+	// Selects all unsettled deliveries.
 	All bool `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`
-	// They come back.
+	// The source will redeliver them.
 	Returns       bool `protobuf:"varint,5,opt,name=returns,proto3" json:"returns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3550,10 +3547,10 @@ func (x *Void) GetReturns() bool {
 // Sought answers Seek.
 type Sought struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ids from this one on stem from the new position. Beside a fault it says that
-	// some scopes have moved, or may have.
+	// First delivery id from the new position. If set along with fault, some scopes
+	// may have moved.
 	Next uint64 `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
-	// Why it could not be done; without next the position is then as before.
+	// Why the seek failed. The position is unchanged unless next is set.
 	Fault         *Fault `protobuf:"bytes,2,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3603,7 +3600,7 @@ func (x *Sought) GetFault() *Fault {
 	return nil
 }
 
-// CaughtUp has nothing to say but itself.
+// CaughtUp reports that the backlog is empty.
 type CaughtUp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3640,12 +3637,12 @@ func (*CaughtUp) Descriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{34}
 }
 
-// Report is an error bound to no delivery.
+// Report is an error that is not tied to a delivery.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What went wrong.
 	Fault *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
-	// Where, for people.
+	// Human-readable location.
 	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3698,7 +3695,7 @@ func (x *Report) GetPosition() string {
 // Ended ends a subscription.
 type Ended struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Why; unset = there is nothing more.
+	// The cause; unset for a normal end.
 	Fault         *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3744,21 +3741,21 @@ func (x *Ended) GetFault() *Fault {
 // Outgoing is a message to publish.
 type Outgoing struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From 1, rising by 1 on the stream.
+	// Sequential from 1 on each stream.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The message.
+	// The destination.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// In order.
+	// Headers in order.
 	Headers []*Header `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"`
 	// The payload.
 	Payload []byte `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
-	// Why.
+	// Why the message is published.
 	Purpose Purpose `protobuf:"varint,5,opt,name=purpose,proto3,enum=longshore.transport.v1.Purpose" json:"purpose,omitempty"`
-	// Of the delivery that it stems from.
+	// The original delivery's carry, for a copy or dead letter.
 	Carry []byte `protobuf:"bytes,6,opt,name=carry,proto3" json:"carry,omitempty"`
-	// The transport delivers it later, nanoseconds.
+	// Delivery delay applied by the transport, nanoseconds.
 	DeliverAfter int64 `protobuf:"varint,7,opt,name=deliver_after,json=deliverAfter,proto3" json:"deliver_after,omitempty"`
-	// Sent again under the same id it arrives once, where Publishing dedups.
+	// Deduplication id, used if the destination declares dedups.
 	DedupId string `protobuf:"bytes,8,opt,name=dedup_id,json=dedupId,proto3" json:"dedup_id,omitempty"`
 	// Options, one JSON object.
 	Options       []byte `protobuf:"bytes,9,opt,name=options,proto3" json:"options,omitempty"`
@@ -3911,13 +3908,13 @@ type Receipt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its id.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// What became of it.
+	// The outcome.
 	Status ReceiptStatus `protobuf:"varint,2,opt,name=status,proto3,enum=longshore.transport.v1.ReceiptStatus" json:"status,omitempty"`
-	// Why, of REFUSED and UNKNOWN.
+	// The cause, for REFUSED and UNKNOWN.
 	Fault *Fault `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`
-	// Accepted, but nobody reads it.
+	// Accepted, but there is no subscriber.
 	Unrouted bool `protobuf:"varint,4,opt,name=unrouted,proto3" json:"unrouted,omitempty"`
-	// Where it stands.
+	// The message's position, if known.
 	Position      []byte `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4138,7 +4135,7 @@ func (x *RequestResponse) GetReply() *Message {
 // CloseRequest ends the endpoint.
 type CloseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How long flushing may take, nanoseconds.
+	// Flush timeout, nanoseconds.
 	Limit         int64 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4184,7 +4181,7 @@ func (x *CloseRequest) GetLimit() int64 {
 // CloseResponse answers Close.
 type CloseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For the next generation.
+	// Resume state for the next generation.
 	Resume        []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4227,7 +4224,7 @@ func (x *CloseResponse) GetResume() []byte {
 	return nil
 }
 
-// SuperviseRequest is one message of the host.
+// SuperviseRequest is a host message on the Supervise stream.
 type SuperviseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly one part.
@@ -4317,7 +4314,7 @@ func (*SuperviseRequest_LogLevel) isSuperviseRequest_Part() {}
 // LinkState is the state of the connection to the transport.
 type LinkState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// It is there.
+	// Whether the connection is up.
 	Up bool `protobuf:"varint,1,opt,name=up,proto3" json:"up,omitempty"`
 	// One line, empty when up.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -4369,7 +4366,7 @@ func (x *LinkState) GetReason() string {
 	return ""
 }
 
-// SuperviseResponse is one message of the plugin.
+// SuperviseResponse is a plugin message on the Supervise stream.
 type SuperviseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly one part.
@@ -4463,7 +4460,7 @@ type SuperviseResponse_Link struct {
 }
 
 type SuperviseResponse_Resume struct {
-	// New resume bytes.
+	// New resume state.
 	Resume []byte `protobuf:"bytes,3,opt,name=resume,proto3,oneof"`
 }
 
@@ -4820,7 +4817,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aPublish\x12&.longshore.transport.v1.PublishRequest\x1a'.longshore.transport.v1.PublishResponse(\x010\x01\x12Z\n" +
 	"\aRequest\x12&.longshore.transport.v1.RequestRequest\x1a'.longshore.transport.v1.RequestResponse\x12T\n" +
 	"\x05Close\x12$.longshore.transport.v1.CloseRequest\x1a%.longshore.transport.v1.CloseResponse\x12d\n" +
-	"\tSupervise\x12(.longshore.transport.v1.SuperviseRequest\x1a).longshore.transport.v1.SuperviseResponse(\x010\x01BDZBgithub.com/longshore-go/longshore/internal/transportpb;transportpbb\x06proto3"
+	"\tSupervise\x12(.longshore.transport.v1.SuperviseRequest\x1a).longshore.transport.v1.SuperviseResponse(\x010\x01BIZGgithub.com/longshore-go/longshore/internal/wire/transportpb;transportpbb\x06proto3"
 
 var (
 	file_longshore_transport_v1_transport_proto_rawDescOnce sync.Once

@@ -54,25 +54,25 @@ func (b *binder) add(path, message, fix string) {
 // wrong says that v is not of the kind wanted, without showing v: it might be a
 // secret in the wrong place.
 func (b *binder) wrong(path string, t *Type, v any) {
-	is := "nothing"
+	is := "null"
 	switch v.(type) {
 	case bool:
 		is = "true or false"
 	case json.Number:
 		is = "a number"
 	case string:
-		is = "a text"
+		is = "a string"
 	case []any:
 		is = "a list"
 	case map[string]any:
 		is = "an object"
 	}
-	fix := "give a " + t.Kind.String()
+	fix := "use a " + t.Kind.String()
 	switch t.Kind {
 	case Object:
-		fix = "give an object"
+		fix = "use an object"
 	case Boolean:
-		fix = "give true or false"
+		fix = "use true or false"
 	case Duration:
 		fix = "write it like 250ms, 1.5s or 2m"
 	}
@@ -245,7 +245,7 @@ func (b *binder) number(path string, t *Type, l *Limits, n json.Number, target r
 	f, err := strconv.ParseFloat(n.String(), 64)
 	digits, _, _ := strings.Cut(strings.ToLower(n.String()), "e")
 	if err != nil || f == 0 && strings.Trim(digits, "-0.") != "" {
-		b.add(path, "is out of range", "give a number of usual size")
+		b.add(path, "is out of range", "use a number of smaller magnitude")
 		return
 	}
 	exact, ok := new(big.Rat), true
@@ -253,11 +253,11 @@ func (b *binder) number(path string, t *Type, l *Limits, n json.Number, target r
 		exact, ok = exact.SetString(n.String())
 	}
 	if !ok {
-		b.add(path, "is out of range", "give a number of usual size")
+		b.add(path, "is out of range", "use a number of smaller magnitude")
 		return
 	}
 	if t.Kind == Integer && !exact.IsInt() {
-		b.add(path, "is a fraction", "give a whole number")
+		b.add(path, "is a fraction", "use a whole number")
 		return
 	}
 	if message, fix := l.within(t.Kind, exact); message != "" {
@@ -280,7 +280,7 @@ func (b *binder) number(path string, t *Type, l *Limits, n json.Number, target r
 		}
 	}
 	if !ok {
-		b.add(path, "is out of range", "give a number that fits "+t.Go.Kind().String())
+		b.add(path, "is out of range", "use a number that fits "+t.Go.Kind().String())
 	}
 }
 
@@ -289,7 +289,7 @@ func (b *binder) text(path string, t *Type, l *Limits, s string, target reflect.
 	case Duration:
 		d, err := time.ParseDuration(s)
 		if err != nil {
-			b.add(path, "is no duration", "write it like 250ms, 1.5s or 2m")
+			b.add(path, "is not a duration", "write it like 250ms, 1.5s or 2m")
 			return
 		}
 		if message, fix := l.within(t.Kind, new(big.Rat).SetInt64(int64(d))); message != "" {
@@ -324,7 +324,7 @@ func (b *binder) text(path string, t *Type, l *Limits, s string, target reflect.
 func (b *binder) unread(path string, err error) {
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || len(f.Diagnostics) == 0 {
-		b.add(path, "cannot be read: "+err.Error(), "see the documentation of "+path)
+		b.add(path, "is invalid: "+err.Error(), "see the documentation of "+path)
 		return
 	}
 	for _, d := range f.Diagnostics {
@@ -352,12 +352,12 @@ func (t *Type) suggest(name string) string {
 		}
 	}
 	if len(names) == 0 {
-		return "leave it out: nothing can be set here"
+		return "remove it: nothing can be set here"
 	}
 	if meant := spelling.Nearest(name, names); meant != "" {
 		return "did you mean " + meant + "?"
 	}
-	return "leave it out, or use one of " + strings.Join(names, ", ")
+	return "remove it, or use one of " + strings.Join(names, ", ")
 }
 
 // plain is a name without what is easily mistaken.

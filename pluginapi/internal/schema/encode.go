@@ -26,7 +26,7 @@ func Encode(v any) ([]byte, error) {
 		return []byte("{}"), nil
 	}
 	if _, ok := out.(map[string]any); !ok {
-		return nil, fmt.Errorf("encode settings of type %T: give a struct or a map", v)
+		return nil, fmt.Errorf("encode settings of type %T: use a struct or a map", v)
 	}
 	return json.Marshal(out)
 }
@@ -34,7 +34,7 @@ func Encode(v any) ([]byte, error) {
 // encode returns what json.Marshal writes as v stands in settings.
 func encode(path string, v reflect.Value, depth int) (any, error) {
 	if depth > maxDepth {
-		return nil, fmt.Errorf("encode settings: %s: more than %d levels deep; does it hold itself?", path, maxDepth)
+		return nil, fmt.Errorf("encode settings: %s: more than %d levels deep; check for a cycle", path, maxDepth)
 	}
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		if v.IsNil() {
@@ -130,7 +130,7 @@ func encodeMap(path string, v reflect.Value, depth int) (any, error) {
 		out[key.String()] = enc
 	}
 	if len(out) != v.Len() {
-		return nil, fmt.Errorf("encode settings: %s: a key is given twice: %v", path, slices.Sorted(maps.Keys(out)))
+		return nil, fmt.Errorf("encode settings: %s: duplicate key: %v", path, slices.Sorted(maps.Keys(out)))
 	}
 	return out, nil
 }

@@ -33,7 +33,7 @@ func limits(t *Type, tag reflect.StructTag) (Limits, error) {
 	}
 	if enum, ok := tag.Lookup("enum"); ok {
 		if t.Kind != Text && t.Kind != Custom {
-			return l, fmt.Errorf("tag enum is for texts")
+			return l, fmt.Errorf("tag enum applies only to strings")
 		}
 		for e := range strings.SplitSeq(enum, ",") {
 			l.Enum = append(l.Enum, strings.TrimSpace(e))
@@ -65,7 +65,7 @@ func readBound(t *Type, tag reflect.StructTag, name string) (*bound, error) {
 			return nil, fmt.Errorf("tag %s is %q: want an integer", name, text)
 		}
 	default:
-		return nil, fmt.Errorf("tag %s does not fit a %s", name, t.Kind)
+		return nil, fmt.Errorf("tag %s does not apply to a %s", name, t.Kind)
 	}
 	return b, nil
 }
@@ -81,12 +81,12 @@ func (l *Limits) within(k Kind, at *big.Rat) (message, fix string) {
 	}
 	if l.Min != nil && at.Cmp(l.Min.at) < 0 {
 		if what != "" && at.Sign() == 0 {
-			return "is empty", "give at least " + plural(l.Min, what)
+			return "is empty", "use at least " + plural(l.Min, what)
 		}
-		return "is below " + plural(l.Min, what), "give at least " + plural(l.Min, what)
+		return "is below " + plural(l.Min, what), "use at least " + plural(l.Min, what)
 	}
 	if l.Max != nil && at.Cmp(l.Max.at) > 0 {
-		return "is above " + plural(l.Max, what), "give at most " + plural(l.Max, what)
+		return "is above " + plural(l.Max, what), "use at most " + plural(l.Max, what)
 	}
 	return "", ""
 }
@@ -109,14 +109,14 @@ func (l *Limits) oneOf(s string) (message, fix string) {
 	if len(l.Enum) == 0 || slices.Contains(l.Enum, s) {
 		return "", ""
 	}
-	return "is " + quote(s), "give one of " + strings.Join(l.Enum, ", ")
+	return "is " + quote(s), "use one of " + strings.Join(l.Enum, ", ")
 }
 
 // String names the kind for people, with its article left out.
 func (k Kind) String() string {
 	return [...]string{
-		Object: "object", Dict: "map", List: "list", Text: "text", Secret: "text", Duration: "duration",
-		Custom: "text", Boolean: "true or false", Integer: "whole number", Number: "number",
+		Object: "object", Dict: "map", List: "list", Text: "string", Secret: "string", Duration: "duration",
+		Custom: "string", Boolean: "true or false", Integer: "whole number", Number: "number",
 	}[k]
 }
 

@@ -32,14 +32,14 @@ func parse(raw []byte) (any, []core.Diagnostic) {
 	v, err := p.value("", 0)
 	if err == nil {
 		if _, more := p.dec.Token(); more != io.EOF {
-			err = fmt.Errorf("something follows the value")
+			err = fmt.Errorf("unexpected data after the value")
 		}
 	}
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, whole("cannot be read as JSON: it ends too early", "give one JSON object")
+		return nil, whole("is not valid JSON: unexpected end of input", "use one JSON object")
 	case err != nil:
-		return nil, whole("cannot be read as JSON: "+err.Error(), "give one JSON object")
+		return nil, whole("is not valid JSON: "+err.Error(), "use one JSON object")
 	}
 	return v, p.found
 }
@@ -48,7 +48,7 @@ func parse(raw []byte) (any, []core.Diagnostic) {
 func CheckObject(raw []byte) []core.Diagnostic {
 	v, found := parse(raw)
 	if _, ok := v.(map[string]any); !ok && len(found) == 0 {
-		return whole("is no object", "give one JSON object")
+		return whole("is not an object", "use one JSON object")
 	}
 	return found
 }
@@ -100,7 +100,7 @@ func (p *parser) value(path string, depth int) (any, error) {
 		}
 		if _, twice := object[name]; twice {
 			p.found = append(p.found, core.Diagnostic{
-				Path: join(path, name), Message: "is given twice", Fix: "give it once",
+				Path: join(path, name), Message: "is set twice", Fix: "remove the duplicate",
 			})
 		}
 		object[name] = v

@@ -116,7 +116,7 @@ func TestBindEverything(t *testing.T) {
 	}
 }
 
-// E-12: each wrong field is named by its path, with what to do.
+// Each wrong field is named by its path, with what to do.
 func TestDiagnostics(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -124,15 +124,15 @@ func TestDiagnostics(t *testing.T) {
 		want []core.Diagnostic
 	}{
 		{"nothing", ``, []core.Diagnostic{{Path: "url", Message: "is missing", Fix: "set it: where the broker is"}}},
-		{"null", `null`, []core.Diagnostic{{Message: "is nothing", Fix: "give an object"}}},
-		{"a list", `[]`, []core.Diagnostic{{Message: "is a list", Fix: "give an object"}}},
-		{"no JSON", `{"url":`, []core.Diagnostic{{Message: "cannot be read as JSON: it ends too early", Fix: "give one JSON object"}}},
-		{"two values", `{} {}`, []core.Diagnostic{{Message: "cannot be read as JSON: something follows the value", Fix: "give one JSON object"}}},
+		{"null", `null`, []core.Diagnostic{{Message: "is null", Fix: "use an object"}}},
+		{"a list", `[]`, []core.Diagnostic{{Message: "is a list", Fix: "use an object"}}},
+		{"no JSON", `{"url":`, []core.Diagnostic{{Message: "is not valid JSON: unexpected end of input", Fix: "use one JSON object"}}},
+		{"two values", `{} {}`, []core.Diagnostic{{Message: "is not valid JSON: unexpected data after the value", Fix: "use one JSON object"}}},
 		{"no UTF-8", "{\"url\":\"\xff\"}", []core.Diagnostic{{Message: "is not UTF-8", Fix: "write it in UTF-8"}}},
-		{"twice", `{"url":"abc","url":"abd"}`, []core.Diagnostic{{Path: "url", Message: "is given twice", Fix: "give it once"}}},
+		{"twice", `{"url":"abc","url":"abd"}`, []core.Diagnostic{{Path: "url", Message: "is set twice", Fix: "remove the duplicate"}}},
 		{"unknown", `{"url":"abc","ulr":"x","flavour":"x","tls":{"ca_file":"x","ca-file":"y"}}`, []core.Diagnostic{
 			{Path: "tls.ca-file", Message: "is not known", Fix: "write ca_file"},
-			{Path: "flavour", Message: "is not known", Fix: "leave it out, or use one of url, port, ratio, big, clean, level, token, wait, addr, tls, proxy, topics, labels, queues, words, zone"},
+			{Path: "flavour", Message: "is not known", Fix: "remove it, or use one of url, port, ratio, big, clean, level, token, wait, addr, tls, proxy, topics, labels, queues, words, zone"},
 			{Path: "ulr", Message: "is not known", Fix: "did you mean url?"},
 		}},
 		{"not supported", `{"url":"abc","oauth2":{"issuer":"x"}}`, []core.Diagnostic{{Path: "oauth2", Message: "is not supported", Fix: "use token"}}},
@@ -141,38 +141,38 @@ func TestDiagnostics(t *testing.T) {
 			{Path: "URL", Message: "is not known", Fix: "write url"},
 		}},
 		{"wrong types", `{"url":1,"port":"x","ratio":[],"clean":"yes","token":{},"wait":5,"topics":{},"labels":[],"tls":"x"}`, []core.Diagnostic{
-			{Path: "url", Message: "is a number", Fix: "give a text"},
-			{Path: "port", Message: "is a text", Fix: "give a whole number"},
-			{Path: "ratio", Message: "is a list", Fix: "give a number"},
-			{Path: "clean", Message: "is a text", Fix: "give true or false"},
-			{Path: "token", Message: "is an object", Fix: "give a text"},
+			{Path: "url", Message: "is a number", Fix: "use a string"},
+			{Path: "port", Message: "is a string", Fix: "use a whole number"},
+			{Path: "ratio", Message: "is a list", Fix: "use a number"},
+			{Path: "clean", Message: "is a string", Fix: "use true or false"},
+			{Path: "token", Message: "is an object", Fix: "use a string"},
 			{Path: "wait", Message: "is a number", Fix: "write it like 250ms, 1.5s or 2m"},
-			{Path: "tls", Message: "is a text", Fix: "give an object"},
-			{Path: "topics", Message: "is an object", Fix: "give a list"},
-			{Path: "labels", Message: "is a list", Fix: "give a map"},
+			{Path: "tls", Message: "is a string", Fix: "use an object"},
+			{Path: "topics", Message: "is an object", Fix: "use a list"},
+			{Path: "labels", Message: "is a list", Fix: "use a map"},
 		}},
 		{"out of range", `{"url":"ab","port":0,"ratio":1.01,"wait":"1h","topics":[{"name":"a","qos":3},{},{"name":"c"},{"name":"d"}],"words":[]}`, []core.Diagnostic{
-			{Path: "url", Message: "is below 3 characters", Fix: "give at least 3 characters"},
-			{Path: "port", Message: "is below 1", Fix: "give at least 1"},
-			{Path: "ratio", Message: "is above 1", Fix: "give at most 1"},
-			{Path: "wait", Message: "is above 1m", Fix: "give at most 1m"},
-			{Path: "topics", Message: "is above 3 entries", Fix: "give at most 3 entries"},
-			{Path: "topics[0].qos", Message: "is above 2", Fix: "give at most 2"},
-			{Path: "topics[1].name", Message: "is missing", Fix: "set it: it is a text"},
-			{Path: "words", Message: "is empty", Fix: "give at least 1 entry"},
+			{Path: "url", Message: "is below 3 characters", Fix: "use at least 3 characters"},
+			{Path: "port", Message: "is below 1", Fix: "use at least 1"},
+			{Path: "ratio", Message: "is above 1", Fix: "use at most 1"},
+			{Path: "wait", Message: "is above 1m", Fix: "use at most 1m"},
+			{Path: "topics", Message: "is above 3 entries", Fix: "use at most 3 entries"},
+			{Path: "topics[0].qos", Message: "is above 2", Fix: "use at most 2"},
+			{Path: "topics[1].name", Message: "is missing", Fix: "set it: it is a string"},
+			{Path: "words", Message: "is empty", Fix: "use at least 1 entry"},
 		}},
 		{"does not fit", `{"url":"abc","port":65536,"big":1e30,"ratio":1e999}`, []core.Diagnostic{
-			{Path: "port", Message: "is out of range", Fix: "give a number that fits uint16"},
-			{Path: "ratio", Message: "is out of range", Fix: "give a number of usual size"},
-			{Path: "big", Message: "is out of range", Fix: "give a number that fits int64"},
+			{Path: "port", Message: "is out of range", Fix: "use a number that fits uint16"},
+			{Path: "ratio", Message: "is out of range", Fix: "use a number of smaller magnitude"},
+			{Path: "big", Message: "is out of range", Fix: "use a number that fits int64"},
 		}},
 		{"fraction, enum, duration, text", `{"url":"abc","port":1.5,"level":"middle","wait":"soon","addr":"nowhere"}`, []core.Diagnostic{
-			{Path: "port", Message: "is a fraction", Fix: "give a whole number"},
-			{Path: "level", Message: `is "middle"`, Fix: "give one of low, high"},
-			{Path: "wait", Message: "is no duration", Fix: "write it like 250ms, 1.5s or 2m"},
-			{Path: "addr", Message: `cannot be read: ParseAddr("nowhere"): unable to parse IP`, Fix: "see the documentation of addr"},
+			{Path: "port", Message: "is a fraction", Fix: "use a whole number"},
+			{Path: "level", Message: `is "middle"`, Fix: "use one of low, high"},
+			{Path: "wait", Message: "is not a duration", Fix: "write it like 250ms, 1.5s or 2m"},
+			{Path: "addr", Message: `is invalid: ParseAddr("nowhere"): unable to parse IP`, Fix: "see the documentation of addr"},
 		}},
-		{"given in part", `{"url":"abc","proxy":{}}`, []core.Diagnostic{{Path: "proxy.ca_file", Message: "is missing", Fix: "set it: it is a text"}}},
+		{"given in part", `{"url":"abc","proxy":{}}`, []core.Diagnostic{{Path: "proxy.ca_file", Message: "is missing", Fix: "set it: it is a string"}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got, ds := bind(t, tc.raw)
@@ -208,7 +208,7 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 		{"an interface", reflect.TypeFor[struct{ A any }](), "field A"},
 		{"a plain duration", reflect.TypeFor[struct{ D time.Duration }](), "core.Duration"},
 		{"keys", reflect.TypeFor[struct{ M map[int]string }](), "keys"},
-		{"itself", reflect.TypeFor[self](), "holds itself"},
+		{"itself", reflect.TypeFor[self](), "is recursive"},
 		{"one name twice", reflect.StructOf([]reflect.StructField{
 			{Name: "A", Type: reflect.TypeFor[int](), Tag: `json:"x"`},
 			{Name: "B", Type: reflect.TypeFor[int](), Tag: `json:"x"`},
@@ -224,7 +224,7 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 		}](), `is "c"`},
 		{"required with a default", reflect.TypeFor[struct {
 			A int `default:"3" required:"true"`
-		}](), "exclude"},
+		}](), "mutually exclusive"},
 		{"required maybe", reflect.TypeFor[struct {
 			A int `required:"yes"`
 		}](), "tag required"},
@@ -236,7 +236,7 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 		}](), "above max"},
 		{"a bound on a switch", reflect.TypeFor[struct {
 			A bool `min:"3"`
-		}](), "does not fit"},
+		}](), "does not apply"},
 		{"unsupported and there", reflect.TypeFor[struct {
 			A int      `json:"a"`
 			_ struct{} `unsupported:"a" fix:"b"`
@@ -246,7 +246,7 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 		}](), "tag unsupported"},
 		{"an enum of numbers", reflect.TypeFor[struct {
 			A int `enum:"1,2"`
-		}](), "for texts"},
+		}](), "only to strings"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, err := Of(tc.typ)
@@ -385,7 +385,7 @@ func TestEncode(t *testing.T) {
 	loop := &ring{R: make([]any, 1)}
 	loop.R[0] = loop.R
 	for name, v := range map[string]any{
-		"a text": "x", "a list": []int{1}, "a channel": map[string]any{"c": make(chan int)},
+		"a string": "x", "a list": []int{1}, "a channel": map[string]any{"c": make(chan int)},
 		"other keys": map[int]string{1: "x"}, "mixed keys": map[any]any{1: "x"}, "a loop": map[string]any{"l": loop.R},
 	} {
 		if got, err := Encode(v); err == nil {

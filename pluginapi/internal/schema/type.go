@@ -103,7 +103,7 @@ func derive(t reflect.Type, parents []reflect.Type) (*Type, error) {
 	case reflect.Struct:
 		for _, p := range parents {
 			if p == t {
-				return nil, fmt.Errorf("%v holds itself", t)
+				return nil, fmt.Errorf("%v is recursive", t)
 			}
 		}
 		st.Kind = Object
@@ -180,7 +180,7 @@ func unsupported(t reflect.Type, there []Field) ([]Unsupported, error) {
 		}
 		fix := sf.Tag.Get("fix")
 		if sf.Name != "_" || name == "" || fix == "" {
-			return nil, fmt.Errorf("field %s: tag unsupported: want a name on a blank field, beside the tag fix", sf.Name)
+			return nil, fmt.Errorf("field %s: tag unsupported needs a name, a blank field and a fix tag", sf.Name)
 		}
 		for _, f := range there {
 			if f.Name == name {
@@ -219,7 +219,7 @@ func field(sf reflect.StructField, at []int, name string, parents []reflect.Type
 	}
 	if def, ok := sf.Tag.Lookup("default"); ok {
 		if f.Required {
-			return f, fmt.Errorf("tags required and default exclude each other")
+			return f, fmt.Errorf("tags required and default are mutually exclusive")
 		}
 		f.Default = &def
 		target := reflect.New(f.Type.Go).Elem()
