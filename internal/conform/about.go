@@ -35,7 +35,7 @@ func (a *About) All(f func(c core.Capabilities) bool) bool {
 // reads says why nothing can be read, "" where something can.
 func (a *About) reads() string {
 	if len(a.Profiles) == 0 {
-		return "nothing can be read: " + a.Unreadable
+		return "cannot subscribe: " + a.Unreadable
 	}
 	return ""
 }
@@ -43,7 +43,7 @@ func (a *About) reads() string {
 // writes says why nothing can be published, "" where something can.
 func (a *About) writes() string {
 	if a.Publishing == nil {
-		return "nothing can be published: " + a.Unwritable
+		return "cannot publish: " + a.Unwritable
 	}
 	return ""
 }
@@ -52,7 +52,7 @@ func (a *About) writes() string {
 // them.
 func (a *About) feeds() string {
 	if a.Subject.Inject == nil && !a.Returns {
-		return "an injector: what is published through the plugin does not return"
+		return "an injector (--inject), because the plugin does not receive its own publishes"
 	}
 	return ""
 }
@@ -60,7 +60,7 @@ func (a *About) feeds() string {
 // collects says what the subject lacks to read what is published.
 func (a *About) collects() string {
 	if a.Subject.Collect == nil && !a.Returns {
-		return "a collector: what is published through the plugin does not return"
+		return "a collector (--collect), because the plugin does not receive its own publishes"
 	}
 	return ""
 }

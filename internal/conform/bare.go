@@ -59,12 +59,12 @@ func (t *Trial) execute(cookie, versions string) *bare {
 	}
 	dir, err := os.MkdirTemp(root, handshake.RunDirPrefix)
 	if err != nil {
-		t.Fatalf("the suite cannot make a folder for the plugin's socket: %v", err)
+		t.Fatalf("create the plugin's socket directory: %v", err)
 	}
 	t.cleanup(func() { _ = os.RemoveAll(dir) })
 	b.runDir, b.socket = dir, filepath.Join(dir, "s")
 	if err := os.Mkdir(b.socket, 0o700); err != nil {
-		t.Fatalf("the suite cannot make a folder for the plugin's socket: %v", err)
+		t.Fatalf("create the plugin's socket directory: %v", err)
 	}
 	b.cmd = exec.Command(t.Subject.Path) //nolint:gosec,noctx // the plugin under trial; end ends it
 	b.cmd.Env = process.Environ(t.Subject.Env, []string{
@@ -227,14 +227,14 @@ func (b *bare) unleash() {
 	_ = b.leash.Close()
 	since := time.Now()
 	if limit := stretched(endLimit); !b.ended(limit) {
-		b.t.Errorf("the process did not end within %v after its standard input did", limit)
+		b.t.Errorf("the plugin did not exit within %v of stdin closing", limit)
 		return
 	}
 	b.t.gone(left, since)
 	if status, ok := b.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		b.t.Errorf("the end of its standard input ended the process by a signal (%v), it exits by itself", status.Signal())
+		b.t.Errorf("the plugin died from a signal (%v) when stdin closed; it must exit normally", status.Signal())
 	}
 	if _, err := os.Stat(b.runDir); err == nil {
-		b.t.Errorf("the process left the directory that LONGSHORE_RUN_DIR names")
+		b.t.Errorf("the plugin did not remove LONGSHORE_RUN_DIR")
 	}
 }

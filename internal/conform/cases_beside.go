@@ -13,12 +13,12 @@ func besideCases() []Case {
 	return []Case{
 		{
 			ID: "settle/beside", Section: sectionStreams,
-			Claim:   "Two subscriptions of one endpoint are apart: each has its own messages, ids and window, and one without room, or ended, holds up no other.",
+			Claim:   "Two subscriptions have independent messages, ids and windows; a paused or ended one does not block the other.",
 			Applies: reads, Needs: needs(feeds, secondName), Run: settleBeside,
 		},
 		{
 			ID: "settle/burst", Section: sectionDeliveries,
-			Claim:   "Of thousands of messages that come at once each is delivered, and delivered once.",
+			Claim:   "Each message in a burst of thousands is delivered exactly once.",
 			Applies: reads, Needs: feeds, Run: settleBurst,
 		},
 	}
@@ -28,7 +28,7 @@ func besideCases() []Case {
 func secondName(a *About) string {
 	name := func(word string) string { return Place{}.filler(word)(a.Subject.Subscription) }
 	if name("1") == name("2") {
-		return "a subscription whose name has " + CaseWord + ", so that there can be two"
+		return "a subscription name containing " + CaseWord + ", to create two subscriptions"
 	}
 	return ""
 }
@@ -64,7 +64,7 @@ func (b *beside) inspect(p *Process) {
 			b.t.Exemptf("a second subscription of the endpoint is refused")
 		}
 		if len(r.GetShares()) > 0 {
-			b.t.Exemptf("two subscriptions share what they read")
+			b.t.Exemptf("two subscriptions compete for the same messages")
 		}
 	}
 	if f := refusal(in.GetFindings()); f != nil {
@@ -75,7 +75,7 @@ func (b *beside) inspect(p *Process) {
 	}
 	for i, d := range in.GetDestinations() {
 		if !slices.Equal(d.GetReturnsTo(), []uint32{uint32(i)}) {
-			b.t.Skipf("what is published to %s does not return to one of two subscriptions alone", u.GetDestinations()[i].GetName())
+			b.t.Skipf("messages published to %s do not reach exactly one of the two subscriptions", u.GetDestinations()[i].GetName())
 		}
 	}
 }
@@ -109,7 +109,7 @@ func settleBeside(t *Trial) {
 	first := p.Open(t.registration())
 	other, err := p.open(b.registration())
 	if err != nil {
-		t.Fatalf("a second subscription, which Inspect takes, cannot be opened beside the first one: %v", err)
+		t.Fatalf("Inspect accepted a second subscription, but it cannot be opened alongside the first: %v", err)
 	}
 	kept := t.About.All(returnsAtAll)
 	other.Credit(windowMessages, windowBytes)
@@ -185,12 +185,12 @@ func settleBurst(t *Trial) {
 		doubles += max(seen[k]-1, 0)
 	}
 	if len(lost) > 0 {
-		t.Errorf("%d of %d messages did not come within %v: %s%s", len(lost), len(keys), t.Subject.Wait, some(lost), s.state())
+		t.Errorf("%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), t.Subject.Wait, some(lost), s.state())
 	}
 	if doubles > 0 {
-		t.doubled("%d deliveries too many came of %d messages, each of which was fed once", doubles, len(keys))
+		t.doubled("got %d duplicate deliveries of %d messages that were each sent once", doubles, len(keys))
 	}
-	t.Notef("fed %d = settled %d + outstanding %d; %d deliveries were duplicates", len(keys), len(seen), len(lost), doubles)
+	t.Notef("sent %d = settled %d + outstanding %d; %d deliveries were duplicates", len(keys), len(seen), len(lost), doubles)
 	s.Barrier()
 	s.End()
 	p.Close()

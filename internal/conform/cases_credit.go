@@ -18,27 +18,27 @@ func creditCases() []Case {
 		},
 		{
 			ID: "credit/messages", Section: sectionCredit,
-			Claim:   "No delivery comes while as many as the window allows are unsettled, and each verdict makes room.",
+			Claim:   "Delivery pauses while the window is full, and each verdict frees a slot.",
 			Applies: reads, Needs: feeds, Run: creditMessages,
 		},
 		{
 			ID: "credit/bytes", Section: sectionCredit,
-			Claim:   "The window's bytes are overdrawn by one message at most, and one large message does not starve.",
+			Claim:   "At most one message exceeds the byte window, and large messages do not starve.",
 			Applies: reads, Needs: feeds, Run: creditBytes,
 		},
 		{
 			ID: "credit/pause", Section: sectionCredit,
-			Claim:   "A window of 0 messages pauses, and a larger one goes on with everything.",
+			Claim:   "A window of 0 messages pauses delivery, and a larger one resumes it without loss.",
 			Applies: reads, Needs: feeds, Run: creditPause,
 		},
 		{
 			ID: "credit/shrink", Section: sectionCredit,
-			Claim:   "A smaller window takes nothing back and stops sending until enough is settled.",
+			Claim:   "Shrinking the window revokes no deliveries and pauses until enough are settled.",
 			Applies: reads, Needs: feeds, Run: creditShrink,
 		},
 		{
 			ID: "credit/release", Section: sectionCredit,
-			Claim:   "RELEASE gives the credit back at once.",
+			Claim:   "RELEASE returns credit immediately.",
 			Applies: reads, Needs: feeds, Run: creditRelease,
 		},
 	}
@@ -49,7 +49,7 @@ func creditNoneBefore(t *Trial) {
 	s := p.Open(t.registration())
 	keys := t.Feed(p, 3)
 	if early := s.Within(t.Subject.Quiet); len(early) > 0 {
-		t.Errorf("%d deliveries came without credit", len(early))
+		t.Errorf("%d deliveries arrived without credit", len(early))
 	}
 	s.Credit(windowMessages, windowBytes)
 	if t.About.All(func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
@@ -81,7 +81,7 @@ func (t *Trial) through(p *Process, s *Sub, n int, ms []core.Message) {
 	for len(seen) < len(ms) {
 		ds := s.Take(min(n, len(ms)-len(seen)))
 		if more := s.Within(t.Subject.Quiet / 5); len(more) > 0 {
-			t.Errorf("%d more deliveries came while %d were unsettled, all that the window allows", len(more), len(ds))
+			t.Errorf("%d more deliveries arrived while the window was full with %d unsettled", len(more), len(ds))
 			ds = append(ds, more...)
 		}
 		for _, d := range ds {
@@ -127,7 +127,7 @@ func creditPause(t *Trial) {
 	s.Barrier()
 	keys := t.Feed(p, n)
 	if early := s.Within(t.Subject.Quiet); len(early) > 0 {
-		t.Errorf("%d deliveries came while the window was 0 messages", len(early))
+		t.Errorf("%d deliveries arrived while the window was 0 messages", len(early))
 	}
 	s.Credit(2, windowBytes)
 	first := s.Take(2)
@@ -136,7 +136,7 @@ func creditPause(t *Trial) {
 	s.Finish(first...)
 	s.Barrier()
 	if early := s.Within(t.Subject.Quiet); len(early) > 0 {
-		t.Errorf("%d deliveries came while the window was set back to 0 messages", len(early))
+		t.Errorf("%d deliveries arrived while the window was set back to 0 messages", len(early))
 	}
 	s.Credit(windowMessages, windowBytes)
 	if t.About.All(func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
@@ -144,7 +144,7 @@ func creditPause(t *Trial) {
 		s.Finish(rest...)
 		for i, d := range append(first, rest...) {
 			if d.Key == "" {
-				t.Errorf("delivery %d is none of the %d messages that were fed: %v", i+1, n, keys)
+				t.Errorf("delivery %d is not one of the %d messages sent: %v", i+1, n, keys)
 			}
 		}
 	}
@@ -165,7 +165,7 @@ func creditShrink(t *Trial) {
 	s.Finish(ds[:large-small]...)
 	s.Barrier()
 	if more := s.Within(t.Subject.Quiet / 2); len(more) > 0 {
-		t.Errorf("%d deliveries came while %d were unsettled and the window was %d", len(more), small, small)
+		t.Errorf("%d deliveries arrived while %d were unsettled and the window was %d", len(more), small, small)
 	}
 	s.Finish(ds[large-small:]...)
 	taken := large
@@ -187,10 +187,10 @@ func creditRelease(t *Trial) {
 	for range rounds {
 		for _, d := range s.Take(window) {
 			if r := s.Verdict(d, core.VerdictRelease); r != frame.SettleDone {
-				t.Errorf("RELEASE of delivery %d was answered %s, not DONE", d.ID, statusWord(r))
+				t.Errorf("RELEASE of delivery %d returned %s, not DONE", d.ID, statusWord(r))
 			}
 			if r := s.Verdict(d, core.VerdictAck); r != frame.SettleStale {
-				t.Errorf("an ACK of delivery %d, which was released, was answered %s, not STALE", d.ID, statusWord(r))
+				t.Errorf("an ACK of delivery %d, which was released, returned %s, not STALE", d.ID, statusWord(r))
 			}
 		}
 	}

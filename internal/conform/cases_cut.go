@@ -20,12 +20,12 @@ func cutCases() []Case {
 	return []Case{
 		{
 			ID: "stop/during-connect", Section: sectionCalls,
-			Claim: "A Connect that is cancelled is undone or has succeeded: connecting again works, and the process ends by itself.",
+			Claim: "A canceled Connect is rolled back or completes; reconnecting works and the plugin exits normally.",
 			Run:   stopDuringConnect,
 		},
 		{
 			ID: "stop/during-subscribe", Section: sectionCalls,
-			Claim:   "A Subscribe that is cancelled is undone: the registration can be opened again.",
+			Claim:   "A canceled Subscribe is rolled back, and the subscription can be reopened.",
 			Applies: reads, Run: stopDuringSubscribe,
 		},
 	}
@@ -76,7 +76,7 @@ func (p *Process) connectAgain(after time.Duration) {
 			}
 		case <-ctx.Done():
 		}
-		t.Fatalf("Connect was cancelled after %v, and connecting again is answered with %v", after, err)
+		t.Fatalf("Connect was canceled after %v, and reconnecting failed: %v", after, err)
 	}
 }
 
@@ -141,6 +141,6 @@ func (p *Process) reopened(after time.Duration) *Sub {
 			}
 		case <-ctx.Done():
 		}
-		t.Fatalf("Subscribe was cancelled after %v, and opening the registration again is answered with %v", after, err)
+		t.Fatalf("Subscribe was canceled after %v, and resubscribing failed: %v", after, err)
 	}
 }

@@ -7,11 +7,11 @@ import "github.com/longshore-go/longshore/core"
 func durableCases() []Case {
 	return []Case{{
 		ID: "unsettled/durable", Section: sectionCapabilities,
-		Claim:   "Where durable says so, what is unsettled survives a restart of the transport itself, and what was acked stays gone.",
-		Applies: applies(reads, with("durable deliveries that come again", durable)),
+		Claim:   "With durable, unsettled messages survive a broker restart and acked messages are not redelivered.",
+		Applies: applies(reads, with("durable redelivery", durable)),
 		Needs: needs(feeds, seesUnsettled, func(a *About) string {
 			if a.Subject.Restart == nil {
-				return "a way to restart the transport itself"
+				return "a way to restart the broker (--restart)"
 			}
 			return ""
 		}),
@@ -30,7 +30,7 @@ func unsettledDurable(t *Trial) {
 	ctx, cancel := t.limited()
 	defer cancel()
 	if err := t.Subject.Restart(ctx, t.place(p, t.Subscription())); err != nil {
-		t.Fatalf("the transport could not be restarted: %v", err)
+		t.Fatalf("restart the broker: %v", err)
 	}
 	p.Kill()
 	_, s = t.reading()
@@ -40,6 +40,6 @@ func unsettledDurable(t *Trial) {
 			back = append(back, d)
 		}
 	}
-	s.renewed(back, s.again(back, keysOf(l.settled), "they were acked before the transport was restarted"), byTheKill)
+	s.renewed(back, s.again(back, keysOf(l.settled), "they were acked before the broker restarted"), byTheKill)
 	s.leave()
 }

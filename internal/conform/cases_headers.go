@@ -24,7 +24,7 @@ func headerCases() []Case {
 		}
 	}
 	return []Case{
-		rule("bytes", "Header values of any bytes", func(*Trial) []headerSet {
+		rule("bytes", "Binary header values", func(*Trial) []headerSet {
 			every := make([]byte, 256)
 			for i := range every {
 				every[i] = byte(i)
@@ -39,7 +39,7 @@ func headerCases() []Case {
 				{what: "4 KiB", headers: core.Headers{{Name: "x-long", Value: bytes.Repeat([]byte("l"), 4<<10)}}, must: textHeaders},
 			}
 		}),
-		rule("repeats", "Headers of one name, in their order,", func(t *Trial) []headerSet {
+		rule("repeats", "Repeated headers, in order,", func(t *Trial) []headerSet {
 			must := textHeaders
 			if !t.About.Publishing.Repeats {
 				must = nil
@@ -60,13 +60,13 @@ func headerCases() []Case {
 				{what: "no header", headers: nil, must: anyHeaders},
 			}
 		}),
-		rule("names", "Header names with their case and in any script", func(*Trial) []headerSet {
+		rule("names", "Mixed-case and non-ASCII header names", func(*Trial) []headerSet {
 			return []headerSet{
 				{what: "upper and lower case", must: textHeaders, headers: core.Headers{{Name: "X-Mixed-Case", Value: []byte("v")}}},
 				{what: "other scripts", headers: core.Headers{{Name: "größe", Value: []byte("v")}, {Name: "大きさ", Value: []byte("w")}}},
 				{what: "separators", headers: core.Headers{{Name: "a b:c;d=e", Value: []byte("v")}}},
 				{what: "a name of 300 bytes", headers: core.Headers{{Name: strings.Repeat("n", 300), Value: []byte("v")}}},
-				{what: "names of the runtime", must: textHeaders, headers: core.Headers{
+				{what: "names that longshore uses", must: textHeaders, headers: core.Headers{
 					{Name: "content-type", Value: []byte("application/json")}, {Name: "x-ruststream-retry-count", Value: []byte("3")}, {Name: "x-longshore-reason", Value: []byte("drop")},
 				}},
 			}
@@ -125,12 +125,12 @@ func (t *Trial) headers(sets []headerSet) {
 		switch s.Receipt.Status {
 		case frame.ReceiptConfirmed:
 			if set.refused {
-				t.Errorf("%s: was confirmed, and has to be REFUSED", set.what)
+				t.Errorf("%s: was confirmed, want REFUSED", set.what)
 			}
 			keys = append(keys, keyOf(ms[i].Payload))
 		case frame.ReceiptRefused:
 			if set.must != nil && set.must(mode) && !set.refused && t.takes(ms[i], set.headers) {
-				t.Errorf("%s: refused, though headers travel %v: %v", set.what, mode, s.Receipt.Fault)
+				t.Errorf("%s: refused although the header mode is %v: %v", set.what, mode, s.Receipt.Fault)
 			}
 			if f := s.Receipt.Fault; f == nil || f.Message == "" {
 				t.Errorf("%s: refused without a reason", set.what)
@@ -181,7 +181,7 @@ func (t *Trial) sameHeaders(what string, got, want core.Headers) {
 			t.Errorf("%s: header %q did not arrive; %d of %d did", what, h.Name, len(own), len(want))
 			return
 		case own[i].Name != h.Name:
-			t.Errorf("%s: header %q arrived in place of %q", what, own[i].Name, h.Name)
+			t.Errorf("%s: header %q arrived instead of %q", what, own[i].Name, h.Name)
 			return
 		case !bytes.Equal(own[i].Value, h.Value):
 			t.Errorf("%s: header %q arrived as %.80q, not as %.80q", what, h.Name, own[i].Value, h.Value)

@@ -14,7 +14,7 @@ func honestyCases() []Case {
 	return append([]Case{
 		{
 			ID: "honesty/ack", Section: sectionVerdicts,
-			Claim:   "Where nothing can be acked ACK is answered UNSUPPORTED and the delivery is forgotten.",
+			Claim:   "Without ack support, ACK returns UNSUPPORTED and releases the delivery.",
 			Applies: applies(reads, lacking("an ack", canAck)), Needs: feeds,
 			Run: func(t *Trial) {
 				t.refuses("no ack", not(canAck), frame.VerdictRun{Kind: core.VerdictAck})
@@ -22,7 +22,7 @@ func honestyCases() []Case {
 		},
 		{
 			ID: "honesty/requeue", Section: sectionVerdicts,
-			Claim:   "Where nothing can be handed back REQUEUE is answered UNSUPPORTED and the delivery is forgotten.",
+			Claim:   "Without requeue support, REQUEUE returns UNSUPPORTED and releases the delivery.",
 			Applies: applies(reads, lacking("a requeue", canRequeue)), Needs: feeds,
 			Run: func(t *Trial) {
 				t.refuses("no requeue", not(canRequeue), frame.VerdictRun{Kind: core.VerdictRequeue}, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: time.Second})
@@ -30,20 +30,20 @@ func honestyCases() []Case {
 		},
 		{
 			ID: "honesty/delay", Section: sectionVerdicts,
-			Claim:   "Where deliveries are handed back at once only, REQUEUE with a delay is answered UNSUPPORTED and nothing is handed back.",
-			Applies: applies(reads, with("a requeue at once only", requeuesNow)), Needs: feeds,
+			Claim:   "Without delay support, a delayed REQUEUE returns UNSUPPORTED and requeues nothing.",
+			Applies: applies(reads, with("immediate-only requeue", requeuesNow)), Needs: feeds,
 			Run: func(t *Trial) {
-				t.refuses("a requeue at once only", requeuesNow, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: time.Millisecond}, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: time.Hour})
+				t.refuses("immediate-only requeue", requeuesNow, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: time.Millisecond}, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: time.Hour})
 			},
 		},
 		{
 			ID: "honesty/max-delay", Section: sectionVerdicts,
-			Claim:   "REQUEUE with a delay at or beyond max_delay is answered UNSUPPORTED, just below it DONE.",
+			Claim:   "REQUEUE returns UNSUPPORTED for a delay of max_delay or more, and DONE just below it.",
 			Applies: applies(reads, with("a max_delay", hasMaxDelay)), Needs: feeds, Run: honestyMaxDelay,
 		},
 		{
 			ID: "honesty/reject", Section: sectionVerdicts,
-			Claim:   "Where there is no reject REJECT is answered UNSUPPORTED and the delivery is forgotten.",
+			Claim:   "Without reject support, REJECT returns UNSUPPORTED and releases the delivery.",
 			Applies: applies(reads, lacking("a reject", canReject)), Needs: feeds,
 			Run: func(t *Trial) {
 				t.refuses("no reject", not(canReject), frame.VerdictRun{Kind: core.VerdictReject, Reason: "not wanted"})
@@ -51,17 +51,17 @@ func honestyCases() []Case {
 		},
 		{
 			ID: "honesty/extend", Section: sectionVerdicts,
-			Claim:   "Where the hold cannot be prolonged EXTEND is answered UNSUPPORTED, returns no credit, and the delivery goes on.",
-			Applies: applies(reads, lacking("a hold that can be prolonged", canExtend)), Needs: feeds, Run: honestyExtend,
+			Claim:   "Without extend support, EXTEND returns UNSUPPORTED, and the delivery stays unsettled and keeps its credit.",
+			Applies: applies(reads, lacking("an extendable lease", canExtend)), Needs: feeds, Run: honestyExtend,
 		},
 		{
 			ID: "honesty/max-hold", Section: sectionVerdicts,
-			Claim:   "EXTEND by max_hold or more is answered UNSUPPORTED, returns no credit, and the delivery goes on.",
-			Applies: applies(reads, with("a hold that can be prolonged", canExtend)), Needs: feeds, Run: honestyMaxHold,
+			Claim:   "EXTEND by max_hold or more returns UNSUPPORTED, and the delivery stays unsettled and keeps its credit.",
+			Applies: applies(reads, with("an extendable lease", canExtend)), Needs: feeds, Run: honestyMaxHold,
 		},
 		{
 			ID: "honesty/unknown-verdict", Section: sectionVerdicts,
-			Claim:   "A verdict of a kind that the plugin does not know is answered UNSUPPORTED and the delivery is forgotten.",
+			Claim:   "An unknown verdict kind returns UNSUPPORTED and releases the delivery.",
 			Applies: reads, Needs: feeds,
 			Run: func(t *Trial) {
 				everyProfile := func(core.Capabilities) bool { return true }
@@ -70,7 +70,7 @@ func honestyCases() []Case {
 		},
 		{
 			ID: "honesty/forgets", Section: sectionCredit,
-			Claim:   "What is answered UNSUPPORTED is forgotten as by RELEASE: the source is told nothing, and the message becomes what Unsettled says.",
+			Claim:   "An UNSUPPORTED verdict acts as RELEASE: the source is not notified, and the unsettled capability applies.",
 			Applies: reads, Needs: feeds, Run: honestyForgets,
 		},
 	}, honestyCallCases()...)
@@ -103,9 +103,9 @@ func (t *Trial) refuses(what string, f func(c core.Capabilities) bool, runs ...f
 		}
 	}
 	if tried == 0 {
-		t.Skipf("no message came with a profile that has %s", what)
+		t.Skipf("no message arrived with a profile that has %s", what)
 	}
-	s.nextComes("a verdict was answered UNSUPPORTED, which returns its credit")
+	s.nextComes("a verdict returned UNSUPPORTED, which frees its credit")
 	s.leave()
 }
 
@@ -113,7 +113,7 @@ func (t *Trial) refuses(what string, f func(c core.Capabilities) bool, runs ...f
 func (s *Sub) forgotten(d *Delivery, run *frame.VerdictRun) {
 	for _, kind := range []core.VerdictKind{core.VerdictRelease, core.VerdictAck} {
 		if r := s.Result(frame.VerdictRun{First: d.ID, Kind: kind}); r.Status != frame.SettleStale && !s.voided(d) {
-			s.t.Errorf("%v of delivery %d behind %s, by which it is forgotten, was answered %s in place of STALE", kind, d.ID, verdictWord(run), statusWord(r.Status))
+			s.t.Errorf("%v of delivery %d, already released by %s, returned %s instead of STALE", kind, d.ID, verdictWord(run), statusWord(r.Status))
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (s *Sub) forgotten(d *Delivery, run *frame.VerdictRun) {
 func (s *Sub) nextComes(why string) {
 	keys := s.t.Feed(s.p, 1)
 	if !s.more(s.t.Subject.Wait) {
-		s.t.Fatalf("no message came within %v though %s%s", s.t.Subject.Wait, why, s.state())
+		s.t.Fatalf("no message arrived within %v although %s%s", s.t.Subject.Wait, why, s.state())
 	}
 	if d := s.Next(); d.Key != keys[0] {
 		s.letGo(d)
@@ -148,7 +148,7 @@ func honestyMaxDelay(t *Trial) {
 			s.forgotten(d, &run)
 		}
 	}
-	s.nextComes("verdicts were answered UNSUPPORTED, which returns their credit")
+	s.nextComes("verdicts returned UNSUPPORTED, which frees their credit")
 	s.leave()
 }
 
@@ -168,13 +168,13 @@ func honestyExtend(t *Trial) {
 		d = nil
 	}
 	if d == nil {
-		t.Skipf("no message came with a profile that has no hold that can be prolonged")
+		t.Skipf("no message arrived with a profile that lacks extend")
 	}
 	s.expect(d, frame.VerdictRun{Kind: core.VerdictExtend, Hold: time.Second}, frame.SettleUnsupported)
 	if t.kept(d.Caps) {
 		keys := t.Feed(p, 1)
 		if more := s.Within(t.Subject.Quiet / 2); len(more) > 0 && !s.voided(d) {
-			t.Errorf("a delivery came into a window of 1 behind EXTEND, which was UNSUPPORTED: the delivery goes on and keeps its credit")
+			t.Errorf("a delivery arrived in a window of 1 after an UNSUPPORTED EXTEND, which must not return credit")
 			s.Finish(more...)
 		}
 		s.expect(d, frame.VerdictRun{Kind: ending(d.Caps)}, frame.SettleDone)
@@ -190,7 +190,7 @@ func honestyExtend(t *Trial) {
 // honestyMaxHold asks for a longer hold than there is.
 func honestyMaxHold(t *Trial) {
 	_, s := t.reading()
-	ds := t.of(s.first(t.Feed(s.p, 4)), "a hold that can be prolonged", canExtend)
+	ds := t.of(s.first(t.Feed(s.p, 4)), "an extendable lease", canExtend)
 	for _, d := range ds {
 		for _, hold := range []time.Duration{d.Caps.MaxHold, 2 * d.Caps.MaxHold} {
 			s.expect(d, frame.VerdictRun{Kind: core.VerdictExtend, Hold: hold}, frame.SettleUnsupported)
@@ -222,7 +222,7 @@ func honestyForgets(t *Trial) {
 		l.sort(t, d)
 	}
 	if quiet {
-		s.absent(keysOf(ds), "UNSUPPORTED tells the source nothing, so nothing is handed back")
+		s.absent(keysOf(ds), "an UNSUPPORTED verdict must not requeue the message")
 	}
 	s.End()
 	p.Close()

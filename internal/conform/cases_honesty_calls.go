@@ -16,10 +16,10 @@ func honestyCallCases() []Case {
 	return []Case{
 		{
 			ID: "honesty/seek", Section: sectionSeek,
-			Claim: "A seek that Describe does not announce is answered with a fault, and the subscription goes on where it was.",
+			Claim: "Without seek support, a seek returns a fault and leaves the position unchanged.",
 			Applies: applies(reads, func(a *About) string {
 				if a.Describe.GetSeeks() {
-					return "seeks are served"
+					return "seeking is supported"
 				}
 				return ""
 			}),
@@ -27,10 +27,10 @@ func honestyCallCases() []Case {
 		},
 		{
 			ID: "honesty/request", Section: sectionCalls,
-			Claim: "A Request that Describe does not announce is answered UNSUPPORTED.",
+			Claim: "Without request support, Request returns UNSUPPORTED.",
 			Applies: func(a *About) string {
 				if a.Describe.GetRequests() {
-					return "requests are served"
+					return "requests are supported"
 				}
 				return ""
 			},
@@ -38,7 +38,7 @@ func honestyCallCases() []Case {
 		},
 		{
 			ID: "honesty/deliver-after", Section: sectionPublishing,
-			Claim:   "A message with a deliver_after that the destination cannot carry is REFUSED and not sent.",
+			Claim:   "A message with an unsupported deliver_after is REFUSED and not sent.",
 			Applies: writes, Needs: collects, Run: honestyDeliverAfter,
 		},
 	}
@@ -56,7 +56,7 @@ func honestySeek(t *Trial) {
 	} {
 		s.request(&frame.SubscribeRequest{Seek: seek})
 		if !s.until(func() bool { return len(s.soughts) > i || s.over }) {
-			t.Fatalf("a seek that is not announced was not answered within %v", t.Subject.Wait)
+			t.Fatalf("an unsupported seek got no response within %v", t.Subject.Wait)
 		}
 		s.mu.Lock()
 		over, err := s.over && len(s.soughts) <= i, s.err
@@ -67,15 +67,15 @@ func honestySeek(t *Trial) {
 		s.mu.Unlock()
 		switch {
 		case over:
-			t.Fatalf("a seek that is not announced ended the stream in place of being answered with a fault: %v", err)
+			t.Fatalf("an unsupported seek ended the stream instead of returning a fault: %v", err)
 		case code == core.FaultUnspecified:
-			t.Errorf("a seek to %v was answered without a fault though Describe does not say that seeks are served", seek.GetKind())
+			t.Errorf("a seek to %v succeeded although Describe does not declare seeks", seek.GetKind())
 		case code != core.FaultUnsupported:
-			t.Notef("a seek that is not announced was answered %v, not UNSUPPORTED", code)
+			t.Notef("an unsupported seek returned %v instead of UNSUPPORTED", code)
 		}
 	}
 	if s.voided(d) && !hasHold(d.Caps) {
-		t.Errorf("delivery %d became void by a seek that was refused: the position is as it was", d.ID)
+		t.Errorf("a refused seek voided delivery %d; it must change nothing", d.ID)
 	}
 	s.expect(d, frame.VerdictRun{Kind: ending(d.Caps)}, frame.SettleDone)
 	s.nextComes("a seek was refused")
@@ -96,11 +96,11 @@ func honestyRequest(t *Trial) {
 	})
 	switch f := link.AsFault(err); {
 	case err == nil:
-		t.Errorf("Request was answered with a reply though Describe does not say that requests are served")
+		t.Errorf("Request returned a reply although Describe does not declare requests")
 	case tooLong(ctx.Err()):
-		t.Errorf("Request, which is not announced, was not answered within %v", t.Subject.Wait)
+		t.Errorf("an unsupported Request got no response within %v", t.Subject.Wait)
 	case f.Code != core.FaultUnsupported:
-		t.Errorf("Request, which is not announced, was answered %v in place of UNSUPPORTED: %v", f.Code, f)
+		t.Errorf("an unsupported Request returned %v instead of UNSUPPORTED: %v", f.Code, f)
 	}
 	p.Close()
 }
@@ -129,11 +129,11 @@ func honestyDeliverAfter(t *Trial) {
 		case r.Fault == nil:
 			t.Errorf("a message with a deliver_after of %v was REFUSED without a fault that says why", d)
 		case r.Fault.Code != core.FaultUnsupported:
-			t.Notef("a deliver_after that cannot be carried is refused as %v", r.Fault.Code)
+			t.Notef("an unsupported deliver_after is refused as %v", r.Fault.Code)
 		}
 	}
 	if r := all[len(delays)].Receipt; r.Status != frame.ReceiptConfirmed {
-		t.Fatalf("a message behind them was not confirmed but %s: %v", receiptWord(r.Status), r.Fault)
+		t.Fatalf("a message after them was not confirmed but %s: %v", receiptWord(r.Status), r.Fault)
 	}
 	c.Await([]string{last})
 	for _, a := range c.Arrivals(0) {

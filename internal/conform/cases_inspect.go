@@ -17,17 +17,17 @@ func inspectCases() []Case {
 	return []Case{
 		{
 			ID: "inspect/index", Section: sectionCalls,
-			Claim: "Inspect has one report for each registration and destination, in their order, and answers alike however often it is asked.",
+			Claim: "Inspect returns one report per registration and destination, in order, and is repeatable.",
 			Run:   inspectIndex,
 		},
 		{
 			ID: "inspect/ceilings", Section: sectionCapabilities,
-			Claim: "What Inspect says does not contradict itself and lies within what Describe says that any can do.",
+			Claim: "Capabilities from Inspect are consistent and within the ceilings from Describe.",
 			Run:   inspectCeilings,
 		},
 		{
 			ID: "inspect/started-narrows", Section: sectionCapabilities,
-			Claim:   "The capability sets of started are as Inspect said, or narrower.",
+			Claim:   "Capabilities in started are no wider than those from Inspect.",
 			Applies: reads, Run: inspectStarted,
 		},
 	}
@@ -66,12 +66,12 @@ func inspectIndex(t *Trial) {
 	}
 	first, again, mirrored := p.Inspect(there), p.Inspect(there), p.Inspect(back)
 	if !proto.Equal(first, again) {
-		t.Errorf("Inspect answers something else when it is asked the same again: %s", difference(first, again))
+		t.Errorf("Inspect returned different results for the same request: %s", difference(first, again))
 	}
 	for i, r := range first.GetRegistrations() {
 		m := proto.CloneOf(mirrored.GetRegistrations()[int(last)-i])
 		if m.Shares = mirror(m.GetShares(), last); !refusing(r, m) && !sameReport(r, m) {
-			t.Errorf("Inspect answers otherwise about the subscription %s where it stands elsewhere in the question: %s",
+			t.Errorf("Inspect's report for subscription %s depends on its position in the request: %s",
 				registrations[i].GetName(), difference(r, m))
 		}
 		t.ids(fmt.Sprintf("shares of registration %d", i), r.GetShares(), last)
@@ -80,7 +80,7 @@ func inspectIndex(t *Trial) {
 		m := proto.CloneOf(mirrored.GetDestinations()[len(targets)-1-i])
 		m.ReturnsTo, m.Exactly = mirror(m.GetReturnsTo(), last), mirror(m.GetExactly(), last)
 		if !refusing(r, m) && !sameTarget(r, m) {
-			t.Errorf("Inspect answers otherwise about the destination %s where it stands elsewhere in the question: %s",
+			t.Errorf("Inspect's report for destination %s depends on its position in the request: %s",
 				targets[i].GetName(), difference(r, m))
 		}
 		t.ids(fmt.Sprintf("returns_to of destination %d", i), r.GetReturnsTo(), last)
@@ -147,11 +147,11 @@ func inspectCeilings(t *Trial) {
 	}
 	for _, r := range in.GetRegistrations() {
 		if len(r.GetProfiles()) == 0 && refusal(r.GetFindings()) == nil {
-			t.Errorf("Inspect answers no profile for the subscription and no finding that refuses it")
+			t.Errorf("Inspect returned neither a profile nor an error finding for the subscription")
 		}
 		for i, c := range convert.ToProfiles(r.GetProfiles()) {
 			if err := c.Valid(); err != nil {
-				t.Errorf("profile %d of the subscription contradicts itself: %v", i, err)
+				t.Errorf("profile %d of the subscription is inconsistent: %v", i, err)
 			}
 			c.Address = anyAddress(c.Address)
 			if field := beyondAll(c, ceilings); field != "" {
@@ -164,10 +164,10 @@ func inspectCeilings(t *Trial) {
 			continue
 		}
 		if wrong := badPublishing(r.GetPublishing()); wrong != "" {
-			t.Errorf("what Inspect says of the destination: %s", wrong)
+			t.Errorf("Inspect's destination report: %s", wrong)
 		}
 		if field := widerPublishing(convert.ToPublishing(r.GetPublishing()), convert.ToPublishing(p.Description().GetPublishing())); field != "" {
-			t.Errorf("the destination can do more than Describe says that any can: %s", field)
+			t.Errorf("the destination's capabilities are wider than Describe declared: %s", field)
 		}
 	}
 	p.Unleash()
@@ -227,10 +227,10 @@ func inspectStarted(t *Trial) {
 	s := p.Open(t.registration())
 	for i, c := range s.Profiles() {
 		if err := c.Valid(); err != nil {
-			t.Errorf("profile %d of started contradicts itself: %v", i, err)
+			t.Errorf("profile %d of started is inconsistent: %v", i, err)
 		}
 		if field := beyondAll(c, said); field != "" {
-			t.Errorf("profile %d of started is wider than what Inspect said: %s (%v)", i, field, c)
+			t.Errorf("profile %d of started is wider than Inspect declared: %s (%v)", i, field, c)
 		}
 	}
 	s.End()

@@ -11,19 +11,19 @@ func killCases() []Case {
 	return []Case{
 		{
 			ID: "kill/plugin", Section: sectionSupervision,
-			Claim:   "After SIGKILL in the middle of traffic a new generation goes on: everything fed is settled or comes again, unless what is unsettled is lost.",
+			Claim:   "After SIGKILL under load, a new process resumes; every message is settled or redelivered unless the profile allows loss.",
 			Applies: reads, Needs: feeds, Run: killPlugin,
 		},
 		{
 			ID: "kill/host", Section: sectionLeash,
-			Claim:   "After SIGKILL of the host nothing of the plugin is left within two seconds, and what was unsettled becomes what Unsettled says.",
+			Claim:   "After SIGKILL of the host, the plugin exits within two seconds and the unsettled capability applies.",
 			Applies: reads,
 			Needs: func(a *About) string {
 				if why := a.feeds(); why != "" {
 					return why
 				}
 				if a.Describe.GetWantsStdio() && a.Subject.Inject != nil {
-					return "an injector that works with a host of its own: the plugin reads the host's standard input"
+					return "an injector that works with a separate host, because the plugin reads the host's stdin"
 				}
 				return ""
 			},
@@ -93,7 +93,7 @@ func killPlugin(t *Trial) {
 // killHost kills a real host that holds deliveries.
 func killHost(t *Trial) {
 	if t.options.Host == nil {
-		t.Skipf("there is no command that acts as a host here")
+		t.Skipf("no test host command is available")
 	}
 	const messages = 12
 	settle := 0
@@ -129,7 +129,7 @@ func killHost(t *Trial) {
 		}
 	}
 	if again > 0 {
-		t.Notef("%d of %d deliveries whose ack was accepted came again: the kill was quicker than the source", again, len(word.Settled))
+		t.Notef("%d of %d acked messages were redelivered: the kill preceded the ack reaching the source", again, len(word.Settled))
 	}
 	s.Barrier()
 	s.End()
@@ -153,7 +153,7 @@ func (t *Trial) gone(pids []int, since time.Time) {
 			return
 		}
 		if limit := stretched(endLimit); time.Since(since) > limit {
-			t.Errorf("%v after the end of its host the process or a child of it is still alive: %v", limit, left)
+			t.Errorf("%v after the host exited, the plugin or one of its children is still running: %v", limit, left)
 			for _, pid := range left {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 			}

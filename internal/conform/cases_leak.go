@@ -7,7 +7,7 @@ import "time"
 func leakCases() []Case {
 	return []Case{{
 		ID: "leak/subscribe-close", Section: sectionStreams,
-		Claim:   "200 subscriptions opened and ended or cancelled one after the other leave nothing behind: no descriptor, no thread, no process, no memory.",
+		Claim:   "Opening and then closing or canceling 200 subscriptions leaks no descriptors, threads, processes or memory.",
 		Applies: reads,
 		Needs:   func(*About) string { return procReason() },
 		Alone:   true, Run: leakSubscribeClose,
@@ -45,16 +45,16 @@ func leakSubscribeClose(t *Trial) {
 		after = t.settled(p, before, t.cycles(p, leakRounds, feed))
 	}
 	if more := after.fds - before.fds; more > spareFDs {
-		t.Errorf("%d rounds of subscribe and end left %d descriptors open: %d before, %d behind", leakRounds, more, before.fds, after.fds)
+		t.Errorf("%d subscribe cycles leaked %d descriptors: %d before, %d after", leakRounds, more, before.fds, after.fds)
 	}
 	if more := after.threads - warm; more > spareThreads {
-		t.Errorf("%d rounds of subscribe and end left %d threads: %d at most in the first %d rounds, %d at most then", leakRounds, more, warm, leakWarm, after.threads)
+		t.Errorf("%d subscribe cycles leaked %d threads: peak %d in the first %d cycles, %d afterwards", leakRounds, more, warm, leakWarm, after.threads)
 	}
 	if more := after.rss - before.rss; more > spareMemory {
-		t.Errorf("%d rounds of subscribe and end left %d MiB of memory in use", leakRounds, more>>20)
+		t.Errorf("%d subscribe cycles leaked %d MiB of memory", leakRounds, more>>20)
 	}
 	if n := len(after.children) - len(before.children); n > 0 {
-		t.Errorf("%d rounds of subscribe and end left %d processes", leakRounds, n)
+		t.Errorf("%d subscribe cycles leaked %d processes", leakRounds, n)
 	}
 	t.Notef("%d rounds: descriptors %d to %d, threads %d to %d, memory %d to %d KiB", leakRounds,
 		before.fds, after.fds, warm, after.threads, before.rss>>10, after.rss>>10)

@@ -16,12 +16,12 @@ func leashCases() []Case {
 	return []Case{
 		{
 			ID: "process/leash", Section: sectionLeash,
-			Claim: "At the end of its standard input the process settles nothing more, removes its folder and exits by itself within two seconds; nothing of it is left.",
+			Claim: "When stdin closes, the plugin stops settling, removes its directory and exits within two seconds, leaving no children.",
 			Run:   processLeash,
 		},
 		{
 			ID: "process/stays", Section: sectionLeash,
-			Claim: "The process does not exit on its own accord, behind Close either: it waits for the end of its standard input.",
+			Claim: "The plugin keeps running until stdin closes, even after Close.",
 			Run:   processStays,
 		},
 	}
@@ -43,9 +43,9 @@ func (b *bare) misplaced(socket string) string {
 	case err != nil:
 		return err.Error()
 	case at != inside && !strings.HasPrefix(at, inside+"/"):
-		return "it lies outside the folder that PLUGIN_UNIX_SOCKET_DIR names"
+		return "it is outside PLUGIN_UNIX_SOCKET_DIR"
 	case len(filepath.Base(socket)) > socketName:
-		return "its own name is longer than 20 bytes"
+		return "its file name is longer than 20 bytes"
 	}
 	return ""
 }
@@ -55,7 +55,7 @@ func (b *bare) misplaced(socket string) string {
 func processLeash(t *Trial) {
 	b := t.execute(handshake.CookieValue, "1")
 	if b.introduction() == nil {
-		t.Fatalf("the process announces nothing; %s", b.told())
+		t.Fatalf("the plugin printed no handshake; %s", b.told())
 	}
 	b.unleash()
 
@@ -105,7 +105,7 @@ func processStays(t *Trial) {
 	x.end()
 	p.closing()
 	if p.goneWithin(t.Subject.Quiet) {
-		t.Errorf("the process exited behind Close (%v) while its leash held: it waits for the end of its standard input", p.proc.Exit())
+		t.Errorf("the plugin exited after Close (%v); it must wait until stdin closes", p.proc.Exit())
 	}
 	p.Unleash()
 }

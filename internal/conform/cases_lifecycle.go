@@ -21,23 +21,23 @@ func lifecycleCases() []Case {
 	return append([]Case{
 		{
 			ID: "describe/stable", Section: sectionCalls,
-			Claim: "Describe answers the same at any time: before settings, after them, connected and closed, and in another process.",
+			Claim: "Describe returns the same result at every lifecycle stage and in every process.",
 			Run:   describeStable,
 		},
 		{
 			ID: "describe/valid", Section: sectionCalls,
-			Claim: "Describe answers a version, schemas that can be read, and ceilings that do not contradict themselves.",
+			Claim: "Describe returns a version, valid schemas and consistent ceilings.",
 			Run:   describeValid,
 		},
 		{
 			ID: "setup/no-io", Section: sectionCalls,
-			Claim: "Describe, Configure and Inspect open no socket and no file, start no process, and answer within a second each.",
+			Claim: "Describe, Configure and Inspect open no sockets or files, start no processes, and each return within a second.",
 			Needs: func(*About) string { return procReason() },
 			Run:   setupNoIO,
 		},
 		{
 			ID: "setup/order", Section: sectionCalls,
-			Claim: "A call out of order is answered with a fault that names what is missing, a second one with CONFLICT, one behind Close with CLOSED.",
+			Claim: "Out-of-order calls fail and name the missing call; repeated calls return CONFLICT; calls after Close return CLOSED.",
 			Run:   setupOrder,
 		},
 	}, inspectCases()...)
@@ -58,21 +58,21 @@ func (p *Process) describe() *transportpb.DescribeResponse {
 func describeStable(t *Trial) {
 	same := func(when string, r *transportpb.DescribeResponse) {
 		if !proto.Equal(r, t.About.Describe) {
-			t.Errorf("Describe answers something else %s: %s", when, difference(r, t.About.Describe))
+			t.Errorf("Describe returned a different result %s: %s", when, difference(r, t.About.Describe))
 		}
 	}
 	p := t.Start()
 	same("in another process", p.Description())
-	same("when it is asked again", p.describe())
+	same("when called again", p.describe())
 	if fault := p.Configure(t.Settings); fault != nil {
-		t.Fatalf("Configure refuses the settings that it took before: %v", fault)
+		t.Fatalf("Configure rejected settings that it accepted earlier: %v", fault)
 	}
-	same("once there are settings", p.describe())
+	same("after Configure", p.describe())
 	p.Inspect(t.Usage())
 	p.Connect()
-	same("once it is connected", p.describe())
+	same("after Connect", p.describe())
 	p.closing()
-	same("behind Close", p.describe())
+	same("after Close", p.describe())
 	p.Unleash()
 }
 
@@ -105,10 +105,10 @@ func difference(got, want proto.Message) string {
 func describeValid(t *Trial) {
 	d := t.Start().Description()
 	if d.GetVersion() == "" {
-		t.Errorf("Describe answers no version")
+		t.Errorf("Describe returned no version")
 	}
 	if d.GetRestart() != transportpb.RestartMode_RESTART_MODE_UNSPECIFIED && d.GetRestart() != transportpb.RestartMode_RESTART_MODE_NEVER {
-		t.Errorf("Describe answers the restart mode %d, which protocol version 1 does not have", d.GetRestart())
+		t.Errorf("Describe returned restart mode %d, which protocol version 1 does not define", d.GetRestart())
 	}
 	for _, s := range []struct {
 		of     string
@@ -121,11 +121,11 @@ func describeValid(t *Trial) {
 		}
 	}
 	if len(d.GetCeilings()) == 0 && len(t.About.Profiles) > 0 {
-		t.Errorf("Describe names no ceilings, and a subscription can be opened: each capability set lies within one of them")
+		t.Errorf("Describe declares no ceilings, but a subscription can be opened; every profile must fit within a ceiling")
 	}
 	for i, c := range convert.ToProfiles(d.GetCeilings()) {
 		if err := c.Valid(); err != nil {
-			t.Errorf("ceilings[%d] of Describe contradicts itself: %v", i, err)
+			t.Errorf("ceilings[%d] of Describe is inconsistent: %v", i, err)
 		}
 	}
 	if wrong := badPublishing(d.GetPublishing()); wrong != "" {
@@ -201,7 +201,7 @@ func setupNoIO(t *Trial) {
 	}
 	timed("Configure", func() {
 		if fault := p.Configure(t.Settings); fault != nil {
-			t.Errorf("Configure refuses the settings that it took before: %v", fault)
+			t.Errorf("Configure rejected settings that it accepted earlier: %v", fault)
 		}
 	})
 	if !t.Failed() {
@@ -221,14 +221,14 @@ func setupNoIO(t *Trial) {
 	}
 	for _, call := range []string{"Describe", "Configure", "Inspect"} {
 		if slow[call] > quickLimit {
-			t.Errorf("%s took %v at best: it does no I/O and is answered at once", call, slow[call].Round(time.Millisecond))
+			t.Errorf("%s took at least %v; it must return immediately without I/O", call, slow[call].Round(time.Millisecond))
 		}
 	}
 	if most.sockets = max(most.sockets, after.sockets); most.sockets > before.sockets {
-		t.Errorf("the process had %d sockets before the calls and up to %d while they ran: they do no I/O", before.sockets, most.sockets)
+		t.Errorf("the plugin had %d sockets before the calls and up to %d during them; they must not do I/O", before.sockets, most.sockets)
 	}
 	if files := added(before.files, after.files); len(files) > 0 {
-		t.Errorf("the process has files open behind the calls that it had not before: %s", some(files))
+		t.Errorf("the calls left new files open: %s", some(files))
 	}
 	if n := max(len(most.children), len(after.children)); n > len(before.children) {
 		t.Errorf("the process had %d children before the calls and up to %d while they ran", len(before.children), n)

@@ -14,8 +14,8 @@ import (
 func livingCases() []Case {
 	return []Case{{
 		ID: "unsettled/living", Section: sectionCapabilities,
-		Claim: "What a living process has unsettled nobody else is given, unless the process says that it is void.",
-		Applies: applies(reads, with("an ack and deliveries that come again", func(c core.Capabilities) bool {
+		Claim: "A running plugin's unsettled deliveries go to no other consumer unless it voids them.",
+		Applies: applies(reads, with("acks and redelivery", func(c core.Capabilities) bool {
 			return acksSingle(c) && returnsAtAll(c)
 		})),
 		Needs: feeds, Run: unsettledLiving,
@@ -32,7 +32,7 @@ func unsettledLiving(t *Trial) {
 	const n = 6
 	_, s := t.reading()
 	begun := time.Now()
-	ds := t.of(s.feedTake(n), "an ack and deliveries that come again", func(c core.Capabilities) bool {
+	ds := t.of(s.feedTake(n), "acks and redelivery", func(c core.Capabilities) bool {
 		return acksSingle(c) && returnsAtAll(c)
 	})
 	second, other := t.second()
@@ -43,7 +43,7 @@ func unsettledLiving(t *Trial) {
 		}
 	}
 	if look <= 0 {
-		t.Skipf("max_hold is over before a second process reads")
+		t.Skipf("max_hold expires before a second process can read")
 	}
 	taken := map[string]bool{}
 	more := other.Within(look)
@@ -57,13 +57,13 @@ func unsettledLiving(t *Trial) {
 			continue
 		}
 		if !s.await(t.Subject.Quiet, func() bool { return d.void }) {
-			t.Errorf("message %s was delivered to a second process while the first one had it unsettled and lived, and was not said to be void there", d.Key)
+			t.Errorf("message %s was delivered to a second process while unsettled in the first, which did not void it", d.Key)
 			continue
 		}
 		told++
 	}
 	if told > 0 {
-		t.Notef("a second process was given %d of %d deliveries that the first one had, and the first one told that they are void: "+
+		t.Notef("a second process received %d of the first one's %d deliveries, and the first voided them: "+
 			"two services with these settings take messages from each other", told, n)
 	}
 	other.letGo(more...)
@@ -82,12 +82,12 @@ func (t *Trial) second() (*Process, *Sub) {
 	defer cancel()
 	if _, err := p.link.Connect(ctx, &transportpb.ConnectRequest{}); err != nil {
 		t.Notef("%v", err)
-		t.Exemptf("a second process does not connect meanwhile")
+		t.Exemptf("a second process cannot connect at the same time")
 	}
 	s, err := p.open(t.registration())
 	if err != nil {
 		t.Notef("%v", err)
-		t.Exemptf("a second process does not subscribe meanwhile")
+		t.Exemptf("a second process cannot subscribe at the same time")
 	}
 	s.Credit(windowMessages, windowBytes)
 	return p, s

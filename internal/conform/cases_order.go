@@ -30,7 +30,7 @@ func setupOrder(t *Trial) {
 		o.refused(call, "before Configure", "Configure", o.call(call))
 	}
 	if fault := p.Configure(t.Settings); fault != nil {
-		t.Fatalf("Configure refuses settings that it took before, behind calls out of order: %v", fault)
+		t.Fatalf("Configure rejected valid settings after out-of-order calls: %v", fault)
 	}
 	calls := []string{"Publish"}
 	if t.About.reads() == "" {
@@ -61,7 +61,7 @@ func setupOrder(t *Trial) {
 	x.end()
 	p.closing()
 	for _, call := range append([]string{"Configure", "Inspect", "Connect", "Close"}, calls...) {
-		o.is(core.FaultClosed, call, "behind Close", o.call(call))
+		o.is(core.FaultClosed, call, "after Close", o.call(call))
 	}
 	p.Unleash()
 }
@@ -115,11 +115,11 @@ func (o *order) refused(call, when, missing string, err error) {
 	var fault *core.Fault
 	switch {
 	case err == nil:
-		o.t.Errorf("%s %s is taken: it is answered with a fault", call, when)
+		o.t.Errorf("%s %s succeeded, want a fault", call, when)
 	case !errors.As(err, &fault):
-		o.t.Fatalf("%s %s is answered with %v: it is answered with a fault", call, when, err)
+		o.t.Fatalf("%s %s returned %v, want a fault", call, when, err)
 	case !strings.Contains(strings.ToLower(fault.Message), strings.ToLower(missing)):
-		o.t.Errorf("%s %s is answered with a fault that does not name what is missing, %s: %q", call, when, missing, fault.Message)
+		o.t.Errorf("%s %s returned a fault that does not name the missing call, %s: %q", call, when, missing, fault.Message)
 	}
 }
 
@@ -128,17 +128,17 @@ func (o *order) is(code core.FaultCode, call, when string, err error) {
 	var fault *core.Fault
 	switch {
 	case err == nil:
-		o.t.Errorf("%s %s is taken: it is answered with %v", call, when, code)
+		o.t.Errorf("%s %s succeeded, want %v", call, when, code)
 	case !errors.As(err, &fault):
-		o.t.Fatalf("%s %s is answered with %v: it is answered with a fault", call, when, err)
+		o.t.Fatalf("%s %s returned %v, want a fault", call, when, err)
 	case fault.Code != code:
-		o.t.Errorf("%s %s is answered with %v in place of %v: %v", call, when, fault.Code, code, fault)
+		o.t.Errorf("%s %s returned %v instead of %v: %v", call, when, fault.Code, code, fault)
 	}
 }
 
 // errEnded says that a stream ended in order where it was expected to be served
 // or refused.
-var errEnded = errors.New("the stream ended without a word")
+var errEnded = errors.New("the stream ended without a response")
 
 // firstAnswer opens a stream, says something that is answered, and returns the
 // error in place of the answer. A stream that is served is ended in order.

@@ -16,7 +16,7 @@ func payloadCases() []Case {
 			ID: "publish/payload-" + id, Section: sectionLimits, Claim: claim,
 			Applies: applies(writes, func(a *About) string {
 				if n := bytes(a); n < 0 {
-					return "the destination has no limit of its own below the protocol's"
+					return "the destination has no size limit below the protocol's"
 				}
 				return ""
 			}),
@@ -26,11 +26,11 @@ func payloadCases() []Case {
 	}
 	fixed := func(n int) func(*About) int { return func(*About) int { return n } }
 	return []Case{
-		size("0", "An empty payload arrives as one.", fixed(0)),
-		size("1", "A payload of one byte arrives, whatever the byte.", fixed(1)),
-		size("5mib", "A payload of 5 MiB arrives byte for byte, or is refused where max_bytes is less.", fixed(5<<20)),
+		size("0", "An empty payload arrives empty.", fixed(0)),
+		size("1", "Any one-byte payload arrives unchanged.", fixed(1)),
+		size("5mib", "A 5 MiB payload arrives unchanged, or is refused if it exceeds max_bytes.", fixed(5<<20)),
 		size("max", "A payload as large as the destination allows arrives byte for byte.", func(a *About) int { return int(limitOf(a)) }),
-		size("over", "A payload one byte over max_bytes is REFUSED as TOO_LARGE, and the next message goes on.", func(a *About) int {
+		size("over", "A payload one byte over max_bytes is REFUSED as TOO_LARGE, and the next message succeeds.", func(a *About) int {
 			if limitOf(a) >= frame.MaxPayload {
 				return -1
 			}
@@ -81,7 +81,7 @@ func (t *Trial) payload(n int) {
 		if fault == nil || fault.Code != core.FaultTooLarge {
 			t.Errorf("a payload of %d bytes was refused with %v, not with TOO_LARGE", n, fault)
 		} else if fault.Transient {
-			t.Errorf("a payload of %d bytes was refused as transient: sent again it is as large", n)
+			t.Errorf("a payload of %d bytes was refused as transient, but retrying cannot help", n)
 		}
 	case status == frame.ReceiptRefused && n <= 1 && t.plainRefusal(fault):
 		t.Notef("a payload of %d bytes is refused: %v", n, fault)

@@ -18,42 +18,42 @@ func processCases() []Case {
 	return append([]Case{
 		{
 			ID: "process/cookie", Section: sectionEnvironment,
-			Claim: "Without the cookie the plugin does not serve: it prints a line for people and exits with status 1.",
+			Claim: "Without the handshake cookie, the plugin prints an explanation and exits with status 1.",
 			Run:   processCookie,
 		},
 		{
 			ID: "process/protocol-older", Section: sectionHandshake,
-			Claim: "For a host that speaks an older protocol only the plugin does not serve: it prints a line for people and exits with status 1.",
+			Claim: "If the host supports only older protocols, the plugin prints an explanation and exits with status 1.",
 			Run:   processOlder,
 		},
 		{
 			ID: "process/protocol-newer", Section: sectionHandshake,
-			Claim: "To a host that speaks newer protocols as well the plugin announces version 1, on a Unix socket in the host's folder.",
+			Claim: "If the host also supports newer protocols, the plugin selects version 1 and a Unix socket in the host's directory.",
 			Run:   processNewer,
 		},
 		{
 			ID: "process/stdout", Section: sectionHandshake,
-			Claim: "Nothing is printed to standard output behind the handshake, in a life with deliveries and publishes.",
+			Claim: "The plugin prints nothing to stdout after the handshake.",
 			Run:   processStdout,
 		},
 		{
 			ID: "process/long-log-line", Section: sectionLog,
-			Claim: "Settings, names and reasons of 100 KiB are taken or refused and neither kill nor hang the process; what it logs of them are whole records.",
+			Claim: "Settings, names and reasons of 100 KiB do not crash or hang the plugin, or break its log records.",
 			Run:   processLong,
 		},
 		{
 			ID: "process/signals", Section: sectionSignals,
-			Claim: "INT, TERM, HUP and PIPE to the process group change nothing while the leash holds: deliveries and publishes go on.",
+			Claim: "The plugin ignores SIGINT, SIGTERM, SIGHUP and SIGPIPE while stdin is open.",
 			Run:   processSignals,
 		},
 		{
 			ID: "process/beats", Section: sectionSupervision,
-			Claim: "Heartbeats are answered with their numbers while a subscription waits for messages, while calls run and in a burst.",
+			Claim: "Heartbeats are answered while idle, during calls and under load.",
 			Run:   processBeats,
 		},
 		{
 			ID: "process/link", Section: sectionSupervision,
-			Claim: "A plugin that says that it reports link states reports that it is connected.",
+			Claim: "A plugin that declares link states reports when it is connected.",
 			Applies: func(a *About) string {
 				if !a.Describe.GetLinkStates() {
 					return "it reports no link states"
@@ -67,7 +67,7 @@ func processCases() []Case {
 			Claim: "The plugin does not set O_NONBLOCK on the host's standard input and output, which a shell shares.",
 			Applies: func(a *About) string {
 				if !a.Describe.GetWantsStdio() {
-					return "it does not want the host's standard input and output"
+					return "it does not use the host's stdin and stdout"
 				}
 				return ""
 			},
@@ -94,22 +94,22 @@ func processOlder(t *Trial) {
 // refusesToServe waits for a process that must not serve.
 func (t *Trial) refusesToServe(executed string, b *bare) {
 	if limit := stretched(exitLimit); !b.ended(limit) {
-		t.Errorf("executed %s the process does not exit within %v; %s", executed, limit, b.told())
+		t.Errorf("when started %s, the plugin did not exit within %v; %s", executed, limit, b.told())
 		b.unleash()
 		return
 	}
 	if code := b.cmd.ProcessState.ExitCode(); code != 1 {
-		t.Errorf("executed %s the process ends with %s in place of exit status 1; %s", executed, b.how(), b.told())
+		t.Errorf("when started %s, the plugin ended with %s instead of exit status 1; %s", executed, b.how(), b.told())
 	}
 	stdout, stderr := b.printed()
 	if handshakeOf(stdout) != nil {
-		t.Errorf("executed %s the process announces itself all the same; %s", executed, b.told())
+		t.Errorf("when started %s, the plugin still printed a handshake; %s", executed, b.told())
 	}
 	switch n := len(stdout) + len(stderr); {
 	case n == 0:
-		t.Errorf("executed %s the process prints no line for people", executed)
+		t.Errorf("when started %s, the plugin printed no explanation", executed)
 	case n > 1:
-		t.Notef("executed %s the process prints %d lines for people; one is enough", executed, n)
+		t.Notef("when started %s, the plugin printed %d lines; one is enough", executed, n)
 	}
 }
 
@@ -119,7 +119,7 @@ func processNewer(t *Trial) {
 		b := t.execute(handshake.CookieValue, versions)
 		fields := b.introduction()
 		if fields == nil {
-			t.Errorf("executed by a host that speaks protocol versions %s the process announces nothing; %s", versions, b.told())
+			t.Errorf("the plugin printed no handshake for a host with protocol versions %s; %s", versions, b.told())
 			continue
 		}
 		for i, want := range []struct{ value, is string }{
@@ -144,7 +144,7 @@ func processStdout(t *Trial) {
 	const rounds, messages = 3, 20
 	defer func() { // however far it came
 		if lines := t.log.printed(); len(lines) > 0 {
-			t.Errorf("the process prints to standard output behind its handshake, where only the handshake stands: %q", some(lines))
+			t.Errorf("the plugin printed to stdout after the handshake: %q", some(lines))
 		}
 	}()
 	p := t.Connected()
@@ -162,18 +162,18 @@ func processStdioFlags(t *Trial) {
 	look := func(p *Process, when string) {
 		for fd, name := range map[int]string{handshake.StdinFD: "input", handshake.StdoutFD: "output"} {
 			if set, known := nonblocking(p.PID(), fd); known && set {
-				t.Errorf("O_NONBLOCK is set on descriptor %d, the host's standard %s, %s: everybody who shares it sees that", fd, name, when)
+				t.Errorf("O_NONBLOCK is set on descriptor %d, the host's standard %s, %s; this affects every process that shares it", fd, name, when)
 			}
 		}
 	}
 	p := t.Start()
-	look(p, "behind the start")
+	look(p, "after startup")
 	p.Unleash()
 	p = t.Connected()
 	x := t.traffic(p)
 	look(p, "once it is connected")
 	x.round(20)
-	look(p, "behind traffic")
+	look(p, "after traffic")
 	x.end()
 	p.Close()
 }
@@ -190,12 +190,12 @@ func processSignals(t *Trial) {
 			t.Fatalf("the suite cannot send %v to the process: %v", s, err)
 		}
 		if keys = append(keys, x.send(messages)...); x.sub == nil && !p.Beats() {
-			t.Errorf("no heartbeat is answered any more behind %v", s)
+			t.Errorf("heartbeats stopped after %v", s)
 		}
 		x.take(keys)
 	}
 	if p.goneWithin(t.Subject.Quiet) { // it may be taking its time
-		t.Fatalf("a signal ended the process (%v): it ignores INT, TERM, HUP and PIPE", p.proc.Exit())
+		t.Fatalf("a signal ended the plugin (%v); it must ignore INT, TERM, HUP and PIPE", p.proc.Exit())
 	}
 	x.round(messages)
 	x.end()
@@ -217,10 +217,10 @@ func processBeats(t *Trial) {
 	p := t.Configured()
 	beats := func(when string) {
 		if !p.Beats() {
-			t.Fatalf("a heartbeat %s is not answered within %v: a host would take the process for hung and kill it", when, stretched(beatLimit))
+			t.Fatalf("a heartbeat %s was not answered within %v; a host would kill the plugin as hung", when, stretched(beatLimit))
 		}
 	}
-	beats("behind Configure")
+	beats("after Configure")
 	p.Inspect(t.Usage())
 	var calls sync.WaitGroup
 	var err error
@@ -255,7 +255,7 @@ func processBeats(t *Trial) {
 	if x.sub != nil {
 		x.sub.Barrier()
 	}
-	beats("while a subscription has delivered all and waits")
+	beats("while a subscription is idle after its backlog")
 	wait := func() []string { return nil }
 	if x.sub != nil {
 		wait = t.inject(p, t.Messages(t.feedName(), messages, 0))
@@ -266,7 +266,7 @@ func processBeats(t *Trial) {
 	x.end()
 	p.watch.mu.Lock()
 	if wrong := p.watch.wrong; wrong != "" {
-		t.Errorf("a heartbeat is answered with its own number or the newest of several: %s", wrong)
+		t.Errorf("a heartbeat reply must carry the same or a newer heartbeat's number: %s", wrong)
 	}
 	p.watch.mu.Unlock()
 	p.Close()
@@ -308,7 +308,7 @@ func processLong(t *Trial) {
 		p.refuses(settings, fmt.Sprintf("settings with an unknown field whose name has %d KiB", longText>>10))
 	}
 	if fault := p.Configure(t.Settings); fault != nil {
-		t.Fatalf("Configure refuses the settings that it took before: %v", fault)
+		t.Fatalf("Configure rejected settings that it accepted earlier: %v", fault)
 	}
 	u := t.Usage()
 	for _, r := range u.GetRegistrations() {
@@ -321,7 +321,7 @@ func processLong(t *Trial) {
 	_, err := p.link.Inspect(ctx, u)
 	cancel()
 	if fault := new(core.Fault); err != nil && !errors.As(err, &fault) {
-		t.Fatalf("Inspect of names of %d KiB is answered with %v: they are taken or refused", longText>>10, err)
+		t.Fatalf("Inspect failed on names of %d KiB with %v; it must accept them or return a finding", longText>>10, err)
 	}
 	p.Inspect(t.Usage())
 	p.Connect()
@@ -359,7 +359,7 @@ func processLong(t *Trial) {
 	x.end()
 	p.Close()
 	if t.log.told() {
-		t.Errorf("a line of the log begins like a record and is none: a record is one line of JSON")
+		t.Errorf("malformed log record; each record must be one line of JSON")
 	}
 }
 

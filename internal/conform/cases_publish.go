@@ -18,7 +18,7 @@ func publishCases() []Case {
 	}
 	kept := func(a *About) string {
 		if !a.kept() {
-			return "nobody keeps what is published until another process reads it"
+			return "the destination does not retain messages for another process"
 		}
 		return ""
 	}
@@ -26,26 +26,26 @@ func publishCases() []Case {
 	return append(all,
 		Case{
 			ID: "publish/receipts", Section: sectionPublishing,
-			Claim:   "Each message has exactly one receipt, also those that come in one frame and in many.",
+			Claim:   "Each message gets exactly one receipt, however messages are split into frames.",
 			Applies: writes, Needs: both, Run: publishReceipts,
 		},
 		Case{
 			ID: "publish/order", Section: sectionPublishing,
-			Claim:   "Messages published one after the other arrive in that order, where the source has an order.",
+			Claim:   "On an ordered source, messages arrive in publish order.",
 			Applies: applies(writes, with("an order", ordered)), Needs: both, Run: publishOrder,
 		},
 		Case{
 			ID: "publish/unread", Section: sectionPublishing,
-			Claim:   "A publish never waits for a delivery to be read: messages to an own address are confirmed while the subscription has no credit.",
-			Applies: applies(writes, with("an address of its own", hasAddress), returnsHere), Run: publishUnread,
+			Claim:   "Publishes to a subscription's own address are confirmed even while it has no credit.",
+			Applies: applies(writes, with("its own address", hasAddress), returnsHere), Run: publishUnread,
 		},
 		Case{
 			ID: "publish/stalled", Section: sectionPublishing,
-			Claim:   "A destination that does not answer holds up no other one.",
+			Claim:   "A stalled destination does not block others.",
 			Applies: writes,
 			Needs: func(a *About) string {
 				if a.Subject.Stalled == "" {
-					return "the name of a destination that does not answer"
+					return "a stalled destination (--stalled)"
 				}
 				return ""
 			},
@@ -53,10 +53,10 @@ func publishCases() []Case {
 		},
 		Case{
 			ID: "publish/confirms", Section: sectionCapabilities,
-			Claim: "A confirmed receipt is worth what Confirms says: what was handed over or stored arrives though the process is killed at once.",
+			Claim: "A message confirmed as handed over or stored arrives even if the plugin is killed immediately.",
 			Applies: applies(writes, func(a *About) string {
 				if a.Publishing.Confirms < core.ConfirmHandedOver {
-					return "a receipt does not promise more than a queue in the plugin"
+					return "receipts guarantee no more than queueing in the plugin"
 				}
 				return ""
 			}, kept),
@@ -64,25 +64,25 @@ func publishCases() []Case {
 		},
 		Case{
 			ID: "publish/flush", Section: sectionCalls,
-			Claim:   "Close flushes what was accepted: every message has arrived or its receipt says that it has not.",
+			Claim:   "Close flushes accepted publishes: each message arrives or its receipt reports otherwise.",
 			Applies: applies(writes, kept), Needs: both, Run: publishFlush,
 		},
 		Case{
 			ID: "publish/leash-flush", Section: sectionLeash,
-			Claim:   "A plugin whose host is gone still publishes what it has accepted: what was confirmed has arrived.",
+			Claim:   "Confirmed messages arrive even if the host exits.",
 			Applies: applies(writes, kept), Needs: both, Run: publishLeashFlush,
 		},
 		Case{
 			ID: "publish/half-close", Section: sectionPublishing,
-			Claim:   "Behind the host's half-close the stream ends with OK once the last receipt is sent.",
+			Claim:   "After the host's half-close the stream ends with OK once the last receipt is sent.",
 			Applies: writes, Run: publishHalfClose,
 		},
 		Case{
 			ID: "publish/deliver-after", Section: sectionPublishing,
-			Claim: "A message with deliver_after arrives neither before its time nor much later, and later messages pass it.",
+			Claim: "A message with deliver_after arrives on time and does not block later messages.",
 			Applies: applies(writes, func(a *About) string {
 				if a.Publishing.MaxDelay == 0 {
-					return "the destination does not delay"
+					return "the destination does not support delays"
 				}
 				return ""
 			}),
@@ -90,10 +90,10 @@ func publishCases() []Case {
 		},
 		Case{
 			ID: "publish/dedup", Section: sectionPublishing,
-			Claim: "A message that is sent again under one dedup_id arrives once.",
+			Claim: "Messages with the same dedup_id arrive once.",
 			Applies: applies(writes, func(a *About) string {
 				if !a.Publishing.Dedups {
-					return "the destination does not look at dedup_id"
+					return "the destination does not deduplicate"
 				}
 				return ""
 			}),
@@ -122,7 +122,7 @@ func publishReceipts(t *Trial) {
 	b.Confirmed(Outgoing(ms...)...)
 	keys = append(keys, Keys(ms)...)
 	if _, doubles := c.Await(keys); doubles > 0 {
-		t.doubled("%d of %d messages arrived more than once, though each was published once", doubles, len(keys))
+		t.doubled("%d of %d messages arrived more than once, although each was published once", doubles, len(keys))
 	}
 	c.Stop()
 	p.Close()
@@ -160,7 +160,7 @@ func publishOrder(t *Trial) {
 		}
 	}
 	if at < n && t.About.All(func(c core.Capabilities) bool { return c.Order == core.OrderTotal }) {
-		t.Errorf("message %d of %d (%s) did not arrive in its place", at+1, n, keys[at])
+		t.Errorf("message %d of %d (%s) arrived out of order", at+1, n, keys[at])
 	}
 	c.Stop()
 	p.Close()
@@ -299,10 +299,10 @@ func publishLeashFlush(t *Trial) {
 	b := p.Publisher()
 	all := b.Publish(Outgoing(t.Messages(t.Destination(), n, t.fitting(512))...)...)
 	if !b.until(func() bool { return b.missing < n || b.over }) {
-		t.Fatalf("no receipt came within %v", t.Subject.Wait)
+		t.Fatalf("no receipt arrived within %v", t.Subject.Wait)
 	}
 	p.Unleash()
-	t.arrived(c, t.confirmed(all, true), "was confirmed before the host was gone")
+	t.arrived(c, t.confirmed(all, true), "was confirmed before the host exited")
 }
 
 func publishHalfClose(t *Trial) {

@@ -17,57 +17,57 @@ import (
 func roundTripCases() []Case {
 	requests := func(a *About) string {
 		if !a.Describe.GetRequests() {
-			return "Describe does not announce requests"
+			return "Describe does not declare requests"
 		}
 		return a.writes()
 	}
 	seeks := func(a *About) string {
 		if !a.Describe.GetSeeks() {
-			return "Describe does not announce seeks"
+			return "Describe does not declare seeks"
 		}
 		return a.reads()
 	}
 	return []Case{
 		{
 			ID: "copy/address", Section: sectionCapabilities,
-			Claim:   "A copy that is published to the reported address comes back once, with its count exact, and so does a copy of that copy.",
-			Applies: applies(reads, writes, with("an address of its own", hasAddress)), Needs: feeds, Run: copyAddress,
+			Claim:   "A copy published to the subscription's address arrives once with its retry count intact, as does a copy of that copy.",
+			Applies: applies(reads, writes, with("its own address", hasAddress)), Needs: feeds, Run: copyAddress,
 		},
 		{
 			ID: "copy/carry", Section: sectionPublishing,
-			Claim:   "The carry of a delivery is taken on copies and dead letters that stem from it.",
-			Applies: applies(reads, writes, with("an address of its own", hasAddress)), Needs: feeds, Run: copyCarry,
+			Claim:   "A delivery's carry is accepted on its copies and dead letters.",
+			Applies: applies(reads, writes, with("its own address", hasAddress)), Needs: feeds, Run: copyCarry,
 		},
 		{
 			ID: "request/reply", Section: sectionCalls,
-			Claim:   "A request that is answered returns the reply, and several at once each return their own.",
+			Claim:   "Each request returns its own reply, including concurrent requests.",
 			Applies: requests, Needs: echoes, Run: requestReply,
 		},
 		{
 			ID: "request/timeout", Section: sectionCalls,
-			Claim:   "A request that nobody answers fails at its timeout, and as TIMEOUT or UNAVAILABLE.",
+			Claim:   "An unanswered request fails at its timeout with TIMEOUT or UNAVAILABLE.",
 			Applies: requests, Run: requestTimeout,
 		},
 		{
 			ID: "seek/positions", Section: sectionSeek,
-			Claim:   "Seek to the beginning and to the position of a delivery delivers from there on, and what was delivered before is void.",
+			Claim:   "Seeking to the beginning or to a delivery's position resumes there and voids earlier deliveries.",
 			Applies: seeks, Needs: feeds, Run: seekPositions,
 		},
 		{
 			ID: "seek/refused", Section: sectionSeek,
-			Claim:   "A position that makes no sense is refused, and the subscription goes on where it was.",
+			Claim:   "A seek to an invalid position is refused and leaves the position unchanged.",
 			Applies: seeks, Needs: feeds, Run: seekRefused,
 		},
 	}
 }
 
-// countHeader is the header in which copies count (reference 1.4).
+// countHeader is the header in which copies count.
 const countHeader = "x-ruststream-retry-count"
 
 // copyAddress does what the runtime does with a retry, twice.
 func copyAddress(t *Trial) {
 	if t.About.Publishing.Headers == core.HeadersNone {
-		t.Skipf("headers do not travel to the destination, so no copy can be counted")
+		t.Skipf("the destination has no headers, so copies cannot carry a retry count")
 	}
 	p := t.Connected()
 	s := p.Subscribe()
@@ -77,7 +77,7 @@ func copyAddress(t *Trial) {
 	roomy := t.About.Publishing.MaxHeaders != 1
 	for round := 1; round <= 2; round++ {
 		if d.Key != key {
-			t.Fatalf("delivery %d is not the message that was fed or copied", d.ID)
+			t.Fatalf("delivery %d is not the message that was sent or copied", d.ID)
 		}
 		m := core.Message{Name: d.Caps.Address, Payload: d.Message.Payload}
 		m.Headers = core.Headers{{Name: countHeader, Value: []byte(strconv.Itoa(round))}}
@@ -96,13 +96,13 @@ func copyAddress(t *Trial) {
 			t.Errorf("copy %d came back without its own header", round)
 		}
 		if !bytes.Equal(next.Message.Payload, d.Message.Payload) {
-			t.Errorf("copy %d came back with another payload", round)
+			t.Errorf("copy %d came back with a different payload", round)
 		}
 		d = next
 	}
 	s.Finish(d)
 	for _, more := range s.Within(t.Subject.Quiet) {
-		t.doubled("delivery %d came though every copy had come back: %s", more.ID, more.Key)
+		t.doubled("delivery %d arrived although every copy had come back: %s", more.ID, more.Key)
 	}
 	s.Barrier()
 	s.End()
@@ -130,7 +130,7 @@ func copyCarry(t *Trial) {
 		s.Finish(d)
 	}
 	for _, d := range more {
-		t.doubled("delivery %d came beside the copies: %s", d.ID, d.Key)
+		t.doubled("unexpected delivery %d among the copies: %s", d.ID, d.Key)
 	}
 	s.Barrier()
 	s.End()
@@ -140,7 +140,7 @@ func copyCarry(t *Trial) {
 // echoes says what a request needs to be answered.
 func echoes(a *About) string {
 	if a.Subject.Echo == "" {
-		return "the name of a destination that answers each request with its payload"
+		return "a destination that echoes requests (--echo)"
 	}
 	return ""
 }
@@ -169,7 +169,7 @@ func requestReply(t *Trial) {
 			if err != nil {
 				t.Errorf("the request %s failed: %v", keyOf(m.Payload), err)
 			} else if got := r.GetReply().GetPayload(); !bytes.Equal(got, m.Payload) {
-				t.Errorf("the request %s returned another payload: %.80q", keyOf(m.Payload), got)
+				t.Errorf("the request %s returned a different payload: %.80q", keyOf(m.Payload), got)
 			}
 		})
 	}
@@ -188,7 +188,7 @@ func requestTimeout(t *Trial) {
 	case err == nil:
 		t.Errorf("a request that nobody answers returned a reply")
 	case fault.Code == core.FaultUnsupported: // what Describe announces is the widest that any endpoint can do
-		t.Skipf("with these settings the plugin has no requests")
+		t.Skipf("requests are not supported with these settings")
 	case fault.Code != core.FaultTimeout && fault.Code != core.FaultUnavailable && fault.Code != core.FaultNotFound:
 		t.Errorf("a request that nobody answers failed with %v, not with TIMEOUT", fault)
 	case took > timeout+t.Subject.Late:
@@ -209,7 +209,7 @@ func (s *Sub) seek(to *transportpb.Seek) *transportpb.Sought {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.soughts) == before {
-		s.t.Fatalf("the stream ended in place of an answer to seek: %v", s.err)
+		s.t.Fatalf("the stream ended instead of an answer to seek: %v", s.err)
 	}
 	return s.soughts[before]
 }
@@ -229,7 +229,7 @@ func seekPositions(t *Trial) {
 		{&transportpb.Seek{Kind: transportpb.PositionKind_POSITION_KIND_EXACT, Value: ds[n/2].Position}, n / 2},
 	} {
 		if to.seek.Kind == transportpb.PositionKind_POSITION_KIND_EXACT && len(to.seek.Value) == 0 {
-			t.Errorf("Describe announces seeks, and deliveries have no position")
+			t.Errorf("Describe declares seeks, but deliveries have no position")
 			break
 		}
 		sought := s.seek(to.seek)
@@ -240,14 +240,14 @@ func seekPositions(t *Trial) {
 		again := s.Take(n - to.from)
 		for i, d := range again {
 			if d.ID < sought.GetNext() {
-				t.Errorf("delivery %d came behind sought, which says that the new position begins at %d", d.ID, sought.GetNext())
+				t.Errorf("delivery %d arrived after sought, which says that the new position begins at %d", d.ID, sought.GetNext())
 			}
 			if d.Key != keys[to.from+i] {
-				t.Errorf("behind seek to %v came %s in place of %s", to.seek.Kind, d.Key, keys[to.from+i])
+				t.Errorf("after a seek to %v, got %s instead of %s", to.seek.Kind, d.Key, keys[to.from+i])
 			}
 		}
 		if r := s.Verdict(ds[0], core.VerdictRelease); r != frame.SettleStale {
-			t.Errorf("a delivery from before the seek was answered %s, not STALE", statusWord(r))
+			t.Errorf("a verdict for a delivery from before the seek returned %s, not STALE", statusWord(r))
 		}
 		ds = append([]*Delivery(nil), again...)
 		for len(ds) < n { // by position in keys
@@ -278,7 +278,7 @@ func seekRefused(t *Trial) {
 	rest := s.Take(n - 1)
 	for i, d := range rest {
 		if d.Key != keys[i+1] {
-			t.Errorf("behind a refused seek came %s in place of %s", d.Key, keys[i+1])
+			t.Errorf("after a refused seek, got %s instead of %s", d.Key, keys[i+1])
 		}
 	}
 	s.Finish(first...)

@@ -20,10 +20,10 @@ func settingsCases() []Case {
 	return []Case{
 		{
 			ID: "settings/unknown-field", Section: sectionCalls,
-			Claim: "A setting that there is not is refused with a diagnostic that names it, in objects within the settings too.",
+			Claim: "An unknown setting, nested or not, is refused with a diagnostic that names it.",
 			Applies: func(a *About) string {
 				if len(a.settings().unknown()) == 0 {
-					return "the settings schema allows fields that it does not name"
+					return "the settings schema allows unknown fields"
 				}
 				return ""
 			},
@@ -36,10 +36,10 @@ func settingsCases() []Case {
 		},
 		{
 			ID: "settings/all-at-once", Section: sectionCalls,
-			Claim: "All that is wrong with the settings is answered at once, one diagnostic for each field.",
+			Claim: "All invalid settings are reported together, one diagnostic per field.",
 			Applies: func(a *About) string {
 				if s := a.settings(); len(s.properties(s.root)) == 0 && !closed(s.root) {
-					return "the settings schema names no field and refuses none"
+					return "the settings schema accepts any object"
 				}
 				return ""
 			},
@@ -47,10 +47,10 @@ func settingsCases() []Case {
 		},
 		{
 			ID: "settings/missing", Section: sectionCalls,
-			Claim: "A setting that has to be given and is not is refused with a diagnostic that names it.",
+			Claim: "A missing required setting is refused with a diagnostic that names it.",
 			Applies: func(a *About) string {
 				if len(a.settings().missing()) == 0 {
-					return "no setting has to be given"
+					return "no setting is required"
 				}
 				return ""
 			},
@@ -58,12 +58,12 @@ func settingsCases() []Case {
 		},
 		{
 			ID: "settings/options", Section: sectionCalls,
-			Claim:   "Options that there are not, or of the wrong type, are refused by Inspect with a finding that names them, at their own registration or destination.",
+			Claim:   "Inspect reports unknown or mistyped options by name, on the registration or destination that has them.",
 			Applies: optionsChecked, Run: settingsOptions,
 		},
 		{
 			ID: "settings/secret-not-logged", Section: sectionLog,
-			Claim: "No secret among the settings stands in the log, in a diagnostic or in an error.",
+			Claim: "Secrets never appear in logs, diagnostics or errors.",
 			Applies: func(a *About) string {
 				if len(a.settings().secretPaths()) == 0 {
 					return "the settings schema marks no field as a secret"
@@ -133,7 +133,7 @@ func settingsAllAtOnce(t *Trial) {
 	add(s.mistyped(t.given()))
 	if closed(s.root) {
 		const second = unknownField + "_2"
-		all = append(all, wrong{second, "is no known field", func(o map[string]any) { o[second] = 1 }})
+		all = append(all, wrong{second, "is an unknown field", func(o map[string]any) { o[second] = 1 }})
 	}
 	p := t.Start()
 	p.refuses(apply(t.given(), all...), fmt.Sprintf("settings in which %d fields are wrong", len(all)), all...)
@@ -148,14 +148,14 @@ func (p *Process) refuses(settings []byte, what string, all ...wrong) {
 		Endpoint: "conform", Generation: p.proc.Generation(), Settings: settings, Stdio: p.stdio != nil,
 	})
 	if err != nil {
-		p.t.Fatalf("Configure answers %s with the error %v: wrong settings are no error of the call, they are the fault of its answer", what, err)
+		p.t.Fatalf("Configure failed on %s with RPC error %v; report invalid settings in the response's fault instead", what, err)
 	}
 	fault := convert.ToFault(r.GetFault())
 	if fault == nil {
-		p.t.Fatalf("Configure takes %s", what)
+		p.t.Fatalf("Configure accepted %s", what)
 	}
 	if fault.Code != core.FaultInvalid {
-		p.t.Errorf("Configure refuses %s with the code %v in place of invalid: %v", what, fault.Code, fault)
+		p.t.Errorf("Configure refuses %s with the code %v instead of invalid: %v", what, fault.Code, fault)
 	}
 	for _, w := range all {
 		at := slices.IndexFunc(fault.Diagnostics, func(d core.Diagnostic) bool { return w.names(d.Path) })
@@ -171,13 +171,13 @@ func (p *Process) refuses(settings []byte, what string, all ...wrong) {
 
 func pathsOf(ds []core.Diagnostic) string {
 	if len(ds) == 0 {
-		return "there is none at all"
+		return "there are none"
 	}
 	paths := make([]string, len(ds))
 	for i, d := range ds {
 		paths[i] = fmt.Sprintf("%q", d.Path)
 	}
-	return "those that there are have " + some(paths)
+	return "the reported paths are " + some(paths)
 }
 
 // takesRight hands the right settings over, behind wrong ones, and ends.
@@ -186,7 +186,7 @@ func (p *Process) takesRight() {
 		return // it may have taken wrong ones
 	}
 	if fault := p.Configure(p.t.Settings); fault != nil {
-		p.t.Errorf("Configure refuses the right settings once it has refused wrong ones: %v", fault)
+		p.t.Errorf("Configure rejected valid settings after rejecting invalid ones: %v", fault)
 	}
 	p.Unleash()
 }
@@ -197,7 +197,7 @@ func optionsChecked(a *About) string {
 	if (a.reads() == "" && len(sub.unknown()) > 0) || (a.writes() == "" && len(pub.unknown()) > 0) {
 		return ""
 	}
-	return "the schemas of options allow fields that they do not name"
+	return "the option schemas allow unknown fields"
 }
 
 // settingsOptions asks about wrong options before and behind right ones of
@@ -294,7 +294,7 @@ func settingsSecret(t *Trial) {
 	}
 	silent := func(where string, text string) {
 		if strings.Contains(text, mark) {
-			t.Errorf("%s shows a secret among the settings", where)
+			t.Errorf("%s reveals a secret setting", where)
 		}
 	}
 	// Each of them refused, then perhaps taken, perhaps used.
@@ -320,7 +320,7 @@ func settingsSecret(t *Trial) {
 	p = t.Start()
 	p.LogLevel("debug")
 	if fault := p.Configure(t.Settings); fault != nil {
-		t.Fatalf("Configure refuses the settings that it took before: %v", fault)
+		t.Fatalf("Configure rejected settings that it accepted earlier: %v", fault)
 	}
 	p.Inspect(t.Usage())
 	p.Connect()
@@ -329,7 +329,7 @@ func settingsSecret(t *Trial) {
 	x.end()
 	p.Close()
 	if t.log.told() {
-		t.Errorf("the plugin's log shows a secret among the settings")
+		t.Errorf("the plugin's log reveals a secret setting")
 	}
 }
 

@@ -15,17 +15,17 @@ func settleCases() []Case {
 	return append([]Case{
 		{
 			ID: "settle/ack", Section: sectionVerdicts,
-			Claim:   "ACK is DONE, decides its own delivery alone, and the message does not come again.",
+			Claim:   "ACK returns DONE and settles only its own delivery, which is not redelivered.",
 			Applies: applies(reads, with("an ack", canAck)), Needs: feeds, Run: settleAck,
 		},
 		{
 			ID: "settle/random-order", Section: sectionVerdicts,
-			Claim:   "Deliveries may be acked in any order; nothing of it comes again, after a restart either.",
+			Claim:   "Deliveries can be acked in any order and are not redelivered, even after a restart.",
 			Applies: applies(reads, with("an ack", canAck)), Needs: feeds, Run: settleRandomOrder,
 		},
 		{
 			ID: "settle/parallel", Section: sectionCredit,
-			Claim:   "A whole window of deliveries comes without waiting for a verdict.",
+			Claim:   "A full window is delivered without waiting for verdicts.",
 			Applies: reads, Needs: feeds, Run: settleParallel,
 		},
 		{
@@ -40,25 +40,25 @@ func settleCases() []Case {
 		},
 		{
 			ID: "settle/while-idle", Section: sectionVerdicts,
-			Claim:   "Verdicts are carried out while there is nothing to receive, while the window is used up, and while it is 0.",
+			Claim:   "Verdicts are applied while the source is idle, the window is full, or the window is 0.",
 			Applies: reads, Needs: feeds, Run: settleIdle,
 		},
 		{
 			ID: "settle/results-in-order", Section: sectionVerdicts,
-			Claim:   "Runs are carried out in order, each delivery by its own profile, and results keep that order however they are cut.",
+			Claim:   "Verdict runs apply in order, using each delivery's profile, and results keep that order.",
 			Applies: reads, Needs: feeds, Run: settleRuns,
 		},
 		{
 			ID: "settle/results-unasked", Section: sectionVerdicts,
-			Claim:   "A result that is not DONE is told though none was asked for; DONE is not.",
+			Claim:   "Results other than DONE are always sent; DONE is sent only on request.",
 			Applies: reads, Needs: feeds, Run: settleUnasked,
 		},
 		{
 			ID: "settle/unread", Section: sectionStreams,
-			Claim: "Verdicts are taken while the host reads nothing of what the plugin sends.",
+			Claim: "The plugin keeps reading verdicts while the host is not reading.",
 			Applies: applies(reads, func(a *About) string {
 				if !a.All(returnsAtAll) {
-					return "what is not read at once may be lost"
+					return "messages that are not read immediately may be lost"
 				}
 				return ""
 			}),
@@ -100,12 +100,12 @@ func settleRandomOrder(t *Trial) {
 			settled = append(settled, d.Key)
 		case r.Status == frame.SettleStale && s.overtaken(d):
 		default:
-			t.Errorf("ACK of delivery %d, number %d of %d in random order, was answered %s in place of DONE%s", d.ID, i+1, len(runs), statusWord(r.Status), because(r.Fault))
+			t.Errorf("ACK of delivery %d, number %d of %d in random order, returned %s instead of DONE%s", d.ID, i+1, len(runs), statusWord(r.Status), because(r.Fault))
 		}
 	}
 	s.leave()
 	_, s = t.reading()
-	s.absent(settled, "they were acked in random order, all DONE, before an orderly restart")
+	s.absent(settled, "they were acked in random order, all DONE, before a graceful restart")
 	s.leave()
 }
 
@@ -138,7 +138,7 @@ func settleTwice(t *Trial) {
 		for _, second := range []core.VerdictKind{core.VerdictAck, core.VerdictRelease, core.VerdictRequeue} {
 			r := s.Result(frame.VerdictRun{First: d.ID, Kind: second})
 			if r.Status != frame.SettleStale {
-				t.Errorf("%v of delivery %d behind its %v, which was DONE, was answered %s in place of STALE", second, d.ID, first, statusWord(r.Status))
+				t.Errorf("%v of delivery %d after its %v, which was DONE, returned %s instead of STALE", second, d.ID, first, statusWord(r.Status))
 			}
 		}
 	}
@@ -171,7 +171,7 @@ func settleUnknown(t *Trial) {
 					run.Hold = time.Second
 				}
 				if r := s.Result(run); r.Status != frame.SettleStale {
-					t.Errorf("%s of delivery %d, which was never sent, was answered %s in place of STALE (%s)", verdictWord(&run), id, statusWord(r.Status), when)
+					t.Errorf("%s of delivery %d, which was never sent, returned %s instead of STALE (%s)", verdictWord(&run), id, statusWord(r.Status), when)
 				}
 			}
 		}
@@ -215,7 +215,7 @@ func settleIdle(t *Trial) {
 	s.Barrier()
 	d := s.feedTake(1)[0]
 	s.extra(s.Within(t.Subject.Quiet / 5))
-	decide(d, "while the window was used up")
+	decide(d, "while the window was full")
 	d = s.feedTake(1)[0]
 	s.Credit(0, 0)
 	s.Barrier()
@@ -281,7 +281,7 @@ func settleRuns(t *Trial) {
 		if d := at[id]; d != nil && got[i].Status == frame.SettleStale && (cumulative(d.Caps) || s.overtaken(d)) {
 			continue
 		}
-		t.Errorf("%s was answered %s in place of %s%s", which[i], statusWord(got[i].Status), statusWord(want[i]), because(got[i].Fault))
+		t.Errorf("%s returned %s instead of %s%s", which[i], statusWord(got[i].Status), statusWord(want[i]), because(got[i].Fault))
 	}
 	s.leave()
 }
@@ -316,9 +316,9 @@ func settleUnasked(t *Trial) {
 		switch {
 		case told[i] == want, i == 2 && told[i] == frame.SettleStale && s.overtaken(ds[1]):
 		case told[i] == frame.SettleUnspecified:
-			t.Errorf("%s of delivery %d was not told since no result was wanted: every result that is not DONE is told", statusWord(want), unasked[i].id)
+			t.Errorf("result %s for delivery %d was not sent; results other than DONE must be sent even without want_result", statusWord(want), unasked[i].id)
 		default:
-			t.Errorf("a verdict for delivery %d was answered %s in place of %s", unasked[i].id, statusWord(told[i]), statusWord(want))
+			t.Errorf("a verdict for delivery %d returned %s instead of %s", unasked[i].id, statusWord(told[i]), statusWord(want))
 		}
 	}
 	s.leave()
@@ -356,7 +356,7 @@ func settleUnread(t *Trial) {
 		s.reading.Unlock()
 	case <-timer.C:
 		s.reading.Unlock()
-		t.Errorf("%d verdicts could not be sent within %v while the host read nothing: no side may stop reading because it waits for its own writes", frames*runs, t.Subject.Wait)
+		t.Errorf("%d verdicts could not be sent within %v while the host was not reading; blocked writes must not stop the plugin from reading", frames*runs, t.Subject.Wait)
 		s.Cancel()
 		<-sent
 		return

@@ -14,29 +14,29 @@ func settleBackCases() []Case {
 	return []Case{
 		{
 			ID: "settle/requeue", Section: sectionVerdicts,
-			Claim:   "REQUEUE brings the message back unchanged, one attempt higher where the source counts, as often as it is sent.",
+			Claim:   "Each REQUEUE redelivers the message unchanged and increments a native delivery count.",
 			Applies: applies(reads, with("a requeue", canRequeue)), Needs: feeds, Run: settleRequeue,
 		},
 		{
 			ID: "settle/requeue-delayed", Section: sectionVerdicts,
-			Claim:   "REQUEUE with a delay brings the message back no sooner; its credit returns at once and others go on.",
+			Claim:   "A delayed REQUEUE waits for its delay, returns credit immediately and does not block other messages.",
 			Applies: applies(reads, with("a delayed requeue", canDelay)), Needs: feeds, Run: settleDelayed,
 		},
 		rewindCase(),
 		{
 			ID: "settle/reject", Section: sectionVerdicts,
-			Claim:   "REJECT gets rid of the message for good: it does not come again, after a restart either.",
+			Claim:   "REJECT removes the message permanently, even across a restart.",
 			Applies: applies(reads, with("a reject", canReject)), Needs: feeds, Run: settleReject,
 		},
 		{
 			ID: "settle/release", Section: sectionVerdicts,
-			Claim:   "RELEASE tells the source nothing: the message stays away while the stream is open, then becomes what Unsettled says.",
+			Claim:   "RELEASE does not notify the source: no redelivery while the stream is open, then the unsettled capability applies.",
 			Applies: reads, Needs: needs(feeds, seesUnsettled), Run: settleRelease,
 		},
 		{
 			ID: "settle/extend", Section: sectionVerdicts,
-			Claim:   "EXTEND prolongs the hold: beyond max_hold the delivery is neither void nor sent again, and can be settled.",
-			Applies: applies(reads, with("a hold that can be prolonged", canExtend)),
+			Claim:   "EXTEND keeps a delivery valid beyond max_hold, without a void or redelivery.",
+			Applies: applies(reads, with("an extendable lease", canExtend)),
 			Needs:   needs(feeds, shortHold(canExtend)), Run: settleExtend,
 		},
 	}
@@ -53,7 +53,7 @@ func shortHold(f func(c core.Capabilities) bool) func(a *About) string {
 		if a.Any(func(c core.Capabilities) bool { return f(c) && c.MaxHold <= limit }) {
 			return ""
 		}
-		return fmt.Sprintf("a max_hold of at most %v, which is how long it waits for one", limit)
+		return fmt.Sprintf("a max_hold of at most %v (--max-hold)", limit)
 	}
 }
 
@@ -71,7 +71,7 @@ func settleRequeue(t *Trial) {
 	soonest, hold := t.Subject.Wait, time.Duration(0)
 	for _, d := range ds {
 		if counts(d.Caps) && !hasHold(d.Caps) && d.Attempt != 1 && !t.About.Shared {
-			t.Errorf("the first delivery of message %s has attempt %d in place of 1", d.Key, d.Attempt)
+			t.Errorf("the first delivery of message %s has attempt %d instead of 1", d.Key, d.Attempt)
 		}
 	}
 	for range rounds {
@@ -85,7 +85,7 @@ func settleRequeue(t *Trial) {
 		}
 	}
 	if hold > 0 && soonest > hold/2 {
-		t.Errorf("REQUEUE at once brought no message back sooner than after %v: they came because max_hold, %v, was over",
+		t.Errorf("an immediate REQUEUE took at least %v: messages were redelivered only because max_hold (%v) expired",
 			soonest.Round(time.Millisecond), hold)
 	}
 	done := s.done(core.VerdictAck, ds...)
@@ -140,16 +140,16 @@ func settleDelayed(t *Trial) {
 		late := d.At.Sub(ready[i])
 		switch held := ds[i].Caps.MaxHold; {
 		case late < -clockGrain && held > 0 && d.At.Sub(fed) >= held:
-			t.Notef("the hold of a delivery ended before the delay of its REQUEUE")
+			t.Notef("the lease of a delivery ended before the delay of its REQUEUE")
 		case late < -clockGrain:
-			t.Errorf("message %s came again %v after a REQUEUE with a delay of %v", d.Key, (delay[i] + late).Round(time.Millisecond), delay[i])
+			t.Errorf("message %s was redelivered %v after a REQUEUE with a delay of %v", d.Key, (delay[i] + late).Round(time.Millisecond), delay[i])
 		case late > t.Subject.Late:
-			t.Errorf("message %s came again %v later than its delay of %v ended: the limit is %v", d.Key, late.Round(time.Millisecond), delay[i], t.Subject.Late)
+			t.Errorf("message %s was redelivered %v later than its delay of %v ended: the limit is %v", d.Key, late.Round(time.Millisecond), delay[i], t.Subject.Late)
 		default:
 			latest = max(latest, late)
 		}
 	}
-	t.Notef("the latest of %d delayed messages came %v behind its time", len(again), latest.Round(time.Millisecond))
+	t.Notef("the slowest of %d delayed messages was %v late", len(again), latest.Round(time.Millisecond))
 	s.renewed(ds, again, byRequeue)
 	s.done(core.VerdictAck, present(again)...)
 	t.delayReturnsCredit(p, s)
@@ -177,10 +177,10 @@ func (t *Trial) delayReturnsCredit(p *Process, s *Sub) {
 	}
 	keys := t.Feed(p, 1)
 	if !s.more(t.Subject.Wait) {
-		t.Fatalf("no message comes into a window of 1 while one is requeued with a delay of %v: REQUEUE returns its credit at once", delay)
+		t.Fatalf("no message arrived in a window of 1 during a requeue delay of %v; REQUEUE must return credit immediately", delay)
 	}
 	if next := s.Next(); next.Key != keys[0] && delay > t.Subject.Wait {
-		t.Errorf("the message that was requeued with a delay of %v came before one that was fed behind it", delay)
+		t.Errorf("the message that was requeued with a delay of %v arrived before one that was sent after it", delay)
 	}
 }
 
@@ -204,7 +204,7 @@ func settleReject(t *Trial) {
 			s.waitUntil(fed.Add(hold))
 		}
 	}
-	s.absent(keys, "REJECT was DONE before an orderly restart")
+	s.absent(keys, "REJECT was DONE before a graceful restart")
 	s.leave()
 }
 
@@ -226,7 +226,7 @@ func settleRelease(t *Trial) {
 		}
 		l.sort(t, d)
 	}
-	s.absent(keysOf(away), "RELEASE tells the source nothing, so it hands nothing back")
+	s.absent(keysOf(away), "RELEASE must not requeue the message")
 	if t.Failed() {
 		return
 	}
@@ -240,7 +240,7 @@ func settleRelease(t *Trial) {
 			continue
 		}
 		if hold := d.Caps.MaxHold; d.At.Before(fed.Add(hold - clockGrain)) {
-			t.Notef("a released message came again before its hold of %v ended", hold)
+			t.Notef("a released message was redelivered before its lease of %v ended", hold)
 		}
 	}
 	s.absent(keysOf(l.lost), leftReason)
@@ -259,7 +259,7 @@ func (s *Sub) waitUntil(then time.Time) {
 func settleExtend(t *Trial) {
 	p, s := t.reading()
 	fed := time.Now()
-	ds := t.of(s.first(t.Feed(p, 4)), "a hold that can be prolonged", func(c core.Capabilities) bool {
+	ds := t.of(s.first(t.Feed(p, 4)), "an extendable lease", func(c core.Capabilities) bool {
 		return c.Extend && t.outlasts(c)
 	})
 	d := ds[0]
@@ -272,23 +272,23 @@ func settleExtend(t *Trial) {
 	for time.Now().Before(ends) {
 		sent := time.Now()
 		if sent.Sub(last) > hold*4/5 {
-			t.Skipf("this machine was too slow to prolong a hold of %v in time", full)
+			t.Skipf("this machine was too slow to extend a lease of %v in time", full)
 		}
 		r := s.Result(frame.VerdictRun{First: d.ID, Kind: core.VerdictExtend, Hold: hold})
 		if r.Status != frame.SettleDone {
-			t.Fatalf("EXTEND by %v of delivery %d was answered %s in place of DONE%s, %v after it was fed; max_hold is %v",
+			t.Fatalf("EXTEND by %v of delivery %d returned %s instead of DONE%s, %v after it was sent; max_hold is %v",
 				hold, d.ID, statusWord(r.Status), because(r.Fault), time.Since(fed).Round(time.Millisecond), full)
 		}
 		last = sent
 		s.waitUntil(sent.Add(min(full/4, time.Until(ends))))
 	}
 	if time.Since(last) > hold*4/5 {
-		t.Skipf("this machine was too slow to prolong a hold of %v in time", full)
+		t.Skipf("this machine was too slow to extend a lease of %v in time", full)
 	}
 	if s.voided(d) {
-		t.Errorf("delivery %d was said to be void though its hold was prolonged by %v every %v", d.ID, hold, full/4)
+		t.Errorf("delivery %d was voided although its lease was extended by %v every %v", d.ID, hold, full/4)
 	}
-	s.mustNot(s.Within(0), []string{d.Key}, "its hold was prolonged in time")
+	s.mustNot(s.Within(0), []string{d.Key}, "its lease was extended in time")
 	s.expect(d, frame.VerdictRun{Kind: ending(d.Caps)}, frame.SettleDone)
 	s.leave()
 }

@@ -14,27 +14,27 @@ func settleOrderCases() []Case {
 	return []Case{
 		{
 			ID: "settle/cumulative", Section: sectionVerdicts,
-			Claim:   "A cumulative ACK settles nothing behind it and nothing of other scopes.",
+			Claim:   "A cumulative ACK does not settle later deliveries or other scopes.",
 			Applies: applies(reads, with("cumulative acks", cumulative)), Needs: feeds, Run: settleCumulative,
 		},
 		{
 			ID: "settle/order", Section: sectionCapabilities,
-			Claim:   "Messages come in the order that the profile says: as they were fed, in all or within each scope.",
+			Claim:   "Messages arrive in the declared order, overall or within each scope.",
 			Applies: applies(reads, with("an order", ordered)), Needs: feeds, Run: settleOrder,
 		},
 		{
 			ID: "settle/identity", Section: sectionDeliveries,
-			Claim:   "An identity is the same on every redelivery of a message, and no two messages share one.",
+			Claim:   "Each message has a unique identity that is stable across redeliveries.",
 			Applies: reads, Needs: feeds, Run: settleIdentity,
 		},
 		{
 			ID: "settle/caught-up", Section: sectionDeliveries,
-			Claim:   "caught_up comes only when all there is has been delivered.",
+			Claim:   "caught_up is sent only when the backlog is empty.",
 			Applies: reads, Needs: feeds, Run: settleCaughtUp,
 		},
 		{
 			ID: "settle/published-at", Section: sectionDeliveries,
-			Claim:   "published_at says, in nanoseconds since 1970, when the message was published, or is 0.",
+			Claim:   "published_at is the publish time in Unix nanoseconds, or 0.",
 			Applies: reads, Needs: feeds, Run: settlePublishedAt,
 		},
 	}
@@ -57,13 +57,13 @@ func settleCumulative(t *Trial) {
 	}
 	scope := of(ds)
 	if len(scope) < 3 {
-		t.Skipf("only %d of %d messages came in one scope", len(scope), len(ds))
+		t.Skipf("only %d of %d messages arrived in one scope", len(scope), len(ds))
 	}
 	acked := map[uint64]bool{}
 	for _, i := range []int{2, 0, 1} {
 		r := s.Result(frame.VerdictRun{First: scope[i].ID, Kind: core.VerdictAck})
 		if acked[scope[i].ID] = true; r.Status != frame.SettleDone && (i == 2 || r.Status != frame.SettleStale) {
-			t.Errorf("ACK of delivery %d was answered %s in place of DONE%s", scope[i].ID, statusWord(r.Status), because(r.Fault))
+			t.Errorf("ACK of delivery %d returned %s instead of DONE%s", scope[i].ID, statusWord(r.Status), because(r.Fault))
 		}
 	}
 	var left []*Delivery
@@ -76,7 +76,7 @@ func settleCumulative(t *Trial) {
 	s.p.Close()
 
 	_, s = t.reading()
-	again := present(s.again(left, keysOf(scope[:3]), "they were acked before an orderly restart"))
+	again := present(s.again(left, keysOf(scope[:3]), "they were acked before a graceful restart"))
 	if len(again) < 4 {
 		s.leave()
 		return
@@ -122,7 +122,7 @@ func settleOrder(t *Trial) {
 	sortByID(byID)
 	last := map[string]*Delivery{}
 	for _, d := range byID {
-		scope, within := "", "in all"
+		scope, within := "", "overall"
 		switch d.Caps.Order {
 		case core.OrderNone:
 			continue
@@ -131,7 +131,7 @@ func settleOrder(t *Trial) {
 		case core.OrderTotal:
 		}
 		if before := last[scope]; before != nil && number[before.Key] > number[d.Key] {
-			t.Fatalf("message %d of %d came behind message %d: the order is the one in which they were fed, %s", number[d.Key]+1, messages, number[before.Key]+1, within)
+			t.Fatalf("message %d of %d arrived after message %d; publish order must be kept %s", number[d.Key]+1, messages, number[before.Key]+1, within)
 		}
 		last[scope] = d
 	}
@@ -151,7 +151,7 @@ func settleIdentity(t *Trial) {
 		named++
 		for _, other := range ds[:i] {
 			if bytes.Equal(d.Identity, other.Identity) && d.Scope == other.Scope {
-				t.Errorf("messages %s and %s have one identity, %q", other.Key, d.Key, d.Identity)
+				t.Errorf("messages %s and %s share the identity %q", other.Key, d.Key, d.Identity)
 			}
 		}
 	}
@@ -196,9 +196,9 @@ func (t *Trial) twins(p *Process, s *Sub) {
 		}
 	}
 	if len(came) < 2 {
-		t.Notef("of two messages with one payload %d came", len(came))
+		t.Notef("got %d of two messages with the same payload", len(came))
 	} else if a, b := came[0], came[1]; len(a.Identity) > 0 && bytes.Equal(a.Identity, b.Identity) && a.Scope == b.Scope {
-		t.Errorf("two messages with one payload have one identity, %q: it says which message it is", a.Identity)
+		t.Errorf("two messages with the same payload share the identity %q; identities must be unique", a.Identity)
 	}
 	s.letGo(came...)
 }
@@ -241,19 +241,19 @@ func settleCaughtUp(t *Trial) {
 			}
 		}
 		if missing > 0 {
-			t.Errorf("caught_up came while %d of %d messages had not been delivered", missing, messages)
+			t.Errorf("caught_up arrived while %d of %d messages had not been delivered", missing, messages)
 		}
 	}
 	told := len(s.caughtUp)
 	s.mu.Unlock()
 	if told == 0 {
-		t.Notef("caught_up never came")
+		t.Notef("caught_up never arrived")
 		s.leave()
 		return
 	}
 	s.first(t.Feed(p, 1))
 	if !s.until(func() bool { return len(s.caughtUp) > told }) {
-		t.Errorf("caught_up did not come again within %v of one more delivery: a source that has nothing left again says so again", t.Subject.Wait)
+		t.Errorf("caught_up was not repeated within %v of a new delivery; send it each time the backlog empties", t.Subject.Wait)
 	}
 	s.leave()
 }
@@ -273,11 +273,11 @@ func settlePublishedAt(t *Trial) {
 		}
 		known++
 		if at := time.Unix(0, d.PublishedAt); at.Before(before) || at.After(after) {
-			t.Errorf("published_at of delivery %d is %d, which reads as %v: it is nanoseconds since 1970, and 0 where it is not known", d.ID, d.PublishedAt, at.UTC())
+			t.Errorf("published_at of delivery %d is %d (%v); it must be Unix nanoseconds, or 0 if unknown", d.ID, d.PublishedAt, at.UTC())
 		}
 	}
 	s.leave()
 	if known == 0 {
-		t.Exemptf("no delivery says when it was published")
+		t.Exemptf("no delivery has published_at")
 	}
 }

@@ -12,7 +12,7 @@ import (
 func rewindCase() Case {
 	return Case{
 		ID: "settle/rewind", Section: sectionCapabilities,
-		Claim:   "Where a requeue rewinds, what was delivered from behind it in its scope is void, then comes again in order; all else stays as it is.",
+		Claim:   "A rewinding requeue voids only the later deliveries in its scope and redelivers them in order.",
 		Applies: applies(reads, with("a requeue that rewinds", rewinds)), Needs: feeds, Run: settleRewind,
 	}
 }
@@ -33,14 +33,14 @@ func settleRewind(t *Trial) {
 	ds := s.takeOf(number, window)
 	scope, others := t.longest(ds)
 	if len(scope) < 4 {
-		t.Skipf("only %d of %d messages came in one scope with a profile whose requeue rewinds", len(scope), len(ds))
+		t.Skipf("only %d of %d messages arrived in one scope with a profile whose requeue rewinds", len(scope), len(ds))
 	}
 	back, acked, behind := scope[1], scope[2], scope[3:]
 	others = append(others, scope[0])
 	limit := t.Subject.Wait
 	if hold := back.Caps.MaxHold; hold > 0 {
 		if time.Since(fed) > hold/4 {
-			t.Skipf("this machine was too slow for a hold of %v", hold)
+			t.Skipf("this machine was too slow for a lease of %v", hold)
 		}
 		limit = min(limit, hold/2)
 	}
@@ -112,15 +112,15 @@ func (s *Sub) rewound(back *Delivery, behind, others []*Delivery, limit time.Dur
 		s.mu.Unlock()
 		switch {
 		case !void:
-			s.t.Errorf("delivery %d was not said to be void within %v of the REQUEUE of delivery %d, which stands before it in its scope: a requeue takes the scope back",
+			s.t.Errorf("delivery %d was not voided within %v of the REQUEUE of delivery %d, which precedes it in its scope",
 				d.ID, limit, back.ID)
 		case !returns:
-			s.t.Errorf("the void of delivery %d says that it does not come back: what stands behind a REQUEUE does", d.ID)
+			s.t.Errorf("the void of delivery %d does not set returns; deliveries after a rewinding REQUEUE must be redelivered", d.ID)
 		}
 	}
 	for _, d := range others {
 		if s.voided(d) {
-			s.t.Errorf("delivery %d was said to be void behind the REQUEUE of delivery %d: it does not stand behind it in its scope", d.ID, back.ID)
+			s.t.Errorf("delivery %d was voided by the REQUEUE of delivery %d, but does not follow it in the same scope", d.ID, back.ID)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (s *Sub) inOrder(back *Delivery, number map[string]int, settled []*Delivery
 		delete(left, d.Key)
 		if again[d.Key] = d; d.Scope == back.Scope {
 			if last != nil && number[last.Key] > number[d.Key] {
-				s.t.Errorf("message %d came behind message %d of its scope, after message %d was handed back: what comes again comes in order",
+				s.t.Errorf("message %d arrived after message %d of its scope once message %d was requeued; redeliveries must keep their order",
 					number[d.Key]+1, number[last.Key]+1, number[back.Key]+1)
 			}
 			last = d
@@ -169,7 +169,7 @@ func (s *Sub) inOrder(back *Delivery, number map[string]int, settled []*Delivery
 		s.expectAlive(d)
 	}
 	for k := range left {
-		s.t.Errorf("message %d did not come within %v%s", number[k]+1, s.t.Subject.Wait, s.state())
+		s.t.Errorf("message %d did not arrive within %v%s", number[k]+1, s.t.Subject.Wait, s.state())
 	}
 	return again
 }

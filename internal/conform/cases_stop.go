@@ -16,25 +16,25 @@ func stopCases() []Case {
 	return append([]Case{
 		{
 			ID: "stop/idle", Section: sectionStreams,
-			Claim:   "Stop of a subscription that has nothing to deliver is answered with ended without a fault, half-close with the end of the stream.",
+			Claim:   "An idle subscription answers stop with a normal ended, and half-close by ending the stream.",
 			Applies: reads, Run: stopIdle,
 		},
 		{
 			ID: "stop/under-load", Section: sectionStreams,
-			Claim:   "Stop in the middle of traffic loses nothing: what was fed is settled or comes again, and nothing is delivered behind ended.",
+			Claim:   "Stopping under load loses nothing: messages are settled or redelivered, and none follows ended.",
 			Applies: reads, Needs: feeds, Run: stopUnderLoad,
 		},
 		{
 			ID: "stop/verdicts-after", Section: sectionStreams,
-			Claim:   "Behind ended verdicts are carried out and answered until the host half-closes, the last ones before the stream ends.",
+			Claim:   "After ended, verdicts are still applied and answered until the host half-closes.",
 			Applies: applies(reads, with("an ack", canAck)), Needs: feeds, Run: stopVerdictsAfter,
 		},
 		{
 			ID: "stop/close-settles-nothing", Section: sectionCalls,
-			Claim: "Close sends no verdict of its own: what is unsettled comes again.",
-			Applies: applies(reads, with("what is unsettled coming again", returnsAtAll), func(a *About) string {
+			Claim: "Close settles nothing by itself; unsettled messages are redelivered.",
+			Applies: applies(reads, with("redelivery of unsettled messages", returnsAtAll), func(a *About) string {
 				if !soon(a) {
-					return "what is unsettled comes again after a long hold, or not at all"
+					return "unsettled messages are redelivered only after a long lease, or never"
 				}
 				return ""
 			}),
@@ -42,12 +42,12 @@ func stopCases() []Case {
 		},
 		{
 			ID: "stop/close-over-streams", Section: sectionCalls,
-			Claim:   "Close over open streams ends intake with ended; a verdict that comes later is FAILED and a message REFUSED, both with CLOSED.",
+			Claim:   "Close sends ended on open streams; later verdicts are FAILED and later messages REFUSED, both with CLOSED.",
 			Applies: reads, Run: stopCloseOverStreams,
 		},
 		{
 			ID: "stop/reopen", Section: sectionCalls,
-			Claim:   "A registration whose stream has ended can be opened again on the same process, and goes on with what is fed then.",
+			Claim:   "A closed subscription can be reopened in the same process and receives new messages.",
 			Applies: reads, Needs: feeds, Run: stopReopen,
 		},
 	}, cutCases()...)
@@ -62,12 +62,12 @@ func stopIdle(t *Trial) {
 		fault := convert.ToFault(s.ended.GetFault())
 		s.mu.Unlock()
 		if fault != nil && fault.Code != core.FaultCanceled {
-			t.Errorf("stop %s is answered with ended and the fault of something else: %v (%v)", when, fault, fault.Code)
+			t.Errorf("stop %s returned ended with an unexpected fault: %v (%v)", when, fault, fault.Code)
 		}
 		s.HalfClose()
 	}
 	ends("before any credit", p.Open(t.registration()))
-	ends("with room and nothing to deliver", p.Subscribe())
+	ends("with credit and nothing to deliver", p.Subscribe())
 	if t.About.feeds() == "" {
 		s := p.Subscribe()
 		s.Finish(s.feedTake(3)...)
@@ -121,7 +121,7 @@ func stopUnderLoad(t *Trial) {
 	a.fed = append(first(), second()...)
 	p.Close()
 	if !t.About.All(returnsAtAll) {
-		t.Notef("%d of %d messages were delivered; the others may be lost, as those are that this transport does not deliver again", len(a.delivery), len(a.fed))
+		t.Notef("%d of %d messages were delivered; the rest may be lost because this transport does not redeliver", len(a.delivery), len(a.fed))
 		return
 	}
 	t.balance(a)
@@ -155,7 +155,7 @@ func (t *Trial) settle(s *Sub, a *account, ds ...*Delivery) {
 		case r.Status == frame.SettleDone && canAck(ds[i].Caps):
 			a.settled[ds[i].Key] = true
 		case r.Status != frame.SettleDone && !s.voided(ds[i]):
-			t.Errorf("%s of delivery %d, which was delivered and not settled, is answered %s%s", verdictWord(&runs[i]), ds[i].ID, statusWord(r.Status), because(r.Fault))
+			t.Errorf("%s of delivery %d, which was delivered and not settled, returned %s%s", verdictWord(&runs[i]), ds[i].ID, statusWord(r.Status), because(r.Fault))
 		}
 	}
 }
@@ -186,7 +186,7 @@ func (t *Trial) balance(a *account) {
 		note(d)
 	}
 	if len(missing) > 0 {
-		t.Errorf("fed %d = settled %d + outstanding %d, and of the outstanding messages %d were not delivered within %v: %s%s",
+		t.Errorf("sent %d = settled %d + outstanding %d, and of the outstanding messages %d were not delivered within %v: %s%s",
 			len(a.fed), len(a.settled), outstanding, len(missing), t.Subject.Wait, some(slices.Sorted(maps.Keys(missing))), s.state())
 	}
 	var again []string
@@ -196,9 +196,9 @@ func (t *Trial) balance(a *account) {
 		}
 	}
 	if len(again) > 0 {
-		t.Errorf("%d of %d messages that were settled, and whose results were DONE, came again in a new process: %s", len(again), len(a.settled), some(again))
+		t.Errorf("%d of %d messages that were settled, and whose results were DONE, were redelivered in a new process: %s", len(again), len(a.settled), some(again))
 	}
-	t.Notef("fed %d = settled %d + outstanding %d; of those %d had been delivered; %d deliveries were duplicates", len(a.fed), len(a.settled), outstanding, len(a.left), a.surplus)
+	t.Notef("sent %d = settled %d + outstanding %d; of those %d had been delivered; %d deliveries were duplicates", len(a.fed), len(a.settled), outstanding, len(a.left), a.surplus)
 	s.Barrier()
 	s.End()
 	p.Close()
@@ -229,7 +229,7 @@ func stopVerdictsAfter(t *Trial) {
 		case v.settled && v.result.Status == frame.SettleDone:
 			a.settled[d.Key] = true
 		case v.settled && canAck(d.Caps) && !d.void:
-			t.Errorf("an ack right before the half-close is answered %s in place of DONE%s", statusWord(v.result.Status), because(v.result.Fault))
+			t.Errorf("an ack right before the half-close returned %s instead of DONE%s", statusWord(v.result.Status), because(v.result.Fault))
 		}
 	}
 	s.mu.Unlock()
@@ -277,18 +277,18 @@ func stopCloseOverStreams(t *Trial) {
 	}
 	p.closing()
 	if !s.until(func() bool { return s.ended != nil || s.over }) {
-		t.Fatalf("Close did not end the intake of an open subscription: no ended came within %v", t.Subject.Wait)
+		t.Fatalf("Close did not send ended on an open subscription within %v", t.Subject.Wait)
 	}
 	closed := func(what string, fault *core.Fault) {
 		if fault == nil || fault.Code != core.FaultClosed {
-			t.Errorf("%s behind Close has no fault CLOSED but %v", what, fault)
+			t.Errorf("%s after Close has fault %v, want CLOSED", what, fault)
 		}
 	}
 	s.mu.Lock()
 	over, err := s.over, s.err
 	s.mu.Unlock()
 	if over {
-		t.Fatalf("Close ended the stream of an open subscription (%v): its intake ends with ended, and the stream with the host's half-close", err)
+		t.Fatalf("Close ended an open subscription's stream (%v); it must send ended and wait for the host's half-close", err)
 	}
 	for _, d := range open {
 		if !canAck(d.Caps) {
@@ -298,7 +298,7 @@ func stopCloseOverStreams(t *Trial) {
 		switch {
 		case s.voided(d) && r.Status == frame.SettleStale:
 		case r.Status != frame.SettleFailed:
-			t.Errorf("ACK of delivery %d behind Close is answered %s in place of FAILED", d.ID, statusWord(r.Status))
+			t.Errorf("ACK of delivery %d after Close returned %s instead of FAILED", d.ID, statusWord(r.Status))
 		default:
 			closed("the result of an ACK", r.Fault)
 		}
@@ -306,7 +306,7 @@ func stopCloseOverStreams(t *Trial) {
 	if b != nil {
 		sent := b.Send(Outgoing(t.Messages(t.Destination(), 1, 0)...)...)[0]
 		if r := sent.Receipt; r.Status != frame.ReceiptRefused {
-			t.Errorf("a message behind Close has the receipt %s in place of REFUSED", receiptWord(r.Status))
+			t.Errorf("a message after Close has the receipt %s instead of REFUSED", receiptWord(r.Status))
 		} else {
 			closed("the receipt of a message", r.Fault)
 		}

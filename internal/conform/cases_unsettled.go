@@ -15,28 +15,28 @@ func unsettledCases() []Case {
 	return append([]Case{
 		{
 			ID: "unsettled/after-kill", Section: sectionCapabilities,
-			Claim:   "After SIGKILL what was unsettled, or released, becomes what Unsettled says.",
+			Claim:   "After SIGKILL, unsettled and released messages follow the unsettled capability.",
 			Applies: reads, Needs: needs(feeds, seesUnsettled), Run: unsettledAfterKill,
 		},
 		{
 			ID: "unsettled/after-close", Section: sectionCapabilities,
-			Claim:   "After an orderly end exactly what was unsettled or released comes again, where Unsettled says that it does.",
+			Claim:   "After a graceful shutdown, exactly the unsettled and released messages are redelivered, if the profile declares redelivery.",
 			Applies: reads, Needs: needs(feeds, seesUnsettled), Run: unsettledAfterClose,
 		},
 		{
 			ID: "unsettled/after-cancel", Section: sectionStreams,
-			Claim:   "A cancelled stream settles nothing: what was unsettled becomes what Unsettled says, and the registration can be opened again.",
+			Claim:   "Canceling a stream settles nothing: the unsettled capability applies and the subscription can be reopened.",
 			Applies: reads, Needs: needs(feeds, seesUnsettled), Run: unsettledAfterCancel,
 		},
 		{
 			ID: "unsettled/settled-stay-gone", Section: sectionVerdicts,
-			Claim:   "What was acked does not come again after a restart; what was not acked does.",
+			Claim:   "After a restart, unacked messages are redelivered and acked messages are not.",
 			Applies: applies(reads, with("an ack", canAck)), Needs: needs(feeds, seesUnsettled), Run: unsettledSettledStayGone,
 		},
 		{
 			ID: "unsettled/count-after-restart", Section: sectionCapabilities,
-			Claim:   "A source that counts goes on counting over requeues, restarts and kills: the first delivery is 1, each next one higher. What an orderly end left without a verdict need not count.",
-			Applies: applies(reads, with("a count and deliveries that come again", func(c core.Capabilities) bool { return counts(c) && returnsAtAll(c) })),
+			Claim:   "A native delivery count starts at 1 and rises across requeues, restarts and kills. Deliveries with no verdict at a graceful shutdown need not count.",
+			Applies: applies(reads, with("a delivery count and redelivery", func(c core.Capabilities) bool { return counts(c) && returnsAtAll(c) })),
 			Needs:   needs(feeds, seesUnsettled), Run: unsettledCount,
 		},
 	}, slices.Concat(unsettledVoidCases(), livingCases(), durableCases())...)
@@ -59,7 +59,7 @@ type left struct {
 	later   []*Delivery // comes again, after longer than the subject waits
 }
 
-const leftReason = "they were acked, or their profile says that what ends without a verdict is lost"
+const leftReason = "they were acked, or their profile declares that unsettled messages are lost"
 
 // barred are the messages that may not come again.
 func (l *left) barred() []string { return slices.Concat(keysOf(l.settled), keysOf(l.lost)) }
@@ -141,7 +141,7 @@ func (s *Sub) unconfirmed(l *left) {
 		}
 	}
 	if n > 0 {
-		s.t.Notef("%d of %d messages whose ACK was DONE came again behind SIGKILL", n, len(l.settled))
+		s.t.Notef("%d of %d messages whose ACK was DONE were redelivered after SIGKILL", n, len(l.settled))
 	}
 }
 
@@ -183,7 +183,7 @@ func unsettledAfterCancel(t *Trial) {
 		s.settleAnew(l, came)
 		return
 	}
-	t.Notef("what was unsettled on a cancelled stream comes again when the process ends")
+	t.Notef("unsettled messages of a canceled stream are redelivered when the process exits")
 	for i, d := range came {
 		if d == nil {
 			came[i] = l.back[i]
@@ -232,7 +232,7 @@ func (p *Process) subscribeAgain() *Sub {
 			return s
 		}
 		if link.AsFault(err).Code != core.FaultConflict || time.Now().After(until) {
-			p.t.Fatalf("the subscription cannot be opened again behind a cancelled stream: %v", err)
+			p.t.Fatalf("the subscription cannot be opened again after a canceled stream: %v", err)
 		}
 		pause(p.t.Ctx, 10*time.Millisecond)
 	}
@@ -261,12 +261,12 @@ func unsettledSettledStayGone(t *Trial) {
 // unsettledCount brings messages through every way of coming again.
 func unsettledCount(t *Trial) {
 	p, s := t.reading()
-	ds := t.of(s.feedTake(6), "a count", func(c core.Capabilities) bool {
+	ds := t.of(s.feedTake(6), "a delivery count", func(c core.Capabilities) bool {
 		return counts(c) && returnsAtAll(c) && (c.Unsettled != core.UnsettledOnTimeout || t.outlasts(c))
 	})
 	for _, d := range ds {
 		if d.Attempt != 1 {
-			t.Errorf("the first delivery of message %s has attempt %d in place of 1", d.Key, d.Attempt)
+			t.Errorf("the first delivery of message %s has attempt %d instead of 1", d.Key, d.Attempt)
 		}
 	}
 	var back []*Delivery
@@ -281,7 +281,7 @@ func unsettledCount(t *Trial) {
 		if by == inOrder && slices.ContainsFunc(again, func(d *Delivery) bool {
 			return d != nil && slices.ContainsFunc(old, func(o *Delivery) bool { return o.Key == d.Key && o.Attempt == d.Attempt })
 		}) {
-			t.Notef("what an orderly end leaves without a verdict is not counted")
+			t.Notef("deliveries with no verdict at a graceful shutdown are not counted")
 		}
 		return present(again)
 	}

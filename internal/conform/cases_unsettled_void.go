@@ -13,18 +13,18 @@ func unsettledVoidCases() []Case {
 	return []Case{
 		{
 			ID: "unsettled/after-timeout", Section: sectionVoid,
-			Claim:   "When a hold ends, and not sooner, the delivery is void, then the message comes again where Unsettled says so.",
+			Claim:   "A delivery is voided when its lease expires, not before, and is then redelivered if the profile declares it.",
 			Applies: applies(reads, with("a max_hold", hasHold)), Needs: needs(feeds, shortHold(hasHold)), Run: unsettledAfterTimeout,
 		},
 		{
 			ID: "unsettled/void", Section: sectionVoid,
-			Claim:   "Void tells the truth: what it says comes back does, nothing else of it, its credit returns, and verdicts for it are STALE.",
+			Claim:   "Voided deliveries are redelivered exactly if returns is set; their credit returns and verdicts for them are STALE.",
 			Applies: applies(reads, with("an ack", canAck)),
 			Needs:   needs(feeds, canVoid), Alone: true, Run: unsettledVoid,
 		},
 		{
 			ID: "unsettled/disconnect", Section: sectionVoid,
-			Claim:   "When the connection to the source is lost and made anew, deliveries are void before their messages come again, and the subscription goes on.",
+			Claim:   "After a reconnect, deliveries are voided before they are redelivered, and the subscription continues.",
 			Applies: reads, Needs: needs(feeds, cuts), Alone: true, Run: unsettledDisconnect,
 		},
 	}
@@ -33,7 +33,7 @@ func unsettledVoidCases() []Case {
 // cuts says that the subject cannot cut the plugin's connection.
 func cuts(a *About) string {
 	if a.Subject.Disconnect == nil {
-		return "a way to cut the plugin's connection"
+		return "a way to drop the plugin's connection (--disconnect)"
 	}
 	return ""
 }
@@ -43,7 +43,7 @@ func canVoid(a *About) string {
 	if cuts(a) == "" || shortHold(hasHold)(a) == "" {
 		return ""
 	}
-	return "a way to cut the plugin's connection, or a max_hold that it waits for"
+	return "a way to drop the plugin's connection (--disconnect), or a lease within --max-hold"
 }
 
 // unsettledAfterTimeout leaves a whole window without a verdict.
@@ -68,11 +68,11 @@ func unsettledAfterTimeout(t *Trial) {
 		s.mu.Unlock()
 		switch {
 		case !void:
-			t.Errorf("delivery %d was not said to be void within %v of the end of its hold of %v", d.ID, t.Subject.Late, hold)
+			t.Errorf("delivery %d was not voided within %v of the end of its lease of %v", d.ID, t.Subject.Late, hold)
 		case when.Before(fed.Add(hold - clockGrain)):
-			t.Errorf("delivery %d was void %v after its message was fed: its profile says that it may stay unsettled for %v", d.ID, when.Sub(fed).Round(time.Millisecond), hold)
+			t.Errorf("delivery %d was voided %v after its message was sent, but max_hold is %v", d.ID, when.Sub(fed).Round(time.Millisecond), hold)
 		case !returns && d.Caps.Unsettled == core.UnsettledOnTimeout:
-			t.Errorf("the void of delivery %d says that it does not come back: its profile says that it does when its hold ends", d.ID)
+			t.Errorf("the void of delivery %d does not set returns, but the profile declares redelivery on timeout", d.ID)
 		}
 	}
 	s.renewed(ds, s.truth(ds), byItself)
@@ -117,10 +117,10 @@ func (s *Sub) truth(ds []*Delivery) []*Delivery {
 			gone = append(gone, d)
 		}
 		if r := s.Result(frame.VerdictRun{First: d.ID, Kind: core.VerdictRelease}); r.Status != frame.SettleStale {
-			s.t.Errorf("RELEASE of delivery %d, which is void, was answered %s in place of STALE", d.ID, statusWord(r.Status))
+			s.t.Errorf("RELEASE of delivery %d, which is void, returned %s instead of STALE", d.ID, statusWord(r.Status))
 		}
 	}
-	const why = "a void said that they do not come back"
+	const why = "their void did not set returns"
 	again := s.again(back, keysOf(gone), why)
 	s.voidFirst(back, again)
 	byOld := make([]*Delivery, len(ds))
@@ -143,7 +143,7 @@ func (s *Sub) voidFirst(old, again []*Delivery) {
 	defer s.mu.Unlock()
 	for i, d := range again {
 		if d != nil && (!old[i].void || old[i].voidedAt >= d.ID) {
-			s.t.Errorf("message %s came again as delivery %d before its delivery %d was said to be void", d.Key, d.ID, old[i].ID)
+			s.t.Errorf("message %s was redelivered as delivery %d before its delivery %d was voided", d.Key, d.ID, old[i].ID)
 		}
 	}
 }
@@ -169,7 +169,7 @@ func unsettledVoid(t *Trial) {
 		}
 	}
 	if void == 0 {
-		t.Skipf("no delivery became void: neither did the connection end nor a hold")
+		t.Skipf("no delivery was voided by a disconnect or lease expiry")
 	}
 	again := s.truth(ds)
 	for i, d := range again {
@@ -194,7 +194,7 @@ func (s *Sub) outlived(d *Delivery) bool {
 	}
 	r := s.Result(frame.VerdictRun{First: d.ID, Kind: core.VerdictAck})
 	if r.Status != frame.SettleDone && r.Status != frame.SettleStale {
-		s.t.Errorf("ACK of delivery %d behind a cut connection was answered %s in place of DONE or STALE%s", d.ID, statusWord(r.Status), because(r.Fault))
+		s.t.Errorf("ACK of delivery %d after a disconnect returned %s instead of DONE or STALE%s", d.ID, statusWord(r.Status), because(r.Fault))
 	}
 	return r.Status == frame.SettleDone
 }
@@ -209,7 +209,7 @@ func (t *Trial) disconnect(p *Process) {
 	ctx, cancel := t.limited()
 	defer cancel()
 	if err := t.Subject.Disconnect(ctx, t.place(p, t.Subscription())); err != nil {
-		t.Fatalf("the plugin's connection could not be cut: %v", err)
+		t.Fatalf("drop the plugin's connection: %v", err)
 	}
 }
 
@@ -229,7 +229,7 @@ func (t *Trial) putLater(p *Process, n int) []string {
 				break
 			}
 			if time.Now().After(until) {
-				t.Fatalf("no message could be published within %v behind a cut connection: the last one was %s%s", t.Subject.Wait, receiptWord(r.Status), because(r.Fault))
+				t.Fatalf("no message could be published within %v after a disconnect: the last one was %s%s", t.Subject.Wait, receiptWord(r.Status), because(r.Fault))
 			}
 			pause(t.Ctx, 20*time.Millisecond)
 		}
@@ -260,9 +260,9 @@ func unsettledDisconnect(t *Trial) {
 		s.mu.Unlock()
 		switch want := returnsAtAll(d.Caps); {
 		case !void:
-			t.Errorf("delivery %d was not said to be void within %v of the cut of its connection, if that cut anything", d.ID, t.Subject.Wait)
+			t.Errorf("delivery %d was not voided within %v of the disconnect; check that the connection was dropped", d.ID, t.Subject.Wait)
 		case returns != want:
-			t.Errorf("the void of delivery %d says %s: its profile says otherwise", d.ID, map[bool]string{true: "that it comes back", false: "that it does not come back"}[returns])
+			t.Errorf("the void of delivery %d has %s, which contradicts its profile", d.ID, map[bool]string{true: "returns=true", false: "returns=false"}[returns])
 		}
 	}
 	s.renewed(ends, s.truth(ends), byItself)

@@ -22,13 +22,13 @@ func encode(field string, v any) ([]byte, error) {
 	default:
 		out, err := pluginapi.EncodeSettings(v)
 		if err != nil {
-			return nil, &SubjectError{Field: field, Reason: err.Error(), Fix: "give a settings struct, a map, or JSON"}
+			return nil, &SubjectError{Field: field, Reason: err.Error(), Fix: "use a settings struct, a map or JSON"}
 		}
 		return out, nil
 	}
 	var object map[string]any
 	if err := json.Unmarshal(raw, &object); err != nil {
-		return nil, &SubjectError{Field: field, Reason: err.Error(), Fix: "give one JSON object"}
+		return nil, &SubjectError{Field: field, Reason: err.Error(), Fix: "use one JSON object"}
 	}
 	return raw, nil
 }
@@ -42,7 +42,7 @@ func (p Place) expand(raw []byte, word string) ([]byte, error) {
 	d.UseNumber()
 	var v any
 	if err := d.Decode(&v); err != nil {
-		return nil, fmt.Errorf("fill placeholders in: %w", err)
+		return nil, fmt.Errorf("expand placeholders: %w", err)
 	}
 	return json.Marshal(walk(v, p.filler(word)))
 }

@@ -53,7 +53,7 @@ func (s *Sub) first(keys []string) []*Delivery {
 					lost = append(lost, k)
 				}
 			}
-			s.t.Fatalf("%d of %d messages did not come within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, some(lost), s.state())
+			s.t.Fatalf("%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, some(lost), s.state())
 		}
 		d := s.Next()
 		i, ok := at[d.Key]
@@ -71,7 +71,7 @@ func (s *Sub) first(keys []string) []*Delivery {
 func (s *Sub) extra(ds []*Delivery) {
 	for _, d := range ds {
 		if s.t.own(d.Key) && !cumulative(d.Caps) && !hasHold(d.Caps) && !rewinds(d.Caps) { // of those some were let go of
-			s.t.Notef("message %s came again without a reason that the case gave", d.Key)
+			s.t.Notef("message %s was redelivered unexpectedly", d.Key)
 		}
 	}
 	s.letGo(ds...)
@@ -99,7 +99,7 @@ func (t *Trial) of(ds []*Delivery, what string, f func(c core.Capabilities) bool
 		}
 	}
 	if len(some) == 0 {
-		t.Skipf("none of %d messages came with a profile that has %s", len(ds), what)
+		t.Skipf("none of %d messages arrived with a profile that has %s", len(ds), what)
 	}
 	return some
 }
@@ -136,7 +136,7 @@ func (s *Sub) expect(d *Delivery, run frame.VerdictRun, want frame.SettleStatus)
 		s.t.Notef("a delivery was void before its %s", verdictWord(&run))
 		return false
 	}
-	s.t.Errorf("%s of delivery %d was answered %s in place of %s%s", verdictWord(&run), d.ID, statusWord(r.Status), statusWord(want), because(r.Fault))
+	s.t.Errorf("%s of delivery %d returned %s instead of %s%s", verdictWord(&run), d.ID, statusWord(r.Status), statusWord(want), because(r.Fault))
 	return false
 }
 
@@ -195,6 +195,6 @@ func (s *Sub) mustNot(ds []*Delivery, keys []string, why string) {
 		}
 	}
 	if len(came) > 0 {
-		s.t.Errorf("%d of %d messages came again: %s; %s", len(came), len(keys), some(came), why)
+		s.t.Errorf("%d of %d messages were redelivered: %s; %s", len(came), len(keys), some(came), why)
 	}
 }

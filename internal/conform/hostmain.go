@@ -53,7 +53,7 @@ type victimWord struct {
 func HostMain(ctx context.Context, in io.Reader, out io.Writer) error {
 	var o victimOrder
 	if err := json.NewDecoder(in).Decode(&o); err != nil {
-		return fmt.Errorf("read the order of a host that is to be killed: %w", err)
+		return fmt.Errorf("read the test host's instructions: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, victimLife)
 	defer cancel()
@@ -97,7 +97,7 @@ func HostMain(ctx context.Context, in io.Reader, out io.Writer) error {
 		return err
 	}
 	<-ctx.Done()
-	return fmt.Errorf("nobody killed this host within %v", victimLife)
+	return fmt.Errorf("the test host was not killed within %v", victimLife)
 }
 
 // victim is a host that is to be killed.
@@ -113,7 +113,7 @@ type victim struct {
 func (t *Trial) victim(n, settle int) *victim {
 	command, err := t.options.Host()
 	if err != nil {
-		t.Fatalf("the suite has no host to kill: %v", err)
+		t.Fatalf("no test host is available: %v", err)
 	}
 	order, err := json.Marshal(victimOrder{
 		Path: t.Subject.Path, Env: t.Subject.Env, Settings: t.Settings, Options: t.Options, Send: t.Send,
@@ -121,7 +121,7 @@ func (t *Trial) victim(n, settle int) *victim {
 		Publishes: t.Subject.Inject == nil, Messages: n, Settle: settle, Wait: t.Subject.Wait,
 	})
 	if err != nil {
-		t.Fatalf("write the order of the host that is to be killed: %v", err)
+		t.Fatalf("encode the test host's instructions: %v", err)
 	}
 	v := &victim{t: t, cmd: exec.CommandContext(t.Ctx, command[0], command[1:]...)}
 	v.cmd.Stderr = nil
@@ -136,11 +136,11 @@ func (t *Trial) victim(n, settle int) *victim {
 		}
 	}
 	if err != nil {
-		t.Fatalf("start the host that is to be killed: %v", err)
+		t.Fatalf("start the test host: %v", err)
 	}
 	t.cleanup(v.kill)
 	if _, err := in.Write(order); err != nil {
-		t.Fatalf("tell the host that is to be killed what to do: %v", err)
+		t.Fatalf("send instructions to the test host: %v", err)
 	}
 	_ = in.Close()
 	return v
@@ -167,14 +167,14 @@ func (v *victim) next() victimWord {
 	select {
 	case l := <-said:
 		for _, f := range l.word.Faults {
-			v.t.Errorf("under a host of its own: %s", f)
+			v.t.Errorf("in the test host: %s", f)
 		}
 		if l.err != nil || len(l.word.Faults) > 0 {
-			v.t.Fatalf("the host that is to be killed did not come as far as that: %v", l.err)
+			v.t.Fatalf("the test host exited early: %v", l.err)
 		}
 		return l.word
 	case <-ctx.Done():
-		v.t.Fatalf("the host that is to be killed says nothing for %v", v.t.Subject.Wait)
+		v.t.Fatalf("the test host did not respond for %v", v.t.Subject.Wait)
 	}
 	return victimWord{}
 }

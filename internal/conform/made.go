@@ -25,7 +25,7 @@ func (s *Sub) intact(d *Delivery) {
 	case t.spoilt(d.Key, d.Message.Payload):
 		t.Errorf("delivery %d has the key of message %s and %d bytes that are not its payload", d.ID, d.Key, len(d.Message.Payload))
 	case t.About != nil && !t.About.Shared && !t.own(d.Key):
-		t.Errorf("delivery %d is message %s, which was put under another name than this subscription's", d.ID, d.Key)
+		t.Errorf("delivery %d is message %s, which was sent to a different subscription", d.ID, d.Key)
 	}
 }
 
@@ -37,9 +37,9 @@ func (s *Sub) once(old, more []*Delivery) {
 			continue
 		}
 		if s.t.killed.Load() {
-			s.t.Notef("behind a kill message %s came again more than once", d.Key)
+			s.t.Notef("after a kill message %s was redelivered more than once", d.Key)
 			continue
 		}
-		s.t.Errorf("message %s was to come again once, and came more often: delivery %d is one too many", d.Key, d.ID)
+		s.t.Errorf("message %s should be redelivered once, but delivery %d is a further duplicate", d.Key, d.ID)
 	}
 }

@@ -186,7 +186,7 @@ func (p *Process) Inspect(u *transportpb.InspectRequest) *transportpb.InspectRes
 		p.t.Fatalf("Inspect: %v", err)
 	}
 	if len(r.GetRegistrations()) != len(u.GetRegistrations()) || len(r.GetDestinations()) != len(u.GetDestinations()) {
-		p.t.Fatalf("Inspect was asked about %d registrations and %d destinations and answered about %d and %d",
+		p.t.Fatalf("Inspect was given %d registrations and %d destinations, but returned %d and %d reports",
 			len(u.GetRegistrations()), len(u.GetDestinations()), len(r.GetRegistrations()), len(r.GetDestinations()))
 	}
 	return r
@@ -225,7 +225,7 @@ func (t *Trial) Connected() *Process {
 func (t *Trial) Configured() *Process {
 	p := t.Start()
 	if fault := p.Configure(t.Settings); fault != nil {
-		t.Fatalf("Configure refuses the settings that it took before: %v", fault)
+		t.Fatalf("Configure rejected settings that it accepted earlier: %v", fault)
 	}
 	return p
 }
@@ -261,7 +261,7 @@ func (p *Process) Unleash() {
 		p.t.Errorf("end the process: %v", err)
 	}
 	if exit := p.proc.Exit(); exit.Signal != nil {
-		p.t.Errorf("the process did not end within %v after its leash did: it had to be killed (%v)", p.endLimit, exit)
+		p.t.Errorf("the plugin did not exit within %v of stdin closing and was killed (%v)", p.endLimit, exit)
 	}
 	p.release()
 }

@@ -59,7 +59,7 @@ func procStat(pid int) (parent int, state byte, ok bool) {
 // tells.
 func procReason() string {
 	if runtime.GOOS != "linux" {
-		return "a system whose /proc tells of other processes: this is " + runtime.GOOS
+		return "a system with /proc; this is " + runtime.GOOS
 	}
 	return ""
 }

@@ -105,12 +105,12 @@ func (b *Publisher) receive() {
 // take takes one receipt; the lock is held.
 func (b *Publisher) take(r frame.Receipt) {
 	if r.ID == 0 || r.ID > uint64(len(b.sent)) {
-		b.t.Errorf("a receipt came for message %d, and %d were sent", r.ID, len(b.sent))
+		b.t.Errorf("a receipt arrived for message %d, and %d were sent", r.ID, len(b.sent))
 		return
 	}
 	s := b.sent[r.ID-1]
 	if s.There {
-		b.t.Errorf("a second receipt came for message %d", r.ID)
+		b.t.Errorf("a second receipt arrived for message %d", r.ID)
 		return
 	}
 	s.Receipt, s.There, s.At = r, true, time.Now()
@@ -125,7 +125,7 @@ func (b *Publisher) Publish(out ...frame.Outgoing) []*Sending {
 	for len(out) > 0 {
 		room := func() bool { return b.missing == 0 || b.missing < publishWindow && b.bytes < publishBytes }
 		if !b.until(func() bool { return room() || b.over }) {
-			b.t.Fatalf("%d receipts did not come within %v", b.missing, b.t.Subject.Wait)
+			b.t.Fatalf("%d receipts did not arrive within %v", b.missing, b.t.Subject.Wait)
 		}
 		n := b.fits(out)
 		all = append(all, b.publish(out[:n])...)
@@ -203,7 +203,7 @@ func (b *Publisher) Await(all []*Sending) {
 		if ok {
 			b.t.Fatalf("the publish stream ended without %d of %d receipts: %v", n, len(all), err)
 		}
-		b.t.Fatalf("%d of %d receipts did not come within %v", n, len(all), b.t.Subject.Wait)
+		b.t.Fatalf("%d of %d receipts did not arrive within %v", n, len(all), b.t.Subject.Wait)
 	}
 }
 
@@ -241,7 +241,7 @@ func (b *Publisher) HalfClose() {
 		b.t.Errorf("half-close the publish stream: %v", err)
 	}
 	if !b.until(func() bool { return b.over }) {
-		b.t.Fatalf("the publish stream did not end within %v behind the host's half-close", b.t.Subject.Wait)
+		b.t.Fatalf("the publish stream did not end within %v after the host's half-close", b.t.Subject.Wait)
 	}
 }
 

@@ -21,7 +21,7 @@ func (s *Sub) again(old []*Delivery, barred []string, why string) []*Delivery {
 	limit := s.t.comeBackLimit(old)
 	came, more := s.collect(old, limit)
 	if lost := without(old, came); len(lost) > 0 {
-		s.t.Errorf("%d of %d messages that were not settled did not come again within %v: %s%s", len(lost), len(old), limit, some(lost), s.state())
+		s.t.Errorf("%d of %d unsettled messages were not redelivered within %v: %s%s", len(lost), len(old), limit, some(lost), s.state())
 	}
 	s.mustNot(more, barred, why)
 	s.once(old, more)
@@ -80,13 +80,13 @@ func (s *Sub) more(limit time.Duration) bool {
 // headers that the transport may have added.
 func (s *Sub) same(old, d *Delivery) {
 	if !bytes.Equal(old.Message.Payload, d.Message.Payload) {
-		s.t.Errorf("delivery %d of message %s has another payload than delivery %d: %d and %d bytes", d.ID, d.Key, old.ID, len(d.Message.Payload), len(old.Message.Payload))
+		s.t.Errorf("delivery %d of message %s has a different payload than delivery %d: %d and %d bytes", d.ID, d.Key, old.ID, len(d.Message.Payload), len(old.Message.Payload))
 	}
 	if was, is := ownHeaders(old.Message), ownHeaders(d.Message); was != is {
 		s.t.Errorf("delivery %d of message %s has headers %s, and delivery %d had %s", d.ID, d.Key, is, old.ID, was)
 	}
 	if !bytes.Equal(old.Identity, d.Identity) {
-		s.t.Errorf("delivery %d of message %s has identity %q, and delivery %d had %q: it is the same on every redelivery", d.ID, d.Key, d.Identity, old.ID, old.Identity)
+		s.t.Errorf("delivery %d of message %s has identity %q, but delivery %d had %q; it must not change on redelivery", d.ID, d.Key, d.Identity, old.ID, old.Identity)
 	}
 }
 
@@ -147,11 +147,11 @@ func (s *Sub) counted(old, d *Delivery, by endedBy) {
 	switch {
 	case d.Attempt >= want && d.Attempt <= most:
 	case d.Caps.Recounts && by != byRequeue && d.Attempt > 0 && d.Attempt < want:
-		s.t.Notef("what comes again without a requeue may be counted from 1 again")
+		s.t.Notef("the count may restart at 1 for a redelivery without a requeue")
 	case by == byTheKill && d.Attempt > most:
-		s.t.Notef("behind a kill the attempt rose from %d to %d", old.Attempt, d.Attempt)
+		s.t.Notef("after a kill the attempt rose from %d to %d", old.Attempt, d.Attempt)
 	default:
-		s.t.Errorf("message %s came again with attempt %d behind attempt %d: its source counts, so it is %d%s", d.Key, d.Attempt, old.Attempt, most,
+		s.t.Errorf("message %s was redelivered with attempt %d after attempt %d, want %d%s", d.Key, d.Attempt, old.Attempt, most,
 			map[bool]string{true: " or the same as before"}[by == inOrder])
 	}
 }

@@ -15,12 +15,12 @@ import (
 func checkSettings(d *transportpb.DescribeResponse, settings []byte) error {
 	found, err := schemacheck.Check(d.GetSettingsSchema(), settings)
 	if err != nil {
-		found = []core.Diagnostic{{Message: err.Error(), Fix: "the plugin's author has to mend its schema"}}
+		found = []core.Diagnostic{{Message: err.Error(), Fix: "the plugin's author must fix its schema"}}
 	}
 	if len(found) == 0 {
 		return nil
 	}
-	return &SettingsError{Plugin: d.GetName(), Step: "settings", Fault: &core.Fault{Code: core.FaultInvalid, Message: "the schema refuses", Diagnostics: found}}
+	return &SettingsError{Plugin: d.GetName(), Step: "settings", Fault: &core.Fault{Code: core.FaultInvalid, Message: "schema validation failed", Diagnostics: found}}
 }
 
 // secretMark is the schema's word for a value that is never shown.

@@ -108,7 +108,7 @@ func (p *Process) open(r *transportpb.Registration) (*Sub, error) {
 	}
 	if !s.until(func() bool { return s.started || s.over }) {
 		s.Cancel()
-		return nil, errors.New("it is not answered with started")
+		return nil, errors.New("the plugin did not send started")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,12 +197,12 @@ func (s *Sub) waiting() int {
 // take takes one message of the plugin; the lock is held.
 func (s *Sub) take(r *frame.SubscribeResponse) {
 	if !s.started && r.Started == nil {
-		s.t.Errorf("the first message of the plugin on the stream is not started")
+		s.t.Errorf("the plugin's first message on the stream must be started")
 	}
 	switch {
 	case r.Started != nil:
 		if s.started {
-			s.t.Errorf("started came twice")
+			s.t.Errorf("started arrived twice")
 		}
 		s.started, s.profiles = true, convert.ToProfiles(r.Started.GetProfiles())
 		if len(s.profiles) == 0 {
@@ -227,7 +227,7 @@ func (s *Sub) take(r *frame.SubscribeResponse) {
 		s.reports = append(s.reports, r.Report)
 	case r.Ended != nil:
 		if s.ended != nil {
-			s.t.Errorf("ended came twice")
+			s.t.Errorf("ended arrived twice")
 		}
 		s.ended = r.Ended
 	}
@@ -238,10 +238,10 @@ func (s *Sub) deliver(from *frame.Delivery) {
 	d := &Delivery{Delivery: clone(from), At: time.Now(), weight: int64(frame.Weight(&from.Message))}
 	d.Key = keyOf(d.Message.Payload)
 	if want := uint64(len(s.all)) + 1; d.ID != want {
-		s.t.Errorf("delivery ids rise by one from 1: %d came in place of %d", d.ID, want)
+		s.t.Errorf("delivery ids must be sequential from 1: got %d, want %d", d.ID, want)
 	}
 	if s.ended != nil {
-		s.t.Errorf("delivery %d came behind ended", d.ID)
+		s.t.Errorf("delivery %d arrived after ended", d.ID)
 	}
 	if int(d.Profile) < len(s.profiles) {
 		d.Caps = s.profiles[d.Profile]
@@ -249,15 +249,15 @@ func (s *Sub) deliver(from *frame.Delivery) {
 		s.t.Errorf("delivery %d has profile %d, started named %d", d.ID, d.Profile, len(s.profiles))
 	}
 	if d.Caps.Counts == core.CountNative && d.Attempt == 0 {
-		s.t.Errorf("delivery %d has attempt 0 though its source counts: the first delivery is 1", d.ID)
+		s.t.Errorf("delivery %d has attempt 0, but a native count must start at 1", d.ID)
 	}
 	switch w := s.window(); {
 	case len(s.windows) == 0:
-		s.t.Errorf("delivery %d came before any credit", d.ID)
+		s.t.Errorf("delivery %d arrived before any credit", d.ID)
 	case uint64(s.open) >= w.Messages:
-		s.t.Errorf("delivery %d came while %d were unsettled and the window was %d messages", d.ID, s.open, w.Messages)
+		s.t.Errorf("delivery %d arrived while %d were unsettled and the window was %d messages", d.ID, s.open, w.Messages)
 	case uint64(s.bytes) >= w.Bytes:
-		s.t.Errorf("delivery %d came while %d bytes were unsettled and the window was %d bytes", d.ID, s.bytes, w.Bytes)
+		s.t.Errorf("delivery %d arrived while %d bytes were unsettled and the window was %d bytes", d.ID, s.bytes, w.Bytes)
 	}
 	s.identify(d)
 	s.intact(d)
@@ -287,18 +287,18 @@ func clone(d *frame.Delivery) frame.Delivery {
 // settled takes one result; results keep the order of verdicts.
 func (s *Sub) settled(r frame.SettleResult) {
 	if open := len(s.verdicts) - s.answered; r.Count > uint64(open) {
-		s.t.Errorf("a result came for %d deliveries from %d on, and %d verdicts wait for one", r.Count, r.First, open)
+		s.t.Errorf("got a result for %d deliveries starting at %d, but only %d verdicts are pending", r.Count, r.First, open)
 		return
 	}
 	for id := r.First; id < r.First+max(r.Count, 1); id++ {
 		at := slices.IndexFunc(s.verdicts[s.answered:], func(v *verdict) bool { return v.id == id && !v.settled })
 		if at < 0 {
-			s.t.Errorf("a result came for delivery %d, of which no verdict waits for one", id)
+			s.t.Errorf("got a result for delivery %d, which has no pending verdict", id)
 			continue
 		}
 		for _, v := range s.verdicts[s.answered : s.answered+at] {
 			if v.asked && !v.settled {
-				s.t.Errorf("the result for delivery %d came before the one for %d, whose verdict was sent earlier", id, v.id)
+				s.t.Errorf("the result for delivery %d arrived before the one for %d, whose verdict was sent earlier", id, v.id)
 				break // one is enough, there may be thousands
 			}
 			v.settled = true

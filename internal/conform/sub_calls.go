@@ -34,7 +34,7 @@ func (s *Sub) request(r *frame.SubscribeRequest) {
 // Take returns the next n deliveries. The case ends where they do not come.
 func (s *Sub) Take(n int) []*Delivery {
 	if !s.until(func() bool { return len(s.queue) >= n || s.over }) || s.pending() < n {
-		s.t.Fatalf("%d of %d deliveries came within %v%s", s.pending(), n, s.t.Subject.Wait, s.state())
+		s.t.Fatalf("%d of %d deliveries arrived within %v%s", s.pending(), n, s.t.Subject.Wait, s.state())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +86,7 @@ func (s *Sub) TakeKeys(keys []string) (first map[string]*Delivery, more []*Deliv
 					lost = append(lost, k)
 				}
 			}
-			s.t.Fatalf("%d of %d messages did not come within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, some(lost), s.state())
+			s.t.Fatalf("%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, some(lost), s.state())
 		}
 		d := s.Next()
 		if missing[d.Key] {
@@ -182,7 +182,7 @@ func (s *Sub) Results(runs ...frame.VerdictRun) []frame.SettleResult {
 		return true
 	}
 	if !s.until(func() bool { return answered() || s.over }) {
-		s.t.Fatalf("the results of %d verdicts did not come within %v%s", len(sent), s.t.Subject.Wait, s.state())
+		s.t.Fatalf("the results of %d verdicts did not arrive within %v%s", len(sent), s.t.Subject.Wait, s.state())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,7 +207,7 @@ func (s *Sub) Verdict(d *Delivery, kind core.VerdictKind) frame.SettleStatus {
 // Done decides one delivery and says what is wrong where that is not DONE.
 func (s *Sub) Done(d *Delivery, kind core.VerdictKind) {
 	if r := s.Result(frame.VerdictRun{First: d.ID, Kind: kind}); r.Status != frame.SettleDone {
-		s.t.Errorf("%v of delivery %d was answered %s in place of DONE: %v", kind, d.ID, statusWord(r.Status), r.Fault)
+		s.t.Errorf("%v of delivery %d returned %s instead of DONE: %v", kind, d.ID, statusWord(r.Status), r.Fault)
 	}
 }
 
@@ -223,7 +223,7 @@ func (s *Sub) Barrier() {
 	before := len(s.windows)
 	s.mu.Unlock()
 	if r := s.Result(frame.VerdictRun{Kind: core.VerdictRelease}); r.Status != frame.SettleStale {
-		s.t.Errorf("RELEASE of delivery 0, which does not exist, was answered %s in place of STALE", statusWord(r.Status))
+		s.t.Errorf("RELEASE of delivery 0, which does not exist, returned %s instead of STALE", statusWord(r.Status))
 	}
 	s.mu.Lock()
 	if before > 0 {
@@ -244,7 +244,7 @@ func (s *Sub) Stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended == nil {
-		s.t.Fatalf("the stream ended behind stop without ended: %v", s.err)
+		s.t.Fatalf("the stream ended after stop without ended: %v", s.err)
 	}
 }
 
@@ -261,7 +261,7 @@ func (s *Sub) HalfClose() {
 		s.t.Errorf("half-close the subscription's stream: %v", err)
 	}
 	if !s.until(func() bool { return s.over }) {
-		s.t.Fatalf("the stream did not end within %v behind the host's half-close", s.t.Subject.Wait)
+		s.t.Fatalf("the stream did not end within %v after the host's half-close", s.t.Subject.Wait)
 	}
 }
 

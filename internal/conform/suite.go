@@ -95,7 +95,7 @@ func Run(ctx context.Context, s Subject, o Options) (*Report, error) {
 func runWord() (string, error) {
 	b := make([]byte, 4)
 	if _, err := rand.Read(b); err != nil {
-		return "", fmt.Errorf("make a word for names: %w", err)
+		return "", fmt.Errorf("generate a unique name: %w", err)
 	}
 	return hex.EncodeToString(b), nil
 }
@@ -186,7 +186,7 @@ func (r *runner) one(c *Case) Result {
 	}
 	if result.Reason == "" && c.Needs != nil {
 		if lacks := c.Needs(r.about); lacks != "" {
-			result.Reason, result.Status = "the subject lacks "+lacks, NotRun
+			result.Reason, result.Status = "needs "+lacks, NotRun
 		}
 	}
 	if result.Reason == "" {
@@ -286,7 +286,7 @@ func (a *About) inspect(t *Trial, p *Process) error {
 		Destinations: []*transportpb.Target{{Name: t.Destination(), Purpose: transportpb.Purpose_PURPOSE_APPLICATION, Options: t.Send}},
 	}
 	if s.SendOnly {
-		a.Unreadable = "the subject only sends"
+		a.Unreadable = "the endpoint is send-only"
 	} else {
 		u.Registrations = []*transportpb.Registration{t.registration()}
 	}
@@ -298,7 +298,7 @@ func (a *About) inspect(t *Trial, p *Process) error {
 	}
 	if len(r.GetRegistrations()) != len(u.Registrations) || len(r.GetDestinations()) != 1 {
 		return &SettingsError{Plugin: a.Describe.GetName(), Step: "subscription", Fault: &core.Fault{
-			Code: core.FaultInternal, Message: fmt.Sprintf("Inspect was asked about %d registrations and one destination and answers about %d and %d", len(u.Registrations), len(r.GetRegistrations()), len(r.GetDestinations())),
+			Code: core.FaultInternal, Message: fmt.Sprintf("Inspect was given %d registrations and one destination, but returned %d and %d reports", len(u.Registrations), len(r.GetRegistrations()), len(r.GetDestinations())),
 		}}
 	}
 	if fault := refusal(r.GetFindings()); fault != nil {
@@ -349,15 +349,15 @@ func (a *About) reachable() error {
 	if len(a.Profiles) > 0 && s.Inject == nil && !a.Returns {
 		return &SubjectError{
 			Field:  "inject",
-			Reason: fmt.Sprintf("what is published to %s does not come back to the subscription %s", s.Destination, s.Subscription),
-			Fix:    "give an injector, or a destination that returns to the subscription",
+			Reason: fmt.Sprintf("messages published to %s do not reach the subscription %s", s.Destination, s.Subscription),
+			Fix:    "provide an injector, or a destination that routes to the subscription",
 		}
 	}
 	if a.Publishing != nil && s.Collect == nil && !a.Returns {
 		return &SubjectError{
 			Field:  "collect",
-			Reason: fmt.Sprintf("what is published to %s is not read by the subscription %s", s.Destination, s.Subscription),
-			Fix:    "give a collector, or a destination that returns to the subscription",
+			Reason: fmt.Sprintf("messages published to %s are not read by the subscription %s", s.Destination, s.Subscription),
+			Fix:    "provide a collector, or a destination that routes to the subscription",
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func (p *Process) supervise() {
 			r, err := s.Recv()
 			if err != nil {
 				if p.unexpected(err) {
-					p.t.Errorf("the Supervise stream ended while the process was needed: %v", err)
+					p.t.Errorf("the Supervise stream ended early: %v", err)
 				}
 				return
 			}
@@ -76,7 +76,7 @@ func (p *Process) beat() bool {
 	if w.sent == w.answered {
 		w.waiting = time.Now()
 	} else if waited := time.Since(w.waiting); waited > beatLimit && waited > stretched(beatLimit) && !p.leaving() {
-		p.t.Errorf("beat %d is not answered after %v: a host would take the process for hung and kill it", w.answered+1, waited.Round(time.Millisecond))
+		p.t.Errorf("heartbeat %d was not answered within %v; a host would kill the plugin as hung", w.answered+1, waited.Round(time.Millisecond))
 		w.waiting = time.Now()
 	}
 	w.sent++

@@ -134,7 +134,7 @@ func (t *Trial) Destination() string { return t.fill(t.Subject.Destination) }
 func (t *Trial) run(c *Case) {
 	dir, err := os.MkdirTemp("", "longshore-conform-")
 	if err != nil {
-		t.Errorf("the suite cannot make a folder for the case: %v", err)
+		t.Errorf("create the case's directory: %v", err)
 		return
 	}
 	t.Dir = dir
@@ -143,7 +143,7 @@ func (t *Trial) run(c *Case) {
 	defer func() {
 		if p := recover(); p != nil {
 			if _, ok := p.(stopTrial); !ok {
-				t.Errorf("the suite itself failed, which is no fault of the plugin: %v\n%s", p, debug.Stack())
+				t.Errorf("internal error in the conformance suite, not in the plugin: %v\n%s", p, debug.Stack())
 			}
 		}
 	}()
@@ -233,7 +233,7 @@ func (t *Trial) sends(cancel context.CancelFunc, send func() error) error {
 	defer limit.Stop()
 	err := send()
 	if stuck.Load() {
-		return fmt.Errorf("the plugin has not read its stream for %v: no side may stop reading", t.Subject.Wait)
+		return fmt.Errorf("the plugin has not read its stream for %v; it must keep reading", t.Subject.Wait)
 	}
 	return err
 }

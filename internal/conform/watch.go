@@ -21,7 +21,7 @@ func (s *Sub) identify(d *Delivery) {
 	// Sources number their messages within a name or a scope.
 	id := d.Message.Name + "\x00" + d.Scope + "\x00" + string(d.Identity)
 	if old := s.identities[id]; old != nil && !old.decided && !old.void {
-		s.t.Errorf("delivery %d has the identity of delivery %d, which is unsettled and was not said to be void", d.ID, old.ID)
+		s.t.Errorf("delivery %d has the identity of delivery %d, which is unsettled and was not voided", d.ID, old.ID)
 	}
 	s.identities[id] = d
 }

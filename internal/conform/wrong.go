@@ -76,7 +76,7 @@ func closed(of map[string]any) bool {
 func (s shape) unknown() []wrong {
 	var all []wrong
 	if closed(s.root) {
-		all = append(all, wrong{unknownField, "is no known field", func(o map[string]any) { o[unknownField] = true }})
+		all = append(all, wrong{unknownField, "is an unknown field", func(o map[string]any) { o[unknownField] = true }})
 	}
 	return append(all, s.nested()...)
 }
@@ -89,12 +89,12 @@ func (s shape) nested() []wrong {
 		is := s.at(properties[name])
 		stray := map[string]any{unknownField: true}
 		add := func(path string, value any) {
-			all = append(all, wrong{path, "is no known field", func(o map[string]any) { o[name] = value }})
+			all = append(all, wrong{path, "is an unknown field", func(o map[string]any) { o[name] = value }})
 		}
 		entries, items := s.at(is["additionalProperties"]), s.at(is["items"])
 		switch {
 		case s.properties(is) != nil && closed(is):
-			all = append(all, wrong{name + "." + unknownField, "is no known field", func(o map[string]any) {
+			all = append(all, wrong{name + "." + unknownField, "is an unknown field", func(o map[string]any) {
 				inner, _ := o[name].(map[string]any)
 				inner = maps.Clone(inner)
 				if inner == nil {

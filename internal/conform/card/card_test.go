@@ -123,16 +123,16 @@ func TestReadBack(t *testing.T) {
 func TestReadRefuses(t *testing.T) {
 	const head = `{"format":1,"plugin":{"name":"x"},`
 	for name, tt := range map[string]struct{ text, want string }{
-		"nothing":          {"", "is it a card in JSON?"},
-		"something else":   {"# Capability card", "is it a card in JSON?"},
+		"nothing":          {"", "is it a JSON conformance report?"},
+		"something else":   {"# Conformance report", "is it a JSON conformance report?"},
 		"other JSON":       {"{}", "format is missing"},
-		"newer":            {`{"format":2}`, "format is 2, known is 1; use the longshore that wrote it"},
+		"newer":            {`{"format":2}`, "format is 2, want 1; use the longshore version that wrote it"},
 		"no plugin":        {`{"format":1}`, "plugin.name is missing"},
-		"two of one id":    {head + `"run":{"passed":2},"cases":[{"id":"a/b","status":"passed"},{"id":"a/b","status":"passed"}]}`, `cases[1].id: "a/b" is there twice`},
-		"unknown status":   {head + `"cases":[{"id":"a/b","status":"fine"}]}`, `cases[0].status: "fine" is none`},
-		"failure left out": {head + `"run":{"passed":1},"cases":[{"id":"a/b","status":"failed"}]}`, "run counts 1 passed, 0 failed"},
+		"two of one id":    {head + `"run":{"passed":2},"cases":[{"id":"a/b","status":"passed"},{"id":"a/b","status":"passed"}]}`, `cases[1].id: "a/b" is a duplicate`},
+		"unknown status":   {head + `"cases":[{"id":"a/b","status":"fine"}]}`, `cases[0].status: "fine" is not a status`},
+		"failure left out": {head + `"run":{"passed":1},"cases":[{"id":"a/b","status":"failed"}]}`, "run totals are 1 passed, 0 failed"},
 		"unknown word":     {head + `"capabilities":{"profiles":[{"ack":"maybe"}]}}`, "read ack mode"},
-		"too large":        {head + strings.Repeat(" ", maxCard), "is larger than"},
+		"too large":        {head + strings.Repeat(" ", maxCard), "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Read(strings.NewReader(tt.text)); err == nil || !strings.Contains(err.Error(), tt.want) {

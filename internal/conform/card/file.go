@@ -16,23 +16,23 @@ import (
 // it. It leaves nothing behind.
 func Check(path string) error {
 	if ext := filepath.Ext(path); ext != ".json" && ext != ".md" {
-		return fmt.Errorf("write card %s: its name says no form; end it with .json or .md", path)
+		return fmt.Errorf("write report %s: unknown format; end it with .json or .md", path)
 	}
 	if i, err := os.Stat(path); err == nil && !i.Mode().IsRegular() {
-		return fmt.Errorf("write card %s: something that is no file is there; name another", path)
+		return fmt.Errorf("write report %s: not a regular file; choose another path", path)
 	}
 	dir := filepath.Dir(path)
 	i, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("write card %s: there is no folder %s; make it, or name another", path, dir)
+		return fmt.Errorf("write report %s: directory %s does not exist; create it or choose another", path, dir)
 	case err != nil:
-		return fmt.Errorf("write card %s: %w; name another folder", path, err)
+		return fmt.Errorf("write report %s: %w; choose another directory", path, err)
 	case !i.IsDir():
-		return fmt.Errorf("write card %s: %s is no folder; name another", path, dir)
+		return fmt.Errorf("write report %s: %s is not a directory; choose another", path, dir)
 	}
 	if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
-		return fmt.Errorf("write card %s: folder %s cannot be written to: %w; name another", path, dir, err)
+		return fmt.Errorf("write report %s: directory %s is not writable: %w; choose another", path, dir, err)
 	}
 	return nil
 }
@@ -57,13 +57,13 @@ func (c *Card) Write(path string) error {
 func put(path string, text []byte) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
-		return fmt.Errorf("write card: %w", err)
+		return fmt.Errorf("write report: %w", err)
 	}
 	defer func() {
 		if err != nil {
 			_ = f.Close()           // closed already, but where writing failed
 			_ = os.Remove(f.Name()) // the first error tells more
-			err = fmt.Errorf("write card %s: %w", path, err)
+			err = fmt.Errorf("write report %s: %w", path, err)
 		}
 	}()
 	if _, err = f.Write(text); err != nil {

@@ -81,9 +81,9 @@ func TestCheck(t *testing.T) {
 		"overwritten":     {file, ""},
 		"other form":      {filepath.Join(dir, "card.txt"), "end it with .json or .md"},
 		"standard output": {"/dev/stdout", "end it with .json or .md"},
-		"no folder":       {filepath.Join(dir, "none", "card.md"), "there is no folder " + filepath.Join(dir, "none")},
-		"file as folder":  {filepath.Join(file, "card.md"), "file.md is no folder; name another"},
-		"pipe":            {fifo, "something that is no file is there"},
+		"no folder":       {filepath.Join(dir, "none", "card.md"), filepath.Join(dir, "none") + " does not exist"},
+		"file as folder":  {filepath.Join(file, "card.md"), "file.md is not a directory; choose another"},
+		"pipe":            {fifo, "not a regular file"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := Check(tt.path)

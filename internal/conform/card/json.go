@@ -23,7 +23,7 @@ func (c *Card) JSON() ([]byte, error) {
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	if err := enc.Encode(c); err != nil {
-		return nil, fmt.Errorf("write card: %w", err)
+		return nil, fmt.Errorf("write report: %w", err)
 	}
 	return b.Bytes(), nil
 }
@@ -33,17 +33,17 @@ func (c *Card) JSON() ([]byte, error) {
 func Read(r io.Reader) (*Card, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxCard+1))
 	if err != nil {
-		return nil, fmt.Errorf("read card: %w", err)
+		return nil, fmt.Errorf("read report: %w", err)
 	}
 	if len(text) > maxCard {
-		return nil, fmt.Errorf("read card: it is larger than %d bytes; is it a card?", maxCard)
+		return nil, fmt.Errorf("read report: larger than %d bytes; is it a conformance report?", maxCard)
 	}
 	c := &Card{}
 	if err := json.Unmarshal(text, c); err != nil {
-		return nil, fmt.Errorf("read card: %w; is it a card in JSON?", err)
+		return nil, fmt.Errorf("read report: %w; is it a JSON conformance report?", err)
 	}
 	if err := c.check(); err != nil {
-		return nil, fmt.Errorf("read card: %w", err)
+		return nil, fmt.Errorf("read report: %w", err)
 	}
 	return c, nil
 }
@@ -52,9 +52,9 @@ func Read(r io.Reader) (*Card, error) {
 func (c *Card) check() error {
 	switch {
 	case c.Format == 0:
-		return errors.New("format is missing; is it a card in JSON?")
+		return errors.New("format is missing; is it a JSON conformance report?")
 	case c.Format != Format:
-		return fmt.Errorf("format is %d, known is %d; use the longshore that wrote it", c.Format, Format)
+		return fmt.Errorf("format is %d, want %d; use the longshore version that wrote it", c.Format, Format)
 	case c.Plugin.Name == "":
 		return errors.New("plugin.name is missing")
 	}
@@ -63,7 +63,7 @@ func (c *Card) check() error {
 	for i := range c.Cases {
 		one := &c.Cases[i]
 		if one.ID == "" || seen[one.ID] {
-			return fmt.Errorf("cases[%d].id: %q is there twice, or empty", i, one.ID)
+			return fmt.Errorf("cases[%d].id: %q is a duplicate or empty", i, one.ID)
 		}
 		seen[one.ID] = true
 		switch one.Status {
@@ -76,12 +76,12 @@ func (c *Card) check() error {
 		case conform.NotRun:
 			got.NotRun++
 		default:
-			return fmt.Errorf("cases[%d].status: %q is none", i, one.Status)
+			return fmt.Errorf("cases[%d].status: %q is not a status", i, one.Status)
 		}
 	}
 	r := c.Run
 	if got.Passed != r.Passed || got.Failed != r.Failed || got.NotApplicable != r.NotApplicable || got.NotRun != r.NotRun {
-		return fmt.Errorf("run counts %s, its cases %s", r, got)
+		return fmt.Errorf("run totals are %s, but the cases add up to %s", r, got)
 	}
 	return nil
 }

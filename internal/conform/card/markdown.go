@@ -16,7 +16,7 @@ import (
 // the plugin promises, and all cases by area.
 func (c *Card) Markdown() []byte {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Capability card of %s\n\n%s\n", plain(strings.TrimSpace(c.Plugin.Name+" "+c.Plugin.Version)), c.verdict())
+	fmt.Fprintf(&b, "# Conformance report for %s\n\n%s\n", plain(strings.TrimSpace(c.Plugin.Name+" "+c.Plugin.Version)), c.verdict())
 	c.identity(&b)
 	c.failures(&b)
 	c.promises(&b)
@@ -29,7 +29,7 @@ func (c *Card) Markdown() []byte {
 func (c *Card) verdict() string {
 	text := "**" + c.Run.String() + "**"
 	if c.Run.Selected {
-		text += "\n\nOnly some of the cases were asked for; this card does not speak for the plugin as a whole."
+		text += "\n\nOnly selected cases were run, so this report is incomplete."
 	}
 	return text
 }
@@ -44,7 +44,7 @@ func (c *Card) identity(b *strings.Builder) {
 		{"capabilities", code(c.Capabilities.Digest)},
 		{"settings", object(c.Subject.Settings)},
 		{"subscription", code(c.Subject.Subscription)},
-		{"its options", object(c.Subject.Options)},
+		{"subscription options", object(c.Subject.Options)},
 		{"destination", code(c.Subject.Destination)},
 		{"started", ""},
 		{"took", limit(c.Run.Time)},
@@ -64,34 +64,34 @@ func (c *Card) identity(b *strings.Builder) {
 
 // promises writes the capabilities, in the words of core.
 func (c *Card) promises(b *strings.Builder) {
-	b.WriteString("\n## What it promises\n")
+	b.WriteString("\n## Capabilities\n")
 	if len(c.Capabilities.Profiles) == 0 {
-		b.WriteString("\nNothing can be read.\n")
+		b.WriteString("\nSubscribing is not supported.\n")
 	} else {
 		c.profiles(b)
 	}
 	p := c.Capabilities.Publishing
 	if p == nil {
-		b.WriteString("\nNothing can be published.\n")
+		b.WriteString("\nPublishing is not supported.\n")
 		return
 	}
 	b.WriteByte('\n')
 	row(b, "publishing", "")
 	rule(b, 2)
 	row(b, "a receipt means", p.Confirms.String())
-	row(b, "kept by", p.Retains.String())
+	row(b, "retained by", p.Retains.String())
 	row(b, "headers", p.Headers.String())
 	row(b, "repeated headers", yes(p.Repeats))
-	row(b, "delivers later", below(p.MaxDelay, "no"))
-	row(b, "drops doubles", yes(p.Dedups))
-	row(b, "most bytes", most(p.MaxBytes))
-	row(b, "most headers", most(int64(p.MaxHeaders)))
+	row(b, "delayed delivery", below(p.MaxDelay, "no"))
+	row(b, "deduplication", yes(p.Dedups))
+	row(b, "max bytes", most(p.MaxBytes))
+	row(b, "max headers", most(int64(p.MaxHeaders)))
 }
 
 // profiles writes a column for each profile.
 func (c *Card) profiles(b *strings.Builder) {
 	lines := [][]string{
-		{"deliveries"}, {"ack"}, {"requeue"}, {"reject"}, {"counts"}, {"hold"}, {"address of its own"}, {"unsettled"}, {"survives a restart of the source"}, {"order"},
+		{"deliveries"}, {"ack"}, {"requeue"}, {"reject"}, {"counts"}, {"lease"}, {"own address"}, {"unsettled"}, {"survives a broker restart"}, {"order"},
 	}
 	for i, p := range c.Capabilities.Profiles {
 		head := ""
@@ -103,7 +103,7 @@ func (c *Card) profiles(b *strings.Builder) {
 			requeue += ", " + below(p.MaxDelay, "")
 		}
 		if p.Rewinds {
-			requeue += ", takes its scope back to it"
+			requeue += ", rewinds its scope"
 		}
 		if p.Extend {
 			hold += ", can be extended"

@@ -83,11 +83,11 @@ func (d *decoder) line(text []byte) error {
 		return fmt.Errorf("%w; write {\"ready\":true}, or a message", err)
 	}
 	if dec.More() {
-		return errors.New("something follows the object; write one object a line")
+		return errors.New("unexpected data after the object; write one object per line")
 	}
 	switch {
 	case r.Ready && (r.Name != nil || r.Headers != nil || r.Payload != nil):
-		return errors.New("a message says ready; write {\"ready\":true} on a line of its own")
+		return errors.New("a message includes ready; write {\"ready\":true} on a line of its own")
 	case r.Ready:
 		if !d.begun {
 			d.ready()
@@ -95,7 +95,7 @@ func (d *decoder) line(text []byte) error {
 		d.begun = true
 		return nil
 	case !d.begun:
-		return errors.New("it says a message before it is ready; write {\"ready\":true} first")
+		return errors.New("got a message before ready; write {\"ready\":true} first")
 	case r.Payload == nil:
 		return errors.New("payload is missing; write it in base64, \"\" for none")
 	}
@@ -120,7 +120,7 @@ func (r *received) message() (m core.Message, err error) {
 	}
 	for i, h := range r.Headers {
 		if len(h) != 2 {
-			return m, fmt.Errorf("headers[%d] has %d texts; write [name, value in base64]", i, len(h))
+			return m, fmt.Errorf("headers[%d] has %d strings; write [name, value in base64]", i, len(h))
 		}
 		value, err := base64.StdEncoding.DecodeString(h[1])
 		if err != nil {

@@ -162,14 +162,14 @@ func TestCollectFails(t *testing.T) {
 	for name, tt := range map[string]struct{ text, want string }{
 		"status":       {ready + "echo 'connection lost' >&2; exit 3", "it exited with status 3: connection lost"},
 		"end":          {ready, "it exited with status 0 before it was ended"},
-		"not ready":    {`echo '{"payload":""}'; exec sleep 1000`, `line 1 of its output, "{\"payload\":\"\"}": it says a message before it is ready; write {"ready":true} first`},
+		"not ready":    {`echo '{"payload":""}'; exec sleep 1000`, `line 1 of its output, "{\"payload\":\"\"}": got a message before ready; write {"ready":true} first`},
 		"no JSON":      {ready + "echo hello; exec sleep 1000", `line 2 of its output, "hello": invalid character 'h'`},
 		"other field":  {ready + `echo '{"body":"x"}'; exec sleep 1000`, `json: unknown field "body"`},
 		"no payload":   {ready + `echo '{"name":"x"}'; exec sleep 1000`, `payload is missing; write it in base64, "" for none`},
 		"no base64":    {ready + `echo '{"payload":"~"}'; exec sleep 1000`, "payload: illegal base64 data at input byte 0; write it in base64"},
-		"long header":  {ready + `echo '{"payload":"","headers":[["a","","b"]]}'; exec sleep 1000`, "headers[0] has 3 texts; write [name, value in base64]"},
-		"two a line":   {ready + `echo '{"payload":""} {"payload":""}'; exec sleep 1000`, "something follows the object; write one object a line"},
-		"ready within": {`echo '{"ready":true,"payload":""}'; exec sleep 1000`, "a message says ready"},
+		"long header":  {ready + `echo '{"payload":"","headers":[["a","","b"]]}'; exec sleep 1000`, "headers[0] has 3 strings; write [name, value in base64]"},
+		"two a line":   {ready + `echo '{"payload":""} {"payload":""}'; exec sleep 1000`, "unexpected data after the object; write one object per line"},
+		"ready within": {`echo '{"ready":true,"payload":""}'; exec sleep 1000`, "a message includes ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			begun := time.Now()

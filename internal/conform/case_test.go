@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"strings"
+	"testing"
+)
+
+// Reports and the --run flag rely on the form of case ids.
+func TestCasesAreUniqueAndComplete(t *testing.T) {
+	seen := map[string]bool{}
+	for _, c := range Cases() {
+		area, name, _ := strings.Cut(c.ID, "/")
+		if area == "" || name == "" || strings.ToLower(c.ID) != c.ID {
+			t.Errorf("got id %q, want area/name in lower case", c.ID)
+		}
+		if seen[c.ID] {
+			t.Errorf("duplicate id %s", c.ID)
+		}
+		seen[c.ID] = true
+		if c.Section == "" || !strings.HasSuffix(c.Claim, ".") || c.Run == nil {
+			t.Errorf("%s needs a section, a claim that is a sentence, and a Run function", c.ID)
+		}
+	}
+}
