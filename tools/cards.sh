@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# cards.sh DIR: tries each transport of docs/conformance/ from outside and writes
-# its card into DIR, as JSON and as Markdown. NAME.yaml holds the settings for the
-# transport NAME, NAME-WORD.yaml those of another card of it; options/ holds the
-# options of subscriptions under the same names. Cards of MQTT and of Pulsar are
-# made with brokers of their own.
+# cards.sh DIR runs the conformance suite for each tools/conformance/TRANSPORT[-VARIANT].yaml,
+# writes the reports to DIR and checks their totals against docs/conformance.md.
+# Subscription options are in tools/conformance/options/. It starts its own brokers.
 set -euo pipefail
 PATH=$PATH:/usr/sbin
 dir=$(cd "$1" && pwd)
@@ -14,12 +12,12 @@ mosquitto=
 pulsar=
 declare -A running=()
 trap 'for p in "${!running[@]}"; do wait "$p" || true; done; for p in $mosquitto $pulsar; do kill "$p"; wait "$p" || true; done; rm -rf "$scratch"' EXIT
-card() { # NAME ARGS: makes one card
+card() { # NAME ARGS: writes one report
 	local name=$1
 	shift
 	bin/longshore conform "bin/longshore-transport-${name%%-*}" "$@" --card "$dir/$name.json" --card "$dir/$name.md" | tail -n 1 | sed "s/^/$name: /"
 }
-ended() { # waits for one of the cards, and fails as it does
+ended() { # waits for one run and returns its status
 	local p status=0
 	wait -n -p p "${!running[@]}" || status=$?
 	unset "running[$p]"
@@ -49,10 +47,10 @@ pulsar() { # starts a Pulsar broker and sets url
 	done
 	url=$(head -n 1 "$scratch/pulsar")
 }
-for settings in docs/conformance/*.yaml; do
+for settings in tools/conformance/*.yaml; do
 	name=$(basename "$settings" .yaml)
 	args=(--settings "$settings")
-	options=docs/conformance/options/$name.yaml
+	options=tools/conformance/options/$name.yaml
 	[ ! -f "$options" ] || args+=(--options "$options")
 	if [ "${name%%-*}" = mqtt ]; then
 		[ -n "$mosquitto" ] || mosquitto
@@ -66,8 +64,22 @@ for settings in docs/conformance/*.yaml; do
 		args[1]=$scratch/$name.yaml
 		args+=(--collect 'bin/longshore-pulsar-outside collect')
 	fi
-	[ "${#running[@]}" -lt 3 ] || ended # most of what a card takes is waiting
+	[ "${#running[@]}" -lt 3 ] || ended # runs mostly wait, so they can overlap
 	card "$name" "${args[@]}" &
 	running[$!]=1
 done
 while [ "${#running[@]}" -gt 0 ]; do ended; done
+
+measured() { # prints "NAME PASSED FAILED NOT-APPLICABLE NOT-RUN" for each report
+	for settings in tools/conformance/*.yaml; do
+		name=$(basename "$settings" .yaml)
+		awk -v name="$name" '/^\*\*[0-9]+ passed/ { gsub(/[^0-9]+/, " "); print name, $1, $2, $3, $4 }' "$dir/$name.md"
+	done
+}
+documented() { # prints the same for each row of the summary table
+	awk -F '[ `]*[|][ `]*' '$4 ~ /^[0-9]+$/ { print $2, $4, $5, $6, $7 }' docs/conformance.md
+}
+if ! diff <(documented | sort) <(measured | sort) >&2; then
+	echo "the table in docs/conformance.md (<) differs from the reports (>): fix the transport or update the table" >&2
+	exit 1
+fi

@@ -1,2 +1,0 @@
-# The options of the subscription: at most once, so nothing is acked.
-qos: 0

@@ -1,2 +1,0 @@
-# Settings for `longshore conform`: with loopback a pipe talks to itself.
-loopback: true

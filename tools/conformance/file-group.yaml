@@ -1,0 +1,2 @@
+# A consumer group, named in options/file-group.yaml.
+path: "{dir}/orders.ss"

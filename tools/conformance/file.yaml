@@ -1,0 +1,3 @@
+# Each case gets its own stream file.
+path: "{dir}/orders.ss"
+fsync: each

@@ -1,0 +1,3 @@
+# QoS 0, set in options/mqtt-qos0.yaml. cards.sh substitutes the URL.
+url: mqtt://127.0.0.1:1883
+client_id: "{case}"

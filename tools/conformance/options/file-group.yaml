@@ -1,0 +1,2 @@
+# A group stores its position, which enables acks.
+group: conform

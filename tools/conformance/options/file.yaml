@@ -1,0 +1,2 @@
+# Some cases publish before they subscribe.
+start: beginning

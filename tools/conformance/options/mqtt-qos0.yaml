@@ -1,0 +1,2 @@
+# At-most-once delivery, without acks.
+qos: 0

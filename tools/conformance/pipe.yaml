@@ -1,0 +1,2 @@
+# With loopback, the pipe receives its own messages.
+loopback: true
