@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package host_test
 
 import (
@@ -28,9 +30,6 @@ const (
 // carries a load of every outcome, and accounts for each message afterwards:
 // what Unsettled says survives a plugin, survives.
 func TestKillsUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes its time")
-	}
 	dir := runtimeFolder(t) // of all of them
 	t.Cleanup(func() { (&bench{dir: dir}).nothingLeft(t) })
 	for name, source := range map[string]core.Capabilities{

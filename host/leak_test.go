@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package host_test
 
 import (
@@ -52,9 +54,6 @@ func upAgain(t *testing.T, s *service, n uint64) {
 // TestRestartsLeakNothing is L-12 for the whole host: after 150 restarts it
 // holds what it held after 50.
 func TestRestartsLeakNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes its time")
-	}
 	b := newBench(t)
 	s := b.service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(1000, time.Hour))
 	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA()))

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
@@ -31,13 +32,27 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	found = append(found, r.assemble()...)
 	found = append(found, r.each(func(a *attached) []Finding { return a.begin(ctx) })...)
 	found = append(found, r.usages()...)
-	said := r.each(func(a *attached) []Finding { return a.examine(ctx) })
-	if r.addressed() {
-		// The second answer holds all of the first one.
-		said = r.each(func(a *attached) []Finding { return a.examine(ctx) })
-	}
-	found = append(found, said...)
+	found = append(found, r.inspectAll(ctx)...)
 	return append(found, r.check(found)...)
+}
+
+// inspectAll has every plugin validate its subscriptions and destinations. The
+// answers reveal the subscriptions' own addresses, which a second pass validates
+// as retry destinations. That pass need not repeat the errors of the first, so
+// they are kept.
+func (r *run) inspectAll(ctx context.Context) []Finding {
+	examine := func(a *attached) []Finding { return a.examine(ctx) }
+	first := r.each(examine)
+	if !r.addressed() {
+		return first
+	}
+	errs := refusals(first)
+	reported := make(map[string]bool, len(errs))
+	for _, f := range errs {
+		reported[f.String()] = true
+	}
+	second := slices.DeleteFunc(r.each(examine), func(f Finding) bool { return reported[f.String()] })
+	return append(errs, second...)
 }
 
 // each calls f for all endpoints at once and returns what they found, in the
@@ -136,7 +151,7 @@ func (a *attached) begin(ctx context.Context) []Finding {
 	}
 	g, err := a.spawn(ctx, 1)
 	if err != nil {
-		return []Finding{a.failed("Plugin", err)}
+		return a.failed("Plugin", err)
 	}
 	a.started(1, g)
 	a.first, a.spec = g, g.Description()
@@ -147,7 +162,7 @@ func (a *attached) begin(ctx context.Context) []Finding {
 	// is found already.
 	if !a.lacksStdio() {
 		if said, err = a.configure(ctx, g); err != nil {
-			return append(found, a.failed("settings", err))
+			return append(found, a.failed("settings", err)...)
 		}
 		a.configured = len(said) == 0
 	}
@@ -195,7 +210,7 @@ func (a *attached) checkOptions() []Finding {
 }
 
 // failed is a call or a start that did not come to an answer.
-func (a *attached) failed(option string, err error) Finding {
+func (a *attached) failed(option string, err error) []Finding {
 	f := a.at()
 	f.Option, f.Message, f.Err, f.Places = option, shorten(err.Error()), err, places(a.endpoint.place)
 	var start *process.StartError
@@ -215,10 +230,13 @@ func (a *attached) failed(option string, err error) Finding {
 			f.Message += fmt.Sprintf("; it printed %q", start.Output)
 		}
 	case errors.As(err, &fault) && len(fault.Diagnostics) > 0:
-		d := fault.Diagnostics[0]
-		f.Option, f.Message, f.Fix = joinOption(option, shorten(d.Path)), shorten(cmp.Or(d.Message, fault.Message)), shorten(d.Fix)
+		found := settingFindings(f, option, fault.Diagnostics)
+		for i := range found {
+			found[i].Message = cmp.Or(found[i].Message, shorten(fault.Message))
+		}
+		return found
 	}
-	return f
+	return []Finding{f}
 }
 
 // checkStdio compares what the transport wants with what it is given.
@@ -249,7 +267,7 @@ func (a *attached) examine(ctx context.Context) []Finding {
 	}
 	report, err := a.inspect(ctx, a.first.Link())
 	if err != nil {
-		return []Finding{a.failed("Inspect", err)}
+		return a.failed("Inspect", err)
 	}
 	return a.read(report)
 }

@@ -31,6 +31,7 @@ type queues struct {
 	messages     pluginapi.Schema
 	configured   func(s pluginapi.Settings) error
 	inspected    func(u pluginapi.Usage) []pluginapi.Finding
+	refuses      func(r pluginapi.Registration) bool // at Inspect, without profiles
 	connected    func(ctx context.Context, resume []byte) error
 	subscribed   func(ctx context.Context, r pluginapi.Registration) error
 	narrowed     func(name string) []core.Capabilities
@@ -229,6 +230,12 @@ func (q *queues) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 		in.Findings = q.inspected(u)
 	}
 	for _, r := range u.Registrations {
+		if q.refuses != nil && q.refuses(r) {
+			in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{
+				Findings: []pluginapi.Finding{{Option: "name", Message: "is reserved", Fix: "use another"}},
+			})
+			continue
+		}
 		in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{Profiles: q.profilesOf(r.Name)})
 	}
 	for _, t := range u.Destinations {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
@@ -169,36 +170,45 @@ func (r *run) awaitOpen(ctx context.Context) []Finding {
 		if err == nil {
 			return nil
 		}
-		var refused *refusedError
-		if errors.As(err, &refused) {
-			return refused.findings
-		}
-		var fault *core.Fault
-		if a.endpoint.plugin.Optional && (!errors.As(err, &fault) || fault.Transient) {
+		found := a.openFindings(err)
+		if a.endpoint.plugin.Optional && !slices.ContainsFunc(found, permanent) {
 			a.log.Warn("optional endpoint is not up yet", slog.Any("error", err))
 			return nil
 		}
-		return a.openFindings(err)
+		return found
 	}))
 }
 
-// openFindings are the findings of an endpoint that could not be opened, one
-// for each subscription that failed.
+// permanent reports whether a failure to open would recur on another attempt.
+// Findings without an error come from validation.
+func permanent(f Finding) bool {
+	var fault *core.Fault
+	return f.Err == nil || errors.As(f.Err, &fault) && !fault.Transient
+}
+
+// openFindings converts a failure to open an endpoint into findings that cover
+// every subscription that failed.
 func (a *attached) openFindings(err error) []Finding {
-	var out []Finding
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		var found []Finding
 		for _, e := range joined.Unwrap() {
-			out = append(out, a.openFindings(e)...)
+			found = append(found, a.openFindings(e)...)
 		}
-		return out
+		return found
+	}
+	var refused *refusedError
+	if errors.As(err, &refused) {
+		return refused.findings
 	}
 	var one *openError
-	if errors.As(err, &one) {
-		f := a.failed("Subscription", one.err)
-		f.Subscription, f.Places = one.on.sub.name, places(one.on.sub.place)
-		return []Finding{f}
+	if !errors.As(err, &one) {
+		return a.failed("Connect", err)
 	}
-	return []Finding{a.failed("Connect", err)}
+	found := a.failed("Subscription", one.err)
+	for i := range found {
+		found[i].Subscription, found[i].Places = one.on.sub.name, places(one.on.sub.place)
+	}
+	return found
 }
 
 // restore takes over the copies that former runs left in the journal.
