@@ -48,10 +48,10 @@ func TestAddressesOfAnEndpoint(t *testing.T) {
 		listening(t, "after a crash", in)
 		time.Sleep(11 * time.Second)
 		listening(t, "with its second plugin", in, "tcp://127.0.0.1:5002", "ipc:///tmp/in")
-		if n := len(s.log.lines("endpoint listens", "level=INFO", "endpoint=in", "tcp://127.0.0.1:500")); n != 2 {
+		if n := len(s.log.lines("endpoint is listening", "level=INFO", "endpoint=in", "tcp://127.0.0.1:500")); n != 2 {
 			t.Errorf("%d lines say where it listens, want one for each plugin", n)
 		}
-		if n := len(s.log.lines("endpoint listens", "endpoint=out")); n != 0 {
+		if n := len(s.log.lines("endpoint is listening", "endpoint=out")); n != 0 {
 			t.Errorf("%d lines of one that does not listen", n)
 		}
 		s.stop()
@@ -70,7 +70,7 @@ func TestAddressesThatNobodyCanRead(t *testing.T) {
 	host.Handle(e.Subscription("q"), acks)
 	s.serve(t)
 	listening(t, "what is kept", e, append([]string{"tcp://127.0.0.1:1"}, slices.Repeat([]string{"b"}, 63)...)...)
-	if n := len(s.log.lines("level=WARN", "addresses of the plugin are left out", "endpoint=evil", "addresses=9")); n != 1 {
+	if n := len(s.log.lines("level=WARN", "ignoring plugin addresses", "endpoint=evil", "addresses=9")); n != 1 {
 		t.Errorf("%d lines say that some are left out, want 1", n)
 	}
 	if strings.Contains(s.log.text(), "owned") {

@@ -20,8 +20,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/inproc"
 )
 
-// attached is one endpoint in one run of the host, over all generations of its
-// plugin.
+// attached is the runtime state of an endpoint. It outlives plugin restarts.
 type attached struct {
 	run      *run
 	endpoint *Endpoint
@@ -40,7 +39,7 @@ type attached struct {
 
 	outbox     *settlement.Outbox
 	requests   requests
-	opened     chan error         // what the first try to open it came to
+	opened     chan error         // result of the first attempt to open
 	release    context.CancelFunc // ends the supervisor
 	supervised chan struct{}      // closed when it has ended
 
@@ -49,12 +48,12 @@ type attached struct {
 	opening   *generation // connected, its streams are being opened
 	resume    []byte
 	linkDown  bool
-	gone      bool  // an optional endpoint that is lost for good
+	gone      bool  // an optional endpoint that failed permanently
 	breach    error // why the host killed the last generation; nil = it did not
 	condition condition
 }
 
-// generation is what the host opened on one life of a plugin.
+// generation is one connected instance of a plugin.
 type generation struct {
 	process.Generation
 	ctx       context.Context // of its streams
@@ -62,14 +61,14 @@ type generation struct {
 	addresses []string // where it listens; set before it is up
 }
 
-// subscribed is one subscription in one run of the host.
+// subscribed is the runtime state of a subscription.
 type subscribed struct {
 	sub *Subscription
 	on  *attached
 	id  uint32 // index in the endpoint's usage
 
 	options  []byte
-	refused  bool // what it was declared with is found wrong already; its profiles are not known then
+	refused  bool // has a startup error, so profiles may be missing
 	profiles []core.Capabilities
 	policy   core.Policy
 	declared core.Declared
@@ -80,8 +79,8 @@ type subscribed struct {
 	lane        *settlement.Lane
 	hooks       *hooks // nil = none
 	reopening   atomic.Bool
-	ended       atomic.Bool   // when the host's stop began
-	lost        error         // of an optional endpoint: why it is not opened again; the endpoint's mu guards it
+	ended       atomic.Bool   // had already ended when shutdown began
+	lost        error         // why it failed permanently; guarded by the endpoint's mu
 	staleBefore atomic.Uint64 // deliveries that were stale when the generation came up
 }
 
@@ -183,8 +182,7 @@ func version() string {
 	return name
 }
 
-// configure hands the settings over; what the plugin says against them are
-// findings.
+// configure sends the settings to the plugin and returns the problems it reports.
 func (a *attached) configure(ctx context.Context, g process.Generation) ([]Finding, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startLimit)
 	defer cancel()
@@ -217,7 +215,7 @@ func (a *attached) current() *generation {
 	return a.now
 }
 
-// isGone reports whether the endpoint was optional and is lost for good.
+// isGone reports whether an optional endpoint has failed permanently.
 func (a *attached) isGone() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

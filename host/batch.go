@@ -12,31 +12,31 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// mostBatch bounds the size of batches: the window that it asks for is held in
+// mostBatch bounds the batch size, because the window it requires is held in
 // memory.
 const mostBatch = 100_000
 
-// HandleBatch sets a handler that gets up to max messages at a time. It is called
-// when max have come, when wait is over since the first of them came, and when
-// nothing more can come because the window is used up; never with none. A wait for
-// which the source does not leave its deliveries with the host is refused.
+// HandleBatch registers a handler that receives up to max messages at a time. f is
+// called when max messages have arrived, when wait has passed since the first of
+// them arrived, or when the subscription's [Window] is full. A batch is never
+// empty. max must be from 1 to 100,000. wait must be positive and shorter than any
+// ack deadline that the transport cannot extend.
 //
-// f returns an error for each message in the order of the batch, read as that of
-// a [Handler]; each message is settled by its own, started in that order. A nil
-// slice acks all of them. A list of the wrong length is logged (L-LEN): a message
-// without an entry is retried, extra entries are ignored. A panic counts for every
-// message of the batch, as [OnPanic] says, and so does runtime.Goexit. When a stop
-// has ended ctx, every error leaves its message unsettled.
+// f returns one error per message, in batch order, with the same meaning as the
+// result of a [Handler]. Messages are settled individually, starting in that order.
+// A nil slice acks them all. A slice of the wrong length is logged (L-LEN):
+// messages without an entry are retried and extra entries are ignored. After a
+// panic or runtime.Goexit, [OnPanic] applies to every message in the batch. Once
+// shutdown has cancelled ctx, any error leaves its message unsettled.
 //
-// Messages that cannot be decoded and those over their attempts are settled before
-// f sees the rest, and f is not called when nothing is left. [Timeout] is for the
-// whole call; [Workers] is how many batches are handled at a time; [Forward] sends
-// each acked message. [Middleware] is refused: there is no single delivery for it
-// to wrap, and none for batches is offered.
+// Messages that cannot be decoded or have exceeded their attempt limit are settled
+// first and left out of the batch. [Timeout] covers the whole call, [Workers] sets
+// the number of concurrent batches, and [Forward] publishes each acked message.
+// [Middleware] wraps single deliveries, so passing it here is a startup error.
 //
-// f may sort the slice or take messages out of it: the entries of its list are then
-// about the messages in the order that the slice has when f returns. The slice and
-// the messages are valid until f returns. In all else it is as [Handle] says.
+// f may reorder the slice or remove messages from it. The errors then refer to the
+// slice as it is when f returns. The slice and the messages are valid only until f
+// returns. In other respects HandleBatch behaves like [Handle].
 func HandleBatch[T any](s *Subscription, max int, wait time.Duration, f func(ctx context.Context, ms []*Message[T]) []error, rules ...Rule) {
 	h := register(s, "HandleBatch", caller(), rules)
 	if h == nil {
@@ -46,13 +46,13 @@ func HandleBatch[T any](s *Subscription, max int, wait time.Duration, f func(ctx
 		h.complain(s, Finding{Option: "HandleBatch", Message: message, Fix: fix, Places: places(h.place)})
 	}
 	if f == nil {
-		wrong("has no handler", "give a function")
+		wrong("has no handler", "pass a function")
 	}
 	if max < 1 || max > mostBatch {
-		wrong(fmt.Sprintf("%d is no number of messages", max), fmt.Sprintf("use 1 to %d", mostBatch))
+		wrong(fmt.Sprintf("invalid batch size %d", max), fmt.Sprintf("use 1 to %d", mostBatch))
 	}
 	if wait <= 0 {
-		wrong(fmt.Sprintf("%v is no time to wait for a full batch", wait), "use a time above 0, such as 10ms")
+		wrong(fmt.Sprintf("invalid batch wait %v", wait), "use a positive duration, such as 10ms")
 	}
 	carried[T](h, s, unread[T])
 	h.decoded, h.most = !isRaw[T](), max
@@ -116,8 +116,8 @@ func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, s
 	return outcomes
 }
 
-// call runs the handler and reads what it said of each message. It reports
-// whether the handler has returned.
+// call runs the handler and records each message's outcome. It reports whether the
+// handler returned normally.
 func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T], said []settlement.Said, outcomes *int) (returned bool) {
 	defer func() {
 		var e *PanicError
@@ -170,8 +170,7 @@ func (b *batcher[T]) run(ctx context.Context, ds []*settlement.Delivery, ms []*M
 	return b.user(ctx, ds, ms)
 }
 
-// user calls the user's handler with the context in which its messages publish.
-// What it returns is in the order of the deliveries.
+// user calls the handler and returns its errors in delivery order.
 func (b *batcher[T]) user(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {
 	for _, m := range ms {
 		m.e.ctx = ctx
@@ -185,7 +184,7 @@ func (b *batcher[T]) user(ctx context.Context, ds []*settlement.Delivery, ms []*
 		sorted[i] = errLeftOut
 	}
 	for i, m := range ms[:min(len(ms), len(errs))] {
-		// One that is there twice is told by its first entry.
+		// One that is there twice is decided by its first entry.
 		if m.of(ds) && sorted[m.e.index] == errLeftOut { //nolint:errorlint // it is the batch's own
 			sorted[m.e.index] = errs[i]
 		}
@@ -213,7 +212,7 @@ func (m *Message[T]) of(ds []*settlement.Delivery) bool {
 	return ok && own == m
 }
 
-// missing is what it means that the handler has left a message out.
+// missing returns the outcome of a message that a batch handler gave no result for.
 func (c *calls) missing(ctx context.Context, d *settlement.Delivery) settlement.Said {
 	if ctx.Err() != nil {
 		return settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeLeave}}

@@ -11,9 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// uncarried complains of a T that no codec can read or write as a whole: it, or
-// something that it is made of, has no form in JSON. A T that fails for some
-// values is left to the codec, and every T to codecs that are not built in.
+// uncarried rejects a T that JSON can never represent. Types that fail only for
+// some values are left to the codec, as are all types if custom codecs exist.
 func uncarried[T any](cs *codecs) *complaint {
 	var zero T
 	if _, ok := any(zero).(proto.Message); ok || isRaw[T]() || !cs.empty() {
@@ -21,7 +20,7 @@ func uncarried[T any](cs *codecs) *complaint {
 	}
 	t := reflect.TypeFor[T]()
 	if t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(reflect.TypeFor[proto.Message]()) {
-		return &complaint{fmt.Sprintf("the type %v is a protobuf message without its pointer", t), fmt.Sprintf("use *%v", t)}
+		return &complaint{fmt.Sprintf("the type %v is a protobuf message but not a pointer", t), fmt.Sprintf("use *%v", t)}
 	}
 	field, what := formless{}.in(t, "")
 	switch {
@@ -29,40 +28,39 @@ func uncarried[T any](cs *codecs) *complaint {
 		return nil
 	case field == "":
 		return &complaint{
-			fmt.Sprintf("the type %v cannot be JSON", t),
+			fmt.Sprintf("the type %v cannot be represented as JSON", t),
 			"use a struct, a protobuf message, []byte or core.Message",
 		}
 	}
 	return &complaint{
-		fmt.Sprintf("the type %v cannot be JSON: its field %s is a %v", t, field, what),
-		"give the field the tag `json:\"-\"`, or its type MarshalJSON and UnmarshalJSON",
+		fmt.Sprintf("the type %v cannot be represented as JSON: its field %s is a %v", t, field, what),
+		"tag the field `json:\"-\"`, or implement MarshalJSON and UnmarshalJSON on its type",
 	}
 }
 
-// unread complains of a T that can be written and not be read: an interface with
-// methods says nothing of what to make.
+// unread rejects an interface type with methods, which can be encoded but not
+// decoded into.
 func unread[T any](cs *codecs) *complaint {
 	t := reflect.TypeFor[T]()
 	if t.Kind() != reflect.Interface || t.NumMethod() == 0 || !cs.empty() {
 		return nil
 	}
 	return &complaint{
-		fmt.Sprintf("the type %v is an interface, of which no message can be made", t), "use a type that implements it",
+		fmt.Sprintf("the type %v is an interface, so messages cannot be decoded into it", t), "use a type that implements it",
 	}
 }
 
-// coders are the interfaces that give a type a form of its own in JSON.
+// coders are the interfaces that customize a type's JSON encoding.
 var coders = [...]reflect.Type{
 	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.Unmarshaler](),
 	reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
 }
 
-// formless looks for types without a form in JSON and holds those that it has
-// looked at: a type may be made of itself.
+// formless searches for types that JSON cannot represent. It records visited types
+// because types can be recursive.
 type formless map[reflect.Type]bool
 
-// in returns the first type without a form that t is made of, and the path of
-// the field that has it, which is under path; nil where there is none.
+// in returns the first unsupported type within t and its field path, or nil.
 func (seen formless) in(t reflect.Type, path string) (field string, what reflect.Type) {
 	if seen[t] || ownForm(t) {
 		return "", nil
@@ -92,7 +90,7 @@ func (seen formless) in(t reflect.Type, path string) (field string, what reflect
 	return "", nil
 }
 
-// ownForm reports whether t says itself how it is JSON.
+// ownForm reports whether t customizes its JSON encoding.
 func ownForm(t reflect.Type) bool {
 	for _, c := range coders {
 		if t.Implements(c) || reflect.PointerTo(t).Implements(c) {

@@ -15,16 +15,14 @@ import (
 // printed.
 const computedName = "fn"
 
-// defaultFloor is what the floor of a plain requeue grows to without the rule
-// Floor.
+// defaultFloor is the default of the Floor rule.
 const defaultFloor = time.Second
 
 // redirects reports whether copies do not go to the own address.
 func (s *ruleSet) redirects() bool { return !s.retryTo.IsZero() || s.retryFunc != nil }
 
-// check reads every subscription's policy and routes out of what was declared
-// and inspected, and returns what is wrong with them. known is what was found
-// before: a rule that is found wrong already is not found wrong again.
+// check resolves and validates every subscription's policy and routes. It does not
+// repeat problems already in known.
 func (r *run) check(known []Finding) []Finding {
 	var found []Finding
 	for _, s := range r.subs {
@@ -36,7 +34,7 @@ func (r *run) check(known []Finding) []Finding {
 	return slices.Concat(found, r.checkDeadLetters(), r.checkForwards(), r.checkCounts(), r.checkReplies())
 }
 
-// route sets policy, declaration and routes; false where a destination's
+// route sets policy, declaration and routes; false if a destination's
 // endpoint did not answer.
 func (s *subscribed) route() bool {
 	rules := s.rules()
@@ -114,8 +112,8 @@ func (s *subscribed) route() bool {
 	return known
 }
 
-// routeTo returns the route to a destination, false where nothing is known of
-// it. One that its transport refused is open here: it is found already.
+// routeTo returns the route to d, or false if d was not inspected. A rejected
+// destination gets an open route because its error is already reported.
 func (s *subscribed) routeTo(d core.Destination, p transportpb.Purpose) (core.Route, bool) {
 	t := s.on.run.target(d, p)
 	if t == nil {
@@ -136,7 +134,7 @@ func (s *subscribed) checkPolicy(profiles []core.Capabilities, known []Finding) 
 	}
 	if len(profiles) == 0 {
 		f := s.at()
-		f.Message, f.Fix = "the transport does not say what its deliveries can do", "report it to the transport's author"
+		f.Message, f.Fix = "the transport reported no capabilities", "report it to the transport's author"
 		f.Places = places(s.sub.place)
 		return []Finding{f}
 	}
@@ -175,8 +173,8 @@ func (s *subscribed) placeOf(option string) place {
 	return s.sub.handled.place
 }
 
-// spokenOf reports whether a refusal of the same rule is known, or, of a default,
-// the same finding: that one is told once, whatever subscriptions it is about.
+// spokenOf reports whether known already has an error for f's rule. A problem with
+// a default rule is reported once for all subscriptions.
 func spokenOf(known []Finding, f Finding, defaulted bool) bool {
 	return slices.ContainsFunc(known, func(k Finding) bool {
 		if k.Option != f.Option {

@@ -10,9 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// holdFindings are about deliveries that wait with the host for longer than a
-// source leaves them there: it takes them back, again and again, before they are
-// handled.
+// holdFindings reports settings that hold deliveries past the ack deadline, which
+// would get them redelivered repeatedly before they are handled.
 func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding) {
 	var hold time.Duration // the shortest that cannot be prolonged; 0 = none
 	for i := range profiles {
@@ -23,11 +22,11 @@ func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding
 	if hold == 0 {
 		return nil
 	}
-	back := fmt.Sprintf("and the source takes a delivery back after %v", hold)
+	back := fmt.Sprintf("but the transport's ack deadline is %v", hold)
 	if b := s.sub.handled.runs.batch(); b != nil && b.Wait >= hold {
 		f := s.at()
-		f.Option, f.Message = "HandleBatch", fmt.Sprintf("a batch that does not become full is handled after %v, %s", b.Wait, back)
-		f.Fix = "wait for less, or raise the source's limit"
+		f.Option, f.Message = "HandleBatch", fmt.Sprintf("a partial batch is handled after %v, %s", b.Wait, back)
+		f.Fix = "shorten the wait, or raise the ack deadline"
 		found = append(found, f)
 	}
 	if limit := float64(s.rules().limit); limit > 0 {
@@ -37,9 +36,9 @@ func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding
 		if wait := float64(w.Messages) / limit; wait >= hold.Seconds() {
 			f := s.at()
 			f.Option, f.Warning = "RateLimit", true
-			f.Message = fmt.Sprintf("at %v a second the last of a full window of %d is begun after %v, %s",
+			f.Message = fmt.Sprintf("at %v per second the last message in a full window of %d starts after %v, %s",
 				limit, w.Messages, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), back)
-			f.Fix = fmt.Sprintf("declare Window with at most %d messages", max(1, int(limit*hold.Seconds()/2)))
+			f.Fix = fmt.Sprintf("set Window to at most %d messages", max(1, int(limit*hold.Seconds()/2)))
 			found = append(found, f)
 		}
 	}

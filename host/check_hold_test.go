@@ -28,12 +28,12 @@ func TestHoldsThatAreTooShort(t *testing.T) {
 		want   string // "" = nothing
 		warns  bool
 	}{
-		"batch":            {lease, 30 * time.Second, 0, nil, "HandleBatch: a batch that does not become full is handled after 30s, and the source takes a delivery back after 30s", false},
+		"batch":            {lease, 30 * time.Second, 0, nil, "HandleBatch: a partial batch is handled after 30s, but the transport's ack deadline is 30s", false},
 		"short batch":      {lease, 29 * time.Second, 0, nil, "", false},
 		"prolonged batch":  {prolonged, time.Hour, 0, nil, "", false},
 		"batch of a queue": {hosttest.Queue(), time.Hour, 0, nil, "", false},
 		"rate": {lease, 0, 0, []host.Rule{host.RateLimit(2, 1)},
-			"at 2 a second the last of a full window of 1024 is begun after 8m32s, and the source takes a delivery back after 30s", true},
+			"at 2 per second the last message in a full window of 1024 starts after 8m32s, but the transport's ack deadline is 30s", true},
 		"high rate":      {lease, 0, 0, []host.Rule{host.RateLimit(1000, 1)}, "", true},
 		"small window":   {lease, 0, 30, []host.Rule{host.RateLimit(2, 1)}, "", true},
 		"prolonged rate": {prolonged, 0, 0, []host.Rule{host.RateLimit(2, 1)}, "", true},

@@ -10,9 +10,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// waitFindings warn of a Backoff that moves messages from a source that keeps them
-// into this process's memory. Who gives stops more time than the longest delay
-// has seen to it.
+// waitFindings warns when Backoff moves messages from a durable transport into
+// memory. A drain limit above the longest delay shows that the user has considered
+// this.
 func (s *subscribed) waitFindings(profiles []core.Capabilities) []Finding {
 	longest := s.rules().backoff.longest
 	limit := s.on.run.opts.drainLimit
@@ -23,11 +23,11 @@ func (s *subscribed) waitFindings(profiles []core.Capabilities) []Finding {
 	f.Option, f.Warning = "Backoff", true
 	stop := ""
 	if limit > 0 {
-		stop = fmt.Sprintf(", and a stop beyond the drain limit of %v,", limit)
+		stop = fmt.Sprintf(", or a shutdown that exceeds the drain limit of %v,", limit)
 	}
-	f.Message = fmt.Sprintf("messages are acked and then wait for up to %v as copies in memory, though the source would keep them: a kill%s loses what waits",
+	f.Message = fmt.Sprintf("retried messages are acked and then wait up to %v in memory instead of in the transport: a crash%s loses them",
 		longest, stop)
-	f.Fix = fmt.Sprintf("give WithJournal, or WithDrainLimit above %v, or return Snooze instead", longest)
+	f.Fix = fmt.Sprintf("add WithJournal, set WithDrainLimit above %v, or return Snooze instead", longest)
 	return []Finding{f}
 }
 
@@ -57,8 +57,8 @@ func (s *subscribed) reactionFindings(profiles []core.Capabilities) (found []Fin
 	add := func(option string, ps ...place) {
 		f := s.at()
 		f.Option, f.Warning, f.Places = option, true, places(ps...)
-		f.Message = "AsDeadLetter drops the message: there is no dead letter, and the source has none of its own"
-		f.Fix = "declare DeadLetterTo, or say AsDrop"
+		f.Message = "AsDeadLetter drops the message: neither the subscription nor the transport has a dead-letter destination"
+		f.Fix = "add DeadLetterTo, or use AsDrop"
 		found = append(found, f)
 	}
 	var ps []place
@@ -79,8 +79,8 @@ func (s *subscribed) reactionFindings(profiles []core.Capabilities) (found []Fin
 	return found
 }
 
-// checkCounts warns of a cap that is used up before its subscription has seen a
-// message: dead letters carry their count on. A cap of 1 says what happens then.
+// checkCounts warns when dead letters arrive with an attempt count that already
+// exhausts their reader's limit. A limit of 1 is taken as deliberate.
 func (r *run) checkCounts() (found []Finding) {
 	dead := deadLetters()
 	dead.exactly = true
@@ -107,16 +107,16 @@ func (r *run) checkCounts() (found []Finding) {
 		}
 		f := s.at()
 		f.Option, f.Warning, f.Places = "MaxAttempts", true, places(s.placeOf("MaxAttempts"))
-		f.Message = fmt.Sprintf("the dead letters of %s carry their count on: they come with %d, so that the first attempt here is number %d and, with a cap of %d, the only one",
+		f.Message = fmt.Sprintf("dead letters from %s keep their attempt count of %d, so the first attempt here is number %d and a limit of %d allows no retry",
 			strings.Join(from[s], ", "), n, uint64(n)+1, limit)
-		f.Fix = fmt.Sprintf("give the sum, MaxAttempts(%d), or MaxElapsed", uint64(n)+uint64(limit))
+		f.Fix = fmt.Sprintf("use the sum, MaxAttempts(%d), or MaxElapsed", uint64(n)+uint64(limit))
 		found = append(found, f)
 	}
 	return found
 }
 
-// lastAttempt is the attempt after which the policy makes dead letters; 0 = that
-// is not known. Of a source that counts itself the dead letters' count begins anew.
+// lastAttempt returns the attempt count that dead letters carry, or 0 if unknown.
+// Native delivery counts do not carry over.
 func (s *subscribed) lastAttempt() uint32 {
 	native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
 	switch {

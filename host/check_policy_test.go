@@ -43,15 +43,15 @@ func warned(t *testing.T, s *service) []string {
 }
 
 func TestBackoffsThatMoveMessagesIntoMemory(t *testing.T) {
-	const message = "Backoff messages are acked and then wait for up to 1m0s as copies in memory, though the source would keep them: a kill"
+	const message = "Backoff retried messages are acked and then wait up to 1m0s in memory instead of in the transport: a crash"
 	for name, c := range map[string]struct {
 		change func(*queues)
 		opts   []host.Option
 		rules  []host.Rule
 		want   string // "" = nothing
 	}{
-		"by default":       {want: message + " loses what waits FIX"},
-		"short drain":      {opts: []host.Option{host.WithDrainLimit(5 * time.Second)}, want: message + ", and a stop beyond the drain limit of 5s, loses what waits FIX"},
+		"by default":       {want: message + " loses them FIX"},
+		"short drain":      {opts: []host.Option{host.WithDrainLimit(5 * time.Second)}, want: message + ", or a shutdown that exceeds the drain limit of 5s, loses them FIX"},
 		"long drain":       {opts: []host.Option{host.WithDrainLimit(2 * time.Minute)}},
 		"with a journal":   {opts: []host.Option{host.WithJournal(newJournal().open())}},
 		"lost anyway":      {change: func(q *queues) { q.source.Unsettled = core.UnsettledLost }},
@@ -80,8 +80,8 @@ func TestCapsThatDeadLettersUseUp(t *testing.T) {
 		native bool
 		want   []string
 	}{
-		"not above": {limit: 3, want: []string{"MaxAttempts the dead letters of orders carry their count on: they come with 3, so that the first attempt here is number 4 " +
-			"and, with a cap of 3, the only one FIX give the sum, MaxAttempts(6), or MaxElapsed"}},
+		"not above": {limit: 3, want: []string{"MaxAttempts dead letters from orders keep their attempt count of 3, so the first attempt here is number 4 " +
+			"and a limit of 3 allows no retry FIX use the sum, MaxAttempts(6), or MaxElapsed"}},
 		"above":     {limit: 6},
 		"one alone": {limit: 1},
 		"counted":   {limit: 3, native: true},

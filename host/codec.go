@@ -8,33 +8,37 @@ import (
 	"strings"
 )
 
-// Codec reads and writes payloads of some content types. Its methods are called
-// from any goroutine at once. A panic while a handler's message is read counts
-// as one of the handler; a Publish panics with its codec.
+// Codec encodes and decodes payloads of certain content types. It must be safe for
+// concurrent use. A panic while decoding a delivery is treated as a handler panic.
+// A panic during Publish propagates to the caller.
 type Codec interface {
-	// ContentTypes lists what it is for, such as "application/cbor", without
-	// parameters; case does not matter. It is asked once, by [WithCodec].
+	// ContentTypes returns the supported media types, such as "application/cbor",
+	// without parameters. They are case-insensitive. [WithCodec] calls it once.
 	ContentTypes() []string
-	// Marshal returns the payload of v, which a later Marshal must not change.
+	// Marshal encodes v. Later calls must not modify the returned bytes.
 	Marshal(v any) ([]byte, error)
-	// Unmarshal fills v, which points to a zero value: *T, or T itself where that
-	// is a pointer. data must not be changed, and what v keeps of it must be a copy:
+	// Unmarshal decodes data into v, a pointer to a zero value. v has type *T, or T
+	// if T is already a pointer. Unmarshal must not modify or retain data, because
 	// v may outlive the message.
 	Unmarshal(data []byte, v any) error
 }
 
-// WithCodec adds a codec for the content types that it names; it may be given
-// several times, once for a content type. JSON (application/json, text/json and
-// what ends in +json), protobuf (application/protobuf, application/x-protobuf,
-// application/vnd.google.protobuf) and raw payloads are built in; a codec that
-// names one of those content types takes its place, for every type but []byte
-// and [core.Message], which never have a codec. Which one reads a message is up
-// to its content-type header, see [DefaultContentType] for one without.
+// WithCodec registers a codec for its content types. The option may be repeated,
+// with at most one codec per content type. A message's content-type header selects
+// the codec; see [DefaultContentType] for messages without one.
+//
+// Two codecs are built in, and registering one of their content types overrides
+// them:
+//   - JSON: application/json, text/json and types ending in +json
+//   - protobuf: application/protobuf, application/x-protobuf and
+//     application/vnd.google.protobuf
+//
+// Values of type []byte and [core.Message] never pass through a codec.
 func WithCodec(c Codec) Option {
 	at := caller()
 	return Option{name: "WithCodec", place: at, many: true, set: func(o *options) *complaint {
 		if c == nil {
-			return &complaint{"is nil", "give a codec, or leave the option out"}
+			return &complaint{"is nil", "pass a codec, or omit the option"}
 		}
 		wrong, twice := o.codecs.add(c, at)
 		for _, d := range twice {
@@ -56,7 +60,7 @@ type registered struct {
 	place place
 }
 
-// doubled says that a content type has two codecs.
+// doubled records a content type that has two codecs.
 type doubled struct {
 	contentType string
 	first       place
@@ -66,12 +70,12 @@ type doubled struct {
 func (cs *codecs) add(c Codec, at place) (wrong *complaint, twice []doubled) {
 	defer func() {
 		if v := recover(); v != nil {
-			wrong = &complaint{fmt.Sprintf("%T cannot say its content types: %v", c, v), "repair its ContentTypes, or give one that is not nil"}
+			wrong = &complaint{fmt.Sprintf("%T.ContentTypes panicked: %v", c, v), "fix the method, or pass a non-nil codec"}
 		}
 	}()
 	types := c.ContentTypes()
 	if len(types) == 0 {
-		return &complaint{"names no content type", "let ContentTypes return at least one"}, nil
+		return &complaint{"names no content type", "return at least one from ContentTypes"}, nil
 	}
 	if cs.byType == nil {
 		cs.byType = make(map[string]registered)
@@ -80,7 +84,7 @@ func (cs *codecs) add(c Codec, at place) (wrong *complaint, twice []doubled) {
 		n := baseType(t)
 		if n == "" || !strings.EqualFold(n, t) {
 			return &complaint{
-				fmt.Sprintf("%q is no content type", t), "name a type alone, such as application/cbor, without parameters and blanks",
+				fmt.Sprintf("invalid content type %q", t), "use a media type such as application/cbor, without parameters or spaces",
 			}, nil
 		}
 		if former, ok := cs.byType[n]; ok {
@@ -92,7 +96,7 @@ func (cs *codecs) add(c Codec, at place) (wrong *complaint, twice []doubled) {
 	return nil, twice
 }
 
-// find returns the codec for a content type, nil where it is none of these.
+// find returns the codec for a content type, nil if it is none of these.
 func (cs *codecs) find(contentType string) Codec {
 	if cs == nil || len(cs.byType) == 0 || contentType == "" {
 		return nil

@@ -30,8 +30,8 @@ func (c *computed) route(d *settlement.Delivery) (route core.Route, err error) {
 	return c.to(c.s.resolve(to))
 }
 
-// call calls the user's function; what it throws is an error. The function has a
-// goroutine of its own, which it may end without harm to the lane's.
+// call runs the user's function on its own goroutine, so that a panic or
+// runtime.Goexit becomes an error.
 func (c *computed) call(d *settlement.Delivery) (to core.Destination, err error) {
 	err = errors.New("RetryToFunc ended its goroutine with runtime.Goexit")
 	done := make(chan struct{})
@@ -46,7 +46,7 @@ func (c *computed) call(d *settlement.Delivery) (to core.Destination, err error)
 	}()
 	<-done
 	if err == nil && to.Name == "" {
-		err = fmt.Errorf("RetryToFunc named no destination")
+		err = fmt.Errorf("RetryToFunc returned no destination")
 	}
 	if err != nil {
 		return core.Destination{}, sound(err)

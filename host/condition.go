@@ -9,9 +9,9 @@ import (
 	"github.com/longshore-go/longshore/internal/process"
 )
 
-// Health returns what the host is at: its endpoints and subscriptions, since
-// when, and why. It may be called at any time and from any goroutine; it asks
-// no plugin.
+// Health returns a snapshot of the status of the host, its endpoints and its
+// subscriptions. It may be called at any time from any goroutine and does not
+// contact the plugins.
 func (h *Host) Health() Health {
 	h.made("Health")
 	h.mu.Lock()
@@ -33,7 +33,7 @@ func (h *Host) Health() Health {
 	return now
 }
 
-// enter notes what the host is at. Without a cause the reason stays as it is.
+// enter sets the host's state. A nil cause keeps the previous reason.
 func (h *Host) enter(s State, cause error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -48,7 +48,7 @@ func (h *Host) enter(s State, cause error) {
 	}
 }
 
-// stopped returns when a stop began.
+// stopped returns when shutdown began.
 func (h *Host) stopped() time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -62,7 +62,7 @@ func (h *Host) show(r *run) {
 	h.shown = r
 }
 
-// unbuilt is what an endpoint is at of which nothing was opened.
+// unbuilt returns the health of an endpoint that has not been opened.
 func (e *Endpoint) unbuilt(now Health) EndpointHealth {
 	out := EndpointHealth{
 		Name: e.name, Transport: e.plugin.Name, Optional: e.plugin.Optional, State: EndpointStarting, Since: now.Since,
@@ -78,7 +78,7 @@ func (e *Endpoint) unbuilt(now Health) EndpointHealth {
 	return out
 }
 
-// condition is what an endpoint is at, as Health tells it.
+// condition is the endpoint status that Health reports.
 type condition struct {
 	state      EndpointState
 	since      time.Time
@@ -101,7 +101,7 @@ func (c *condition) turn(s EndpointState, cause string) {
 	c.reason = shorten(cause)
 }
 
-// become notes what the endpoint is at. One that is lost for good stays so.
+// become sets the endpoint's state. EndpointLost is final.
 func (a *attached) become(s EndpointState, cause error) {
 	text := ""
 	if cause != nil {
@@ -142,7 +142,7 @@ func (a *attached) change(f func()) {
 	}
 }
 
-// started notes a start of its plugin; g is nil where it failed.
+// started notes a start of its plugin; g is nil if it failed.
 func (a *attached) started(number uint64, g process.Generation) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -152,7 +152,7 @@ func (a *attached) started(number uint64, g process.Generation) {
 	}
 }
 
-// health is what the endpoint is at, in a host that is at what is given.
+// health returns the endpoint's health, given the host's.
 func (a *attached) health(host Health) EndpointHealth {
 	a.mu.Lock()
 	c := a.condition
@@ -174,8 +174,7 @@ func (a *attached) health(host Health) EndpointHealth {
 	return out
 }
 
-// health is what the subscription is at, on an endpoint and in a host that are
-// at what is given.
+// health returns the subscription's health, given the endpoint's and the host's.
 func (s *subscribed) health(on *EndpointHealth, c *condition, host Health) SubscriptionHealth {
 	lane, lost := s.lane.State(), s.lostFor()
 	out := SubscriptionHealth{

@@ -95,7 +95,7 @@ func TestBreakerEndsTheHost(t *testing.T) {
 			t.Fatalf("got %v, want an *EndpointError", err)
 		}
 		if !strings.Contains(err.Error(), "crashed 3 times") {
-			t.Errorf("%v does not count the crashes (L-03)", err)
+			t.Errorf("%v does not count the crashes", err)
 		}
 	})
 }

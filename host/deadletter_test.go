@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// TestDeadLettersThatComeBack is D8: loops are refused at start when they are
+// TestDeadLettersThatComeBack checks that loops are refused at start when they are
 // known, and a pattern that reads somebody's dead letter is a warning.
 func TestDeadLettersThatComeBack(t *testing.T) {
 	dl := func(name string) []host.Rule {
@@ -25,7 +25,7 @@ func TestDeadLettersThatComeBack(t *testing.T) {
 		words []string // of the error
 		warns []string // words of the one warning; nil = none
 	}{
-		"to itself (M-11)": {
+		"to itself": {
 			map[string][]host.Rule{"orders/#": dl("orders/dead")}, []string{"orders/#: DeadLetterTo"},
 			[]string{"orders/dead@in", "come back to this subscription"}, nil,
 		},
@@ -86,7 +86,7 @@ func TestDeadLettersThatComeBack(t *testing.T) {
 	}
 }
 
-// TestDestinationsThatNothingCarries is the other half of D8: what a transport
+// TestDestinationsThatNothingCarries checks that what a transport
 // refuses of a destination names the rule and the subscription.
 func TestDestinationsThatNothingCarries(t *testing.T) {
 	q := newQueues()

@@ -10,32 +10,33 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Plugin says which transport an endpoint is attached to and how its process is
-// run.
+// Plugin selects an endpoint's transport and configures its process.
 type Plugin struct {
-	// Name is the transport's name; its file is longshore-transport-<name>.
+	// Name is the transport's name. Its executable is longshore-transport-<name>.
 	Name string
-	// Path is the file. The default is the first of $LONGSHORE_PLUGIN_DIR, the
-	// executable's folder, $XDG_DATA_HOME/longshore/plugins and PATH that has it.
+	// Path is the path of the executable. By default the host searches
+	// $LONGSHORE_PLUGIN_DIR, the directory of its own executable,
+	// $XDG_DATA_HOME/longshore/plugins and PATH, in that order.
 	Path string
-	// Checksum is what the file must have, "sha256:" and the sum in hex. The
-	// default is not to check.
+	// Checksum is the expected digest of the executable, as "sha256:<hex>". If
+	// empty, the executable is not verified.
 	Checksum string
-	// Env names variables of the host's environment that are passed on, beside
-	// the few that every plugin gets.
+	// Env names environment variables to pass to the plugin, in addition to the few
+	// that every plugin inherits.
 	Env []string
-	// Stdio hands the host's standard input and output to the plugin; one
-	// endpoint of a host can have them.
+	// Stdio passes standard input and output to the plugin. Two endpoints of a host
+	// cannot share the same files.
 	Stdio *Stdio
-	// Optional keeps the host running while the plugin cannot be kept alive: it
-	// is not ready then, and tries once a minute.
+	// Optional keeps the host running if the plugin keeps failing. The host then
+	// reports that it is not ready and restarts the plugin once a minute.
 	Optional bool
-	// InProcess runs this transport within the host, without a process; all the
-	// fields above but Optional and Stdio are not used.
+	// InProcess runs the given transport inside the host process instead of
+	// starting an executable. Of the other fields, only Optional and Stdio apply.
 	InProcess pluginapi.Transport
 }
 
-// Stdio is a standard input and output. What is nil is the process's own.
+// Stdio holds the standard input and output for a plugin. Nil fields default to
+// os.Stdin and os.Stdout.
 type Stdio struct{ In, Out *os.File }
 
 // files returns the two files.
@@ -50,7 +51,8 @@ func (s *Stdio) files() (in, out *os.File) {
 	return in, out
 }
 
-// Endpoint is one attached, configured transport, as [Host.Endpoint] returns it.
+// Endpoint is a named, configured instance of a transport. Create one with
+// [Host.Endpoint]; methods panic on a nil or zero Endpoint.
 type Endpoint struct {
 	host     *Host
 	name     string
@@ -61,9 +63,9 @@ type Endpoint struct {
 	defaults []Rule
 }
 
-// Endpoint attaches a transport under a name. settings is a struct of the
-// transport's settings package, a map, or nil for none. The name stands in logs
-// and errors and in destinations; it is given once.
+// Endpoint attaches a transport to the host. name must be unique; it identifies the
+// endpoint in logs, errors and destinations. settings is a struct from the
+// transport's settings package, a map, or nil.
 func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	h.registering("Endpoint")
 	e := &Endpoint{host: h, name: name, plugin: p, settings: settings, place: caller()}
@@ -81,7 +83,7 @@ func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	}
 	if former, ok := h.byName[name]; ok {
 		h.complain(Finding{
-			Endpoint: name, Option: "Endpoint", Message: "attached twice", Fix: "give the second one a name of its own",
+			Endpoint: name, Option: "Endpoint", Message: "attached twice", Fix: "use a different name for each endpoint",
 			Places: places(former.place, e.place),
 		})
 		return e
@@ -94,7 +96,7 @@ func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	return e
 }
 
-// made panics where no host has made the endpoint, or where that runs.
+// made panics if the endpoint is uninitialized or Run has been called.
 func (e *Endpoint) made(what string) {
 	e.exists(what)
 	e.host.registering(what)
@@ -103,21 +105,19 @@ func (e *Endpoint) made(what string) {
 // exists panics where no host has made the endpoint.
 func (e *Endpoint) exists(what string) {
 	if e == nil || e.host == nil {
-		panic("longshore: " + what + " of an Endpoint that no Host made; use what Host.Endpoint returned")
+		panic("longshore: " + what + " called on an uninitialized Endpoint; create it with Host.Endpoint")
 	}
 }
 
-// Name returns the endpoint's name. It panics for one that no host has made.
+// Name returns the endpoint's name.
 func (e *Endpoint) Name() string {
 	e.exists("Endpoint.Name")
 	return e.name
 }
 
-// Addresses returns where the endpoint listens, for what others dial: its plugin
-// says so, with the ports that were chosen, once it is connected. It returns nil
-// while the endpoint is not up and where it listens nowhere; a plugin that was
-// started again may listen elsewhere. It may be called from any goroutine. It
-// panics for an endpoint that no host has made.
+// Addresses returns the addresses the endpoint listens on, including automatically
+// chosen ports. It returns nil if the endpoint is not up or does not listen. The
+// addresses may change when the plugin restarts. It is safe for concurrent use.
 func (e *Endpoint) Addresses() []string {
 	e.exists("Endpoint.Addresses")
 	r := e.host.run.Load()
@@ -135,14 +135,14 @@ func (e *Endpoint) Addresses() []string {
 	return slices.Clone(g.addresses)
 }
 
-// To returns the destination with this name (topic, key, queue) on the endpoint.
-// It panics for one that no host has made.
+// To returns the destination for a topic, key or queue on this endpoint.
 func (e *Endpoint) To(name string) core.Destination {
 	e.exists("Endpoint.To")
 	return core.Destination{Endpoint: e.name, Name: name}
 }
 
-// Subscription is what an endpoint reads under one name.
+// Subscription is a source of messages on an endpoint. Create one with
+// [Endpoint.Subscription]; methods panic on a nil or zero Subscription.
 type Subscription struct {
 	endpoint *Endpoint
 	name     string
@@ -159,25 +159,25 @@ type window struct {
 	bytes    int64
 }
 
-// SubscriptionOption tunes a subscription.
+// SubscriptionOption configures a subscription.
 type SubscriptionOption func(*Subscription)
 
-// Options gives the transport's own options of the subscription: a struct of
-// its settings package or a map. The default is none.
+// Options sets transport-specific subscription options. v is a struct from the
+// transport's settings package, or a map.
 func Options(v any) SubscriptionOption {
 	return func(s *Subscription) { s.options = v }
 }
 
-// Window bounds what may be unsettled at a time, in messages and in bytes of
-// payload and headers; bytes are exceeded by one message at most. 0 is the
-// default: 64 messages where unsettled deliveries are lost with the process,
-// else 1024 messages and 8 MiB.
+// Window limits a subscription's unsettled deliveries, by count and by bytes of
+// payload and headers. The byte limit can be exceeded by at most one message. Zero
+// selects the default: 1024 messages and 8 MiB, or 64 messages if a crash would
+// lose unsettled deliveries.
 func Window(messages int, bytes int64) SubscriptionOption {
 	return func(s *Subscription) { s.window = window{messages, bytes} }
 }
 
-// Subscription declares what to read: a topic, key, queue or filter, as the
-// transport understands it. It needs a handler, see [Handle].
+// Subscription declares a topic, key, queue or filter to read. The transport
+// interprets name. Every subscription needs a handler; see [Handle].
 func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscription {
 	e.made("Endpoint.Subscription")
 	s := &Subscription{endpoint: e, name: name, place: caller()}
@@ -189,12 +189,12 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 	if s.window.messages < 0 || s.window.bytes < 0 {
 		e.host.complain(Finding{
 			Endpoint: e.name, Subscription: name, Option: "Window",
-			Message: "is below 0", Fix: "use 0 for the default, or more", Places: places(s.place),
+			Message: "is negative", Fix: "use a positive value, or 0 for the default", Places: places(s.place),
 		})
 	}
 	if name == "" {
 		e.host.complain(Finding{
-			Endpoint: e.name, Option: "Subscription", Message: "a subscription has no name", Fix: "give the name to read",
+			Endpoint: e.name, Option: "Subscription", Message: "a subscription has no name", Fix: "pass the topic, key or queue to read",
 			Places: places(s.place),
 		})
 		return s
@@ -212,8 +212,7 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 	return s
 }
 
-// Name returns the name that is read. It panics for a Subscription that no
-// endpoint has made.
+// Name returns the topic, key, queue or filter that the subscription reads.
 func (s *Subscription) Name() string {
 	s.exists("Subscription.Name")
 	return s.name
@@ -222,6 +221,6 @@ func (s *Subscription) Name() string {
 // exists panics where no endpoint has made the subscription.
 func (s *Subscription) exists(what string) {
 	if s == nil || s.endpoint == nil {
-		panic("longshore: " + what + " of a Subscription that no Endpoint made; use what Endpoint.Subscription returned")
+		panic("longshore: " + what + " called on an uninitialized Subscription; create it with Endpoint.Subscription")
 	}
 }

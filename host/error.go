@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// StartError says why a host did not start. Nothing is left running then, and
-// nothing was delivered.
+// StartError reports why a host did not start. No message was delivered and nothing
+// is left running.
 type StartError struct {
-	Findings []Finding // refusals only
-	Err      error     // a start that was cut short: the context's error; nil otherwise
+	Findings []Finding // errors only, no warnings
+	Err      error     // the context's error if startup was interrupted
 }
 
-// Error lists all findings, one a line.
+// Error lists the findings, one per line.
 func (e *StartError) Error() string {
 	var b strings.Builder
 	b.WriteString("start host: ")
@@ -24,7 +24,7 @@ func (e *StartError) Error() string {
 	case len(e.Findings) == 1:
 		b.WriteString(e.Findings[0].String())
 	default:
-		fmt.Fprintf(&b, "%d findings", len(e.Findings))
+		fmt.Fprintf(&b, "%d problems", len(e.Findings))
 		for _, f := range e.Findings {
 			b.WriteString("\n  - " + f.String())
 		}
@@ -32,7 +32,7 @@ func (e *StartError) Error() string {
 	return b.String()
 }
 
-// Unwrap returns the errors behind the findings.
+// Unwrap returns Err and the findings' underlying errors.
 func (e *StartError) Unwrap() []error {
 	var errs []error
 	if e.Err != nil {
@@ -46,19 +46,19 @@ func (e *StartError) Unwrap() []error {
 	return errs
 }
 
-// EndpointError says that an endpoint is lost for good and that the host
-// stopped for it: its plugin crashed too often, may not be started again, or one
-// of its subscriptions ended with an error.
+// EndpointError reports that the host shut down because an endpoint failed
+// permanently: its plugin crashed too often or cannot be restarted, or one of its
+// subscriptions ended with an error.
 type EndpointError struct {
 	Endpoint     string
-	Subscription string // the one that ended; "" = the endpoint as a whole
+	Subscription string // empty if the whole endpoint failed
 	Received     uint64 // deliveries received so far
-	Unsettled    uint64 // those of them without a verdict
-	Position     string // of the last one received, for people; "" = unknown
+	Unsettled    uint64 // deliveries received but not settled
+	Position     string // printable position of the last delivery, if known
 	Err          error
 }
 
-// Error names the endpoint, the reason and what is unsettled.
+// Error describes the failure and counts the unsettled deliveries.
 func (e *EndpointError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "endpoint %s", e.Endpoint)
@@ -79,12 +79,12 @@ func (e *EndpointError) Error() string {
 // Unwrap returns the reason.
 func (e *EndpointError) Unwrap() error { return e.Err }
 
-// HandlerError says that a handler's failure stopped the host, because
-// [FailFast] was declared for it. If several failed the first is returned.
+// HandlerError reports that a handler failure shut down the host under [FailFast].
+// If several handlers failed, it describes the first.
 type HandlerError struct {
 	Endpoint     string
 	Subscription string
-	Err          error // a *PanicError, or why the message could not be decoded
+	Err          error // the handler's error, a *PanicError or a decoding error
 }
 
 // Error names the subscription and the failure.
@@ -95,24 +95,25 @@ func (e *HandlerError) Error() string {
 // Unwrap returns the failure.
 func (e *HandlerError) Unwrap() error { return e.Err }
 
-// AbandonedError lists what a stop cut off at its limit, by subscription.
+// AbandonedError lists, by subscription, the work that was unfinished when shutdown
+// timed out or was aborted.
 type AbandonedError struct {
 	Subscriptions []Abandoned
 }
 
-// Abandoned is what a stop cut off on one subscription.
+// Abandoned counts the work that shutdown left unfinished on one subscription.
 type Abandoned struct {
 	Endpoint     string
-	Subscription string   // "" = what the endpoint's publishers left
+	Subscription string   // empty in the entry for the endpoint's publishers
 	Handlers     int      // handlers that did not return; their deliveries are unsettled
-	Cancelled    int      // handlers that the stop cancelled and that returned an error; likewise
-	Unhandled    int      // deliveries that no handler has begun and that do not come back
-	Messages     []string // names and positions of some of those deliveries, at most 16
-	Settlements  int      // outcomes that were not carried out to their end
-	Lost         int      // of Settlements, messages that do not come back
-	Copies       int      // copies that waited for their time; they are lost
-	Publishes    int      // of the endpoint as a whole: messages of publishers that await their receipt
-	Hooks        int      // calls of AfterSettle or OnFinalFailure that were not made or did not return
+	Cancelled    int      // handlers that returned an error after cancellation; also unsettled
+	Unhandled    int      // deliveries that reached no handler and will not be redelivered
+	Messages     []string // names and positions of up to 16 of those deliveries
+	Settlements  int      // settlements that were interrupted
+	Lost         int      // interrupted settlements whose message will not be redelivered
+	Copies       int      // delayed retries that were still waiting and are lost
+	Publishes    int      // unconfirmed messages from the endpoint's publishers
+	Hooks        int      // AfterSettle and OnFinalFailure calls that did not run or return
 }
 
 // counts lists what is not zero.
@@ -124,7 +125,7 @@ func (a *Abandoned) counts() string {
 	}{
 		{a.Handlers, "handlers did not return"}, {a.Cancelled, "handlers were cancelled"},
 		{a.Unhandled, "deliveries were not handled and are lost"},
-		{a.Settlements, "settlements were cut off"}, {a.Lost, "of them lost a message"},
+		{a.Settlements, "settlements were interrupted"}, {a.Lost, "of them lost a message"},
 		{a.Copies, "waiting copies are lost"}, {a.Publishes, "publishes have no receipt"}, {a.Hooks, "hooks were not called or did not return"},
 	} {
 		if c.n > 0 {
@@ -134,10 +135,10 @@ func (a *Abandoned) counts() string {
 	return strings.Join(parts, ", ")
 }
 
-// Error lists the subscriptions.
+// Error lists the unfinished work and suggests a fix.
 func (e *AbandonedError) Error() string {
 	var b strings.Builder
-	b.WriteString("stop cut work off")
+	b.WriteString("shutdown left work unfinished")
 	for i, s := range e.Subscriptions {
 		sep := "; "
 		if i == 0 {
@@ -166,11 +167,11 @@ func (e *AbandonedError) fix() string {
 	}
 	var fixes []string
 	if all.Handlers > 0 {
-		fixes = append(fixes, "let handlers return when their context ends")
+		fixes = append(fixes, "make handlers return when their context is cancelled")
 	}
 	switch {
 	case all.Copies > 0:
-		fixes = append(fixes, "raise the drain limit above the longest delay of copies that others read, or keep copies in a journal")
+		fixes = append(fixes, "raise the drain limit above the longest delay of copies that other processes consume, or keep copies in a journal")
 	case all.Handlers == 0 || all.Cancelled > 0:
 		fixes = append(fixes, "raise the drain limit")
 	}

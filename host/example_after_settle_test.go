@@ -11,9 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// AfterSettle is told what became of each delivery, retries included, once its
-// settlement is over: for metrics of one's own, and for what must not happen
-// before the ack.
+// AfterSettle reports the result of every delivery, including retries. Use it for
+// custom metrics or for work that must follow the ack.
 func ExampleAfterSettle() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Backoff makes a plain retry one that waits. What waits costs no worker; on a
-// source that counts and delays by itself, as here, it waits there.
+// Backoff delays retries without occupying a worker. This transport counts and
+// delays redeliveries itself, so the message waits in the broker.
 func ExampleBackoff() {
 	b := hosttest.NewBroker()
 	b.Source("orders", hosttest.CountingTopic())

@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// HandleBatch gives the handler several messages at a time: a slice of errors
-// settles each by itself, nil acks all.
+// A batch handler returns one error per message, or nil to ack them all.
 func ExampleHandleBatch() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

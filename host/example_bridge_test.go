@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// With Forward a subscription needs no handler: a bridge between two transports,
-// with the retries and dead letters of any other subscription.
+// Forward with a nil handler bridges two transports, with the usual retries and
+// dead letters.
 func ExampleForward_bridge() {
 	mqtt, pulsar := hosttest.NewBroker(), hosttest.NewBroker()
 	h := host.New(hosttest.ReplaceEach(map[string]*hosttest.Broker{"mqtt": mqtt, "pulsar": pulsar}), quiet())

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// CircuitBreaker stops intake while too much fails, so that an outage does not
-// use up the attempts of every message; after a pause it probes.
+// The circuit breaker pauses the subscription during an outage, so that messages
+// keep their attempts. After the pause it probes with one message.
 func ExampleCircuitBreaker() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// reversed is a codec of a silly format.
+// reversed is a toy codec.
 type reversed struct{}
 
 func (reversed) ContentTypes() []string { return []string{"text/reversed"} }
@@ -33,8 +33,7 @@ func (reversed) Unmarshal(data []byte, v any) error {
 	return nil
 }
 
-// WithCodec adds a format beside JSON and protobuf. The content-type header says
-// which one a message is in.
+// WithCodec adds a format, which messages select with their content-type header.
 func ExampleWithCodec() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet(), host.WithCodec(reversed{}))

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/middleware"
 )
 
-// The correlation id of a message goes on to what its handler publishes.
+// A message's correlation ID propagates to the messages its handler publishes.
 func ExampleMiddleware_correlationID() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet(),

@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/middleware"
 )
 
-// Package middleware has ready ones: here a message that comes twice under one id
-// is handled once.
+// A message delivered twice with the same ID is handled once.
 func ExampleMiddleware_deduplicate() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// WithDefaults holds for every subscription of the host, Endpoint.Defaults for
-// those of one endpoint; a registration says otherwise by the same rule.
+// WithDefaults applies to the whole host and Endpoint.Defaults to one endpoint. A
+// handler's own rules override both.
 func ExampleWithDefaults() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet(), host.WithDefaults(host.MaxAttempts(3)))

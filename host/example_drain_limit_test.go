@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A stop waits for handlers and waiting copies as long as the drain limit
-// allows. What it cut off is listed.
+// Shutdown waits for handlers and delayed retries until the drain limit, then
+// reports the unfinished work.
 func ExampleWithDrainLimit() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet(), host.WithDrainLimit(20*time.Millisecond))
@@ -21,7 +21,7 @@ func ExampleWithDrainLimit() {
 	begun, release := make(chan bool), make(chan bool)
 	host.Handle(shop.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 		begun <- true
-		<-release // it does not look at its context
+		<-release // ignores its context
 		return nil
 	})
 

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A host that loses an endpoint for good stops and says which; a service ends
-// then, and whoever runs it starts it again.
+// When an endpoint fails permanently, Run returns an EndpointError. The service
+// should exit and let its process manager restart it.
 func ExampleEndpointError() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

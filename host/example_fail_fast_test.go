@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// FailFast stops the host at a failure that should be looked at first. The
-// delivery stays with its source.
+// FailFast shuts down the host on a failure that needs investigation. The message
+// stays unacked.
 func ExampleHandlerError() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Forward publishes each message that was handled before it is acked: nothing is
-// lost between the two. Replace changes what leaves.
+// Forward publishes each handled message before acking it. Replace changes the
+// forwarded payload.
 func ExampleForward() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Health says what a host is at: what a health check answers, as JSON if need
-// be. Ready is for those who send traffic.
+// Health suits a status endpoint and can be marshaled as JSON. Ready suits a
+// readiness probe.
 func ExampleHost_Health() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

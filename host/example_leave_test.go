@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Leave says nothing: the delivery stays with its source, which gives it to
-// somebody else when the connection ends, or a lease does.
+// Leave keeps the message unacked. The broker redelivers it when the connection
+// closes or its lease expires.
 func ExampleLeave() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -11,9 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// MaxAttempts caps the tries of a message, on every transport: where the
-// transport does not count, copies carry the number. The last one fails into the
-// dead letter, whose headers say why.
+// If the transport does not count attempts, retry copies carry the count. After the
+// last attempt the message is dead-lettered, with the reason in its headers.
 func ExampleMaxAttempts() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

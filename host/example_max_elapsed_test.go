@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// MaxElapsed gives up by time, beside the number of attempts or in its place.
+// MaxElapsed limits retries by time, with or without an attempt limit.
 func ExampleMaxElapsed() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -28,8 +28,7 @@ func (c *counts) Settled(e host.SettledEvent) {
 	}
 }
 
-// WithMeter is where metrics come from: small events, told in the midst of the
-// work.
+// A Meter turns the host's events into metrics.
 func ExampleWithMeter() {
 	var c counts
 	b := hosttest.NewBroker()

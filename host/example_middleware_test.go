@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// timed tells how handlers end, and of what.
+// timed reports each handler's result.
 func timed(next host.Next) host.Next {
 	return func(ctx context.Context, m host.Incoming) error {
 		err := next(ctx, m)
@@ -20,7 +20,7 @@ func timed(next host.Next) host.Next {
 	}
 }
 
-// admit lets through what names a tenant.
+// admit accepts only messages that name a tenant.
 func admit(next host.Next) host.Next {
 	return func(ctx context.Context, m host.Incoming) error {
 		if m.Header("tenant") == "" {

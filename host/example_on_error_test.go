@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// OnError says what errors mean, by errors.Is and errors.As: the handler returns
-// what it got.
+// OnError maps errors to outcomes, so the handler can return them unchanged.
 func ExampleOnError() {
 	errNoStock, errClosed := errors.New("no stock"), errors.New("closed")
 	b := hosttest.NewBroker()

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// OnFinalFailure is told of each message that was given up, once, with what
-// became of it. It holds up no handler.
+// OnFinalFailure runs once for each message that fails permanently, on a separate
+// goroutine from the handlers.
 func ExampleOnFinalFailure() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

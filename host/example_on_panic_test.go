@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A panic is contained: it is logged with its stack, and is a retry unless
-// OnPanic says otherwise. The dead letter tells of it.
+// A panic is recovered, logged with its stack and, by default, retried. The dead
+// letter records it.
 func ExampleOnPanic() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

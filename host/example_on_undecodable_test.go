@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// What cannot be decoded is dropped with a warning, unless OnUndecodable says
-// otherwise. The handler does not see it.
+// Undecodable messages never reach the handler. By default they are dropped with a
+// warning.
 func ExampleOnUndecodable() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

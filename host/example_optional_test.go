@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// An Optional endpoint does not keep a host from starting or running: the host
-// serves without it, and is not ready until it is there.
+// The host starts and runs while an optional endpoint is down, but is not ready
+// until the endpoint is up.
 func ExamplePlugin_optional() {
 	orders, news := hosttest.NewBroker(), hosttest.NewBroker()
 	h := host.New(hosttest.ReplaceEach(map[string]*hosttest.Broker{"orders": orders, "news": news}), quiet())

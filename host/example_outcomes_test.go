@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A plain error is a retry. Drop and DeadLetter end a message; Retry and
-// RetryAfter give it another try.
+// Drop and DeadLetter are final. Retry, RetryAfter and plain errors request another
+// attempt.
 func ExampleDrop() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -11,9 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Pause stops a subscription from beginning anything, from anywhere and at any
-// time, before the start as well; Resume lets it go on. Messages stay where they
-// are meanwhile.
+// A subscription can be paused at any time, even before Run. Its messages wait
+// until Resume.
 func ExampleSubscription_Pause() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// PublishAsync waits for room alone, so a publisher is not bound by round trips.
-// OrderedReceipts makes the receipts come in order.
+// PublishAsync avoids waiting for a round trip per message. OrderedReceipts makes
+// the publishes complete in order.
 func ExamplePublisher_PublishAsync() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())
@@ -30,7 +30,7 @@ func ExamplePublisher_PublishAsync() {
 			fmt.Println(err)
 		}
 	}
-	_, err = last.Receipt(ctx) // and all before it have theirs
+	_, err = last.Receipt(ctx) // all earlier publishes are complete too
 	fmt.Println(len(b.Published("news")), "stored,", err)
 	fmt.Println(stop())
 	// Output:

@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A publish that fails says whether it may have been sent all the same: sending
-// it again may double it then.
+// MaybeSent reports whether resending a failed publish could create a duplicate.
 func ExamplePublishError() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Middleware for publishing sees every message that the service itself sends,
-// encoded, and may change it.
+// Publish middleware can inspect and modify each encoded message that the
+// application sends.
 func ExampleWithPublishMiddleware() {
 	stamp := func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {

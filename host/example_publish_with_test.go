@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// PublishWith holds messages back until the handler has succeeded: all of them
-// leave before the ack, and none when it fails.
+// PublishWith buffers messages. They are published before the ack if the handler
+// succeeds, and discarded if it fails.
 func ExamplePublisher_PublishWith() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())
@@ -27,7 +27,7 @@ func ExamplePublisher_PublishWith() {
 			return err
 		}
 		if m.Attempt() == 1 {
-			return errors.New("the printer is out of paper") // and no bill leaves
+			return errors.New("the printer is out of paper") // so no bill is published
 		}
 		return nil
 	}, host.MaxAttempts(2), host.Publishes(bills, parcels))

@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// RateLimit bounds how often a handler is begun; messages wait for their turn
-// with the transport.
+// RateLimit limits how often the handler is called.
 func ExampleRateLimit() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A handler of []byte, or of core.Message, gets what came as it came. The bytes
-// are valid until it returns; Clone keeps a message for longer.
+// Raw payloads are valid only until the handler returns. Clone a message to keep
+// it.
 func ExampleMessage_Clone() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// HandleReply publishes what the handler returns before the request is acked: to
-// the request's reply-to header, or where ReplyTo says.
+// The handler's result goes to the request's reply-to address, or to ReplyTo,
+// before the request is acked.
 func ExampleHandleReply() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

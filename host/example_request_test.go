@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Request sends a message and waits for its reply, where the transport knows
+// Request sends a message and waits for the reply, on transports that support
 // requests.
 func ExampleRequest() {
 	type question struct{ From, To string }

@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// RetryToFunc says for each message where its copy goes: here what fails for one
-// tenant waits in a queue of that tenant's own.
+// RetryToFunc gives each tenant a separate retry queue.
 func ExampleRetryToFunc() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

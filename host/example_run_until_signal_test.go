@@ -13,14 +13,14 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// RunUntilSignal is a service's main: the first signal stops the host in order,
-// the second one at once.
+// Call RunUntilSignal from main. The first signal shuts down gracefully and the
+// second aborts.
 func ExampleRunUntilSignal() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet(), host.WithDrainLimit(time.Minute))
 	shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	host.Handle(shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
-		// What is in work when the signal comes is finished.
+		// In-flight messages finish after the signal.
 		if err := syscall.Kill(os.Getpid(), syscall.SIGTERM); err != nil {
 			return err
 		}

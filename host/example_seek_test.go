@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Seek has a source give again what it has given already. Here the prices are read
-// once more after a handler has learned how.
+// Seek replays messages that were already delivered.
 func ExampleSubscription_Seek() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

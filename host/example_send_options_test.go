@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Options of one message: headers, an id by which its destination drops doubles,
-// a delay that the destination carries out, and a limit of time.
+// Send options set a message's headers, deduplication ID, delivery delay and
+// timeout.
 func ExampleSendOption() {
 	b := hosttest.NewBroker()
 	able := hosttest.Stored()

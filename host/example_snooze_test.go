@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Snooze puts a delivery off without counting it: what comes too early does not
-// use up its attempts.
+// Snooze postpones a message that arrived too early, without counting an attempt.
 func ExampleSnooze() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -17,14 +17,13 @@ import (
 // quiet keeps the host's log out of an example's output.
 func quiet() host.Option { return host.WithLogger(slog.New(slog.DiscardHandler)) }
 
-// A service that handles orders, tries each three times, and keeps what cannot
-// be handled. The host ends by itself, since its source has nothing more. Here
-// its endpoint is on a broker in the test process: leave out Replace, and the
-// same code runs on MQTT.
+// This service tries each order three times and then dead-letters it. The host
+// shuts down on its own once the subscriptions have caught up. The example uses an
+// in-memory broker; without b.Replace(), the endpoint uses MQTT.
 func Example() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())
-	in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, map[string]any{"address": "localhost:1883"})
+	in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, map[string]any{"url": "mqtt://localhost:1883", "client_id": "shipping"})
 
 	type order struct {
 		ID int `json:"id"`
@@ -54,7 +53,7 @@ func Example() {
 	// gave up on {"id":2} after 3 attempts: order 2: no stock
 }
 
-// What a handler returns decides; errors may be wrapped.
+// The handler's return value selects the outcome. Outcomes may be wrapped.
 func ExampleHandler() {
 	tooBusy, broken := errors.New("too busy"), errors.New("broken")
 	ship := func(context.Context, []byte) error { return tooBusy }
@@ -68,14 +67,14 @@ func ExampleHandler() {
 		case errors.Is(err, broken):
 			return host.DeadLetter(err)
 		default:
-			return err // a retry, by the policy
+			return err // retried under the policy
 		}
 	}
 	fmt.Println(h(context.Background(), &host.Message[[]byte]{}))
 	// Output: ship: too busy
 }
 
-// A start reports all that is wrong together, before anything is connected.
+// Startup reports all configuration errors together, before connecting.
 func ExampleStartError() {
 	h := host.New(quiet())
 	in := h.Endpoint("in", hosttest.NewBroker().Plugin(), nil)
@@ -90,10 +89,10 @@ func ExampleStartError() {
 	}
 	// Output:
 	// invoicesHandle: has no handler; call host.Handle for it
-	// To: the endpoint of shipped@out is not attached; attach an endpoint named "out", or name another
+	// To: the endpoint of shipped@out is not attached; attach an endpoint named "out", or use another endpoint
 }
 
-// Publishers are made before the host runs and used while it does.
+// Create publishers before Run and use them while the host is running.
 func ExampleTo() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -11,7 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Timeout ends the context of a handler; what it returns then decides as ever.
+// Timeout cancels the handler's context. The handler's return value still
+// determines the outcome.
 func ExampleTimeout() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

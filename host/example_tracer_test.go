@@ -23,7 +23,8 @@ func (printed) StartPublishing(ctx context.Context, o *host.Outgoing) (context.C
 	return ctx, func(error) {}
 }
 
-// WithTracer makes spans of handlers and of publishes. Headers carry the trace.
+// A Tracer creates spans for handlers and publishes, and propagates the trace in
+// headers.
 func ExampleWithTracer() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet(), host.WithTracer(printed{}))

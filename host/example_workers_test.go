@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Workers handles several deliveries at a time; with ByKey those of one key keep
-// their order.
+// Workers handles messages concurrently, and ByKey preserves their order within
+// each key.
 func ExampleByKey() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// Finding is one thing that is wrong at start. A refusal keeps the host from
-// starting; a warning is logged with code L-CHECK.
+// Finding is a problem detected at startup. An error prevents the host from
+// starting. A warning is logged with code L-CHECK.
 type Finding struct {
-	Endpoint     string   // the endpoint's name, "" = the host
-	Subscription string   // the subscription's name, "" = the endpoint as a whole
-	Option       string   // the rule, option or setting, by its field path; "" = none
+	Endpoint     string   // empty if the problem concerns the whole host
+	Subscription string   // empty if the problem concerns the whole endpoint
+	Option       string   // the rule, option or setting path, if any
 	Message      string   // what is wrong
-	Fix          string   // what to do
-	Places       []string // where it was declared, "folder/file.go:12"
-	Warning      bool     // it does not refuse
-	Err          error    // the error behind it; nil = none
+	Fix          string   // how to fix it
+	Places       []string // source locations, such as "dir/file.go:12"
+	Warning      bool     // true if the host can still start
+	Err          error    // the underlying error, if any
 }
 
 // String returns the finding on one line.
@@ -48,7 +48,7 @@ func (f Finding) String() string {
 	return b.String()
 }
 
-// shownText is how much of a text that a plugin gave is shown: a screen full.
+// shownText limits text from a plugin to about one screen.
 const shownText = 2048
 
 // shorten cuts a plugin's text to what people can read.
@@ -59,7 +59,7 @@ func shorten(s string) string {
 	return strings.ToValidUTF8(s[:shownText], "") + "..."
 }
 
-// refusals returns those of fs that refuse.
+// refusals returns the findings that are errors.
 func refusals(fs []Finding) []Finding {
 	var out []Finding
 	for _, f := range fs {

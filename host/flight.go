@@ -11,28 +11,27 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// flight is one publish that was handed over, until its receipt. What it came to
-// is told once: with the receipt, when its time is over, or when the one who
-// waits for it gives up. Its room among the publisher's is given back with the
-// receipt, whatever was told.
+// flight tracks a submitted publish. It completes once: on its receipt, on timeout,
+// or when the caller gives up. If it was sent, only the receipt releases its
+// in-flight capacity.
 type flight struct {
 	settlement.Sending
 	p    *publisher
 	o    *outlet
 	size int64
-	wake chan struct{} // gets one token when it is told, to Publish; nil = for a Pending
+	wake chan struct{} // signals completion to Publish; nil for a Pending
 
 	mu      sync.Mutex
 	told    bool
 	receipt Receipt
 	err     error
-	done    chan struct{} // closed when it is told; nil = nobody waits
-	timer   *time.Timer   // its time; nil = it has no limit
+	done    chan struct{} // closed on completion; nil if nobody waits
+	timer   *time.Timer   // nil without a timeout
 	limit   time.Duration
 
 	// Of a publisher with OrderedReceipts, under its line's lock.
 	next    *flight
-	decided bool // what is to be told is there
+	decided bool // the result is known
 	back    bool // the receipt is in
 	past    bool // it has had its turn
 }
@@ -55,8 +54,8 @@ func (f *flight) Receive(r frame.Receipt) {
 	f.tell(receipt, err)
 }
 
-// tell tells what became of it, unless that is done. A flight of Publish may be
-// in use again when it returns.
+// tell completes the publish unless it is already complete. The caller of Publish
+// may reuse f as soon as it does.
 func (f *flight) tell(receipt Receipt, err error) {
 	f.mu.Lock()
 	if f.told {
@@ -77,8 +76,7 @@ func (f *flight) tell(receipt Receipt, err error) {
 	}
 }
 
-// wait waits for what becomes of a flight of Publish. again reports that the
-// flight may be used again: nobody holds it any more.
+// wait waits for a synchronous publish. again reports whether f can be reused.
 func (f *flight) wait(ctx context.Context, late <-chan time.Time) (_ Receipt, err error, again bool) {
 	select {
 	case <-f.wake:
@@ -90,7 +88,7 @@ func (f *flight) wait(ctx context.Context, late <-chan time.Time) (_ Receipt, er
 	}
 	sent := !f.o.on.outbox.TakeBack(&f.Sending)
 	f.mu.Lock()
-	if f.told { // it came beside
+	if f.told { // it arrived concurrently
 		f.mu.Unlock()
 		<-f.wake
 		return f.receipt, f.err, true
@@ -119,7 +117,7 @@ func (f *flight) within(limit time.Duration) {
 	}
 }
 
-// expire tells a flight whose time is over.
+// expire fails a publish that has timed out.
 func (f *flight) expire() {
 	sent := !f.o.on.outbox.TakeBack(&f.Sending)
 	err := &PublishError{To: f.o.to, MaybeSent: sent, Err: &lateError{f.limit}}
@@ -133,7 +131,7 @@ func (f *flight) expire() {
 	f.tell(Receipt{}, err)
 }
 
-// line tells flights in the order in which they were handed over.
+// line completes publishes in submission order.
 type line struct {
 	mu          sync.Mutex
 	first, last *flight
@@ -151,10 +149,9 @@ func (l *line) join(f *flight) {
 	l.last = f
 }
 
-// decide sets what is to be told of f; the first to do so decides. back says
-// that f is not under way any more. It tells those whose turn it is. The room of
-// a flight is given back when it is past and back, so that those that wait for
-// their turn are bounded as well.
+// decide records f's result, if it has none yet, and completes the publishes whose
+// turn has come. back means the outbox no longer holds f. Capacity is released only
+// when f is both back and complete, which bounds the queue.
 func (l *line) decide(f *flight, receipt Receipt, err error, back bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,23 +8,28 @@ import (
 	"sync"
 )
 
-// Handler handles one delivery. Unless [Workers] says otherwise it runs for one
-// delivery of its subscription at a time. nil acks; a plain error is a retry
-// through the policy; [Retry], [RetryAfter], [Snooze], [Drop], [DeadLetter] and
-// [Leave] say it otherwise, wrapped or not. ctx ends shortly before the drain
-// limit of a stop, at an abort, and after the rule [Timeout]; once a stop has
-// ended it, any error leaves the delivery unsettled.
+// Handler processes one delivery. Returning nil acks the message. Returning an
+// error retries it under the subscription's policy. For other outcomes, return
+// [Retry], [RetryAfter], [Snooze], [Drop], [DeadLetter] or [Leave], which may be
+// wrapped. A subscription runs one handler call at a time unless [Workers] is set.
 //
-// T says how the payload is read: []byte and [core.Message] take it as it is,
-// and share the delivery's memory, which must not be changed; a protobuf message is
-// read as protobuf, or as JSON where the content-type header says so; everything
-// else is read as JSON. [WithCodec] adds other content types.
+// ctx is cancelled when [Timeout] expires, shortly before shutdown reaches its
+// drain limit, and on [Host.Abort]. Once shutdown has cancelled ctx, any error
+// leaves the delivery unsettled.
+//
+// T determines how the payload is decoded:
+//   - []byte and [core.Message] are not decoded. They share the delivery's memory
+//     and must not be modified.
+//   - Protobuf messages are decoded as protobuf, or as JSON if the content-type
+//     header says so.
+//   - All other types are decoded as JSON.
+//
+// Use [WithCodec] for other content types.
 type Handler[T any] func(ctx context.Context, m *Message[T]) error
 
-// Handle sets the handler of a subscription and its rules. It is called once
-// for each subscription, before Run; [HandleReply] and [HandleBatch] stand in its
-// place. f may be nil with the rule [Forward]. It panics without a subscription,
-// and after Run was called.
+// Handle registers a subscription's handler and rules. Call exactly one of Handle,
+// [HandleReply] and [HandleBatch] for each subscription. f may be nil if the rules
+// include [Forward]. Handle panics if s is nil or Run has been called.
 func Handle[T any](s *Subscription, f Handler[T], rules ...Rule) {
 	h := register(s, "Handle", caller(), rules)
 	if h == nil {
@@ -36,7 +41,7 @@ func Handle[T any](s *Subscription, f Handler[T], rules ...Rule) {
 	h.runs = &runner[T]{calls: h.calls(s), handler: f}
 }
 
-// handled is what a registration declares.
+// handled is a handler with its rules.
 type handled struct {
 	place   place
 	as      string // Handle, HandleReply or HandleBatch
@@ -69,11 +74,11 @@ func (h *handled) prepare() []Finding {
 	return slices.Clone(h.found)
 }
 
-// register takes a handler's registration and its rules. It returns nil where
+// register takes a handler's registration and its rules. It returns nil if
 // the subscription has a handler already.
 func register(s *Subscription, as string, at place, rules []Rule) *handled {
 	if s == nil || s.endpoint == nil {
-		panic("longshore: " + as + " without a subscription; give it what Endpoint.Subscription returned")
+		panic("longshore: " + as + " without a subscription; create one with Endpoint.Subscription")
 	}
 	s.endpoint.host.registering(as)
 	if s.handled != nil {
@@ -90,8 +95,7 @@ func register(s *Subscription, as string, at place, rules []Rule) *handled {
 	return h
 }
 
-// declare puts defaults under the registration's own rules, and complains of what
-// is missing or left out then.
+// declare merges defaults into the handler's rules and validates the result.
 func (h *handled) declare(s *Subscription, defaults ...[]Rule) []Finding {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -104,7 +108,7 @@ func (h *handled) declare(s *Subscription, defaults ...[]Rule) []Finding {
 		c := h.misfit(r.name)
 		if c != nil && r.name == "Middleware" { // somebody may rely on it
 			add(Finding{
-				Option: r.name, Message: "the default is not used: it " + c.message, Fix: c.fix + ", or give the rule NoDefaults",
+				Option: r.name, Message: "the default is not used: it " + c.message, Fix: c.fix + ", or add NoDefaults",
 				Places: places(r.place, h.place), Warning: true,
 			})
 		}
@@ -112,12 +116,12 @@ func (h *handled) declare(s *Subscription, defaults ...[]Rule) []Finding {
 	}, defaults...)
 	h.prepared = false
 	if _, forwards := h.rules.given["Forward"]; h.idle && !forwards {
-		add(Finding{Option: h.as, Message: "has no handler", Fix: "give a function, or the rule Forward", Places: places(h.place)})
+		add(Finding{Option: h.as, Message: "has no handler", Fix: "pass a function, or add the Forward rule", Places: places(h.place)})
 	}
 	return found
 }
 
-// misplaced complains of own rules that are nothing to this kind of handler.
+// misplaced reports rules that do not apply to this kind of handler.
 func (h *handled) misplaced() []Finding {
 	var found []Finding
 	for _, r := range h.own {
@@ -128,18 +132,18 @@ func (h *handled) misplaced() []Finding {
 	return found
 }
 
-// misfit complains of a rule that is nothing to this kind of handler.
+// misfit returns a problem if the rule does not apply to this kind of handler.
 func (h *handled) misfit(rule string) *complaint {
 	switch {
 	case (rule == "ReplyTo" || rule == "ReplyOn") && h.as != "HandleReply":
-		return &complaint{"is given to " + h.as + ", which does not reply", "use HandleReply, or leave the rule out"}
+		return &complaint{"cannot be used with " + h.as + ", which does not reply", "use HandleReply, or omit the rule"}
 	case rule == "Middleware" && h.as == "HandleBatch":
-		return &complaint{"wraps single deliveries, and is given to HandleBatch", "call what it does from the handler"}
+		return &complaint{"wraps single deliveries and cannot be used with HandleBatch", "move its logic into the handler"}
 	}
 	return nil
 }
 
-// complain keeps what is wrong with a registration for the start.
+// complain records findings to report at startup.
 func (h *handled) complain(s *Subscription, found ...Finding) {
 	for _, f := range found {
 		f.Endpoint, f.Subscription = s.endpoint.name, s.name
@@ -147,8 +151,7 @@ func (h *handled) complain(s *Subscription, found ...Finding) {
 	}
 }
 
-// carried complains of a T that no codec can carry, and of what else is wrong with
-// it.
+// carried reports a T that cannot be encoded or fails one of the extra checks.
 func carried[T any](h *handled, s *Subscription, more ...func(*codecs) *complaint) {
 	cs := &s.endpoint.host.options.codecs
 	found := []*complaint{uncarried[T](cs)}

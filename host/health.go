@@ -8,153 +8,155 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// Health is what a host was at, at one time. It is written as JSON with its
-// states as text.
+// Health is a snapshot of the host's status. It can be marshaled as JSON, where
+// states are strings.
 type Health struct {
 	State State `json:"state"`
-	// Ready says that the host serves: no stop has begun, every endpoint is
-	// connected, and every subscription is open or has come to its end. One that
-	// is paused, or that its circuit breaker has paused, is open.
+	// Ready reports that shutdown has not begun, every endpoint is connected, and
+	// every subscription is open or has reached its end. A subscription paused by
+	// the application or a circuit breaker counts as open.
 	Ready bool `json:"ready"`
-	// Since is when State became what it is.
+	// Since is when State last changed.
 	Since time.Time `json:"since"`
-	// Reason is why the host did not start, why it stops, or why it stopped; ""
-	// where nothing went wrong.
+	// Reason is the error that prevented startup or caused or accompanied shutdown,
+	// if any.
 	Reason string `json:"reason,omitempty"`
-	// Waiting counts the copies that wait for their time.
+	// Waiting is the number of delayed retries waiting to be published.
 	Waiting int `json:"waiting"`
-	// Endpoints are in the order in which they were attached. There are none
-	// before Run was called.
+	// Endpoints lists the endpoints in registration order. It is empty until Run is
+	// called.
 	Endpoints []EndpointHealth `json:"endpoints"`
 }
 
-// State is what a host is at.
+// State is a stage in a host's lifecycle.
 type State string
 
 // The states of a host, in order.
 const (
-	StateNew      State = "new"      // Run was not called
-	StateStarting State = "starting" // plugins are started, checked, connected
+	StateNew      State = "new"      // Run has not been called
+	StateStarting State = "starting" // starting, validating and connecting plugins
 	StateServing  State = "serving"
-	StateStopping State = "stopping" // what is in work is finished
+	StateStopping State = "stopping" // finishing in-flight work
 	StateStopped  State = "stopped"  // Run has returned, or is about to
 )
 
-// EndpointHealth is what an endpoint was at.
+// EndpointHealth is a snapshot of an endpoint's status.
 type EndpointHealth struct {
 	Name      string        `json:"name"`
-	Transport string        `json:"transport"` // "" = its plugin has not named it yet
+	Transport string        `json:"transport"` // empty if not yet known
 	Optional  bool          `json:"optional,omitempty"`
 	State     EndpointState `json:"state"`
-	Since     time.Time     `json:"since"` // of State
-	// Reason is why the endpoint is not up, in words of the host or its plugin.
+	Since     time.Time     `json:"since"` // when State last changed
+	// Reason explains why the endpoint is not up. It may come from the plugin.
 	Reason string `json:"reason,omitempty"`
-	// Generation numbers the life of its plugin that is up, or was last; 0 = none
-	// was up yet.
+	// Generation is the sequence number of the plugin instance that was most
+	// recently up, or 0 if none has been.
 	Generation uint64 `json:"generation"`
-	// Restarts is how often its plugin was started again, in vain or not.
+	// Restarts counts attempts to restart the plugin, including failed ones.
 	Restarts uint64 `json:"restarts"`
-	// Stderr is what the plugin that was started last printed to its standard
-	// error, newest last: its last 20 lines, after the first 20 of a panic. A
-	// transport that runs in process has none.
+	// Stderr holds the last 20 lines that the latest plugin process wrote to
+	// standard error, oldest first, preceded by the first 20 lines of any panic. It
+	// is empty for in-process transports.
 	Stderr        []string             `json:"stderr,omitempty"`
 	Published     Published            `json:"published"`
 	Subscriptions []SubscriptionHealth `json:"subscriptions"` // in order of declaration
 }
 
-// EndpointState is what an endpoint is at.
+// EndpointState is the status of an endpoint.
 type EndpointState string
 
 // The states of an endpoint.
 const (
-	// EndpointStarting: it was not up yet.
+	// EndpointStarting means the endpoint has not been up yet.
 	EndpointStarting EndpointState = "starting"
-	// EndpointUp: its plugin runs and is connected, as far as it says so.
+	// EndpointUp means the plugin is running and reports that it is connected.
 	EndpointUp EndpointState = "up"
-	// EndpointDisconnected: its plugin runs and has lost its connection, which it
-	// tries to bring back.
+	// EndpointDisconnected means the plugin is running and trying to reconnect.
 	EndpointDisconnected EndpointState = "disconnected"
-	// EndpointRestarting: its plugin is lost and is started again, soon.
+	// EndpointRestarting means the plugin died and will be restarted shortly.
 	EndpointRestarting EndpointState = "restarting"
-	// EndpointTripped: its plugin was lost too often; as the endpoint is optional
-	// it is tried once a minute. See [WithBreaker].
+	// EndpointTripped means an optional endpoint's plugin crashed too often and is
+	// now restarted once a minute. See [WithBreaker].
 	EndpointTripped EndpointState = "tripped"
-	// EndpointLost: it is lost for good. Unless it is optional the host stops.
+	// EndpointLost means the endpoint failed permanently. The host shuts down
+	// unless the endpoint is optional.
 	EndpointLost EndpointState = "lost"
-	// EndpointStopped: the host's stop has ended it.
+	// EndpointStopped means the endpoint was closed by shutdown.
 	EndpointStopped EndpointState = "stopped"
 )
 
-// Published counts the publishes of an endpoint, the copies and dead letters of
-// the runtime included, by what they came to. The three that are no gauge only
-// grow.
+// Published counts an endpoint's publishes by result, including retry copies and
+// dead letters. All fields except Missing only increase.
 type Published struct {
 	Confirmed uint64 `json:"confirmed"`
 	Refused   uint64 `json:"refused"` // by the transport, or because the endpoint was down
-	Unknown   uint64 `json:"unknown"` // they may have been sent
-	Missing   uint64 `json:"missing"` // a gauge: receipts that are awaited, of what waits for room as well
+	Unknown   uint64 `json:"unknown"` // may or may not have been sent
+	Missing   uint64 `json:"missing"` // gauge: awaiting a receipt or space in the publish window
 }
 
-// SubscriptionHealth is what a subscription was at.
+// SubscriptionHealth is a snapshot of a subscription's status.
 type SubscriptionHealth struct {
 	Name  string            `json:"name"`
 	State SubscriptionState `json:"state"`
-	Since time.Time         `json:"since"` // of State
-	// Reason is why nothing is delivered, "" where that is as the service wants it.
+	Since time.Time         `json:"since"` // when State last changed
+	// Reason explains an unintended interruption of deliveries. It is empty
+	// otherwise.
 	Reason   string   `json:"reason,omitempty"`
 	Counters Counters `json:"counters"`
-	// Hooks counts the calls of AfterSettle and OnFinalFailure that wait or run.
+	// Hooks counts queued and running AfterSettle and OnFinalFailure calls.
 	Hooks int `json:"hooks"`
 }
 
-// SubscriptionState is what a subscription is at.
+// SubscriptionState is the status of a subscription.
 type SubscriptionState string
 
-// The states of a subscription. Where several hold it is the first of them in
-// this order: ended, stopped, waiting, down, paused, tripped, caught up. One that
-// ended with an error for good stays down when the host stops.
+// The states of a subscription. If several apply, the order of precedence is ended,
+// stopped, waiting, down, paused, tripped, caught up. A subscription that failed
+// permanently stays down during shutdown.
 const (
-	// SubscriptionWaiting: it was not open yet, or not all others are.
+	// SubscriptionWaiting means this or another subscription has not opened yet.
 	SubscriptionWaiting SubscriptionState = "waiting"
-	// SubscriptionOpen: what there is is delivered.
+	// SubscriptionOpen means messages are delivered as they arrive.
 	SubscriptionOpen SubscriptionState = "open"
-	// SubscriptionPaused: the service has paused it.
+	// SubscriptionPaused means the application called [Subscription.Pause].
 	SubscriptionPaused SubscriptionState = "paused"
-	// SubscriptionTripped: its circuit breaker pauses intake, or probes.
+	// SubscriptionTripped means the circuit breaker is open or probing.
 	SubscriptionTripped SubscriptionState = "tripped"
-	// SubscriptionCaughtUp: all that there is was delivered; more may come.
+	// SubscriptionCaughtUp means all available messages were delivered. More may
+	// arrive.
 	SubscriptionCaughtUp SubscriptionState = "caught up"
-	// SubscriptionEnded: all that there is was delivered and nothing more comes.
+	// SubscriptionEnded means all messages were delivered and no more will arrive.
 	SubscriptionEnded SubscriptionState = "ended"
-	// SubscriptionDown: its endpoint is not up, or it ended with an error and is
-	// opened again.
+	// SubscriptionDown means the endpoint is not up, or the subscription failed and
+	// has not been reopened.
 	SubscriptionDown SubscriptionState = "down"
-	// SubscriptionStopped: the host stops and takes nothing more off it.
+	// SubscriptionStopped means shutdown has stopped deliveries.
 	SubscriptionStopped SubscriptionState = "stopped"
 )
 
-// Counters count a subscription's deliveries since Run was called. Each one is
-// in exactly one of Acked to Stale, or in InWork, at any time:
+// Counters counts a subscription's deliveries since Run was called. Every delivery
+// is in exactly one category at any time:
 //
 //	Received = Acked + Retried + Dropped + DeadLettered + Parked + Released + Stale + InWork
 type Counters struct {
 	Received     uint64 `json:"received"`
 	Acked        uint64 `json:"acked"`
-	Retried      uint64 `json:"retried"`       // requeued, or a copy left
-	Dropped      uint64 `json:"dropped"`       // gone for good without a dead letter, lost ones included
-	DeadLettered uint64 `json:"dead_lettered"` // their dead letter left
+	Retried      uint64 `json:"retried"`       // requeued or republished
+	Dropped      uint64 `json:"dropped"`       // discarded without a dead letter, including lost messages
+	DeadLettered uint64 `json:"dead_lettered"` // published as a dead letter
 	Parked       uint64 `json:"parked"`        // kept by the journal
-	Released     uint64 `json:"released"`      // left to the source
-	Stale        uint64 `json:"stale"`         // the source took them back, or they were lost with their plugin
+	Released     uint64 `json:"released"`      // left unsettled with the transport
+	Stale        uint64 `json:"stale"`         // reclaimed by the transport, or invalidated by a plugin crash
 
-	InWork  uint64 `json:"in_work"` // a gauge: received and not ended
-	Waiting uint64 `json:"waiting"` // a gauge, part of InWork: copies that wait for their time
+	InWork  uint64 `json:"in_work"` // gauge: in flight
+	Waiting uint64 `json:"waiting"` // gauge: delayed retries, included in InWork
 
 	// These stand beside the above.
 
-	Lost    uint64 `json:"lost"`    // messages that do not come back though nobody wanted that
+	// The remaining counters are not part of the sum.
+	Lost    uint64 `json:"lost"`    // messages lost unintentionally
 	Failed  uint64 `json:"failed"`  // verdicts that failed or came too late
-	Reports uint64 `json:"reports"` // errors of the source that are bound to no delivery
+	Reports uint64 `json:"reports"` // transport errors not tied to a delivery
 }
 
 // countersOf turns a lane's counts into a subscription's.

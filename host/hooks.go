@@ -12,9 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// mostHooks is how many calls of hooks may wait before their subscription begins
-// nothing more: enough for bursts, little enough that their messages' copies are
-// no burden.
+// mostHooks is the number of queued hook calls at which dispatch pauses. It absorbs
+// bursts while bounding the memory of copied messages.
 const mostHooks = 1024
 
 // hooksPoll is how often a subscription with too many waiting calls looks again.
@@ -28,7 +27,7 @@ type hooks struct {
 	failed  func(context.Context, Failure)
 	own     Settled          // what is the same for all of them
 	dead    core.Destination // of dead letters
-	ctx     context.Context  //nolint:containedctx // of the calls; a stop ends it
+	ctx     context.Context  //nolint:containedctx // of the calls; shutdown ends it
 	cancel  context.CancelFunc
 
 	mu      sync.Mutex
@@ -40,14 +39,14 @@ type hooks struct {
 	missed  int           // calls that came after that
 }
 
-// settledCall is one delivery to tell of.
+// settledCall is a queued hook call.
 type settledCall struct {
 	s     Settled
 	lost  bool
 	final bool
 }
 
-// newHooks returns the hooks of a subscription, nil where it has none.
+// newHooks returns the hooks of a subscription, nil if it has none.
 func newHooks(s *subscribed) *hooks {
 	rules := s.rules()
 	if rules.afterSettle == nil && rules.finalFailure == nil {
@@ -71,7 +70,7 @@ func (h *hooks) full() time.Duration {
 	return 0
 }
 
-// keep reports whether the message of a delivery with this plan may be told of.
+// keep reports whether a hook may need the message of a delivery with this plan.
 func (h *hooks) keep(said *settlement.Said, p *core.Plan) bool {
 	switch said.Outcome.Kind {
 	case core.OutcomeLeave, core.OutcomeFailFast:
@@ -172,7 +171,7 @@ func (h *hooks) work() {
 	over = true
 }
 
-// call makes one call; what it throws is logged.
+// call makes one call; a panic is logged.
 func (h *hooks) call(rule string, f func()) {
 	defer func() {
 		if v := recover(); v != nil {

@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// Host holds the endpoints, subscriptions and publishers of a service and runs
-// them. Registration is for one goroutine, before Run; Run is called once. All
-// other methods may be called from any goroutine. [New] makes one; the methods of any
-// other panic.
+// Host runs a service's endpoints, subscriptions and publishers. Create one with
+// [New]; methods panic on a nil or zero Host.
+//
+// Register everything from a single goroutine, then call [Host.Run] once. All other
+// methods are safe for concurrent use.
 type Host struct {
 	options    options
 	endpoints  []*Endpoint
@@ -59,26 +60,25 @@ func (h *Host) registering(what string) {
 	h.registered++
 }
 
-// made panics where New did not make the host.
+// made panics if the host was not created by New.
 func (h *Host) made(what string) {
 	if h == nil || h.byName == nil {
-		panic("longshore: " + what + " of a Host that New did not make; use what New returned")
+		panic("longshore: " + what + " called on an uninitialized Host; create it with New")
 	}
 }
 
-// complain keeps a finding for the start.
+// complain records a finding to report at startup.
 func (h *Host) complain(f Finding) { h.found = append(h.found, f) }
 
-// Abort ends a running host at once: nothing is waited for, and nothing that is
-// in work is settled. It does nothing when called again. Run returns when all
-// plugins are gone.
+// Abort stops the host immediately, without waiting for or settling in-flight
+// messages. Run returns once all plugins have exited. Further calls have no effect.
 func (h *Host) Abort() {
 	h.made("Abort")
 	h.abort()
 }
 
-// Ready reports whether the host serves: every endpoint is connected, every
-// subscription is open, and no stop has begun.
+// Ready reports whether every endpoint is connected, every subscription is open,
+// and shutdown has not begun.
 func (h *Host) Ready() bool {
 	h.made("Ready")
 	r := h.run.Load()

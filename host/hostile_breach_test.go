@@ -133,7 +133,7 @@ func TestBreachesOfAStart(t *testing.T) {
 		h    *hostile
 		want string
 	}{
-		{"says nothing", silent, "no answer in time"},
+		{"says nothing", silent, "timed out waiting for the plugin"},
 		{"deliveries before Started", starts(&pb.Deliveries{Items: []*pb.Delivery{{Id: 1}}}), "not Started"},
 		{"Ended before Started", starts(&pb.Ended{}), "not Started"},
 		{"wider than it said", starts(&pb.Started{Profiles: []*pb.Capabilities{
@@ -146,9 +146,9 @@ func TestBreachesOfAStart(t *testing.T) {
 			s.send(append([]byte{0x0a, 0x80, 0x80, 0x80, 0x08}, empty[:16<<20]...))
 			<-s.Context().Done()
 		}}, "limit of 2097152"},
-		{"schemas that are none", describes("{", `{"$ref":"file:///etc/passwd"}`), "defect of the transport"},
+		{"schemas that are none", describes("{", `{"$ref":"file:///etc/passwd"}`), "bug in the transport"},
 		{"no registrations", inspects(func(r *pb.InspectResponse) { r.Registrations = nil }), "0 registrations of 1"},
-		{"no profiles", inspects(func(r *pb.InspectResponse) { r.Registrations[0].Profiles = nil }), "does not say what its deliveries can do"},
+		{"no profiles", inspects(func(r *pb.InspectResponse) { r.Registrations[0].Profiles = nil }), "reported no capabilities"},
 		{"unknown registrations", inspects(func(r *pb.InspectResponse) { r.Destinations[0].ReturnsTo = []uint32{math.MaxUint32} }), "names registration"},
 		{"no publish stream", publishes(func(grpc.ServerStream) error { return status.Error(codes.Unimplemented, "no such call") }), "no such call"},
 		{"a receipt for nothing", publishes(func(s grpc.ServerStream) error {

@@ -11,28 +11,28 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// Incoming is a delivery without the type of its value: what middleware, error
-// matchers and tracers see. A [*Message] is one, and nothing outside this package
-// can make another; a struct that embeds an Incoming stands for the one that it
-// embeds. It is valid as long as the message is, until the handler returns.
+// Incoming is an untyped view of a delivery, used by middleware and tracers.
+// [*Message] implements it. Other packages can implement it only by embedding an
+// Incoming, and the host then uses the embedded value. It is valid until the
+// handler returns.
 type Incoming interface {
 	Name() string                // the topic, key or queue that it was read from
-	Header(name string) string   // the last value of a header, in any case; "" = it is not there
+	Header(name string) string   // the last value of a header (case-insensitive), or ""
 	Headers() core.Headers       // all headers in the order received
 	Payload() []byte             // the bytes as received
-	Attempt() uint64             // 1 = the first delivery, 0 = unknown
-	Last() bool                  // the last attempt that MaxAttempts allows
+	Attempt() uint64             // 1 for the first delivery, 0 if unknown
+	Last() bool                  // whether this is the last attempt that MaxAttempts allows
 	Endpoint() string            // the name of the subscription's endpoint
 	Subscription() string        // the subscription's name
-	Published() time.Time        // when it was published; zero = unknown
-	Position() []byte            // where it stands, see Message.Position; nil = unknown
-	Snoozes() int                // how often it was put off without being counted
+	Published() time.Time        // the publish time, or zero if unknown
+	Position() []byte            // see Message.Position; nil if unknown
+	Snoozes() int                // how many times the delivery was snoozed
 	OnNotAcked(undo func(error)) // see Message.OnNotAcked
 
 	envelope() *envelope
 }
 
-// envelope is what a message has beside its value.
+// envelope is the untyped part of a Message.
 type envelope struct {
 	self     any // the *Message that it is part of
 	delivery *settlement.Delivery
@@ -50,8 +50,7 @@ type envelope struct {
 	passage  *passage             // through its middleware; nil = there is none
 }
 
-// envelopeOf returns the envelope of what a user has passed on, nil where there is
-// none: of a nil, or what embeds one.
+// envelopeOf returns m's envelope, or nil if m is nil or embeds a nil.
 func envelopeOf(m Incoming) (e *envelope) {
 	defer func() {
 		if recover() != nil {
@@ -61,8 +60,7 @@ func envelopeOf(m Incoming) (e *envelope) {
 	return m.envelope()
 }
 
-// done forgets the delivery, and what its handler has left. What is seldom used is
-// seldom cleared.
+// done resets the envelope for reuse. Rarely used fields are cleared only if set.
 func (e *envelope) done() {
 	if e.forwards || e.replies || e.undo != nil {
 		*e = envelope{self: e.self, from: e.from}
@@ -103,11 +101,11 @@ func (e *envelope) position() []byte {
 	return e.delivery.Position
 }
 
-// undone tells those who want to know that a delivery is not acked after all.
+// undone runs the OnNotAcked callbacks.
 func (e *envelope) undone(why error) { undone(e.from, e.undo, why) }
 
-// undone is envelope.undone with the functions alone. What they throw is logged: it
-// may be the engine's goroutine.
+// undone runs OnNotAcked callbacks, shielding the engine's goroutine from panics
+// and runtime.Goexit.
 func undone(from *Subscription, undo []func(error), why error) {
 	for _, f := range undo {
 		done := make(chan struct{})
@@ -116,7 +114,7 @@ func undone(from *Subscription, undo []func(error), why error) {
 			defer func() {
 				if v := recover(); v != nil {
 					e := thrown(v)
-					from.endpoint.host.options.logger.Error("function of OnNotAcked panicked", "endpoint", from.endpoint.name,
+					from.endpoint.host.options.logger.Error("OnNotAcked callback panicked", "endpoint", from.endpoint.name,
 						"subscription", from.name, "panic", e.Value, "stack", e.Stack)
 				}
 			}()
@@ -126,7 +124,7 @@ func undone(from *Subscription, undo []func(error), why error) {
 	}
 }
 
-// undoUnless tells them where a delivery does not end in an ack.
+// undoUnless runs the OnNotAcked callbacks unless the outcome is an ack.
 func (e *envelope) undoUnless(said *settlement.Said) {
 	if len(e.undo) > 0 && said.Outcome.Kind != core.OutcomeAck {
 		e.undone(said.Err)

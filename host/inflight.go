@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// inFlight bounds what is under way, in messages and in bytes; bytes are
-// exceeded by one message at most. Who waits for room gets it in the order of
-// coming.
+// inFlight is a FIFO semaphore over messages and bytes. The byte limit can be
+// exceeded by at most one message.
 type inFlight struct {
 	messages int // the limits
 	bytes    int64
@@ -61,7 +60,7 @@ func (b *inFlight) take(ctx context.Context, size int64, late <-chan time.Time) 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
-	case <-w.got: // it came beside
+	case <-w.got: // it arrived concurrently
 		return true
 	default:
 	}

@@ -13,48 +13,47 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Journal keeps copies and messages over the end of the process. Its methods
-// may be called from any goroutine. What they are given is valid until they
-// return; what they keep must be durable when they return.
+// Journal stores delayed retries and unpublishable messages so that they survive a
+// restart. It must be safe for concurrent use. Arguments are valid only until a
+// method returns, and writes must be durable by then.
 //
-// A stored row leaves the journal in one of two ways: at the receipt of its
-// copy, or, where only this process reads the copy's destination, when the
-// copy's own delivery is settled. Both are calls of Forget. A row that never
-// left is published by the next run that uses the journal.
+// The host calls Forget when the publish of a stored copy is confirmed. If only
+// this process reads the copy's destination, the host waits until the copy has been
+// delivered and settled. The next run that uses the journal publishes any remaining
+// rows.
 type Journal interface {
-	// Store keeps a copy that is due in delay and returns its row.
+	// Store saves a copy that is due after delay and returns its row ID.
 	Store(ctx context.Context, c Copy, delay time.Duration) (row string, err error)
-	// Forget removes a row. One that is not there is no error.
+	// Forget deletes a row. A missing row is not an error.
 	Forget(ctx context.Context, row string) error
-	// Park keeps a message that could not be published, with the reason. row is
-	// the copy's own row when it was stored before, which becomes the parked
-	// one; "" otherwise.
+	// Park saves a message that could not be published, with the reason. If the
+	// copy was stored earlier, row is its ID and that row becomes the parked one.
+	// Otherwise row is empty.
 	Park(ctx context.Context, c Copy, row string, reason string) error
-	// Due returns stored copies of former runs with what is left of their delay,
-	// oldest first, at most n. It does not return what this run stored, nor what
-	// it has returned before.
+	// Due returns up to n copies stored by previous runs, oldest first, with their
+	// remaining delays. It must not return rows stored by this run, or the same row
+	// twice.
 	Due(ctx context.Context, n int) ([]Row, error)
 }
 
-// Copy is a message that the runtime publishes.
+// Copy is a message that the host republishes as a retry or a dead letter.
 type Copy struct {
 	To           core.Destination
 	Message      core.Message
 	Purpose      pluginapi.Purpose
-	Carry        []byte // the transport's own, of the delivery that it stems from
-	Endpoint     string // where that delivery was read
+	Carry        []byte // opaque transport data from the original delivery
+	Endpoint     string // where the original delivery was received
 	Subscription string
 }
 
-// Row is a stored copy.
+// Row is a copy stored in a [Journal].
 type Row struct {
 	ID    string
 	Copy  Copy
-	Delay time.Duration // until it is due; 0 or less = now
+	Delay time.Duration // time until it is due; zero or negative means now
 }
 
-// journal lets the engine use a Journal. What that throws is an error of it: the
-// engine's goroutines go on.
+// journal adapts a Journal to the engine and turns its panics into errors.
 type journal struct{ Journal }
 
 // engineJournal returns what the engine uses; nil stays nil.

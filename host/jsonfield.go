@@ -91,7 +91,7 @@ func (l *depth) read(e embedded) {
 }
 
 // dominant returns the one of several fields of one name and depth that counts,
-// nil where none does.
+// nil if none does.
 func dominant(fs []jsonField) *jsonField {
 	if len(fs) == 1 {
 		return &fs[0]

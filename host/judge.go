@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// calls is what the runners of all types have in common: what is decided with
-// what the user's code did.
+// calls turns handler results into outcomes. Runners of all payload types share it.
 type calls struct {
 	rules   *ruleSet
 	from    *Subscription
@@ -29,8 +28,8 @@ func (c *calls) serve(s *subscribed) {
 	}
 }
 
-// judge reads an error that the user's code returned. ctx is the one that a stop
-// ends, not the one of the rule Timeout.
+// judge returns the outcome of a handler error. ctx is the shutdown context,
+// without the Timeout rule's deadline.
 func (c *calls) judge(ctx context.Context, d *settlement.Delivery, err error) settlement.Said {
 	if ctx.Err() != nil {
 		return settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
@@ -55,8 +54,7 @@ func (c *calls) judge(ctx context.Context, d *settlement.Delivery, err error) se
 	return c.backedOff(d, said)
 }
 
-// panicked is what it means that the user's code has thrown something, or has
-// ended its goroutine.
+// panicked returns the outcome of a panic in user code.
 func (c *calls) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.Said {
 	said := c.rules.panics.said(core.CausePanic, sound(e))
 	said.Thrown, said.Stack = fmt.Sprint(e.Value), e.Stack
@@ -66,21 +64,21 @@ func (c *calls) panicked(ctx context.Context, d *settlement.Delivery, e *PanicEr
 	return c.backedOff(d, said)
 }
 
-// undecodable is what it means that a message cannot be read.
+// undecodable returns the outcome of a decoding failure.
 func (c *calls) undecodable(d *settlement.Delivery, err error) settlement.Said {
 	return c.backedOff(d, c.rules.undecodable.said(core.CauseUndecodable, sound(err)))
 }
 
-// exited is what it means that the handler has ended its goroutine.
+// exited returns the outcome of runtime.Goexit in a handler.
 func (c *calls) exited(ctx context.Context, d *settlement.Delivery) settlement.Said {
 	return c.panicked(ctx, d, &PanicError{Value: settlement.ErrExited})
 }
 
-// unready reports whether it is decided about a delivery before anything is
-// decoded: its transport could not read it, or its key could not be told.
+// unready reports whether a delivery failed before decoding: the transport could
+// not read it, or the key function failed.
 func unready(d *settlement.Delivery) bool { return d.Undecodable != nil || d.Unkeyed != nil }
 
-// unread is what it means.
+// unread returns the outcome of a delivery that failed before decoding.
 func (c *calls) unread(ctx context.Context, d *settlement.Delivery) settlement.Said {
 	if d.Undecodable != nil {
 		return c.undecodable(d, d.Undecodable)
@@ -101,7 +99,7 @@ func (c *calls) backedOff(d *settlement.Delivery, said settlement.Said) settleme
 	return said
 }
 
-// acked is a nil of the user's code, with what it publishes. said is empty.
+// acked fills the empty said with an ack and the publishes that must precede it.
 func (c *calls) acked(e *envelope, said *settlement.Said) {
 	said.Outcome.Kind = core.OutcomeAck
 	if e.held.Load() != nil {
@@ -125,8 +123,8 @@ func (c *calls) acked(e *envelope, said *settlement.Said) {
 	}
 }
 
-// unpublished returns what decides where a publish of an ack is not confirmed;
-// undo is told.
+// unpublished returns the callback for a failed publish before an ack. The callback
+// also runs undo.
 func (c *calls) unpublished(undo []func(error)) func(d *settlement.Delivery, err error) settlement.Said {
 	if len(undo) == 0 {
 		return c.failed
@@ -137,7 +135,7 @@ func (c *calls) unpublished(undo []func(error)) func(d *settlement.Delivery, err
 	}
 }
 
-// failed is what it means that a publish of an ack was not confirmed.
+// failed returns the outcome of a failed publish before an ack.
 func (c *calls) failed(d *settlement.Delivery, err error) settlement.Said {
 	said := settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
 	var failed *settlement.PublishError

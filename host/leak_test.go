@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/settings"
 )
 
-// The allowed growth between two marks of L-12.
+// The allowed growth between restarts 50 and 150.
 const (
 	moreGoroutines  = 5
 	moreDescriptors = 3
@@ -51,7 +51,7 @@ func upAgain(t *testing.T, s *service, n uint64) {
 	})
 }
 
-// TestRestartsLeakNothing is L-12 for the whole host: after 150 restarts it
+// TestRestartsLeakNothing checks that after 150 restarts it
 // holds what it held after 50.
 func TestRestartsLeakNothing(t *testing.T) {
 	b := newBench(t)

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// way is one way in which messages go from subscription to subscription: what
-// is declared by a rule, and who reads it.
+// way is a kind of edge between subscriptions: one publishes under a rule and
+// another reads the destination.
 type way struct {
 	rule string
 	noun string // what goes that way
@@ -22,8 +22,7 @@ type way struct {
 	exactly bool // only those that read exactly the destination count
 }
 
-// deadLetters are the ways of dead letters, forwards those of what Forward
-// publishes.
+// deadLetters returns the edges created by DeadLetterTo.
 func deadLetters() way {
 	return way{
 		rule: "DeadLetterTo", noun: "dead letters", purpose: transportpb.Purpose_PURPOSE_DEAD_LETTER,
@@ -55,8 +54,8 @@ func (r *run) checkDeadLetters() []Finding {
 			}
 			f := s.at()
 			f.Option, f.Warning = dead.rule, true
-			f.Message = fmt.Sprintf("subscription %s matches the dead letter %s as well", reader.sub.name, s.dead.To)
-			f.Fix = "name a dead letter outside its pattern, or be ready for it there"
+			f.Message = fmt.Sprintf("subscription %s also matches the dead-letter destination %s", reader.sub.name, s.dead.To)
+			f.Fix = "choose a destination outside its pattern, or handle dead letters there"
 			f.Places = places(s.placeOf(dead.rule))
 			found = append(found, f)
 		}
@@ -99,9 +98,9 @@ func (r *run) checkReplies() []Finding {
 			}
 			f := reader.at()
 			f.Option, f.Warning = "ReplyOn", true
-			f.Message = fmt.Sprintf("copies of requests to %s of endpoint %s come here, and replies to them would leave over endpoint %s",
+			f.Message = fmt.Sprintf("retries of requests to %s of endpoint %s arrive here, but their replies would be published on endpoint %s",
 				s.sub.name, s.on.endpoint.name, reader.repliesOn())
-			f.Fix = "give the rule ReplyOn with endpoint " + s.repliesOn()
+			f.Fix = "add ReplyOn with endpoint " + s.repliesOn()
 			f.Places = places(reader.sub.place)
 			found = append(found, f)
 		}
@@ -117,7 +116,7 @@ func (s *subscribed) repliesOn() string {
 	return s.on.endpoint.name
 }
 
-// loops returns a finding for each loop of a way, and who is part of one.
+// loops returns a finding for each cycle, and the subscriptions involved.
 func (r *run) loops(w way) ([]Finding, map[*subscribed]bool) {
 	var found []Finding
 	looping := make(map[*subscribed]bool)
@@ -161,7 +160,7 @@ func (a *attached) ids(ids []uint32) []*subscribed {
 }
 
 // loop returns the subscriptions through which what s sends comes back to it, s
-// first; nil where it does not.
+// first; nil if it does not.
 func (r *run) loop(s *subscribed, w way) []*subscribed {
 	seen := make(map[*subscribed]bool)
 	var follow func(at *subscribed, path []*subscribed) []*subscribed
@@ -191,9 +190,9 @@ func (s *subscribed) loops(w way, loop []*subscribed) Finding {
 	to := w.to(s)
 	if len(loop) == 1 {
 		f.Message = fmt.Sprintf("%s to %s come back to this subscription", w.noun, to)
-		f.Fix = "name a destination that it does not read"
+		f.Fix = "choose a destination that it does not read"
 		if s.rules().defaulted[w.rule] {
-			f.Fix += ", or leave the defaults out of this registration with NoDefaults"
+			f.Fix += ", or add NoDefaults to this handler"
 		}
 		f.Places = places(s.placeOf(w.rule))
 		return f
@@ -205,9 +204,9 @@ func (s *subscribed) loops(w way, loop []*subscribed) Finding {
 		ps = append(ps, on.placeOf(w.rule))
 	}
 	f.Message = fmt.Sprintf("%s to %s come back through the %s of %s", w.noun, to, w.noun, strings.Join(names[1:], ", "))
-	f.Fix = "let one of them end at a destination that none of them reads"
+	f.Fix = "point one of them at a destination that none of them reads"
 	if slices.ContainsFunc(loop, func(on *subscribed) bool { return on.rules().defaulted[w.rule] }) {
-		f.Fix += ", or leave the defaults out of one of them with NoDefaults"
+		f.Fix += ", or add NoDefaults to one of them"
 	}
 	f.Places = places(ps...)
 	return f

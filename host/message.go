@@ -8,10 +8,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Message is one delivery as its handler sees it. It and the bytes that its
-// methods return are valid until the handler returns; what is needed longer must
-// be cloned. Names and other strings may be kept. A Message that a test makes by
-// itself has a Value and nothing else.
+// Message is a delivery with its decoded payload. The Message and the byte slices
+// its methods return are valid only until the handler returns; use [Message.Clone]
+// to keep them. Strings may be retained. Tests may construct a Message directly, in
+// which case it has a Value and no metadata.
 type Message[T any] struct {
 	Value T // the decoded payload
 
@@ -21,8 +21,8 @@ type Message[T any] struct {
 // Name returns the topic, key or queue that the message was read from.
 func (m *Message[T]) Name() string { return m.e.name() }
 
-// Header returns the value of a header as text, "" where it is not there. The
-// name's case does not matter; of several values the last one counts.
+// Header returns the last value of the named header, or "" if it is absent. Names
+// are case-insensitive.
 func (m *Message[T]) Header(name string) string {
 	v, _ := lookup(m.e.headers(), name)
 	return v
@@ -34,7 +34,7 @@ func (m *Message[T]) Headers() core.Headers { return m.e.headers() }
 // Payload returns the bytes as received.
 func (m *Message[T]) Payload() []byte { return m.e.payload() }
 
-// Attempt counts the deliveries of this message: 1 is the first, 0 is unknown.
+// Attempt returns the attempt number, starting at 1, or 0 if it is unknown.
 func (m *Message[T]) Attempt() uint64 {
 	if m.e.delivery == nil {
 		return 0
@@ -53,7 +53,7 @@ func (m *Message[T]) Endpoint() string {
 	return m.e.from.endpoint.name
 }
 
-// Subscription returns the name of the subscription that the message came by.
+// Subscription returns the name of the subscription that received the message.
 func (m *Message[T]) Subscription() string {
 	if m.e.from == nil {
 		return ""
@@ -61,8 +61,8 @@ func (m *Message[T]) Subscription() string {
 	return m.e.from.name
 }
 
-// Published returns when the message was published, as its transport knows it;
-// the zero time where it does not.
+// Published returns the publish time reported by the transport, or the zero time if
+// it is unknown.
 func (m *Message[T]) Published() time.Time {
 	if m.e.delivery == nil {
 		return time.Time{}
@@ -70,13 +70,12 @@ func (m *Message[T]) Published() time.Time {
 	return m.e.delivery.Published
 }
 
-// Position returns where the message stands in its source, for [AtPosition]; nil
-// where the transport does not say. It is the transport's own and is valid as the
-// payload is.
+// Position returns the message's transport-specific position, for use with
+// [AtPosition], or nil if the transport reports none. The bytes are valid until the
+// handler returns.
 func (m *Message[T]) Position() []byte { return m.e.position() }
 
-// Snoozes counts how often the handler has put this delivery off without being
-// counted.
+// Snoozes returns how many times this delivery was postponed with [Snooze].
 func (m *Message[T]) Snoozes() int {
 	if m.e.delivery == nil {
 		return 0
@@ -84,18 +83,18 @@ func (m *Message[T]) Snoozes() int {
 	return m.e.delivery.Snoozes
 }
 
-// Replace sets the payload that the rule [Forward] publishes when the handler
-// returns nil. Retries and dead letters keep the payload as received. payload
-// must not change until its publish is confirmed, so it must not be one that
-// the handler uses again.
+// Replace sets the payload that [Forward] publishes if the handler returns nil.
+// Retries and dead letters keep the original payload. payload must not change until
+// the publish is confirmed, so do not pass a buffer that the handler reuses.
 func (m *Message[T]) Replace(payload []byte) { m.e.replaced, m.e.forwards = payload, true }
 
-// OnNotAcked has undo called where the handler does not end in an ack: it, or
-// middleware around it, fails after this call, or what is published with its nil
-// ([Forward], [HandleReply]) is not confirmed, so that the delivery is retried
-// after all. It is for what remembers finished work, as middleware that drops
-// doubles does. undo gets the reason, runs once, on any goroutine, and must not
-// block; what it throws is logged. OnNotAcked may be called until the handler
+// OnNotAcked registers undo to be called if the delivery does not end in an ack.
+// That happens when the handler or its middleware fails after this call, or when a
+// publish for [Forward] or [HandleReply] is not confirmed. Use it to roll back a
+// record of completed work, as deduplication middleware does.
+//
+// undo is called once, with the reason, on an arbitrary goroutine. It must not
+// block. Panics in it are logged. OnNotAcked must be called before the handler
 // returns.
 func (m *Message[T]) OnNotAcked(undo func(error)) {
 	if undo != nil {
@@ -103,8 +102,9 @@ func (m *Message[T]) OnNotAcked(undo func(error)) {
 	}
 }
 
-// Clone returns a copy that is valid for as long as it is kept. A Value of type
-// []byte or core.Message is copied; any other is decoded already and is shared.
+// Clone returns a copy that remains valid after the handler returns. A Value of
+// type []byte or core.Message is copied deeply. Other values are already decoded
+// and are shared with the original.
 func (m *Message[T]) Clone() *Message[T] {
 	c := &Message[T]{Value: m.Value}
 	c.e.self, c.e.from, c.e.cloned = c, m.e.from, true

@@ -12,63 +12,63 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Meter is told of what a host does, for metrics. Its methods are called from
-// many goroutines, in the midst of the work: they must not block, and may keep
-// what they are given. What they throw is logged, once a minute at most;
-// runtime.Goexit in them is a panic that ends the process. Gauges are in
-// [Host.Health].
+// Meter receives events for metrics. For gauges, use [Host.Health].
+//
+// Its methods are called concurrently on the host's goroutines and must not block.
+// They may retain the events. Panics are recovered and logged at most once a
+// minute. Calling runtime.Goexit crashes the process.
 type Meter interface {
 	// Handled is called when a handler has returned, and for messages that cannot
 	// be decoded.
 	Handled(e HandledEvent)
-	// Settled is called when the settlement of a delivery is over, once for each
-	// delivery that was begun; those that their source took back before, or that a
-	// stop gave back, are in no event.
+	// Settled is called once per dispatched delivery, when its settlement finishes.
+	// It is not called for deliveries that the transport reclaimed or shutdown
+	// released before dispatch.
 	Settled(e SettledEvent)
-	// Published is called with the receipt of each publish that was handed to an
-	// endpoint, of copies, dead letters and replies too.
+	// Published is called with the result of every publish submitted to an
+	// endpoint, including retry copies, dead letters and replies.
 	Published(e PublishedEvent)
 	// EndpointChanged is called when an endpoint's state has changed.
 	EndpointChanged(e EndpointEvent)
 }
 
-// HandledEvent is a delivery whose handler has returned.
+// HandledEvent describes a completed handler call.
 type HandledEvent struct {
 	Endpoint     string
 	Subscription string
-	Attempt      uint64       // 1 = the first, 0 = unknown
-	Outcome      core.Outcome // what the handler said, and how it came about
-	Err          error        // the cause; nil = none
-	Waited       time.Duration
-	// Took is how long the handler ran, with decoding and middleware; of a batch
-	// how long all of it did.
+	Attempt      uint64        // 1 for the first attempt, 0 if unknown
+	Outcome      core.Outcome  // the handler's outcome and its cause
+	Err          error         // the underlying error, if any
+	Waited       time.Duration // time from arrival at the host to the start of handling
+	// Took is the handler's running time, including decoding and middleware. For a
+	// batch it covers the whole batch.
 	Took time.Duration
 }
 
-// SettledEvent is a delivery whose settlement is over.
+// SettledEvent describes a finished settlement.
 type SettledEvent struct {
 	Endpoint     string
 	Subscription string
 	Attempt      uint64
 	Outcome      core.Outcome
 	Err          error
-	Result       Result        // what became of it
-	Lost         bool          // nobody has the message any more, against its policy
-	OverCap      bool          // its source had delivered it too often: nothing was handled, and Outcome says nothing
+	Result       Result        // what happened to the delivery
+	Lost         bool          // the message was lost, contrary to the policy
+	OverCap      bool          // it arrived over the attempt limit; no handler ran and Outcome is meaningless
 	Took         time.Duration // from its arrival at the host to the end of its settlement
 }
 
-// PublishedEvent is a publish that was answered.
+// PublishedEvent describes a completed publish.
 type PublishedEvent struct {
 	To      core.Destination
 	Purpose Purpose
 	Receipt ReceiptStatus
-	Err     error // why it is not confirmed; nil = it is, or no reason was given
-	Bytes   int   // of payload and headers
+	Err     error // why it was not confirmed, if the transport gave a reason
+	Bytes   int   // size of payload and headers
 	Took    time.Duration
 }
 
-// Purpose says what a publish is for.
+// Purpose is the reason a message was published.
 type Purpose string
 
 // The purposes.
@@ -79,7 +79,7 @@ const (
 	PurposeReply       Purpose = "reply"
 )
 
-// ReceiptStatus says what a publish came to.
+// ReceiptStatus is the result of a publish.
 type ReceiptStatus string
 
 // The statuses of receipts.
@@ -98,12 +98,11 @@ type EndpointEvent struct {
 	Generation uint64 // as in [EndpointHealth]
 }
 
-// WithMeter sets who is told of what the host does. The default is nobody, which
-// costs nothing.
+// WithMeter sends metrics events to m. Without a meter, the host creates no events.
 func WithMeter(m Meter) Option {
 	return Option{name: "WithMeter", place: caller(), set: func(o *options) *complaint {
 		if m == nil {
-			return &complaint{"is nil", "give a meter, or leave the option out"}
+			return &complaint{"is nil", "pass a meter, or omit the option"}
 		}
 		o.meter = &guardedMeter{meter: m}
 		return nil
@@ -173,7 +172,7 @@ func (g *guardedMeter) batch(o *settlement.LaneOptions) *settlement.Batch {
 	return &b
 }
 
-// handled tells of a handler that began at began.
+// handled reports a handler that began at began.
 func (g *guardedMeter) handled(o *settlement.LaneOptions, d *settlement.Delivery, said *settlement.Said, began time.Time) {
 	g.Handled(HandledEvent{
 		Endpoint: o.Endpoint, Subscription: o.Subscription, Attempt: d.Number,
@@ -181,7 +180,7 @@ func (g *guardedMeter) handled(o *settlement.LaneOptions, d *settlement.Delivery
 	})
 }
 
-// settled tells of the end of a settlement.
+// settled reports the end of a settlement.
 func (g *guardedMeter) settled(o *settlement.LaneOptions, f *settlement.Finished) {
 	g.Settled(SettledEvent{
 		Endpoint: o.Endpoint, Subscription: o.Subscription, Attempt: f.Delivery.Number,
@@ -189,7 +188,7 @@ func (g *guardedMeter) settled(o *settlement.LaneOptions, f *settlement.Finished
 	})
 }
 
-// published returns what tells of an endpoint's publishes, nil without a meter.
+// published returns what reports an endpoint's publishes, nil without a meter.
 func (a *attached) published() func(out *frame.Outgoing, r frame.Receipt, took time.Duration) {
 	m := a.run.opts.meter
 	if m == nil {

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// meterPanics is how often a meter that panics is told of: often enough to be
-// seen, seldom enough for one that panics at every message.
+// meterPanics is the minimum interval between logs of meter panics, which may occur
+// for every message.
 const meterPanics = time.Minute
 
-// guardedMeter keeps what a meter throws from the goroutines of the engine.
+// guardedMeter shields the engine's goroutines from a meter's panics.
 type guardedMeter struct {
 	meter Meter
 	log   *slog.Logger
@@ -56,16 +56,15 @@ func (g *guardedMeter) EndpointChanged(e EndpointEvent) {
 	returned = true
 }
 
-// contain is deferred: it logs what a method threw. One that ends its goroutine
-// takes the engine's with it, which nothing can stop; to say so and crash is better
-// than to stand still.
+// contain must be deferred. It logs a panic. runtime.Goexit cannot be stopped and
+// would hang the engine, so it crashes the process with an explanation.
 func (g *guardedMeter) contain(method string, returned *bool) {
 	thrown := recover()
 	switch {
 	case *returned:
 		return
 	case thrown == nil:
-		panic("longshore: Meter." + method + " ended its goroutine with runtime.Goexit, which is the host's; " +
+		panic("longshore: Meter." + method + " called runtime.Goexit on one of the host's goroutines; " +
 			"t.FailNow and t.Fatal do so: call them in the test's own goroutine")
 	}
 	g.mu.Lock()
@@ -78,7 +77,7 @@ func (g *guardedMeter) contain(method string, returned *bool) {
 	}
 	g.mu.Unlock()
 	if !quiet {
-		g.log.Error("meter panicked; what it was told of is not measured", "method", method, "panic", fmt.Sprint(thrown),
+		g.log.Error("meter panicked; the event was not recorded", "method", method, "panic", fmt.Sprint(thrown),
 			"count", n, "stack", string(debug.Stack()))
 	}
 }

@@ -9,37 +9,38 @@ import (
 	"slices"
 )
 
-// Next handles a delivery: the handler itself, or what middleware made of it.
-// What it returns is read as what a [Handler] returns.
+// Next is the next step in a [Middleware] chain. Its result has the same meaning as
+// that of a [Handler].
 type Next func(ctx context.Context, m Incoming) error
 
 // errForeign is what a handler says that was given somebody else's message.
-var errForeign = errors.New("middleware passed on a message that is not the one it was given; pass on its own")
+var errForeign = errors.New("middleware called next with a different message; pass the message it received")
 
-// Middleware wraps the handler, the first of ms outermost. It runs once for each
-// delivery that could be decoded, on the subscription's worker, within
-// [Timeout], and before a reply or [Forward] is published. Each function of ms is
-// called once for each handler, when the host starts.
+// Middleware wraps the handler with ms, the first outermost. Each function in ms is
+// called once per handler at startup. The resulting chain runs for every
+// successfully decoded delivery, on the subscription's worker, within [Timeout],
+// and before any reply or [Forward] is published. It cannot be used with
+// [HandleBatch].
 //
-// What middleware returns is the outcome, as if the handler had returned it: nil
-// without calling next acks a message that nobody has handled, and then there is
-// no reply. Values that it puts into the context are the handler's; a context
-// that it makes anew does not end when a stop runs out of time, and the handler
-// is then cut off as one that does not return. It may call next again, with the
-// same message, once the former call has returned; what the handler gives to
-// [Publisher.PublishWith] then leaves once for each call. Middleware that returns before
-// the handler does has said the outcome; the delivery is settled, and its worker
-// free, when the handler has returned as well. A panic is one of the handler, and so
-// is runtime.Goexit.
+// The chain's result is the delivery's outcome. Returning nil without calling next
+// acks the message and sends no reply. A panic or runtime.Goexit is treated as a
+// handler panic.
 //
-// It is refused with [HandleBatch], where there is no single delivery to wrap.
+// The handler receives the context passed to next. Derive it from the one you were
+// given. Otherwise shutdown cannot cancel the handler and abandons it at the drain
+// limit.
+//
+// Middleware may call next again with the same message after the previous call
+// returns. Messages passed to [Publisher.PublishWith] are then published once per
+// successful call. If middleware returns while the handler is still running, its
+// result stands, but settlement and the worker wait for the handler to return.
 func Middleware(ms ...func(Next) Next) Rule {
 	at := caller()
 	return Rule{"Middleware", at, func(s *ruleSet) *complaint {
 		for i, m := range ms {
 			s.middleware = append(s.middleware, wrapper{m, at, i + 1})
 			if m == nil {
-				return &complaint{fmt.Sprintf("number %d is nil", i+1), "give functions, or leave it out"}
+				return &complaint{fmt.Sprintf("argument %d is nil", i+1), "pass a function, or remove it"}
 			}
 		}
 		return nil
@@ -53,7 +54,7 @@ type wrapper struct {
 	number int   // in it, from 1 on
 }
 
-// chain puts ms around last, the first outermost. It returns nil where one of
+// chain puts ms around last, the first outermost. It returns nil if one of
 // them cannot be built, and what is wrong with it.
 func chain(ms []wrapper, last Next) (next Next, found []Finding) {
 	next = last
@@ -74,13 +75,13 @@ func (m *wrapper) around(last Next) (next Next, c *complaint) {
 	defer func() {
 		if thrown := recover(); thrown != nil {
 			next, c = nil, &complaint{
-				fmt.Sprintf("number %d cannot be built: %v", m.number, thrown),
-				"repair what it is given, or let it fail for each delivery",
+				fmt.Sprintf("argument %d panicked during setup: %v", m.number, thrown),
+				"fix its arguments, or return an error per delivery instead",
 			}
 		}
 	}()
 	if next = m.wrap(last); next == nil {
-		return nil, &complaint{fmt.Sprintf("number %d returned nil for what it wraps", m.number), "let it return a function"}
+		return nil, &complaint{fmt.Sprintf("argument %d returned nil", m.number), "make it return a function"}
 	}
 	return next, nil
 }

@@ -90,12 +90,12 @@ func TestMiddlewareDecides(t *testing.T) {
 		},
 		"no message": {
 			func(next host.Next, ctx context.Context, _ host.Incoming) error { return next(ctx, nil) }, "ack x",
-			"middleware passed on a message that is not the one",
+			"middleware called next with a different message",
 		},
 		"a message of another subscription": {
 			func(next host.Next, ctx context.Context, _ host.Incoming) error {
 				return next(ctx, <-stranger)
-			}, "ack x", "middleware passed on a message that is not the one",
+			}, "ack x", "middleware called next with a different message",
 		},
 		"twice is twice": {
 			func(next host.Next, ctx context.Context, m host.Incoming) error {
@@ -168,9 +168,9 @@ func TestMiddlewareThatIsRefused(t *testing.T) {
 		rules []host.Rule
 		say   string
 	}{
-		"nil":               {[]host.Rule{host.Middleware(same, nil)}, "number 2 is nil"},
-		"returns nil":       {[]host.Rule{host.Middleware(same, func(host.Next) host.Next { return nil }, same)}, "number 2 returned nil"},
-		"panics when built": {[]host.Rule{host.Middleware(func(host.Next) host.Next { panic("no") }, same)}, "number 1 cannot be built: no"},
+		"nil":               {[]host.Rule{host.Middleware(same, nil)}, "argument 2 is nil"},
+		"returns nil":       {[]host.Rule{host.Middleware(same, func(host.Next) host.Next { return nil }, same)}, "argument 2 returned nil"},
+		"panics when built": {[]host.Rule{host.Middleware(func(host.Next) host.Next { panic("no") }, same)}, "argument 1 panicked during setup: no"},
 		"given twice":       {[]host.Rule{host.Middleware(same), host.Middleware(same)}, "given twice"},
 	} {
 		t.Run(name, func(t *testing.T) {

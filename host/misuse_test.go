@@ -27,29 +27,29 @@ func TestZeroValuesThatPanic(t *testing.T) {
 	h, e, p := new(host.Host), new(host.Endpoint), new(host.Publisher[string])
 	ctx := t.Context()
 	for name, f := range map[string]func(){
-		"Endpoint of a Host":               func() { h.Endpoint("in", host.Plugin{Name: "queues"}, nil) },
-		"To of a Host":                     func() { host.To[string](h, core.Destination{}) },
-		"Run of a Host":                    func() { _ = h.Run(ctx) },
-		"RunUntilSignal of a Host":         func() { _ = host.RunUntilSignal(ctx, nil) },
-		"Explain of a Host":                func() { _, _ = h.Explain(ctx) },
-		"Health of a Host":                 func() { h.Health() },
-		"Ready of a Host":                  func() { (*host.Host)(nil).Ready() },
-		"Abort of a Host":                  func() { h.Abort() },
-		"Endpoint.Subscription":            func() { e.Subscription("orders") },
-		"Endpoint.Defaults":                func() { (*host.Endpoint)(nil).Defaults() },
-		"Endpoint.To of":                   func() { (*host.Endpoint)(nil).To("x") },
-		"Endpoint.Name of":                 func() { e.Name() },
-		"Endpoint.Addresses of":            func() { e.Addresses() },
-		"Endpoint.Subscription of":         func() { (*host.Endpoint)(nil).Subscription("x") },
-		"Subscription.Pause of":            func() { (*host.Subscription)(nil).Pause() },
-		"Subscription.Resume of":           func() { new(host.Subscription).Resume() },
-		"Subscription.Paused of":           func() { (*host.Subscription)(nil).Paused() },
-		"Subscription.Name of":             func() { (*host.Subscription)(nil).Name() },
-		"Handle without a subscription":    func() { host.Handle(new(host.Subscription), acks) },
-		"Publisher that To did not make":   func() { _, _ = p.Publish(ctx, "x") },
-		"Publisher that To did not make; ": func() { _, _ = p.PublishAsync(ctx, "x") },
-		"Publisher that To did not":        func() { _ = (*host.Publisher[string])(nil).PublishWith(nil, "x") },
-		"Publisher that To did":            func() { p.Destination() },
+		"Endpoint called on an uninitialized Host":       func() { h.Endpoint("in", host.Plugin{Name: "queues"}, nil) },
+		"To called on an uninitialized Host":             func() { host.To[string](h, core.Destination{}) },
+		"Run called on an uninitialized Host":            func() { _ = h.Run(ctx) },
+		"RunUntilSignal called on an uninitialized Host": func() { _ = host.RunUntilSignal(ctx, nil) },
+		"Explain called on an uninitialized Host":        func() { _, _ = h.Explain(ctx) },
+		"Health called on an uninitialized Host":         func() { h.Health() },
+		"Ready called on an uninitialized Host":          func() { (*host.Host)(nil).Ready() },
+		"Abort called on an uninitialized Host":          func() { h.Abort() },
+		"Endpoint.Subscription":                          func() { e.Subscription("orders") },
+		"Endpoint.Defaults":                              func() { (*host.Endpoint)(nil).Defaults() },
+		"Endpoint.To called on":                          func() { (*host.Endpoint)(nil).To("x") },
+		"Endpoint.Name called on":                        func() { e.Name() },
+		"Endpoint.Addresses called on":                   func() { e.Addresses() },
+		"Endpoint.Subscription called on":                func() { (*host.Endpoint)(nil).Subscription("x") },
+		"Subscription.Pause called on":                   func() { (*host.Subscription)(nil).Pause() },
+		"Subscription.Resume called on":                  func() { new(host.Subscription).Resume() },
+		"Subscription.Paused called on":                  func() { (*host.Subscription)(nil).Paused() },
+		"Subscription.Name called on":                    func() { (*host.Subscription)(nil).Name() },
+		"Handle without a subscription":                  func() { host.Handle(new(host.Subscription), acks) },
+		"uninitialized Publisher; create it with To":     func() { _, _ = p.Publish(ctx, "x") },
+		"uninitialized Publisher; create it":             func() { _, _ = p.PublishAsync(ctx, "x") },
+		"uninitialized Publisher; create":                func() { _ = (*host.Publisher[string])(nil).PublishWith(nil, "x") },
+		"uninitialized Publisher":                        func() { p.Destination() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer func() {
@@ -83,11 +83,11 @@ func TestNilsWithinOptionsAndRules(t *testing.T) {
 		t.Fatalf("got %v, want a *StartError", err)
 	}
 	for _, want := range []string{
-		"host: WithCodec: *host_test.nothing cannot say its content types",
+		"host: WithCodec: *host_test.nothing.ContentTypes panicked",
 		"host: WithLogger: is nil, or has no handler",
-		"subscription s1 of endpoint in: Publishes: number 1 is no publisher",
-		"subscription s2 of endpoint in: Publishes: number 1 is no publisher",
-		"subscription s3 of endpoint in: OnError: Is(*host_test.brittle that cannot be read: <nil>) is given twice",
+		"subscription s1 of endpoint in: Publishes: argument 1 is not a publisher",
+		"subscription s2 of endpoint in: Publishes: argument 1 is not a publisher",
+		"subscription s3 of endpoint in: OnError: Is(*host_test.brittle whose Error method panicked: <nil>) is given twice",
 		"subscription s4 of endpoint in: OnError: matches nothing",
 	} {
 		if !slices.ContainsFunc(se.Findings, func(f host.Finding) bool {
@@ -171,10 +171,10 @@ func TestMessagesOfNobody(t *testing.T) {
 				if got := fmt.Sprint(b.Verdicts("orders")); got != "[1 ack]" {
 					t.Errorf("got %s", got)
 				}
-				if errs[0] == nil || !strings.Contains(errs[0].Error(), "not in the hands of its handler") {
+				if errs[0] == nil || !strings.Contains(errs[0].Error(), "not being handled") {
 					t.Errorf("PublishWith: %v", errs[0])
 				}
-				if errs[1] == nil || !strings.Contains(errs[1].Error(), "not the one it was given") {
+				if errs[1] == nil || !strings.Contains(errs[1].Error(), "a different message") {
 					t.Errorf("next: %v", errs[1])
 				}
 			})
@@ -260,10 +260,10 @@ func TestAllWrongNumbersAreTold(t *testing.T) {
 	for _, want := range []string{
 		"WithWaitingLimits: messages 0 is below 1, and bytes -1 is below 1 (", "; use 1 or more for messages; use 1 or more for bytes",
 		"WithRestartBackoff: first 0s is below 1ns, and longest -1s is below 1ns (",
-		"RateLimit: 0 a second is no rate, and a burst of 0 lets nothing through (",
-		"Share 2 is no share, and Of -1 is no number of outcomes, and Pause -1ns is no time, and Longest -1ns is no time, and Probes -1 is no number",
-		"Backoff: 0s is no delay, and its jitter 2 is no share",
-		"SnoozeLimit: 0s is no time (",
+		"RateLimit: invalid rate 0 per second, and invalid burst 0 (",
+		"Share 2 is out of range, and Of -1 is out of range, and Pause -1ns is negative, and Longest -1ns is negative, and Probes -1 is negative",
+		"Backoff: invalid delay 0s, and jitter 2 is out of range",
+		"SnoozeLimit: invalid duration 0s (",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q does not stand in %v", want, err)
@@ -285,7 +285,7 @@ func TestEmptyDestinations(t *testing.T) {
 	}
 	onBroker(t, func(h *host.Host, in *host.Endpoint) {
 		host.Handle(in.Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
-			for d, want := range map[core.Destination]string{{}: "it names no destination", {Name: "x"}: "x names no endpoint"} {
+			for d, want := range map[core.Destination]string{{}: "the destination has no name", {Name: "x"}: "x names no endpoint"} {
 				if _, err := host.Request[string, string](ctx, h, d, "x"); err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("got %v, want %q", err, want)
 				}

@@ -8,9 +8,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// checkNarrower refuses what a subscription says when it is opened, where it
-// goes beyond what it said at Inspect: the checks of the start, and the tables
-// that people read, stand on that.
+// checkNarrower rejects capabilities wider than those reported by Inspect, on which
+// validation and Explain rely.
 func (s *subscribed) checkNarrower(started []core.Capabilities) []Finding {
 	for i := range started {
 		field := ""
@@ -26,8 +25,8 @@ func (s *subscribed) checkNarrower(started []core.Capabilities) []Finding {
 			continue
 		}
 		f := s.at()
-		f.Message = fmt.Sprintf("the transport opened it with a profile that is wider than what it had said: %s of profile %d", field, i)
-		f.Fix = "this is a defect of the transport; report it to its author"
+		f.Message = fmt.Sprintf("the transport opened it with wider capabilities than it declared: %s of profile %d", field, i)
+		f.Fix = "this is a bug in the transport; report it to its author"
 		return []Finding{f}
 	}
 	return nil

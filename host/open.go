@@ -17,8 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// refusedError says that what a generation offers is refused by the host's own
-// checks. It never heals by itself.
+// refusedError reports that a plugin instance failed validation. It is permanent.
 type refusedError struct{ findings []Finding }
 
 func (e *refusedError) Error() string {
@@ -33,7 +32,7 @@ func (e *refusedError) Unwrap() error {
 // protocolError says that a plugin broke the contract in what it answered.
 type protocolError struct{ what string }
 
-func (e *protocolError) Error() string { return "the plugin breaks the protocol: " + e.what }
+func (e *protocolError) Error() string { return "the plugin violated the protocol: " + e.what }
 
 // open connects a generation and opens its streams. Later generations than the
 // first are configured and inspected again before.
@@ -129,11 +128,11 @@ func (a *attached) connect(ctx context.Context, g *generation) error {
 func (a *attached) keepAddresses(g *generation, all []string) {
 	kept, left := convert.Addresses(all)
 	if left > 0 {
-		a.log.Warn("addresses of the plugin are left out: over the protocol's limits, or no printable text",
+		a.log.Warn("ignoring plugin addresses that are unprintable or exceed the protocol's limits",
 			"generation", g.Generation.Generation(), "addresses", left)
 	}
 	if g.addresses = kept; len(kept) > 0 {
-		a.log.Info("endpoint listens", "generation", g.Generation.Generation(), "addresses", kept)
+		a.log.Info("endpoint is listening", "generation", g.Generation.Generation(), "addresses", kept)
 	}
 }
 
@@ -235,7 +234,7 @@ func (s *subscribed) begin(ctx context.Context, g *generation) (*settlement.Atta
 		r.Deliveries.Release()
 	}
 	if r.Started == nil {
-		return nil, &protocolError{"its first answer on a subscription is not Started"}
+		return nil, &protocolError{"its first response on a subscription is not Started"}
 	}
 	profiles := convert.ToProfiles(r.Started.GetProfiles())
 	if len(profiles) == 0 {
@@ -265,7 +264,7 @@ func within[T any](ctx context.Context, cancel context.CancelFunc, f func() (T, 
 	return zero, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 }
 
-// reopen opens one subscription again that ended with a passing fault.
+// reopen opens one subscription again that ended with a transient fault.
 func (s *subscribed) reopen(ctx context.Context) error {
 	g := s.on.current()
 	if g == nil {

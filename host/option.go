@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Option tunes a host, see [New]. Nonsense is reported at start.
+// Option configures a host; see [New]. Invalid values are reported at startup.
 type Option struct {
 	name  string
 	place place
@@ -46,37 +46,37 @@ type options struct {
 	found []Finding // what options found beside what set returned
 }
 
-// defaultConnectLimit bounds one try to connect an endpoint and to open its
-// subscriptions: long enough for name look-ups, TLS and a slow broker, short
-// enough that a start which hangs is told.
+// defaultConnectLimit allows for DNS, TLS and a slow broker, while still reporting
+// a hung startup promptly.
 const defaultConnectLimit = 30 * time.Second
 
-// WithLogger sets where the host logs. The default is slog.Default().
+// WithLogger sets the host's logger. The default is slog.Default().
 func WithLogger(l *slog.Logger) Option {
 	return Option{name: "WithLogger", place: caller(), set: func(o *options) *complaint {
 		if l == nil || l.Handler() == nil {
-			return &complaint{"is nil, or has no handler", "give a logger that slog.New made, or leave the option out"}
+			return &complaint{"is nil, or has no handler", "pass a logger created with slog.New, or omit the option"}
 		}
 		o.logger = l
 		return nil
 	}}
 }
 
-// WithJournal keeps copies that wait and messages that cannot be published over
-// the end of the process. The default is none.
+// WithJournal stores delayed retries and unpublishable messages in j so that they
+// survive a restart. By default there is no journal.
 func WithJournal(j Journal) Option {
 	return Option{name: "WithJournal", place: caller(), set: func(o *options) *complaint {
 		o.journal = j
 		if j == nil {
-			return &complaint{"is nil", "give a journal, or leave the option out"}
+			return &complaint{"is nil", "pass a journal, or omit the option"}
 		}
 		return nil
 	}}
 }
 
-// WithDrainLimit bounds a stop: handlers in work and waiting copies together
-// have this long. Handlers are cancelled shortly before, in its last tenth and
-// at most one second. The default, 0, is no limit.
+// WithDrainLimit sets the shutdown timeout: the total time allowed for running
+// handlers and delayed retries to finish. Handler contexts are cancelled a tenth of
+// d before the deadline, or one second before it if that is later. The default, 0,
+// means no timeout.
 func WithDrainLimit(d time.Duration) Option {
 	return Option{name: "WithDrainLimit", place: caller(), set: func(o *options) *complaint {
 		o.drainLimit = d
@@ -84,8 +84,8 @@ func WithDrainLimit(d time.Duration) Option {
 	}}
 }
 
-// WithPublishLimit is how long a copy or dead letter that cannot be published
-// for a passing reason is tried. The default is 60 s.
+// WithPublishLimit sets how long the host keeps trying to publish a retry copy or
+// dead letter after transient failures. The default is 60 s.
 func WithPublishLimit(d time.Duration) Option {
 	return Option{name: "WithPublishLimit", place: caller(), set: func(o *options) *complaint {
 		o.publishLimit = d
@@ -93,12 +93,14 @@ func WithPublishLimit(d time.Duration) Option {
 	}}
 }
 
-// WithWaitingLimits bounds the copies that wait in memory for their time, in
-// number and in bytes of memory: payloads and headers, an eighth more for what is
-// rounded up, 320 B each, 384 B more for those above 4 KiB, in the journal or
-// followed by a hook, and 2 KiB for those that are due and being published. The
-// garbage collector may need as much again. Beyond that a delivery stays unsettled
-// instead. The defaults are 100,000 and 256 MiB.
+// WithWaitingLimits limits the delayed retries held in memory, by count and by
+// bytes. Beyond either limit a delivery stays unsettled instead. The defaults are
+// 100,000 messages and 256 MiB.
+//
+// Each retry counts as its payload and headers, plus an eighth for allocator
+// rounding, plus 320 B. Add 384 B if it is larger than 4 KiB, journaled or observed
+// by a hook, and 2 KiB while it is being published. The garbage collector may need
+// as much memory again.
 func WithWaitingLimits(messages int, bytes int64) Option {
 	return Option{name: "WithWaitingLimits", place: caller(), set: func(o *options) *complaint {
 		o.waitMessages, o.waitBytes = messages, bytes
@@ -106,9 +108,9 @@ func WithWaitingLimits(messages int, bytes int64) Option {
 	}}
 }
 
-// WithPublishWindow bounds the publishes of an endpoint whose receipts are
-// missing, in number and in bytes; a quarter of it is kept for copies and dead
-// letters. The defaults are 1024 and 8 MiB.
+// WithPublishWindow limits each endpoint's unconfirmed publishes, by count and by
+// bytes. A quarter is reserved for retry copies and dead letters, so both values
+// must be at least 4. The defaults are 1024 messages and 8 MiB.
 func WithPublishWindow(messages int, bytes int64) Option {
 	return Option{name: "WithPublishWindow", place: caller(), set: func(o *options) *complaint {
 		o.windowCount, o.windowBytes = messages, bytes
@@ -116,8 +118,8 @@ func WithPublishWindow(messages int, bytes int64) Option {
 	}}
 }
 
-// StayUp keeps the host running after all its sources have ended or caught up.
-// The default is to stop then.
+// StayUp keeps the host running after all subscriptions have ended or caught up. By
+// default it shuts down at that point.
 func StayUp() Option {
 	return Option{name: "StayUp", place: caller(), set: func(o *options) *complaint {
 		o.stayUp = true
@@ -125,8 +127,8 @@ func StayUp() Option {
 	}}
 }
 
-// WithRestartBackoff sets the pauses before a crashed plugin is started again:
-// first, doubled with jitter for each further crash, at most longest. The
+// WithRestartBackoff sets the delay before a crashed plugin is restarted. The delay
+// starts at first and doubles with each crash, with jitter, up to longest. The
 // defaults are 250 ms and 30 s.
 func WithRestartBackoff(first, longest time.Duration) Option {
 	return Option{name: "WithRestartBackoff", place: caller(), set: func(o *options) *complaint {
@@ -135,9 +137,9 @@ func WithRestartBackoff(first, longest time.Duration) Option {
 	}}
 }
 
-// WithBreaker sets how many crashes of one plugin, within which time, end the
-// host (or, of an optional endpoint, make it unready). The defaults are 5 and
-// 2 minutes.
+// WithBreaker shuts down the host when one plugin crashes the given number of times
+// within the given period. For an optional endpoint the host keeps running but is
+// not ready. The default is 5 crashes in 2 minutes.
 func WithBreaker(crashes int, within time.Duration) Option {
 	return Option{name: "WithBreaker", place: caller(), set: func(o *options) *complaint {
 		o.crashes, o.crashesWithin = crashes, within
@@ -145,8 +147,9 @@ func WithBreaker(crashes int, within time.Duration) Option {
 	}}
 }
 
-// WithHeartbeat sets how often plugins are asked for a sign of life, and after
-// how many missed ones a plugin is killed as hung. The defaults are 1 s and 5.
+// WithHeartbeat sets the interval between plugin health checks, and how many a
+// plugin may miss before it is considered hung and killed. The defaults are 1 s and
+// 5.
 func WithHeartbeat(every time.Duration, missed int) Option {
 	return Option{name: "WithHeartbeat", place: caller(), set: func(o *options) *complaint {
 		o.heartbeat, o.missed = every, missed
@@ -154,8 +157,8 @@ func WithHeartbeat(every time.Duration, missed int) Option {
 	}}
 }
 
-// WithStartLimit bounds the start of one plugin process until it has described
-// itself, and its configuration after that. The default is 10 s.
+// WithStartLimit sets the timeout for a plugin to start and describe itself. The
+// same timeout then applies to configuring it. The default is 10 s.
 func WithStartLimit(d time.Duration) Option {
 	return Option{name: "WithStartLimit", place: caller(), set: func(o *options) *complaint {
 		o.startLimit = d
@@ -163,8 +166,8 @@ func WithStartLimit(d time.Duration) Option {
 	}}
 }
 
-// WithConnectLimit bounds one try to connect an endpoint, and one to open a
-// subscription. The default is 30 s.
+// WithConnectLimit sets the timeout for each attempt to connect an endpoint or open
+// a subscription. The default is 30 s.
 func WithConnectLimit(d time.Duration) Option {
 	return Option{name: "WithConnectLimit", place: caller(), set: func(o *options) *complaint {
 		o.connectLimit = d
@@ -172,10 +175,10 @@ func WithConnectLimit(d time.Duration) Option {
 	}}
 }
 
-// WithPublishMiddleware wraps the publishing of all publishers and requests; the
-// first is outermost. The functions are called once for each publisher, by [To],
-// and once for all requests, by [New]. Copies, dead letters, replies and what the rule
-// [Forward] publishes are the host's own and do not pass through it.
+// WithPublishMiddleware wraps all publishers and requests with ms, the first
+// outermost. [To] builds a chain for each publisher, and [New] builds one for all
+// requests. Retry copies, dead letters, replies and messages sent by [Forward]
+// bypass it.
 func WithPublishMiddleware(ms ...func(PublishNext) PublishNext) Option {
 	return Option{name: "WithPublishMiddleware", place: caller(), set: func(o *options) *complaint {
 		o.middleware = ms
@@ -184,16 +187,16 @@ func WithPublishMiddleware(ms ...func(PublishNext) PublishNext) Option {
 	}}
 }
 
-// WithPlugins is made for tests: replace is called for each endpoint that is
-// attached, with what [Host.Endpoint] was given, and what it returns stands in
-// its place. A service whose own wiring takes options is so run on a transport
-// in memory, unchanged; package hosttest has one. What the endpoint was given
-// is checked no further than its Plugin's Name.
+// WithPlugins lets tests substitute transports without changing a service's setup
+// code. replace receives the arguments of each [Host.Endpoint] call and returns the
+// plugin and settings to use instead. Of the originals, only the presence of
+// Plugin.Name is validated. Package hosttest uses this option to provide an
+// in-memory transport.
 func WithPlugins(replace func(endpoint string, p Plugin, settings any) (Plugin, any)) Option {
 	return Option{name: "WithPlugins", place: caller(), set: func(o *options) *complaint {
 		o.plugins = replace
 		if replace == nil {
-			return &complaint{"is nil", "give a function, or leave the option out"}
+			return &complaint{"is nil", "pass a function, or omit the option"}
 		}
 		return nil
 	}}
@@ -237,15 +240,15 @@ func (o *options) apply(opts []Option) []Finding {
 // defaultStartLimit is the limit of one plugin's start.
 const defaultStartLimit = 10 * time.Second
 
-// atLeast complains of a value below least.
+// atLeast reports a value below least.
 func atLeast[N int | int64 | time.Duration](v, least N) *complaint {
 	if v < least {
-		return &complaint{fmt.Sprintf("%v is below %v", v, least), fmt.Sprintf("use %v or more, or leave the option out", least)}
+		return &complaint{fmt.Sprintf("%v is below %v", v, least), fmt.Sprintf("use %v or more, or omit the option", least)}
 	}
 	return nil
 }
 
-// number complains of one of several numbers below least.
+// number reports one of several numbers below least.
 func number[N int | int64 | time.Duration](what string, v, least N) *complaint {
 	c := atLeast(v, least)
 	if c != nil {
@@ -255,7 +258,7 @@ func number[N int | int64 | time.Duration](what string, v, least N) *complaint {
 	return c
 }
 
-// allOf returns all complaints as one, nil where there are none.
+// allOf combines the non-nil problems into one, or returns nil.
 func allOf(cs ...*complaint) *complaint {
 	var all *complaint
 	for _, c := range cs {
@@ -273,7 +276,7 @@ func allOf(cs ...*complaint) *complaint {
 	return all
 }
 
-// unless complains where something does not hold.
+// unless returns a problem if holds is false.
 func unless(holds bool, message, fix string) *complaint {
 	if holds {
 		return nil

@@ -17,48 +17,48 @@ type outcomeError struct {
 	cause  error
 }
 
-// Retry says that the delivery is handled once more, by the policy: as a plain
-// error does. cause may be nil; with one it is logged and goes onto the dead
-// letter.
+// Retry returns an error that retries the message under the subscription's policy,
+// as a plain error does. cause may be nil. Otherwise it is logged and recorded on
+// any dead letter.
 func Retry(cause error) error {
 	return &outcomeError{kind: core.OutcomeRetry, cause: cause}
 }
 
-// RetryAfter says that the delivery is handled once more after d, by the
-// policy. A d of 0 or less is at once, without the floor and the backoff of a
-// plain retry.
+// RetryAfter returns an error that retries the message after d, subject to the
+// subscription's policy. If d is zero or negative the retry is immediate, bypassing
+// [Floor] and [Backoff].
 func RetryAfter(d time.Duration, cause error) error {
 	return &outcomeError{kind: core.OutcomeRetryAfter, after: max(d, 0), cause: cause}
 }
 
-// Snooze says that it is too early: the delivery is handled again after d and is
-// not counted, so that it never comes to its cap. It stays unsettled meanwhile
-// and keeps its place in the subscription's window; when the host ends, its source
-// decides whether it comes back. [Message.Attempt] is the same then, and
-// [Message.Snoozes] one more. A d below 0 is 0.
+// Snooze returns an error that handles the message again after d without counting
+// an attempt. [Message.Attempt] stays the same and [Message.Snoozes] increases. A
+// negative d is treated as 0.
 //
-// The rule [SnoozeLimit] bounds how often and how long. Beyond that, and where the
-// source does not let a delivery be held for d, it is a [RetryAfter] with d and
-// cause. [Host.Explain] has a row for it.
+// While it waits, the delivery stays unsettled and occupies the subscription's
+// [Window]. If the host stops, redelivery depends on the transport.
+//
+// Snooze behaves like [RetryAfter] if [SnoozeLimit] is exceeded or the transport
+// does not allow holding a delivery for d. [Host.Explain] shows which applies.
 func Snooze(d time.Duration, cause error) error {
 	return &outcomeError{kind: core.OutcomeRetryAfter, after: max(d, 0), snooze: true, cause: cause}
 }
 
-// Drop says that the message is refused: it does not come back and does not
-// become a dead letter.
+// Drop returns an error that discards the message without a retry or a dead letter.
 func Drop(cause error) error {
 	return &outcomeError{kind: core.OutcomeDrop, cause: cause}
 }
 
-// DeadLetter says that the message goes straight to the dead letter, whatever
-// is left of its attempts. Without a declared dead letter it is dropped with a
-// warning, or left to the transport's own dead letter.
+// DeadLetter returns an error that dead-letters the message immediately, regardless
+// of remaining attempts. Without [DeadLetterTo], the message goes to the
+// transport's own dead-letter mechanism if there is one, and is otherwise dropped
+// with a warning.
 func DeadLetter(cause error) error {
 	return &outcomeError{kind: core.OutcomeDeadLetter, cause: cause}
 }
 
-// Leave says nothing about the delivery: it stays unsettled, and the source
-// decides whether it comes back.
+// Leave returns an error that leaves the delivery unsettled. Whether it is
+// redelivered depends on the transport.
 func Leave() error {
 	return &outcomeError{kind: core.OutcomeLeave}
 }
@@ -88,9 +88,8 @@ func (e *outcomeError) Error() string {
 // Unwrap returns the cause.
 func (e *outcomeError) Unwrap() error { return e.cause }
 
-// outcomeIn returns the outcome that an error says, or the panic that it is. Of both
-// the outer one counts: an outcome may have a panic for its cause, and one that was
-// thrown is a panic.
+// outcomeIn returns the explicit outcome or panic in err's chain. If both are
+// present, the outer one wins.
 func outcomeIn(err error) (explicit *outcomeError, panicked *PanicError) {
 	says := errors.As(err, &explicit)
 	if !errors.As(err, &panicked) || panicked == nil {
@@ -104,7 +103,7 @@ func outcomeIn(err error) (explicit *outcomeError, panicked *PanicError) {
 }
 
 // outcomeOf reads what a handler returned. The error is what is logged and put
-// onto a dead letter; nil where the handler gave no cause.
+// onto a dead letter; nil if the handler gave no cause.
 func outcomeOf(err error) (core.Outcome, error) {
 	if err == nil {
 		return core.Outcome{Kind: core.OutcomeAck}, nil

@@ -22,13 +22,13 @@ func TestOutcomeOf(t *testing.T) {
 		cause string
 	}{
 		"nil acks (S-GEN-01)": {nil, core.Outcome{Kind: core.OutcomeAck}, ""},
-		"a plain error is a retry (S-GEN-44, D24)": {
+		"a plain error is a retry (S-GEN-44)": {
 			plain, core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, "no stock",
 		},
 		"retry without a cause":   {Retry(nil), core.Outcome{Kind: core.OutcomeRetry}, ""},
 		"retry with a cause":      {Retry(plain), core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, "no stock"},
 		"retry later":             {RetryAfter(time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}, ""},
-		"a delay below 0 (E-12)":  {RetryAfter(-5*time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter}, ""},
+		"a delay below 0":         {RetryAfter(-5*time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter}, ""},
 		"drop":                    {Drop(nil), core.Outcome{Kind: core.OutcomeDrop}, ""},
 		"dead letter (S-GEN-95)":  {DeadLetter(plain), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
 		"leave (S-GEN-69)":        {Leave(), core.Outcome{Kind: core.OutcomeLeave}, ""},

@@ -13,28 +13,27 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Outgoing is a message on its way out as middleware for publishing sees it:
-// encoded, with its headers, not checked yet. Middleware may change all of it but
-// To.
+// Outgoing is a message as publish middleware sees it: encoded but not yet
+// validated. Middleware may change every field except To.
 type Outgoing struct {
 	To      core.Destination
-	Message core.Message  // its Name is To's when it leaves
+	Message core.Message  // Name is overwritten with To.Name when sent
 	DedupID string        // see [WithDedupID]
 	Delay   time.Duration // see [WithDelay]
-	Options []byte        // of the transport, one JSON object; nil = none
+	Options []byte        // transport-specific options as a JSON object, or nil
 
 	exit *exit
 }
 
-// Header returns the value of a header as text, "" where it is not there. The
-// name's case does not matter; of several values the last one counts.
+// Header returns the last value of the named header, or "" if it is absent. Names
+// are case-insensitive.
 func (o *Outgoing) Header(name string) string {
 	v, _ := lookup(o.Message.Headers, name)
 	return v
 }
 
-// SetHeader sets a header to one value, in place of all that it has. The list
-// that was published stays as it is.
+// SetHeader replaces all values of a header with value. It does not modify the
+// header slice that the caller published.
 func (o *Outgoing) SetHeader(name, value string) {
 	o.Message.Headers = setHeader(o.Message.Headers, name, value)
 }
@@ -50,41 +49,44 @@ func setHeader(hs core.Headers, name, value string) core.Headers {
 	return append(out, core.Header{Name: name, Value: []byte(value)})
 }
 
-// PublishNext publishes a message, or passes it on to the next middleware. Where
-// nobody waits for the receipt ([Publisher.PublishAsync],
-// [Publisher.PublishWith], [Request]) the Receipt is zero, and nil means handed
-// over, held back, or answered. Middleware of Publish may call its next several
-// times, each of which publishes; elsewhere a call is refused once one went
-// well. Middleware that does not call it keeps the message from leaving, and
-// what it returns is what the caller gets. What it has under way when it returns
-// ends as at the end of its context, and nothing leaves after that. A panic goes to
-// the caller.
+// PublishNext is the next step in a publish middleware chain. The caller receives
+// the chain's result, and panics propagate to the caller. Middleware that does not
+// call next suppresses the message.
+//
+// Only [Publisher.Publish] produces a non-zero Receipt. For
+// [Publisher.PublishAsync], [Publisher.PublishWith] and [Request], a nil error
+// means the message was submitted, buffered or answered, respectively.
+//
+// With Publish and PublishWith, middleware may call next several times, and each
+// call sends a message. Otherwise calls after the first successful one fail. When
+// the middleware returns, calls still in progress are cancelled and later calls
+// fail.
 type PublishNext func(ctx context.Context, o *Outgoing) (Receipt, error)
 
-// wrapLeaving wraps the publishing of messages into middleware, the first outermost;
-// nil without any.
+// wrapLeaving builds a publish middleware chain, the first outermost. It returns
+// nil if ms is empty.
 func wrapLeaving(ms []func(PublishNext) PublishNext) (next PublishNext, c *complaint) {
 	if len(ms) == 0 {
 		return nil, nil
 	}
 	defer func() {
 		if thrown := recover(); thrown != nil {
-			next, c = nil, &complaint{fmt.Sprintf("has middleware that cannot be built: %v", thrown), "repair what it is given"}
+			next, c = nil, &complaint{fmt.Sprintf("has middleware that panicked during setup: %v", thrown), "fix its arguments"}
 		}
 	}()
 	next = leave
 	for i := len(ms) - 1; i >= 0; i-- {
 		if ms[i] == nil {
-			return nil, &complaint{"has a nil among its middleware", "leave it out"}
+			return nil, &complaint{"has nil middleware", "remove it"}
 		}
 		if next = ms[i](next); next == nil {
-			return nil, &complaint{"has middleware that returns no function", "return next where there is nothing to do"}
+			return nil, &complaint{"has middleware that returns no function", "return next if there is nothing to do"}
 		}
 	}
 	return next, nil
 }
 
-// exit is what becomes of one message behind the middleware.
+// exit sends one message at the end of its publish middleware chain.
 type exit struct {
 	to core.Destination
 	// leave checks and sends it. maybe says of an error that it may have left.
@@ -98,18 +100,18 @@ type exit struct {
 
 // The errors of middleware that does what it may not.
 var (
-	errOutgoing = errors.New("middleware must pass on the Outgoing that it was given")
-	errTwice    = errors.New("the message has left already; middleware may pass it on once here")
+	errOutgoing = errors.New("middleware must call next with the Outgoing it received")
+	errTwice    = errors.New("the message was already sent; middleware may call next only once here")
 )
 
-// leave is behind the last middleware.
+// leave is the innermost step of every publish middleware chain.
 func leave(ctx context.Context, o *Outgoing) (Receipt, error) {
 	if o == nil || o.exit == nil {
 		return Receipt{}, errOutgoing
 	}
 	w := o.exit
 	if o.To != w.to {
-		return Receipt{}, fmt.Errorf("middleware changed the destination to %v; publish to it with a publisher of its own", o.To)
+		return Receipt{}, fmt.Errorf("middleware changed the destination to %v; use a separate publisher for it", o.To)
 	}
 	if err := w.passage.begin(); err != nil {
 		return Receipt{}, err

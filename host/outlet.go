@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// outlet is a destination of publishers in one run, with what it can carry.
+// outlet is a destination bound to a running endpoint, with its capabilities.
 type outlet struct {
 	on     *attached
 	to     core.Destination
@@ -33,28 +33,27 @@ func (r *run) openOutlets() {
 	}
 }
 
-// closeOutlets ends that.
+// closeOutlets makes further publishes fail.
 func (r *run) closeOutlets() {
 	for _, p := range r.host.publishers {
 		p.outlet.Store(nil)
 	}
 }
 
-// refuses says why the destination or its transport would not take a message,
-// nil where nothing is known against it. What is text and what a name may be is
-// left to the transport.
+// refuses validates a message against the destination's known limits. The transport
+// validates names and payload encoding.
 func (o *outlet) refuses(out *frame.Outgoing) *core.Fault {
 	headers := out.Message.Headers
 	switch size := int64(frame.Weight(&out.Message)); {
 	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= o.caps.MaxDelay:
 		return o.refusesDelay(out)
 	case o.caps.MaxBytes > 0 && size > o.caps.MaxBytes:
-		return refused(core.FaultTooLarge, "%d bytes of payload and headers are over the destination's limit of %d; send less, or a reference to the data", size, o.caps.MaxBytes)
+		return refused(core.FaultTooLarge, "%d bytes of payload and headers exceed the destination's limit of %d; send less, or a reference to the data", size, o.caps.MaxBytes)
 	case len(headers) == 0:
 	case o.caps.Headers == core.HeadersNone:
-		return refused(core.FaultUnsupported, "the destination carries no headers; leave %s out", headers[0].Name)
+		return refused(core.FaultUnsupported, "the destination does not support headers; remove %s", headers[0].Name)
 	case o.caps.MaxHeaders > 0 && len(headers) > o.caps.MaxHeaders:
-		return refused(core.FaultTooLarge, "%d headers are over the destination's limit of %d; send fewer", len(headers), o.caps.MaxHeaders)
+		return refused(core.FaultTooLarge, "%d headers exceed the destination's limit of %d; send fewer", len(headers), o.caps.MaxHeaders)
 	}
 	if f := o.refusesHeaders(headers); f != nil {
 		return f
@@ -68,11 +67,11 @@ func (o *outlet) refuses(out *frame.Outgoing) *core.Fault {
 func (o *outlet) refusesDelay(out *frame.Outgoing) *core.Fault {
 	switch {
 	case out.DeliverAfter < 0:
-		return refused(core.FaultInvalid, "%v is no delay; use 0 for none, or more", out.DeliverAfter)
+		return refused(core.FaultInvalid, "invalid delay %v; use a positive duration, or 0 for none", out.DeliverAfter)
 	case o.caps.MaxDelay == 0:
-		return refused(core.FaultUnsupported, "it cannot delay; leave WithDelay out")
+		return refused(core.FaultUnsupported, "the destination cannot delay messages; remove WithDelay")
 	default:
-		return refused(core.FaultUnsupported, "a delay of %v is not below the destination's limit of %v; ask for less", out.DeliverAfter, o.caps.MaxDelay)
+		return refused(core.FaultUnsupported, "a delay of %v is not below the destination's limit of %v; use a shorter delay", out.DeliverAfter, o.caps.MaxDelay)
 	}
 }
 
@@ -80,14 +79,14 @@ func (o *outlet) refusesDelay(out *frame.Outgoing) *core.Fault {
 func (o *outlet) refusesHeaders(hs core.Headers) *core.Fault {
 	for i, h := range hs {
 		if o.caps.Headers == core.HeadersNativeText && !utf8.Valid(h.Value) {
-			return refused(core.FaultInvalid, "the value of header %s is not UTF-8, which the destination's headers are; encode it", h.Name)
+			return refused(core.FaultInvalid, "the value of header %s is not UTF-8, which the destination requires; encode it", h.Name)
 		}
 		if o.caps.Repeats {
 			continue
 		}
 		for _, former := range hs[:i] {
 			if strings.EqualFold(former.Name, h.Name) {
-				return refused(core.FaultInvalid, "header %s is there several times, which the destination cannot carry; send one", h.Name)
+				return refused(core.FaultInvalid, "header %s is repeated, which the destination does not support; send one value", h.Name)
 			}
 		}
 	}

@@ -10,21 +10,20 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// PanicError is what a panic of a handler becomes, and a handler that ends its
-// goroutine with runtime.Goexit. Middleware that recovers returns it: an error
-// that wraps one is treated as [OnPanic] says, unless it is an outcome, as Drop of it
-// is.
+// PanicError reports that a handler panicked or called runtime.Goexit. Middleware
+// that recovers from panics should return one. [OnPanic] applies to any error that
+// wraps a PanicError, unless it is wrapped in an explicit outcome such as [Drop].
 type PanicError struct {
-	Value any    // what was thrown, or an error that says how the handler ended
-	Stack string // where; "" = unknown
+	Value any    // the panic value, or an error describing how the handler exited
+	Stack string // the stack trace, if known
 }
 
-// thrown returns what the panic that is recovered is to its subscription.
+// thrown wraps a recovered panic value with the current stack.
 func thrown(value any) *PanicError {
 	return &PanicError{Value: value, Stack: string(debug.Stack())}
 }
 
-// Error names what was thrown.
+// Error describes the panic value.
 func (e *PanicError) Error() string {
 	if err, ok := e.Value.(error); ok && errors.Is(err, settlement.ErrExited) {
 		return err.Error()
@@ -32,7 +31,7 @@ func (e *PanicError) Error() string {
 	return fmt.Sprintf("handler panicked: %v", e.Value)
 }
 
-// Unwrap returns what was thrown where it is an error.
+// Unwrap returns the panic value if it is an error.
 func (e *PanicError) Unwrap() error {
 	err, _ := e.Value.(error)
 	return err

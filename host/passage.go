@@ -10,13 +10,13 @@ import (
 
 // The errors of middleware that calls its next out of turn.
 var (
-	errOver = errors.New("middleware has returned; it can pass the message on before that alone")
-	errBusy = errors.New("middleware passed the message on while it is being handled; wait for the former call")
+	errOver = errors.New("next was called after middleware returned; call it before returning")
+	errBusy = errors.New("middleware called next concurrently; wait for the previous call")
 )
 
-// passage is what middleware has under way of one message, which is valid until all
-// of it has returned: the middleware may use goroutines of its own, and give up what
-// it waits for.
+// passage tracks the calls of next for one message. Middleware may start them on
+// other goroutines and return early, so the message must stay valid until all have
+// returned.
 type passage struct {
 	single bool // one call at a time
 

@@ -136,7 +136,7 @@ func TestPublishWithTooLate(t *testing.T) {
 				if got := fmt.Sprint(b.Published("out")); got != `["in time"]` {
 					t.Errorf("published %s", got)
 				}
-				if err == nil || !strings.Contains(err.Error(), "not in the hands") {
+				if err == nil || !strings.Contains(err.Error(), "not being handled") {
 					t.Errorf("got %v", err)
 				}
 			})

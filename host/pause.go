@@ -16,26 +16,28 @@ type pausing struct {
 	seeks  bool             // its transport can move it
 }
 
-// Pause has the subscription begin nothing more, from now on until Resume.
-// Handlers that run go on; what has arrived waits unsettled with the host, and the
-// transport is asked for nothing more. It may be called at any time, from any
-// goroutine, before Run as well: the host is ready with a paused subscription. While one
-// is paused the host does not end by itself, since it has not read all there is. A
-// stop ends as ever; of what waits, what would be lost is handled before. Pause,
-// Resume and Paused panic for a Subscription that no endpoint has made.
+// Pause stops dispatching messages until [Subscription.Resume] is called. Running
+// handlers continue. Messages already received stay unsettled in the host, and no
+// more are requested from the transport. Pause may be called at any time from any
+// goroutine, even before Run.
+//
+// A host with a paused subscription is still ready, but does not shut down on its
+// own because messages may be unread. Shutdown works as usual, and first handles
+// waiting messages that would otherwise be lost.
 func (s *Subscription) Pause() {
 	s.exists("Subscription.Pause")
 	s.pause(true)
 }
 
-// Resume ends a pause. Without one it does nothing.
+// Resume undoes [Subscription.Pause]. It has no effect if the subscription is not
+// paused.
 func (s *Subscription) Resume() {
 	s.exists("Subscription.Resume")
 	s.pause(false)
 }
 
-// Paused reports whether the subscription is paused by [Subscription.Pause]; a
-// [CircuitBreaker] is nothing to it.
+// Paused reports whether [Subscription.Pause] is in effect. It ignores the state of
+// any [CircuitBreaker].
 func (s *Subscription) Paused() bool {
 	s.exists("Subscription.Paused")
 	s.pausing.mu.Lock()

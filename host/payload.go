@@ -93,7 +93,7 @@ func decode[T any](cs *codecs, assumed string, m *core.Message, into *T) error {
 		}
 		return nil
 	case formatProtobuf:
-		return fmt.Errorf("decode payload of content type %q: %T is no protobuf message; handle one, or []byte", contentType, *into)
+		return fmt.Errorf("decode payload of content type %q: %T is not a protobuf message; use a protobuf type or []byte", contentType, *into)
 	default:
 		return unknownContentType(contentType)
 	}
@@ -139,7 +139,7 @@ func decodeProto(f format, contentType string, payload []byte, m proto.Message) 
 }
 
 func unknownContentType(contentType string) error {
-	return fmt.Errorf("decode payload of content type %q: no codec for it; add one by WithCodec, or handle []byte or core.Message", contentType)
+	return fmt.Errorf("decode payload of content type %q: no codec for it; add one with WithCodec, or handle []byte or core.Message", contentType)
 }
 
 // encode writes v as T is written: []byte and core.Message as they are, a content
@@ -168,7 +168,7 @@ func encode[T any](cs *codecs, v T, contentType string) (payload []byte, headers
 		}
 		return payload, nil, contentType, nil
 	default:
-		return nil, nil, "", fmt.Errorf("encode %T as %q: no codec for it; add one by WithCodec, or publish []byte", v, contentType)
+		return nil, nil, "", fmt.Errorf("encode %T as %q: no codec for it; add one with WithCodec, or publish []byte", v, contentType)
 	}
 }
 
@@ -182,7 +182,7 @@ func encodeProto(m proto.Message, contentType string) (payload []byte, headers c
 	case formatJSON:
 		payload, err = protojson.Marshal(m)
 	default:
-		err = errors.New("no codec for it; add one by WithCodec, or publish []byte")
+		err = errors.New("no codec for it; add one with WithCodec, or publish []byte")
 	}
 	if err != nil {
 		return nil, nil, "", fmt.Errorf("encode %T as %q: %w", m, contentType, err)

@@ -43,11 +43,11 @@ func TestDecodeJSON(t *testing.T) {
 		"by default":                   {"", `{"id":7}`, ""},
 		"as the header says":           {"application/json; charset=utf-8", `{"id":7}`, ""},
 		"of a kind":                    {"application/vnd.shop+json", `{"id":7}`, ""},
-		"not finished (E-01)":          {"", `{`, "decode JSON"},
-		"empty (E-01)":                 {"", ``, "decode JSON"},
-		"of another type (E-01)":       {"", `{"id":"x"}`, "decode JSON"},
+		"not finished":                 {"", `{`, "decode JSON"},
+		"empty":                        {"", ``, "decode JSON"},
+		"of another type":              {"", `{"id":"x"}`, "decode JSON"},
 		"with something behind it":     {"", `{"id":7} x`, "decode JSON"},
-		"protobuf for a plain struct":  {"application/protobuf", "\x08\x07", "no protobuf message"},
+		"protobuf for a plain struct":  {"application/protobuf", "\x08\x07", "not a protobuf message"},
 		"a content type without codec": {"text/csv", `7`, "no codec"},
 	} {
 		t.Run(name, func(t *testing.T) {

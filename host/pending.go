@@ -11,12 +11,11 @@ var closed = func() chan struct{} {
 	return c
 }()
 
-// Pending is a publish under way, see [Publisher.PublishAsync]. Its methods may
-// be called from any goroutine. One that nobody looks at costs nothing more; its
-// error is lost then.
+// Pending is a publish started by [Publisher.PublishAsync]. It is safe for
+// concurrent use. Discarding a Pending leaks nothing, but its error goes unnoticed.
 type Pending struct{ f flight }
 
-// Done returns a channel that is closed when the publish has come to its end.
+// Done returns a channel that is closed when the publish succeeds or fails.
 func (p *Pending) Done() <-chan struct{} {
 	f := &p.f
 	f.mu.Lock()
@@ -30,9 +29,9 @@ func (p *Pending) Done() <-chan struct{} {
 	return f.done
 }
 
-// Receipt waits for the end of the publish and returns what it came to, as
-// [Publisher.Publish] does. It may be called more than once. The end of ctx
-// ends the wait, not the publish: the error is ctx's, and no [*PublishError].
+// Receipt waits for the publish and returns its result, like [Publisher.Publish].
+// It may be called repeatedly. If ctx is done first, Receipt returns ctx.Err()
+// rather than a [*PublishError], and the publish continues.
 func (p *Pending) Receipt(ctx context.Context) (Receipt, error) {
 	f := &p.f
 	f.mu.Lock()

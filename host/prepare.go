@@ -26,7 +26,7 @@ import (
 func (r *run) prepare(ctx context.Context) []Finding {
 	found := append([]Finding(nil), r.host.found...)
 	if len(r.host.endpoints) == 0 && len(found) == 0 {
-		return []Finding{{Option: "Endpoint", Message: "nothing is attached", Fix: "call Host.Endpoint before Run"}}
+		return []Finding{{Option: "Endpoint", Message: "the host has no endpoints", Fix: "call Host.Endpoint before Run"}}
 	}
 	found = append(found, r.host.declare()...)
 	found = append(found, r.assemble()...)
@@ -83,7 +83,7 @@ func (r *run) assemble() []Finding {
 		if a.settings, err = encodeSettings(e.settings); err != nil {
 			f := a.at()
 			f.Option, f.Message, f.Err, f.Places = "settings", err.Error(), err, places(e.place)
-			f.Fix = "give a struct of the transport's settings package, or a map"
+			f.Fix = "pass a struct from the transport's settings package, or a map"
 			found = append(found, f)
 			a.settings = nil
 		}
@@ -118,7 +118,7 @@ func (s *subscribed) assemble() []Finding {
 	var err error
 	if s.options, err = encodeSettings(s.sub.options); err != nil {
 		f.Option, f.Message, f.Err = "options", err.Error(), err
-		f.Fix = "give a struct of the transport's settings package, or a map"
+		f.Fix = "pass a struct from the transport's settings package, or a map"
 		s.options, s.refused = []byte(noSettings), true
 		return append(found, f)
 	}
@@ -136,7 +136,7 @@ func takeStdio(a *attached, files map[*os.File]*Endpoint) []Finding {
 			f := a.at()
 			f.Option, f.Places = "Plugin.Stdio", places(other.place, a.endpoint.place)
 			f.Message = fmt.Sprintf("endpoint %s has the same standard input and output", other.name)
-			f.Fix = "attach one endpoint with them"
+			f.Fix = "set Stdio on only one endpoint"
 			return []Finding{f}
 		}
 		files[file] = a.endpoint
@@ -209,7 +209,7 @@ func (a *attached) checkOptions() []Finding {
 	return found
 }
 
-// failed is a call or a start that did not come to an answer.
+// failed converts a failed plugin start or call into findings.
 func (a *attached) failed(option string, err error) []Finding {
 	f := a.at()
 	f.Option, f.Message, f.Err, f.Places = option, shorten(err.Error()), err, places(a.endpoint.place)
@@ -220,7 +220,7 @@ func (a *attached) failed(option string, err error) []Finding {
 	case errors.As(err, &breach):
 		f.Fix = "report it to the transport's author"
 	case errors.Is(err, context.DeadlineExceeded):
-		f.Message, f.Fix = "no answer in time", "see the plugin's log, or raise WithStartLimit or WithConnectLimit"
+		f.Message, f.Fix = "timed out waiting for the plugin", "see the plugin's log, or raise WithStartLimit or WithConnectLimit"
 	case errors.As(err, &start):
 		f.Message, f.Fix = fmt.Sprintf("%s: %s", start.Stage, start.Reason), start.Fix
 		if start.Path != "" {
@@ -247,7 +247,7 @@ func (a *attached) checkStdio() []Finding {
 	case a.lacksStdio():
 		f.Message, f.Fix = "the transport needs the host's standard input and output", "set Plugin.Stdio to &host.Stdio{}"
 	case a.endpoint.plugin.Stdio != nil && !a.spec.GetWantsStdio():
-		f.Message, f.Fix = "the transport has no use for standard input and output", "leave Plugin.Stdio out"
+		f.Message, f.Fix = "the transport does not use standard input and output", "remove Plugin.Stdio"
 	default:
 		return nil
 	}
@@ -321,8 +321,8 @@ func (u user) finding(a *attached, to core.Destination, f *transportpb.Finding) 
 	return at
 }
 
-// addressed adds the own addresses of subscriptions that copies would go to to
-// the usages, and reports whether there are any.
+// addressed adds each subscription's own address as a retry destination, where it
+// is used as one, and reports whether it added any.
 func (r *run) addressed() bool {
 	any := false
 	for _, s := range r.subs {
@@ -353,7 +353,7 @@ func (r *run) discard() {
 		ctx, cancel := context.WithTimeout(context.Background(), discardLimit)
 		defer cancel()
 		if err := a.first.End(ctx); err != nil {
-			a.log.Warn("end plugin", slog.Any("error", err))
+			a.log.Warn("failed to stop plugin", slog.Any("error", err))
 		}
 		a.first = nil
 		return nil

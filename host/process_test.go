@@ -108,7 +108,7 @@ func (b *bench) must(t *testing.T, err error) {
 }
 
 // TestSettlementsThroughARealProcess runs the outcomes through a plugin
-// process, as in TestHandlersSettle. E-11: what is dropped leaves no copy, and
+// process, as in TestHandlersSettle. What is dropped leaves no copy, and
 // what is dead-lettered at once has one attempt and a reason.
 func TestSettlementsThroughARealProcess(t *testing.T) {
 	b := newBench(t)
@@ -231,7 +231,7 @@ func TestRefusedStartEndsTheOthersInOrder(t *testing.T) {
 	}
 }
 
-// TestPluginThatRefuses is L-05: what a plugin refuses at each step is told
+// TestPluginThatRefuses checks that what a plugin refuses at each step is told
 // with its field, and leaves nothing.
 func TestPluginThatRefuses(t *testing.T) {
 	refusal := &core.Fault{Code: core.FaultDenied, Message: "refused", Diagnostics: []core.Diagnostic{
@@ -260,7 +260,7 @@ func TestPluginThatRefuses(t *testing.T) {
 	}
 }
 
-// TestStopOfARealPlugin is the in-process part of L-02: the plugin ignores the
+// TestStopOfARealPlugin checks that the plugin ignores the
 // signals that a group gets, and all handlers end with their acks at the broker.
 func TestStopOfARealPlugin(t *testing.T) {
 	for name, sig := range map[string]syscall.Signal{"SIGTERM": syscall.SIGTERM, "SIGINT": syscall.SIGINT} {

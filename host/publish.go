@@ -8,29 +8,30 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Publisher publishes values of one type to one destination. It may be used
-// from any goroutine while the host runs. [To] makes one; the methods of any other
-// panic.
+// Publisher publishes values of type T to one destination. It is safe for
+// concurrent use while the host is running. Create one with [To]; methods panic on
+// a nil or zero Publisher.
 type Publisher[T any] struct{ p *publisher }
 
-// made returns what To made.
+// made returns the untyped publisher, and panics if To did not create p.
 func (p *Publisher[T]) made() *publisher {
 	if p == nil || p.p == nil {
-		panic("longshore: Publisher that To did not make; use what To returned")
+		panic("longshore: uninitialized Publisher; create it with To")
 	}
 	return p.p
 }
 
-// Target is a destination that a rule names, as a [*Publisher] is.
+// Target supplies a destination to the [Publishes] rule. [*Publisher] implements
+// it.
 type Target interface {
 	Destination() core.Destination
 }
 
-// To returns a publisher to d. It is called before Run, so that the start can
-// check the destination. It panics without a host, and after Run was called.
+// To returns a publisher for d. Call it before Run, so that startup can validate
+// the destination. It panics if h is nil or Run has been called.
 func To[T any](h *Host, d core.Destination, opts ...PublisherOption) *Publisher[T] {
 	if h == nil {
-		panic("longshore: To without a host; give it what New returned")
+		panic("longshore: To without a host; create one with New")
 	}
 	h.registering("To")
 	at := caller()
@@ -40,16 +41,15 @@ func To[T any](h *Host, d core.Destination, opts ...PublisherOption) *Publisher[
 	return &Publisher[T]{newPublisher(h, d, at, opts)}
 }
 
-// Destination returns where it publishes to.
+// Destination returns the publisher's destination.
 func (p *Publisher[T]) Destination() core.Destination { return p.made().to }
 
-// Publish encodes v, publishes it and waits for the receipt; what that is worth
-// is up to the transport. While as much as [InFlight] allows is under way, or
-// the endpoint's publish window is used up, it waits for room. An endpoint that
-// is down fails it at once with [ErrEndpointDown]. Errors are a [*PublishError].
+// Publish encodes v, publishes it and waits for confirmation. What a confirmation
+// guarantees depends on the transport. Publish blocks while the [InFlight] limit or
+// the endpoint's publish window is full. If the endpoint is down, it fails
+// immediately with [ErrEndpointDown]. Errors have type [*PublishError].
 //
-// What a v of type []byte or core.Message shares with the caller must not change
-// before Publish returns.
+// If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {
 	c := p.made().newCall()
 	o, err := prepare(p.p, c, &v, opts)
@@ -73,17 +73,17 @@ func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Re
 	return receipt, err
 }
 
-// PublishAsync encodes v, waits for room as [Publisher.Publish] does, hands the
-// message over and returns: the receipt comes to the Pending. Messages leave in
-// the order of the calls. ctx ends the wait for room only. After an error there
-// is no Pending, and nothing is under way unless the error says MaybeSent, as
-// when middleware fails a message that it has passed on. Where middleware has
-// kept the message from leaving, the Pending has ended with what that returned.
+// PublishAsync is like [Publisher.Publish] but does not wait for confirmation,
+// which arrives through the returned [Pending]. Messages are sent in call order.
+// ctx applies only to the wait for capacity.
 //
-// What a v of type []byte or core.Message shares with the caller is not copied
-// and must not change before the receipt, nor after an error that says MaybeSent:
-// clone the Message that a handler was given, or wait for the receipt before it
-// returns.
+// On error the Pending is nil, and nothing was sent unless the error has MaybeSent
+// set, as when middleware fails after calling next. If middleware suppresses the
+// message, the Pending is already complete with the middleware's result.
+//
+// A []byte or core.Message is not copied. Do not modify its bytes before the
+// receipt arrives, or after an error with MaybeSent set. To publish a received
+// message from a handler, clone it or wait for the receipt before returning.
 func (p *Publisher[T]) PublishAsync(ctx context.Context, v T, opts ...SendOption) (*Pending, error) {
 	c := p.made().newCall()
 	defer p.p.free(c)

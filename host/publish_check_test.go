@@ -34,9 +34,9 @@ func TestPublishIsCheckedBeforeItLeaves(t *testing.T) {
 		"no content type":         {settings.Destination{Headers: "none"}, []host.SendOption{host.WithContentType("x/y")}, core.FaultUnsupported, "leave content-type out"},
 		"repeated header":         {settings.Destination{NoRepeats: true}, []host.SendOption{header("a", "1"), header("A", "2")}, core.FaultInvalid, "send one"},
 		"bytes in a text header":  {settings.Destination{Headers: "native-text"}, []host.SendOption{header("a", "\xff")}, core.FaultInvalid, "encode it"},
-		"cannot delay":            {settings.Destination{}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "leave WithDelay out"},
-		"not that long":           {settings.Destination{MaxDelay: core.Duration(time.Second)}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "ask for less"},
-		"a negative delay":        {settings.Destination{}, []host.SendOption{host.WithDelay(-time.Second)}, core.FaultInvalid, "-1s is no delay"},
+		"cannot delay":            {settings.Destination{}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "remove WithDelay"},
+		"not that long":           {settings.Destination{MaxDelay: core.Duration(time.Second)}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "use a shorter delay"},
+		"a negative delay":        {settings.Destination{}, []host.SendOption{host.WithDelay(-time.Second)}, core.FaultInvalid, "invalid delay -1s"},
 		"options without any":     {settings.Destination{}, []host.SendOption{host.WithOptions(map[string]any{"qos": 1})}, core.FaultInvalid, "qos: is no known field; remove it"},
 		"a header name not UTF-8": {settings.Destination{}, []host.SendOption{header("\xff", "1")}, core.FaultInvalid, "UTF-8"},
 	} {
@@ -190,7 +190,7 @@ func TestMisuseOfPublishersIsFoundAtStart(t *testing.T) {
 		}
 	}
 	want := []string{
-		" WithPublishMiddleware has a nil among its middleware",
+		" WithPublishMiddleware has nil middleware",
 		"out InFlight messages 0 is below 1",
 		"out InFlight given twice",
 		"out PublishTimeout 0s is below 1ns",

@@ -89,7 +89,7 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 				return host.Receipt{}, err
 			}
 			return next(ctx, o)
-		}, "", "publish to out@mem (it may have been sent): the message has left already; middleware may pass it on once here", 3},
+		}, "", "publish to out@mem (it may have been sent): the message was already sent; middleware may call next only once here", 3},
 		"tries again": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			delay := o.Delay
 			o.Delay = time.Hour // which the destination cannot
@@ -101,14 +101,14 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 		}, "", "", 2},
 		"makes a message of its own": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			return next(ctx, &host.Outgoing{To: o.To, Message: o.Message})
-		}, "publish to out@mem: middleware must pass on the Outgoing that it was given", "publish to out@mem: middleware must pass on the Outgoing that it was given", 0},
+		}, "publish to out@mem: middleware must call next with the Outgoing it received", "publish to out@mem: middleware must call next with the Outgoing it received", 0},
 		"passes on nil": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			return next(ctx, nil)
-		}, "publish to out@mem: middleware must pass on the Outgoing that it was given", "publish to out@mem: middleware must pass on the Outgoing that it was given", 0},
+		}, "publish to out@mem: middleware must call next with the Outgoing it received", "publish to out@mem: middleware must call next with the Outgoing it received", 0},
 		"changes the destination": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			o.To.Name = "elsewhere"
 			return next(ctx, o)
-		}, "publish to out@mem: middleware changed the destination to elsewhere@mem; publish to it with a publisher of its own", "publish to out@mem: middleware changed the destination to elsewhere@mem; publish to it with a publisher of its own", 0},
+		}, "publish to out@mem: middleware changed the destination to elsewhere@mem; use a separate publisher for it", "publish to out@mem: middleware changed the destination to elsewhere@mem; use a separate publisher for it", 0},
 		"panics": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			panic("boom")
 		}, "panic boom", "panic boom", 0},

@@ -154,7 +154,7 @@ func TestAStopWaitsForPending(t *testing.T) {
 	q := async(t, p, "m")
 	x.held(t, "out", 1)
 	x.stop()
-	eventually(t, "it stops", func() bool { return len(x.log.lines("host stops")) == 1 })
+	eventually(t, "it stops", func() bool { return len(x.log.lines("host is shutting down")) == 1 })
 	if isDone(q) {
 		t.Error("it is done without its receipt")
 	}
@@ -236,7 +236,7 @@ func testPendingDoNotHoldUpAStopBeyondItsLimit(t *testing.T) {
 	if e := failure(t, err); !e.MaybeSent {
 		t.Errorf("got %v", e)
 	}
-	if n := len(x.log.lines("publishes without a receipt were cut off", "count=1")); n != 1 {
+	if n := len(x.log.lines("shutdown abandoned unconfirmed publishes", "count=1")); n != 1 {
 		t.Errorf("%d lines about it", n)
 	}
 }

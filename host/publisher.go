@@ -37,7 +37,7 @@ func newPublisher(h *Host, to core.Destination, at place, opts []PublisherOption
 	return p
 }
 
-// call is what one publish needs. Its memory is used again.
+// call is the pooled state of one publish.
 type call struct {
 	send
 	out frame.Outgoing
@@ -50,8 +50,8 @@ type call struct {
 // keptBytes is how much memory a free call keeps for copies at most.
 const keptBytes = 64 << 10
 
-// own makes what the message shares with its caller the call's own. Its memory is
-// used again only where nobody reads it any more.
+// own copies the payload and headers into the call's buffer, which may be reused
+// only once the transport has finished reading it.
 func (c *call) own() {
 	m := &c.out.Message
 	b := slices.Grow(c.bytes[:0], frame.Weight(m))
@@ -156,8 +156,8 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	return hs
 }
 
-// hand takes room for a message and hands it over as f. It reports whether f is
-// under way; else nothing was sent, and where there is no error f tells why.
+// hand reserves capacity and submits out as f. If it returns false without an
+// error, f holds the reason.
 func (p *publisher) hand(ctx context.Context, o *outlet, out *frame.Outgoing, f *flight, late <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, refuse(p.to, err)
@@ -194,7 +194,7 @@ func (p *publisher) now(ctx context.Context, o *outlet, out *frame.Outgoing, f *
 	return f.wait(ctx, late)
 }
 
-// later hands out over.
+// later submits out without waiting for its receipt.
 func (p *publisher) later(ctx context.Context, o *outlet, out *frame.Outgoing, limit time.Duration) (*Pending, error) {
 	pending := new(Pending)
 	f := &pending.f
@@ -235,7 +235,7 @@ func (o *Outgoing) frame() frame.Outgoing {
 	return out
 }
 
-// nowThrough is now with middleware.
+// nowThrough publishes synchronously through the middleware.
 func (p *publisher) nowThrough(ctx context.Context, c *call, o *outlet) (Receipt, error) {
 	m, limit := outgoing(p.to, &c.out), c.limit
 	c.bytes, c.headers = nil, nil // it is m's
@@ -254,7 +254,7 @@ func (p *publisher) nowThrough(ctx context.Context, c *call, o *outlet) (Receipt
 	return receipt, nil
 }
 
-// laterThrough is later with middleware.
+// laterThrough publishes asynchronously through the middleware.
 func (p *publisher) laterThrough(ctx context.Context, c *call, o *outlet) (*Pending, error) {
 	m, limit := outgoing(p.to, &c.out), c.limit
 	w := &exit{to: p.to}

@@ -4,15 +4,15 @@ package host
 
 import "time"
 
-// PublisherOption tunes a publisher, see [To]. Each may be given once; nonsense
-// is reported at start.
+// PublisherOption configures a publisher; see [To]. Repeated options and invalid
+// values are reported at startup.
 type PublisherOption struct {
 	name  string
 	place place
 	set   func(*publisher) *complaint
 }
 
-// The bounds of a publisher's publishes under way: enough to keep a broker that
+// The bounds of a publisher's publishes in flight: enough to keep a broker that
 // answers within milliseconds busy, and a third of an endpoint's publish window,
 // so that one publisher does not keep the others waiting.
 const (
@@ -20,10 +20,10 @@ const (
 	defaultInFlightBytes = 4 << 20
 )
 
-// InFlight bounds the publishes of a publisher whose receipts are missing, in
-// number and in bytes of payload and headers; bytes are exceeded by one message
-// at most. A publish that finds no room waits for it. The defaults are 256 and
-// 4 MiB. What [Publisher.PublishWith] holds back is not counted.
+// InFlight limits a publisher's unconfirmed messages, by count and by bytes of
+// payload and headers. Publishing blocks at the limit. The byte limit can be
+// exceeded by at most one message. Messages buffered by [Publisher.PublishWith] do
+// not count. The defaults are 256 messages and 4 MiB.
 func InFlight(messages int, bytes int64) PublisherOption {
 	return PublisherOption{"InFlight", caller(), func(p *publisher) *complaint {
 		p.room.messages, p.room.bytes = messages, bytes
@@ -31,10 +31,10 @@ func InFlight(messages int, bytes int64) PublisherOption {
 	}}
 }
 
-// OrderedReceipts makes the publishes of a publisher come to their end in the
-// order in which they were handed over, failed ones included: when one has ended
-// all before it have. Each keeps its room among those in flight until its turn.
-// The default is as the receipts come.
+// OrderedReceipts makes publishes, including failed ones, complete in the order
+// they were submitted. When one is complete, so are all earlier ones. Each counts
+// against [InFlight] until its turn. By default publishes complete as their
+// receipts arrive.
 func OrderedReceipts() PublisherOption {
 	return PublisherOption{"OrderedReceipts", caller(), func(p *publisher) *complaint {
 		p.line = new(line)
@@ -42,8 +42,8 @@ func OrderedReceipts() PublisherOption {
 	}}
 }
 
-// PublishTimeout is [WithTimeout] for all messages of a publisher that do not
-// say otherwise. The default is no limit.
+// PublishTimeout sets a publisher's default for [WithTimeout]. Without it there is
+// no timeout.
 func PublishTimeout(d time.Duration) PublisherOption {
 	return PublisherOption{"PublishTimeout", caller(), func(p *publisher) *complaint {
 		p.limit = d
@@ -51,21 +51,19 @@ func PublishTimeout(d time.Duration) PublisherOption {
 	}}
 }
 
-// PublishContentType is [WithContentType] for all messages of a publisher that
-// do not say otherwise. The default is none.
+// PublishContentType sets a publisher's default for [WithContentType].
 func PublishContentType(t string) PublisherOption {
 	return PublisherOption{"PublishContentType", caller(), func(p *publisher) *complaint {
 		p.contentType = t
 		if t == "" {
-			return &complaint{"is empty", "name a content type, or leave the option out"}
+			return &complaint{"is empty", "name a content type, or omit the option"}
 		}
 		return nil
 	}}
 }
 
-// PublishMiddleware wraps the publishing of one publisher, within the host's
-// [WithPublishMiddleware]; the first is outermost. The functions are called once,
-// by [To].
+// PublishMiddleware wraps one publisher with ms, the first outermost, inside any
+// [WithPublishMiddleware]. [To] builds the chain.
 func PublishMiddleware(ms ...func(PublishNext) PublishNext) PublisherOption {
 	return PublisherOption{"PublishMiddleware", caller(), func(p *publisher) *complaint {
 		p.middleware = ms

@@ -22,18 +22,19 @@ const (
 	heldMostBytes = 8 << 20
 )
 
-// Publishes declares where the handler publishes to by [Publisher.PublishWith].
-// Explain shows it with what a crash in between would double.
+// Publishes declares the destinations that the handler uses with
+// [Publisher.PublishWith]. [Host.Explain] lists them and shows which messages a
+// crash could duplicate.
 func Publishes(targets ...Target) Rule {
 	return Rule{"Publishes", caller(), func(s *ruleSet) *complaint {
 		s.publishes = nil
 		if len(targets) == 0 {
-			return &complaint{"names no destination", "give publishers, or leave the rule out"}
+			return &complaint{"names no destination", "pass publishers, or omit the rule"}
 		}
 		for i, t := range targets {
 			d, ok := destinationOf(t)
 			if !ok {
-				return &complaint{fmt.Sprintf("number %d is no publisher", i+1), "give publishers, as To returns them"}
+				return &complaint{fmt.Sprintf("argument %d is not a publisher", i+1), "pass publishers created with To"}
 			}
 			if c := nameless(d); c != nil {
 				return c
@@ -56,24 +57,24 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 	return t.Destination(), true
 }
 
-// PublishWith encodes v and holds it back until the handler of m, or of the batch
-// that m is of, has returned nil for it. Then all that is held back, with what
-// [Forward] and [HandleReply] publish after it, is checked once more and handed
-// over in the order of the calls, before the subscription's next delivery is
-// begun, and the delivery is acked when all of it is confirmed. Of what cannot
-// leave, nothing does. Where one of several is not confirmed the delivery is
-// retried, and those that are confirmed stay sent: with a transport there is no
-// more to it than this. After any other outcome nothing leaves.
+// PublishWith encodes v and buffers it until the handler, or batch handler, returns
+// nil for m. Any other outcome discards it. The subscription must list this
+// publisher in [Publishes]. One delivery can buffer at most 1024 messages and 8
+// MiB.
 //
-// Its error, a [*PublishError], says at once that v cannot be published: it
-// cannot be encoded, the destination or its transport would not take it, the
-// rule [Publishes] does not name it, m is not in the hands of its handler, or the
-// endpoint is down. The handler decides what that means; v is not held back then.
-// A delivery holds back 1024 messages and 8 MiB at most.
+// When the handler succeeds, the host validates the buffered messages again, along
+// with those for [Forward] and [HandleReply], which come last. If any cannot be
+// sent, none is. Otherwise they are submitted in order before the next delivery
+// starts, and m is acked once all are confirmed. This is not a transaction: if one
+// is not confirmed, m is retried and the others remain published.
 //
-// What a v of type []byte or core.Message shares with the caller must not change
-// before the delivery is settled; what it shares with m does not. A limit of a
-// publish of its own ([WithTimeout]) is refused; [WithPublishLimit] holds.
+// PublishWith returns a [*PublishError] and buffers nothing if v cannot be encoded,
+// the destination would reject it or is not declared, m is not being handled, or
+// the endpoint is down. The handler decides how to respond. [WithTimeout] is also
+// an error; [WithPublishLimit] applies instead.
+//
+// If v is a []byte or core.Message, do not modify its bytes until m is settled.
+// Bytes taken from m stay valid for that long.
 func (p *Publisher[T]) PublishWith(m Incoming, v T, opts ...SendOption) error {
 	c := p.made().newCall()
 	defer p.p.free(c)
@@ -82,7 +83,7 @@ func (p *Publisher[T]) PublishWith(m Incoming, v T, opts ...SendOption) error {
 		return refuse(p.p.to, err)
 	}
 	if c.limit != p.p.limit {
-		return refuse(p.p.to, errors.New("WithTimeout cannot be kept here; leave it out, and see WithPublishLimit"))
+		return refuse(p.p.to, errors.New("WithTimeout is not supported by PublishWith; remove it, and see WithPublishLimit"))
 	}
 	h, ctx, err := holder(m, p.p.to)
 	if err != nil {
@@ -108,7 +109,7 @@ func (p *Publisher[T]) PublishWith(m Incoming, v T, opts ...SendOption) error {
 	return nil
 }
 
-// held is what one delivery holds back.
+// held holds the messages that PublishWith buffered for one delivery.
 type held struct {
 	mu        sync.Mutex
 	publishes []settlement.Publish
@@ -117,16 +118,16 @@ type held struct {
 }
 
 // errNotHandled says that there is nothing to hold a message back with.
-var errNotHandled = errors.New("the message given to PublishWith is not in the hands of its handler; give the one that the handler got, before it returns")
+var errNotHandled = errors.New("the message passed to PublishWith is not being handled; pass the handler's own message, before the handler returns")
 
-// holder returns what holds messages back with m, and the handler's context.
+// holder returns m's publish buffer and the handler's context.
 func holder(m Incoming, to core.Destination) (*held, context.Context, error) {
 	e := envelopeOf(m)
 	if e == nil || e.delivery == nil || e.cloned {
 		return nil, nil, errNotHandled
 	}
 	if !e.from.handled.rules.allows(e.from.endpoint.name, to) {
-		return nil, nil, fmt.Errorf("the subscription does not declare it; add the rule Publishes with this publisher to %s", e.from.name)
+		return nil, nil, fmt.Errorf("the subscription does not declare this destination; add the Publishes rule with this publisher to %s", e.from.name)
 	}
 	ctx := e.ctx
 	if ctx == nil { // middleware, before the handler
@@ -172,7 +173,7 @@ func (h *held) hold(o *outlet, out *frame.Outgoing) error {
 	case h.over:
 		return errNotHandled
 	case len(h.publishes) >= heldMost || h.bytes >= heldMostBytes:
-		return refused(core.FaultExhausted, "one delivery can hold back %d messages and %d bytes; publish the rest without it", heldMost, int64(heldMostBytes))
+		return refused(core.FaultExhausted, "one delivery can buffer at most %d messages and %d bytes; send the rest with Publish", heldMost, int64(heldMostBytes))
 	}
 	h.bytes += size
 	h.publishes = append(h.publishes, settlement.Publish{

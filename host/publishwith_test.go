@@ -203,16 +203,16 @@ func TestPublishWithIsRefused(t *testing.T) {
 	m := receive(t, kept)
 	x.settled(t, "orders")
 	want := []string{
-		"4 bytes of payload and headers are over the destination's limit of 3",
-		"the subscription does not declare it; add the rule Publishes with this publisher to orders",
-		"WithTimeout cannot be kept here",
-		"it cannot delay",
+		"4 bytes of payload and headers exceed the destination's limit of 3",
+		"the subscription does not declare this destination; add the Publishes rule with this publisher to orders",
+		"WithTimeout is not supported by PublishWith",
+		"the destination cannot delay",
 		"is not UTF-8",
 		"options: a: is no known field",
-		"the message given to PublishWith is not in the hands of its handler",
-		"the message given to PublishWith is not in the hands of its handler",
-		"the message given to PublishWith is not in the hands of its handler",
-		"the host does not run yet",
+		"the message passed to PublishWith is not being handled",
+		"the message passed to PublishWith is not being handled",
+		"the message passed to PublishWith is not being handled",
+		"the host is not running yet",
 	}
 	for i := range want {
 		if !strings.Contains(got[i], want[i]) {
@@ -334,7 +334,7 @@ func TestMisuseOfPublishesIsFoundAtStart(t *testing.T) {
 	slices.Sort(got)
 	want := []string{
 		"s0 Publishes names no destination",
-		"s1 Publishes number 1 is no publisher",
+		"s1 Publishes argument 1 is not a publisher",
 		"s2 Publishes names no destination",
 		"s3 Publishes given twice",
 		"s4 Publishes the endpoint of a@nowhere is not attached",

@@ -10,18 +10,18 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// Reaction says what an error, a panic or an undecodable message counts as, see
-// [OnError], [OnPanic] and [OnUndecodable].
+// Reaction is the outcome to use for an error, a panic or an undecodable message.
+// See [OnError], [OnPanic] and [OnUndecodable].
 type Reaction int64
 
-// The reactions. [AsRetryAfter] makes one more.
+// The fixed reactions. See also [AsRetryAfter].
 const (
-	FailFast     Reaction = -1 - iota // leave the delivery unsettled and stop the service
-	AsAck                             // done: the message is skipped
-	AsRetry                           // once more, by the policy
-	AsDrop                            // refused, never a dead letter
-	AsDeadLetter                      // straight to the dead letter
-	NeverRetry                        // no further attempt: as at the cap, a dead letter where one is declared, else rejected
+	FailFast     Reaction = -1 - iota // leave the delivery unsettled and shut down the host
+	AsAck                             // ack and skip the message
+	AsRetry                           // retry under the subscription's policy
+	AsDrop                            // discard without a dead letter
+	AsDeadLetter                      // dead-letter immediately
+	NeverRetry                        // treat as the last attempt: dead-letter if configured, otherwise reject
 )
 
 // reactionNames are the names of the constants, in their order.
@@ -38,8 +38,8 @@ func (r Reaction) String() string {
 	return "Reaction(" + strconv.FormatInt(int64(r), 10) + ")"
 }
 
-// AsRetryAfter is the reaction that handles the delivery once more after d, by
-// the policy. A negative d is at once.
+// AsRetryAfter returns a reaction that retries after d, like [RetryAfter]. A
+// negative d is treated as 0.
 func AsRetryAfter(d time.Duration) Reaction { return Reaction(max(d, 0)) }
 
 // outcome returns the outcome that r stands for, with its cause.

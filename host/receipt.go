@@ -13,20 +13,20 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// ErrEndpointDown says that an endpoint has no running plugin, or that the host
-// is not running: nothing was sent.
+// ErrEndpointDown means nothing was sent because the host or the endpoint's plugin
+// is not running.
 var ErrEndpointDown = errors.New("endpoint is down; try again when the host is ready")
 
-// Receipt says what a confirmed publish came to.
+// Receipt describes a confirmed publish.
 type Receipt struct {
-	Unrouted bool   // accepted, but nobody reads it
-	Position []byte // where the transport put it; nil = unknown
+	Unrouted bool   // the message was accepted but has no consumer
+	Position []byte // the message's position in the transport, if known
 }
 
-// PublishError says why a publish was not confirmed.
+// PublishError reports why a publish was not confirmed.
 type PublishError struct {
 	To        core.Destination
-	MaybeSent bool // it may have been sent: sending it again may double it
+	MaybeSent bool // the message may have been sent, so resending may duplicate it
 	Err       error
 }
 
@@ -46,7 +46,7 @@ func (e *PublishError) Error() string {
 // Unwrap returns the reason.
 func (e *PublishError) Unwrap() error { return e.Err }
 
-// Is makes what the engine says of an endpoint that is down [ErrEndpointDown].
+// Is matches [ErrEndpointDown] if the publish failed because the endpoint was down.
 func (e *PublishError) Is(target error) bool {
 	return target == ErrEndpointDown && errors.Is(e.Err, settlement.ErrDown)
 }
@@ -54,10 +54,10 @@ func (e *PublishError) Is(target error) bool {
 // refuse returns the error of what was not sent.
 func refuse(to core.Destination, err error) error { return &PublishError{To: to, Err: err} }
 
-// lateError says that a publish or request took longer than it may.
+// lateError reports a publish or request timeout.
 type lateError struct{ limit time.Duration }
 
-func (e *lateError) Error() string { return fmt.Sprintf("not answered within %v", e.limit) }
+func (e *lateError) Error() string { return fmt.Sprintf("timed out after %v", e.limit) }
 
 // Unwrap makes it what a context's deadline is.
 func (e *lateError) Unwrap() error { return context.DeadlineExceeded }
@@ -66,7 +66,7 @@ func (e *lateError) Unwrap() error { return context.DeadlineExceeded }
 type notRunError struct{}
 
 func (notRunError) Error() string {
-	return "the host does not run yet; call Publish while Run runs"
+	return "the host is not running yet; call Run before publishing"
 }
 
 func (notRunError) Unwrap() error { return ErrEndpointDown }

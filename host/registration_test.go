@@ -105,7 +105,7 @@ func TestRegistrationsThatClash(t *testing.T) {
 
 func TestNothingIsAttached(t *testing.T) {
 	e := startError(t, newService())
-	if want := "start host: host: Endpoint: nothing is attached; call Host.Endpoint before Run"; e.Error() != want {
+	if want := "start host: host: Endpoint: the host has no endpoints; call Host.Endpoint before Run"; e.Error() != want {
 		t.Errorf("got %v, want %s", e, want)
 	}
 }

@@ -18,26 +18,27 @@ const (
 	headerCorrelationID = "correlation-id"
 )
 
-// HandleReply sets the handler of a subscription whose result is published
-// before the delivery is acked: to the destination on the subscription's own
-// endpoint, or that of the rule [ReplyOn], that the message's reply-to header
-// names, else to the one of the rule [ReplyTo]. A message with neither is handled and
-// acked, and what f returned for it goes nowhere. An error of f is read as that of a
-// [Handler]; there is no reply then.
+// HandleReply registers a handler whose result is published as a reply before the
+// request is acked. If f returns an error, no reply is sent and the error has the
+// same meaning as for a [Handler].
 //
-// The reply is written by the codec of Out ([DefaultContentType] says otherwise)
-// and carries the request's correlation-id header; an Out of type [core.Message]
-// brings headers of its own. One that cannot be written, that nothing can carry or
-// that is not confirmed is a retry of the delivery (L-REPLY), so that f runs again.
+// The reply goes to the destination in the request's reply-to header, on the
+// subscription's endpoint or the one set by [ReplyOn]. Without that header it goes
+// to [ReplyTo]. With neither, the reply is discarded and the request is acked.
 //
-// In all else it is as [Handle] says.
+// The reply is encoded with the default codec for Out unless [DefaultContentType]
+// is set. It carries the request's correlation-id header. Return a [core.Message]
+// to add headers. If the reply cannot be encoded, routed or confirmed, the request
+// is retried (L-REPLY) and f runs again.
+//
+// In other respects HandleReply behaves like [Handle].
 func HandleReply[In, Out any](s *Subscription, f func(ctx context.Context, m *Message[In]) (Out, error), rules ...Rule) {
 	h := register(s, "HandleReply", caller(), rules)
 	if h == nil {
 		return
 	}
 	if f == nil {
-		h.complain(s, Finding{Option: "HandleReply", Message: "has no handler", Fix: "give a function", Places: places(h.place)})
+		h.complain(s, Finding{Option: "HandleReply", Message: "has no handler", Fix: "pass a function", Places: places(h.place)})
 	}
 	carried[In](h, s, unread[In])
 	carried[Out](h, s)
@@ -45,7 +46,7 @@ func HandleReply[In, Out any](s *Subscription, f func(ctx context.Context, m *Me
 	r := &runner[In]{calls: h.calls(s), also: []func(format) bool{assumable[Out]}}
 	r.replies = &replying{write: write[Out], typ: reflect.TypeFor[Out]().String()}
 	r.handler = func(ctx context.Context, m *Message[In]) error {
-		m.e.reply, m.e.replies = nil, false // of a former call, by middleware that tries again
+		m.e.reply, m.e.replies = nil, false // of a previous call, by middleware that tries again
 		out, err := f(ctx, m)
 		if err == nil {
 			m.e.reply, m.e.replies = out, true
@@ -55,8 +56,8 @@ func HandleReply[In, Out any](s *Subscription, f func(ctx context.Context, m *Me
 	h.runs = r
 }
 
-// ReplyTo says where the replies of [HandleReply] go whose request names nothing
-// in its reply-to header. A d without an endpoint is on the subscription's own.
+// ReplyTo sets where [HandleReply] sends replies to requests without a reply-to
+// header. If d has no endpoint, the subscription's is used.
 func ReplyTo(d core.Destination) Rule {
 	return Rule{"ReplyTo", caller(), func(s *ruleSet) *complaint {
 		s.replyTo = d
@@ -64,14 +65,14 @@ func ReplyTo(d core.Destination) Rule {
 	}}
 }
 
-// ReplyOn says on which endpoint the reply-to headers of [HandleReply]'s requests
-// name destinations. The default is the subscription's own. A subscription that
-// takes the copies of requests which came over another endpoint needs it: their
-// reply-to still names who asked there.
+// ReplyOn sets the endpoint on which [HandleReply] resolves reply-to headers. The
+// default is the subscription's endpoint. Use it on a subscription that receives
+// retry copies of requests from another endpoint, because the requester is still
+// waiting there.
 func ReplyOn(e *Endpoint) Rule {
 	return Rule{"ReplyOn", caller(), func(s *ruleSet) *complaint {
 		if s.replyOn = e; e == nil {
-			return &complaint{"names no endpoint", "give the one that the requests come over"}
+			return &complaint{"names no endpoint", "pass the endpoint that the requests arrive on"}
 		}
 		return nil
 	}}
@@ -117,12 +118,12 @@ func (r *replying) destination(c *calls, e *envelope) (to core.Destination, name
 	return to, false
 }
 
-// publish returns the publish of a reply; ok is false where it goes nowhere. Its
+// publish returns the publish of a reply; ok is false if it goes nowhere. Its
 // error is a *settlement.PublishError.
 func (r *replying) publish(c *calls, e *envelope) (p settlement.Publish, ok bool, err error) {
 	to, named := r.destination(c, e)
 	if to.IsZero() {
-		c.log().Debug("reply goes nowhere: the message has no header reply-to, and no rule ReplyTo is given",
+		c.log().Debug("reply discarded: the message has no reply-to header and ReplyTo is not set",
 			"endpoint", c.from.endpoint.name, "subscription", c.from.name, "attempt", e.delivery.Number)
 		return p, false, nil
 	}
@@ -155,7 +156,7 @@ func (r *replying) publish(c *calls, e *envelope) (p settlement.Publish, ok bool
 func (r *replying) written(c *calls, v any) (m core.Message, err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = fmt.Errorf("write reply: %w", thrown(v))
+			err = fmt.Errorf("encode reply: %w", thrown(v))
 		}
 	}()
 	return r.write(c.codecs, v, c.rules.contentType)

@@ -95,7 +95,7 @@ func TestRepliesWithoutDestination(t *testing.T) {
 	s.serve(t)
 	in.take(ask(`{"n":1}`), nil)
 	eventually(t, "it is acked", func() bool { return len(in.verdicts("ask")) == 1 })
-	if got := s.log.lines("level=DEBUG", "reply goes nowhere"); len(got) != 1 {
+	if got := s.log.lines("level=DEBUG", "reply discarded"); len(got) != 1 {
 		t.Errorf("%d lines tell of it, want one: %v", len(got), got)
 	}
 }

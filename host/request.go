@@ -19,24 +19,25 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// ErrNoRequests says that a transport has no requests: nothing was sent.
-var ErrNoRequests = errors.New("the transport has no requests; publish with a reply-to header and subscribe to the replies")
+// ErrNoRequests means nothing was sent because the transport does not support
+// requests.
+var ErrNoRequests = errors.New("the transport does not support requests; publish with a reply-to header and subscribe to the replies")
 
 // defaultRequestLimit is how long a reply is waited for where nobody says how
 // long: long enough for slow work, and an end to waiting for nobody.
 const defaultRequestLimit = 30 * time.Second
 
-// The requests of an endpoint that are under way at a time, as the defaults of
+// The requests of an endpoint that are in flight at a time, as the defaults of
 // its publish window are.
 const (
 	requestsMost      = 1024
 	requestsMostBytes = 8 << 20
 )
 
-// RequestError says why a request has no reply.
+// RequestError reports why a request failed.
 type RequestError struct {
 	To        core.Destination
-	MaybeSent bool // it may have been sent, and handled
+	MaybeSent bool // the request may have been sent and handled
 	Err       error
 }
 
@@ -52,21 +53,22 @@ func (e *RequestError) Error() string {
 // Unwrap returns the reason.
 func (e *RequestError) Unwrap() error { return e.Err }
 
-// Request encodes v as [Publisher.Publish] does, sends it as a request and waits
-// for the reply, which is decoded as a [Handler]'s message is. It waits for as
-// long as [WithTimeout] says, 30 s by default, and no longer than ctx. A
-// correlation-id header is added where neither the options nor middleware set one
-// and the destination carries headers. While 1024 requests or 8 MiB are under way
-// on the endpoint it waits for room. Requests pass through
-// [WithPublishMiddleware]; d needs no publisher.
+// Request sends v to d and waits for the reply. It encodes like [Publisher.Publish]
+// and decodes like a [Handler]; d needs no publisher. It waits until ctx is done or
+// [WithTimeout] expires, after 30 s by default.
 //
-// Errors are a [*RequestError]: context.DeadlineExceeded when the time is over,
-// [ErrEndpointDown] and [ErrNoRequests] when nothing was sent, a [*core.Fault]
-// where the transport or the host refused it. It panics without a host.
+// Requests pass through [WithPublishMiddleware]. A correlation-id header is added
+// if none is set and the destination supports headers. Request blocks while the
+// endpoint has 1024 requests or 8 MiB in flight.
+//
+// Errors have type [*RequestError]. They wrap context.DeadlineExceeded after a
+// timeout, [ErrEndpointDown] or [ErrNoRequests] if nothing could be sent, and a
+// [*core.Fault] if the transport or host rejected the request. Request panics if h
+// is nil.
 func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In, opts ...SendOption) (Out, error) {
 	var out Out
 	if h == nil {
-		panic("longshore: Request without a host; give it what New returned")
+		panic("longshore: Request without a host; create one with New")
 	}
 	s := send{limit: defaultRequestLimit}
 	for _, o := range opts {
@@ -98,7 +100,7 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 	return out, nil
 }
 
-// request is one request under way.
+// request is one request in flight.
 type request struct {
 	host   *Host
 	to     core.Destination
@@ -125,11 +127,11 @@ func (q *request) open(ctx context.Context) (err error) {
 	a := r.byName[q.to.Endpoint]
 	switch {
 	case q.to.Name == "":
-		return errors.New("it names no destination; give one, as in endpoint.To(\"name\")")
+		return errors.New("the destination has no name; create it with endpoint.To(\"name\")")
 	case q.to.Endpoint == "":
-		return fmt.Errorf("%v names no endpoint; make it with endpoint.To", q.to)
+		return fmt.Errorf("%v names no endpoint; create it with endpoint.To", q.to)
 	case a == nil:
-		return fmt.Errorf("the endpoint of %v is not attached; attach one named %q, or name another", q.to, q.to.Endpoint)
+		return fmt.Errorf("the endpoint of %v is not attached; attach one named %q, or use another endpoint", q.to, q.to.Endpoint)
 	case a.current() == nil:
 		return ErrEndpointDown
 	case !a.spec.GetRequests():
@@ -162,7 +164,7 @@ func (q *request) reply(ctx context.Context, o *Outgoing) (reply core.Message, m
 	}
 	m := got.Load()
 	if m == nil {
-		return reply, maybe, errors.New("middleware kept it from leaving and gave no error")
+		return reply, maybe, errors.New("middleware neither sent the request nor returned an error")
 	}
 	return *m, true, nil
 }
@@ -284,7 +286,7 @@ func (q *requests) outlet(ctx context.Context, a *attached, to core.Destination)
 		}
 	}
 	if known.err != nil {
-		return nil, refused(core.FaultInvalid, "the transport refuses it: %v", known.err)
+		return nil, refused(core.FaultInvalid, "the transport rejected the destination: %v", known.err)
 	}
 	return newOutlet(a, to, known.route.Caps), nil
 }

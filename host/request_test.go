@@ -117,12 +117,12 @@ func TestRequestIsRefused(t *testing.T) {
 		"too large":        {text(x.mem.To("small")), "limit of 3", false, nil},
 		"a header":         {text(x.mem.To("plain"), host.WithHeader("a", "")), "leave a out", false, nil},
 		"not attached":     {text(dest("nowhere", "a")), "attach one named \"nowhere\"", false, nil},
-		"no name":          {text(x.mem.To("")), "names no destination", false, nil},
-		"no timeout":       {text(x.mem.To("small"), host.WithTimeout(0)), "0s is no limit", false, nil},
+		"no name":          {text(x.mem.To("")), "has no name", false, nil},
+		"no timeout":       {text(x.mem.To("small"), host.WithTimeout(0)), "invalid timeout 0s", false, nil},
 		"no such options":  {text(x.mem.To("x"), host.WithOptions(map[string]int{"a": 1})), "a: is no known field", false, nil},
 		"nobody there":     {text(x.mem.To("x")), "nobody answers", false, nil},
 		"refused":          {text(x.mem.To("refused")), "not today", false, nil},
-		"without requests": {text(without.To("x")), "no requests", false, host.ErrNoRequests},
+		"without requests": {text(without.To("x")), "does not support requests", false, host.ErrNoRequests},
 		"cancelled":        {func() error { _, err := request(ended, x, "small", ""); return err }(), "canceled", false, context.Canceled},
 		"unreadable reply": {func() error {
 			_, err := host.Request[int, map[string]int](x.ctx, x.Host, x.mem.To("json"), 1)
@@ -252,7 +252,7 @@ func TestAStopWaitsForRequests(t *testing.T) {
 					}
 					close(release)
 				} else {
-					eventually(t, "it stops", func() bool { return len(x.log.lines("host stops")) == 1 })
+					eventually(t, "it stops", func() bool { return len(x.log.lines("host is shutting down")) == 1 })
 					close(release)
 					if err := receive(t, errs); err != nil {
 						t.Error(err)
@@ -316,11 +316,11 @@ func TestRequestMiddlewareThatMisbehaves(t *testing.T) {
 	}{
 		"swallows": {func(context.Context, *host.Outgoing, host.PublishNext) (host.Receipt, error) {
 			return host.Receipt{}, nil
-		}, "request to q@mem: middleware kept it from leaving and gave no error", false},
+		}, "request to q@mem: middleware neither sent the request nor returned an error", false},
 		"asks twice": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			_, _ = next(ctx, o)
 			return next(ctx, o)
-		}, "request to q@mem (it may have been sent): the message has left already; middleware may pass it on once here", true},
+		}, "request to q@mem (it may have been sent): the message was already sent; middleware may call next only once here", true},
 		"without an end": {func(_ context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			return next(context.Background(), o)
 		}, "", false},
@@ -328,7 +328,7 @@ func TestRequestMiddlewareThatMisbehaves(t *testing.T) {
 			o.Delay = -1
 			_, err := next(ctx, o)
 			return host.Receipt{}, fmt.Errorf("mine: %w", err)
-		}, "request to q@mem: mine: request to q@mem: -1ns is no delay; use 0 for none, or more", false},
+		}, "request to q@mem: mine: request to q@mem: invalid delay -1ns; use a positive duration, or 0 for none", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newExchange(t, settings.Settings{}, host.WithPublishMiddleware(around(c.does)))

@@ -13,17 +13,15 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// routesKept is how many destinations that only a delivery names a subscription
-// remembers: more than services have queues for retries and replies, little
-// enough to forget all at once.
+// routesKept bounds the cache of dynamic destinations. It exceeds the number of
+// retry and reply queues in typical services, and the cache is cleared when full.
 const routesKept = 1024
 
-// nameKept is how long a name is remembered, as that a message brings may be of any
-// length; those of brokers are shorter, and one that is longer is asked for again.
+// nameKept is the longest name that is cached. Names taken from messages can be
+// arbitrarily long.
 const nameKept = 1 << 10
 
-// routes finds the routes to destinations that the start did not know, for one
-// purpose.
+// routes resolves and caches destinations that were unknown at startup.
 type routes struct {
 	s       *subscribed
 	purpose transportpb.Purpose
@@ -74,9 +72,10 @@ func (c *routes) ask(to core.Destination) (route core.Route, lasting bool, err e
 	return route, lasting, err
 }
 
-// ask asks the plugin about a destination that the start did not know. Without
-// an answer the endpoint's widest abilities are taken, and the publish will
-// tell. It waits no longer than ctx and the start limit.
+// ask inspects a destination that was unknown at startup, bounded by ctx and the
+// start timeout. Without an answer it assumes the endpoint's widest capabilities
+// and lets the publish fail if need be. lasting reports whether the result can be
+// cached.
 func (a *attached) ask(ctx context.Context, target *transportpb.Target) (route core.Route, lasting bool, err error) {
 	route = core.Route{
 		To:    core.Destination{Endpoint: a.endpoint.name, Name: target.GetName()},
@@ -107,7 +106,7 @@ func (a *attached) ask(ctx context.Context, target *transportpb.Target) (route c
 	return route, true, nil
 }
 
-// routeOf returns the route of a copy that a former run stored.
+// routeOf returns the route of a copy that a previous run stored.
 func (r *run) routeOf(c settlement.Copy) core.Route {
 	p := transportpb.Purpose(c.Purpose)
 	a := r.byName[c.To.Endpoint]

@@ -11,17 +11,17 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Rule declares how a subscription's deliveries are treated, see [Handle]. Each
-// rule but [OnError] may be given once; one given twice, or two that contradict
-// each other, are refused at start with both places. Rules for all subscriptions
-// of a host or an endpoint are given by [WithDefaults] and [Endpoint.Defaults].
+// Rule configures how a subscription's deliveries are handled; see [Handle]. Only
+// [OnError] may be repeated. Duplicate or conflicting rules cause a startup error
+// that gives both source locations. Use [WithDefaults] and [Endpoint.Defaults] to
+// apply rules to many subscriptions.
 type Rule struct {
 	name  string
 	place place
 	set   func(*ruleSet) *complaint
 }
 
-// complaint is what is wrong with a rule by itself.
+// complaint describes an invalid rule or option and how to fix it.
 type complaint struct{ message, fix string }
 
 // ruleSet is the rules of one subscription, resolved.
@@ -55,15 +55,15 @@ type ruleSet struct {
 	defaulted map[string]bool  // those of them that are defaults
 }
 
-// MaxAttempts caps the deliveries of one message at n, the first included.
-// After the n-th failed one it becomes a dead letter where one is declared and
-// is rejected otherwise. The default is no cap.
+// MaxAttempts limits a message to n attempts, including the first. When the last
+// attempt fails, the message goes to [DeadLetterTo] if that is set and is rejected
+// otherwise. By default attempts are unlimited.
 func MaxAttempts(n int) Rule {
 	return Rule{"MaxAttempts", caller(), func(s *ruleSet) *complaint {
 		if n < 1 || n > math.MaxInt32 {
 			return &complaint{
-				fmt.Sprintf("%d is no number of attempts", n),
-				fmt.Sprintf("use 1 to %d, or leave the rule out for no cap", math.MaxInt32),
+				fmt.Sprintf("invalid attempt limit %d", n),
+				fmt.Sprintf("use 1 to %d, or omit the rule for unlimited attempts", math.MaxInt32),
 			}
 		}
 		s.maxAttempts = uint32(n)
@@ -71,18 +71,17 @@ func MaxAttempts(n int) Rule {
 	}}
 }
 
-// DeadLetterOption tunes [DeadLetterTo].
+// DeadLetterOption configures [DeadLetterTo].
 type DeadLetterOption func(*ruleSet)
 
-// WithCauses puts the headers that tell where a dead letter comes from and why
-// (x-longshore-*) onto dead letters whose destination carries headers inside
-// the payload. Where headers travel beside the payload they are always there.
+// WithCauses adds the x-longshore-* headers, which record a dead letter's origin
+// and cause, even if the destination must embed headers in the payload.
+// Destinations with native headers always receive them.
 func WithCauses() DeadLetterOption { return func(s *ruleSet) { s.causes = true } }
 
-// DeadLetterTo sends messages whose attempts are used up, or of which the
-// handler says [DeadLetter], to d. Without [MaxAttempts] and [MaxElapsed] every
-// retry goes there.
-// A d without an endpoint is on the subscription's own.
+// DeadLetterTo publishes a message to d when it runs out of attempts or its handler
+// returns [DeadLetter]. Without [MaxAttempts] or [MaxElapsed], messages go there on
+// their first failure. If d has no endpoint, the subscription's is used.
 func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 	return Rule{"DeadLetterTo", caller(), func(s *ruleSet) *complaint {
 		s.deadLetter = d
@@ -95,10 +94,9 @@ func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 	}}
 }
 
-// RetryTo sends copies below the cap to d, which must lead back to this
-// subscription or to one that handles them alike. The default is the
-// subscription's own address, where it has one. A d without an endpoint is on
-// the subscription's own.
+// RetryTo publishes retry copies to d, which must lead back to this subscription or
+// to one with an equivalent handler. The default is the subscription's own address,
+// if it has one. If d has no endpoint, the subscription's is used.
 func RetryTo(d core.Destination) Rule {
 	return Rule{"RetryTo", caller(), func(s *ruleSet) *complaint {
 		s.retryTo = d
@@ -106,52 +104,52 @@ func RetryTo(d core.Destination) Rule {
 	}}
 }
 
-// RetryToFunc is [RetryTo] for a destination that depends on the message. f gets
-// the message and its attempt (0 = unknown), which are valid until it returns;
-// it runs on the subscription's worker. An error, or a destination that nothing
-// can carry, drops the message with a warning. Dead letters do not ask f.
+// RetryToFunc is like [RetryTo] but calls f to choose each destination. f receives
+// the message, which it must not retain, and the attempt number (0 if unknown). The
+// subscription's worker waits for it. If f returns an error or an unusable
+// destination, the message is dropped with a warning. f is not called for dead
+// letters.
 func RetryToFunc(f func(m core.Message, attempt uint64) (core.Destination, error)) Rule {
 	return Rule{"RetryToFunc", caller(), func(s *ruleSet) *complaint {
 		s.retryFunc = f
 		if f == nil {
-			return &complaint{"has no function", "give one, or leave the rule out"}
+			return &complaint{"has no function", "pass one, or omit the rule"}
 		}
 		return nil
 	}}
 }
 
-// Floor is what the least wait before a plain native requeue grows to, from
-// 50 ms for the second return of a message on. It applies only where nothing else
-// keeps its attempts apart or ends them: without [MaxAttempts], without [Backoff]
-// and without a dead letter that takes every retry. The default is 1 s; 0 turns it
-// off, and a message that always fails then comes back as fast as its transport
-// can bring it.
+// Floor configures the minimum retry delay, which keeps a failing message from
+// being natively requeued in a tight loop. The delay starts at 50 ms for a
+// message's second redelivery and grows to longest. It applies only without
+// [MaxAttempts], [Backoff] or a [DeadLetterTo] that takes every failure. The
+// default is 1 s. Zero disables it, so messages are redelivered as fast as the
+// transport allows.
 func Floor(longest time.Duration) Rule {
 	return Rule{"Floor", caller(), func(s *ruleSet) *complaint {
 		if longest < 0 {
-			return &complaint{fmt.Sprintf("%v is no wait", longest), "use 0 to turn the floor off, or a wait above it"}
+			return &complaint{fmt.Sprintf("invalid delay %v", longest), "use a positive duration, or 0 to disable the minimum retry delay"}
 		}
 		s.floor, s.noFloor = longest, longest == 0
 		return nil
 	}}
 }
 
-// Timeout ends the context of the handler and its middleware d after the delivery,
-// or the batch, was handed to it. What the handler then returns still decides. The
-// default is no limit.
+// Timeout cancels the context of the handler and its middleware d after they
+// receive a message or batch. The handler's return value still determines the
+// outcome. By default there is no timeout.
 func Timeout(d time.Duration) Rule {
 	return Rule{"Timeout", caller(), func(s *ruleSet) *complaint {
 		if d <= 0 {
-			return &complaint{fmt.Sprintf("%v is no limit", d), "use a time above 0, or leave the rule out for no limit"}
+			return &complaint{fmt.Sprintf("invalid timeout %v", d), "use a positive duration, or omit the rule for no limit"}
 		}
 		s.timeout = d
 		return nil
 	}}
 }
 
-// OnPanic says what a panic of the handler counts as; errors that it returns have
-// [OnError]. The default is [AsRetry].
-// The panic is logged with its stack in any case.
+// OnPanic sets the outcome of a handler panic. The default is [AsRetry]. The panic
+// is always logged with its stack. For returned errors, see [OnError].
 func OnPanic(r Reaction) Rule {
 	return Rule{"OnPanic", caller(), func(s *ruleSet) *complaint {
 		s.panics = r
@@ -159,8 +157,8 @@ func OnPanic(r Reaction) Rule {
 	}}
 }
 
-// OnUndecodable says what a message that cannot be decoded counts as. The
-// default is [AsDrop]. It is logged in any case, and the handler does not run.
+// OnUndecodable sets the outcome for a message that cannot be decoded. The default
+// is [AsDrop]. The failure is always logged, and the handler is not called.
 func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *complaint {
 		s.undecodable = r
@@ -168,10 +166,10 @@ func OnUndecodable(r Reaction) Rule {
 	}}
 }
 
-// Forward publishes each message that the handler acked to d, and acks it once
-// that is confirmed; a publish that fails is a retry. The message leaves as it
-// was received, or with the payload given to [Message.Replace], without
-// x-ruststream-retry-count and x-longshore-* headers. With Forward the handler
+// Forward publishes each successfully handled message to d and acks it once the
+// publish is confirmed. If the publish fails, the message is retried. The message
+// is sent as received, minus the x-ruststream-retry-count and x-longshore-*
+// headers; use [Message.Replace] to change the payload. With Forward the handler
 // may be nil.
 func Forward(d core.Destination) Rule {
 	return Rule{"Forward", caller(), func(s *ruleSet) *complaint {
@@ -180,18 +178,18 @@ func Forward(d core.Destination) Rule {
 	}}
 }
 
-// nameless complains of a destination without a name.
+// nameless reports a destination without a name.
 func nameless(d core.Destination) *complaint {
 	if d.Name == "" {
-		return &complaint{"names no destination", "give the name to publish to, as in endpoint.To(\"name\")"}
+		return &complaint{"names no destination", "pass the name to publish to, as in endpoint.To(\"name\")"}
 	}
 	return nil
 }
 
-// unknownReaction complains of a number that is no reaction.
+// unknownReaction reports a number that is no reaction.
 func unknownReaction(r Reaction) *complaint {
 	if !r.valid() {
-		return &complaint{fmt.Sprintf("%d is no reaction", int64(r)), "use FailFast, AsAck, AsRetry, AsRetryAfter, AsDrop, AsDeadLetter or NeverRetry"}
+		return &complaint{fmt.Sprintf("unknown reaction %d", int64(r)), "use FailFast, AsAck, AsRetry, AsRetryAfter, AsDrop, AsDeadLetter or NeverRetry"}
 	}
 	return nil
 }

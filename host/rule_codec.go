@@ -8,21 +8,21 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// DefaultContentType says what is assumed of messages without a content-type
-// header; replies of [HandleReply] are written so and say so. The default is
-// JSON, of protobuf messages protobuf. It is nothing to handlers of []byte and
-// [core.Message].
+// DefaultContentType sets the content type assumed for messages without a
+// content-type header. [HandleReply] also encodes and labels replies with it. The
+// default is protobuf for protobuf messages and JSON otherwise. It has no effect on
+// []byte and [core.Message].
 func DefaultContentType(t string) Rule {
 	return Rule{"DefaultContentType", caller(), func(s *ruleSet) *complaint {
 		s.contentType = t
 		if baseType(t) == "" {
-			return &complaint{fmt.Sprintf("%q is no content type", t), "name one, such as application/json, or leave the rule out"}
+			return &complaint{fmt.Sprintf("invalid content type %q", t), "use a media type such as application/json, or omit the rule"}
 		}
 		return nil
 	}}
 }
 
-// assumes complains of a DefaultContentType for which there is no codec. ok says
+// assumes reports a DefaultContentType for which there is no codec. ok says
 // of a built-in format whether it can be the type's.
 func (c *calls) assumes(oks ...func(format) bool) []Finding {
 	t := c.rules.contentType
@@ -33,7 +33,7 @@ func (c *calls) assumes(oks ...func(format) bool) []Finding {
 		if !ok(formatOf(t)) {
 			return []Finding{{
 				Option: "DefaultContentType", Message: fmt.Sprintf("there is no codec for %q and the handler's type", t),
-				Fix: "add one by WithCodec, or name another content type", Places: places(c.rules.given["DefaultContentType"]),
+				Fix: "add one with WithCodec, or name another content type", Places: places(c.rules.given["DefaultContentType"]),
 			}}
 		}
 	}

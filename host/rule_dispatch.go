@@ -13,8 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// mostWorkers bounds Workers: more handlers at a time of one subscription than
-// this are a mistake in every service that was seen.
+// mostWorkers bounds Workers. A larger value is almost certainly a mistake.
 const mostWorkers = 10_000
 
 // headerKey is the header that ByKey reads.
@@ -33,25 +32,25 @@ type dispatch struct {
 // keyed reports whether there are keys.
 func (d *dispatch) keyed() bool { return d.key != nil || d.header != "" }
 
-// Workers handles up to n deliveries, or n batches, at a time. Without [ByKey]
-// they are begun in order and end in any. Workers are started on demand. The
-// default is 1.
+// Workers handles up to n deliveries or batches concurrently. Without [ByKey] they
+// start in order but may finish in any order. Workers are started on demand. The
+// default is 1 and the maximum is 10,000.
 func Workers(n int) Rule {
 	return Rule{"Workers", caller(), func(s *ruleSet) *complaint {
 		s.workers = n
 		if n < 1 || n > mostWorkers {
 			return &complaint{
-				fmt.Sprintf("%d is no number of workers", n), fmt.Sprintf("use 1 to %d, or leave the rule out for one", mostWorkers),
+				fmt.Sprintf("invalid number of workers %d", n), fmt.Sprintf("use 1 to %d, or omit the rule for one worker", mostWorkers),
 			}
 		}
 		return nil
 	}}
 }
 
-// ByKey handles deliveries that have the same key, the last value of their header
-// partition-key, one after the other in the order they came, while [Workers]
-// handle others; those without a key are handled as they come. A message that is
-// retried by a copy comes back behind the newer ones of its key.
+// ByKey handles messages with the same key one at a time, in arrival order, while
+// other [Workers] handle other keys. The key is the last value of the partition-key
+// header. Messages without a key are unordered. A message retried as a copy arrives
+// after newer messages with the same key.
 func ByKey() Rule {
 	return Rule{"ByKey", caller(), func(s *ruleSet) *complaint {
 		s.key, s.header = nil, headerKey
@@ -59,15 +58,14 @@ func ByKey() Rule {
 	}}
 }
 
-// ByKeyFunc is [ByKey] with the key that f gives; "" is none. f sees the message
-// as it was received and may not keep it. It runs once for each delivery, one
-// after the other as they are read, so it must not block: what it waits for holds
-// up the whole subscription. A panic in it, or runtime.Goexit, is one of the
-// handler, which does not run then.
+// ByKeyFunc is like [ByKey] but calls f for the key; "" means no key. f receives
+// the undecoded message and must not retain it. It is called once per delivery,
+// sequentially, so blocking in f stalls the whole subscription. A panic or
+// runtime.Goexit in f is treated as a handler panic, and the handler is not called.
 func ByKeyFunc(f func(m core.Message) string) Rule {
 	return Rule{"ByKeyFunc", caller(), func(s *ruleSet) *complaint {
 		if f == nil {
-			return &complaint{"has no function", "give one, or use ByKey"}
+			return &complaint{"has no function", "pass one, or use ByKey"}
 		}
 		s.header = ""
 		s.key = func(m *core.Message) (key string, err error) {
@@ -82,29 +80,28 @@ func ByKeyFunc(f func(m core.Message) string) Rule {
 	}}
 }
 
-// RateLimit begins at most perSecond deliveries a second on average, and burst of
-// them at once. Redeliveries count. What waits for its turn is unsettled with
-// the host, within the subscription's window. It is for the subscription alone;
-// package middleware has one that several can share.
+// RateLimit starts at most perSecond deliveries per second on average, in bursts of
+// up to burst. Redeliveries count. Waiting messages stay unsettled in the
+// subscription's [Window]. To share a limit between subscriptions, use package
+// middleware.
 func RateLimit(perSecond float64, burst int) Rule {
 	return Rule{"RateLimit", caller(), func(s *ruleSet) *complaint {
 		s.limit, s.burst = rate.Limit(perSecond), burst
 		return allOf(
-			unless(perSecond > 0 && !math.IsInf(perSecond, 0), fmt.Sprintf("%v a second is no rate", perSecond),
-				"use a number above 0, or leave the rule out for no limit"),
-			unless(burst > 0, fmt.Sprintf("a burst of %d lets nothing through", burst), "use a burst of 1 or more"),
+			unless(perSecond > 0 && !math.IsInf(perSecond, 0), fmt.Sprintf("invalid rate %v per second", perSecond),
+				"use a number above 0, or omit the rule for no limit"),
+			unless(burst > 0, fmt.Sprintf("invalid burst %d", burst), "use a burst of 1 or more"),
 		)
 	}}
 }
 
-// Circuit says when a subscription stops taking in deliveries because too many of
-// them fail, see [CircuitBreaker]. Zero fields are the defaults.
+// Circuit configures a [CircuitBreaker]. Zero fields select the defaults.
 type Circuit struct {
-	Share   float64       // of the last Of outcomes that must have failed to open it, above 0 and at most 1; default 0.5
-	Of      int           // how many outcomes are looked at; default 20
-	Pause   time.Duration // how long nothing is begun then; default 5 s
-	Longest time.Duration // what Pause grows to, doubled each time that a probe fails; default 1 min, or Pause where that is longer
-	Probes  int           // deliveries that must go well, one by one, before all are begun again; default 1
+	Share   float64       // fraction of failures that opens the circuit, in (0, 1]; default 0.5
+	Of      int           // number of recent outcomes considered; default 20
+	Pause   time.Duration // how long the circuit stays open; default 5 s
+	Longest time.Duration // limit for Pause, which doubles after a failed probe; default max(1 min, Pause)
+	Probes  int           // successful deliveries, one at a time, that close the circuit; default 1
 }
 
 // The defaults of Circuit.
@@ -116,12 +113,13 @@ const (
 	circuitProbes  = 1
 )
 
-// CircuitBreaker stops the intake of a subscription while too many of its
-// deliveries fail, so that messages stay where they are instead of using up their
-// attempts against something that is down. A failure is what ends in a retry: an
-// error, a panic, a publish that was not confirmed, and what the handler puts off;
-// not a drop, a dead letter, [NeverRetry] or a message that cannot be decoded. What
-// is delivered already waits unsettled.
+// CircuitBreaker pauses a subscription while too many deliveries fail, so that an
+// outage does not use up every message's attempts. Messages already received wait
+// unsettled.
+//
+// Anything that leads to a retry counts as a failure: an error, a panic, an
+// unconfirmed publish or a postponed message. Drops, dead letters, [NeverRetry] and
+// undecodable messages do not count.
 func CircuitBreaker(c Circuit) Rule {
 	return Rule{"CircuitBreaker", caller(), func(s *ruleSet) *complaint {
 		if c.Share == 0 {
@@ -141,12 +139,12 @@ func CircuitBreaker(c Circuit) Rule {
 		}
 		s.circuit = &settlement.Circuit{Share: c.Share, Of: c.Of, Pause: c.Pause, Longest: c.Longest, Probes: c.Probes}
 		return allOf(
-			unless(c.Share > 0 && c.Share <= 1, fmt.Sprintf("Share %v is no share", c.Share), "use a Share above 0 and at most 1"),
-			unless(c.Of > 0 && c.Of <= mostOutcomes, fmt.Sprintf("Of %d is no number of outcomes", c.Of), fmt.Sprintf("use 1 to %d for Of", mostOutcomes)),
-			unless(c.Pause > 0, fmt.Sprintf("Pause %v is no time", c.Pause), "use a Pause above 0"),
-			unless(c.Pause < 0 || c.Longest >= c.Pause, fmt.Sprintf("Longest %v is below Pause %v", c.Longest, c.Pause), "let Longest be as long at least"),
-			unless(c.Pause >= 0 || c.Longest >= 0, fmt.Sprintf("Longest %v is no time", c.Longest), "use a Longest above 0"),
-			unless(c.Probes > 0, fmt.Sprintf("Probes %d is no number of deliveries", c.Probes), "use 1 or more for Probes"),
+			unless(c.Share > 0 && c.Share <= 1, fmt.Sprintf("Share %v is out of range", c.Share), "use a Share above 0 and at most 1"),
+			unless(c.Of > 0 && c.Of <= mostOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", mostOutcomes)),
+			unless(c.Pause > 0, fmt.Sprintf("Pause %v is negative", c.Pause), "use a Pause above 0"),
+			unless(c.Pause < 0 || c.Longest >= c.Pause, fmt.Sprintf("Longest %v is below Pause %v", c.Longest, c.Pause), "set Longest to at least Pause"),
+			unless(c.Pause >= 0 || c.Longest >= 0, fmt.Sprintf("Longest %v is negative", c.Longest), "use a Longest above 0"),
+			unless(c.Probes > 0, fmt.Sprintf("Probes %d is negative", c.Probes), "use 1 or more for Probes"),
 		)
 	}}
 }
@@ -166,12 +164,12 @@ func (s *subscribed) idleKeys() []Finding {
 		f.Option = "ByKeyFunc"
 	}
 	f.Message = "has no effect: one worker handles all deliveries in order"
-	f.Fix = "add the rule Workers, or leave this one out"
+	f.Fix = "add Workers, or remove this rule"
 	f.Places = places(s.placeOf(f.Option))
 	return []Finding{f}
 }
 
-// pace returns what the engine asks before it begins a delivery, nil where
+// pace returns what the engine asks before it begins a delivery, nil if
 // nothing holds it up. Each run has a limiter of its own.
 func (s *subscribed) pace() func(now time.Time) time.Duration {
 	limited := s.rules().limiter()

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// ErrorMatch says which errors a rule [OnError] is about. Make one with [Is],
-// [As] or [When]; the zero value matches nothing and is refused.
+// ErrorMatch selects errors for [OnError]. Create one with [Is], [As] or [When].
+// Using the zero value is a startup error.
 type ErrorMatch struct {
 	words   string // for people
 	match   func(error) bool
@@ -23,13 +23,13 @@ type ErrorMatch struct {
 	wrong   *complaint
 }
 
-// Is matches what errors.Is finds to be one of errs.
+// Is matches any of errs, using errors.Is.
 func Is(errs ...error) ErrorMatch {
 	m := ErrorMatch{targets: slices.Clone(errs)}
 	words := make([]string, 0, len(errs))
 	for i, e := range errs {
 		if e == nil {
-			m.wrong = &complaint{fmt.Sprintf("number %d of Is is nil", i+1), "name the errors, such as sql.ErrNoRows"}
+			m.wrong = &complaint{fmt.Sprintf("argument %d of Is is nil", i+1), "name the errors, such as sql.ErrNoRows"}
 			return m
 		}
 		words = append(words, sound(e).Error())
@@ -44,7 +44,7 @@ func Is(errs ...error) ErrorMatch {
 	return m
 }
 
-// As matches what errors.As finds to be an E.
+// As matches errors of type E, using errors.As.
 func As[E error]() ErrorMatch {
 	t := reflect.TypeFor[E]()
 	m := ErrorMatch{as: t, words: "As(" + t.String() + ")"}
@@ -58,13 +58,13 @@ func As[E error]() ErrorMatch {
 	return m
 }
 
-// When matches the errors for which f returns true. f runs on the subscription's
-// workers, at the same time where it has several; a panic of f is one of the
-// handler.
+// When matches errors for which f returns true. f runs on the subscription's
+// workers, concurrently if there are several. A panic in f is treated as a handler
+// panic.
 func When(f func(error) bool) ErrorMatch {
 	m := ErrorMatch{words: "When(" + string(caller()) + ")", match: f}
 	if f == nil {
-		m.wrong = &complaint{"When has no function", "give one"}
+		m.wrong = &complaint{"When has no function", "pass one"}
 	}
 	return m
 }
@@ -76,16 +76,17 @@ type errorClass struct {
 	place    place
 }
 
-// OnError says what an error of the handler counts as. It may be given several
-// times; the first whose match fits decides, those of the registration before
-// those of [Endpoint.Defaults] and these before those of [WithDefaults]. An error
-// that none fits is a retry. What the handler says itself by [Retry],
-// [RetryAfter], [Snooze], [Drop], [DeadLetter] or [Leave] stands above it, and a
-// panic is told by [OnPanic]. The error is logged (L-ERR) in any case. The same
-// error of Is, or type of As, given twice is refused with both places.
+// OnError sets the outcome for handler errors that match m. It may be repeated, and
+// the first match wins. The handler's own rules are tried first, then
+// [Endpoint.Defaults], then [WithDefaults]. Unmatched errors are retried. The error
+// is always logged (L-ERR). Listing the same [Is] error or [As] type twice is a
+// startup error.
 //
-// With [AsAck] the message is skipped: what waits for the handler to succeed, as
-// a reply or [Forward], is not published.
+// OnError does not apply to [Retry], [RetryAfter], [Snooze], [Drop], [DeadLetter]
+// or [Leave], nor to panics (see [OnPanic]).
+//
+// [AsAck] skips the message: replies, [Forward] and other publishes that depend on
+// the handler's success are not sent.
 func OnError(m ErrorMatch, r Reaction) Rule {
 	at := caller()
 	return Rule{"OnError", at, func(s *ruleSet) *complaint {
@@ -93,14 +94,14 @@ func OnError(m ErrorMatch, r Reaction) Rule {
 		case m.wrong != nil:
 			return m.wrong
 		case m.match == nil:
-			return &complaint{"matches nothing", "give Is, As or When"}
+			return &complaint{"matches nothing", "use Is, As or When"}
 		}
 		s.errors = append(s.errors, errorClass{m, r, at})
 		return unknownReaction(r)
 	}}
 }
 
-// sameErrors complains of classes that were given together and name the same.
+// sameErrors reports classes that were given together and name the same.
 func sameErrors(classes []errorClass) []Finding {
 	var found []Finding
 	for i := range classes {
@@ -132,7 +133,7 @@ func (c *errorClass) same(other *errorClass) string {
 	return ""
 }
 
-// classified returns what an error counts as by the rules, false where none is
+// classified returns what an error counts as by the rules, false if none is
 // about it.
 func (s *ruleSet) classified(err error) (said settlement.Said, ok bool, panicked *PanicError) {
 	defer func() {

@@ -10,18 +10,18 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// Result is what became of a delivery.
+// Result is the final state of a delivery.
 type Result uint8
 
 // The results.
 const (
-	ResultAcked        = Result(settlement.ResultAcked)        // done
-	ResultRetried      = Result(settlement.ResultRetried)      // requeued, or a copy has left
-	ResultDropped      = Result(settlement.ResultDropped)      // gone for good, and no dead letter
-	ResultDeadLettered = Result(settlement.ResultDeadLettered) // a dead letter
-	ResultParked       = Result(settlement.ResultParked)       // kept by the journal, it could not be published
-	ResultReleased     = Result(settlement.ResultReleased)     // left to the source
-	ResultStale        = Result(settlement.ResultStale)        // the source had it back before its outcome arrived
+	ResultAcked        = Result(settlement.ResultAcked)        // acknowledged
+	ResultRetried      = Result(settlement.ResultRetried)      // requeued or republished
+	ResultDropped      = Result(settlement.ResultDropped)      // discarded without a dead letter
+	ResultDeadLettered = Result(settlement.ResultDeadLettered) // published as a dead letter
+	ResultParked       = Result(settlement.ResultParked)       // could not be published; saved in the journal
+	ResultReleased     = Result(settlement.ResultReleased)     // left unsettled with the transport
+	ResultStale        = Result(settlement.ResultStale)        // reclaimed by the transport before it was settled
 )
 
 // resultWords are the texts of the results.
@@ -30,7 +30,7 @@ var resultWords = [...]string{
 	ResultParked: "parked", ResultReleased: "released", ResultStale: "stale",
 }
 
-// String returns the result as a word.
+// String returns the result's name.
 func (r Result) String() string {
 	if int(r) < len(resultWords) {
 		return resultWords[r]
@@ -38,53 +38,52 @@ func (r Result) String() string {
 	return "unknown"
 }
 
-// Settled is a delivery whose settlement is over: its outcome was carried out, or
-// what stands in its place was done.
+// Settled describes a delivery whose outcome, or a fallback for it, has been
+// carried out.
 type Settled struct {
 	Endpoint     string
 	Subscription string
-	Message      core.Message  // a copy of its own, as it was received
-	Attempt      uint64        // 1 = the first, 0 = unknown
-	Outcome      core.Outcome  // what the handler said, and how it came about
-	Err          error         // the cause; nil = none
-	Result       Result        // what became of it
+	Message      core.Message  // a copy of the message as received; safe to retain
+	Attempt      uint64        // 1 for the first attempt, 0 if unknown
+	Outcome      core.Outcome  // the handler's outcome and its cause
+	Err          error         // the underlying error, if any
+	Result       Result        // what happened to the delivery
 	Took         time.Duration // from its arrival at the host to the end of its settlement
 }
 
-// Failure is a message that was given up.
+// Failure describes a message that failed permanently.
 type Failure struct {
 	Settled
-	DeadLetter core.Destination // where it went; zero = it is no dead letter
-	Lost       bool             // nobody has it any more, against its policy; an error was logged
+	DeadLetter core.Destination // zero if the message was not dead-lettered
+	Lost       bool             // the message was lost, contrary to the policy; an error was logged
 }
 
-// AfterSettle calls f after each settlement of the subscription's deliveries,
-// whether or not its source took it; not for those that were left unsettled
-// ([Leave], [FailFast], what a stop cuts off before it was handled). It runs on
-// one goroutine of the subscription's, one call after the other, in the order in
-// which settlements end. While 1024 calls wait the subscription begins nothing
-// more. A stop waits for them as long as its drain limit allows, and ends ctx
-// then. A panic in f, or runtime.Goexit, is logged and ends that call alone.
-// Each message is copied for f.
+// AfterSettle calls f after each delivery is settled, whether or not the transport
+// accepted the verdict. It skips deliveries left unsettled by [Leave] or
+// [FailFast], or released unhandled at shutdown. Each message is copied for f.
+//
+// Calls run one at a time on a separate goroutine per subscription, in the order
+// settlements finish. Dispatch pauses while 1024 calls are queued. Shutdown waits
+// for the calls until the drain limit and then cancels ctx. A panic or
+// runtime.Goexit in f is logged and affects only that call.
 func AfterSettle(f func(ctx context.Context, s Settled)) Rule {
 	return Rule{"AfterSettle", caller(), func(s *ruleSet) *complaint {
 		s.afterSettle = f
 		if f == nil {
-			return &complaint{"has no function", "give one, or leave the rule out"}
+			return &complaint{"has no function", "pass one, or omit the rule"}
 		}
 		return nil
 	}}
 }
 
-// OnFinalFailure calls f once for each message that is given up: it became a dead
-// letter, was dropped or rejected, was refused for its attempts without another
-// run, or is lost. When and where it runs is as [AfterSettle] says, which comes
-// first where both are given.
+// OnFinalFailure calls f once for each message that is dead-lettered, dropped,
+// rejected or lost, including messages that arrive over their attempt limit. f runs
+// under the same conditions as [AfterSettle], and after it if both are set.
 func OnFinalFailure(f func(ctx context.Context, x Failure)) Rule {
 	return Rule{"OnFinalFailure", caller(), func(s *ruleSet) *complaint {
 		s.finalFailure = f
 		if f == nil {
-			return &complaint{"has no function", "give one, or leave the rule out"}
+			return &complaint{"has no function", "pass one, or omit the rule"}
 		}
 		return nil
 	}}

@@ -12,12 +12,13 @@ var contradictions = [...]struct{ a, b, fix string }{
 // of replacing it. Such a rule's set appends to what is there.
 func adds(name string) bool { return name == "OnError" || name == "Middleware" }
 
-// WithDefaults gives rules that hold for every subscription of the host, unless
-// [Endpoint.Defaults] or its own registration says otherwise: a rule of the same
-// name, or one that contradicts it, takes its place. [OnError] and [Middleware]
-// add up instead: the host's middleware is outermost, the registration's error
-// matches are asked first. [NoDefaults] leaves them out. A rule that is nothing to
-// a kind of handler, as [ReplyTo] to [Handle], is not used there.
+// WithDefaults sets default rules for every subscription of the host. The same rule
+// or a conflicting one in [Endpoint.Defaults] or on a handler overrides a default,
+// and [NoDefaults] disables them all. Defaults that do not apply to a kind of
+// handler, such as [ReplyTo] with [Handle], are ignored there.
+//
+// [OnError] and [Middleware] accumulate instead. The host's middleware is
+// outermost, and the handler's error matches are tried first.
 func WithDefaults(rules ...Rule) Option {
 	return Option{"WithDefaults", caller(), false, func(o *options) *complaint {
 		o.defaults = rules
@@ -25,24 +26,24 @@ func WithDefaults(rules ...Rule) Option {
 	}}
 }
 
-// Defaults gives rules that hold for every subscription of the endpoint, those
-// that are declared already included, as [WithDefaults] does for the host: they
-// stand above the host's and below a registration's own. What is given by several
-// calls counts as given together. It panics after Run was called.
+// Defaults sets default rules for every subscription of the endpoint, including
+// those already declared. They override [WithDefaults] and are overridden by a
+// handler's own rules. Repeated calls add to the same list. Defaults panics if Run
+// has been called.
 func (e *Endpoint) Defaults(rules ...Rule) {
 	e.made("Endpoint.Defaults")
 	e.defaults = append(e.defaults, rules...)
 }
 
-// NoDefaults leaves the rules of [WithDefaults] and [Endpoint.Defaults] out of a
-// registration; as a rule of Endpoint.Defaults it leaves out the host's.
+// NoDefaults makes a handler ignore [WithDefaults] and [Endpoint.Defaults]. Passed
+// to Endpoint.Defaults, it makes the endpoint ignore WithDefaults.
 func NoDefaults() Rule {
 	return Rule{"NoDefaults", caller(), func(*ruleSet) *complaint { return nil }}
 }
 
-// resolve applies a registration's own rules on top of defaults, the outermost
-// first, and says what is wrong with its own. fits says of a default whether it
-// is anything to the kind of handler; nil = all are.
+// resolve applies a handler's rules on top of defaults, outermost first, and
+// validates the handler's rules. If fits is not nil, it selects the defaults that
+// apply.
 func resolve(own []Rule, fits func(Rule) bool, defaults ...[]Rule) (ruleSet, []Finding) {
 	set := ruleSet{
 		panics: AsRetry, undecodable: AsDrop, snoozes: defaultSnoozes, snoozedIn: defaultSnoozedIn,
@@ -121,9 +122,8 @@ func (s *ruleSet) level(rules []Rule, use func(Rule) bool) []Finding {
 	return found
 }
 
-// declare puts the defaults under every registration's rules, once after the last
-// thing that was registered, and returns what is wrong with them: a run that
-// serves reads these rules.
+// declare merges the defaults into every handler's rules and validates them. It
+// recomputes only after a new registration, because a running host reads the rules.
 func (h *Host) declare() []Finding {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -135,7 +135,7 @@ func (h *Host) declare() []Finding {
 	for _, r := range h.options.defaults {
 		if r.set != nil && r.name == "NoDefaults" {
 			found = append(found, Finding{
-				Option: r.name, Message: "there are no defaults above the host's", Fix: "leave it out", Places: places(r.place),
+				Option: r.name, Message: "has no effect in WithDefaults", Fix: "remove it", Places: places(r.place),
 			})
 		}
 	}

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Backoff turns a plain retry into a retry later, by the schedule s: after an
-// error, after a panic and after [Retry], but not after [RetryAfter], which says
-// its own time. Where neither the source nor a copy can wait as long as the
-// longest delay, it is refused at start. The default is to retry at once.
+// Backoff delays retries according to s. It applies to errors, panics and [Retry],
+// but not to [RetryAfter]. Startup fails if neither a native requeue nor a retry
+// copy can provide the longest delay. By default retries are immediate, subject to
+// [Floor].
 func Backoff(s Schedule) Rule {
 	return Rule{"Backoff", caller(), func(set *ruleSet) *complaint {
 		c := s.wrong()
@@ -21,24 +21,22 @@ func Backoff(s Schedule) Rule {
 	}}
 }
 
-// MaxElapsed bounds the time in which a message is tried, beside the number of
-// its attempts: a failure at d after its first one, or later, is treated as one
-// at the cap of [MaxAttempts], whether or not that is given. It becomes a dead
-// letter where one is declared and is rejected otherwise. An attempt that has
-// begun, and a wait for the next one, are not cut short. With it, [DeadLetterTo]
-// alone no longer takes every retry. The default is no limit.
+// MaxElapsed limits how long a message is retried. A failure d or more after the
+// first failure is final: the message goes to [DeadLetterTo] if that is set and is
+// rejected otherwise. It works with or without [MaxAttempts], and does not
+// interrupt a running attempt or a retry delay. By default there is no time limit.
 //
-// Copies carry the time of the first failure in the header
-// x-longshore-first-failure. Where the source counts deliveries and brings them
-// back itself, the host remembers it for the last 4,096 failing messages of the
-// subscription, by the identity that the transport gives them; beyond that, and
-// after a restart of the host, a message's time begins anew. Without an identity
-// d is not kept, and that is logged once (L-CHECK).
+// Retry copies record the time of the first failure in the
+// x-longshore-first-failure header. If the transport counts and redelivers messages
+// itself, the host remembers that time for the subscription's last 4,096 failing
+// messages, keyed by the transport's message identity. The clock restarts for older
+// messages and after a host restart. If the transport provides no identity, the
+// limit is not enforced and this is logged once (L-CHECK).
 func MaxElapsed(d time.Duration) Rule {
 	return Rule{"MaxElapsed", caller(), func(s *ruleSet) *complaint {
 		s.maxElapsed = d
 		if d <= 0 {
-			return &complaint{fmt.Sprintf("%v is no time to try in", d), "use a time above 0, or leave the rule out for no limit"}
+			return &complaint{fmt.Sprintf("invalid duration %v", d), "use a positive duration, or omit the rule for no limit"}
 		}
 		return nil
 	}}
@@ -50,15 +48,15 @@ const (
 	defaultSnoozedIn = time.Hour // longer than that, a copy that waits costs less than a delivery that is held
 )
 
-// SnoozeLimit bounds what [Snooze] may do with one delivery: n times, and total
-// from the first one on. A Snooze beyond either is a [RetryAfter]. The defaults
-// are 100 and 1 h; n = 0 makes every Snooze one.
+// SnoozeLimit allows a delivery to be snoozed at most n times, and for at most
+// total from the first snooze. Beyond either limit [Snooze] behaves like
+// [RetryAfter], as it always does if n is 0. The defaults are 100 and 1 h.
 func SnoozeLimit(n int, total time.Duration) Rule {
 	return Rule{"SnoozeLimit", caller(), func(s *ruleSet) *complaint {
 		s.snoozes, s.snoozedIn = n, total
 		return allOf(
-			unless(n >= 0, fmt.Sprintf("%d is no number of times", n), "use 0 for no Snooze at all, or more"),
-			unless(n == 0 || total > 0, fmt.Sprintf("%v is no time", total), "use a time above 0"),
+			unless(n >= 0, fmt.Sprintf("invalid count %d", n), "use a positive count, or 0 to disable Snooze"),
+			unless(n == 0 || total > 0, fmt.Sprintf("invalid duration %v", total), "use a positive duration"),
 		)
 	}}
 }

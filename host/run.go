@@ -50,9 +50,8 @@ const discardLimit = 10 * time.Second
 // pause that people see.
 const quietPoll = 20 * time.Millisecond
 
-// regainedWait is how long a source that had caught up may take to deliver what
-// has come to it while it had no credit. It does not say anew that it has caught
-// up where there is nothing.
+// regainedWait is how long a caught-up source gets to deliver messages that arrived
+// while it had no credit. If there are none, it does not report catching up again.
 const regainedWait = time.Second
 
 func newRun(h *Host) *run {
@@ -67,13 +66,17 @@ func newRun(h *Host) *run {
 }
 
 // errRanBefore is what a second Run returns.
-var errRanBefore = errors.New("run host: it ran before; make a new one")
+var errRanBefore = errors.New("run host: Run was already called; create a new host")
 
-// Run starts the host and works until ctx ends, an endpoint is lost, a handler
-// fails under [FailFast], or all sources have ended. It then stops as the drain
-// limit allows and returns nil, or what went wrong: a [*StartError] when nothing
-// was started, an [*EndpointError], a [*HandlerError], and an [*AbandonedError]
-// when the stop cut work off. Several are joined. Run is called once.
+// Run starts the host and handles messages until ctx is done, an endpoint fails
+// permanently, a handler fails under [FailFast], or all subscriptions have ended.
+// It then shuts down gracefully; see [WithDrainLimit]. Run may be called only once.
+//
+// Run returns nil after a clean shutdown. Otherwise it returns one or more of these
+// errors, joined:
+//   - [*StartError] if the host did not start
+//   - [*EndpointError] or [*HandlerError] if a failure caused the shutdown
+//   - [*AbandonedError] if shutdown left work unfinished
 func (h *Host) Run(ctx context.Context) error {
 	h.made("Run")
 	h.mu.Lock()
@@ -98,7 +101,7 @@ func (h *Host) Run(ctx context.Context) error {
 	return err
 }
 
-// tellKit tells a kit for tests, where ctx is its, what the endpoints run on.
+// tellKit passes the in-process transports to hosttest, if it supplied ctx.
 func (h *Host) tellKit(ctx context.Context) {
 	told := kit.Asked(ctx)
 	if told == nil {
@@ -125,7 +128,7 @@ func (h *Host) untilAbort(ctx context.Context) (context.Context, context.CancelF
 	}
 }
 
-// outbox returns the outbox of an endpoint, nil where there is none.
+// outbox returns the outbox of an endpoint, nil if there is none.
 func (r *run) outbox(name string) *settlement.Outbox {
 	if a := r.byName[name]; a != nil {
 		return a.outbox
@@ -133,7 +136,7 @@ func (r *run) outbox(name string) *settlement.Outbox {
 	return nil
 }
 
-// stopping reports whether a stop has begun.
+// stopping reports whether shutdown has begun.
 func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
 // ready reports whether everything serves.
@@ -211,8 +214,8 @@ type progress uint8
 
 const (
 	sourcesOpen     progress = iota // there is more to come
-	sourcesQuieting                 // all have ended or caught up, something is under way
-	sourcesDone                     // and nothing is under way
+	sourcesQuieting                 // all have ended or caught up, something is in flight
+	sourcesDone                     // and nothing is in flight
 )
 
 // progress looks whether the host has nothing left to do.
@@ -237,7 +240,7 @@ func (r *run) progress(ctx context.Context) progress {
 	return sourcesDone
 }
 
-// look looks once.
+// look takes one snapshot of the sources' progress.
 func (r *run) look() progress {
 	busy := r.waiting.Len() > 0
 	for _, s := range r.subs {
@@ -266,8 +269,8 @@ func (r *run) received() uint64 {
 	return n
 }
 
-// lookAtEnds deals with subscriptions that ended with an error: what may pass is
-// opened again, anything else ends the endpoint.
+// lookAtEnds reopens subscriptions after transient errors and gives up after
+// permanent ones.
 func (r *run) lookAtEnds() {
 	for _, s := range r.subs {
 		state := s.lane.State()
@@ -275,7 +278,7 @@ func (r *run) lookAtEnds() {
 			continue
 		}
 		if state.Fault.Transient {
-			s.on.log.Warn("subscription ended, opening it again", "subscription", s.sub.name,
+			s.on.log.Warn("subscription failed; reopening it", "subscription", s.sub.name,
 				"code", core.LogStream.String(), "error", state.Fault)
 			r.goroutines.Go(s.keepReopening)
 			continue

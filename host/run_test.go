@@ -70,10 +70,10 @@ func TestHandlersSettle(t *testing.T) {
 		t.Fatalf("dead letters: %v", dead)
 	}
 	if got := header(dead[0], "x-longshore-reason"); got != "poison" {
-		t.Errorf("the dead letter's reason is %q (D6, D7)", got)
+		t.Errorf("the dead letter's reason is %q", got)
 	}
 	if lines := s.log.lines("code=L-ERR"); len(lines) != 3 {
-		t.Errorf("got %d lines about errors, want 3 (D6): %v", len(lines), lines)
+		t.Errorf("got %d lines about errors, want 3: %v", len(lines), lines)
 	}
 	if lines := s.log.lines("code=L-PAN", "boom"); len(lines) != 1 {
 		t.Errorf("got %v, want the panic logged", lines)
@@ -170,7 +170,7 @@ func TestForward(t *testing.T) {
 }
 
 func TestBackoffDelaysPlainRetries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // S-GEN-99, E-06
+	synctest.Test(t, func(t *testing.T) { // S-GEN-99
 		q := newQueues()
 		q.put("orders", "one")
 		s := newService()
@@ -256,9 +256,9 @@ func TestFailFastStopsTheService(t *testing.T) {
 		payload string
 		rules   []host.Rule
 	}{
-		"a panic (S-GEN-45)":        {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast)}},
-		"undecodable (S-GEN-51)":    {`{`, []host.Rule{host.OnUndecodable(host.FailFast)}},
-		"a panic under a cap (D27)": {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast), host.MaxAttempts(1)}},
+		"a panic (S-GEN-45)":     {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast)}},
+		"undecodable (S-GEN-51)": {`{`, []host.Rule{host.OnUndecodable(host.FailFast)}},
+		"a panic under a cap":    {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast), host.MaxAttempts(1)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := newQueues()
@@ -277,7 +277,7 @@ func TestFailFastStopsTheService(t *testing.T) {
 				t.Errorf("what was thrown is not behind %v", err)
 			}
 			if left := q.left("orders"); len(left) != 1 {
-				t.Errorf("the queue has %v left, want the delivery unsettled (D10)", left)
+				t.Errorf("the queue has %v left, want the delivery unsettled", left)
 			}
 			if lines := s.log.lines("code=L-FF"); len(lines) != 1 {
 				t.Errorf("got %v, want one line", lines)
@@ -363,7 +363,7 @@ func TestHostWithoutSubscriptionsStays(t *testing.T) {
 	q := newQueues()
 	s := newService()
 	p := host.To[parcel](s.Host, attach(s.Host, "out", q).To("orders"))
-	if _, err := p.Publish(t.Context(), parcel{7}); !errors.Is(err, host.ErrEndpointDown) || !strings.Contains(err.Error(), "while Run runs") {
+	if _, err := p.Publish(t.Context(), parcel{7}); !errors.Is(err, host.ErrEndpointDown) || !strings.Contains(err.Error(), "call Run before publishing") {
 		t.Errorf("before Run: got %v, want ErrEndpointDown", err)
 	}
 	s.serve(t)
@@ -421,7 +421,7 @@ func testPublishErrors(t *testing.T) {
 		t.Errorf("unread: got %v, %v", r, err)
 	}
 	_, err := p.Publish(t.Context(), []byte("x"), host.WithDelay(time.Second))
-	if err == nil || !strings.Contains(err.Error(), "cannot delay; leave WithDelay out") {
+	if err == nil || !strings.Contains(err.Error(), "cannot delay messages; remove WithDelay") {
 		t.Errorf("a delay at a destination that has none: got %v", err)
 	}
 	s.Crash("out")

@@ -18,7 +18,7 @@ type handling interface {
 	serve(s *subscribed)
 	handle(ctx context.Context, d *settlement.Delivery) settlement.Said
 	exited(ctx context.Context, d *settlement.Delivery) settlement.Said
-	// batch is nil where deliveries are handled one by one.
+	// batch is nil if deliveries are handled one by one.
 	batch() *settlement.Batch
 }
 
@@ -121,8 +121,8 @@ func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (said se
 	return said
 }
 
-// done ends a message, to be used again unless the user's code may have kept what
-// would do something with it then.
+// done returns m to the pool, unless middleware or PublishWith may still refer to
+// it.
 func (r *runner[T]) done(m *Message[T]) {
 	var zero T
 	m.Value = zero

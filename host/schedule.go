@@ -4,15 +4,17 @@ package host
 
 import (
 	"fmt"
-	"math/rand/v2"
+	"math"
 	"slices"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
-// Schedule says how long a message waits before each further attempt, see
-// [Backoff]. Make one with [Constant], [Linear], [Exponential] or [Delays]; the
-// zero value has no delays and is refused. It is a value and safe for concurrent
-// use.
+// Schedule is a sequence of retry delays for [Backoff]. Create one with [Constant],
+// [Linear], [Exponential] or [Delays]; using the zero value is a startup error.
+// Delays use full jitter unless changed with [Schedule.Jitter]. A Schedule is
+// immutable and safe for concurrent use.
 type Schedule struct {
 	kind    scheduleKind
 	first   time.Duration
@@ -32,27 +34,28 @@ const (
 	scheduleListed
 )
 
-// Constant waits d before every further attempt. d is above 0.
+// Constant returns a schedule whose delay is always d, which must be positive.
 func Constant(d time.Duration) Schedule {
 	return Schedule{kind: scheduleConstant, first: d, longest: d}
 }
 
-// Linear waits first after the first attempt and first longer after each further
-// one, at most longest: 1 s, 2 s, 3 s. first is above 0 and not above longest.
+// Linear returns a schedule whose delay starts at first and grows by first after
+// each attempt, up to longest: 1 s, 2 s, 3 s. first must be positive and at most
+// longest.
 func Linear(first, longest time.Duration) Schedule {
 	return Schedule{kind: scheduleLinear, first: first, longest: longest}
 }
 
-// Exponential waits first after the first attempt and twice as long after each
-// further one, at most longest: 1 s, 2 s, 4 s. first is above 0 and not above
+// Exponential returns a schedule whose delay starts at first and doubles after each
+// attempt, up to longest: 1 s, 2 s, 4 s. first must be positive and at most
 // longest.
 func Exponential(first, longest time.Duration) Schedule {
 	return Schedule{kind: scheduleExponential, first: first, longest: longest}
 }
 
-// Delays waits as listed: the first after the first attempt, the second after
-// the second; the last one is repeated. None is below 0, where 0 is at once, and
-// one at least is above it.
+// Delays returns a schedule that uses the given delays in order and then repeats
+// the last. Zero means an immediate retry. No delay may be negative, and at least
+// one must be positive.
 func Delays(d ...time.Duration) Schedule {
 	s := Schedule{kind: scheduleListed, listed: slices.Clone(d)}
 	if len(d) > 0 {
@@ -61,11 +64,10 @@ func Delays(d ...time.Duration) Schedule {
 	return s
 }
 
-// Jitter returns the schedule with another jitter, which pulls apart messages
-// that failed together: a wait is drawn evenly from the upper share of its
-// delay, so that none is longer than the schedule says. 1, the default, draws
-// from the whole of it, 0.2 from its last fifth, and 0 waits exactly as long.
-// share is from 0 to 1.
+// Jitter returns a copy of s that shortens each delay by a uniformly random
+// fraction of at most share, so that messages that failed together do not retry
+// together. share ranges from 0 (exact delays) to 1 (full jitter, the default).
+// With 0.2, a 10 s delay lasts 8 to 10 s.
 func (s Schedule) Jitter(share float64) Schedule {
 	s.steady = 1 - share
 	return s
@@ -85,14 +87,7 @@ func (s *Schedule) delay(attempt uint64) time.Duration {
 		}
 		return time.Duration(n) * s.first
 	case scheduleExponential:
-		d := s.first
-		for ; n > 1; n-- {
-			if d > s.longest/2 {
-				return s.longest
-			}
-			d *= 2
-		}
-		return d
+		return backoff.Delay(s.first, s.longest, int(min(n-1, math.MaxInt32)))
 	case scheduleListed:
 		return s.listed[min(n, uint64(len(s.listed)))-1]
 	default:
@@ -102,34 +97,33 @@ func (s *Schedule) delay(attempt uint64) time.Duration {
 
 // draw returns the wait after an attempt. It is above 0 where the delay is.
 func (s *Schedule) draw(attempt uint64) time.Duration {
-	d := s.delay(attempt)
-	return d - min(time.Duration((1-s.steady)*rand.Float64()*float64(d)), max(d-1, 0))
+	return backoff.Jitter(s.delay(attempt), 1-s.steady)
 }
 
-// wrong complains of a schedule that makes no sense.
+// wrong reports a schedule that makes no sense.
 func (s *Schedule) wrong() *complaint {
 	return allOf(s.wrongDelays(), unless(s.kind == scheduleNone || s.steady >= 0 && s.steady <= 1,
-		fmt.Sprintf("its jitter %v is no share", 1-s.steady), "use 0 for no jitter, up to 1 for the whole delay"))
+		fmt.Sprintf("jitter %v is out of range", 1-s.steady), "use 0 for no jitter, up to 1 for the whole delay"))
 }
 
 func (s *Schedule) wrongDelays() *complaint {
 	switch {
 	case s.kind == scheduleNone:
-		return &complaint{"has no delays", "give Constant, Linear, Exponential or Delays"}
+		return &complaint{"has no delays", "use Constant, Linear, Exponential or Delays"}
 	case s.kind == scheduleListed && len(s.listed) == 0:
-		return &complaint{"lists no delays", "give Delays one delay or more"}
+		return &complaint{"lists no delays", "pass at least one delay to Delays"}
 	case s.kind == scheduleListed && slices.Min(s.listed) < 0:
 		return &complaint{
-			fmt.Sprintf("%v is no delay", slices.Min(s.listed)), "use 0 for at once, or a delay above it",
+			fmt.Sprintf("invalid delay %v", slices.Min(s.listed)), "use a positive delay, or 0 to retry immediately",
 		}
 	case s.kind == scheduleListed && s.longest == 0:
-		return &complaint{"lists no delay above 0", "give one above 0, or leave the rule out for retries at once"}
+		return &complaint{"lists no delay above 0", "add a positive delay, or omit the rule to retry immediately"}
 	case s.kind == scheduleConstant && s.longest <= 0:
-		return &complaint{fmt.Sprintf("%v is no delay", s.longest), "use a delay above 0"}
+		return &complaint{fmt.Sprintf("invalid delay %v", s.longest), "use a delay above 0"}
 	case s.kind != scheduleListed && (s.first <= 0 || s.longest < s.first):
 		return &complaint{
-			fmt.Sprintf("from %v to %v is no range of delays", s.first, s.longest),
-			"the first delay must be above 0 and the longest not below it",
+			fmt.Sprintf("invalid delay range %v to %v", s.first, s.longest),
+			"use a positive first delay that does not exceed the longest",
 		}
 	}
 	return nil

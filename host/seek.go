@@ -13,52 +13,51 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// ErrNoSeek says that a transport cannot move its subscriptions: nothing was
-// asked of it.
-var ErrNoSeek = errors.New("the transport cannot move a subscription; its options say where one begins")
+// ErrNoSeek means the transport does not support seeking. No request was sent to
+// it.
+var ErrNoSeek = errors.New("the transport does not support seeking; set the start position in the subscription's options")
 
-// ErrSubscriptionEnded says that a subscription has come to its end, so that
-// nothing is read any more. One that has caught up has not.
-var ErrSubscriptionEnded = errors.New("the subscription has come to its end; run the host anew to read it again")
+// ErrSubscriptionEnded means the subscription has reached its end and delivers no
+// more messages. A subscription that has only caught up has not ended.
+var ErrSubscriptionEnded = errors.New("the subscription has ended; start a new host to read it again")
 
 // maxPosition is the most bytes of a position, as deliveries of the protocol have
 // them.
 const maxPosition = 512 << 10
 
-// Position is a place in what a subscription reads, for [Subscription.Seek]. The
-// zero value is none.
+// Position is a target for [Subscription.Seek]. The zero value is invalid.
 type Position struct {
 	kind  transportpb.PositionKind
 	time  time.Time
 	value []byte
 }
 
-// Earliest is the first message that the source has.
+// Earliest returns the position of the oldest available message.
 func Earliest() Position {
 	return Position{kind: transportpb.PositionKind_POSITION_KIND_BEGINNING}
 }
 
-// Latest is behind the last message that the source has: what is published from
-// now on.
+// Latest returns the position after the newest message, so that only messages
+// published from now on are delivered.
 func Latest() Position {
 	return Position{kind: transportpb.PositionKind_POSITION_KIND_END}
 }
 
-// PublishedAfter is the first message that was published after t, by the clock
-// and to the precision of the transport; some take one of the time t itself as
-// well. t lies between 1970 and 2262.
+// PublishedAfter returns the position of the first message published after t, using
+// the transport's clock and precision. Some transports include messages published
+// exactly at t. t must be between the years 1970 and 2262.
 func PublishedAfter(t time.Time) Position {
 	return Position{kind: transportpb.PositionKind_POSITION_KIND_TIME, time: t}
 }
 
-// AtPosition is the message that has the position: what [Message.Position] or
-// [Receipt].Position gave on the same endpoint, or what else the transport's guide
-// says that it takes. The bytes are copied.
+// AtPosition returns the position of a specific message. position comes from
+// [Message.Position] or a [Receipt] on the same endpoint, or has a format described
+// in the transport's documentation. The bytes are copied.
 func AtPosition(position []byte) Position {
 	return Position{kind: transportpb.PositionKind_POSITION_KIND_EXACT, value: cloneBytes(position)}
 }
 
-// String shows the position to people.
+// String returns a readable description of the position.
 func (p Position) String() string {
 	switch p.kind {
 	case transportpb.PositionKind_POSITION_KIND_BEGINNING:
@@ -66,7 +65,7 @@ func (p Position) String() string {
 	case transportpb.PositionKind_POSITION_KIND_END:
 		return "the latest message"
 	case transportpb.PositionKind_POSITION_KIND_TIME:
-		return "what was published after " + p.time.Format(time.RFC3339Nano)
+		return "the first message published after " + p.time.Format(time.RFC3339Nano)
 	case transportpb.PositionKind_POSITION_KIND_EXACT:
 		return "position " + settlement.Printable(string(p.value[:min(len(p.value), shownPosition)]))
 	default:
@@ -85,16 +84,16 @@ func (p Position) request() (*transportpb.Seek, *core.Fault) {
 	}
 	switch p.kind {
 	case transportpb.PositionKind_POSITION_KIND_UNSPECIFIED:
-		return wrong("the position is none; use Earliest, Latest, PublishedAfter or AtPosition")
+		return wrong("the position is not set; use Earliest, Latest, PublishedAfter or AtPosition")
 	case transportpb.PositionKind_POSITION_KIND_TIME:
 		to.Time = p.time.UnixNano()
 		if p.time.Unix() < 0 || !time.Unix(0, to.Time).Equal(p.time) {
-			return wrong("%s lies outside of 1970 to 2262", p.time.Format(time.RFC3339Nano))
+			return wrong("%s is outside the years 1970 to 2262", p.time.Format(time.RFC3339Nano))
 		}
 	case transportpb.PositionKind_POSITION_KIND_EXACT:
 		switch n := len(p.value); {
 		case n == 0:
-			return wrong("the position is empty: the transport gives its messages none")
+			return wrong("the position is empty: the transport does not report message positions")
 		case n > maxPosition:
 			return wrong("the position has %d bytes: the limit is %d", n, maxPosition)
 		}
@@ -102,12 +101,12 @@ func (p Position) request() (*transportpb.Seek, *core.Fault) {
 	return to, nil
 }
 
-// SeekError says why a subscription was not moved.
+// SeekError reports why [Subscription.Seek] failed.
 type SeekError struct {
 	Endpoint     string
 	Subscription string
 	To           Position
-	MaybeMoved   bool // the position may have changed all the same
+	MaybeMoved   bool // the position may have changed despite the error
 	Err          error
 }
 
@@ -123,31 +122,31 @@ func (e *SeekError) Error() string {
 // Unwrap returns the reason.
 func (e *SeekError) Unwrap() error { return e.Err }
 
-// Seek moves the subscription and returns once it has: what is delivered from
-// then on stems from the new position. Deliveries of before are void. What no
-// handler has begun is dropped, what a handler has goes on, and whatever it says
-// is no verdict any more: an ack takes nothing away of what is to come again, and
-// a retry leaves a copy only where nobody can say that the message comes again.
-// Copies and dead letters that were under way or wait for their time leave all the
-// same. While Seek waits the subscription begins nothing.
+// Seek moves the subscription to a new position and waits until it has moved. No
+// messages are dispatched in the meantime.
 //
-// Where several processes or hosts share the subscription it is moved for all of
-// them. What the position means, and what is read again of it, is the
-// transport's: see its guide. A plugin that is started again goes on where the
-// source has the subscription, which is the new position only where the source
-// keeps one.
+// Earlier deliveries become invalid. Those not yet dispatched are discarded.
+// Running handlers continue, but their verdicts are ignored: an ack does not
+// prevent a replay, and a retry publishes a copy only if redelivery is uncertain.
+// Copies and dead letters that are already in flight or scheduled are still
+// published.
 //
-// Seek may be called from any goroutine, a handler of the subscription as well,
-// and while it is paused. Seeks of a subscription are carried out one after the
-// other. Without a deadline it waits for as long as the transport takes, up to a
-// minute; ctx ends the wait, not what was asked for.
+// A subscription shared by several hosts or processes moves for all of them. See
+// the transport's documentation for what a position means and which messages are
+// replayed. The new position survives a plugin restart only if the transport stores
+// positions.
 //
-// Errors are a [*SeekError]: [ErrEndpointDown] before the host is ready, while the
-// plugin is not up and during a stop; [ErrNoSeek]; [ErrSubscriptionEnded]; a
-// [*core.Fault] of a position that the transport or the host refused, after which
-// all is as before, unless MaybeMoved says that some of several scopes (partitions)
-// have moved; or ctx's error. It panics for a Subscription that no endpoint
-// has made.
+// Seek may be called from any goroutine, including the subscription's handler, and
+// while paused. Concurrent seeks run one at a time. Without a deadline, Seek waits
+// up to a minute. Cancelling ctx ends the wait but not the seek.
+//
+// Errors have type [*SeekError] and wrap one of:
+//   - [ErrEndpointDown] before the host is ready, while the plugin is down, or
+//     during shutdown
+//   - [ErrNoSeek] or [ErrSubscriptionEnded]
+//   - a [*core.Fault] if the position was rejected; nothing changed unless
+//     MaybeMoved reports that some partitions may have moved
+//   - the context's error
 func (s *Subscription) Seek(ctx context.Context, to Position) error {
 	s.exists("Subscription.Seek")
 	failed := func(maybe bool, err error) error {
@@ -180,7 +179,7 @@ func (s *Subscription) Seek(ctx context.Context, to Position) error {
 	return nil
 }
 
-// seekable returns the lane of the run that serves, nil where none does, and
+// seekable returns the lane of the run that serves, nil if none does, and
 // whether its transport can move it.
 func (s *Subscription) seekable() (*settlement.Lane, bool) {
 	s.pausing.mu.Lock()

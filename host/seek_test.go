@@ -57,7 +57,7 @@ func (c *tally) order() []string {
 }
 
 // A seek to the earliest message under load, through a real process: every message
-// is handled once more, whatever the handlers of before say of it (P-15).
+// is handled once more, whatever the handlers of before say of it.
 func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	const n = 1000
 	b := newBench(t)
@@ -254,7 +254,7 @@ func TestSeekErrors(t *testing.T) {
 		cancel()
 		fails("ended context", host.Earliest(), over, context.Canceled, "the earliest message")
 		invalid("no position", host.Position{}, "AtPosition")
-		invalid("empty position", host.AtPosition(nil), "gives its messages none")
+		invalid("empty position", host.AtPosition(nil), "does not report message positions")
 		invalid("long position", host.AtPosition(make([]byte, 1<<20)), "the limit is 524288")
 		invalid("year 1", host.PublishedAfter(time.Time{}), "1970")
 		invalid("year 2300", host.PublishedAfter(time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC)), "2262")
@@ -269,7 +269,7 @@ func TestSeekErrors(t *testing.T) {
 		}
 		b.End("orders")
 		synctest.Wait()
-		fails("behind the end", host.Latest(), t.Context(), host.ErrSubscriptionEnded, "run the host anew")
+		fails("behind the end", host.Latest(), t.Context(), host.ErrSubscriptionEnded, "start a new host")
 		s.stop()
 		if err := s.result(t); err != nil {
 			t.Error(err)

@@ -10,8 +10,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// SendOption tunes one publish, or one [Request]. It may be made once and used
-// for many.
+// SendOption configures one publish or [Request]. Options may be reused.
 type SendOption func(*send)
 
 // send is what the options of one publish say.
@@ -25,43 +24,45 @@ type send struct {
 	err         error // the first option that is wrong
 }
 
-// WithHeader adds a header. Given several times under one name all of them are
-// sent, in order.
+// WithHeader adds a header. If a name is repeated, all values are sent in order.
 func WithHeader(name, value string) SendOption {
 	return func(s *send) { s.headers = append(s.headers, core.Header{Name: name, Value: []byte(value)}) }
 }
 
-// WithContentType sets the header content-type and the codec. A type without a
-// codec takes []byte or core.Message only. The default adds the header to
-// protobuf messages alone, and to none where the destination carries no headers.
+// WithContentType sets the content-type header and selects the codec. A content
+// type without a codec works only with []byte and core.Message. By default the
+// header is set only on protobuf messages, and only if the destination supports
+// headers.
 func WithContentType(t string) SendOption { return func(s *send) { s.contentType = t } }
 
-// WithDedupID names the message, so that one sent again under the same id
-// arrives once where the destination drops doubles (core.Publishing.Dedups, see
-// longshore plugin describe). Elsewhere the id has no effect.
+// WithDedupID sets an ID that the destination uses to discard duplicates. It has no
+// effect unless the destination deduplicates; see core.Publishing.Dedups or
+// "longshore plugin describe".
 func WithDedupID(id string) SendOption { return func(s *send) { s.dedupID = id } }
 
-// WithDelay asks the transport to deliver after d. It is refused where the
-// destination does not delay, or not that long.
+// WithDelay asks the transport to deliver the message after d. The publish fails if
+// the destination does not support a delay of that length.
 func WithDelay(d time.Duration) SendOption { return func(s *send) { s.after = d } }
 
-// WithTimeout is how long a publish may take from the wait for room on, each
-// time that middleware passes it on: after d it fails with an error that is
-// context.DeadlineExceeded and tells whether the message may have been sent. The
-// default is what [PublishTimeout] says. For a [Request] it is the time until
-// the reply. [Publisher.PublishWith] refuses it.
+// WithTimeout limits how long a publish may take, including the wait for capacity.
+// The timeout restarts each time middleware calls next. On expiry the error wraps
+// context.DeadlineExceeded and reports whether the message may have been sent. The
+// default comes from [PublishTimeout].
+//
+// For [Request], it limits the time until the reply. [Publisher.PublishWith] does
+// not support it.
 func WithTimeout(d time.Duration) SendOption {
 	return func(s *send) {
 		s.limit = d
 		if d <= 0 {
-			s.fail(fmt.Errorf("WithTimeout: %v is no limit; use a time above 0", d))
+			s.fail(fmt.Errorf("WithTimeout: invalid timeout %v; use a positive duration", d))
 		}
 	}
 }
 
-// WithOptions gives the transport's own options of the message: a struct of its
-// settings package or a map, which is read now. They are checked by the
-// transport's schema before the message is sent.
+// WithOptions sets transport-specific message options. v is a struct from the
+// transport's settings package, or a map, and is encoded immediately. The options
+// are validated against the transport's schema before sending.
 func WithOptions(v any) SendOption {
 	options, err := pluginapi.EncodeSettings(v)
 	if v == nil || string(options) == "null" {

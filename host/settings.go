@@ -71,6 +71,6 @@ func checkSettings(at Finding, prefix string, schema *schemacheck.Schema, object
 // brokenSchema is the finding of a schema that is none.
 func brokenSchema(at Finding, option string, err error) Finding {
 	at.Option, at.Message, at.Err = option, err.Error(), err
-	at.Fix = "this is a defect of the transport; ask its author"
+	at.Fix = "this is a bug in the transport; report it to its author"
 	return at
 }

@@ -13,25 +13,24 @@ import (
 	"time"
 )
 
-// abortLimit is how long the end at once may take: plugins get their leash
-// dropped and are killed 1.5 s later.
+// abortLimit bounds an abort. Plugins are told that their parent is gone and are
+// killed 1.5 s later.
 const abortLimit = 3 * time.Second
 
-// echo is how long the first signal may come again and be the same one: timeout(1)
-// sends it to its child and to its process group.
+// echo is the period in which a repeated signal is ignored. timeout(1) signals both
+// its child and its process group.
 const echo = 50 * time.Millisecond
 
-// RunUntilSignal runs the host as [Host.Run] does, until one of the signals
-// comes; SIGINT and SIGTERM where none are given. The first one is the end of
-// Run's context: a stop in order, within the drain limit. The second one aborts
-// the host; RunUntilSignal then returns a [*SignalError] within 3 s. The same one
-// within 50 ms is no second one.
+// RunUntilSignal calls [Host.Run] and shuts down gracefully when one of the signals
+// arrives. The default signals are SIGINT and SIGTERM. It returns Run's result, or
+// nil if the signal interrupted startup.
 //
-// It returns what Run returned. A start that the first signal cut short is no
-// error: nothing was delivered. While it runs SIGPIPE is taken too, so that a
-// log that nobody reads any more does not end the service. It does not work in a
-// synctest bubble, where signals do not come; tests run hosts by [Host.Run], or by
-// package hosttest.
+// A second signal aborts the host, and RunUntilSignal returns a [*SignalError]
+// within 3 s. A repeat of the first signal within 50 ms is ignored. SIGPIPE is also
+// caught, so a closed log pipe does not kill the service.
+//
+// RunUntilSignal does not work in a testing/synctest bubble. In tests, use
+// [Host.Run] or package hosttest.
 func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
 	h.made("RunUntilSignal") // in the caller's goroutine
 	signals = slices.DeleteFunc(slices.Clone(signals), func(s os.Signal) bool { return s == nil })
@@ -60,7 +59,7 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 	case err := <-ran:
 		return err
 	case first = <-caught:
-		log.Info("stopping; the next signal ends at once", "signal", first.String())
+		log.Info("shutting down; send the signal again to abort", "signal", first.String())
 		stop()
 		since = time.Now() // behind the line, which may take its time
 	}
@@ -87,24 +86,24 @@ func (h *Host) endAtOnce(s os.Signal, ran <-chan error) error {
 	defer limit.Stop()
 	select {
 	case err := <-ran:
-		h.options.logger.Debug("ended at once", "error", err)
+		h.options.logger.Debug("aborted", "error", err)
 		return &SignalError{Signal: s, Err: err}
 	case <-limit.C:
-		h.options.logger.Error("the end at once takes too long; leaving what is left to the plugins' leashes")
+		h.options.logger.Error("abort timed out; remaining plugins will exit when this process does")
 		return &SignalError{Signal: s}
 	}
 }
 
-// SignalError says that a second signal ended a host at once: what was in work
-// is not settled.
+// SignalError reports that a second signal aborted the host. In-flight messages
+// were not settled.
 type SignalError struct {
-	Signal os.Signal // the second one
-	Err    error     // what Run returned; nil too where it has not returned in time
+	Signal os.Signal // the second signal
+	Err    error     // Run's result, or nil if Run did not return in time
 }
 
 // Error names the signal.
 func (e *SignalError) Error() string {
-	text := fmt.Sprintf("ended at once by a second signal (%v)", e.Signal)
+	text := fmt.Sprintf("aborted by a second signal (%v)", e.Signal)
 	if e.Err != nil {
 		text += ": " + e.Err.Error()
 	}
@@ -114,8 +113,8 @@ func (e *SignalError) Error() string {
 // Unwrap returns what Run returned.
 func (e *SignalError) Unwrap() error { return e.Err }
 
-// ExitCode returns the exit status for it, 128 and the signal's number as shells
-// have it: 130 for SIGINT, 143 for SIGTERM.
+// ExitCode returns 128 plus the signal number, following shell convention: 130 for
+// SIGINT and 143 for SIGTERM.
 func (e *SignalError) ExitCode() int {
 	const base = 128
 	if s, ok := e.Signal.(syscall.Signal); ok {

@@ -4,7 +4,7 @@ package host
 
 import "fmt"
 
-// soundError stands for an error of the user's that cannot say what it is.
+// soundError wraps an error whose Error method panics.
 type soundError struct {
 	error
 	text string
@@ -15,9 +15,8 @@ func (e *soundError) Error() string { return e.text }
 // Unwrap returns the error itself, for errors.Is and errors.As.
 func (e *soundError) Unwrap() error { return e.error }
 
-// sound returns an error whose text can be read: the engine does so, and so do
-// loggers, where nobody expects a panic. It is err itself unless its Error panics, as
-// that of a nil pointer that was returned as an error does.
+// sound returns err, wrapped if its Error method panics, as that of a typed nil
+// pointer may. The engine and loggers call Error without recovering.
 func sound(err error) (out error) {
 	if err == nil {
 		return nil
@@ -25,7 +24,7 @@ func sound(err error) (out error) {
 	defer func() {
 		if v := recover(); v != nil {
 			// fmt knows the nil pointers among them.
-			out = &soundError{err, fmt.Sprintf("%T that cannot be read: %v", err, err)}
+			out = &soundError{err, fmt.Sprintf("%T whose Error method panicked: %v", err, err)}
 		}
 	}()
 	_ = err.Error()

@@ -48,7 +48,7 @@ func (r *run) start(ctx context.Context) error {
 	for _, s := range r.subs {
 		s.lane.Grant()
 	}
-	r.log.Info("host serves", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
+	r.log.Info("host is ready", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
 	return nil
 }
 
@@ -56,12 +56,12 @@ func (r *run) start(ctx context.Context) error {
 func startError(ctx context.Context, refused []Finding) error {
 	if err := ctx.Err(); err != nil {
 		// What a cancelled call says is no finding.
-		return &StartError{Err: fmt.Errorf("cut short: %w", err)}
+		return &StartError{Err: fmt.Errorf("interrupted: %w", err)}
 	}
 	return &StartError{Findings: refused}
 }
 
-// announce says what people should know of a start that goes on.
+// announce logs startup warnings and retry policies.
 func (r *run) announce(found []Finding) {
 	for _, f := range found {
 		r.log.Warn("check: "+f.Message, "code", core.LogCheck.String(), "endpoint", f.Endpoint,
@@ -78,18 +78,18 @@ func (r *run) announce(found []Finding) {
 			if s.policy.Elapsed {
 				attrs = append(attrs, "max_elapsed", s.declared.MaxElapsed)
 			}
-			log.Info("policy is declared", attrs...)
+			log.Info("retry policy configured", attrs...)
 		}
 		for _, p := range s.profiles {
 			if p.Ack != core.AckNone && p.Unsettled == core.UnsettledLost {
-				log.Info("a delivery that ends without a verdict is not promised to come again")
+				log.Info("the transport does not guarantee redelivery of unacked messages")
 				break
 			}
 		}
 	}
 }
 
-// build makes what carries out settlements.
+// build creates the settlement engine's components.
 func (r *run) build() {
 	o := r.opts
 	r.waiting = settlement.NewWaiting(settlement.WaitingOptions{
@@ -211,7 +211,7 @@ func (a *attached) openFindings(err error) []Finding {
 	return found
 }
 
-// restore takes over the copies that former runs left in the journal.
+// restore takes over the copies that previous runs left in the journal.
 func (r *run) restore(ctx context.Context) error {
 	j := engineJournal(r.opts.journal)
 	if j == nil {

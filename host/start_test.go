@@ -65,7 +65,7 @@ func TestStartRefuses(t *testing.T) {
 			counting(), []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(q), host.RetryTo(dest("in", "t"))},
 			[]string{"RetryTo"}, []string{"subscription orders", "MaxAttempts", "DeadLetterTo"},
 		},
-		"D8: the own dead letter": {
+		"the own dead letter": {
 			newQueues(), []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(dest("", "orders"))}, []string{"DeadLetterTo"},
 			[]string{"orders@in", "come back to this subscription"},
 		},
@@ -118,7 +118,7 @@ func TestStartReportsEverythingTogether(t *testing.T) {
 	bad.configured = func(pluginapi.Settings) error {
 		return &core.Fault{Code: core.FaultInvalid, Message: "settings are wrong", Diagnostics: []core.Diagnostic{
 			{Path: "tls.ca_file", Message: "does not exist", Fix: "name a file"},
-			{Path: "topics[2]", Message: "is empty", Fix: "give a name"},
+			{Path: "topics[2]", Message: "is empty", Fix: "pass a name"},
 		}}
 	}
 	attach(s.Host, "bad", bad)
@@ -237,13 +237,13 @@ func TestStartWarnsOfRetriesThatCannotBe(t *testing.T) {
 	if lines := s.log.lines("level=WARN", "code=L-CHECK", "subscription=orders", "fix="); len(lines) != 1 {
 		t.Errorf("got %v, want one warning", lines)
 	}
-	if lines := s.log.lines("level=INFO", "not promised to come again"); len(lines) != 1 {
+	if lines := s.log.lines("level=INFO", "does not guarantee redelivery"); len(lines) != 1 {
 		t.Errorf("got %v, want one line that says what is lost (S-MQT-37)", lines)
 	}
 }
 
 func TestNothingIsDeliveredBeforeAllSubscriptionsAreOpen(t *testing.T) {
-	q := newQueues() // D22, S-GEN-75
+	q := newQueues() // S-GEN-75
 	q.put("first", "one")
 	second := make(chan struct{})
 	q.subscribed = func(ctx context.Context, r pluginapi.Registration) error {
@@ -363,7 +363,7 @@ func TestFaultsOfConnectNameTheirField(t *testing.T) {
 		"the fault's reason": {Path: "password", Fix: "set the right one"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			q := newQueues() // L-05
+			q := newQueues()
 			q.connected = func(context.Context, []byte) error {
 				return &core.Fault{Code: core.FaultDenied, Message: "the broker says that it is wrong", Diagnostics: []core.Diagnostic{d}}
 			}

@@ -29,12 +29,11 @@ func (r *run) shownLimit() any {
 	return "none"
 }
 
-// stop ends a run that serves, and returns cause together with what was cut
-// off.
+// stop shuts down the run and returns cause joined with any AbandonedError.
 func (r *run) stop(cause error) error {
 	r.state.Store(stateStopping)
 	r.host.enter(StateStopping, cause)
-	r.log.Info("host stops", "limit", r.shownLimit())
+	r.log.Info("host is shutting down", "limit", r.shownLimit())
 	ctx, cancel := r.drainContext()
 	defer cancel()
 	told := r.tellWaits()
@@ -54,10 +53,10 @@ func (r *run) stop(cause error) error {
 	})
 	r.each(func(a *attached) []Finding {
 		if n := a.requests.room.drain(ctx); n > 0 {
-			a.log.Warn("requests without a reply were cut off", "count", n)
+			a.log.Warn("shutdown abandoned unanswered requests", "count", n)
 		}
 		if n := a.outbox.Drain(ctx); n > 0 {
-			a.log.Warn("publishes without a receipt were cut off", "count", n)
+			a.log.Warn("shutdown abandoned unconfirmed publishes", "count", n)
 			lost.publishes(a, a.outbox.Sendings())
 		}
 		return nil
@@ -78,7 +77,7 @@ func (r *run) stop(cause error) error {
 	return err
 }
 
-// drainContext returns the context of a stop's waits: the drain limit, cut by an
+// drainContext returns the context of shutdown's waits: the drain limit, cut by an
 // abort.
 func (r *run) drainContext() (context.Context, context.CancelFunc) {
 	if r.opts.drainLimit > 0 {
@@ -108,7 +107,7 @@ func (r *run) close(drain context.Context) {
 	r.eachLane(func(s *subscribed) {
 		s.sub.pausing.end()
 		if err := s.lane.Close(ctx); err != nil {
-			s.on.log.Warn("handlers did not return and are left behind", "subscription", s.sub.name, "error", err)
+			s.on.log.Warn("handlers did not return and were abandoned", "subscription", s.sub.name, "error", err)
 		}
 	})
 	r.each(func(a *attached) []Finding {
@@ -152,11 +151,11 @@ func (a *attached) flush(g *generation, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(a.run.host.alive, limit)
 	defer cancel()
 	if _, err := g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)}); err != nil {
-		a.log.Warn("endpoint did not close in order", "error", err)
+		a.log.Warn("endpoint did not close cleanly", "error", err)
 	}
 }
 
-// abandoned collects what a stop cut off.
+// abandoned collects the work that shutdown left unfinished.
 type abandoned struct {
 	mu   sync.Mutex
 	list []Abandoned

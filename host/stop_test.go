@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// TestStopWithHandlersInWork is E-07: handlers of 1 s, 4 s and one that never
+// TestStopWithHandlersInWork runs handlers of 1 s, 4 s and one that never
 // returns and is deaf to its context.
 func TestStopWithHandlersInWork(t *testing.T) {
 	for grace, want := range map[time.Duration]struct{ acked, left []string }{
@@ -86,7 +86,7 @@ func TestStopWithHandlersInWork(t *testing.T) {
 	}
 }
 
-// TestStopIsNotAFailure is E-08: what a cancelled handler returns is no outcome.
+// TestStopIsNotAFailure checks that what a cancelled handler returns is no outcome.
 func TestStopIsNotAFailure(t *testing.T) {
 	for name, returns := range map[string]func(ctx context.Context) error{
 		"its context's error": func(ctx context.Context) error { return ctx.Err() },
@@ -294,7 +294,7 @@ func TestPublishersWorkUntilHandlersAreDone(t *testing.T) {
 	})
 }
 
-// TestStopTellsOfDeliveriesWithoutAHandlerRun is S-05 and E-07 on a source that
+// TestStopTellsOfDeliveriesWithoutAHandlerRun shuts down with a source that
 // loses what it has delivered: nothing goes without a word.
 func TestStopTellsOfDeliveriesWithoutAHandlerRun(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -12,11 +12,12 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// The pauses before a subscription that ended with a passing fault is opened
+// The pauses before a subscription that ended with a transient fault is opened
 // again, unless the fault itself says when.
 const (
 	reopenFirst = 250 * time.Millisecond
@@ -115,17 +116,17 @@ func (a *attached) detach(cause error) {
 	g.cancel()
 }
 
-// breaker tells of an endpoint that is given up for now.
+// breaker reports an endpoint that is given up for now.
 func (a *attached) breaker(open bool, cause error) {
 	if open {
 		a.become(EndpointTripped, cause)
-		a.log.Error("endpoint crashes again and again", "error", cause)
+		a.log.Error("plugin keeps crashing", "error", cause)
 	} else {
 		a.log.Info("endpoint recovered")
 	}
 }
 
-// link tells of the connection to the transport.
+// link reports the connection to the transport.
 func (a *attached) link(g process.Generation, up bool, reason string) {
 	changed := false
 	a.change(func() {
@@ -146,9 +147,9 @@ func (a *attached) link(g process.Generation, up bool, reason string) {
 	}
 }
 
-// broken deals with a stream that ended without an orderly end: the plugin is
-// dead, or is made so, since nothing of it can be trusted any more. A cause that
-// is no loss is a breach of the protocol.
+// broken handles a failed stream by killing the plugin, which can no longer be
+// trusted. After a lost connection it first waits for the plugin to exit. Any other
+// cause is a protocol violation.
 func (a *attached) broken(number uint64, cause error) {
 	a.mu.Lock()
 	g := a.now
@@ -176,7 +177,7 @@ func (a *attached) broken(number uint64, cause error) {
 		case <-g.ctx.Done():
 		case <-a.run.ended.Done():
 		case <-timer.C:
-			a.log.Error("plugin broke off a stream and is killed", "generation", number, "error", cause)
+			a.log.Error("killing plugin after a stream failure", "generation", number, "error", cause)
 			a.mu.Lock()
 			a.breach = cause
 			a.mu.Unlock()
@@ -193,13 +194,13 @@ func (a *attached) mark() {
 	}
 }
 
-// loss is the error of an endpoint that is lost for good.
+// loss is the error of an endpoint that is lost permanently.
 func (a *attached) loss(cause error) *EndpointError {
 	a.mu.Lock()
 	breach := a.breach
 	a.mu.Unlock()
 	if breach != nil {
-		cause = fmt.Errorf("%w; it was killed for this: %w", cause, breach)
+		cause = fmt.Errorf("%w; the host killed it: %w", cause, breach)
 	}
 	e := &EndpointError{Endpoint: a.endpoint.name, Err: cause}
 	for _, s := range a.subs {
@@ -208,7 +209,7 @@ func (a *attached) loss(cause error) *EndpointError {
 	return e
 }
 
-// lossOf is the error of a subscription that ended for good.
+// lossOf is the error of a subscription that ended permanently.
 func (a *attached) lossOf(s *subscribed, cause error) *EndpointError {
 	e := &EndpointError{Endpoint: a.endpoint.name, Subscription: s.sub.name, Err: cause}
 	e.add(s)
@@ -225,7 +226,7 @@ func (e *EndpointError) add(s *subscribed) {
 	}
 }
 
-// lost stops the host for an endpoint that is gone for good; one that is
+// lost stops the host for an endpoint that is gone permanently; one that is
 // optional is only not ready any more.
 func (a *attached) lost(e *EndpointError) {
 	a.become(EndpointLost, e.Err)
@@ -240,7 +241,7 @@ func (a *attached) lost(e *EndpointError) {
 	a.run.fail(e)
 }
 
-// lose deals with a subscription that has ended for good with an error. It
+// lose deals with a subscription that has ended permanently with an error. It
 // stops the host; one of an optional endpoint stays down until the endpoint's
 // next generation.
 func (s *subscribed) lose(cause error) {
@@ -261,7 +262,7 @@ func (s *subscribed) isGone() bool {
 	return s.on.endpoint.plugin.Optional && (s.on.isGone() || s.lostFor() != nil)
 }
 
-// lostFor returns why the subscription is not opened again, nil where it is.
+// lostFor returns why the subscription is not opened again, nil if it is.
 func (s *subscribed) lostFor() error {
 	s.on.mu.Lock()
 	defer s.on.mu.Unlock()
@@ -279,7 +280,7 @@ func (s *subscribed) keepReopening() {
 	}
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
-	for {
+	for failures := 1; ; failures++ {
 		select {
 		case <-timer.C:
 		case <-s.on.run.ended.Done():
@@ -298,7 +299,6 @@ func (s *subscribed) keepReopening() {
 			return
 		}
 		s.on.log.Warn("subscription could not be opened", "subscription", s.sub.name, slog.Any("error", err))
-		pause = min(2*pause, reopenMax)
-		timer.Reset(pause)
+		timer.Reset(backoff.Delay(pause, reopenMax, failures))
 	}
 }

@@ -7,37 +7,37 @@ import (
 	"errors"
 )
 
-// Tracer makes spans of what a host does. Its methods are called from many
-// goroutines. They may read headers and, of an [Outgoing], set them, which is how
-// a trace travels. Where there is no span they may return nil for the context,
-// the function, or both.
+// Tracer creates spans for handling and publishing. It must be safe for concurrent
+// use. To propagate a trace, it can read message headers and set them on an
+// [Outgoing]. Its methods may return a nil context, a nil function or both to skip
+// a span.
 type Tracer interface {
-	// StartHandling is called before a handler, and outside of its [Middleware];
-	// ctx is the handler's but for what it adds. The function that it returns is
-	// called with the handler's error, whatever outcome that is; the message is
-	// still valid then. Of a batch it is called for each message, and the contexts
-	// are not used, unless it is one message alone.
+	// StartHandling is called before the handler and its [Middleware], which
+	// receive the returned context. The returned function is called with the
+	// handler's error while the message is still valid. For a batch it is called
+	// once per message, and the context is used only if the batch has a single
+	// message.
 	StartHandling(ctx context.Context, m Incoming) (context.Context, func(error))
-	// StartPublishing is called before a publisher publishes, and outside of its
-	// middleware. The function that it returns is called with what
-	// [PublishNext] returned. Copies, dead letters, replies and what [Forward]
-	// publishes have the headers of the delivery and no span of their own.
+	// StartPublishing is called before a publish and its middleware. The returned
+	// function is called with the error from [PublishNext]. Retry copies, dead
+	// letters, replies and messages sent by [Forward] take their headers from the
+	// delivery and get no span.
 	StartPublishing(ctx context.Context, o *Outgoing) (context.Context, func(error))
 }
 
 // What spans end with that no error of the user's stands for.
 var (
-	errPanicked = errors.New("it panicked")
-	errLeftOut  = errors.New("the handler returned no entry for it")
+	errPanicked = errors.New("the traced call panicked")
+	errLeftOut  = errors.New("the batch handler returned no result for this message")
 )
 
-// WithTracer sets who makes spans. The default is nobody, which costs nothing. A
-// panic of the tracer in StartHandling, or in the function that it returned, is
-// one of the handler; one in StartPublishing goes to the one who publishes.
+// WithTracer creates spans with t. Without a tracer there is no tracing overhead. A
+// panic in StartHandling or the function it returns is treated as a handler panic.
+// A panic in StartPublishing propagates to the publishing caller.
 func WithTracer(t Tracer) Option {
 	return Option{name: "WithTracer", place: caller(), set: func(o *options) *complaint {
 		if t == nil {
-			return &complaint{"is nil", "give a tracer, or leave the option out"}
+			return &complaint{"is nil", "pass a tracer, or omit the option"}
 		}
 		o.tracer = t
 		return nil
@@ -55,7 +55,7 @@ func span(ctx, within context.Context, end func(error)) (context.Context, func(e
 	return within, end
 }
 
-// traced returns next within the tracer's span; nil where there is neither
+// traced returns next within the tracer's span; nil if there is neither
 // middleware nor tracer. last is what next is without middleware.
 func traced(t Tracer, next, last Next) Next {
 	if t == nil {
@@ -106,7 +106,7 @@ func tracedBatch[T any](ctx context.Context, t Tracer, ms []*Message[T], f func(
 	return errs
 }
 
-// tracedLeaving is traced of what leaves.
+// tracedLeaving wraps a publish chain in the tracer's span.
 func (o *options) tracedLeaving(next PublishNext) PublishNext {
 	t := o.tracer
 	if t == nil {

@@ -30,10 +30,10 @@ func TestTracerOfBatches(t *testing.T) {
 			return []error{nil, host.Drop(errors.New("bad"))}
 		}, []string{
 			"handled >in/orders/0: <nil>, 0", "handled >in/orders/1: bad, 1",
-			"handled >in/orders/2: the handler returned no entry for it, 2",
+			"handled >in/orders/2: the batch handler returned no result for this message, 2",
 		}},
 		"a panic": {2, func(context.Context, []*host.Message[[]byte]) []error { panic("boom") },
-			[]string{"handled >in/orders/0: it panicked, 0", "handled >in/orders/1: it panicked, 1"}},
+			[]string{"handled >in/orders/0: the traced call panicked, 0", "handled >in/orders/1: the traced call panicked, 1"}},
 		"alone": {1, func(ctx context.Context, _ []*host.Message[[]byte]) []error {
 			return []error{host.Drop(errors.New(ctx.Value(spanKey{}).(string)))}
 		}, []string{"handled >in/orders/0: >in/orders/0, 0"}},

@@ -75,7 +75,7 @@ func TestTracer(t *testing.T) {
 	want := []string{
 		"handled >orders>in/orders/bad: no stock, bad",
 		"handled >orders>in/orders/good: <nil>, good",
-		"handled >orders>in/orders/panic: it panicked, panic",
+		"handled >orders>in/orders/panic: the traced call panicked, panic",
 		"handled >orders>in/orders/good>shipped>in/shipped/good: <nil>, good",
 		"inside handling >orders>in/orders/bad",
 		"inside handling >orders>in/orders/good",

@@ -12,13 +12,13 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// usage is all that the host wants of one endpoint.
+// usage lists an endpoint's subscriptions and destinations.
 type usage struct {
 	request *transportpb.InspectRequest
 	users   [][]user // of the request's destinations
 }
 
-// user is who declared a destination.
+// user is the subscription or publisher that declared a destination.
 type user struct {
 	sub    *subscribed // of any endpoint; nil = a publisher
 	option string      // the rule, or "To"
@@ -57,7 +57,7 @@ func (r *run) usages() []Finding {
 		rules := s.rules()
 		if on := rules.replyOn; on != nil && on.host != r.host {
 			f := s.at()
-			f.Option, f.Message, f.Fix = "ReplyOn", fmt.Sprintf("endpoint %s belongs to another host", on.name), "give an endpoint of this one"
+			f.Option, f.Message, f.Fix = "ReplyOn", fmt.Sprintf("endpoint %s belongs to another host", on.name), "use an endpoint of this host"
 			found = append(found, f)
 		}
 		if d := s.resolve(rules.deadLetter); !d.IsZero() {
@@ -129,7 +129,7 @@ func (r *run) want(u user, to core.Destination, p transportpb.Purpose) *Finding 
 		}
 		return &Finding{
 			Option: u.option, Places: places(u.place),
-			Message: "a publisher names no destination", Fix: "give it one, as in endpoint.To(\"name\")",
+			Message: "a publisher names no destination", Fix: "create one with endpoint.To(\"name\")",
 		}
 	}
 	a := r.byName[to.Endpoint]
@@ -139,9 +139,9 @@ func (r *run) want(u user, to core.Destination, p transportpb.Purpose) *Finding 
 			f.Endpoint, f.Subscription = u.sub.on.endpoint.name, u.sub.sub.name
 		}
 		f.Message = fmt.Sprintf("the endpoint of %v is not attached", to)
-		f.Fix = fmt.Sprintf("attach an endpoint named %q, or name another", to.Endpoint)
+		f.Fix = fmt.Sprintf("attach an endpoint named %q, or use another endpoint", to.Endpoint)
 		if to.Endpoint == "" {
-			f.Message, f.Fix = fmt.Sprintf("%v names no endpoint", to), "make it with endpoint.To"
+			f.Message, f.Fix = fmt.Sprintf("%v names no endpoint", to), "create it with endpoint.To"
 		}
 		return &f
 	}
@@ -185,7 +185,7 @@ func (a *attached) inspect(ctx context.Context, l link.Link) (*transportpb.Inspe
 	return r, nil
 }
 
-// target returns what the plugin said of a destination; nil where it was not
+// target returns what the plugin said of a destination; nil if it was not
 // asked.
 func (r *run) target(to core.Destination, p transportpb.Purpose) *transportpb.TargetReport {
 	a := r.byName[to.Endpoint]

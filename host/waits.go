@@ -11,12 +11,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// tellEvery is how often a stop says what it waits for: a stop that takes its
-// normal course has ended by then.
+// tellEvery is the interval of shutdown progress logs. A normal shutdown ends
+// before the first.
 const tellEvery = 10 * time.Second
 
-// tellWaits logs what a stop waits for, from time to time, until the function
-// that it returns is called.
+// tellWaits logs shutdown progress periodically until end is called.
 func (r *run) tellWaits() (end func()) {
 	ended := make(chan struct{})
 	var told sync.WaitGroup
@@ -49,18 +48,18 @@ func (r *run) tellWait() {
 	for _, s := range r.subs {
 		c := s.lane.Counters()
 		name := core.Destination{Endpoint: s.on.endpoint.name, Name: s.sub.name}
-		add(c.InWork-min(c.InWork, c.Waiting), "deliveries in work", name.String())
+		add(c.InWork-min(c.InWork, c.Waiting), "in-flight deliveries", name.String())
 		if s.hooks != nil {
-			add(s.hooks.waiting(), "calls of hooks", name.String())
+			add(s.hooks.waiting(), "hook calls", name.String())
 		}
 	}
 	for _, w := range r.waiting.List() {
 		add(uint64(w.Count), "waiting copies", core.Destination{Endpoint: w.Endpoint, Name: w.Subscription}.String())
 	}
 	for _, a := range r.endpoints {
-		add(uint64(max(a.outbox.Missing(), 0)), "missing receipts", "endpoint "+a.endpoint.name)
+		add(uint64(max(a.outbox.Missing(), 0)), "unconfirmed publishes", "endpoint "+a.endpoint.name)
 	}
 	if len(left) > 0 {
-		r.log.Info("the stop waits", "for", strings.Join(left, ", "), "limit", r.shownLimit())
+		r.log.Info("shutdown is waiting", "for", strings.Join(left, ", "), "limit", r.shownLimit())
 	}
 }

@@ -44,12 +44,12 @@ func TestStopSaysWhatItWaitsFor(t *testing.T) {
 				if err := s.result(t); err != nil {
 					t.Fatal(err)
 				}
-				said := s.log.lines("level=INFO", "the stop waits")
+				said := s.log.lines("level=INFO", "shutdown is waiting")
 				if len(said) != tt.lines {
 					t.Fatalf("got %q, want %d lines", said, tt.lines)
 				}
 				for i, want := range []string{
-					`for="1 deliveries in work of orders@in, 1 waiting copies of later@in"`, `for="1 deliveries in work of orders@in"`,
+					`for="1 in-flight deliveries of orders@in, 1 waiting copies of later@in"`, `for="1 in-flight deliveries of orders@in"`,
 				}[:tt.lines] {
 					if !strings.Contains(said[i], want) {
 						t.Errorf("got %q, want it to say %s", said[i], want)

@@ -181,7 +181,7 @@ func TestWhatCannotBeBuilt(t *testing.T) {
 				func(context.Context, *raw) error { return nil }, host.Middleware(middleware.Recover(), m))
 			var e *host.StartError
 			if err := h.Run(t.Context()); !errors.As(err, &e) || len(e.Findings) != 1 ||
-				!strings.Contains(e.Findings[0].Message, "number 2 cannot be built: middleware.") || len(e.Findings[0].Places) != 1 {
+				!strings.Contains(e.Findings[0].Message, "argument 2 panicked during setup: middleware.") || len(e.Findings[0].Places) != 1 {
 				t.Errorf("got %v, want one finding that says which", err)
 			}
 		})
@@ -198,7 +198,7 @@ func TestWhatCannotBeBuilt(t *testing.T) {
 			host.To[string](h, in.To("out"), host.PublishMiddleware(m))
 			var e *host.StartError
 			if err := h.Run(t.Context()); !errors.As(err, &e) || len(e.Findings) != 1 ||
-				!strings.Contains(e.Findings[0].Message, "cannot be built: middleware.") {
+				!strings.Contains(e.Findings[0].Message, "panicked during setup: middleware.") {
 				t.Errorf("got %v, want one finding that says which", err)
 			}
 		})
