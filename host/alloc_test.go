@@ -40,7 +40,7 @@ func TestRawHandlersDoNotAllocate(t *testing.T) {
 func plain[T any](f Handler[T]) *runner[T] {
 	rules, _ := resolve(nil, nil)
 	e := &Endpoint{name: "in", host: new(Host)}
-	return &runner[T]{calls: calls{rules: &rules, from: &Subscription{endpoint: e, name: "orders"}}, handler: f}
+	return &runner[T]{outcomeMapper: outcomeMapper{rules: &rules, from: &Subscription{endpoint: e, name: "orders"}}, handler: f}
 }
 
 // TestRawBatchesDoNotAllocate is the same for batches: messages and lists are used
@@ -54,7 +54,7 @@ func TestRawBatchesDoNotAllocate(t *testing.T) {
 		_ = ms[size-1].Value[0]
 		return nil
 	}}
-	b.calls = plain[[]byte](nil).calls
+	b.outcomeMapper = plain[[]byte](nil).outcomeMapper
 	ds, said := make([]*settlement.Delivery, size), make([]settlement.Said, size)
 	for i := range ds {
 		ds[i] = &settlement.Delivery{Message: core.Message{Name: "orders", Payload: []byte("payload")}, Number: 1}

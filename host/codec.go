@@ -36,9 +36,9 @@ type Codec interface {
 // Values of type []byte and [core.Message] never pass through a codec.
 func WithCodec(c Codec) Option {
 	at := caller()
-	return Option{name: "WithCodec", place: at, many: true, set: func(o *options) *complaint {
+	return Option{name: "WithCodec", place: at, many: true, set: func(o *options) *problem {
 		if c == nil {
-			return &complaint{"is nil", "pass a codec, or omit the option"}
+			return &problem{"is nil", "pass a codec, or omit the option"}
 		}
 		wrong, twice := o.codecs.add(c, at)
 		for _, d := range twice {
@@ -60,22 +60,22 @@ type registered struct {
 	place place
 }
 
-// doubled records a content type that has two codecs.
-type doubled struct {
+// duplicateCodec records a content type that has two codecs.
+type duplicateCodec struct {
 	contentType string
 	first       place
 }
 
 // add takes a codec in, and says which content types had one.
-func (cs *codecs) add(c Codec, at place) (wrong *complaint, twice []doubled) {
+func (cs *codecs) add(c Codec, at place) (wrong *problem, twice []duplicateCodec) {
 	defer func() {
 		if v := recover(); v != nil {
-			wrong = &complaint{fmt.Sprintf("%T.ContentTypes panicked: %v", c, v), "fix the method, or pass a non-nil codec"}
+			wrong = &problem{fmt.Sprintf("%T.ContentTypes panicked: %v", c, v), "fix the method, or pass a non-nil codec"}
 		}
 	}()
 	types := c.ContentTypes()
 	if len(types) == 0 {
-		return &complaint{"names no content type", "return at least one from ContentTypes"}, nil
+		return &problem{"names no content type", "return at least one from ContentTypes"}, nil
 	}
 	if cs.byType == nil {
 		cs.byType = make(map[string]registered)
@@ -83,12 +83,12 @@ func (cs *codecs) add(c Codec, at place) (wrong *complaint, twice []doubled) {
 	for _, t := range types {
 		n := baseType(t)
 		if n == "" || !strings.EqualFold(n, t) {
-			return &complaint{
+			return &problem{
 				fmt.Sprintf("invalid content type %q", t), "use a media type such as application/cbor, without parameters or spaces",
 			}, nil
 		}
 		if former, ok := cs.byType[n]; ok {
-			twice = append(twice, doubled{n, former.place})
+			twice = append(twice, duplicateCodec{n, former.place})
 			continue
 		}
 		cs.byType[n] = registered{c, at}

@@ -70,19 +70,19 @@ func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	h.registering("Endpoint")
 	e := &Endpoint{host: h, name: name, plugin: p, settings: settings, place: caller()}
 	if name == "" {
-		h.complain(Finding{
+		h.report(Finding{
 			Option: "Endpoint", Message: "an endpoint has no name", Fix: "give it one", Places: places(e.place),
 		})
 		return e
 	}
 	if p.Name == "" && p.InProcess == nil {
-		h.complain(Finding{
+		h.report(Finding{
 			Endpoint: name, Option: "Plugin.Name", Message: "names no transport", Fix: "set Plugin.Name", Places: places(e.place),
 		})
 		return e
 	}
 	if former, ok := h.byName[name]; ok {
-		h.complain(Finding{
+		h.report(Finding{
 			Endpoint: name, Option: "Endpoint", Message: "attached twice", Fix: "use a different name for each endpoint",
 			Places: places(former.place, e.place),
 		})
@@ -149,8 +149,8 @@ type Subscription struct {
 	options  any
 	window   window
 	place    place
-	handled  *handled
-	pausing  pausing
+	handled  *registration
+	pausing  pauseState
 }
 
 // window bounds unsettled deliveries; zero values are the defaults.
@@ -187,13 +187,13 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 		}
 	}
 	if s.window.messages < 0 || s.window.bytes < 0 {
-		e.host.complain(Finding{
+		e.host.report(Finding{
 			Endpoint: e.name, Subscription: name, Option: "Window",
 			Message: "is negative", Fix: "use a positive value, or 0 for the default", Places: places(s.place),
 		})
 	}
 	if name == "" {
-		e.host.complain(Finding{
+		e.host.report(Finding{
 			Endpoint: e.name, Option: "Subscription", Message: "a subscription has no name", Fix: "pass the topic, key or queue to read",
 			Places: places(s.place),
 		})
@@ -201,7 +201,7 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 	}
 	for _, former := range e.subs {
 		if former.name == name {
-			e.host.complain(Finding{
+			e.host.report(Finding{
 				Endpoint: e.name, Subscription: name, Option: "Subscription", Message: "declared twice on its endpoint",
 				Fix: "keep one, or attach a second endpoint", Places: places(former.place, s.place),
 			})

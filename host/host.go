@@ -43,8 +43,8 @@ func New(opts ...Option) *Host {
 	h := &Host{byName: make(map[string]*Endpoint), state: StateNew, since: time.Now()}
 	h.alive, h.abort = context.WithCancel(context.Background())
 	h.found = h.options.apply(opts)
-	next, _ := wrapLeaving(h.options.middleware)
-	h.requesting = h.options.tracedLeaving(next)
+	next, _ := publishChain(h.options.middleware)
+	h.requesting = h.options.tracedPublish(next)
 	return h
 }
 
@@ -67,8 +67,8 @@ func (h *Host) made(what string) {
 	}
 }
 
-// complain records a finding to report at startup.
-func (h *Host) complain(f Finding) { h.found = append(h.found, f) }
+// report records a finding to report at startup.
+func (h *Host) report(f Finding) { h.found = append(h.found, f) }
 
 // Abort stops the host immediately, without waiting for or settling in-flight
 // messages. Run returns once all plugins have exited. Further calls have no effect.

@@ -76,7 +76,7 @@ func (j journal) call(f func() error) error {
 				err = fmt.Errorf("journal panicked: %v", v)
 			}
 		}()
-		err = sound(f())
+		err = printable(f())
 	}()
 	<-done
 	return err

@@ -100,9 +100,9 @@ type EndpointEvent struct {
 
 // WithMeter sends metrics events to m. Without a meter, the host creates no events.
 func WithMeter(m Meter) Option {
-	return Option{name: "WithMeter", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithMeter", place: caller(), set: func(o *options) *problem {
 		if m == nil {
-			return &complaint{"is nil", "pass a meter, or omit the option"}
+			return &problem{"is nil", "pass a meter, or omit the option"}
 		}
 		o.meter = &guardedMeter{meter: m}
 		return nil

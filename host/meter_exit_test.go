@@ -24,7 +24,7 @@ func TestMeterThatEndsItsGoroutine(t *testing.T) {
 			defer func() { thrown <- recover() }()
 			f()
 		}()
-		if got := fmt.Sprint(<-thrown); !strings.HasPrefix(got, "longshore: Meter."+name+" ended its goroutine") {
+		if got := fmt.Sprint(<-thrown); !strings.HasPrefix(got, "longshore: Meter."+name+" called runtime.Goexit") {
 			t.Errorf("%s: thrown: %s", name, got)
 		}
 	}

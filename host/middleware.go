@@ -36,11 +36,11 @@ var errForeign = errors.New("middleware called next with a different message; pa
 // result stands, but settlement and the worker wait for the handler to return.
 func Middleware(ms ...func(Next) Next) Rule {
 	at := caller()
-	return Rule{"Middleware", at, func(s *ruleSet) *complaint {
+	return Rule{"Middleware", at, func(s *ruleSet) *problem {
 		for i, m := range ms {
 			s.middleware = append(s.middleware, wrapper{m, at, i + 1})
 			if m == nil {
-				return &complaint{fmt.Sprintf("argument %d is nil", i+1), "pass a function, or remove it"}
+				return &problem{fmt.Sprintf("argument %d is nil", i+1), "pass a function, or remove it"}
 			}
 		}
 		return nil
@@ -62,7 +62,7 @@ func chain(ms []wrapper, last Next) (next Next, found []Finding) {
 		if m.wrap == nil {
 			continue // complained of with the rule
 		}
-		var c *complaint
+		var c *problem
 		if next, c = m.around(next); c != nil {
 			return nil, []Finding{{Option: "Middleware", Message: c.message, Fix: c.fix, Places: places(m.place)}}
 		}
@@ -71,17 +71,17 @@ func chain(ms []wrapper, last Next) (next Next, found []Finding) {
 }
 
 // around has m wrap last.
-func (m *wrapper) around(last Next) (next Next, c *complaint) {
+func (m *wrapper) around(last Next) (next Next, c *problem) {
 	defer func() {
 		if thrown := recover(); thrown != nil {
-			next, c = nil, &complaint{
+			next, c = nil, &problem{
 				fmt.Sprintf("argument %d panicked during setup: %v", m.number, thrown),
 				"fix its arguments, or return an error per delivery instead",
 			}
 		}
 	}()
 	if next = m.wrap(last); next == nil {
-		return nil, &complaint{fmt.Sprintf("argument %d returned nil", m.number), "make it return a function"}
+		return nil, &problem{fmt.Sprintf("argument %d returned nil", m.number), "make it return a function"}
 	}
 	return next, nil
 }

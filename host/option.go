@@ -13,7 +13,7 @@ type Option struct {
 	name  string
 	place place
 	many  bool // it may be given several times
-	set   func(*options) *complaint
+	set   func(*options) *problem
 }
 
 // options are a host's options, resolved. Zero numbers are the defaults of
@@ -52,9 +52,9 @@ const defaultConnectLimit = 30 * time.Second
 
 // WithLogger sets the host's logger. The default is slog.Default().
 func WithLogger(l *slog.Logger) Option {
-	return Option{name: "WithLogger", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithLogger", place: caller(), set: func(o *options) *problem {
 		if l == nil || l.Handler() == nil {
-			return &complaint{"is nil, or has no handler", "pass a logger created with slog.New, or omit the option"}
+			return &problem{"is nil, or has no handler", "pass a logger created with slog.New, or omit the option"}
 		}
 		o.logger = l
 		return nil
@@ -64,10 +64,10 @@ func WithLogger(l *slog.Logger) Option {
 // WithJournal stores delayed retries and unpublishable messages in j so that they
 // survive a restart. By default there is no journal.
 func WithJournal(j Journal) Option {
-	return Option{name: "WithJournal", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithJournal", place: caller(), set: func(o *options) *problem {
 		o.journal = j
 		if j == nil {
-			return &complaint{"is nil", "pass a journal, or omit the option"}
+			return &problem{"is nil", "pass a journal, or omit the option"}
 		}
 		return nil
 	}}
@@ -78,7 +78,7 @@ func WithJournal(j Journal) Option {
 // d before the deadline, or one second before it if that is later. The default, 0,
 // means no timeout.
 func WithDrainLimit(d time.Duration) Option {
-	return Option{name: "WithDrainLimit", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithDrainLimit", place: caller(), set: func(o *options) *problem {
 		o.drainLimit = d
 		return atLeast(d, 0)
 	}}
@@ -87,7 +87,7 @@ func WithDrainLimit(d time.Duration) Option {
 // WithPublishLimit sets how long the host keeps trying to publish a retry copy or
 // dead letter after transient failures. The default is 60 s.
 func WithPublishLimit(d time.Duration) Option {
-	return Option{name: "WithPublishLimit", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithPublishLimit", place: caller(), set: func(o *options) *problem {
 		o.publishLimit = d
 		return atLeast(d, 1)
 	}}
@@ -102,7 +102,7 @@ func WithPublishLimit(d time.Duration) Option {
 // by a hook, and 2 KiB while it is being published. The garbage collector may need
 // as much memory again.
 func WithWaitingLimits(messages int, bytes int64) Option {
-	return Option{name: "WithWaitingLimits", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithWaitingLimits", place: caller(), set: func(o *options) *problem {
 		o.waitMessages, o.waitBytes = messages, bytes
 		return allOf(number("messages", messages, 1), number("bytes", bytes, 1))
 	}}
@@ -112,7 +112,7 @@ func WithWaitingLimits(messages int, bytes int64) Option {
 // bytes. A quarter is reserved for retry copies and dead letters, so both values
 // must be at least 4. The defaults are 1024 messages and 8 MiB.
 func WithPublishWindow(messages int, bytes int64) Option {
-	return Option{name: "WithPublishWindow", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithPublishWindow", place: caller(), set: func(o *options) *problem {
 		o.windowCount, o.windowBytes = messages, bytes
 		return allOf(number("messages", messages, 4), number("bytes", bytes, 4))
 	}}
@@ -121,7 +121,7 @@ func WithPublishWindow(messages int, bytes int64) Option {
 // StayUp keeps the host running after all subscriptions have ended or caught up. By
 // default it shuts down at that point.
 func StayUp() Option {
-	return Option{name: "StayUp", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "StayUp", place: caller(), set: func(o *options) *problem {
 		o.stayUp = true
 		return nil
 	}}
@@ -131,7 +131,7 @@ func StayUp() Option {
 // starts at first and doubles with each crash, with jitter, up to longest. The
 // defaults are 250 ms and 30 s.
 func WithRestartBackoff(first, longest time.Duration) Option {
-	return Option{name: "WithRestartBackoff", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithRestartBackoff", place: caller(), set: func(o *options) *problem {
 		o.backoffFirst, o.backoffMax = first, longest
 		return allOf(number("first", first, 1), number("longest", longest, max(first, 1)))
 	}}
@@ -141,7 +141,7 @@ func WithRestartBackoff(first, longest time.Duration) Option {
 // within the given period. For an optional endpoint the host keeps running but is
 // not ready. The default is 5 crashes in 2 minutes.
 func WithBreaker(crashes int, within time.Duration) Option {
-	return Option{name: "WithBreaker", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithBreaker", place: caller(), set: func(o *options) *problem {
 		o.crashes, o.crashesWithin = crashes, within
 		return allOf(number("crashes", crashes, 1), number("within", within, 1))
 	}}
@@ -151,7 +151,7 @@ func WithBreaker(crashes int, within time.Duration) Option {
 // plugin may miss before it is considered hung and killed. The defaults are 1 s and
 // 5.
 func WithHeartbeat(every time.Duration, missed int) Option {
-	return Option{name: "WithHeartbeat", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithHeartbeat", place: caller(), set: func(o *options) *problem {
 		o.heartbeat, o.missed = every, missed
 		return allOf(number("every", every, time.Millisecond), number("missed", missed, 1))
 	}}
@@ -160,7 +160,7 @@ func WithHeartbeat(every time.Duration, missed int) Option {
 // WithStartLimit sets the timeout for a plugin to start and describe itself. The
 // same timeout then applies to configuring it. The default is 10 s.
 func WithStartLimit(d time.Duration) Option {
-	return Option{name: "WithStartLimit", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithStartLimit", place: caller(), set: func(o *options) *problem {
 		o.startLimit = d
 		return atLeast(d, 1)
 	}}
@@ -169,7 +169,7 @@ func WithStartLimit(d time.Duration) Option {
 // WithConnectLimit sets the timeout for each attempt to connect an endpoint or open
 // a subscription. The default is 30 s.
 func WithConnectLimit(d time.Duration) Option {
-	return Option{name: "WithConnectLimit", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithConnectLimit", place: caller(), set: func(o *options) *problem {
 		o.connectLimit = d
 		return atLeast(d, 1)
 	}}
@@ -180,9 +180,9 @@ func WithConnectLimit(d time.Duration) Option {
 // requests. Retry copies, dead letters, replies and messages sent by [Forward]
 // bypass it.
 func WithPublishMiddleware(ms ...func(PublishNext) PublishNext) Option {
-	return Option{name: "WithPublishMiddleware", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithPublishMiddleware", place: caller(), set: func(o *options) *problem {
 		o.middleware = ms
-		_, c := wrapLeaving(ms)
+		_, c := publishChain(ms)
 		return c
 	}}
 }
@@ -193,10 +193,10 @@ func WithPublishMiddleware(ms ...func(PublishNext) PublishNext) Option {
 // Plugin.Name is validated. Package hosttest uses this option to provide an
 // in-memory transport.
 func WithPlugins(replace func(endpoint string, p Plugin, settings any) (Plugin, any)) Option {
-	return Option{name: "WithPlugins", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithPlugins", place: caller(), set: func(o *options) *problem {
 		o.plugins = replace
 		if replace == nil {
-			return &complaint{"is nil", "pass a function, or omit the option"}
+			return &problem{"is nil", "pass a function, or omit the option"}
 		}
 		return nil
 	}}
@@ -241,15 +241,15 @@ func (o *options) apply(opts []Option) []Finding {
 const defaultStartLimit = 10 * time.Second
 
 // atLeast reports a value below least.
-func atLeast[N int | int64 | time.Duration](v, least N) *complaint {
+func atLeast[N int | int64 | time.Duration](v, least N) *problem {
 	if v < least {
-		return &complaint{fmt.Sprintf("%v is below %v", v, least), fmt.Sprintf("use %v or more, or omit the option", least)}
+		return &problem{fmt.Sprintf("%v is below %v", v, least), fmt.Sprintf("use %v or more, or omit the option", least)}
 	}
 	return nil
 }
 
 // number reports one of several numbers below least.
-func number[N int | int64 | time.Duration](what string, v, least N) *complaint {
+func number[N int | int64 | time.Duration](what string, v, least N) *problem {
 	c := atLeast(v, least)
 	if c != nil {
 		c.message = what + " " + c.message
@@ -259,13 +259,13 @@ func number[N int | int64 | time.Duration](what string, v, least N) *complaint {
 }
 
 // allOf combines the non-nil problems into one, or returns nil.
-func allOf(cs ...*complaint) *complaint {
-	var all *complaint
+func allOf(cs ...*problem) *problem {
+	var all *problem
 	for _, c := range cs {
 		switch {
 		case c == nil:
 		case all == nil:
-			all = &complaint{c.message, c.fix}
+			all = &problem{c.message, c.fix}
 		default:
 			all.message += ", and " + c.message
 			if c.fix != all.fix {
@@ -277,9 +277,9 @@ func allOf(cs ...*complaint) *complaint {
 }
 
 // unless returns a problem if holds is false.
-func unless(holds bool, message, fix string) *complaint {
+func unless(holds bool, message, fix string) *problem {
 	if holds {
 		return nil
 	}
-	return &complaint{message, fix}
+	return &problem{message, fix}
 }

@@ -35,8 +35,8 @@ func To[T any](h *Host, d core.Destination, opts ...PublisherOption) *Publisher[
 	}
 	h.registering("To")
 	at := caller()
-	if c := uncarried[T](&h.options.codecs); c != nil {
-		h.complain(Finding{Endpoint: d.Endpoint, Option: "To", Message: c.message, Fix: c.fix, Places: places(at)})
+	if c := checkEncodable[T](&h.options.codecs); c != nil {
+		h.report(Finding{Endpoint: d.Endpoint, Option: "To", Message: c.message, Fix: c.fix, Places: places(at)})
 	}
 	return &Publisher[T]{newPublisher(h, d, at, opts)}
 }
@@ -61,9 +61,9 @@ func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Re
 		c.own()
 	}
 	if p.p.first != nil {
-		return p.p.nowThrough(ctx, c, o)
+		return p.p.publishSyncChained(ctx, c, o)
 	}
-	receipt, err, again := p.p.now(ctx, o, &c.out, &c.f, c.limit)
+	receipt, err, again := p.p.publishSync(ctx, o, &c.out, &c.f, c.limit)
 	if again {
 		if err != nil { // a transport that was lost may still read it
 			c.bytes, c.headers = nil, nil
@@ -92,7 +92,7 @@ func (p *Publisher[T]) PublishAsync(ctx context.Context, v T, opts ...SendOption
 		return nil, refuse(p.p.to, err)
 	}
 	if p.p.first == nil {
-		return p.p.later(ctx, o, &c.out, c.limit)
+		return p.p.publishAsync(ctx, o, &c.out, c.limit)
 	}
-	return p.p.laterThrough(ctx, c, o)
+	return p.p.publishAsyncChained(ctx, c, o)
 }

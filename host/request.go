@@ -30,8 +30,8 @@ const defaultRequestLimit = 30 * time.Second
 // The requests of an endpoint that are in flight at a time, as the defaults of
 // its publish window are.
 const (
-	requestsMost      = 1024
-	requestsMostBytes = 8 << 20
+	maxRequests     = 1024
+	maxRequestBytes = 8 << 20
 )
 
 // RequestError reports why a request failed.
@@ -76,7 +76,7 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 			o(&s)
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, max(s.limit, 0), &lateError{s.limit})
+	ctx, cancel := context.WithTimeoutCause(ctx, max(s.limit, 0), &timeoutError{s.limit})
 	defer cancel()
 	q := &request{host: h, to: d}
 	err := s.err
@@ -87,7 +87,7 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 		return out, q.failed(err, false)
 	}
 	var m frame.Outgoing
-	if err := fill(&m, &s, q.outlet, &h.options.codecs, "", &v); err != nil {
+	if err := fill(&m, &s, q.bound, &h.options.codecs, "", &v); err != nil {
 		return out, q.failed(err, false)
 	}
 	reply, maybe, err := q.reply(ctx, outgoing(d, &m))
@@ -102,9 +102,9 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 
 // request is one request in flight.
 type request struct {
-	host   *Host
-	to     core.Destination
-	outlet *outlet
+	host  *Host
+	to    core.Destination
+	bound *boundDestination
 }
 
 // failed is the error of a request.
@@ -137,7 +137,7 @@ func (q *request) open(ctx context.Context) (err error) {
 	case !a.spec.GetRequests():
 		return ErrNoRequests
 	}
-	if q.outlet, err = a.requests.outlet(ctx, a, q.to); ctx.Err() != nil {
+	if q.bound, err = a.requests.bind(ctx, a, q.to); ctx.Err() != nil {
 		return ended(ctx)
 	}
 	return err
@@ -146,8 +146,8 @@ func (q *request) open(ctx context.Context) (err error) {
 // reply passes the message through the middleware and returns the reply.
 func (q *request) reply(ctx context.Context, o *Outgoing) (reply core.Message, maybe bool, err error) {
 	var got atomic.Pointer[core.Message] // middleware may use goroutines of its own
-	w := &exit{to: q.to}
-	w.leave = func(ctx context.Context, o *Outgoing) (Receipt, bool, error) {
+	w := &chainEnd{to: q.to}
+	w.send = func(ctx context.Context, o *Outgoing) (Receipt, bool, error) {
 		m, maybe, err := q.send(ctx, o)
 		if err != nil {
 			return Receipt{}, maybe, q.failed(err, maybe)
@@ -157,7 +157,7 @@ func (q *request) reply(ctx context.Context, o *Outgoing) (reply core.Message, m
 	}
 	first := q.host.requesting
 	if first == nil {
-		first = leave
+		first = sendOutgoing
 	}
 	if _, maybe, err = w.through(ctx, first, o); err != nil {
 		return reply, maybe, err
@@ -171,20 +171,20 @@ func (q *request) reply(ctx context.Context, o *Outgoing) (reply core.Message, m
 
 // send sends the request and waits for the reply.
 func (q *request) send(ctx context.Context, o *Outgoing) (reply core.Message, maybe bool, err error) {
-	if o.Header(headerCorrelationID) == "" && q.outlet.caps.Headers != core.HeadersNone {
+	if o.Header(headerCorrelationID) == "" && q.bound.caps.Headers != core.HeadersNone {
 		o.SetHeader(headerCorrelationID, rand.Text())
 	}
 	out := o.frame()
-	if f := q.outlet.refuses(&out); f != nil {
+	if f := q.bound.validate(&out); f != nil {
 		return reply, false, f
 	}
 	if f := out.Check(); f != nil {
 		return reply, false, f
 	}
-	if q.outlet.shares { // it may be cut off
+	if q.bound.shares { // it may be cut off
 		out.Message = cloneMessage(out.Message)
 	}
-	a := q.outlet.on
+	a := q.bound.on
 	size := int64(frame.Weight(&out.Message))
 	if !a.requests.room.tryTake(size) && !a.requests.room.take(ctx, size, nil) {
 		return reply, false, ended(ctx)
@@ -250,7 +250,7 @@ func ended(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
 	}
-	var late *lateError
+	var late *timeoutError
 	if cause := context.Cause(ctx); errors.As(cause, &late) {
 		return late
 	}
@@ -265,10 +265,10 @@ type requests struct {
 	known map[string]knownRoute // of destinations that no publisher has
 }
 
-// outlet returns a destination's outlet, or why the plugin refuses it.
-func (q *requests) outlet(ctx context.Context, a *attached, to core.Destination) (*outlet, error) {
+// bind returns a bound destination, or why the plugin refuses it.
+func (q *requests) bind(ctx context.Context, a *attached, to core.Destination) (*boundDestination, error) {
 	if t := a.run.target(to, transportpb.Purpose_PURPOSE_APPLICATION); t != nil {
-		return newOutlet(a, to, convert.ToPublishing(t.GetPublishing())), nil
+		return bindDestination(a, to, convert.ToPublishing(t.GetPublishing())), nil
 	}
 	q.mu.Lock()
 	known, ok := q.known[to.Name]
@@ -288,5 +288,5 @@ func (q *requests) outlet(ctx context.Context, a *attached, to core.Destination)
 	if known.err != nil {
 		return nil, refused(core.FaultInvalid, "the transport rejected the destination: %v", known.err)
 	}
-	return newOutlet(a, to, known.route.Caps), nil
+	return bindDestination(a, to, known.route.Caps), nil
 }

@@ -115,7 +115,7 @@ func TestRequestIsRefused(t *testing.T) {
 		is   error
 	}{
 		"too large":        {text(x.mem.To("small")), "limit of 3", false, nil},
-		"a header":         {text(x.mem.To("plain"), host.WithHeader("a", "")), "leave a out", false, nil},
+		"a header":         {text(x.mem.To("plain"), host.WithHeader("a", "")), "remove a", false, nil},
 		"not attached":     {text(dest("nowhere", "a")), "attach one named \"nowhere\"", false, nil},
 		"no name":          {text(x.mem.To("")), "has no name", false, nil},
 		"no timeout":       {text(x.mem.To("small"), host.WithTimeout(0)), "invalid timeout 0s", false, nil},

@@ -18,11 +18,11 @@ import (
 type Rule struct {
 	name  string
 	place place
-	set   func(*ruleSet) *complaint
+	set   func(*ruleSet) *problem
 }
 
-// complaint describes an invalid rule or option and how to fix it.
-type complaint struct{ message, fix string }
+// problem describes an invalid rule or option and how to fix it.
+type problem struct{ message, fix string }
 
 // ruleSet is the rules of one subscription, resolved.
 type ruleSet struct {
@@ -59,9 +59,9 @@ type ruleSet struct {
 // attempt fails, the message goes to [DeadLetterTo] if that is set and is rejected
 // otherwise. By default attempts are unlimited.
 func MaxAttempts(n int) Rule {
-	return Rule{"MaxAttempts", caller(), func(s *ruleSet) *complaint {
+	return Rule{"MaxAttempts", caller(), func(s *ruleSet) *problem {
 		if n < 1 || n > math.MaxInt32 {
-			return &complaint{
+			return &problem{
 				fmt.Sprintf("invalid attempt limit %d", n),
 				fmt.Sprintf("use 1 to %d, or omit the rule for unlimited attempts", math.MaxInt32),
 			}
@@ -83,7 +83,7 @@ func WithCauses() DeadLetterOption { return func(s *ruleSet) { s.causes = true }
 // returns [DeadLetter]. Without [MaxAttempts] or [MaxElapsed], messages go there on
 // their first failure. If d has no endpoint, the subscription's is used.
 func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
-	return Rule{"DeadLetterTo", caller(), func(s *ruleSet) *complaint {
+	return Rule{"DeadLetterTo", caller(), func(s *ruleSet) *problem {
 		s.deadLetter = d
 		for _, o := range opts {
 			if o != nil {
@@ -98,7 +98,7 @@ func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 // to one with an equivalent handler. The default is the subscription's own address,
 // if it has one. If d has no endpoint, the subscription's is used.
 func RetryTo(d core.Destination) Rule {
-	return Rule{"RetryTo", caller(), func(s *ruleSet) *complaint {
+	return Rule{"RetryTo", caller(), func(s *ruleSet) *problem {
 		s.retryTo = d
 		return nameless(d)
 	}}
@@ -110,10 +110,10 @@ func RetryTo(d core.Destination) Rule {
 // destination, the message is dropped with a warning. f is not called for dead
 // letters.
 func RetryToFunc(f func(m core.Message, attempt uint64) (core.Destination, error)) Rule {
-	return Rule{"RetryToFunc", caller(), func(s *ruleSet) *complaint {
+	return Rule{"RetryToFunc", caller(), func(s *ruleSet) *problem {
 		s.retryFunc = f
 		if f == nil {
-			return &complaint{"has no function", "pass one, or omit the rule"}
+			return &problem{"has no function", "pass one, or omit the rule"}
 		}
 		return nil
 	}}
@@ -126,9 +126,9 @@ func RetryToFunc(f func(m core.Message, attempt uint64) (core.Destination, error
 // default is 1 s. Zero disables it, so messages are redelivered as fast as the
 // transport allows.
 func Floor(longest time.Duration) Rule {
-	return Rule{"Floor", caller(), func(s *ruleSet) *complaint {
+	return Rule{"Floor", caller(), func(s *ruleSet) *problem {
 		if longest < 0 {
-			return &complaint{fmt.Sprintf("invalid delay %v", longest), "use a positive duration, or 0 to disable the minimum retry delay"}
+			return &problem{fmt.Sprintf("invalid delay %v", longest), "use a positive duration, or 0 to disable the minimum retry delay"}
 		}
 		s.floor, s.noFloor = longest, longest == 0
 		return nil
@@ -139,9 +139,9 @@ func Floor(longest time.Duration) Rule {
 // receive a message or batch. The handler's return value still determines the
 // outcome. By default there is no timeout.
 func Timeout(d time.Duration) Rule {
-	return Rule{"Timeout", caller(), func(s *ruleSet) *complaint {
+	return Rule{"Timeout", caller(), func(s *ruleSet) *problem {
 		if d <= 0 {
-			return &complaint{fmt.Sprintf("invalid timeout %v", d), "use a positive duration, or omit the rule for no limit"}
+			return &problem{fmt.Sprintf("invalid timeout %v", d), "use a positive duration, or omit the rule for no limit"}
 		}
 		s.timeout = d
 		return nil
@@ -151,7 +151,7 @@ func Timeout(d time.Duration) Rule {
 // OnPanic sets the outcome of a handler panic. The default is [AsRetry]. The panic
 // is always logged with its stack. For returned errors, see [OnError].
 func OnPanic(r Reaction) Rule {
-	return Rule{"OnPanic", caller(), func(s *ruleSet) *complaint {
+	return Rule{"OnPanic", caller(), func(s *ruleSet) *problem {
 		s.panics = r
 		return unknownReaction(r)
 	}}
@@ -160,7 +160,7 @@ func OnPanic(r Reaction) Rule {
 // OnUndecodable sets the outcome for a message that cannot be decoded. The default
 // is [AsDrop]. The failure is always logged, and the handler is not called.
 func OnUndecodable(r Reaction) Rule {
-	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *complaint {
+	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
 		s.undecodable = r
 		return unknownReaction(r)
 	}}
@@ -172,24 +172,24 @@ func OnUndecodable(r Reaction) Rule {
 // headers; use [Message.Replace] to change the payload. With Forward the handler
 // may be nil.
 func Forward(d core.Destination) Rule {
-	return Rule{"Forward", caller(), func(s *ruleSet) *complaint {
+	return Rule{"Forward", caller(), func(s *ruleSet) *problem {
 		s.forward = d
 		return nameless(d)
 	}}
 }
 
 // nameless reports a destination without a name.
-func nameless(d core.Destination) *complaint {
+func nameless(d core.Destination) *problem {
 	if d.Name == "" {
-		return &complaint{"names no destination", "pass the name to publish to, as in endpoint.To(\"name\")"}
+		return &problem{"names no destination", "pass the name to publish to, as in endpoint.To(\"name\")"}
 	}
 	return nil
 }
 
 // unknownReaction reports a number that is no reaction.
-func unknownReaction(r Reaction) *complaint {
+func unknownReaction(r Reaction) *problem {
 	if !r.valid() {
-		return &complaint{fmt.Sprintf("unknown reaction %d", int64(r)), "use FailFast, AsAck, AsRetry, AsRetryAfter, AsDrop, AsDeadLetter or NeverRetry"}
+		return &problem{fmt.Sprintf("unknown reaction %d", int64(r)), "use FailFast, AsAck, AsRetry, AsRetryAfter, AsDrop, AsDeadLetter or NeverRetry"}
 	}
 	return nil
 }

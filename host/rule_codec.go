@@ -13,10 +13,10 @@ import (
 // default is protobuf for protobuf messages and JSON otherwise. It has no effect on
 // []byte and [core.Message].
 func DefaultContentType(t string) Rule {
-	return Rule{"DefaultContentType", caller(), func(s *ruleSet) *complaint {
+	return Rule{"DefaultContentType", caller(), func(s *ruleSet) *problem {
 		s.contentType = t
 		if baseType(t) == "" {
-			return &complaint{fmt.Sprintf("invalid content type %q", t), "use a media type such as application/json, or omit the rule"}
+			return &problem{fmt.Sprintf("invalid content type %q", t), "use a media type such as application/json, or omit the rule"}
 		}
 		return nil
 	}}
@@ -24,7 +24,7 @@ func DefaultContentType(t string) Rule {
 
 // assumes reports a DefaultContentType for which there is no codec. ok says
 // of a built-in format whether it can be the type's.
-func (c *calls) assumes(oks ...func(format) bool) []Finding {
+func (c *outcomeMapper) assumes(oks ...func(format) bool) []Finding {
 	t := c.rules.contentType
 	if t == "" || c.codecs.find(t) != nil {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// mostWorkers bounds Workers. A larger value is almost certainly a mistake.
-const mostWorkers = 10_000
+// maxWorkers bounds Workers. A larger value is almost certainly a mistake.
+const maxWorkers = 10_000
 
 // headerKey is the header that ByKey reads.
 const headerKey = "partition-key"
@@ -36,11 +36,11 @@ func (d *dispatch) keyed() bool { return d.key != nil || d.header != "" }
 // start in order but may finish in any order. Workers are started on demand. The
 // default is 1 and the maximum is 10,000.
 func Workers(n int) Rule {
-	return Rule{"Workers", caller(), func(s *ruleSet) *complaint {
+	return Rule{"Workers", caller(), func(s *ruleSet) *problem {
 		s.workers = n
-		if n < 1 || n > mostWorkers {
-			return &complaint{
-				fmt.Sprintf("invalid number of workers %d", n), fmt.Sprintf("use 1 to %d, or omit the rule for one worker", mostWorkers),
+		if n < 1 || n > maxWorkers {
+			return &problem{
+				fmt.Sprintf("invalid number of workers %d", n), fmt.Sprintf("use 1 to %d, or omit the rule for one worker", maxWorkers),
 			}
 		}
 		return nil
@@ -52,7 +52,7 @@ func Workers(n int) Rule {
 // header. Messages without a key are unordered. A message retried as a copy arrives
 // after newer messages with the same key.
 func ByKey() Rule {
-	return Rule{"ByKey", caller(), func(s *ruleSet) *complaint {
+	return Rule{"ByKey", caller(), func(s *ruleSet) *problem {
 		s.key, s.header = nil, headerKey
 		return nil
 	}}
@@ -63,15 +63,15 @@ func ByKey() Rule {
 // sequentially, so blocking in f stalls the whole subscription. A panic or
 // runtime.Goexit in f is treated as a handler panic, and the handler is not called.
 func ByKeyFunc(f func(m core.Message) string) Rule {
-	return Rule{"ByKeyFunc", caller(), func(s *ruleSet) *complaint {
+	return Rule{"ByKeyFunc", caller(), func(s *ruleSet) *problem {
 		if f == nil {
-			return &complaint{"has no function", "pass one, or use ByKey"}
+			return &problem{"has no function", "pass one, or use ByKey"}
 		}
 		s.header = ""
 		s.key = func(m *core.Message) (key string, err error) {
 			defer func() {
 				if v := recover(); v != nil {
-					key, err = "", thrown(v)
+					key, err = "", newPanicError(v)
 				}
 			}()
 			return f(*m), nil
@@ -85,7 +85,7 @@ func ByKeyFunc(f func(m core.Message) string) Rule {
 // subscription's [Window]. To share a limit between subscriptions, use package
 // middleware.
 func RateLimit(perSecond float64, burst int) Rule {
-	return Rule{"RateLimit", caller(), func(s *ruleSet) *complaint {
+	return Rule{"RateLimit", caller(), func(s *ruleSet) *problem {
 		s.limit, s.burst = rate.Limit(perSecond), burst
 		return allOf(
 			unless(perSecond > 0 && !math.IsInf(perSecond, 0), fmt.Sprintf("invalid rate %v per second", perSecond),
@@ -121,7 +121,7 @@ const (
 // unconfirmed publish or a postponed message. Drops, dead letters, [NeverRetry] and
 // undecodable messages do not count.
 func CircuitBreaker(c Circuit) Rule {
-	return Rule{"CircuitBreaker", caller(), func(s *ruleSet) *complaint {
+	return Rule{"CircuitBreaker", caller(), func(s *ruleSet) *problem {
 		if c.Share == 0 {
 			c.Share = circuitShare
 		}
@@ -140,7 +140,7 @@ func CircuitBreaker(c Circuit) Rule {
 		s.circuit = &settlement.Circuit{Share: c.Share, Of: c.Of, Pause: c.Pause, Longest: c.Longest, Probes: c.Probes}
 		return allOf(
 			unless(c.Share > 0 && c.Share <= 1, fmt.Sprintf("Share %v is out of range", c.Share), "use a Share above 0 and at most 1"),
-			unless(c.Of > 0 && c.Of <= mostOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", mostOutcomes)),
+			unless(c.Of > 0 && c.Of <= maxOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", maxOutcomes)),
 			unless(c.Pause > 0, fmt.Sprintf("Pause %v is negative", c.Pause), "use a Pause above 0"),
 			unless(c.Pause < 0 || c.Longest >= c.Pause, fmt.Sprintf("Longest %v is below Pause %v", c.Longest, c.Pause), "set Longest to at least Pause"),
 			unless(c.Pause >= 0 || c.Longest >= 0, fmt.Sprintf("Longest %v is negative", c.Longest), "use a Longest above 0"),
@@ -149,8 +149,8 @@ func CircuitBreaker(c Circuit) Rule {
 	}}
 }
 
-// mostOutcomes bounds what a circuit breaker remembers of each subscription.
-const mostOutcomes = 10_000
+// maxOutcomes bounds what a circuit breaker remembers of each subscription.
+const maxOutcomes = 10_000
 
 // idleKeys warns of keys that have no effect.
 func (s *subscribed) idleKeys() []Finding {

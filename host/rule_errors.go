@@ -20,7 +20,7 @@ type ErrorMatch struct {
 	match   func(error) bool
 	targets []error      // of Is
 	as      reflect.Type // of As
-	wrong   *complaint
+	wrong   *problem
 }
 
 // Is matches any of errs, using errors.Is.
@@ -29,13 +29,13 @@ func Is(errs ...error) ErrorMatch {
 	words := make([]string, 0, len(errs))
 	for i, e := range errs {
 		if e == nil {
-			m.wrong = &complaint{fmt.Sprintf("argument %d of Is is nil", i+1), "name the errors, such as sql.ErrNoRows"}
+			m.wrong = &problem{fmt.Sprintf("argument %d of Is is nil", i+1), "name the errors, such as sql.ErrNoRows"}
 			return m
 		}
-		words = append(words, sound(e).Error())
+		words = append(words, printable(e).Error())
 	}
 	if len(errs) == 0 {
-		m.wrong = &complaint{"Is names no error", "name one, such as sql.ErrNoRows"}
+		m.wrong = &problem{"Is names no error", "name one, such as sql.ErrNoRows"}
 	}
 	m.words = "Is(" + strings.Join(words, ", ") + ")"
 	m.match = func(err error) bool {
@@ -53,7 +53,7 @@ func As[E error]() ErrorMatch {
 		return errors.As(err, &e)
 	}
 	if t == reflect.TypeFor[error]() {
-		m.wrong = &complaint{"As[error] matches every error", "name a type of your own, or use When to match all"}
+		m.wrong = &problem{"As[error] matches every error", "name a type of your own, or use When to match all"}
 	}
 	return m
 }
@@ -64,7 +64,7 @@ func As[E error]() ErrorMatch {
 func When(f func(error) bool) ErrorMatch {
 	m := ErrorMatch{words: "When(" + string(caller()) + ")", match: f}
 	if f == nil {
-		m.wrong = &complaint{"When has no function", "pass one"}
+		m.wrong = &problem{"When has no function", "pass one"}
 	}
 	return m
 }
@@ -89,12 +89,12 @@ type errorClass struct {
 // the handler's success are not sent.
 func OnError(m ErrorMatch, r Reaction) Rule {
 	at := caller()
-	return Rule{"OnError", at, func(s *ruleSet) *complaint {
+	return Rule{"OnError", at, func(s *ruleSet) *problem {
 		switch {
 		case m.wrong != nil:
 			return m.wrong
 		case m.match == nil:
-			return &complaint{"matches nothing", "use Is, As or When"}
+			return &problem{"matches nothing", "use Is, As or When"}
 		}
 		s.errors = append(s.errors, errorClass{m, r, at})
 		return unknownReaction(r)
@@ -127,7 +127,7 @@ func (c *errorClass) same(other *errorClass) string {
 			continue
 		}
 		if slices.ContainsFunc(other.targets, func(o error) bool { return reflect.TypeOf(o).Comparable() && o == e }) { //nolint:errorlint // the same value, whatever wraps it
-			return "Is(" + sound(e).Error() + ")"
+			return "Is(" + printable(e).Error() + ")"
 		}
 	}
 	return ""
@@ -138,7 +138,7 @@ func (c *errorClass) same(other *errorClass) string {
 func (s *ruleSet) classified(err error) (said settlement.Said, ok bool, panicked *PanicError) {
 	defer func() {
 		if v := recover(); v != nil {
-			panicked = thrown(v)
+			panicked = newPanicError(v)
 		}
 	}()
 	for i := range s.errors {

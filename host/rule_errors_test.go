@@ -68,8 +68,8 @@ func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
 			if len(found) > 0 {
 				t.Fatal(found)
 			}
-			calls := calls{rules: &rules}
-			got := calls.judge(t.Context(), &settlement.Delivery{Number: 1}, c.err)
+			calls := outcomeMapper{rules: &rules}
+			got := calls.classify(t.Context(), &settlement.Delivery{Number: 1}, c.err)
 			if got.Err == nil {
 				t.Error("no cause is there")
 			}
@@ -83,14 +83,14 @@ func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
 // What a stop has cancelled is no error, and a panic is told by OnPanic.
 func TestOnErrorIsNotAsked(t *testing.T) {
 	rules, _ := resolve([]Rule{OnError(When(func(error) bool { return true }), AsDrop), OnPanic(NeverRetry)}, nil)
-	calls := calls{rules: &rules}
+	calls := outcomeMapper{rules: &rules}
 	ctx, cancel := context.WithCancel(t.Context())
-	got := calls.judge(ctx, &settlement.Delivery{}, fmt.Errorf("middleware: %w", &PanicError{Value: "x"}))
+	got := calls.classify(ctx, &settlement.Delivery{}, fmt.Errorf("middleware: %w", &PanicError{Value: "x"}))
 	if got.Outcome != (core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}) || !got.Spent {
 		t.Errorf("a panic is %+v", got)
 	}
 	cancel()
-	if got := calls.judge(ctx, &settlement.Delivery{}, errGone); got.Outcome.Kind != core.OutcomeLeave {
+	if got := calls.classify(ctx, &settlement.Delivery{}, errGone); got.Outcome.Kind != core.OutcomeLeave {
 		t.Errorf("at a stop it is %+v", got)
 	}
 }

@@ -67,10 +67,10 @@ type Failure struct {
 // for the calls until the drain limit and then cancels ctx. A panic or
 // runtime.Goexit in f is logged and affects only that call.
 func AfterSettle(f func(ctx context.Context, s Settled)) Rule {
-	return Rule{"AfterSettle", caller(), func(s *ruleSet) *complaint {
+	return Rule{"AfterSettle", caller(), func(s *ruleSet) *problem {
 		s.afterSettle = f
 		if f == nil {
-			return &complaint{"has no function", "pass one, or omit the rule"}
+			return &problem{"has no function", "pass one, or omit the rule"}
 		}
 		return nil
 	}}
@@ -80,10 +80,10 @@ func AfterSettle(f func(ctx context.Context, s Settled)) Rule {
 // rejected or lost, including messages that arrive over their attempt limit. f runs
 // under the same conditions as [AfterSettle], and after it if both are set.
 func OnFinalFailure(f func(ctx context.Context, x Failure)) Rule {
-	return Rule{"OnFinalFailure", caller(), func(s *ruleSet) *complaint {
+	return Rule{"OnFinalFailure", caller(), func(s *ruleSet) *problem {
 		s.finalFailure = f
 		if f == nil {
-			return &complaint{"has no function", "pass one, or omit the rule"}
+			return &problem{"has no function", "pass one, or omit the rule"}
 		}
 		return nil
 	}}

@@ -20,7 +20,7 @@ func adds(name string) bool { return name == "OnError" || name == "Middleware" }
 // [OnError] and [Middleware] accumulate instead. The host's middleware is
 // outermost, and the handler's error matches are tried first.
 func WithDefaults(rules ...Rule) Option {
-	return Option{"WithDefaults", caller(), false, func(o *options) *complaint {
+	return Option{"WithDefaults", caller(), false, func(o *options) *problem {
 		o.defaults = rules
 		return nil
 	}}
@@ -38,7 +38,7 @@ func (e *Endpoint) Defaults(rules ...Rule) {
 // NoDefaults makes a handler ignore [WithDefaults] and [Endpoint.Defaults]. Passed
 // to Endpoint.Defaults, it makes the endpoint ignore WithDefaults.
 func NoDefaults() Rule {
-	return Rule{"NoDefaults", caller(), func(*ruleSet) *complaint { return nil }}
+	return Rule{"NoDefaults", caller(), func(*ruleSet) *problem { return nil }}
 }
 
 // resolve applies a handler's rules on top of defaults, outermost first, and

@@ -12,7 +12,7 @@ import (
 // copy can provide the longest delay. By default retries are immediate, subject to
 // [Floor].
 func Backoff(s Schedule) Rule {
-	return Rule{"Backoff", caller(), func(set *ruleSet) *complaint {
+	return Rule{"Backoff", caller(), func(set *ruleSet) *problem {
 		c := s.wrong()
 		if c == nil {
 			set.backoff = s
@@ -33,10 +33,10 @@ func Backoff(s Schedule) Rule {
 // messages and after a host restart. If the transport provides no identity, the
 // limit is not enforced and this is logged once (L-CHECK).
 func MaxElapsed(d time.Duration) Rule {
-	return Rule{"MaxElapsed", caller(), func(s *ruleSet) *complaint {
+	return Rule{"MaxElapsed", caller(), func(s *ruleSet) *problem {
 		s.maxElapsed = d
 		if d <= 0 {
-			return &complaint{fmt.Sprintf("invalid duration %v", d), "use a positive duration, or omit the rule for no limit"}
+			return &problem{fmt.Sprintf("invalid duration %v", d), "use a positive duration, or omit the rule for no limit"}
 		}
 		return nil
 	}}
@@ -52,7 +52,7 @@ const (
 // total from the first snooze. Beyond either limit [Snooze] behaves like
 // [RetryAfter], as it always does if n is 0. The defaults are 100 and 1 h.
 func SnoozeLimit(n int, total time.Duration) Rule {
-	return Rule{"SnoozeLimit", caller(), func(s *ruleSet) *complaint {
+	return Rule{"SnoozeLimit", caller(), func(s *ruleSet) *problem {
 		s.snoozes, s.snoozedIn = n, total
 		return allOf(
 			unless(n >= 0, fmt.Sprintf("invalid count %d", n), "use a positive count, or 0 to disable Snooze"),

@@ -86,7 +86,7 @@ func (h *Host) Run(ctx context.Context) error {
 	if ran {
 		return errRanBefore
 	}
-	h.tellKit(ctx)
+	h.notifyTestKit(ctx)
 	h.enter(StateStarting, nil)
 	r := newRun(h)
 	ctx, cancel := h.untilAbort(ctx)
@@ -94,15 +94,15 @@ func (h *Host) Run(ctx context.Context) error {
 	err := r.start(ctx)
 	if err == nil {
 		defer h.run.Store(nil)
-		defer r.closeOutlets()
+		defer r.unbindPublishers()
 		err = r.stop(r.serve(ctx))
 	}
 	h.enter(StateStopped, err)
 	return err
 }
 
-// tellKit passes the in-process transports to hosttest, if it supplied ctx.
-func (h *Host) tellKit(ctx context.Context) {
+// notifyTestKit passes the in-process transports to hosttest, if it supplied ctx.
+func (h *Host) notifyTestKit(ctx context.Context) {
 	told := kit.Asked(ctx)
 	if told == nil {
 		return

@@ -34,8 +34,8 @@ func TestSnoozeIsTold(t *testing.T) {
 		"below 0":       {Snooze(-time.Second, nil), 0, core.CauseReturned, "snooze 0s"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			calls := calls{rules: &rules}
-			said := calls.judge(t.Context(), &settlement.Delivery{Number: 1}, c.err)
+			calls := outcomeMapper{rules: &rules}
+			said := calls.classify(t.Context(), &settlement.Delivery{Number: 1}, c.err)
 			want := core.Outcome{Kind: core.OutcomeRetryAfter, Cause: c.cause, After: c.after}
 			if !said.Snooze || said.Outcome != want || said.Spent {
 				t.Errorf("said %+v, want a snooze that is else %+v", said, want)

@@ -50,16 +50,18 @@ func startupErrors(t *rapid.T, subs []drawnSubscription) []string {
 	endpoints := []*host.Endpoint{attach(h, "a", q), attach(h, "b", q)}
 	for _, d := range subs {
 		e := endpoints[d.Endpoint]
-		if d.OwnAddress {
-			addresses[d.name()] = d.name()
-		}
 		rules := map[string][]host.Rule{
 			"rule":        {host.Workers(0)},
 			"loop":        {host.Forward(e.To(d.name()))},
 			"destination": {host.Forward(e.To("forbidden"))},
 			"endpoint":    {host.Forward(dest("missing", "x"))},
+		}[d.Kind]
+		if d.OwnAddress {
+			addresses[d.name()] = d.name()
+		} else {
+			rules = append(rules, host.RetryTo(e.To(d.name())))
 		}
-		host.Handle(e.Subscription(d.name()), acks, rules[d.Kind]...)
+		host.Handle(e.Subscription(d.name()), acks, rules...)
 	}
 	_, err := h.Explain(t.Context())
 	var failed *host.StartError
@@ -104,8 +106,8 @@ func TestStartupReportsEverySubscriptionThatFailsToOpen(t *testing.T) {
 		subs, want []string
 	}{
 		"failed validation hides no other failure": {
-			subs: []string{"wider1", "wider2", "busy"},
-			want: []string{"wider1 ", "wider2 ", "busy Subscription"},
+			subs: []string{"a", "b", "busy"},
+			want: []string{"a RetryTo", "b RetryTo", "busy Subscription"},
 		},
 		"a transient failure hides no permanent one": {
 			optional: true, subs: []string{"busy", "invalid"},
@@ -114,10 +116,9 @@ func TestStartupReportsEverySubscriptionThatFailsToOpen(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := newQueues()
-			counting := kindA
-			counting.Counts = core.CountNative
-			q.ceilings = []core.Capabilities{counting}
-			q.narrowed = func(string) []core.Capabilities { return []core.Capabilities{counting} }
+			unaddressed := kindA
+			unaddressed.Address = "" // leaves retry copies without a destination
+			q.narrowed = func(string) []core.Capabilities { return []core.Capabilities{unaddressed} }
 			q.subscribed = func(_ context.Context, r pluginapi.Registration) error {
 				switch r.Name {
 				case "busy":

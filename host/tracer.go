@@ -35,9 +35,9 @@ var (
 // panic in StartHandling or the function it returns is treated as a handler panic.
 // A panic in StartPublishing propagates to the publishing caller.
 func WithTracer(t Tracer) Option {
-	return Option{name: "WithTracer", place: caller(), set: func(o *options) *complaint {
+	return Option{name: "WithTracer", place: caller(), set: func(o *options) *problem {
 		if t == nil {
-			return &complaint{"is nil", "pass a tracer, or omit the option"}
+			return &problem{"is nil", "pass a tracer, or omit the option"}
 		}
 		o.tracer = t
 		return nil
@@ -106,14 +106,14 @@ func tracedBatch[T any](ctx context.Context, t Tracer, ms []*Message[T], f func(
 	return errs
 }
 
-// tracedLeaving wraps a publish chain in the tracer's span.
-func (o *options) tracedLeaving(next PublishNext) PublishNext {
+// tracedPublish wraps a publish chain in the tracer's span.
+func (o *options) tracedPublish(next PublishNext) PublishNext {
 	t := o.tracer
 	if t == nil {
 		return next
 	}
 	if next == nil {
-		next = leave
+		next = sendOutgoing
 	}
 	return func(ctx context.Context, m *Outgoing) (receipt Receipt, err error) {
 		within, end := t.StartPublishing(ctx, m)

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"reflect"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// checkEncodable rejects a T that JSON can never represent. Types that fail only for
+// some values are left to the codec, as are all types if custom codecs exist.
+func checkEncodable[T any](cs *codecs) *problem {
+	var zero T
+	if _, ok := any(zero).(proto.Message); ok || isRaw[T]() || !cs.empty() {
+		return nil
+	}
+	t := reflect.TypeFor[T]()
+	if t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(reflect.TypeFor[proto.Message]()) {
+		return &problem{fmt.Sprintf("the type %v is a protobuf message but not a pointer", t), fmt.Sprintf("use *%v", t)}
+	}
+	field, what := jsonTypeWalker{}.in(t, "")
+	switch {
+	case what == nil:
+		return nil
+	case field == "":
+		return &problem{
+			fmt.Sprintf("the type %v cannot be represented as JSON", t),
+			"use a struct, a protobuf message, []byte or core.Message",
+		}
+	}
+	return &problem{
+		fmt.Sprintf("the type %v cannot be represented as JSON: its field %s is a %v", t, field, what),
+		"tag the field `json:\"-\"`, or implement MarshalJSON and UnmarshalJSON on its type",
+	}
+}
+
+// checkDecodable rejects an interface type with methods, which can be encoded but not
+// decoded into.
+func checkDecodable[T any](cs *codecs) *problem {
+	t := reflect.TypeFor[T]()
+	if t.Kind() != reflect.Interface || t.NumMethod() == 0 || !cs.empty() {
+		return nil
+	}
+	return &problem{
+		fmt.Sprintf("the type %v is an interface, so messages cannot be decoded into it", t), "use a type that implements it",
+	}
+}
+
+// coders are the interfaces that customize a type's JSON encoding.
+var coders = [...]reflect.Type{
+	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.Unmarshaler](),
+	reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
+}
+
+// jsonTypeWalker searches for types that JSON cannot represent. It records visited types
+// because types can be recursive.
+type jsonTypeWalker map[reflect.Type]bool
+
+// in returns the first unsupported type within t and its field path, or nil.
+func (seen jsonTypeWalker) in(t reflect.Type, path string) (field string, what reflect.Type) {
+	if seen[t] || hasCustomJSON(t) {
+		return "", nil
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer:
+		return path, t
+	case reflect.Map:
+		if !isJSONKey(t.Key()) {
+			return path, t
+		}
+		return seen.in(t.Elem(), path)
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		return seen.in(t.Elem(), path)
+	case reflect.Struct:
+		for _, f := range jsonFields(t) {
+			at := f.path
+			if path != "" {
+				at = path + "." + at
+			}
+			if field, what = seen.in(f.typ, at); what != nil {
+				return field, what
+			}
+		}
+	}
+	return "", nil
+}
+
+// hasCustomJSON reports whether t customizes its JSON encoding.
+func hasCustomJSON(t reflect.Type) bool {
+	for _, c := range coders {
+		if t.Implements(c) || reflect.PointerTo(t).Implements(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// isJSONKey reports whether t can be the key of an object.
+func isJSONKey(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.String,
+		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
+		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64, reflect.Uintptr:
+		return true
+	}
+	return hasCustomJSON(t)
+}

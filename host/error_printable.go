@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import "fmt"
+
+// unprintableError wraps an error whose Error method panics.
+type unprintableError struct {
+	error
+	text string
+}
+
+func (e *unprintableError) Error() string { return e.text }
+
+// Unwrap returns the error itself, for errors.Is and errors.As.
+func (e *unprintableError) Unwrap() error { return e.error }
+
+// printable returns err, wrapped if its Error method panics, as that of a typed nil
+// pointer may. The engine and loggers call Error without recovering.
+func printable(err error) (out error) {
+	if err == nil {
+		return nil
+	}
+	defer func() {
+		if v := recover(); v != nil {
+			// fmt knows the nil pointers among them.
+			out = &unprintableError{err, fmt.Sprintf("%T whose Error method panicked: %v", err, err)}
+		}
+	}()
+	_ = err.Error()
+	return err
+}

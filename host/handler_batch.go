@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+// maxBatch bounds the batch size, because the window it requires is held in
+// memory.
+const maxBatch = 100_000
+
+// HandleBatch registers a handler that receives up to max messages at a time. f is
+// called when max messages have arrived, when wait has passed since the first of
+// them arrived, or when the subscription's [Window] is full. A batch is never
+// empty. max must be from 1 to 100,000. wait must be positive and shorter than any
+// ack deadline that the transport cannot extend.
+//
+// f returns one error per message, in batch order, with the same meaning as the
+// result of a [Handler]. Messages are settled individually, starting in that order.
+// A nil slice acks them all. A slice of the wrong length is logged (L-LEN):
+// messages without an entry are retried and extra entries are ignored. After a
+// panic or runtime.Goexit, [OnPanic] applies to every message in the batch. Once
+// shutdown has cancelled ctx, any error leaves its message unsettled.
+//
+// Messages that cannot be decoded or have exceeded their attempt limit are settled
+// first and left out of the batch. [Timeout] covers the whole call, [Workers] sets
+// the number of concurrent batches, and [Forward] publishes each acked message.
+// [Middleware] wraps single deliveries, so passing it here is a startup error.
+//
+// f may reorder the slice or remove messages from it. The errors then refer to the
+// slice as it is when f returns. The slice and the messages are valid only until f
+// returns. In other respects HandleBatch behaves like [Handle].
+func HandleBatch[T any](s *Subscription, max int, wait time.Duration, f func(ctx context.Context, ms []*Message[T]) []error, rules ...Rule) {
+	h := register(s, "HandleBatch", caller(), rules)
+	if h == nil {
+		return
+	}
+	wrong := func(message, fix string) {
+		h.report(s, Finding{Option: "HandleBatch", Message: message, Fix: fix, Places: places(h.place)})
+	}
+	if f == nil {
+		wrong("has no handler", "pass a function")
+	}
+	if max < 1 || max > maxBatch {
+		wrong(fmt.Sprintf("invalid batch size %d", max), fmt.Sprintf("use 1 to %d", maxBatch))
+	}
+	if wait <= 0 {
+		wrong(fmt.Sprintf("invalid batch wait %v", wait), "use a positive duration, such as 10ms")
+	}
+	checkPayloadType[T](h, s, checkDecodable[T])
+	h.decoded, h.most = !isRaw[T](), max
+	h.runs = &batcher[T]{runner: runner[T]{outcomeMapper: h.outcomeMapper(s)}, max: max, wait: wait, handler: f}
+}
+
+// batcher calls a handler for several deliveries at a time.
+type batcher[T any] struct {
+	runner[T] // without a handler: it decodes
+	max       int
+	wait      time.Duration
+	handler   func(ctx context.Context, ms []*Message[T]) []error
+	lists     sync.Pool // of *[]*Message[T]
+}
+
+func (b *batcher[T]) prepare() []Finding { return b.assumes(assumable[T]) }
+
+func (b *batcher[T]) batch() *settlement.Batch {
+	return &settlement.Batch{Max: b.max, Wait: b.wait, Open: b.open, Handle: b.handleAll, Exited: b.allExited}
+}
+
+// open is the settlement.Batch.Open of b.
+func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (said settlement.Said, ok bool) {
+	if unready(d) {
+		return b.unread(ctx, d), false
+	}
+	m := b.message(d)
+	defer func() {
+		if v := recover(); v != nil { // of a codec
+			said, ok = b.panicked(ctx, d, newPanicError(v)), false
+		}
+	}()
+	if err := decode(b.codecs, b.rules.contentType, &d.Message, &m.Value); err != nil {
+		return b.undecodable(d, err), false
+	}
+	d.Value = m
+	return settlement.Said{}, true
+}
+
+// handleAll is the settlement.Batch.Handle of b.
+func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, said []settlement.Said) (outcomes int) {
+	list, _ := b.lists.Get().(*[]*Message[T])
+	if list == nil {
+		list = new([]*Message[T])
+	}
+	ms := (*list)[:0]
+	for i, d := range ds {
+		m := d.Value.(*Message[T])
+		m.e.delivery, m.e.index = d, i
+		ms = append(ms, m)
+	}
+	if !b.call(ctx, ds, ms[:len(ms):len(ms)], said, &outcomes) {
+		return outcomes // after a panic the messages may still be in somebody's hands
+	}
+	for _, d := range ds { // the handler may have changed ms
+		b.done(d.Value.(*Message[T]))
+	}
+	clear(ms)
+	*list = ms
+	b.lists.Put(list)
+	return outcomes
+}
+
+// call runs the handler and records each message's outcome. It reports whether the
+// handler returned normally.
+func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T], said []settlement.Said, outcomes *int) (returned bool) {
+	defer func() {
+		var e *PanicError
+		if v := recover(); v != nil {
+			e, *outcomes = newPanicError(v), len(ds)
+			for i, d := range ds {
+				said[i] = b.panicked(ctx, d, e)
+			}
+		}
+		for i, d := range ds {
+			m := d.Value.(*Message[T])
+			if returned || e != nil {
+				m.e.undoUnless(&said[i])
+			} else { // it ends the goroutine; what is decided is up to allExited
+				m.e.undone(settlement.ErrExited)
+			}
+		}
+	}()
+	errs := b.run(ctx, ds, ms)
+	*outcomes = len(errs)
+	if errs == nil {
+		*outcomes = -1
+	}
+	for i, d := range ds {
+		switch {
+		case errs == nil, i < len(errs) && errs[i] == nil:
+			b.acked(&d.Value.(*Message[T]).e, &said[i])
+		case i < len(errs) && errs[i] != errLeftOut: //nolint:errorlint // it is the batch's own
+			said[i] = b.classify(ctx, d, errs[i])
+		default:
+			said[i] = b.missing(ctx, d)
+			if i < len(errs) {
+				*outcomes--
+			}
+		}
+	}
+	return true
+}
+
+// run calls the user's handler, within its limits and spans.
+func (b *batcher[T]) run(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {
+	if b.rules.timeout > 0 {
+		limited, cancel := context.WithTimeout(ctx, b.rules.timeout)
+		defer cancel()
+		ctx = limited
+	}
+	if b.tracer != nil {
+		return tracedBatch(ctx, b.tracer, ms, func(ctx context.Context) []error { return b.user(ctx, ds, ms) })
+	}
+	return b.user(ctx, ds, ms)
+}
+
+// user calls the handler and returns its errors in delivery order.
+func (b *batcher[T]) user(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {
+	for _, m := range ms {
+		m.e.ctx = ctx
+	}
+	errs := b.handler(ctx, ms)
+	if errs == nil || !reordered(ds, ms) {
+		return errs
+	}
+	sorted := make([]error, len(ds))
+	for i := range sorted {
+		sorted[i] = errLeftOut
+	}
+	for i, m := range ms[:min(len(ms), len(errs))] {
+		// One that is there twice is decided by its first entry.
+		if m.of(ds) && sorted[m.e.index] == errLeftOut { //nolint:errorlint // it is the batch's own
+			sorted[m.e.index] = errs[i]
+		}
+	}
+	return sorted
+}
+
+// reordered reports whether the messages of a batch are not in the order of its
+// deliveries any more.
+func reordered[T any](ds []*settlement.Delivery, ms []*Message[T]) bool {
+	for i, m := range ms {
+		if m == nil || m.e.index != i || !m.of(ds) {
+			return true
+		}
+	}
+	return false
+}
+
+// of reports whether m is one of the messages of a batch.
+func (m *Message[T]) of(ds []*settlement.Delivery) bool {
+	if m == nil || m.e.index >= len(ds) {
+		return false
+	}
+	own, ok := ds[m.e.index].Value.(*Message[T])
+	return ok && own == m
+}
+
+// missing returns the outcome of a message that a batch handler gave no result for.
+func (c *outcomeMapper) missing(ctx context.Context, d *settlement.Delivery) settlement.Said {
+	if ctx.Err() != nil {
+		return settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
+	}
+	return c.backedOff(d, settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeRetry}})
+}
+
+// allExited is the settlement.Batch.Exited of b.
+func (b *batcher[T]) allExited(ctx context.Context, ds []*settlement.Delivery, said []settlement.Said) {
+	for i, d := range ds {
+		said[i] = b.exited(ctx, d)
+	}
+}

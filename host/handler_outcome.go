@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// outcomeMapper turns handler results into outcomes. Runners of all payload types share it.
+type outcomeMapper struct {
+	rules   *ruleSet
+	from    *Subscription
+	codecs  *codecs
+	tracer  Tracer    // nil = none
+	replies *replying // nil = the handler's result is no reply
+}
+
+// serve makes it ready for deliveries of a subscription in a run.
+func (c *outcomeMapper) serve(s *subscribed) {
+	if c.replies != nil {
+		c.replies.routes = &routes{s: s, purpose: transportpb.Purpose_PURPOSE_REPLY}
+	}
+}
+
+// classify returns the outcome of a handler error. ctx is the shutdown context,
+// without the Timeout rule's deadline.
+func (c *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, err error) settlement.Said {
+	if ctx.Err() != nil {
+		return settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
+	}
+	explicit, panicked := outcomeIn(err)
+	if panicked != nil {
+		return c.panicked(ctx, d, panicked)
+	}
+	if explicit == nil {
+		said, fits, thrown := c.rules.classified(err)
+		switch {
+		case thrown != nil:
+			return c.panicked(ctx, d, thrown)
+		case fits:
+			said.Err = printable(said.Err)
+			return c.backedOff(d, said)
+		}
+	}
+	said := settlement.Said{Snooze: explicit != nil && explicit.snooze}
+	said.Outcome, said.Err = outcomeOf(err)
+	said.Err = printable(said.Err)
+	return c.backedOff(d, said)
+}
+
+// panicked returns the outcome of a panic in user code.
+func (c *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.Said {
+	said := c.rules.panics.said(core.CausePanic, printable(e))
+	said.Thrown, said.Stack = fmt.Sprint(e.Value), e.Stack
+	if ctx.Err() != nil {
+		said.Outcome.Kind = core.OutcomeLeave
+	}
+	return c.backedOff(d, said)
+}
+
+// undecodable returns the outcome of a decoding failure.
+func (c *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.Said {
+	return c.backedOff(d, c.rules.undecodable.said(core.CauseUndecodable, printable(err)))
+}
+
+// exited returns the outcome of runtime.Goexit in a handler.
+func (c *outcomeMapper) exited(ctx context.Context, d *settlement.Delivery) settlement.Said {
+	return c.panicked(ctx, d, &PanicError{Value: settlement.ErrExited})
+}
+
+// unready reports whether a delivery failed before decoding: the transport could
+// not read it, or the key function failed.
+func unready(d *settlement.Delivery) bool { return d.Undecodable != nil || d.Unkeyed != nil }
+
+// unread returns the outcome of a delivery that failed before decoding.
+func (c *outcomeMapper) unread(ctx context.Context, d *settlement.Delivery) settlement.Said {
+	if d.Undecodable != nil {
+		return c.undecodable(d, d.Undecodable)
+	}
+	var e *PanicError
+	if !errors.As(d.Unkeyed, &e) {
+		e = &PanicError{Value: d.Unkeyed} // it has ended its goroutine
+	}
+	return c.panicked(ctx, d, e)
+}
+
+// backedOff turns a plain retry under a Backoff into a retry later.
+func (c *outcomeMapper) backedOff(d *settlement.Delivery, said settlement.Said) settlement.Said {
+	if c.rules.backoff.given() && said.Outcome.Kind == core.OutcomeRetry && !said.Spent {
+		said.Outcome.Kind = core.OutcomeRetryAfter
+		said.Outcome.After = c.rules.backoff.draw(max(d.Number, uint64(d.Returned)+1))
+	}
+	return said
+}
+
+// acked fills the empty said with an ack and the publishes that must precede it.
+func (c *outcomeMapper) acked(e *envelope, said *settlement.Said) {
+	said.Outcome.Kind = core.OutcomeAck
+	if e.held.Load() != nil {
+		said.Publishes = e.release()
+	}
+	if !c.rules.forward.IsZero() {
+		said.Publishes = append(said.Publishes, c.forward(e))
+	}
+	if c.replies != nil && e.replies {
+		reply, ok, err := c.replies.publish(c, e)
+		if err != nil {
+			*said = c.failed(e.delivery, err)
+			return
+		}
+		if ok {
+			said.Publishes = append(said.Publishes, reply)
+		}
+	}
+	if len(said.Publishes) > 0 {
+		said.Failed = c.unpublished(e.undo)
+	}
+}
+
+// unpublished returns the callback for a failed publish before an ack. The callback
+// also runs undo.
+func (c *outcomeMapper) unpublished(undo []func(error)) func(d *settlement.Delivery, err error) settlement.Said {
+	if len(undo) == 0 {
+		return c.failed
+	}
+	return func(d *settlement.Delivery, err error) settlement.Said {
+		undone(c.from, undo, err)
+		return c.failed(d, err)
+	}
+}
+
+// failed returns the outcome of a failed publish before an ack.
+func (c *outcomeMapper) failed(d *settlement.Delivery, err error) settlement.Said {
+	said := settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
+	var failed *settlement.PublishError
+	if errors.As(err, &failed) {
+		said.Err = &PublishError{To: failed.To, MaybeSent: failed.MaybeSent, Err: failed}
+		if failed.Purpose == purposeReply {
+			said.Outcome.Cause = core.CauseReplyFailed
+		}
+	}
+	return c.backedOff(d, said)
+}

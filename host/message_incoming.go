@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+// Incoming is an untyped view of a delivery, used by middleware and tracers.
+// [*Message] implements it. Other packages can implement it only by embedding an
+// Incoming, and the host then uses the embedded value. It is valid until the
+// handler returns.
+type Incoming interface {
+	Name() string                // the topic, key or queue that it was read from
+	Header(name string) string   // the last value of a header (case-insensitive), or ""
+	Headers() core.Headers       // all headers in the order received
+	Payload() []byte             // the bytes as received
+	Attempt() uint64             // 1 for the first delivery, 0 if unknown
+	Last() bool                  // whether this is the last attempt that MaxAttempts allows
+	Endpoint() string            // the name of the subscription's endpoint
+	Subscription() string        // the subscription's name
+	Published() time.Time        // the publish time, or zero if unknown
+	Position() []byte            // see Message.Position; nil if unknown
+	Snoozes() int                // how many times the delivery was snoozed
+	OnNotAcked(undo func(error)) // see Message.OnNotAcked
+
+	envelope() *envelope
+}
+
+// envelope is the untyped part of a Message.
+type envelope struct {
+	self     any // the *Message that it is part of
+	delivery *settlement.Delivery
+	from     *Subscription
+	ctx      context.Context //nolint:containedctx // the handler's, for what it publishes without naming one
+
+	replaced []byte
+	forwards bool // a new payload is there
+	reply    any  // what the handler of HandleReply returned
+	replies  bool // there is one
+	undo     []func(error)
+	held     atomic.Pointer[publishBuffer] // by PublishWith; nil = nothing
+	cloned   bool                          // it is not the handler's
+	index    int                           // in its batch
+	guard    *nextGuard                    // through its middleware; nil = there is none
+}
+
+// envelopeOf returns m's envelope, or nil if m is nil or embeds a nil.
+func envelopeOf(m Incoming) (e *envelope) {
+	defer func() {
+		if recover() != nil {
+			e = nil
+		}
+	}()
+	return m.envelope()
+}
+
+// done resets the envelope for reuse. Rarely used fields are cleared only if set.
+func (e *envelope) done() {
+	if e.forwards || e.replies || e.undo != nil {
+		*e = envelope{self: e.self, from: e.from}
+		return
+	}
+	e.delivery, e.ctx = nil, nil
+}
+
+// name returns what the delivery was read from.
+func (e *envelope) name() string {
+	if e.delivery == nil {
+		return ""
+	}
+	return e.delivery.Message.Name
+}
+
+// headers returns all headers.
+func (e *envelope) headers() core.Headers {
+	if e.delivery == nil {
+		return nil
+	}
+	return e.delivery.Message.Headers
+}
+
+// payload returns the bytes as received.
+func (e *envelope) payload() []byte {
+	if e.delivery == nil {
+		return nil
+	}
+	return e.delivery.Message.Payload
+}
+
+// position returns where the delivery stands.
+func (e *envelope) position() []byte {
+	if e.delivery == nil {
+		return nil
+	}
+	return e.delivery.Position
+}
+
+// undone runs the OnNotAcked callbacks.
+func (e *envelope) undone(why error) { undone(e.from, e.undo, why) }
+
+// undone runs OnNotAcked callbacks, shielding the engine's goroutine from panics
+// and runtime.Goexit.
+func undone(from *Subscription, undo []func(error), why error) {
+	for _, f := range undo {
+		done := make(chan struct{})
+		go func() { // which it may end
+			defer close(done)
+			defer func() {
+				if v := recover(); v != nil {
+					e := newPanicError(v)
+					from.endpoint.host.options.logger.Error("OnNotAcked callback panicked", "endpoint", from.endpoint.name,
+						"subscription", from.name, "panic", e.Value, "stack", e.Stack)
+				}
+			}()
+			f(why)
+		}()
+		<-done
+	}
+}
+
+// undoUnless runs the OnNotAcked callbacks unless the outcome is an ack.
+func (e *envelope) undoUnless(said *settlement.Said) {
+	if len(e.undo) > 0 && said.Outcome.Kind != core.OutcomeAck {
+		e.undone(said.Err)
+	}
+}

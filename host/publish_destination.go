@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// boundDestination is a destination bound to a running endpoint, with its capabilities.
+type boundDestination struct {
+	on     *attached
+	to     core.Destination
+	caps   core.Publishing
+	shares bool // its transport runs in this process, and reads what it was given until the receipt
+}
+
+func bindDestination(a *attached, to core.Destination, caps core.Publishing) *boundDestination {
+	return &boundDestination{on: a, to: to, caps: caps, shares: a.endpoint.plugin.InProcess != nil}
+}
+
+// bindPublishers lets publishers publish.
+func (r *run) bindPublishers() {
+	for _, p := range r.host.publishers {
+		t := r.target(p.to, transportpb.Purpose_PURPOSE_APPLICATION)
+		p.bound.Store(bindDestination(r.byName[p.to.Endpoint], p.to, convert.ToPublishing(t.GetPublishing())))
+	}
+}
+
+// unbindPublishers makes further publishes fail.
+func (r *run) unbindPublishers() {
+	for _, p := range r.host.publishers {
+		p.bound.Store(nil)
+	}
+}
+
+// validate validates a message against the destination's known limits. The transport
+// validates names and payload encoding.
+func (o *boundDestination) validate(out *frame.Outgoing) *core.Fault {
+	headers := out.Message.Headers
+	switch size := int64(frame.Weight(&out.Message)); {
+	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= o.caps.MaxDelay:
+		return o.delayFault(out)
+	case o.caps.MaxBytes > 0 && size > o.caps.MaxBytes:
+		return refused(core.FaultTooLarge, "%d bytes of payload and headers exceed the destination's limit of %d; send less, or a reference to the data", size, o.caps.MaxBytes)
+	case len(headers) == 0:
+	case o.caps.Headers == core.HeadersNone:
+		return refused(core.FaultUnsupported, "the destination does not support headers; remove %s", headers[0].Name)
+	case o.caps.MaxHeaders > 0 && len(headers) > o.caps.MaxHeaders:
+		return refused(core.FaultTooLarge, "%d headers exceed the destination's limit of %d; send fewer", len(headers), o.caps.MaxHeaders)
+	}
+	if f := o.validateHeaders(headers); f != nil {
+		return f
+	}
+	if len(out.Options) > 0 {
+		return o.on.validateOptions(out.Options)
+	}
+	return nil
+}
+
+func (o *boundDestination) delayFault(out *frame.Outgoing) *core.Fault {
+	switch {
+	case out.DeliverAfter < 0:
+		return refused(core.FaultInvalid, "invalid delay %v; use a positive duration, or 0 for none", out.DeliverAfter)
+	case o.caps.MaxDelay == 0:
+		return refused(core.FaultUnsupported, "the destination cannot delay messages; remove WithDelay")
+	default:
+		return refused(core.FaultUnsupported, "a delay of %v is not below the destination's limit of %v; use a shorter delay", out.DeliverAfter, o.caps.MaxDelay)
+	}
+}
+
+// validateHeaders looks for a header that the destination cannot carry.
+func (o *boundDestination) validateHeaders(hs core.Headers) *core.Fault {
+	for i, h := range hs {
+		if o.caps.Headers == core.HeadersNativeText && !utf8.Valid(h.Value) {
+			return refused(core.FaultInvalid, "the value of header %s is not UTF-8, which the destination requires; encode it", h.Name)
+		}
+		if o.caps.Repeats {
+			continue
+		}
+		for _, former := range hs[:i] {
+			if strings.EqualFold(former.Name, h.Name) {
+				return refused(core.FaultInvalid, "header %s is repeated, which the destination does not support; send one value", h.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// validateOptions checks options of a message by the transport's schema.
+func (a *attached) validateOptions(options []byte) *core.Fault {
+	if a.goodOptions.Has(options) {
+		return nil
+	}
+	wrong, err := a.publishSchema.Check(options)
+	if err != nil {
+		return refused(core.FaultInvalid, "options: %v", err)
+	}
+	if len(wrong) == 0 {
+		a.goodOptions.Add(options)
+		return nil
+	}
+	return &core.Fault{Code: core.FaultInvalid, Message: "options", Diagnostics: wrong}
+}
+
+// refused is what the host refuses a publish with.
+func refused(code core.FaultCode, format string, args ...any) *core.Fault {
+	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// Outgoing is a message as publish middleware sees it: encoded but not yet
+// validated. Middleware may change every field except To.
+type Outgoing struct {
+	To      core.Destination
+	Message core.Message  // Name is overwritten with To.Name when sent
+	DedupID string        // see [WithDedupID]
+	Delay   time.Duration // see [WithDelay]
+	Options []byte        // transport-specific options as a JSON object, or nil
+
+	end *chainEnd
+}
+
+// Header returns the last value of the named header, or "" if it is absent. Names
+// are case-insensitive.
+func (o *Outgoing) Header(name string) string {
+	v, _ := lookup(o.Message.Headers, name)
+	return v
+}
+
+// SetHeader replaces all values of a header with value. It does not modify the
+// header slice that the caller published.
+func (o *Outgoing) SetHeader(name, value string) {
+	o.Message.Headers = setHeader(o.Message.Headers, name, value)
+}
+
+// setHeader returns a list of its own in which name has one value.
+func setHeader(hs core.Headers, name, value string) core.Headers {
+	out := make(core.Headers, 0, len(hs)+1)
+	for _, h := range hs {
+		if !strings.EqualFold(h.Name, name) {
+			out = append(out, h)
+		}
+	}
+	return append(out, core.Header{Name: name, Value: []byte(value)})
+}
+
+// PublishNext is the next step in a publish middleware chain. The caller receives
+// the chain's result, and panics propagate to the caller. Middleware that does not
+// call next suppresses the message.
+//
+// Only [Publisher.Publish] produces a non-zero Receipt. For
+// [Publisher.PublishAsync], [Publisher.PublishWith] and [Request], a nil error
+// means the message was submitted, buffered or answered, respectively.
+//
+// With Publish and PublishWith, middleware may call next several times, and each
+// call sends a message. Otherwise calls after the first successful one fail. When
+// the middleware returns, calls still in progress are cancelled and later calls
+// fail.
+type PublishNext func(ctx context.Context, o *Outgoing) (Receipt, error)
+
+// publishChain builds a publish middleware chain, the first outermost. It returns
+// nil if ms is empty.
+func publishChain(ms []func(PublishNext) PublishNext) (next PublishNext, c *problem) {
+	if len(ms) == 0 {
+		return nil, nil
+	}
+	defer func() {
+		if thrown := recover(); thrown != nil {
+			next, c = nil, &problem{fmt.Sprintf("has middleware that panicked during setup: %v", thrown), "fix its arguments"}
+		}
+	}()
+	next = sendOutgoing
+	for i := len(ms) - 1; i >= 0; i-- {
+		if ms[i] == nil {
+			return nil, &problem{"has nil middleware", "remove it"}
+		}
+		if next = ms[i](next); next == nil {
+			return nil, &problem{"has middleware that returns no function", "return next if there is nothing to do"}
+		}
+	}
+	return next, nil
+}
+
+// chainEnd sends one message at the end of its publish middleware chain.
+type chainEnd struct {
+	to core.Destination
+	// send checks and sends it. maybe says of an error that it may have left.
+	send  func(ctx context.Context, o *Outgoing) (receipt Receipt, maybe bool, err error)
+	many  bool        // it may leave several times
+	taken atomic.Bool // it is leaving, or has left
+	left  atomic.Bool // it has left, or may have
+
+	guard nextGuard
+}
+
+// The errors of middleware that does what it may not.
+var (
+	errOutgoing = errors.New("middleware must call next with the Outgoing it received")
+	errTwice    = errors.New("the message was already sent; middleware may call next only once here")
+)
+
+// sendOutgoing is the innermost step of every publish middleware chain.
+func sendOutgoing(ctx context.Context, o *Outgoing) (Receipt, error) {
+	if o == nil || o.end == nil {
+		return Receipt{}, errOutgoing
+	}
+	w := o.end
+	if o.To != w.to {
+		return Receipt{}, fmt.Errorf("middleware changed the destination to %v; use a separate publisher for it", o.To)
+	}
+	if err := w.guard.begin(); err != nil {
+		return Receipt{}, err
+	}
+	defer w.guard.end()
+	if w.taken.Swap(true) && !w.many {
+		return Receipt{}, errTwice
+	}
+	ctx, cancel := w.guard.until(ctx)
+	defer cancel()
+	receipt, maybe, err := w.send(ctx, o)
+	if err == nil || maybe {
+		w.left.Store(true)
+	} else {
+		w.taken.Store(false)
+	}
+	return receipt, err
+}
+
+// through passes o through the middleware. maybe says of an error that the
+// message may have left.
+func (w *chainEnd) through(ctx context.Context, first PublishNext, o *Outgoing) (_ Receipt, maybe bool, err error) {
+	o.end = w
+	defer w.guard.close()
+	receipt, err := first(ctx, o)
+	return receipt, w.left.Load(), err
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/backoff"
+)
+
+// Schedule is a sequence of retry delays for [Backoff]. Create one with [Constant],
+// [Linear], [Exponential] or [Delays]; using the zero value is a startup error.
+// Delays use full jitter unless changed with [Schedule.Jitter]. A Schedule is
+// immutable and safe for concurrent use.
+type Schedule struct {
+	kind    scheduleKind
+	first   time.Duration
+	longest time.Duration
+	listed  []time.Duration
+	steady  float64 // the share of a delay that jitter leaves alone
+}
+
+// scheduleKind is how delays grow.
+type scheduleKind uint8
+
+const (
+	scheduleNone scheduleKind = iota
+	scheduleConstant
+	scheduleLinear
+	scheduleExponential
+	scheduleListed
+)
+
+// Constant returns a schedule whose delay is always d, which must be positive.
+func Constant(d time.Duration) Schedule {
+	return Schedule{kind: scheduleConstant, first: d, longest: d}
+}
+
+// Linear returns a schedule whose delay starts at first and grows by first after
+// each attempt, up to longest: 1 s, 2 s, 3 s. first must be positive and at most
+// longest.
+func Linear(first, longest time.Duration) Schedule {
+	return Schedule{kind: scheduleLinear, first: first, longest: longest}
+}
+
+// Exponential returns a schedule whose delay starts at first and doubles after each
+// attempt, up to longest: 1 s, 2 s, 4 s. first must be positive and at most
+// longest.
+func Exponential(first, longest time.Duration) Schedule {
+	return Schedule{kind: scheduleExponential, first: first, longest: longest}
+}
+
+// Delays returns a schedule that uses the given delays in order and then repeats
+// the last. Zero means an immediate retry. No delay may be negative, and at least
+// one must be positive.
+func Delays(d ...time.Duration) Schedule {
+	s := Schedule{kind: scheduleListed, listed: slices.Clone(d)}
+	if len(d) > 0 {
+		s.first, s.longest = d[0], slices.Max(d)
+	}
+	return s
+}
+
+// Jitter returns a copy of s that shortens each delay by a uniformly random
+// fraction of at most share, so that messages that failed together do not retry
+// together. share ranges from 0 (exact delays) to 1 (full jitter, the default).
+// With 0.2, a 10 s delay lasts 8 to 10 s.
+func (s Schedule) Jitter(share float64) Schedule {
+	s.steady = 1 - share
+	return s
+}
+
+// given reports whether s is one at all.
+func (s *Schedule) given() bool { return s.kind != scheduleNone }
+
+// delay returns the wait after an attempt, the first being 1, before jitter. An
+// unknown attempt (0) counts as the first.
+func (s *Schedule) delay(attempt uint64) time.Duration {
+	n := max(attempt, 1)
+	switch s.kind {
+	case scheduleLinear:
+		if n > uint64(s.longest/s.first) {
+			return s.longest
+		}
+		return time.Duration(n) * s.first
+	case scheduleExponential:
+		return backoff.Delay(s.first, s.longest, int(min(n-1, math.MaxInt32)))
+	case scheduleListed:
+		return s.listed[min(n, uint64(len(s.listed)))-1]
+	default:
+		return s.longest
+	}
+}
+
+// draw returns the wait after an attempt. It is above 0 where the delay is.
+func (s *Schedule) draw(attempt uint64) time.Duration {
+	return backoff.Jitter(s.delay(attempt), 1-s.steady)
+}
+
+// wrong reports a schedule that makes no sense.
+func (s *Schedule) wrong() *problem {
+	return allOf(s.wrongDelays(), unless(s.kind == scheduleNone || s.steady >= 0 && s.steady <= 1,
+		fmt.Sprintf("jitter %v is out of range", 1-s.steady), "use 0 for no jitter, up to 1 for the whole delay"))
+}
+
+func (s *Schedule) wrongDelays() *problem {
+	switch {
+	case s.kind == scheduleNone:
+		return &problem{"has no delays", "use Constant, Linear, Exponential or Delays"}
+	case s.kind == scheduleListed && len(s.listed) == 0:
+		return &problem{"lists no delays", "pass at least one delay to Delays"}
+	case s.kind == scheduleListed && slices.Min(s.listed) < 0:
+		return &problem{
+			fmt.Sprintf("invalid delay %v", slices.Min(s.listed)), "use a positive delay, or 0 to retry immediately",
+		}
+	case s.kind == scheduleListed && s.longest == 0:
+		return &problem{"lists no delay above 0", "add a positive delay, or omit the rule to retry immediately"}
+	case s.kind == scheduleConstant && s.longest <= 0:
+		return &problem{fmt.Sprintf("invalid delay %v", s.longest), "use a delay above 0"}
+	case s.kind != scheduleListed && (s.first <= 0 || s.longest < s.first):
+		return &problem{
+			fmt.Sprintf("invalid delay range %v to %v", s.first, s.longest),
+			"use a positive first delay that does not exceed the longest",
+		}
+	}
+	return nil
+}

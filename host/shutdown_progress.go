@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// progressInterval is the interval of shutdown progress logs. A normal shutdown ends
+// before the first.
+const progressInterval = 10 * time.Second
+
+// logShutdownProgress logs shutdown progress periodically until end is called.
+func (r *run) logShutdownProgress() (end func()) {
+	ended := make(chan struct{})
+	var told sync.WaitGroup
+	told.Go(func() {
+		t := time.NewTicker(progressInterval)
+		defer t.Stop()
+		for {
+			select {
+			case <-t.C:
+				r.logRemainingWork()
+			case <-ended:
+				return
+			}
+		}
+	})
+	return func() {
+		close(ended)
+		told.Wait()
+	}
+}
+
+// logRemainingWork logs what is left.
+func (r *run) logRemainingWork() {
+	var left []string
+	add := func(n uint64, what, of string) {
+		if n > 0 {
+			left = append(left, fmt.Sprintf("%d %s of %s", n, what, of))
+		}
+	}
+	for _, s := range r.subs {
+		c := s.lane.Counters()
+		name := core.Destination{Endpoint: s.on.endpoint.name, Name: s.sub.name}
+		add(c.InWork-min(c.InWork, c.Waiting), "in-flight deliveries", name.String())
+		if s.hooks != nil {
+			add(s.hooks.waiting(), "hook calls", name.String())
+		}
+	}
+	for _, w := range r.waiting.List() {
+		add(uint64(w.Count), "waiting copies", core.Destination{Endpoint: w.Endpoint, Name: w.Subscription}.String())
+	}
+	for _, a := range r.endpoints {
+		add(uint64(max(a.outbox.Missing(), 0)), "unconfirmed publishes", "endpoint "+a.endpoint.name)
+	}
+	if len(left) > 0 {
+		r.log.Info("shutdown is waiting", "for", strings.Join(left, ", "), "limit", r.shownLimit())
+	}
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// abortLimit bounds an abort. Plugins are told that their parent is gone and are
+// killed 1.5 s later.
+const abortLimit = 3 * time.Second
+
+// duplicateSignalWindow is the period in which a repeated signal is ignored. timeout(1) signals both
+// its child and its process group.
+const duplicateSignalWindow = 50 * time.Millisecond
+
+// RunUntilSignal calls [Host.Run] and shuts down gracefully when one of the signals
+// arrives. The default signals are SIGINT and SIGTERM. It returns Run's result, or
+// nil if the signal interrupted startup.
+//
+// A second signal aborts the host, and RunUntilSignal returns a [*SignalError]
+// within 3 s. A repeat of the first signal within 50 ms is ignored. SIGPIPE is also
+// caught, so a closed log pipe does not kill the service.
+//
+// RunUntilSignal does not work in a testing/synctest bubble. In tests, use
+// [Host.Run] or package hosttest.
+func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
+	h.made("RunUntilSignal") // in the caller's goroutine
+	signals = slices.DeleteFunc(slices.Clone(signals), func(s os.Signal) bool { return s == nil })
+	if len(signals) == 0 {
+		signals = []os.Signal{os.Interrupt, syscall.SIGTERM}
+	}
+	pipe := make(chan os.Signal, 1) // never read: delivery to it is what counts
+	signal.Notify(pipe, syscall.SIGPIPE)
+	defer signal.Stop(pipe)
+	caught := make(chan os.Signal, 2)
+	signal.Notify(caught, signals...)
+	defer signal.Stop(caught)
+	return h.runUntil(ctx, caught)
+}
+
+// runUntil is RunUntilSignal with the signals that come.
+func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
+	stopping, stop := context.WithCancel(ctx)
+	defer stop()
+	ran := make(chan error, 1)
+	go func() { ran <- h.Run(stopping) }()
+	log := h.options.logger
+	var first os.Signal
+	var since time.Time
+	select {
+	case err := <-ran:
+		return err
+	case first = <-caught:
+		log.Info("shutting down; send the signal again to abort", "signal", first.String())
+		stop()
+		since = time.Now() // behind the line, which may take its time
+	}
+	for {
+		select {
+		case err := <-ran:
+			var refused *StartError
+			if ctx.Err() == nil && errors.As(err, &refused) && len(refused.Findings) == 0 && errors.Is(err, context.Canceled) {
+				return nil
+			}
+			return err
+		case s := <-caught:
+			if s != first || time.Since(since) > duplicateSignalWindow {
+				return h.abortOnSignal(s, ran)
+			}
+		}
+	}
+}
+
+// abortOnSignal aborts a host for a second signal.
+func (h *Host) abortOnSignal(s os.Signal, ran <-chan error) error {
+	h.Abort()
+	limit := time.NewTimer(abortLimit)
+	defer limit.Stop()
+	select {
+	case err := <-ran:
+		h.options.logger.Debug("aborted", "error", err)
+		return &SignalError{Signal: s, Err: err}
+	case <-limit.C:
+		h.options.logger.Error("abort timed out; remaining plugins will exit when this process does")
+		return &SignalError{Signal: s}
+	}
+}
+
+// SignalError reports that a second signal aborted the host. In-flight messages
+// were not settled.
+type SignalError struct {
+	Signal os.Signal // the second signal
+	Err    error     // Run's result, or nil if Run did not return in time
+}
+
+// Error names the signal.
+func (e *SignalError) Error() string {
+	text := fmt.Sprintf("aborted by a second signal (%v)", e.Signal)
+	if e.Err != nil {
+		text += ": " + e.Err.Error()
+	}
+	return text
+}
+
+// Unwrap returns what Run returned.
+func (e *SignalError) Unwrap() error { return e.Err }
+
+// ExitCode returns 128 plus the signal number, following shell convention: 130 for
+// SIGINT and 143 for SIGTERM.
+func (e *SignalError) ExitCode() int {
+	const base = 128
+	if s, ok := e.Signal.(syscall.Signal); ok {
+		return base + int(s)
+	}
+	return base
+}
