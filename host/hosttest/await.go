@@ -8,27 +8,28 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/memory"
 )
 
-// The pauses between two looks at what tells nobody when it changes; a change at
-// a broker cuts them short and begins with the first one again, which is
-// short because in a bubble the clock moves by it.
+// Polling intervals for state that has no change notification. A broker event
+// resets the interval. The first is tiny because it advances a synctest clock.
 const (
 	lookFirst      = time.Microsecond
 	lookMost       = 5 * time.Millisecond
 	lookMostBubble = 10 * time.Second
 )
 
-// poll looks until done says so, the host has ended, or the limit is over. It
-// reports which of them: whether it is done, and whether there was time left.
+// poll waits until done returns true, the host stops, or limit expires. ok is
+// done's result, and inTime is false after a timeout.
 func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) {
 	most := lookMost
 	if bubbled() {
 		most = lookMostBubble
 	}
 	deadline := time.Now().Add(limit)
-	for pause := lookFirst; ; pause = min(max(2*pause, lookFirst), most) {
+	pauses := backoff.Sequence{First: lookFirst, Limit: most}
+	for {
 		if done() {
 			return true, true
 		}
@@ -38,21 +39,20 @@ func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) 
 		if time.Now().After(deadline) {
 			return false, false
 		}
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(pauses.Next())
 		select {
 		case <-timer.C:
 		case <-s.changed:
-			pause = 0 // and soon again: the host may need a moment more
+			pauses.Reset() // the host may need a moment more
 		case <-s.life.Done():
 		}
 		timer.Stop()
 	}
 }
 
-// calm waits until nothing goes on in a bubble but what waits for time, so that
-// a start takes none of it. Outside of one, and where another goroutine waits like
-// this, it does nothing.
-func calm() {
+// awaitIdle waits for a synctest bubble to become idle, so that startup takes no fake
+// time. It does nothing outside a bubble or during another synctest.Wait.
+func awaitIdle() {
 	if bubbled() {
 		defer func() { _ = recover() }()
 		synctest.Wait()
@@ -61,7 +61,7 @@ func calm() {
 
 func (s *Service) awaitReady() error {
 	if !s.host.Ready() {
-		calm()
+		awaitIdle()
 	}
 	ok, inTime := s.poll(s.limit(), s.host.Ready)
 	switch {
@@ -76,8 +76,8 @@ func (s *Service) awaitReady() error {
 	}
 }
 
-// Ready waits until the host is ready again, as after a crash, and fails the
-// test where it has ended or does not become so.
+// Ready waits until the host is ready, for example after [Broker.Crash]. It fails
+// the test if the host stops or the wait times out.
 func (s *Service) Ready() {
 	s.tb.Helper()
 	ok, inTime := s.poll(s.limit(), s.host.Ready)
@@ -90,8 +90,7 @@ func (s *Service) Ready() {
 	}
 }
 
-// awaitEnd waits for the end of a stop and fails the test where that needs
-// force.
+// awaitEnd waits for shutdown and fails the test if the host has to be aborted.
 func (s *Service) awaitEnd() {
 	s.tb.Helper()
 	if _, inTime := s.poll(s.limit(), s.ended); inTime {
@@ -100,7 +99,7 @@ func (s *Service) awaitEnd() {
 	reports := s.reports() // before the abort changes it
 	err := s.abort()
 	s.taken.Store(true)
-	s.tb.Errorf("hosttest: %v; a handler that does not look at its context holds up a stop, host.WithDrainLimit bounds it%s", err, reports)
+	s.tb.Errorf("hosttest: %v; a handler that ignores its context blocks shutdown; set a timeout with host.WithDrainLimit%s", err, reports)
 }
 
 func (s *Service) cleanup() {
@@ -113,8 +112,8 @@ func (s *Service) cleanup() {
 	}
 }
 
-// awaitResponders lets what Respond was given come to an end: a bubble must not
-// end before its goroutines.
+// awaitResponders waits for Respond callbacks, because a synctest bubble must
+// outlive its goroutines.
 func (s *Service) awaitResponders() {
 	s.tb.Helper()
 	if !bubbled() {
@@ -124,7 +123,7 @@ func (s *Service) awaitResponders() {
 	defer cancel()
 	for _, b := range s.brokers {
 		if b.queues.Wait(ctx, "", func(v memory.View) bool { return v.Responding() == 0 }) != nil {
-			s.tb.Errorf("hosttest: a function that Respond was given has not returned within %v after the host's end", s.limit())
+			s.tb.Errorf("hosttest: a Respond callback did not return within %v after the host stopped", s.limit())
 		}
 	}
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Broker holds queues in the test process that the endpoints of a host are
-// attached to. It outlives hosts, runs nothing while no host does, and needs no
-// end. Its methods may be called from any goroutine; those that take a
-// testing.TB end the test, so they are for the test's own.
+// Broker is an in-memory message broker for a host's endpoints. It can outlive
+// hosts, is idle without one, and needs no cleanup. It is safe for concurrent use,
+// but methods that take a testing.TB can call Fatal and must run on the test's
+// goroutine.
 type Broker struct {
 	queues *memory.Broker
 	match  func(subscription, name string) bool
@@ -35,42 +35,42 @@ type Broker struct {
 	services     []*Service
 }
 
-// BrokerOption tunes a broker.
+// BrokerOption configures a broker.
 type BrokerOption func(*Broker)
 
-// WaitLimit bounds every wait of the broker and of services on it. The default
-// is a minute, and in a synctest bubble 24 h of its time. It panics on a limit that
-// is none.
+// WaitLimit sets the timeout of every wait on the broker and its services. The
+// default is one minute, or 24 hours of fake time in a synctest bubble. It panics
+// if d is not positive.
 func WaitLimit(d time.Duration) BrokerOption {
 	if d <= 0 {
-		panic(fmt.Sprintf("hosttest: WaitLimit: %v is no limit; use a time above 0", d))
+		panic(fmt.Sprintf("hosttest: WaitLimit: %v is not a valid timeout; use a positive duration", d))
 	}
 	return func(b *Broker) { b.limit = d }
 }
 
-// MessageLimit bounds the deliveries that the broker makes and the messages that
-// it takes, so that messages that go round for ever end the test. The default is
-// 100,000 of each. It panics on a limit below 1.
+// MessageLimit limits how many messages the broker accepts and how many deliveries
+// it makes, so that an endless loop fails the test. The default is 100,000 of each.
+// It panics if n is less than 1.
 func MessageLimit(n int) BrokerOption {
 	if n < 1 {
-		panic(fmt.Sprintf("hosttest: MessageLimit: %d is no limit; use 1 or more", n))
+		panic(fmt.Sprintf("hosttest: MessageLimit: %d is not a valid limit; use 1 or more", n))
 	}
 	return func(b *Broker) { b.most = n }
 }
 
-// ReturnLimit bounds how often one message is delivered, copies of it by their
-// count header included, so that one that goes round for ever, as under
-// FailPublishes with [Always], ends the test soon. The default is 1,000. It
-// panics on a limit below 1.
+// ReturnLimit limits the deliveries of a single message, counting retry copies by
+// their count header. It makes endless retries, as under [Broker.FailPublishes]
+// with [Always], fail the test quickly. The default is 1,000. It panics if n is
+// less than 1.
 func ReturnLimit(n int) BrokerOption {
 	if n < 1 {
-		panic(fmt.Sprintf("hosttest: ReturnLimit: %d is no limit; use 1 or more", n))
+		panic(fmt.Sprintf("hosttest: ReturnLimit: %d is not a valid limit; use 1 or more", n))
 	}
 	return func(b *Broker) { b.back = n }
 }
 
-// Matching says which names a subscription reads beside its own. By default one
-// that ends with * reads all names that begin like it; see [Topics] for MQTT.
+// Matching sets how subscriptions match destination names other than their own. By
+// default a trailing * matches any suffix. Use [Topics] for MQTT filters.
 func Matching(match func(subscription, name string) bool) BrokerOption {
 	return func(b *Broker) { b.match = match }
 }
@@ -81,8 +81,8 @@ const (
 	defaultBack = 1_000
 )
 
-// NewBroker returns a broker without queues; they are made as they are named. In
-// a synctest bubble it must be made within the bubble.
+// NewBroker returns an empty broker. Queues are created on first use. With
+// testing/synctest, call it inside the bubble.
 func NewBroker(opts ...BrokerOption) *Broker {
 	b := &Broker{
 		queues: memory.New(), most: defaultMost, back: defaultBack,
@@ -106,17 +106,18 @@ func NewBroker(opts ...BrokerOption) *Broker {
 	return b
 }
 
-// Replace is the option that puts every endpoint of a host onto the broker,
-// whatever its plugin and settings say, so that a test runs the service's own
-// wiring. All endpoints share the broker's queues: where two of them use the
-// same name for different things give each a broker, see [ReplaceEach]. What the
-// real transports would find wrong with settings and options is not found.
+// Replace returns an option that connects all of a host's endpoints to the broker
+// instead of their plugins, so that tests can run the service's real setup code.
+// Transport settings and options are not validated.
+//
+// The endpoints share the broker's queues. If two of them use the same name for
+// different things, use [ReplaceEach].
 func (b *Broker) Replace() host.Option {
 	return host.WithPlugins(func(_ string, p host.Plugin, s any) (host.Plugin, any) { return b.instead(p, s) })
 }
 
-// ReplaceEach is [Broker.Replace] with a broker for each endpoint, by its name.
-// An endpoint that is not among them keeps its plugin.
+// ReplaceEach is like [Broker.Replace] but takes a broker for each endpoint name.
+// Endpoints that are not in the map keep their plugins.
 func ReplaceEach(brokers map[string]*Broker) host.Option {
 	brokers = maps.Clone(brokers)
 	return host.WithPlugins(func(endpoint string, p host.Plugin, s any) (host.Plugin, any) {
@@ -137,17 +138,16 @@ func (b *Broker) instead(p host.Plugin, s any) (host.Plugin, any) {
 	return mine, nil
 }
 
-// Plugin returns a plugin for one endpoint on the broker. Its subscriptions have
-// these capability sets, one of a [Queue] without any; Source says otherwise for
-// some of them.
+// Plugin returns a plugin that connects one endpoint to the broker. Its
+// subscriptions have the given capability sets, or those of [Queue] by default.
+// [Broker.Source] overrides them per subscription.
 func (b *Broker) Plugin(source ...core.Capabilities) host.Plugin {
 	return host.Plugin{Name: transportName, InProcess: newTransport(b, source)}
 }
 
-// Source says what a subscription can do: one capability set for all its
-// deliveries, or several of which each message names its own (Message.Profile).
-// It holds from the next start of a plugin on, and panics on a set that no
-// source can have.
+// Source sets a subscription's capabilities. With several sets, each message
+// selects one through [Message].Profile. The change takes effect the next time a
+// plugin starts. Source panics if a set is invalid.
 func (b *Broker) Source(subscription string, profiles ...core.Capabilities) {
 	for _, c := range profiles {
 		if err := c.Valid(); err != nil {
@@ -159,8 +159,8 @@ func (b *Broker) Source(subscription string, profiles ...core.Capabilities) {
 	b.sources[subscription] = slices.Clone(profiles)
 }
 
-// Destination says what a name can do as a destination; see [Stored]. It holds
-// from the next start of a plugin on.
+// Destination sets a destination's capabilities. The default is [Stored]. The
+// change takes effect the next time a plugin starts.
 func (b *Broker) Destination(name string, p core.Publishing) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,10 +11,10 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 )
 
-// Crash kills the plugin of an endpoint as kill -9 does, and returns when it is
-// dead and the broker has let go of what it had unsettled. The host starts
-// another one after its pause (host.WithRestartBackoff); handlers in work run
-// on. It fails the test where the endpoint has no running plugin.
+// Crash kills an endpoint's plugin, like kill -9, and waits until the broker has
+// released its unsettled deliveries. Running handlers continue, and the host
+// restarts the plugin after the host.WithRestartBackoff delay. Crash fails the test
+// if the plugin is not running.
 func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	tb.Helper()
 	b.mu.Lock()
@@ -22,11 +22,11 @@ func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	names := slices.Sorted(maps.Keys(b.running))
 	b.mu.Unlock()
 	if g == nil {
-		tb.Fatalf("hosttest: crash endpoint %q: it has no plugin on this broker; %s", endpoint, listed("those that have are", names))
+		tb.Fatalf("hosttest: crash endpoint %q: it has no plugin on this broker; %s", endpoint, listed("endpoints on this broker:", names))
 	}
 	select {
 	case <-g.Done():
-		tb.Fatalf("hosttest: crash endpoint %q: its plugin is dead already, and the host has not started another one yet", endpoint)
+		tb.Fatalf("hosttest: crash endpoint %q: its plugin is already dead and has not been restarted yet", endpoint)
 	default:
 	}
 	g.Kill()
@@ -34,7 +34,7 @@ func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	select {
 	case <-g.Done():
 	case <-w.ctx.Done():
-		w.fail(tb, "it is still there")
+		w.fail(tb, "it is still running")
 	}
 	w.until(tb, func(v memory.View) (bool, string) {
 		return !v.Connected(endpoint, g.Generation()), "it is still connected"
@@ -47,8 +47,9 @@ func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	}
 }
 
-// Disconnect ends the connection of an endpoint's plugin to the broker, which
-// goes on living and connects again. It fails the test where there is none.
+// Disconnect drops an endpoint's connection to the broker. The plugin keeps running
+// and reconnects. Disconnect waits for a connection first and fails the test if
+// none appears.
 func (b *Broker) Disconnect(tb testing.TB, endpoint string) {
 	tb.Helper()
 	w := b.wait(tb, "endpoint "+endpoint+" to be connected")

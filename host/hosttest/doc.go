@@ -1,71 +1,69 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hosttest tests services without processes and brokers: their endpoints
-// are attached to a [Broker] in the test, which delivers what the test says,
-// keeps every verdict and every publish, and fails on command.
+// Package hosttest tests services without plugin processes or external brokers.
+// An in-memory [Broker] delivers the test's messages, records every verdict and
+// publish, and injects faults.
 //
 //	func TestShipping(t *testing.T) {
 //		b := hosttest.NewBroker()
 //		h := host.New(b.Replace(), hosttest.Logger(t))
-//		register(h) // the service's own wiring
+//		registerShipping(h) // the service's own setup code
 //		s := hosttest.Start(t, h)
 //
-//		b.Deliver("orders", hosttest.JSON(Order{ID: 7}))
-//		shipped := b.WaitPublished(t, "shipped", 1)
-//		s.Wait() // everything is settled
-//		...
+//		b.Deliver("orders", hosttest.Text("bread"))
+//		s.Wait() // until everything is settled
+//		if got := b.Published("shipped"); len(got) != 1 {
+//			t.Errorf("shipped %v, want one message", got)
+//		}
 //	}
 //
 // # Time
 //
-// Within testing/synctest all of it follows the bubble's clock: an hour of
-// backoff passes at once, and so does the restart of a crashed plugin. Make the
-// broker and the host inside the bubble.
+// With testing/synctest, everything uses the bubble's fake clock, so an hour of
+// backoff or a plugin restart takes no real time. Create the broker and the host
+// inside the bubble.
 //
-// A start takes none of it and deliveries come at once, so runs are at the times
-// that the policy says. What a wait is for may be known a microsecond late, where
-// the host has a last step to do, and later by a part of what it took where the
-// broker does not see it, as with a hook that sleeps: round times behind a wait.
+// Startup and delivery take no fake time, so handlers run exactly when the policy
+// says. Waits poll, however. They can return a microsecond late, or a fraction of
+// their duration late for events that the broker cannot see, such as a sleeping
+// hook. Round any time that you measure after a wait.
 //
-// # What stands for which transport
+// # Modeling a transport
 //
-// Give a subscription what its source can do, with [Broker.Source]:
+// Use [Broker.Source] to give a subscription its real transport's capabilities:
 //
-//	pipe, file, MQTT QoS 0       Stream; a pipe without loopback has Address "",
-//	                             and so has a pattern of a file's keys
+//	pipe, file, MQTT QoS 0       Stream; Address is "" for a pipe without loopback
+//	                             and for a pattern of file keys
 //	file with a group            Group
-//	ZeroMQ                       Stream; Address "" unless it is bound
-//	MQTT QoS 1 and 2             Session; Unsettled lost where no session is kept
-//	Pulsar Shared, KeyShared     CountingTopic; with an ack timeout it is MaxDelay
-//	                             and MaxHold, and Unsettled is on-timeout
-//	Pulsar Exclusive, Failover   the same with Counts none
-//	a log with offsets           Log
-//	Redis Streams (examples)     CountingLease with its hold, and without an order
-//	SQS and what is like it      CountingLease, its hold the visibility timeout
-//	a lease and no more of it    Lease
-//	AMQP                         Queue; CountingQueue where the broker counts
-//	a queue that delays          DelayQueue
+//	ZeroMQ                       Stream; Address is "" unless the socket is bound
+//	MQTT QoS 1 and 2             Session; UnsettledLost without a persistent session
+//	Pulsar Shared, KeyShared     CountingTopic; an ack timeout sets MaxDelay,
+//	                             MaxHold and UnsettledOnTimeout
+//	Pulsar Exclusive, Failover   the same, without delivery counts
+//	log with offsets             Log
+//	Redis Streams example        CountingLease, unordered; MaxHold is its hold
+//	SQS and similar              CountingLease; MaxHold is the visibility timeout
+//	lease without requeue        Lease
+//	AMQP                         Queue, or CountingQueue if the broker counts
+//	queue with delayed requeue   DelayQueue
 //
-// A destination is [Stored] unless [Broker.Destination] says otherwise: it keeps
-// all headers, whatever their bytes, and any payload. So give it what the real one
-// can carry, [Enveloped] for a pipe or a file, for others what longshore plugin
-// describe prints: a header or a size that the real one refuses, and headers of
-// dead letters that it does not have, are then found by the test.
+// Destinations default to [Stored], which accepts any headers and payload. Use
+// [Broker.Destination] to apply the real limits: [Enveloped] for a pipe or file, or
+// the values printed by "longshore plugin describe". Tests then catch rejected
+// headers, oversized messages and missing dead-letter headers.
 //
 // # Waits and failures
 //
-// Every wait has a limit, and ends before it when the host has ended. What it
-// fails with says what came instead and where every message is. A host that
-// does not stop fails its test, and so does one that ends with an error which
-// the test did not ask for.
+// Every wait has a timeout (see [WaitLimit]) and ends early if the host stops. A
+// failed wait reports what happened instead and the state of the messages. A test
+// also fails if its host does not shut down or returns an unexpected error.
 //
 // # Caveats
 //
-//   - In a bubble only what synctest calls durably blocked lets time pass. A
-//     handler that waits for a mutex, a file or a real connection stops the
-//     clock, and with it every limit; go test's -timeout ends that.
-//   - The broker stands in for transports, it does not act like a certain one:
-//     give subscriptions what the real one can do, as above, and check settings and
-//     options against the real one's schema, which needs no process where it is a
-//     Go package: see the example.
+//   - The synctest clock advances only while all goroutines are durably blocked. A
+//     handler waiting on a mutex, file or real connection stops the clock and every
+//     timeout with it. Only the -timeout flag of go test ends such a hang.
+//   - The broker models capabilities, not a specific transport, and accepts any
+//     settings and options. Validate those against the real transport's schema. For
+//     a Go transport that needs no process; see the example.
 package hosttest

@@ -11,9 +11,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe"
 )
 
-// A broker takes any settings and options. Whether the real transport would take
-// a service's own is found without a process: put the transport in the place of
-// its plugin, and let Explain check everything. Nothing is connected.
+// The test broker accepts any settings and options. To validate them, run the real
+// transport in process and call Explain, which does not connect.
 func Example_settings() {
 	register := func(h *host.Host) {
 		shop := h.Endpoint("shop", host.Plugin{Name: "pipe", Stdio: &host.Stdio{}}, map[string]any{"loopbck": true})

@@ -36,10 +36,10 @@ func TestFailedWaitTellsWhereMessagesAre(t *testing.T) {
 		has(t, text, `hosttest: waited 24h0m0s for 2 messages published to "shipped": 1 message came`,
 			"  the host is ready\n",
 			`  "orders", read by 1 subscription: 4 messages`,
-			`1 "zero": lost on the way on the test's command, and unsettled`,
-			`2 "one": acked`, `3 "two": delivered, and there is no verdict yet`,
+			`1 "zero": lost in transit (injected fault), unsettled`,
+			`2 "one": acked`, `3 "two": delivered, not yet settled`,
 			`4 "three": queued; the host has not asked for it`,
-			`"shipped", nobody reads it: 1 message`, `5 "one": queued, published by in`)
+			`"shipped", no subscribers: 1 message`, `5 "one": queued, published by in`)
 	})
 }
 
@@ -103,7 +103,7 @@ func TestEndlessRoundsEnd(t *testing.T) {
 					b.Deliver("orders", hosttest.Text("one"))
 					s.Wait()
 				})
-				has(t, text, "the broker has made 100 deliveries or taken as many messages, its MessageLimit: something goes round")
+				has(t, text, "the broker has made 100 deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop")
 			})
 		})
 	}
@@ -162,7 +162,7 @@ func TestHandlerThatHangsFailsTheStop(t *testing.T) {
 			synctest.Wait()
 		})
 		has(t, text, "hosttest: the host did not stop within 24h0m0s and was aborted", "subscription orders of endpoint in: 1 handlers did not return",
-			"host.WithDrainLimit bounds it", `1 "one": delivered, and there is no verdict yet`)
+			"set a timeout with host.WithDrainLimit", `1 "one": delivered, not yet settled`)
 		close(hang)
 	})
 }
@@ -183,17 +183,17 @@ func TestStopInTheMiddle(t *testing.T) {
 
 func TestCrashOfNothing(t *testing.T) {
 	text := fails(t, func(tb testing.TB) { hosttest.NewBroker().Crash(tb, "in") })
-	has(t, text, `crash endpoint "in": it has no plugin on this broker; those that have are none`)
+	has(t, text, `crash endpoint "in": it has no plugin on this broker; endpoints on this broker: none`)
 }
 
 func TestMisusePanics(t *testing.T) {
 	b := hosttest.NewBroker()
 	for name, f := range map[string]func(){
-		"Lose: 0 is no number of times":               func() { b.Lose("x", 0) },
-		"FailVerdicts: -2 is no number":               func() { b.FailVerdicts("x", -2) },
-		"FailPublishes: 9 is no way to fail":          func() { b.FailPublishes("x", 9, 1) },
-		"WaitLimit: 0s is no limit":                   func() { hosttest.WaitLimit(0) },
-		"MessageLimit: 0 is no limit":                 func() { hosttest.MessageLimit(0) },
+		"Lose: 0 is not a valid count":                func() { b.Lose("x", 0) },
+		"FailVerdicts: -2 is not a valid count":       func() { b.FailVerdicts("x", -2) },
+		"FailPublishes: 9 is not a failure mode":      func() { b.FailPublishes("x", 9, 1) },
+		"WaitLimit: 0s is not a valid timeout":        func() { hosttest.WaitLimit(0) },
+		"MessageLimit: 0 is not a valid limit":        func() { hosttest.MessageLimit(0) },
 		"Break without a cause":                       func() { b.Break("x", nil) },
 		"message of chan int: json: unsupported type": func() { hosttest.JSON(make(chan int)) },
 		"source x: ": func() { b.Source("x", core.Capabilities{Requeue: core.RequeueNow}) },

@@ -10,58 +10,57 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 )
 
-// Always as the number of a fault means until [Broker.Heal].
+// Always is a count that makes a fault last until [Broker.Heal] is called.
 const Always = -1
 
-// Lose makes the next n deliveries of a subscription not arrive. The broker
-// holds them for delivered, so they go as what is unsettled goes: a lease ends
-// and they come again, a queue gives them again when the connection ended, a
-// stream has lost them. A request that [Broker.Respond] would answer is lost like
-// a delivery.
+// Lose drops a subscription's next n deliveries in transit. The broker considers
+// them delivered but unsettled: a [Lease] redelivers them on expiry, a [Queue]
+// after a disconnect, and a [Stream] never. Requests for [Broker.Respond] are lost
+// in the same way.
 func (b *Broker) Lose(subscription string, n int) {
 	b.queues.Lose(subscription, times("Lose", n))
 }
 
-// Double makes each of the next n deliveries of a subscription come twice, the
-// second one right behind the first.
+// Double duplicates each of a subscription's next n deliveries. The duplicate
+// directly follows the original.
 func (b *Broker) Double(subscription string, n int) {
 	b.queues.Double(subscription, times("Double", n))
 }
 
-// Delay makes the next n deliveries of a subscription come later by d; what is
-// behind them goes ahead.
+// Delay delays a subscription's next n deliveries by d. Later messages overtake
+// them.
 func (b *Broker) Delay(subscription string, d time.Duration, n int) {
 	b.queues.Delay(subscription, d, times("Delay", n))
 }
 
-// Reorder holds back a subscription until n messages of it have come together
-// and delivers them in reverse.
+// Reorder collects a subscription's next n messages and delivers them in reverse
+// order.
 func (b *Broker) Reorder(subscription string, n int) {
 	b.queues.Reorder(subscription, times("Reorder", n))
 }
 
-// FailVerdicts makes the next n verdicts on a subscription's deliveries fail: the
-// broker does not carry them out and holds the deliveries for unsettled. n may
-// be [Always].
+// FailVerdicts makes a subscription's next n verdicts fail, leaving the deliveries
+// unsettled. n may be [Always].
 func (b *Broker) FailVerdicts(subscription string, n int) {
 	b.queues.FailSettles(subscription, memory.SettleFault{
 		Status: memory.SettleFailed, Times: timesOrAlways("FailVerdicts", n),
-		Fault: &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "verdict failed on the test's command"},
+		Fault: &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "verdict failed (injected fault)"},
 	})
 }
 
-// PublishFailure says how publishes fail.
+// PublishFailure is a failure mode for [Broker.FailPublishes].
 type PublishFailure uint8
 
 // The ways in which publishes fail.
 const (
-	// Unavailable: refused for a reason that may pass; copies are tried again.
+	// Unavailable rejects the publish with a transient error. The host tries retry
+	// copies again.
 	Unavailable PublishFailure = iota
-	// Refused: refused for good.
+	// Refused rejects the publish with a permanent error.
 	Refused
-	// Unanswered: lost on the way, and the publisher cannot know.
+	// Unanswered loses the message and reports an unknown result.
 	Unanswered
-	// StoredUnanswered: stored, and the publisher cannot know.
+	// StoredUnanswered stores the message but reports an unknown result.
 	StoredUnanswered
 )
 
@@ -81,52 +80,51 @@ func (f PublishFailure) String() string {
 	}
 }
 
-// FailPublishes makes the next n publishes and requests to a name fail. n may be
-// [Always]. A request that is [Unanswered] does not arrive, one that is
-// [StoredUnanswered] does and its answer is lost; both last as long as the
-// request waits.
+// FailPublishes makes the next n publishes or requests to name fail. n may be
+// [Always]. An [Unanswered] request never arrives, and a [StoredUnanswered] request
+// arrives but its reply is lost. Both block until the request times out.
 func (b *Broker) FailPublishes(name string, how PublishFailure, n int) {
 	f := memory.PublishFault{Status: memory.PublishRefused, Times: timesOrAlways("FailPublishes", n)}
 	switch how {
 	case Unavailable:
-		f.Fault = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "publish failed on the test's command"}
+		f.Fault = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "publish failed (injected fault)"}
 	case Refused:
-		f.Fault = &core.Fault{Code: core.FaultDenied, Message: "publish refused on the test's command"}
+		f.Fault = &core.Fault{Code: core.FaultDenied, Message: "publish refused (injected fault)"}
 	case Unanswered, StoredUnanswered:
 		f.Status, f.Applied = memory.PublishUnknown, how == StoredUnanswered
-		f.Fault = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "publish not answered on the test's command"}
+		f.Fault = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "publish not answered (injected fault)"}
 	default:
-		panic(fmt.Sprintf("hosttest: FailPublishes: %d is no way to fail; use Unavailable, Refused, Unanswered or StoredUnanswered", how))
+		panic(fmt.Sprintf("hosttest: FailPublishes: %d is not a failure mode; use Unavailable, Refused, Unanswered or StoredUnanswered", how))
 	}
 	b.queues.FailPublishes(name, f)
 }
 
-// Heal takes away all faults of a subscription or destination.
+// Heal removes all injected faults from a subscription or destination.
 func (b *Broker) Heal(name string) { b.queues.Heal(name) }
 
-// Hold stops deliveries of a subscription until Resume; what is delivered already
-// is not touched.
+// Hold suspends a subscription's deliveries until [Broker.Resume]. Messages already
+// delivered are unaffected.
 func (b *Broker) Hold(subscription string) { b.queues.Pause(subscription) }
 
-// Resume lets deliveries go on after Hold.
+// Resume undoes [Broker.Hold].
 func (b *Broker) Resume(subscription string) { b.queues.Resume(subscription) }
 
-// TakeBack takes what is delivered and unsettled away from the host, as a broker
-// does when it gives a partition to another consumer: it is delivered again, and
-// verdicts on the first delivery come too late. It returns how many.
+// TakeBack revokes a subscription's unsettled deliveries, as in a partition
+// rebalance, and returns their number. They are redelivered, and verdicts on the
+// revoked deliveries have no effect.
 func (b *Broker) TakeBack(subscription string) int { return b.queues.Void(subscription, true, nil) }
 
-// Down ends all connections and refuses new ones until Up, as a broker does that
-// is not reachable. The plugins stay alive. Requests under way fail.
+// Down simulates an outage. It closes all connections and refuses new ones until
+// [Broker.Up]. Plugins keep running, and in-flight requests fail.
 func (b *Broker) Down() { b.queues.Down() }
 
-// Up takes connections again after Down.
+// Up accepts connections again after [Broker.Down].
 func (b *Broker) Up() { b.queues.Up() }
 
-// CatchUp makes subscriptions say that they have read all there is whenever
-// nothing of theirs is to be delivered or settled any more; all of the broker
-// when none is named. They stay open. A host whose sources have all caught up
-// stops by itself, unless it has StayUp.
+// CatchUp makes the named subscriptions, or all if none is named, report that they
+// have caught up whenever they have no queued or unsettled messages. They stay
+// open. A host shuts down when all its subscriptions have caught up, unless
+// host.StayUp is set.
 func (b *Broker) CatchUp(subscriptions ...string) {
 	if len(subscriptions) == 0 {
 		b.queues.CatchUpAll()
@@ -136,17 +134,17 @@ func (b *Broker) CatchUp(subscriptions ...string) {
 	}
 }
 
-// End ends subscriptions, as a file that has been read to its end, as soon as
-// nothing of theirs is to be delivered or settled any more. What comes later is
-// not read.
+// End ends the subscriptions, as at the end of a file, once they have no queued or
+// unsettled messages. Later messages are not delivered.
 func (b *Broker) End(subscriptions ...string) {
 	for _, s := range subscriptions {
 		b.queues.End(s, nil)
 	}
 }
 
-// Break ends a subscription at once with an error: one that is transient is
-// opened again by the host, any other is the end of its endpoint.
+// Break fails a subscription immediately. The host reopens it if cause is
+// transient, and otherwise treats it as a permanent endpoint failure. Break panics
+// if cause is nil.
 func (b *Broker) Break(subscription string, cause *core.Fault) {
 	if cause == nil {
 		panic("hosttest: Break without a cause; use End")
@@ -154,10 +152,10 @@ func (b *Broker) Break(subscription string, cause *core.Fault) {
 	b.queues.End(subscription, cause)
 }
 
-// times refuses numbers that are none.
+// times returns n, and panics if it is not positive.
 func times(what string, n int) int {
 	if n < 1 {
-		panic(fmt.Sprintf("hosttest: %s: %d is no number of times; use 1 or more", what, n))
+		panic(fmt.Sprintf("hosttest: %s: %d is not a valid count; use 1 or more", what, n))
 	}
 	return n
 }

@@ -7,39 +7,38 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/settings"
 )
 
-// Own as the Address of a source means that publishing to the subscription's own
-// name returns to it, as with a queue.
+// Own is a value for core.Capabilities.Address. It means that messages published to
+// a subscription's name are delivered to it, as with a queue.
 const Own = settings.Own
 
-// Rest stands for all names that [Broker.Source] and [Broker.Destination] were
-// not called for.
+// Rest is a name for [Broker.Source] and [Broker.Destination] that matches every
+// name not configured explicitly.
 const Rest = settings.Rest
 
-// Queue is a work queue: each delivery is acked, requeued at once or rejected,
-// what is unsettled comes back when the connection ends, and deliveries are not
-// counted, so retries under a cap are copies. It is what a subscription is
-// unless something else is asked for.
+// Queue returns the capabilities of a work queue, the default for subscriptions.
+// Each delivery can be acked, requeued immediately or rejected. Unsettled messages
+// are redelivered after a disconnect. Deliveries are not counted, so retries under
+// an attempt limit use copies.
 func Queue() core.Capabilities { return settings.KindA() }
 
-// CountingQueue is a [Queue] that counts deliveries itself: a retry is a requeue
-// and the copy that a cap needs elsewhere is not made.
+// CountingQueue returns the capabilities of a [Queue] that counts deliveries, so
+// retries are requeued even under an attempt limit.
 func CountingQueue() core.Capabilities { return settings.KindC() }
 
-// DelayQueue is a [Queue] that can requeue after a delay.
+// DelayQueue returns the capabilities of a [Queue] that can requeue with a delay.
 func DelayQueue() core.Capabilities { return settings.KindD() }
 
-// CountingTopic counts and delays like a shared subscription of a topic, but can
-// neither reject nor be published to under its own name.
+// CountingTopic returns the capabilities of a shared topic subscription. It counts
+// deliveries and delays requeues, but cannot reject and has no address of its own.
 func CountingTopic() core.Capabilities { return settings.KindB() }
 
-// Log is a log that is read by offset: acks are cumulative, nothing can be
-// requeued or rejected, and it has no address of its own.
+// Log returns the capabilities of a log read by offset. Acks are cumulative. It
+// cannot requeue or reject and has no address of its own.
 func Log() core.Capabilities { return settings.KindK() }
 
-// Group is a log that keeps the position of a group, as a stream file does: each
-// delivery is acked by itself or requeued after any delay, deliveries are counted,
-// and what is unsettled comes back when the group reads again. Published to under
-// its own name it returns.
+// Group returns the capabilities of a stream file read by a consumer group. Each
+// delivery can be acked or requeued with any delay, and deliveries are counted.
+// Unsettled messages are redelivered when the group resumes. Its address is [Own].
 func Group() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: Own,
@@ -47,36 +46,38 @@ func Group() core.Capabilities {
 	}
 }
 
-// Session can only ack; what is unsettled comes back when the session resumes.
+// Session returns the capabilities of a persistent session that can only ack.
+// Unsettled messages are redelivered when the session resumes.
 func Session() core.Capabilities { return settings.KindM() }
 
-// Lease gives each delivery for 30 s: what has no ack by then comes back. It has
-// nothing else to ask for a retry with.
+// Lease returns the capabilities of a source that redelivers any message not acked
+// within 30 s. It has no other way to retry.
 func Lease() core.Capabilities { return settings.KindT() }
 
-// CountingLease is a [Lease] that is prolonged, counts deliveries, and gives one
-// back after any delay that is shorter than it.
+// CountingLease returns the capabilities of an extendable [Lease] that counts
+// deliveries and can requeue with any delay shorter than the lease.
 func CountingLease() core.Capabilities {
 	c := Lease()
 	c.Requeue, c.MaxDelay, c.Extend, c.Counts = core.RequeueDelayed, c.MaxHold, true, core.CountNative
 	return c
 }
 
-// Stream settles nothing: what was delivered is gone, as with a socket or a
-// pipe. Retries are copies to its own name.
+// Stream returns the capabilities of a source without acks, such as a socket or
+// pipe. Messages are never redelivered. Retries are copies published to the
+// subscription's name.
 func Stream() core.Capabilities { return settings.KindU() }
 
-// Stored is a destination that keeps what it confirms and takes any header. It
-// is what a destination is unless something else is asked for.
+// Stored returns the capabilities of a destination that stores confirmed messages
+// and accepts any headers. It is the default.
 func Stored() core.Publishing {
 	return core.Publishing{
 		Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, Repeats: true,
 	}
 }
 
-// Enveloped is a destination that writes headers into the payload, as a pipe or a
-// file does, and confirms what it has handed over. Dead letters have none of the
-// runtime's headers there unless the service asks for them.
+// Enveloped returns the capabilities of a destination that embeds headers in the
+// payload, such as a pipe or file. A confirmation means only that the message was
+// written out. Dead letters get the host's cause headers only with host.WithCauses.
 func Enveloped() core.Publishing {
 	return core.Publishing{
 		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true,

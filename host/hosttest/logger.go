@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// Logger is the option that writes a host's log to that of the test. Values of
-// several lines, as the stack of a panic, stand below their line.
+// Logger returns an option that sends the host's log to the test's output.
+// Multi-line values, such as stack traces, are printed below their record.
 func Logger(tb testing.TB) host.Option {
 	return host.WithLogger(slog.New(newLines(tb.Output())))
 }

@@ -13,37 +13,39 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Message is a message on the broker: one that a test delivers, or one that the
-// service published.
+// Message is a message that a test delivers or the service has published.
 type Message struct {
 	Payload []byte
 	Headers core.Headers
-	// Name is the name that it is delivered under, where that is not the
-	// subscription's own; of a published message where it went to.
+	// Name is the name to deliver the message under, if different from the
+	// subscription's. For a published message it is the destination.
 	Name string
-	// Scope is its partition or session. The default is the header partition-key.
+	// Scope is the message's partition or session. It defaults to the partition-key
+	// header.
 	Scope string
-	// Profile says which of several capability sets of its source it is delivered
-	// under, by index.
+	// Profile is the index of the capability set to deliver the message with; see
+	// [Broker.Source].
 	Profile int
-	// Undecodable makes the transport say that it could not be read.
+	// Undecodable makes the transport report that it could not read the message.
 	Undecodable error
 
 	// What follows is set by the broker alone.
 
-	ID          uint64            // rising over all messages of the broker
-	Endpoint    string            // that published it
-	Purpose     pluginapi.Purpose // the service's own, a retry, a dead letter, or a reply
+	// The broker sets the remaining fields.
+	ID          uint64            // increases across all of the broker's messages
+	Endpoint    string            // the endpoint that published it
+	Purpose     pluginapi.Purpose // application message, retry, dead letter or reply
 	DedupID     string
-	Delay       time.Duration // that the broker was asked to deliver it after
-	Options     []byte        // of its transport, as JSON
+	Delay       time.Duration // the requested delivery delay
+	Options     []byte        // transport-specific options, as JSON
 	PublishedAt time.Time
 }
 
 // Text returns a message with this payload.
 func Text(payload string) Message { return Message{Payload: []byte(payload)} }
 
-// JSON returns a message with v as JSON. It panics where v has no form in JSON.
+// JSON returns a message whose payload is v encoded as JSON. It panics if encoding
+// fails.
 func JSON(v any) Message {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -52,13 +54,14 @@ func JSON(v any) Message {
 	return Message{Payload: b}
 }
 
-// With returns the message with one header more.
+// With returns a copy of m with a header added.
 func (m Message) With(header, value string) Message {
 	m.Headers = append(slices.Clip(m.Headers), core.Header{Name: header, Value: []byte(value)})
 	return m
 }
 
-// Header returns the last header of that name, whatever its case, "" without.
+// Header returns the last value of the named header, or "" if it is absent. Names
+// are case-insensitive.
 func (m Message) Header(name string) string {
 	v, _ := m.Headers.Get(name)
 	return string(v)
@@ -70,8 +73,8 @@ func (m Message) Text() string { return string(m.Payload) }
 // String returns the start of the payload.
 func (m Message) String() string { return excerpt(m.Payload) }
 
-// Deliver puts messages into the queue of a subscription, in order, and returns
-// their ids. They are delivered as soon as a host reads it.
+// Deliver appends messages to a subscription's queue and returns their IDs. They
+// are delivered as soon as a host reads the queue.
 func (b *Broker) Deliver(subscription string, ms ...Message) []uint64 {
 	in := make([]memory.Message, len(ms))
 	for i, m := range ms {
@@ -85,8 +88,8 @@ func (b *Broker) Deliver(subscription string, ms ...Message) []uint64 {
 	return b.queues.Publish(subscription, in...)
 }
 
-// Published returns what the service has published to a name so far, in order:
-// its own messages, replies, copies and dead letters.
+// Published returns the messages published to name so far, in order, including
+// replies, retry copies and dead letters.
 func (b *Broker) Published(name string) []Message {
 	return published(b.queues.Published(name))
 }
@@ -119,13 +122,13 @@ func fromMemory(m memory.Message) Message {
 	return out
 }
 
-// Respond answers the requests that the service sends to a name with what f
-// returns; only its Payload and Headers count. Without it a request goes to the
-// subscriptions that read the name, with a header reply-to, and what is published
-// to that first is its answer, as host.HandleReply does.
+// Respond answers requests to name with the Payload and Headers that f returns.
+// Without a responder, a request is delivered to matching subscriptions with a
+// reply-to header. The first message published to that address, as by
+// host.HandleReply, is the reply.
 //
-// f runs on a goroutine of its own and may take its time: in a synctest bubble
-// the end of a service waits for it, no longer than the limit of waits.
+// f runs on its own goroutine and may block. In a synctest bubble, a [Service]
+// waits for it during cleanup, up to [WaitLimit].
 func (b *Broker) Respond(name string, f func(Message) Message) {
 	b.queues.Respond(name, func(m memory.Message) memory.Message {
 		answer := f(fromMemory(m))

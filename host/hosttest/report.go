@@ -11,16 +11,15 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 )
 
-// What a report shows at most: a screen full, and of a payload what makes it
-// known again.
+// Limits that keep a report to about one screen.
 const (
 	shownQueues   = 16
 	shownMessages = 12
 	shownPayload  = 48
 )
 
-// Report says where every message of the broker is, for people. A wait that
-// fails shows it.
+// Report returns a readable summary of the state of the broker's messages. Failed
+// waits include it.
 func (b *Broker) Report() string { return b.report() }
 
 func (b *Broker) report() string {
@@ -37,7 +36,7 @@ func (b *Broker) report() string {
 		names := v.Names()
 		for i, name := range names {
 			if i == shownQueues {
-				fmt.Fprintf(&text, "  and %d queues more\n", len(names)-i)
+				fmt.Fprintf(&text, "  and %d more queues\n", len(names)-i)
 				break
 			}
 			writeQueue(&text, v, name)
@@ -48,14 +47,14 @@ func (b *Broker) report() string {
 
 func writeQueue(text *strings.Builder, v memory.View, name string) {
 	all := v.All(name)
-	reads := "nobody reads it"
+	reads := "no subscribers"
 	if n := v.Subscriptions(name); n > 0 {
 		reads = "read by " + count(n, "subscription")
 	}
 	fmt.Fprintf(text, "  %q, %s: %s\n", name, reads, count(len(all), "message"))
 	from := max(len(all)-shownMessages, 0)
 	if from > 0 {
-		fmt.Fprintf(text, "    %d before these\n", from)
+		fmt.Fprintf(text, "    %d earlier messages omitted\n", from)
 	}
 	for i := range all[from:] {
 		s := &all[from+i]
@@ -72,15 +71,15 @@ func place(s *memory.Settlement, read bool) string {
 	text := s.State.String()
 	switch {
 	case s.State == memory.Queued && s.Waits:
-		text = "queued, and waits for its time"
+		text = "queued with a delay"
 	case s.State == memory.Queued && read:
 		text = "queued; the host has not asked for it"
 	case s.State == memory.Outstanding && s.Astray:
-		text = "lost on the way on the test's command, and unsettled"
+		text = "lost in transit (injected fault), unsettled"
 	case s.State == memory.Outstanding && s.Forgotten:
-		text = "unsettled, and no verdict comes any more"
+		text = "left unsettled"
 	case s.State == memory.Outstanding:
-		text = "delivered, and there is no verdict yet"
+		text = "delivered, not yet settled"
 	case s.Reason != "":
 		text += ": " + s.Reason
 	}

@@ -172,7 +172,7 @@ func TestReturnLimit(t *testing.T) {
 					b.Deliver("orders", hosttest.Text("x"))
 					s.Wait()
 				})
-				has(t, text, `message`, `of "orders", "x", has come back 1000 times, the broker's ReturnLimit: it goes round`)
+				has(t, text, `message`, `of "orders", "x", has come back 1000 times, the broker's ReturnLimit: check for endless retries`)
 				if runs < 990 || runs > 1001 {
 					t.Errorf("%d runs", runs)
 				}

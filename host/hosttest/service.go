@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Service is a host that runs in a test.
+// Service is a host running in a test. Create one with [Start].
 type Service struct {
 	tb      testing.TB
 	host    *host.Host
@@ -32,15 +32,15 @@ type Service struct {
 	elsewhere bool // brokers were given, and no endpoint is on one
 }
 
-// Start runs a host and returns when it is ready, or has ended already because
-// its sources had. It fails the test where the host does not start. The brokers
-// that its endpoints are on are found, and need be named only where the endpoints
-// reach them through a transport of the test's own: Wait looks at them, and what
-// fails tells what they hold.
+// Start runs h and waits until it is ready or its subscriptions have already ended.
+// It fails the test if the host does not start.
 //
-// At the end of the test the host is stopped. A host that does not stop within
-// the limit is aborted and fails the test, and so does an error of its Run that
-// neither Stop nor Ended has returned.
+// [Service.Wait] and failure reports inspect the host's brokers. Start finds them
+// automatically, so pass brokers only if the test wraps them in its own transport.
+//
+// The host is shut down during test cleanup. If that exceeds [WaitLimit], it is
+// aborted and the test fails. The test also fails if Run returns an error that was
+// not retrieved with [Service.Stop] or [Service.Ended].
 func Start(tb testing.TB, h *host.Host, brokers ...*Broker) *Service {
 	tb.Helper()
 	s := run(h, brokers)
@@ -57,8 +57,8 @@ func Start(tb testing.TB, h *host.Host, brokers ...*Broker) *Service {
 	return s
 }
 
-// Serve is Start without a test, as for an Example: it runs a host until it is
-// ready, and returns what stops it and returns what Run returned.
+// Serve is like [Start] for code without a testing.TB, such as examples. The
+// returned function shuts down the host and returns Run's result.
 func Serve(h *host.Host) (stop func() error, err error) {
 	s := run(h, nil)
 	if err := s.awaitReady(); err != nil {
@@ -138,12 +138,11 @@ func (s *Service) notices(endpoint string, generation uint64) {
 	}
 }
 
-// Wait waits until there is nothing left to do: all that was delivered or
-// published to a queue that is read has its verdict, nothing is to come back by
-// itself, and in the host nothing is in work, no copy waits, no receipt is
-// missing, and no call of a hook (host.AfterSettle, host.OnFinalFailure) waits or
-// runs. What handlers and hooks wrote may be read without a lock then. A delivery
-// that was left unsettled is not waited for, unless a lease brings it back.
+// Wait blocks until the service is idle: every message in a subscribed queue is
+// settled, no redelivery is scheduled, and the host has no in-flight deliveries,
+// delayed retries, unconfirmed publishes or pending hook calls. Data written by
+// handlers and hooks can then be read without locking. Wait ignores deliveries that
+// were left unsettled, unless a lease will redeliver them.
 func (s *Service) Wait() {
 	s.tb.Helper()
 	left := ""
@@ -156,7 +155,7 @@ func (s *Service) Wait() {
 	switch b := s.flooded(); {
 	case left == "":
 	case b != nil:
-		s.tb.Fatalf("hosttest: %s%s", b.roundabout(), s.reports())
+		s.tb.Fatalf("hosttest: %s%s", b.limitReached(), s.reports())
 	case ok || inTime:
 		s.tb.Fatalf("hosttest: the host has ended, and there is still %s%s", left, s.reports())
 	default:
@@ -178,18 +177,18 @@ func (s *Service) left() string {
 	for _, b := range s.brokers {
 		pending := 0
 		b.view(func(v memory.View) { pending = v.Pending() })
-		add(uint64(pending), "message", "messages", " that the broker has no verdict on")
+		add(uint64(pending), "message", "messages", " unsettled in the broker")
 	}
 	if s.ended() {
 		return strings.Join(parts, ", ")
 	}
 	h := s.host.Health()
-	add(uint64(h.Waiting), "copy", "copies", " that waits in the host")
+	add(uint64(h.Waiting), "copy", "copies", " waiting in the host")
 	for _, e := range h.Endpoints {
 		add(e.Published.Missing, "receipt", "receipts", " missing on endpoint "+e.Name)
 		for _, sub := range e.Subscriptions {
-			add(sub.Counters.InWork, "delivery", "deliveries", " of "+sub.Name+" in work")
-			add(uint64(max(sub.Hooks, 0)), "hook", "hooks", " of "+sub.Name+" to call or to return")
+			add(sub.Counters.InWork, "delivery", "deliveries", " of "+sub.Name+" in flight")
+			add(uint64(max(sub.Hooks, 0)), "hook", "hooks", " of "+sub.Name+" queued or running")
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -205,8 +204,8 @@ func (s *Service) flooded() *Broker {
 	return nil
 }
 
-// Stop stops the host as a signal does, and returns what its Run returned. A
-// host that does not stop within the limit is aborted and fails the test.
+// Stop shuts down the host gracefully and returns Run's result. If shutdown exceeds
+// [WaitLimit], Stop aborts the host and fails the test.
 func (s *Service) Stop() error {
 	s.tb.Helper()
 	s.cancel()
@@ -215,8 +214,8 @@ func (s *Service) Stop() error {
 	return s.err
 }
 
-// Ended waits until the host has ended by itself, and returns what its Run
-// returned. It fails the test where it does not end.
+// Ended waits for the host to stop on its own and returns Run's result. It fails
+// the test on timeout.
 func (s *Service) Ended() error {
 	s.tb.Helper()
 	if _, inTime := s.poll(s.limit(), s.ended); !inTime {
@@ -241,10 +240,10 @@ func (s *Service) abort() error {
 	if _, inTime := s.poll(s.limit(), s.ended); inTime {
 		return errors.Join(fmt.Errorf("the host did not stop within %v and was aborted", s.limit()), s.err)
 	}
-	return fmt.Errorf("the host did not stop within %v, nor within that after Abort", s.limit())
+	return fmt.Errorf("the host did not stop within %v, and Abort also timed out", s.limit())
 }
 
-// state says how the host is, and what of it is not as it should be.
+// state describes the host's status and any unhealthy parts.
 func (s *Service) state() string {
 	switch {
 	case s.ended() && s.err != nil:

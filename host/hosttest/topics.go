@@ -4,9 +4,8 @@ package hosttest
 
 import "strings"
 
-// Topics matches names as MQTT does, for [Matching]: + stands for one level, # at
-// the end for all that are left, and $share/GROUP/ before the filter is not
-// looked at.
+// Topics implements MQTT topic filters for [Matching]. + matches one level, a final
+// # matches all remaining levels, and a $share/GROUP/ prefix is ignored.
 func Topics(filter, name string) bool {
 	if rest, shared := strings.CutPrefix(filter, "$share/"); shared {
 		_, filter, _ = strings.Cut(rest, "/")

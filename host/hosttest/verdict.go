@@ -11,20 +11,20 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 )
 
-// Verdict is what the host told the broker about one delivery.
+// Verdict records how the host settled one delivery.
 type Verdict struct {
-	ID      uint64 // the message's, as Deliver returned it; a copy has one of its own
+	ID      uint64 // the ID returned by Deliver; a retry copy has a new ID
 	Kind    core.VerdictKind
-	Delay   time.Duration // of a requeue
+	Delay   time.Duration // for a requeue
 	Attempt int           // deliveries of the message, this one included
-	Reason  string        // of a reject
-	Failed  bool          // the broker did not carry it out
+	Reason  string        // for a reject
+	Failed  bool          // the broker did not apply the verdict
 	At      time.Time
 	Message Message
 }
 
-// String returns id and verdict, "2 requeue after 5s". Attempts from the second
-// on are named.
+// String returns the ID and verdict, such as "2 requeue after 5s". It includes the
+// attempt number after the first attempt.
 func (v Verdict) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s", v.ID, verdictName(v.Kind))
@@ -55,10 +55,9 @@ func verdictName(k core.VerdictKind) string {
 	}
 }
 
-// Verdicts returns what the host said about a subscription's deliveries so far,
-// in order; the prolonging of leases is left out. A release tells the broker
-// nothing: the host has no verdict, and what becomes of the delivery is up to
-// its source.
+// Verdicts returns a subscription's verdicts so far, in order, excluding lease
+// extensions. A release means the host left the delivery unsettled, so redelivery
+// depends on the source's capabilities.
 func (b *Broker) Verdicts(subscription string) []Verdict {
 	return verdicts(b.queues.Verdicts(subscription))
 }

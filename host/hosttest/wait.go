@@ -100,7 +100,7 @@ func (w *wait) fail(tb testing.TB, there string) {
 	why := ""
 	switch cause := context.Cause(w.ctx); {
 	case w.broker.flooded():
-		why = ", and " + w.broker.roundabout()
+		why = ", and " + w.broker.limitReached()
 	case errors.Is(cause, errHostEnded):
 		why = ", and the host has ended"
 	case errors.Is(cause, context.Canceled):
@@ -115,12 +115,12 @@ func (b *Broker) flooded() bool {
 	return flooded
 }
 
-// roundabout says which limit is reached.
-func (b *Broker) roundabout() string {
-	text := fmt.Sprintf("the broker has made %d deliveries or taken as many messages, its MessageLimit: something goes round", b.most)
+// limitReached says which limit is reached.
+func (b *Broker) limitReached() string {
+	text := fmt.Sprintf("the broker has made %d deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop", b.most)
 	b.view(func(v memory.View) {
 		if m, ok := v.Round(); ok {
-			text = fmt.Sprintf("message %d of %q, %s, has come back %d times, the broker's ReturnLimit: it goes round",
+			text = fmt.Sprintf("message %d of %q, %s, has come back %d times, the broker's ReturnLimit: check for endless retries",
 				fromMemory(m).ID, m.Queue, excerpt(m.Payload), b.back)
 		}
 	})
@@ -132,8 +132,8 @@ func (b *Broker) view(f func(v memory.View)) {
 	_ = b.queues.Wait(context.Background(), "", func(v memory.View) bool { f(v); return true }) // never waits
 }
 
-// WaitPublished waits until the service has published n messages to a name, and
-// returns them, and those that came beside them.
+// WaitPublished waits until at least n messages have been published to name and
+// returns all of them.
 func (b *Broker) WaitPublished(tb testing.TB, name string, n int) []Message {
 	tb.Helper()
 	var got []Message
@@ -144,8 +144,8 @@ func (b *Broker) WaitPublished(tb testing.TB, name string, n int) []Message {
 	return got
 }
 
-// WaitVerdicts waits until the host has given n verdicts on a subscription's
-// deliveries, and returns them, and those that came beside them.
+// WaitVerdicts waits until a subscription has at least n verdicts and returns all
+// of them.
 func (b *Broker) WaitVerdicts(tb testing.TB, subscription string, n int) []Verdict {
 	tb.Helper()
 	var got []Verdict
@@ -156,8 +156,8 @@ func (b *Broker) WaitVerdicts(tb testing.TB, subscription string, n int) []Verdi
 	return got
 }
 
-// WaitDelivered waits until the broker has made n deliveries of a subscription's
-// own queue, each return of a message counted again.
+// WaitDelivered waits until the subscription's own queue has made n deliveries,
+// counting redeliveries.
 func (b *Broker) WaitDelivered(tb testing.TB, subscription string, n int) {
 	tb.Helper()
 	b.wait(tb, fmt.Sprintf("%s of %q", count(n, "delivery"), subscription)).until(tb, func(v memory.View) (bool, string) {
@@ -166,7 +166,7 @@ func (b *Broker) WaitDelivered(tb testing.TB, subscription string, n int) {
 	})
 }
 
-// Handled delivers one message and returns the first verdict on it.
+// Handled delivers m, waits for its first verdict and returns it.
 func (b *Broker) Handled(tb testing.TB, subscription string, m Message) Verdict {
 	tb.Helper()
 	id := b.Deliver(subscription, m)[0]

@@ -9,16 +9,15 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// headerCorrelationID is the header that ties messages together which come from
-// one another.
+// headerCorrelationID links related messages.
 const headerCorrelationID = "correlation-id"
 
 // correlationKey is the key of the id in a context.
 type correlationKey struct{}
 
-// CorrelationID puts the message's header correlation-id into the handler's
-// context, or a new random id where it has none. [PublishCorrelationID] puts it
-// onto what the handler publishes with that context.
+// CorrelationID stores the message's correlation-id header in the handler's
+// context, or a random ID if the header is missing. [PublishCorrelationID] adds the
+// ID to messages published with that context.
 func CorrelationID() func(host.Next) host.Next {
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {
@@ -31,13 +30,13 @@ func CorrelationID() func(host.Next) host.Next {
 	}
 }
 
-// WithCorrelationID returns a context that holds an id, for what is published
-// without a handler.
+// WithCorrelationID returns a context that carries id. Use it when publishing
+// outside a handler.
 func WithCorrelationID(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, correlationKey{}, id)
 }
 
-// CorrelationIDOf returns the id that a context holds, "" for none.
+// CorrelationIDOf returns the correlation ID in ctx, or "" if there is none.
 func CorrelationIDOf(ctx context.Context) string {
 	id, _ := ctx.Value(correlationKey{}).(string)
 	return id

@@ -11,34 +11,36 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// Deduplicate acks messages whose id, the value of the named header, was handled
-// before on the same subscription, without calling the handler again. A message
-// without the header is always handled.
+// Deduplicate acks a message without calling the handler if the subscription has
+// already handled one with the same ID. The ID is the value of the named header.
+// Messages without the header are always handled.
 //
-// An id is remembered once the handler has returned nil, and forgotten where the
-// delivery is not acked after all; a message that fails is so handled again. It is
-// remembered for keep, among the newest most of the subscription, in the memory of
-// this process: a double that comes after a restart is handled. Of two that come
-// at once the second waits for the first, on its worker, and is handled where the
-// first one fails; where its context ends before, it is retried.
+// An ID is recorded when the handler returns nil, and removed if the delivery is
+// not acked after all, so failed messages are handled again. IDs expire after keep,
+// and most is the number of recent IDs kept per subscription. They are held in
+// memory, so duplicates are not detected across restarts.
+//
+// If duplicates arrive concurrently, the second blocks its worker until the first
+// finishes, and is handled only if the first fails. It is retried if its context is
+// cancelled while waiting.
 func Deduplicate(header string, most int, keep time.Duration) func(host.Next) host.Next {
 	switch {
 	case header == "":
-		return refuse("middleware.Deduplicate: it has no header")
+		return refuse("middleware.Deduplicate: the header name is empty; pass the header that holds the ID")
 	case most < 1:
-		return refuse("middleware.Deduplicate: %d is no number of ids", most)
+		return refuse("middleware.Deduplicate: invalid number of IDs %d; use 1 or more", most)
 	case keep <= 0:
-		return refuse("middleware.Deduplicate: %v is no time", keep)
+		return refuse("middleware.Deduplicate: invalid retention %v; use a positive duration", keep)
 	}
 	return func(next host.Next) host.Next {
-		d := &doubles{most: most, keep: keep, byID: make(map[string]*handled)}
+		d := &seenIDs{most: most, keep: keep, byID: make(map[string]*handled)}
 		return func(ctx context.Context, m host.Incoming) error {
 			id := m.Header(header)
 			if id == "" {
 				return next(ctx, m)
 			}
-			h, double, err := d.begin(ctx, id)
-			if double || err != nil {
+			h, duplicate, err := d.begin(ctx, id)
+			if duplicate || err != nil {
 				return err
 			}
 			done := false
@@ -53,8 +55,8 @@ func Deduplicate(header string, most int, keep time.Duration) func(host.Next) ho
 	}
 }
 
-// doubles remembers what one subscription has handled.
-type doubles struct {
+// seenIDs remembers what one subscription has handled.
+type seenIDs struct {
 	most int
 	keep time.Duration
 
@@ -71,9 +73,9 @@ type handled struct {
 	over chan struct{} // closed when it is done or has failed
 }
 
-// begin takes an id in hand, or says that it was handled before. It waits for
-// another one that has it in hand.
-func (d *doubles) begin(ctx context.Context, id string) (h *handled, double bool, err error) {
+// begin claims id or reports that it is a duplicate. It waits while another
+// delivery holds the claim.
+func (d *seenIDs) begin(ctx context.Context, id string) (h *handled, duplicate bool, err error) {
 	for {
 		d.mu.Lock()
 		d.expire()
@@ -92,13 +94,13 @@ func (d *doubles) begin(ctx context.Context, id string) (h *handled, double bool
 		select {
 		case <-other.over:
 		case <-ctx.Done():
-			return nil, false, fmt.Errorf("wait for the message of the same id %q: %w", id, ctx.Err())
+			return nil, false, fmt.Errorf("wait for another delivery with ID %q: %w", id, ctx.Err())
 		}
 	}
 }
 
-// end gives an id back, to be remembered or not.
-func (d *doubles) end(h *handled, done bool) {
+// end releases a claim, and records the ID if done is true.
+func (d *seenIDs) end(h *handled, done bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	close(h.over)
@@ -113,15 +115,15 @@ func (d *doubles) end(h *handled, done bool) {
 	}
 }
 
-// forget forgets an id that was handled in vain.
-func (d *doubles) forget(h *handled) {
+// forget removes an ID whose delivery was not acked.
+func (d *seenIDs) forget(h *handled) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.drop(h)
 }
 
 // expire forgets what is too old. d.mu is held.
-func (d *doubles) expire() {
+func (d *seenIDs) expire() {
 	now := time.Now()
 	for len(d.old) > 0 && now.Sub(d.old[0].at) >= d.keep {
 		d.dropOldest()
@@ -129,14 +131,14 @@ func (d *doubles) expire() {
 }
 
 // dropOldest forgets the oldest. d.mu is held.
-func (d *doubles) dropOldest() {
+func (d *seenIDs) dropOldest() {
 	d.drop(d.old[0])
 	d.old[0] = nil
 	d.old = d.old[1:]
 }
 
 // drop forgets one, unless its id is somebody else's by now. d.mu is held.
-func (d *doubles) drop(h *handled) {
+func (d *seenIDs) drop(h *handled) {
 	if d.byID[h.id] == h {
 		delete(d.byID, h.id)
 	}

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package middleware has ready middleware for handlers, to be given to
-// host.Middleware, and for publishers (Publish...), to be given to
-// host.WithPublishMiddleware or host.PublishMiddleware.
+// Package middleware provides common middleware for handlers and publishers. Pass
+// handler middleware to [host.Middleware]. Pass middleware whose name starts with
+// Publish to [host.WithPublishMiddleware] or [host.PublishMiddleware]. Invalid
+// arguments are reported when the host starts.
 //
 // # Order
 //
-// The first one given is outermost. Those that wait ([RateLimit], [Deduplicate])
-// belong outside of [Timeout], so that what waits does not use up the handler's
-// time; [Recover] belongs innermost, so that the others see a panic as an error.
+// The first middleware is outermost. Put [RateLimit] and [Deduplicate] before
+// [Timeout], so that waiting does not use up the handler's time. Put [Recover]
+// last, so that the others see a panic as an error.
 //
 // # Caveats
 //
-// Retries, dead letters, backoff, timeouts of one handler and rate limits of one
-// subscription are rules of package host, which work without the order of
-// middleware deciding anything: use those where they do.
+// Prefer the rules in package host for retries, dead letters, backoff, handler
+// timeouts and per-subscription rate limits. They do not depend on ordering.
 package middleware
 
 import (
@@ -23,8 +23,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// refuse returns middleware that cannot be built, which the host's start reports
-// with its place.
+// refuse returns middleware that panics during setup. The host reports that as a
+// startup error with its source location.
 func refuse(format string, args ...any) func(host.Next) host.Next {
 	return func(host.Next) host.Next { panic(fmt.Sprintf(format, args...)) }
 }

@@ -342,7 +342,7 @@ func TestDeduplicateTwoAtOnce(t *testing.T) {
 		call(short, "c")
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
-		got(t, &told, `[a c wait for the message of the same id "1": context deadline exceeded a no b b <nil>]`)
+		got(t, &told, `[a c wait for another delivery with ID "1": context deadline exceeded a no b b <nil>]`)
 	})
 }
 

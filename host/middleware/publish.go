@@ -16,8 +16,8 @@ func refusePublish(format string, args ...any) func(host.PublishNext) host.Publi
 	return func(host.PublishNext) host.PublishNext { panic(fmt.Sprintf(format, args...)) }
 }
 
-// PublishRecover turns a panic of the middleware that it wraps into a
-// *host.PanicError. Without it a panic goes to the caller.
+// PublishRecover converts a panic in the middleware it wraps into a
+// [*host.PanicError]. Without it, panics propagate to the caller.
 func PublishRecover() func(host.PublishNext) host.PublishNext {
 	return func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (r host.Receipt, err error) {
@@ -31,13 +31,12 @@ func PublishRecover() func(host.PublishNext) host.PublishNext {
 	}
 }
 
-// PublishTimeout ends the context of what it wraps after d: the wait for room
-// and for the receipt. A publish that was cut off may have been sent.
-// host.PublishTimeout and host.WithTimeout say the same of one publisher and of one
-// message.
+// PublishTimeout cancels a publish's context after d, which ends the wait for
+// capacity or confirmation. A publish that timed out may still have been sent. For
+// a single publisher or message, see [host.PublishTimeout] and [host.WithTimeout].
 func PublishTimeout(d time.Duration) func(host.PublishNext) host.PublishNext {
 	if d <= 0 {
-		return refusePublish("middleware.PublishTimeout: %v is no limit", d)
+		return refusePublish("middleware.PublishTimeout: invalid timeout %v; use a positive duration", d)
 	}
 	return func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
@@ -48,12 +47,12 @@ func PublishTimeout(d time.Duration) func(host.PublishNext) host.PublishNext {
 	}
 }
 
-// PublishRateLimit waits for l before each message. Several publishers may share
-// a limiter, and subscriptions as well. An error of l is one of the publish, and
-// nothing was sent.
+// PublishRateLimit waits for l before each publish. Publishers and subscriptions
+// may share a limiter. If l returns an error, the publish fails and nothing is
+// sent.
 func PublishRateLimit(l Limiter) func(host.PublishNext) host.PublishNext {
 	if l == nil {
-		return refusePublish("middleware.PublishRateLimit: it has no limiter")
+		return refusePublish("middleware.PublishRateLimit: the limiter is nil; pass one")
 	}
 	return func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
@@ -65,9 +64,9 @@ func PublishRateLimit(l Limiter) func(host.PublishNext) host.PublishNext {
 	}
 }
 
-// PublishCorrelationID gives messages without a correlation-id header the id that
-// the context holds, see [CorrelationID]. Without one in the context they leave as
-// they are.
+// PublishCorrelationID sets the correlation-id header from the context; see
+// [CorrelationID]. It does nothing if the header is already set or the context has
+// no ID.
 func PublishCorrelationID() func(host.PublishNext) host.PublishNext {
 	return func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {

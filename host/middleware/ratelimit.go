@@ -9,19 +9,19 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// Limiter says when one more may go on, as *rate.Limiter of golang.org/x/time/rate
-// does.
+// Limiter is a rate limiter, such as *rate.Limiter from golang.org/x/time/rate.
 type Limiter interface {
-	// Wait returns nil when one more may go on, and an error when ctx ends before.
+	// Wait blocks until one event is allowed. It returns an error if ctx is done
+	// first.
 	Wait(ctx context.Context) error
 }
 
-// RateLimit waits for l before each delivery, on the subscription's worker. Several
-// subscriptions may share a limiter. An error of l is a retry of the delivery. For
-// one subscription alone the rule host.RateLimit holds no worker.
+// RateLimit waits for l before each delivery, blocking the worker. Subscriptions
+// may share a limiter. If l returns an error, the delivery is retried. For a single
+// subscription prefer [host.RateLimit], which does not occupy a worker.
 func RateLimit(l Limiter) func(host.Next) host.Next {
 	if l == nil {
-		return refuse("middleware.RateLimit: it has no limiter")
+		return refuse("middleware.RateLimit: the limiter is nil; pass one")
 	}
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {

@@ -9,10 +9,9 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// Recover turns a panic of what it wraps into a *host.PanicError, so that the
-// middleware around it sees an error. The host does so by itself at the end, and
-// treats the error as it treats the panic (host.OnPanic). It does not stop
-// runtime.Goexit, which nothing can.
+// Recover converts a panic into a [*host.PanicError], so that outer middleware sees
+// an error. The host recovers from panics even without it, and applies
+// [host.OnPanic] either way. Recover cannot intercept runtime.Goexit.
 func Recover() func(host.Next) host.Next {
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) (err error) {

@@ -9,12 +9,12 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// Timeout ends the context of what it wraps after d. What the handler then
-// returns still decides, and one that does not look at its context goes on. The
-// rule host.Timeout covers all middleware as well; this one covers what it wraps.
+// Timeout cancels the context of the handler and inner middleware after d. The
+// handler's return value still determines the outcome, and a handler that ignores
+// its context keeps running. Use [host.Timeout] to cover the whole chain.
 func Timeout(d time.Duration) func(host.Next) host.Next {
 	if d <= 0 {
-		return refuse("middleware.Timeout: %v is no limit", d)
+		return refuse("middleware.Timeout: invalid timeout %v; use a positive duration", d)
 	}
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {
