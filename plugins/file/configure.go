@@ -31,21 +31,21 @@ func check(s *settings.Settings) []core.Diagnostic {
 	base := filepath.Base(s.Path)
 	switch {
 	case strings.ContainsRune(s.Path, 0):
-		add("path", "take the zero byte out", "%q cannot be a path", s.Path)
+		add("path", "remove the NUL byte", "%q is not a valid path", s.Path)
 	case strings.HasSuffix(s.Path, string(filepath.Separator)), base == ".", base == "..":
-		add("path", "add the name of the file, as in orders.ss", "%q is a folder", s.Path)
+		add("path", "add the name of the file, as in orders.ss", "%q is a directory", s.Path)
 	case len(base) > maxBase:
-		add("path", fmt.Sprintf("use at most %d bytes", maxBase), "the file's name has %d bytes", len(base))
+		add("path", fmt.Sprintf("use at most %d bytes", maxBase), "the file name has %d bytes", len(base))
 	}
 	if strings.ContainsRune(s.Groups, 0) {
-		add("groups", "take the zero byte out", "%q cannot be a path", s.Groups)
+		add("groups", "remove the NUL byte", "%q is not a valid path", s.Groups)
 	}
 	if i := s.BeaconInterval; i <= 0 || i%beaconUnit != 0 || i > math.MaxUint32 {
-		add("beacon_interval", fmt.Sprintf("use a positive multiple of %d, as 1048576", beaconUnit), "%d is no multiple of %d between %d and %d",
+		add("beacon_interval", fmt.Sprintf("use a positive multiple of %d, such as 1048576", beaconUnit), "%d is not a multiple of %d between %d and %d",
 			i, beaconUnit, beaconUnit, math.MaxUint32/beaconUnit*beaconUnit)
 	}
 	if s.Rotate.Keep > 0 && s.Rotate.Bytes == 0 && s.Rotate.Age == 0 {
-		add("rotate.keep", "set rotate.bytes or rotate.age too", "says how many old files are kept, and nothing rotates")
+		add("rotate.keep", "set rotate.bytes or rotate.age too", "has no effect without rotation")
 	}
 	return wrong
 }

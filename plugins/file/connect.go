@@ -59,7 +59,7 @@ func unresolved(doing, path string, err error) *core.Fault {
 	case strings.Contains(path, "://"):
 		f.Diagnostics[0].Fix = "give a path, not a URL"
 	case strings.HasPrefix(path, "~"), strings.Contains(path, "$"):
-		f.Diagnostics[0].Fix = "write the path out: neither ~ nor $NAME is replaced in it; service files know ${env:NAME}"
+		f.Diagnostics[0].Fix = "use the full path: ~ and $NAME are not expanded, but service files support ${env:NAME}"
 	}
 	return f
 }
@@ -80,7 +80,7 @@ func (e *endpoint) open(ctx context.Context, c *conn) error {
 
 // readsOnly is what to do where the path is locked and the service has nothing to
 // say of its own.
-const readsOnly = "dead letters and copies of retries are written too: send them to another path with DeadLetterTo and RetryTo; with a group retries are no copies"
+const readsOnly = "dead letters and retry copies also write to the file: send them to another path with DeadLetterTo and RetryTo; a group retries without writing copies"
 
 // says reports whether a service publishes more than what comes of failures.
 func says(u pluginapi.Usage) bool {
@@ -141,7 +141,7 @@ func missing(path string) *core.Fault {
 		Message: "open " + path,
 		Diagnostics: []core.Diagnostic{{
 			Path: "existing_only", Message: "is set, and " + path + " does not exist; it is not created",
-			Fix: "start what writes the file first, or leave existing_only out",
+			Fix: "start the file's writer first, or remove existing_only",
 		}},
 	}
 }

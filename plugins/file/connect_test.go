@@ -131,7 +131,7 @@ func TestConnectRefuses(t *testing.T) {
 	}{
 		{"another kind", put("text.ss", strings.Repeat("no stream file\n", 20)), core.FaultInvalid},
 		{"a short one of another kind", put("short.ss", "hello"), core.FaultInvalid},
-		{"a folder", dir, core.FaultInvalid},
+		{"a directory", dir, core.FaultInvalid},
 		{"no folder", filepath.Join(dir, "none", "orders.ss"), core.FaultNotFound},
 	} {
 		for use, u := range map[string]pluginapi.Usage{"to read": reads("k"), "to write": writes("k")} {
@@ -165,7 +165,7 @@ func TestConnectTellsOfPathsThatAreTakenAsWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, fix := range map[string]string{
-		"data/orders.ss":       "create what is missing",
+		"data/orders.ss":       "create the missing file or directory",
 		"~/orders.ss":          "${env:NAME}",
 		"$HOME/orders.ss":      "${env:NAME}",
 		"file:///tmp/order.ss": "not a URL",

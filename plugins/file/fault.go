@@ -37,7 +37,7 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	switch {
 	case is[*reader.PositionError](err):
 		f.Code = core.FaultInvalid
-		return core.Diagnostic{Path: "start", Fix: "start at most one behind the last sequence, or at the end"}
+		return core.Diagnostic{Path: "start", Fix: "start at most one past the last sequence, or at the end"}
 	case is[*reader.Problem](err):
 		p, _ := errors.AsType[*reader.Problem](err)
 		f.Code = problemCode(p)
@@ -49,13 +49,13 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 		return locked(err)
 	case is[*writer.LimitError](err):
 		f.Code = core.FaultExhausted
-		return core.Diagnostic{Path: "max_bytes", Fix: "raise it, set rotate, or go on in another file"}
+		return core.Diagnostic{Path: "max_bytes", Fix: "raise it, set rotate, or use another file"}
 	case is[*writer.ExhaustedError](err):
 		f.Code = core.FaultExhausted
-		return core.Diagnostic{Path: "path", Fix: "go on in another file"}
+		return core.Diagnostic{Path: "path", Fix: "use another file"}
 	case is[*writer.ForeignError](err):
 		f.Code = core.FaultConflict
-		return core.Diagnostic{Path: "path", Fix: "stop what else writes the file, and start again"}
+		return core.Diagnostic{Path: "path", Fix: "stop the other writer and restart"}
 	case is[*writer.InTheWayError](err):
 		f.Code = core.FaultConflict
 		return core.Diagnostic{Path: "path", Fix: "move that file away"}
@@ -64,22 +64,22 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 		return core.Diagnostic{Path: "torn_tail", Fix: "set it to cut, or repair the file"}
 	case is[*writer.DamagedError](err):
 		f.Code = core.FaultInvalid
-		return core.Diagnostic{Path: "path", Fix: "repair the file or go on in another one; nothing was written to this one"}
+		return core.Diagnostic{Path: "path", Fix: "repair the file or use another one; nothing was written to this one"}
 	case errors.Is(err, unix.EISDIR):
 		f.Code = core.FaultInvalid
 		return core.Diagnostic{Path: "path", Fix: "add the name of the file, as in orders.ss"}
 	case errors.Is(err, fs.ErrNotExist):
 		f.Code = core.FaultNotFound
-		return core.Diagnostic{Path: "path", Fix: "create what is missing"}
+		return core.Diagnostic{Path: "path", Fix: "create the missing file or directory"}
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, unix.EROFS):
 		f.Code = core.FaultDenied
-		return core.Diagnostic{Path: "path", Fix: "let this user read and write the file and its folder"}
+		return core.Diagnostic{Path: "path", Fix: "give this user read and write access to the file and its directory"}
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), errors.Is(err, unix.EFBIG):
 		f.Code = core.FaultExhausted
 		if is[*writer.WriteError](err) {
-			return core.Diagnostic{Fix: "make room on the disk; publishing goes on by itself then"}
+			return core.Diagnostic{Fix: "free disk space; publishing then resumes automatically"}
 		}
-		return core.Diagnostic{Fix: "make room on the disk"}
+		return core.Diagnostic{Fix: "free disk space"}
 	case errors.Is(err, context.DeadlineExceeded):
 		f.Code = core.FaultTimeout
 	case errors.Is(err, context.Canceled):
@@ -93,13 +93,13 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 // locked says who has the path.
 func locked(err error) core.Diagnostic {
 	e, _ := errors.AsType[*segment.LockedError](err)
-	holder := cmp.Or(e.Owner, "somebody else")
+	holder := cmp.Or(e.Owner, "another owner")
 	if e.PID != 0 {
 		holder += " in process " + strconv.Itoa(e.PID)
 	}
 	return core.Diagnostic{
 		Path:    "path",
-		Message: holder + " has the lock of " + e.Path + ", and one at a time has it",
+		Message: holder + " holds the lock on " + e.Path + ", which is exclusive",
 		Fix:     "let one endpoint write the path, or give each its own",
 	}
 }

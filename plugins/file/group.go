@@ -120,7 +120,7 @@ func (g *group) saved(err error) {
 	if tell {
 		f := positionFault("save the position of group "+g.settings.Group, g.tracker.Path(), err)
 		if g.broken {
-			f.Message += "; what is settled until that works comes again after a crash"
+			f.Message += "; until a save succeeds, a crash redelivers the messages acked since the last one"
 		}
 		g.reports = append(g.reports, pluginapi.Report{Fault: f, Position: g.tracker.Path()})
 	}
@@ -155,7 +155,7 @@ func (g *group) Finish(_ context.Context, held []any) {
 		}
 	}
 	if err := g.tracker.TakeBack(begun...); err != nil {
-		g.log.Warn("save the position of a group", "group", g.settings.Group, "error", err)
+		g.log.Warn("failed to save group position", "group", g.settings.Group, "error", err)
 	}
 }
 

@@ -67,7 +67,7 @@ func (c *conn) openPosition(ctx context.Context, group, name string) (*position.
 func (g *group) begin(ctx context.Context, from *reader.Reader) (err error) {
 	match := reader.Pattern(g.name)
 	if g.tracker.Fresh() {
-		g.log.Info("the group is new", "group", g.settings.Group, "subscription", g.name,
+		g.log.Info("starting new group", "group", g.settings.Group, "subscription", g.name,
 			"begins_at", cmp.Or(g.settings.Start, settings.Beginning()).String(), "position", g.tracker.Path())
 		if g.cursor, err = from.Cursor(match, startOf(g.settings.Start, reader.Beginning), g.settings.Replay); err != nil {
 			return err
@@ -77,7 +77,7 @@ func (g *group) begin(ctx context.Context, from *reader.Reader) (err error) {
 			return nil
 		}
 		if err := g.tracker.Begin(position.Place(g.cursor.Place())); err != nil {
-			return positionFault("begin the group "+g.settings.Group, g.tracker.Path(), err)
+			return positionFault("create group "+g.settings.Group, g.tracker.Path(), err)
 		}
 		return nil
 	}
@@ -109,7 +109,7 @@ func (g *group) verify(ctx context.Context, next position.Place) error {
 	case err != nil:
 		return err
 	case r.Sequence != last.Sequence || r.Time != last.Time:
-		return &misplaced{path: g.tracker.Path(), next: next, cause: fmt.Errorf("the last record that was read, sequence %d at %v, is another one now", last.Sequence, last.Place)}
+		return &misplaced{path: g.tracker.Path(), next: next, cause: fmt.Errorf("the last record that was read, sequence %d at %v, has been replaced", last.Sequence, last.Place)}
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ type misplaced struct {
 }
 
 func (e *misplaced) Error() string {
-	return fmt.Sprintf("the group's position, %v, is not in what there is: %v", e.next, e.cause)
+	return fmt.Sprintf("the group's position, %v, does not match the stream files: %v", e.next, e.cause)
 }
 
 func (e *misplaced) Unwrap() error { return e.cause }
@@ -135,9 +135,9 @@ func groupFault(doing string, err error) *core.Fault {
 	var corrupt *position.CorruptError
 	switch {
 	case errors.As(err, &lost):
-		fix = "put the files back that were read, or remove " + lost.path + " to let the group begin anew"
+		fix = "restore the original stream files, or remove " + lost.path + " to reset the group"
 	case is[*position.LockedError](err):
-		fix = "end the other reader, or use another group: it has a position of its own"
+		fix = "stop the other reader, or use another group"
 	case errors.As(err, &corrupt):
 		f.Code, fix = core.FaultInvalid, corrupt.Fix
 	case is[*position.NameError](err):
@@ -162,7 +162,7 @@ func positionFault(doing, path string, err error) *core.Fault {
 	f.Message = doing
 	f.Diagnostics = []core.Diagnostic{{
 		Path: "settings.groups", Message: err.Error(),
-		Fix: "let this user make folders and files at " + path + ", with room on the disk, or set groups to another folder",
+		Fix: "let this user create directories and files at " + path + " and check for free disk space, or set groups to another directory",
 	}}
 	return f
 }

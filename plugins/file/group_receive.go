@@ -106,10 +106,10 @@ func lost(at position.Place, r *reader.Record, err error) (pluginapi.Report, boo
 	}
 	switch {
 	case is[*reader.PositionError](err):
-		return pluginapi.Report{Fault: faultOf("hand out again", err), Position: at.String()}, true
+		return pluginapi.Report{Fault: faultOf("redeliver", err), Position: at.String()}, true
 	case err == nil:
 		return pluginapi.Report{
-			Fault:    fault.Refusal(core.FaultNotFound, "a record that was to come again is not there any more: one of key %s stands in its place", r.Key),
+			Fault:    fault.Refusal(core.FaultNotFound, "cannot redeliver a record: it was replaced by one with key %s", r.Key),
 			Position: at.String(),
 		}, true
 	}
@@ -189,7 +189,7 @@ func (g *group) deliver(records []reader.Record) {
 		g.full = true
 		g.mu.Lock()
 		g.reports = append(g.reports, pluginapi.Report{
-			Fault: fault.Refusal(core.FaultExhausted, "group %s has %d records that are not settled, more than its position holds; what is settled behind them comes again at the next start",
+			Fault: fault.Refusal(core.FaultExhausted, "group %s has %d unacked records, more than its position file can track; later records are redelivered after a restart even if acked",
 				g.settings.Group, position.MaxUnsettled),
 			Position: g.tracker.Path(),
 		})

@@ -45,7 +45,7 @@ func TestGroupRefuses(t *testing.T) {
 	}{
 		"the file is another one": {
 			spoil: func(t *testing.T, path, _ string) { refill(t, path, 20) },
-			code:  core.FaultConflict, texts: []string{"no file created at", "remove", "billing/orders.pos"},
+			code:  core.FaultConflict, texts: []string{"(ms) no longer exists", "remove", "billing/orders.pos"},
 		},
 		"the file is shorter": {
 			spoil: func(t *testing.T, path, _ string) {
@@ -64,7 +64,7 @@ func TestGroupRefuses(t *testing.T) {
 				b.put("orders", strings.Split(strings.Repeat("x ", 20), " ")...)
 				b.end()
 			},
-			code: core.FaultConflict, texts: []string{"another one", "remove", "billing/orders.pos"},
+			code: core.FaultConflict, texts: []string{"has been replaced", "remove", "billing/orders.pos"},
 		},
 		"the position is damaged": {
 			spoil: func(t *testing.T, _, position string) {
@@ -72,7 +72,7 @@ func TestGroupRefuses(t *testing.T) {
 					t.Fatal(err)
 				}
 			},
-			code: core.FaultInvalid, texts: []string{"no position", "remove it"},
+			code: core.FaultInvalid, texts: []string{"not a position file", "remove it"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -259,5 +259,5 @@ func TestGroupOverRotations(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	open(t, settings.Settings{Path: path}, pluginapi.Usage{}).refusesGroup(core.FaultConflict, "no file created at", "remove")
+	open(t, settings.Settings{Path: path}, pluginapi.Usage{}).refusesGroup(core.FaultConflict, "(ms) no longer exists", "remove")
 }

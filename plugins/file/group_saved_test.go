@@ -44,7 +44,7 @@ func TestGroupThatCannotBeSaved(t *testing.T) {
 		t.Errorf("%d reports of the second time", len(rs))
 	}
 	if r := g.Settle(t.Context(), []pluginapi.Verdict{{Handle: es[0], Kind: core.VerdictReject}, {Handle: 7, Kind: core.VerdictAck}}); r[0].Status != pluginapi.ResultUnsupported || r[1].Status != pluginapi.ResultUnsupported {
-		t.Errorf("a reject, and a handle of somebody else: %+v", r)
+		t.Errorf("a reject, and a handle of another owner: %+v", r)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestGroupWhosePositionIsRemoved(t *testing.T) {
 		g.saved(&position.RenewedError{Path: tracker.Path()})
 	}
 	rs := g.told()
-	if len(rs) != 2 || g.broken || strings.Contains(rs[0].Fault.Error(), "comes again") || !strings.Contains(rs[0].Fault.Error(), "written anew") {
+	if len(rs) != 2 || g.broken || strings.Contains(rs[0].Fault.Error(), "redelivers") || !strings.Contains(rs[0].Fault.Error(), "recreated") {
 		t.Errorf("reports %+v", rs)
 	}
 	if err := tracker.Close(); err != nil {

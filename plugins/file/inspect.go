@@ -51,7 +51,7 @@ func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) plugi
 		return report
 	}
 	if o.Start.Kind() == settings.StartSequence && !exact(r.Name) {
-		add("start", "a sequence counts the records of one key, and "+shown(r.Name)+" reads several",
+		add("start", "sequences are counted per key, and "+shown(r.Name)+" reads several",
 			"start at a timestamp, or subscribe to one key")
 	}
 	switch position := o.Group + "/" + r.Name; {
@@ -59,7 +59,7 @@ func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) plugi
 	case badGroup(o.Group) != "":
 		add("group", badGroup(o.Group), groupFix)
 	case taken[position]:
-		add("group", fmt.Sprintf("another subscription here reads %s in the group %s: one reader has a position at a time", r.Name, o.Group),
+		add("group", fmt.Sprintf("another subscription here reads %s in the group %s: a group position allows only one reader", r.Name, o.Group),
 			"give one of them another group, or handle its messages in one subscription")
 	default:
 		taken[position] = true
@@ -68,13 +68,13 @@ func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) plugi
 		report.Findings = append(report.Findings, pluginapi.Finding{
 			Warning: true, Option: "start",
 			Message: "a replay that starts at the end reads nothing",
-			Fix:     "start it elsewhere, or leave replay out to read what comes",
+			Fix:     "choose another start, or remove replay to read new records",
 		})
 	}
 	if grows(r, &o) {
 		report.Findings = append(report.Findings, pluginapi.Finding{
 			Warning: true, Option: "replay",
-			Message: "a message that fails is appended as a copy, which the next replay reads beside the message itself",
+			Message: "a failed message is appended as a copy, so the next replay reads both the original and the copy",
 			Fix:     "give it a group, or send the copies elsewhere with RetryTo",
 		})
 	}
@@ -90,13 +90,13 @@ func grows(r *pluginapi.Registration, o *settings.Subscription) bool {
 }
 
 // groupFix is what to do about a bad group name.
-const groupFix = "use up to 249 letters, digits, dots, underscores and hyphens, not dots alone"
+const groupFix = "use up to 249 letters, digits, dots, underscores and hyphens, and not only dots"
 
 // badGroup says why a group cannot have a name, "" when it can: it is the name
 // of a folder.
 func badGroup(name string) string {
 	if message, _ := badKey(name); message != "" || strings.Trim(name, ".") == "" {
-		return shown(name) + " cannot be the name of a group"
+		return shown(name) + " is not a valid group name"
 	}
 	return ""
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package file_test
 
 import (
@@ -22,8 +24,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// primer is the record that longshore's files begin with, as services of the
-// reference have it.
+// primer is the record that longshore's files begin with, as services of
+// RustStream have it.
 var primer = interop.Record{Key: "ruststream-internal", Payload: interop.Bytes("1")}
 
 // clock is a time that a test sets.
@@ -243,9 +245,9 @@ func TestClientReadsRotatedFiles(t *testing.T) {
 	}
 }
 
-// F-08: payloads that look like an envelope, or like nothing, are the same bytes
+// Payloads that look like an envelope, or like nothing, are the same bytes
 // for either reader, and nobody makes headers of them.
-func TestPayloadsThatLookLikeEnvelopes_F_08(t *testing.T) {
+func TestPayloadsThatLookLikeEnvelopes(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	var entries []writer.Entry
@@ -262,9 +264,9 @@ func TestPayloadsThatLookLikeEnvelopes_F_08(t *testing.T) {
 	}
 }
 
-// F-02: whatever is missing of the last bytes of a file, longshore's writer takes
+// Whatever is missing of the last bytes of a file, longshore's writer takes
 // up behind the last whole record, and both readers read on without complaint.
-func TestAppendAfterATornTail_F_02(t *testing.T) {
+func TestAppendAfterATornTail(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(at []int64) int64{
 		"in the first record":      func(at []int64) int64 { return at[0] + 5 },
@@ -305,8 +307,8 @@ func TestAppendAfterATornTail_F_02(t *testing.T) {
 	}
 }
 
-// F-02: cut anywhere. Each run takes other offsets.
-func TestAppendAfterAnyTornTail_F_02(t *testing.T) {
+// Cut anywhere. Each run takes other offsets.
+func TestAppendAfterAnyTornTail(t *testing.T) {
 	t.Parallel()
 	const step = 53
 	var entries []writer.Entry
@@ -334,8 +336,8 @@ func TestAppendAfterAnyTornTail_F_02(t *testing.T) {
 	}
 }
 
-// F-02: without a whole header there is nothing to append to.
-func TestTornHeader_F_02(t *testing.T) {
+// Without a whole header there is nothing to append to.
+func TestTornHeader(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	ours(t, path, writer.Options{}, scattered(7, 3, 1, 30)...)

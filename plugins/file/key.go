@@ -15,7 +15,7 @@ import (
 // The fixes of bad names.
 const (
 	keyFix     = streamkey.Fix
-	patternFix = keyFix + "; a * at the end reads all keys that begin so"
+	patternFix = keyFix + "; a trailing * matches all keys with that prefix"
 	ownFix     = "use another key"
 )
 
@@ -23,9 +23,9 @@ const (
 func badKey(name string) (message, fix string) {
 	switch {
 	case !format.ValidKey(name):
-		return shown(name) + " is no stream key", keyFix
+		return shown(name) + " is not a valid stream key", keyFix
 	case name == format.PrimeKey || name == format.EndKey:
-		return name + " is the format's own key", ownFix
+		return name + " is reserved by the file format", ownFix
 	}
 	return "", ""
 }
@@ -40,7 +40,7 @@ func badPattern(name string) (message, fix string) {
 		}
 		return message, fix
 	case prefix != "" && !format.ValidKey(prefix):
-		return shown(name) + " is no pattern of stream keys", patternFix
+		return shown(name) + " is not a valid stream key pattern", patternFix
 	}
 	return "", ""
 }

@@ -146,9 +146,9 @@ func TestUndecodable(t *testing.T) {
 	}
 }
 
-// F-04 through the transport: what happened to the file is reported, and the
+// Through the transport: what happened to the file is reported, and the
 // subscription goes on with the new one.
-func TestF04ReplacedFile(t *testing.T) {
+func TestReplacedFileIsReported(t *testing.T) {
 	path := written(t, "k 1")
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{})

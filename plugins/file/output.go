@@ -119,7 +119,7 @@ func openNamed(ctx context.Context, path string, options writer.Options) (*write
 // wanted, and gives the lock back.
 func (o *output) close(ctx context.Context, log *slog.Logger) error {
 	if err := o.take(ctx); err != nil {
-		log.Error("the file is left as it is: a write to it does not end", "path", o.path)
+		log.Error("cannot close the stream file: a write is blocked", "path", o.path)
 		return err
 	}
 	defer o.give()

@@ -84,7 +84,7 @@ func seekStart(to pluginapi.Position, name string) (reader.Start, *recordAt, err
 	case err != nil:
 		return reader.Start{}, nil, badPosition("it is neither the position of a delivery nor a start", "use the position of a delivery, or a start such as \"sequence 7\"")
 	case s.Kind() == settings.StartSequence && !exact(name):
-		return reader.Start{}, nil, badPosition("a sequence counts the records of one key, and "+shown(name)+" reads several", "seek to a time")
+		return reader.Start{}, nil, badPosition("sequences are counted per key, and "+shown(name)+" reads several", "seek to a time")
 	}
 	return startOf(s, reader.Beginning), nil, nil
 }

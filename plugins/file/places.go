@@ -51,7 +51,7 @@ func newPlaces(resume []byte, log *slog.Logger) *places {
 	if len(resume) > 0 {
 		var at map[uint32]place
 		if err := json.Unmarshal(resume, &at); err != nil {
-			log.Warn("the places of the subscriptions are not readable; they begin anew", "error", err)
+			log.Warn("cannot read saved subscription positions; using the configured starts", "error", err)
 		} else if at != nil {
 			p.at = at
 		}
@@ -111,7 +111,7 @@ func (p *places) encode() []byte {
 	}
 	if !p.over {
 		p.over = true
-		p.log.Warn("too many subscriptions to note where they stand; after a crash they begin anew", "bytes", len(b), "limit", maxPlaces)
+		p.log.Warn("too many subscriptions to save their positions; after a plugin crash they use their configured starts", "bytes", len(b), "limit", maxPlaces)
 	}
 	return nil
 }

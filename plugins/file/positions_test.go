@@ -31,9 +31,9 @@ func numbered(n int) (records []string) {
 // before them is the file's own.
 func bornAt(i int) time.Time { return time.UnixMilli(formattest.Born + int64(2*i)) }
 
-// F-06: positions through a real host: no number is off by one, and the header
+// Positions through a real host: no number is off by one, and the header
 // says the true one.
-func TestF06Positions(t *testing.T) {
+func TestStartPositionsThroughAHost(t *testing.T) {
 	const n = 20
 	for _, tt := range []struct {
 		name  string

@@ -66,11 +66,11 @@ func refuses(m *pluginapi.Outgoing) *core.Fault {
 	}
 	switch n := m.Message.Size(); {
 	case m.DeliverAfter > 0:
-		return fault.Refusal(core.FaultUnsupported, "publish under %s: a stream file delivers nothing later", name)
+		return fault.Refusal(core.FaultUnsupported, "publish to %s: a stream file cannot delay messages", name)
 	case len(m.Message.Headers) > MaxPublishHeaders:
-		return fault.Refusal(core.FaultTooLarge, "publish under %s: %d headers, the limit is %d", name, len(m.Message.Headers), MaxPublishHeaders)
+		return fault.Refusal(core.FaultTooLarge, "publish to %s: %d headers, the limit is %d", name, len(m.Message.Headers), MaxPublishHeaders)
 	case n > MaxPublish:
-		return fault.Refusal(core.FaultTooLarge, "publish under %s: payload and headers of %d bytes, the limit is %d", name, n, MaxPublish)
+		return fault.Refusal(core.FaultTooLarge, "publish to %s: payload and headers of %d bytes, the limit is %d", name, n, MaxPublish)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func refuses(m *pluginapi.Outgoing) *core.Fault {
 // entryOf is a message as it is written. What an application publishes leaves
 // the number behind that this transport put onto the delivery: the reader
 // numbers it anew, and a message without headers of its own stays a plain
-// record. Copies and dead letters keep it, as in the reference.
+// record. Copies and dead letters keep it, as in RustStream.
 func entryOf(m *pluginapi.Outgoing) writer.Entry {
 	e := writer.Entry{Key: m.Message.Name, Headers: m.Message.Headers, Payload: m.Message.Payload}
 	if m.Purpose == pluginapi.PurposeApplication {

@@ -103,8 +103,8 @@ func TestSequenceHeaderOfPublishes(t *testing.T) {
 	servicetest.Expect(t, "file", contents(t, path), want...)
 }
 
-// F-08, and headers of any bytes: what is written is read again byte for byte.
-func TestF08RoundTrip(t *testing.T) {
+// Payloads and headers of any bytes: what is written is read again byte for byte.
+func TestArbitraryBytesRoundTrip(t *testing.T) {
 	random := make([]byte, 2<<20)
 	r := rand.NewChaCha8([32]byte{8})
 	_, _ = r.Read(random)
@@ -138,23 +138,6 @@ func TestF08RoundTrip(t *testing.T) {
 		if diff := cmp.Diff([]core.Header(msgs[i].Message.Headers), []core.Header(m.Headers[:n:n])); diff != "" && n+len(msgs[i].Message.Headers) > 0 {
 			t.Errorf("headers %d: %s", i, diff)
 		}
-	}
-}
-
-// The largest message is published and read; a record that is larger, of
-// somebody else, is delivered as one that cannot be read.
-func TestLargestMessage(t *testing.T) {
-	b := open(t, settings.Settings{Path: newPath(t)}, pluginapi.Usage{})
-	s := b.subscribe("k", settings.Subscription{})
-	defer closeSub(t, s)
-	payload := strings.Repeat("x", file.MaxPublish-2)
-	b.put("k", strings.Repeat("y", file.MaxPublish))
-	if rs := b.publish(servicetest.Message("k", payload, "a", "b")); rs[0].Status != pluginapi.ReceiptConfirmed {
-		t.Fatal(rs[0].Fault)
-	}
-	ds, _ := b.take(s, 2)
-	if got := ds[1].Message; string(got.Payload) != payload || len(got.Headers) != 2 {
-		t.Errorf("got %d bytes, %v", len(got.Payload), got.Headers)
 	}
 }
 

@@ -24,9 +24,9 @@ type growth struct {
 	Dead int    // dead letters
 }
 
-// F-07: what fails adds one record for each record that is read, never beyond the
-// cap, and nothing for dead letters. docs/file.md has these numbers.
-func TestF07ReplayAgain(t *testing.T) {
+// What fails adds one record for each record that is read, never beyond the
+// cap, and nothing for dead letters.
+func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 	const n = 10
 	for _, tt := range []struct {
 		name string

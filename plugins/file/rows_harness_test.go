@@ -137,7 +137,7 @@ func copied(key, payload string, sequence, count int) string {
 	return fmt.Sprintf("%s %s stream-sequence=%d x-ruststream-retry-count=%d", key, payload, sequence, count)
 }
 
-// written writes a file with records "key payload" as the reference does, and
+// written writes a file with records "key payload" as RustStream does, and
 // returns its path.
 func written(t testing.TB, records ...string) string {
 	t.Helper()

@@ -44,7 +44,7 @@ func (c *conn) subscribe(from *reader.Reader, r *pluginapi.Registration, o setti
 			s.cursor = cursor
 			return s, nil
 		}
-		c.log.Warn("the subscription begins anew: where it stood cannot be found again", "subscription", r.Name, "error", err)
+		c.log.Warn("cannot find the subscription's previous position; using its configured start", "subscription", r.Name, "error", err)
 	}
 	otherwise := reader.End
 	if o.Replay {

@@ -22,9 +22,9 @@ func TestWhatIsNewIsTold(t *testing.T) {
 	b.closeSub(b.subscribe("orders", settings.Subscription{Group: "biling", Start: settings.Sequence(2)}))
 	b.end()
 	for text, want := range map[string]int{
-		`msg="the file is created" path=` + path: 1,
-		`msg="the group is new" group=billing subscription=orders begins_at=beginning position=` + path + `.groups/billing`:   1,
-		`msg="the group is new" group=biling subscription=orders begins_at="sequence 2" position=` + path + `.groups/biling/`: 1,
+		`msg="created stream file" path=` + path: 1,
+		`msg="starting new group" group=billing subscription=orders begins_at=beginning position=` + path + `.groups/billing`:   1,
+		`msg="starting new group" group=biling subscription=orders begins_at="sequence 2" position=` + path + `.groups/biling/`: 1,
 	} {
 		if got := strings.Count(b.log.String(), text); got != want {
 			t.Errorf("%q is told %d times, want %d:\n%s", text, got, want, b.log)
@@ -33,7 +33,7 @@ func TestWhatIsNewIsTold(t *testing.T) {
 	b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	b.put("orders", "c")
 	b.end()
-	if strings.Contains(b.log.String(), "is created") {
+	if strings.Contains(b.log.String(), "created stream file") {
 		t.Errorf("a file that was there is told of:\n%s", b.log)
 	}
 }
@@ -49,7 +49,7 @@ func TestFailuresOfReadersNeedAnotherPath(t *testing.T) {
 		want    string
 	}{
 		"a dead letter":      {pluginapi.PurposeDeadLetter, "another path with DeadLetterTo"},
-		"copies":             {pluginapi.PurposeRetry, "with a group retries are no copies"},
+		"copies":             {pluginapi.PurposeRetry, "a group retries without writing copies"},
 		"what is to be said": {pluginapi.PurposeApplication, "let one endpoint write the path"},
 	} {
 		u := reads("orders")

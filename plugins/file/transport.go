@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package file is the transport over stream files: `.ss` files of records that
-// carry a stream key, a sequence, a time and, in an envelope, headers. Files are
-// exchanged with the reference system in both directions.
+// Package file is the transport for stream files (.ss), which RustStream can
+// also read and write. Each record has a stream key, a sequence number, a
+// timestamp, a payload and optional headers.
 //
-// A subscription reads one key, the keys with a prefix ("orders.*") or all of
-// them ("*"). It is live and goes on with what is written, or a replay that ends
-// where the file does. Without a group nothing is acked and nothing comes back;
-// with one the position is kept beside the file, and what is unsettled comes
-// again.
+// A subscription reads one key, a key prefix ("orders.*") or all keys ("*"). A
+// live subscription waits for new records; a replay stops at the end of the
+// file. Without a group there are no acks and no redelivery. A group saves its
+// position on disk and redelivers unacked records.
 //
 // # Caveats
 //
-// One process writes a path at a time. A replay of a key whose handler retries
-// makes the file longer: its copies are appended, and the next replay reads
-// them.
+// Only one process can write to a path at a time. Without a group, retries
+// append copies to the file, and the next replay reads them too.
 package file
 
 import (
@@ -34,21 +32,20 @@ const version = "0.1.0"
 
 // The limits of one message.
 const (
-	// MaxMessage is the most bytes of payload and headers, the protocol's own
-	// limit.
+	// MaxMessage is the protocol's limit on payload plus headers, in bytes.
 	MaxMessage = 64 << 20
-	// MaxHeaders is the most headers.
+	// MaxHeaders is the maximum number of headers.
 	MaxHeaders = envelope.MaxHeaders
-	// MaxPublish and MaxPublishHeaders are the limits of what is published: who
-	// reads the record adds its sequence.
+	// MaxPublish and MaxPublishHeaders limit published messages. They leave room
+	// for the sequence header that a reader adds.
 	MaxPublish        = MaxMessage - (len(envelope.SequenceHeader) + envelope.MaxDigits)
 	MaxPublishHeaders = MaxHeaders - 1
 )
 
-// Option tunes a Transport.
+// Option configures a Transport.
 type Option func(*Transport)
 
-// Clock replaces time.Now for the times of files and records.
+// Clock replaces time.Now as the source of file and record timestamps.
 func Clock(now func() time.Time) Option {
 	return func(t *Transport) { t.now = now }
 }
@@ -67,7 +64,7 @@ func New(opts ...Option) *Transport {
 	return t
 }
 
-// Describe says what a stream file can do at most.
+// Describe returns the transport's capabilities and settings schema.
 func (t *Transport) Describe() pluginapi.Spec {
 	const anyKey = "the key"
 	return pluginapi.Spec{
@@ -84,7 +81,8 @@ func (t *Transport) Describe() pluginapi.Spec {
 	}
 }
 
-// Configure binds the settings and refuses those that cannot work, all at once.
+// Configure validates the settings and returns an endpoint. The error lists
+// every invalid setting.
 func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	var set settings.Settings
 	if err := s.Bind(&set); err != nil {

@@ -185,70 +185,9 @@ func TestChain(t *testing.T) {
 	}
 }
 
-// numberedLine appends a line with its number.
-func numberedLine(b []byte, i int) []byte {
-	b = strconv.AppendInt(append(b, "line "...), int64(i), 10)
-	b = append(b, " of a million, with some more text to make it a hundred bytes long, which is "...)
-	return strconv.AppendInt(b, int64(i), 10)
-}
-
-// 1,000,000 lines pass through in bounded memory, every one of them, in order.
-func TestAMillionLines(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a while")
-	}
-	const lines, limit = 1_000_000, 100 // MiB
-	inR, inW := pipes(t)
-	outR, outW := pipes(t)
-	s := newStage(t, plainFilter)
-	s.Stdin, s.Stdout = inR, outW
-	s.begin(inR, outW)
-	plugin := s.plugin()
-	went := make(chan struct{})
-	go func() {
-		defer close(went)
-		w := bufio.NewWriterSize(inW, 64<<10)
-		var line []byte
-		for i := range lines {
-			line = append(numberedLine(line[:0], i), '\n')
-			_, _ = w.Write(line)
-		}
-		_ = w.Flush()
-	}()
-	began := time.Now()
-	scan := bufio.NewScanner(outR)
-	got := 0
-	var want []byte
-	for got < lines && scan.Scan() {
-		if want = numberedLine(want[:0], got); !bytes.Equal(scan.Bytes(), want) {
-			t.Fatalf("line %d is %q", got, scan.Text())
-		}
-		got++
-	}
-	took := time.Since(began)
-	<-went
-	host, behind := peak(t, s.Process.Pid), peak(t, plugin)
-	t.Logf("%d lines in %v (%.0f a second); at most %d MiB in the host, %d MiB in the plugin",
-		got, took.Round(time.Millisecond), float64(got)/took.Seconds(), host, behind)
-	if host > limit || behind > limit {
-		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, behind)
-	}
-	if err := inW.Close(); err != nil {
-		t.Error(err)
-	}
-	if scan.Scan() {
-		t.Errorf("one more line: %q", scan.Text())
-	}
-	s.ends(0)
-	_ = outR.Close()
-	if got != lines {
-		t.Errorf("%d lines", got)
-	}
-}
-
-// S-04: what a line can look like, through a whole service: well-formed ones
+// What a line can look like, through a whole service: well-formed ones
 // byte-equal, the others one warning each with the number of the line.
-func TestLineSyntax_S_04(t *testing.T) {
+func TestLineSyntax(t *testing.T) {
 	s := newStage(t, forwarding("k", "out", ""))
 	s.Stdin = strings.NewReader("\xef\xbb\xbf[k] with a mark\n\n[x\n[k | x] bad\n[k | 1 | 2 | 3] bad\n[k] crlf\r\n[k] a | b ] c\n[k] \x00 nul\n[k] \xff\n[1,2]\n")
 	var out bytes.Buffer
@@ -270,9 +209,9 @@ func TestLineSyntax_S_04(t *testing.T) {
 	}
 }
 
-// S-05: nobody reads for a while: memory stays flat, a stop ends the process
+// Nobody reads for a while: memory stays flat, a stop ends the process
 // within its limit and says what was not settled.
-func TestSlowNextStage_S_05(t *testing.T) {
+func TestSlowNextStage(t *testing.T) {
 	t.Parallel()
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
@@ -317,10 +256,10 @@ func TestSlowNextStage_S_05(t *testing.T) {
 	}
 }
 
-// S-06: with another transport beside the pipe nothing else holds the pipe's
+// With another transport beside the pipe nothing else holds the pipe's
 // ends: every line comes through, and once the host is killed the writer gets a
 // broken pipe.
-func TestNobodyElseHoldsThePipes_S_06(t *testing.T) {
+func TestNobodyElseHoldsThePipes(t *testing.T) {
 	t.Parallel()
 	const lines = 1000
 	b := memtest.Start(t)

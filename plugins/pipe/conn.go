@@ -61,11 +61,11 @@ func (c *conn) refuses(m *pluginapi.Outgoing) *core.Fault {
 	case !streamkey.Valid(m.Message.Name):
 		return keyFault("publish", m.Message.Name)
 	case m.DeliverAfter > 0:
-		return fault.Refusal(core.FaultUnsupported, "publish under %s: a pipe delivers nothing later", m.Message.Name)
+		return fault.Refusal(core.FaultUnsupported, "publish to %s: a pipe cannot delay messages", m.Message.Name)
 	case len(m.Message.Headers) > MaxPublishHeaders:
-		return fault.Refusal(core.FaultTooLarge, "publish under %s: %d headers, the limit is %d", m.Message.Name, len(m.Message.Headers), MaxPublishHeaders)
+		return fault.Refusal(core.FaultTooLarge, "publish to %s: %d headers, the limit is %d", m.Message.Name, len(m.Message.Headers), MaxPublishHeaders)
 	case m.Message.Size() > MaxPublish:
-		return fault.Refusal(core.FaultTooLarge, "publish under %s: payload and headers of %d bytes, the limit is %d",
+		return fault.Refusal(core.FaultTooLarge, "publish to %s: payload and headers of %d bytes, the limit is %d",
 			m.Message.Name, m.Message.Size(), MaxPublish)
 	}
 	return nil
@@ -74,7 +74,7 @@ func (c *conn) refuses(m *pluginapi.Outgoing) *core.Fault {
 // print hands a message to the writer. What an application publishes leaves the
 // number behind that this transport put onto the delivery: the next reader
 // numbers it anew, and a message without headers of its own stays a plain line.
-// Copies and dead letters keep it, as in the reference; an empty payload does,
+// Copies and dead letters keep it, as in RustStream; an empty payload does,
 // since it could not be printed without any header.
 func (c *conn) print(m *pluginapi.Outgoing, answer func(pluginapi.Receipt)) {
 	message := m.Message

@@ -61,7 +61,7 @@ func keyFindings(key string) []pluginapi.Finding {
 	if streamkey.Valid(key) {
 		return nil
 	}
-	return []pluginapi.Finding{{Option: "name", Message: quote(key) + " is no stream key", Fix: streamkey.Fix}}
+	return []pluginapi.Finding{{Option: "name", Message: quote(key) + " is not a valid stream key", Fix: streamkey.Fix}}
 }
 
 // capabilities are those of one subscription: nothing is acknowledged.

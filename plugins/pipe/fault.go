@@ -20,6 +20,6 @@ func outputFails(err error) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultUnavailable,
 		Message:     err.Error(),
-		Diagnostics: []core.Diagnostic{{Fix: "make the output writable and start again"}},
+		Diagnostics: []core.Diagnostic{{Fix: "make the output writable and restart"}},
 	}
 }

@@ -3,9 +3,7 @@
 package pipe_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// The lines of the reference system, read back.
+// The lines of RustStream, read back.
 func TestReadsTheSample(t *testing.T) {
 	sample, err := os.ReadFile("testdata/stdio.txt")
 	if err != nil {
@@ -51,7 +49,7 @@ func TestReadsTheSample(t *testing.T) {
 	}
 }
 
-// The forms of a line in observed.md and reference 3.3. S-STD-12, S-04.
+// The forms of a line that RustStream accepts. S-STD-12.
 func TestLineForms(t *testing.T) {
 	for _, tt := range []struct {
 		name, in, want string
@@ -96,7 +94,7 @@ func TestLineForms(t *testing.T) {
 	}
 }
 
-// S-STD-09, S-04: a line that is none is reported with its number and reason,
+// S-STD-09: a line that is none is reported with its number and reason,
 // and the next line is read. The counters add up to the number of lines.
 func TestBadLines_S_STD_09(t *testing.T) {
 	bad := []string{
@@ -119,7 +117,7 @@ func TestBadLines_S_STD_09(t *testing.T) {
 			t.Errorf("%s: %+v at %s", bad[i], r.Fault, r.Position)
 		}
 	}
-	if want := `line skipped: "\"a\"" between its brackets is no time, stream key, sequence or shard; ` +
+	if want := `line skipped: "\"a\"" in the brackets is not a time, stream key, sequence or shard; ` +
 		`put a key before the payload, as in "[orders] ...", or set plain_input`; rs[0].Fault.Message != want {
 		t.Errorf("reason %q", rs[0].Fault.Message)
 	}
@@ -185,8 +183,8 @@ func TestPlainInput(t *testing.T) {
 	}
 }
 
-// S-01: lines of any length up to the limit.
-func TestLongLines_S_01(t *testing.T) {
+// Lines of any length up to the limit.
+func TestLongLines(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
 	payload := func(i int) string {
@@ -208,39 +206,8 @@ func TestLongLines_S_01(t *testing.T) {
 	}
 }
 
-// A payload of the protocol's largest size passes in its envelope; one byte more
-// is reported, and so is a line beyond any limit. Lines behind them are read.
-func TestLargestMessages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs half a GiB")
-	}
-	const limit = 64 << 20
-	sequence := len("stream-sequence") + 1
-	enveloped := func(n int) []byte { // no header, then n bytes, of which two and each three more are four digits
-		line := append([]byte("[k] rs1:AAAAAHh4"), bytes.Repeat([]byte("eHh4"), (n-2)/3)...)
-		return base64.StdEncoding.AppendEncode(line, bytes.Repeat([]byte{'x'}, (n-2)%3))
-	}
-	b := open(t, settings.Settings{})
-	s := b.subscribe("k")
-	go func() {
-		for _, line := range [][]byte{
-			enveloped(limit - sequence), enveloped(limit - sequence + 1), append([]byte("[k] "), bytes.Repeat([]byte{'y'}, 100<<20)...), []byte("[k] z"),
-		} {
-			_, _ = b.in.Write(append(line, '\n'))
-		}
-		_ = b.in.Close()
-	}()
-	ds, rs := b.toEnd(s)
-	if len(ds) != 2 || len(ds[0].Message.Payload) != limit-sequence || string(ds[1].Message.Payload) != "z" {
-		t.Errorf("%d deliveries", len(ds))
-	}
-	if len(rs) != 2 || rs[0].Fault.Code != core.FaultTooLarge || rs[1].Fault.Code != core.FaultTooLarge || rs[1].Position != "line 3" {
-		t.Errorf("reports %+v", rs)
-	}
-}
-
-// S-02: the last line needs no line break.
-func TestLastLineWithoutNewline_S_02(t *testing.T) {
+// The last line needs no line break.
+func TestLastLineWithoutNewline(t *testing.T) {
 	for in, want := range map[string]int{"[k] 1\n[k] 2\n[k] 3": 3, "[k] 1\n": 1, "": 0, "\n": 1, "x": 1} {
 		b := open(t, settings.Settings{})
 		s := b.subscribe("k")

@@ -16,6 +16,6 @@ func keyFault(doing, key string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultInvalid,
 		Message:     doing,
-		Diagnostics: []core.Diagnostic{{Path: "name", Message: quote(key) + " is no stream key", Fix: streamkey.Fix}},
+		Diagnostics: []core.Diagnostic{{Path: "name", Message: quote(key) + " is not a valid stream key", Fix: streamkey.Fix}},
 	}
 }

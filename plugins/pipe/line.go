@@ -33,7 +33,7 @@ type lineError struct{ part string }
 
 // Error names the part that fits nothing.
 func (e *lineError) Error() string {
-	return fmt.Sprintf("%s between its brackets is no time, stream key, sequence or shard; "+
+	return fmt.Sprintf("%s in the brackets is not a time, stream key, sequence or shard; "+
 		"put a key before the payload, as in \"[orders] ...\", or set plain_input", quote(e.part))
 }
 
@@ -102,7 +102,7 @@ func (l *line) readTime(part []byte) bool {
 	return err == nil
 }
 
-// number reads an unsigned number as the reference does: one leading plus and
+// number reads an unsigned number as RustStream does: one leading plus and
 // leading zeros are allowed.
 func number(part []byte, into *uint64) bool {
 	if len(part) > 1 && part[0] == '+' {

@@ -171,7 +171,7 @@ func TestNumbersForgetTheOldest(t *testing.T) {
 	}
 }
 
-// seedLines adds the lines of the sample and the forms of reference 3.3.
+// seedLines adds the lines of the sample and the forms that RustStream accepts.
 func seedLines(f *testing.F) {
 	f.Helper()
 	sample, err := os.ReadFile("testdata/stdio.txt")

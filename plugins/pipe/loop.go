@@ -68,7 +68,7 @@ func (i *intake) loop(m core.Message, p pluginapi.Purpose, answer func(pluginapi
 	case i.loops.messages >= maxLooped, i.loops.bytes >= maxLoopedBytes:
 		return false, &core.Fault{
 			Code: core.FaultExhausted, Transient: true,
-			Message: "publish: " + strconv.Itoa(i.loops.messages) + " copies are on their way back to " + m.Name,
+			Message: "publish: " + strconv.Itoa(i.loops.messages) + " loopback messages are already queued for " + m.Name,
 		}
 	}
 	r := &receipt{answer: answer}
@@ -176,11 +176,11 @@ func (c *conn) printOrphans(left []orphan) {
 		}
 	}
 	if lost > 0 {
-		c.log.Error("copies on their way back are lost: their subscription has ended and they cannot be printed",
+		c.log.Error("loopback messages lost: their subscription has ended and they cannot be printed",
 			"key", left[0].message.Name, "lost", lost)
 	}
 	if n := len(left) - lost; n > 0 {
-		c.log.Info("copies on their way back were printed: their subscription has ended",
+		c.log.Info("loopback messages printed to standard output: their subscription has ended",
 			"key", left[0].message.Name, "copies", n)
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// The lines of the reference system, written. Its four last lines stem from
+// The lines of RustStream, written. Its four last lines stem from
 // processes of their own, whose sequences begin at 0.
 func TestWritesTheSample(t *testing.T) {
 	want, err := os.ReadFile("testdata/stdio.txt")
@@ -109,10 +109,10 @@ func TestRefusals_S_STD_11(t *testing.T) {
 		text string
 	}{
 		{"empty", settings.Settings{}, servicetest.Message("k", ""), core.FaultInvalid, "empty"},
-		{"a bad key", settings.Settings{}, servicetest.Message("a/b", "x"), core.FaultInvalid, `"a/b" is no stream key`},
-		{"no key", settings.Settings{}, servicetest.Message("", "x"), core.FaultInvalid, "no stream key"},
-		{"a long key", settings.Settings{}, servicetest.Message(strings.Repeat("k", 250), "x"), core.FaultInvalid, "no stream key"},
-		{"later", settings.Settings{}, late, core.FaultUnsupported, "later"},
+		{"a bad key", settings.Settings{}, servicetest.Message("a/b", "x"), core.FaultInvalid, `"a/b" is not a valid stream key`},
+		{"no key", settings.Settings{}, servicetest.Message("", "x"), core.FaultInvalid, "not a valid stream key"},
+		{"a long key", settings.Settings{}, servicetest.Message(strings.Repeat("k", 250), "x"), core.FaultInvalid, "not a valid stream key"},
+		{"later", settings.Settings{}, late, core.FaultUnsupported, "cannot delay"},
 		{"too many headers", settings.Settings{}, many, core.FaultTooLarge, "65537 headers, the limit is 65535"},
 		{"too large", settings.Settings{}, servicetest.Message("k", strings.Repeat("x", 64<<20), "k", "v"), core.FaultTooLarge, "67108866 bytes, the limit is 67108829"},
 		{"plain, a line break", settings.Settings{PlainOutput: true}, servicetest.Message("k", "a\nb"), core.FaultInvalid, "line break"},
@@ -210,7 +210,7 @@ func TestNextStageGone(t *testing.T) {
 
 // Nobody reads for now: publishes wait, their number is bounded, and the end of
 // the wait refuses what never left.
-func TestBlockedOutput_S_05(t *testing.T) {
+func TestBlockedOutput(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

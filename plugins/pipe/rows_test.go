@@ -159,7 +159,7 @@ func TestS_STD_09(t *testing.T) {
 	for line := range strings.Lines(s.Log.String()) {
 		if strings.Contains(line, "line 2") {
 			warned++
-			if !strings.Contains(line, "between its brackets is no time, stream key, sequence or shard") || !strings.Contains(line, "endpoint=in") {
+			if !strings.Contains(line, "in the brackets is not a time, stream key, sequence or shard") || !strings.Contains(line, "endpoint=in") {
 				t.Errorf("warned with %s", line)
 			}
 		}

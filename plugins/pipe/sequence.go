@@ -23,7 +23,7 @@ func (n *numbers) next(key string) uint64 {
 }
 
 // said takes note of a number that a line gave itself: the next line of the key
-// that gives none has the same, as in the reference.
+// that gives none has the same, as in RustStream.
 func (n *numbers) said(key string, number uint64) { *n.of(key) = number }
 
 // of returns a key's upcoming number, entering the key when it is new.

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pipe is the transport over the host's standard input and output:
-// lines that carry a stream key, a sequence and, in an envelope, headers, or
-// plain lines. It makes a service a stage of a pipeline.
+// Package pipe is the transport for the host's standard input and output. It
+// makes a service a stage in a shell pipeline. A line is either a plain payload
+// or carries a stream key, a sequence number and optional headers.
 //
 // # Caveats
 //
-// Nothing is acknowledged and nothing comes back: a line that was read is gone
-// from the input. Half a line cannot be taken back, so the process is never
-// started again after a crash.
+// There are no acks and no redelivery. The plugin is not restarted after a
+// crash, because it may have read or written part of a line.
 package pipe
 
 import (
@@ -26,13 +25,12 @@ const Name = "pipe"
 
 // The limits of one message and one line.
 const (
-	// MaxMessage is the most bytes of payload and headers, the protocol's own
-	// limit.
+	// MaxMessage is the protocol's limit on payload plus headers, in bytes.
 	MaxMessage = 64 << 20
-	// MaxHeaders is the most headers.
+	// MaxHeaders is the maximum number of headers.
 	MaxHeaders = envelope.MaxHeaders
-	// MaxPublish and MaxPublishHeaders are the limits of what is published: who
-	// reads the line adds its number.
+	// MaxPublish and MaxPublishHeaders limit published messages. They leave room
+	// for the sequence header that a reader adds.
 	MaxPublish        = MaxMessage - (len(envelope.SequenceHeader) + envelope.MaxDigits)
 	MaxPublishHeaders = MaxHeaders - 1
 	// maxHead is what stands before a payload at most: brackets, time, key and
@@ -40,8 +38,8 @@ const (
 	maxHead = 1 << 10
 )
 
-// MaxLine is the longest line that is read: the largest message with the most
-// headers, after base64. A longer one is reported and skipped.
+// MaxLine returns the maximum input line length in bytes: the size of the
+// largest message after base64 encoding. Longer lines are reported and skipped.
 func MaxLine() int {
 	return maxHead + len("rs1:") + base64.StdEncoding.EncodedLen(MaxMessage+8*MaxHeaders+4)
 }
@@ -49,10 +47,10 @@ func MaxLine() int {
 // version is the plugin's own.
 const version = "0.1.0"
 
-// Option tunes a Transport.
+// Option configures a Transport.
 type Option func(*Transport)
 
-// Clock replaces time.Now for the times on lines.
+// Clock replaces time.Now as the source of output timestamps.
 func Clock(now func() time.Time) Option {
 	return func(t *Transport) { t.now = now }
 }
@@ -72,7 +70,7 @@ func New(opts ...Option) *Transport {
 	return t
 }
 
-// Describe says what a pipe can do.
+// Describe returns the transport's capabilities and settings schema.
 func (t *Transport) Describe() pluginapi.Spec {
 	return pluginapi.Spec{
 		Name:         Name,
@@ -89,7 +87,8 @@ func (t *Transport) Describe() pluginapi.Spec {
 	}
 }
 
-// Configure binds the settings.
+// Configure validates the settings and returns an endpoint. It fails if the
+// host has not attached its standard input and output.
 func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	var set settings.Settings
 	if err := s.Bind(&set); err != nil {
@@ -101,7 +100,7 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 			Message: "configure pipe",
 			Diagnostics: []core.Diagnostic{{
 				Message: "the endpoint has no standard input and output",
-				Fix:     "attach it with stdio: true; one endpoint of a host can have them",
+				Fix:     "set stdio: true; only one endpoint per host can use it",
 			}},
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -93,13 +94,13 @@ func (w *writer) put(m core.Message, p pluginapi.Purpose, answer func(pluginapi.
 	if w.plain {
 		if p == pluginapi.PurposeRetry {
 			return fault.Refusal(core.FaultUnsupported,
-				"publish under %s: plain output carries no headers, and a copy counts in one; send copies elsewhere or use loopback", m.Name)
+				"publish to %s: plain output carries no headers, and a retry copy needs one for its attempt count; send copies elsewhere or use loopback", m.Name)
 		}
 		if bytes.IndexByte(m.Payload, '\n') >= 0 {
-			return fault.Refusal(core.FaultInvalid, "publish under %s: plain output cannot carry a line break within a payload", m.Name)
+			return fault.Refusal(core.FaultInvalid, "publish to %s: plain output cannot carry a line break within a payload", m.Name)
 		}
 	} else if len(m.Payload) == 0 && len(m.Headers) == 0 {
-		return fault.Refusal(core.FaultInvalid, "publish under %s: the message is empty, and empty lines are dropped", m.Name)
+		return fault.Refusal(core.FaultInvalid, "publish to %s: the message is empty, and empty lines are dropped", m.Name)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +112,7 @@ func (w *writer) put(m core.Message, p pluginapi.Purpose, answer func(pluginapi.
 	case len(w.waiting) >= maxWaiting || w.bytes >= maxWaitingBytes:
 		return &core.Fault{
 			Code: core.FaultExhausted, Transient: true,
-			Message: "publish: " + strconv.Itoa(len(w.waiting)) + " messages wait for the next stage to read",
+			Message: "publish: " + strconv.Itoa(len(w.waiting)) + " messages are waiting for the next stage to read",
 		}
 	}
 	w.waiting = append(w.waiting, entry{message: m, answer: answer})
@@ -243,23 +244,26 @@ func waits(err error) bool {
 		errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.ENOBUFS)
 }
 
-// patience is how long the same bytes are tried already.
-type patience struct{ next, total time.Duration }
+// patience tracks the retries of one write.
+type patience struct {
+	retries int
+	total   time.Duration
+}
 
 // pause waits before the same bytes are tried again. It reports false at the
 // end, and when that has been tried for long enough.
 func (w *writer) pause(p *patience, err error) bool {
 	if p.total == 0 {
-		p.next = retryFirst
-		w.log.Warn("standard output has no room; printing waits for it", "limit", w.patience, "error", err)
+		w.log.Warn("no space to write standard output; retrying", "limit", w.patience, "error", err)
 	}
 	if p.total >= w.patience {
 		return false
 	}
-	t := time.NewTimer(p.next)
+	delay := backoff.Delay(retryFirst, retryMost, p.retries)
+	t := time.NewTimer(delay)
 	defer t.Stop()
-	p.total += p.next
-	p.next = min(2*p.next, retryMost)
+	p.total += delay
+	p.retries++
 	select {
 	case <-t.C:
 		return true
@@ -292,7 +296,7 @@ func (w *writer) fail(err error, written, answered int) {
 		// Nobody reads the rest of a line whose reader is gone.
 		if i == 0 && written > start && !errors.Is(err, syscall.EPIPE) {
 			r.Status = pluginapi.ReceiptUnknown
-			w.log.Warn("standard output ends within a line", "key", e.message.Name)
+			w.log.Warn("standard output ends with an incomplete line", "key", e.message.Name)
 		}
 		e.answer(r)
 	}

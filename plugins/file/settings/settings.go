@@ -9,8 +9,8 @@ import "github.com/longshore-go/longshore/core"
 // The values of Fsync.
 const (
 	FsyncNone     = "none"     // when the endpoint is closed
-	FsyncInterval = "interval" // every FsyncInterval while something is written
-	FsyncEach     = "each"     // before each receipt; those that wait share one
+	FsyncInterval = "interval" // every FsyncInterval if there are new records
+	FsyncEach     = "each"     // before confirming; concurrent publishes share a sync
 )
 
 // The values of TornTail.
@@ -22,58 +22,58 @@ const (
 // Settings are the file transport's settings. Path is required, everything else
 // has a default.
 type Settings struct {
-	// Path is the stream file. It is created where it is missing; its folder is
-	// not.
-	Path string `json:"path" required:"true" min:"1" doc:"The stream file; its folder must exist."`
-	// ExistingOnly refuses to connect where the file is missing.
-	ExistingOnly bool `json:"existing_only,omitempty" doc:"A missing file is an error and is not created."`
-	// EndWithEOS writes the end mark when the endpoint is closed: live
-	// subscriptions on the file end there.
-	EndWithEOS bool `json:"end_with_eos,omitempty" doc:"The end mark is written when the endpoint is closed, so live readers end."`
-	// BeaconInterval is the distance of the beacons of a new file in bytes, a
-	// multiple of 1024. An existing file keeps its own. Default 1 MiB.
+	// Path is the stream file. A missing file is created, but its directory must
+	// exist.
+	Path string `json:"path" required:"true" min:"1" doc:"The stream file; its directory must exist."`
+	// ExistingOnly makes a missing file an error.
+	ExistingOnly bool `json:"existing_only,omitempty" doc:"Fail if the file is missing instead of creating it."`
+	// EndWithEOS writes an end-of-stream marker when the endpoint closes. Live
+	// subscriptions end at the marker.
+	EndWithEOS bool `json:"end_with_eos,omitempty" doc:"Write an end-of-stream marker on close, which ends live subscriptions."`
+	// BeaconInterval is the number of bytes between beacons, the index entries used
+	// for seeking. It must be a multiple of 1024 and applies only to new files.
+	// Default 1 MiB.
 	BeaconInterval int64 `json:"beacon_interval,omitempty" default:"1048576" doc:"Bytes between beacons of a new file, a multiple of 1024."`
-	// MaxBytes is how long the file may become. A message that would make it
-	// longer is refused, as all later ones are. Default 16 GiB.
-	MaxBytes int64 `json:"max_bytes,omitempty" default:"17179869184" min:"1024" doc:"The longest the file may become; what would exceed it is refused."`
-	// Fsync says when written records are forced onto the disk: FsyncNone (the
-	// default), FsyncInterval or FsyncEach. With FsyncEach a receipt means that
-	// the record is stored, else that it is with the operating system.
-	Fsync string `json:"fsync,omitempty" default:"none" enum:"none,interval,each" doc:"When records are forced onto the disk: none (at close), interval, or each (before its receipt)."`
+	// MaxBytes is the maximum file size. A publish that would exceed it fails, as
+	// do all later ones. Default 16 GiB.
+	MaxBytes int64 `json:"max_bytes,omitempty" default:"17179869184" min:"1024" doc:"Maximum file size in bytes; publishing beyond it fails."`
+	// Fsync selects when records are synced to disk: FsyncNone (the default),
+	// FsyncInterval is the time between syncs in interval mode. Default 1 s.
+	Fsync string `json:"fsync,omitempty" default:"none" enum:"none,interval,each" doc:"When to sync to disk: none (on close), interval, or each (before confirming a publish)."`
 	// FsyncInterval is how often FsyncInterval does it. Default 1 s.
-	FsyncInterval core.Duration `json:"fsync_interval,omitempty" default:"1s" min:"1ms" doc:"How often, with fsync: interval."`
-	// TornTail says what is done about half a record at the end of a file that is
-	// to be written, which a killed writer leaves: TornTailCut (the default) cuts
-	// it off, TornTailRefuse refuses to connect and names the offset.
-	TornTail string `json:"torn_tail,omitempty" default:"cut" enum:"cut,refuse" doc:"What to do about half a record at the end before writing: cut it off, or refuse."`
-	// Rotate goes on in a new file by size or age. Without it nothing rotates.
-	Rotate Rotate `json:"rotate,omitempty" doc:"When to go on in a new file, and how many old ones to keep."`
-	// Groups is the folder of the positions of groups. Default: the path with
-	// ".groups" appended.
-	Groups string `json:"groups,omitempty" doc:"The folder with the positions of groups; default the path + .groups."`
+	FsyncInterval core.Duration `json:"fsync_interval,omitempty" default:"1s" min:"1ms" doc:"Time between syncs when fsync is interval."`
+	// TornTail selects how a writer handles an incomplete last record left by a
+	// crash. TornTailCut (the default) truncates it. TornTailRefuse fails with an
+	// error that gives the offset.
+	TornTail string `json:"torn_tail,omitempty" default:"cut" enum:"cut,refuse" doc:"How a writer handles an incomplete last record: cut (truncate it) or refuse (fail)."`
+	// Rotate starts a new file by size or age. It is off by default.
+	Rotate Rotate `json:"rotate,omitempty" doc:"When to start a new file, and how many old files to keep."`
+	// Groups is the directory for group positions. Default: the path with ".groups"
+	// appended.
+	Groups string `json:"groups,omitempty" doc:"Directory for group positions; defaults to the path plus .groups."`
 }
 
-// Rotate says when the file is renamed to orders.000001.ss and so on, and a new
-// one begun: when it has become so long or so old, whichever comes first, and
-// never by what is not given. Readers follow.
+// Rotate configures rotation. At the size or age limit, whichever comes first,
+// orders.ss is renamed to orders.000001.ss (and so on) and a new file is
+// started. Zero means no limit. Readers follow rotations.
 type Rotate struct {
-	Bytes int64         `json:"bytes,omitempty" min:"1024" doc:"Go on in a new file when this one has become so long."`
-	Age   core.Duration `json:"age,omitempty" min:"1s" doc:"Go on in a new file when this one has become so old."`
-	Keep  int           `json:"keep,omitempty" min:"0" doc:"How many old files are kept; 0: all."`
+	Bytes int64         `json:"bytes,omitempty" min:"1024" doc:"Rotate when the file reaches this size."`
+	Age   core.Duration `json:"age,omitempty" min:"1s" doc:"Rotate when the file reaches this age."`
+	Keep  int           `json:"keep,omitempty" min:"0" doc:"Number of rotated files to keep; 0 keeps all."`
 }
 
-// Subscription are the options of one subscription. Its name is a stream key, a
-// prefix followed by "*", or "*" for all keys.
+// Subscription holds the options of one subscription. The subscription name is
+// a stream key, a prefix followed by "*", or "*" for all keys.
 type Subscription struct {
-	// Replay reads what there is and then says that it has caught up. Without it
-	// a subscription is live: it goes on with what is written.
-	Replay bool `json:"replay,omitempty" doc:"Read what there is and stop at the end, in place of waiting for more."`
-	// Start is where to begin, at every start of the service. Default: a live
-	// subscription begins at the end, a replay and one with a group at the
-	// beginning. With a group it applies only while the group has no position.
+	// Replay stops at the end of the file. By default a subscription is live and
+	// waits for new records.
+	Replay bool `json:"replay,omitempty" doc:"Stop at the end of the file instead of waiting for new records."`
+	// Start is the position to read from at each startup. It defaults to the
+	// beginning for a replay or a group, and to the end otherwise. A group's saved
+	// position takes precedence.
 	Start Start `json:"start,omitempty" doc:"Where to begin: beginning, end, \"sequence 7\", or \"timestamp 2026-11-30T00:00:00Z\" (or milliseconds)."`
-	// Group names a position that is kept beside the file. Deliveries are then
-	// acked, what is unsettled comes again, and a service goes on where it acked.
-	// One subscription has the position at a time.
-	Group string `json:"group,omitempty" min:"1" max:"249" doc:"Keep the position under this name, so that a restart goes on where it acked."`
+	// Group names a consumer group, whose position is saved on disk. It enables
+	// acks and redelivery of unacked records. Only one subscription can use a
+	// position at a time.
+	Group string `json:"group,omitempty" min:"1" max:"249" doc:"Consumer group name; acks are saved, so a restart resumes with the unacked records."`
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// StartKind says what a Start names.
+// StartKind identifies the kind of a Start.
 type StartKind uint8
 
 // The kinds of starts. The zero value leaves it to the subscription.
 const (
 	StartDefault   StartKind = iota
 	StartBeginning           // the first record of the oldest file
-	StartEnd                 // what is written from now on
+	StartEnd                 // new records only
 	StartSequence            // the record with this sequence, included
 	StartTime                // the records strictly later
 )
 
-// Start is where a subscription begins. In settings it is a text: "beginning",
+// Start is where a subscription begins. In settings it is a string: "beginning",
 // "end", "sequence 7", "timestamp 2026-11-30T00:00:00Z", or a timestamp in
 // milliseconds since 1970.
 type Start struct {
@@ -35,19 +35,19 @@ type Start struct {
 // Beginning starts at the first record.
 func Beginning() Start { return Start{kind: StartBeginning} }
 
-// End starts behind the last record.
+// End starts after the last record.
 func End() Start { return Start{kind: StartEnd} }
 
-// Sequence starts at the record of the key with this sequence, included. 0 and 1
-// are the beginning; one more than the last waits for the next record, anything
-// beyond is refused. It needs a subscription of one key.
+// Sequence starts at record n, inclusive, and requires a subscription to a
+// single key. Both 0 and 1 mean the beginning. One past the last record waits
+// for the next; a higher number is an error.
 func Sequence(n uint64) Start { return Start{kind: StartSequence, sequence: n} }
 
 // After starts at the first record that is strictly later than t, in whole
 // milliseconds.
 func After(t time.Time) Start { return Start{kind: StartTime, millis: t.UnixMilli()} }
 
-// Kind says what the start names.
+// Kind returns the kind of s.
 func (s Start) Kind() StartKind { return s.kind }
 
 // Number is the sequence of a StartSequence.
@@ -56,7 +56,7 @@ func (s Start) Number() uint64 { return s.sequence }
 // Millis is the time of a StartTime in milliseconds since 1970.
 func (s Start) Millis() int64 { return s.millis }
 
-// String returns the start as it stands in settings, "" for the default.
+// String returns s in settings syntax, or "" for the default.
 func (s Start) String() string {
 	switch s.kind {
 	case StartBeginning:
@@ -87,10 +87,10 @@ const (
 	wordTimestamp = "timestamp"
 )
 
-// MarshalText returns what String does.
+// MarshalText encodes s as String does.
 func (s Start) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads what String writes. A timestamp may be milliseconds too.
+// UnmarshalText decodes text as ParseStart does.
 func (s *Start) UnmarshalText(text []byte) error {
 	got, err := ParseStart(string(text))
 	if err == nil {
@@ -99,7 +99,8 @@ func (s *Start) UnmarshalText(text []byte) error {
 	return err
 }
 
-// ParseStart reads a start. What it cannot read is a *core.Fault with advice.
+// ParseStart parses the syntax described at [Start]. Errors are of type
+// *core.Fault and include a fix.
 func ParseStart(text string) (Start, error) {
 	word, value, valued := strings.Cut(text, " ")
 	switch {
@@ -110,13 +111,13 @@ func ParseStart(text string) (Start, error) {
 	case word == wordSequence && valued:
 		n, err := strconv.ParseUint(value, 10, 64)
 		if err != nil {
-			return Start{}, unread(fmt.Sprintf("%q is no sequence", value), "give a whole number, as in %q", wordSequence+" 7")
+			return Start{}, unread(fmt.Sprintf("%q is not a sequence number", value), "give a whole number, as in %q", wordSequence+" 7")
 		}
 		return Sequence(n), nil
 	case word == wordTimestamp && valued:
 		return parseTimestamp(value)
 	}
-	return Start{}, unread(fmt.Sprintf("%q is no start", text), "give %s, %s, %q or %q",
+	return Start{}, unread(fmt.Sprintf("%q is not a valid start position", text), "give %s, %s, %q or %q",
 		wordBeginning, wordEnd, wordSequence+" 7", wordTimestamp+" 2026-11-30T00:00:00Z")
 }
 
@@ -132,7 +133,7 @@ const (
 func parseTimestamp(value string) (Start, error) {
 	if n, err := strconv.ParseInt(value, 10, 64); err == nil && n >= 0 {
 		if n >= leastSeconds && n < mostSeconds {
-			return Start{}, unread(fmt.Sprintf("%q is a time in seconds, as it seems", value),
+			return Start{}, unread(fmt.Sprintf("%q looks like a time in seconds", value),
 				"give milliseconds, as in %q, or a time as in 2026-11-30T00:00:00Z", wordTimestamp+" "+value+"000")
 		}
 		return Start{kind: StartTime, millis: n}, nil
@@ -143,17 +144,17 @@ func parseTimestamp(value string) (Start, error) {
 	}
 	for _, layout := range []string{"2006-01-02T15:04:05", time.DateTime, "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.Parse(layout, value); err == nil {
-			return Start{}, unread(fmt.Sprintf("%q does not say in which time zone", value), "write it out, as in %q, or with an offset such as +02:00 for the Z",
+			return Start{}, unread(fmt.Sprintf("%q has no time zone", value), "add one, as in %q; an offset such as +02:00 can replace the Z",
 				wordTimestamp+" "+t.Format(time.RFC3339))
 		}
 	}
-	return Start{}, unread(fmt.Sprintf("%q is no time since 1970", value), "give it as in 2026-11-30T00:00:00Z, or in milliseconds")
+	return Start{}, unread(fmt.Sprintf("%q is not a valid time since 1970", value), "give it as in 2026-11-30T00:00:00Z, or in milliseconds")
 }
 
 // unread is the fault of a text that is no start.
 func unread(message, fix string, args ...any) *core.Fault {
 	return &core.Fault{
-		Code: core.FaultInvalid, Message: "read a start",
+		Code: core.FaultInvalid, Message: "parse start position",
 		Diagnostics: []core.Diagnostic{{Message: message, Fix: fmt.Sprintf(fix, args...)}},
 	}
 }

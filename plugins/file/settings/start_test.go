@@ -48,26 +48,26 @@ func TestParseStart(t *testing.T) {
 
 func TestParseStartRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                               "is no start",
-		"Beginning":                      "is no start",
-		"beginning ":                     "is no start",
-		"end 4":                          "is no start",
-		"sequence":                       "is no start",
-		"sequence ":                      "is no sequence",
-		"sequence -1":                    "is no sequence",
-		"sequence 7 ":                    "is no sequence",
-		"sequence 18446744073709551616":  "is no sequence",
-		"timestamp yesterday":            "is no time",
-		"timestamp -1":                   "is no time",
-		"timestamp 1969-12-31T00:00:00Z": "is no time",
+		"":                               "is not a valid start position",
+		"Beginning":                      "is not a valid start position",
+		"beginning ":                     "is not a valid start position",
+		"end 4":                          "is not a valid start position",
+		"sequence":                       "is not a valid start position",
+		"sequence ":                      "is not a sequence number",
+		"sequence -1":                    "is not a sequence number",
+		"sequence 7 ":                    "is not a sequence number",
+		"sequence 18446744073709551616":  "is not a sequence number",
+		"timestamp yesterday":            "is not a valid time",
+		"timestamp -1":                   "is not a valid time",
+		"timestamp 1969-12-31T00:00:00Z": "is not a valid time",
 		"timestamp 1700000000":           "in seconds",
 		"timestamp 1000000000":           "in seconds",
 		"timestamp 99999999999":          "in seconds",
-		"7":                              "is no start",
-		"timestamp 2026-11-30T09:00:00":  `as in "timestamp 2026-11-30T09:00:00Z", or with an offset`,
+		"7":                              "is not a valid start position",
+		"timestamp 2026-11-30T09:00:00":  `as in "timestamp 2026-11-30T09:00:00Z"; an offset`,
 		"timestamp 2026-11-30 09:00":     `as in "timestamp 2026-11-30T09:00:00Z"`,
 		"timestamp 2026-11-30":           `as in "timestamp 2026-11-30T00:00:00Z"`,
-		"timestamp 1764547200":           `is a time in seconds, as it seems; give milliseconds, as in "timestamp 1764547200000"`,
+		"timestamp 1764547200":           `looks like a time in seconds; give milliseconds, as in "timestamp 1764547200000"`,
 	} {
 		if got, err := settings.ParseStart(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, %v; want %q", text, got, err, want)
@@ -94,7 +94,7 @@ func TestStartInOptions(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	want := core.Diagnostic{
-		Path: "start", Message: `"soon" is no start`,
+		Path: "start", Message: `"soon" is not a valid start position`,
 		Fix: `give beginning, end, "sequence 7" or "timestamp 2026-11-30T00:00:00Z"`,
 	}
 	if f.Diagnostics[0] != want {

@@ -24,7 +24,7 @@ func headers(pairs ...string) core.Headers {
 	return hs
 }
 
-// The vectors of reference 3.2 and of the samples, both ways.
+// RustStream's vectors and the samples, both ways.
 func TestVectors(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -121,7 +121,7 @@ func TestNotDecodable(t *testing.T) {
 	}
 }
 
-// The block of rs1 is read leniently, as the reference reads it.
+// The block of rs1 is read leniently, as RustStream reads it.
 func TestLenientLines(t *testing.T) {
 	block := "K:v\nk :  w \n\nno colon\r\nlast: one"
 	data := "rs1:" + base64.StdEncoding.EncodeToString(append([]byte{0, 0, 0, byte(len(block))}, block+"payload"...))

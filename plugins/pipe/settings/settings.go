@@ -6,15 +6,13 @@ package settings
 // Settings are the pipe transport's settings. The zero value reads and writes
 // lines "[time | key | sequence] payload".
 type Settings struct {
-	// Loopback brings a message that is published under a key back to the
-	// subscriptions of this endpoint that read the key, in place of printing it.
-	// Then a subscription has an address of its own, so RetryTo may be left out.
-	Loopback bool `json:"loopback,omitempty" doc:"Messages under a key that a subscription here reads come back to it and are not printed."`
-	// PlainInput makes every line of the input a payload of every subscription,
-	// whatever it looks like, without headers.
-	PlainInput bool `json:"plain_input,omitempty" doc:"Every line of the input is a payload, whatever it looks like."`
-	// PlainOutput prints payloads alone, one a line. Headers are left away, so
-	// copies for a retry cannot be printed, and a payload with a line break is
-	// refused.
-	PlainOutput bool `json:"plain_output,omitempty" doc:"Payloads are printed alone, one a line, without headers."`
+	// Loopback delivers a published message to this endpoint's subscriptions for
+	// its key, if there are any, instead of printing it. Retries then need no
+	// RetryTo.
+	Loopback bool `json:"loopback,omitempty" doc:"Deliver published messages to this endpoint's subscriptions for their key instead of printing them."`
+	// PlainInput delivers each input line, unparsed, to every subscription.
+	PlainInput bool `json:"plain_input,omitempty" doc:"Treat each input line as a payload, without parsing a key or headers."`
+	// PlainOutput prints only payloads, one per line. Publishing fails for a
+	// payload with a line break, and for a retry copy, which needs headers.
+	PlainOutput bool `json:"plain_output,omitempty" doc:"Print only payloads, one per line, without headers."`
 }

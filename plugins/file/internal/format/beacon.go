@@ -43,7 +43,7 @@ type Beacon struct {
 type BeaconError struct{ Reason string }
 
 // Error gives the reason.
-func (e *BeaconError) Error() string { return "no beacon: " + e.Reason }
+func (e *BeaconError) Error() string { return "invalid beacon: " + e.Reason }
 
 // Slots is how many markers a beacon holds at most in files with the interval
 // given. Where there are more keys, they take turns.

@@ -154,7 +154,7 @@ func TestDamageAroundBeacons(t *testing.T) {
 		{"sound", sound, ""},
 		{"no markers", build(Beacon{Remaining: 137}), ""},
 		{"bad key in a marker", with(896+7, ' '), ""},
-		{"other number", build(Beacon{Remaining: 138}), "137 stand behind the beacon at offset 1024, which says 138"},
+		{"other number", build(Beacon{Remaining: 138}), "137 follow the beacon at offset 1024, which says 138"},
 		{"number before the record is whole", build(Beacon{Remaining: 138})[:910], "which says 138"},
 		{"begins wrong", with(896, 0), "begins with 00, not with 0d at offset 1024"},
 		{"begins wrong, no more", with(896, 0)[:897], "begins with 00"},
@@ -192,7 +192,7 @@ func TestBoundaryBeacons(t *testing.T) {
 	}{
 		{"record behind", append(AppendBeacon(nil, Beacon{}), small...), 53, ""},
 		{"cut record announced", append(AppendBeacon(nil, Beacon{Remaining: 5}), small...), 0, "5 bytes of a record follow where none was cut"},
-		{"none", small, 0, "no beacon: it begins with 06"},
+		{"none", small, 0, "invalid beacon: it begins with 06"},
 		{"damaged record behind", append(AppendBeacon(nil, Beacon{}), 0), 0, "a key of 0 bytes"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -231,8 +231,8 @@ func TestBoundary(t *testing.T) {
 			t.Errorf("%s: got %d, %t and error %v, want %d, %t", test.name, got, ok, err, test.want, test.ok)
 		}
 	}
-	if _, _, err := p.Boundary(small, 2048); err == nil || !strings.Contains(err.Error(), "damaged at offset 2048: no beacon") {
-		t.Errorf("no beacon: got error %v", err)
+	if _, _, err := p.Boundary(small, 2048); err == nil || !strings.Contains(err.Error(), "damaged at offset 2048: invalid beacon") {
+		t.Errorf("invalid beacon: got error %v", err)
 	}
 	for off, want := range map[int64]int64{0: 1024, 128: 1024, 1024: 1024, 1025: 2048, 2048: 2048} {
 		if got := NextPlace(off, 1024); got != want {

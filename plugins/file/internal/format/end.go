@@ -18,7 +18,7 @@ func (r *Record) IsEnd() bool {
 }
 
 // EndRest reports whether b, the last bytes of a file, is what remains of an end
-// mark without its beginning: the reference writes the next record over a mark
+// mark without its beginning: RustStream writes the next record over a mark
 // and does not cut off what a shorter record leaves of it.
 func EndRest(b []byte) bool {
 	if len(b) == 0 || len(b) >= EndLen {

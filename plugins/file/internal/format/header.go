@@ -35,7 +35,7 @@ type HeaderError struct {
 
 // Error names the offset and the reason.
 func (e *HeaderError) Error() string {
-	return fmt.Sprintf("no stream file: header, offset %d: %s", e.Offset, e.Reason)
+	return fmt.Sprintf("not a stream file: header, offset %d: %s", e.Offset, e.Reason)
 }
 
 // Append appends the header. A name longer than MaxName bytes is cut to that,
@@ -70,11 +70,11 @@ func ParseHeader(b []byte) (Header, error) {
 		return refuse(0, "it begins with %q, not with %q", b[:n], magic)
 	}
 	if len(b) < HeaderSize {
-		return refuse(len(b), "it ends there, a header has %d bytes", HeaderSize)
+		return refuse(len(b), "unexpected end of file, a header has %d bytes", HeaderSize)
 	}
 	at := len(magic)
 	if b[at] != version {
-		return refuse(at, "version %d, only %d is known", b[at], version)
+		return refuse(at, "version %d, only %d is supported", b[at], version)
 	}
 	at++
 	name := int(b[at])
@@ -88,7 +88,7 @@ func ParseHeader(b []byte) (Header, error) {
 	at += 8
 	h.Interval = binary.BigEndian.Uint32(b[at:])
 	if h.Interval == 0 || h.Interval%IntervalUnit != 0 {
-		return refuse(at, "beacon interval %d is no positive multiple of %d", h.Interval, IntervalUnit)
+		return refuse(at, "beacon interval %d is not a positive multiple of %d", h.Interval, IntervalUnit)
 	}
 	if end := b[HeaderSize-1]; end != closing {
 		return refuse(HeaderSize-1, "it closes with %02x, not with %02x", end, closing)

@@ -21,14 +21,14 @@ func TestHeaderDamage(t *testing.T) {
 		offset int
 		reason string
 	}{
-		{"nothing", nil, 0, "it ends there"},
-		{"half a magic", sound[:1], 1, "it ends there"},
+		{"nothing", nil, 0, "unexpected end of file"},
+		{"half a magic", sound[:1], 1, "unexpected end of file"},
 		{"text", []byte("a text"), 0, `begins with "a ", not with "Ss"`},
 		{"short", sound[:127], 127, "a header has 128 bytes"},
 		{"magic", with(1, 'S'), 0, `begins with "SS"`},
-		{"version", with(2, 2), 2, "version 2, only 1 is known"},
+		{"version", with(2, 2), 2, "version 2, only 1 is supported"},
 		{"name too long", with(3, 112), 3, "a name of 112 bytes, at most 111 fit"},
-		{"interval 0", with(21, 0, 0, 0, 0), 21, "beacon interval 0 is no positive multiple of 1024"},
+		{"interval 0", with(21, 0, 0, 0, 0), 21, "beacon interval 0 is not a positive multiple of 1024"},
 		{"interval 1000", with(21, 0, 0, 3, 0xe8), 21, "beacon interval 1000"},
 		{"closing byte", with(127, 0), 127, "it closes with 00"},
 	} {

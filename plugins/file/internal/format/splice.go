@@ -34,7 +34,7 @@ func (p *Parser) walk(b []byte, off int64, begin, want, total int, rec *Record) 
 			return 0, damage(rec, off+int64(begin), "%v at offset %d, within the record", err, off+int64(at))
 		}
 		if total > 0 && int64(left) != int64(total-got) {
-			return 0, damage(rec, off+int64(begin), "of its %d bytes %d stand behind the beacon at offset %d, which says %d",
+			return 0, damage(rec, off+int64(begin), "of its %d bytes %d follow the beacon at offset %d, which says %d",
 				total, total-got, off+int64(at), left)
 		}
 		at += size

@@ -90,7 +90,7 @@ func TestSlots(t *testing.T) {
 	}
 }
 
-// TestCutVector reads the file of the reference whose one record is cut by a
+// TestCutVector reads the file of RustStream whose one record is cut by a
 // beacon.
 func TestCutVector(t *testing.T) {
 	payload := strings.Repeat("A", 1000)

@@ -114,7 +114,7 @@ func (s *skimmer) beacon() error {
 			return err
 		}
 		if int64(left) != s.left {
-			return s.damaged(fmt.Sprintf("%d bytes of it stand behind the beacon at offset %d, which says %d", s.left, s.at, left))
+			return s.damaged(fmt.Sprintf("%d bytes of it follow the beacon at offset %d, which says %d", s.left, s.at, left))
 		}
 		s.at += int64(size)
 		s.agreed++

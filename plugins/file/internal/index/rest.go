@@ -17,7 +17,7 @@ const (
 )
 
 // rest reports whether what stands from begin on to the end of the file is what
-// a writer left that does not cut off what it writes over. The reference writes
+// a writer left that does not cut off what it writes over. RustStream writes
 // the next records over an end mark, and over a beacon within or before it,
 // anew and with fewer markers than the old one. Less than a record is taken for
 // such a rest, too.

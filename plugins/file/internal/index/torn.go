@@ -68,7 +68,7 @@ func (f *file) judge(begin int64, met error) (*format.DamageError, error) {
 	if damaged == nil {
 		damaged = &format.DamageError{Offset: begin}
 	}
-	damaged.Reason = fmt.Sprintf("no whole record, and a whole one stands behind it at offset %d", whole)
+	damaged.Reason = fmt.Sprintf("an incomplete record is followed by a complete one at offset %d", whole)
 	return damaged, nil
 }
 

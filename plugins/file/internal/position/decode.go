@@ -86,7 +86,7 @@ func (d *decoder) fail(reason string) {
 func (d *decoder) uint(limit uint64) uint64 {
 	v, n := binary.Uvarint(d.rest)
 	if n <= 0 || v > limit {
-		d.fail("a number is cut short or too large")
+		d.fail("a number is truncated or too large")
 		return 0
 	}
 	d.rest = d.rest[n:]
@@ -96,7 +96,7 @@ func (d *decoder) uint(limit uint64) uint64 {
 func (d *decoder) int() int64 {
 	v, n := binary.Varint(d.rest)
 	if n <= 0 {
-		d.fail("a number is cut short")
+		d.fail("a number is truncated")
 		return 0
 	}
 	d.rest = d.rest[n:]
@@ -121,7 +121,7 @@ func (d *decoder) state() {
 
 func (d *decoder) end() {
 	if len(d.rest) > 0 {
-		d.fail("there is more than there should be")
+		d.fail("unexpected trailing data")
 	}
 }
 
@@ -166,7 +166,7 @@ func (d *decoder) deliver() {
 	before := len(d.to.unsettled)
 	d.entries()
 	if len(d.to.unsettled) == before {
-		d.fail("a deliver of nothing")
+		d.fail("an empty delivery entry")
 	}
 	d.to.hasLast = true
 	d.to.last = Mark{Place: d.from, Sequence: d.uint(math.MaxUint64), Time: d.int()}
@@ -180,7 +180,7 @@ func (d *decoder) runs(each func(i uint64)) {
 		at += d.uint(all)
 		for k := d.uint(all); k > 0 && d.reason == ""; k-- {
 			if at >= all || d.settled[at] {
-				d.fail("a number of no unsettled record")
+				d.fail("an entry refers to an unknown record")
 				return
 			}
 			each(at)

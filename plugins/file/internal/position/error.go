@@ -35,7 +35,7 @@ func (e *CorruptError) Error() string {
 }
 
 func damaged(path, reason string) *CorruptError {
-	return &CorruptError{Path: path, Reason: reason, Fix: "remove it to let the group begin anew"}
+	return &CorruptError{Path: path, Reason: reason, Fix: "remove it to reset the group"}
 }
 
 // NameError says that a group or subscription cannot have a position.

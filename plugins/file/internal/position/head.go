@@ -30,9 +30,9 @@ func fileName(name string) string { return strings.ReplaceAll(name, "*", "+") + 
 func checkNames(group, name string) error {
 	switch {
 	case !format.ValidKey(group):
-		return &NameError{Field: "group", Value: group, Reason: "is no name"}
+		return &NameError{Field: "group", Value: group, Reason: "is not a valid name"}
 	case strings.Trim(group, ".") == "":
-		return &NameError{Field: "group", Value: group, Reason: "is dots alone, as a folder cannot be"}
+		return &NameError{Field: "group", Value: group, Reason: "must not consist only of dots"}
 	case name != "*" && !format.ValidKey(strings.TrimSuffix(name, "*")):
 		return &NameError{Field: "name", Value: name, Reason: "is neither a key nor a prefix with \"*\""}
 	}
@@ -66,15 +66,15 @@ func appendHead(b []byte, group, name string) []byte {
 // readHead reads whose position a file is, or why it is none.
 func readHead(b []byte) (group, name, reason string) {
 	if len(b) < len(headMagic) || string(b[:5]) != string(headMagic[:5]) {
-		return "", "", "it is no position"
+		return "", "", "it is not a position file"
 	}
 	if [8]byte(b) != headMagic {
-		return "", "", "its version is not known"
+		return "", "", "its version is not supported"
 	}
 	group, rest, ok := cutText(b[len(headMagic):])
 	name, rest, ok2 := cutText(rest)
 	if !ok || !ok2 || len(rest) < 4 || binary.BigEndian.Uint32(rest) != crc32.Checksum(b[:len(b)-len(rest)], castagnoli) {
-		return "", "", "the checksum of its head does not fit"
+		return "", "", "header checksum mismatch"
 	}
 	return group, name, ""
 }

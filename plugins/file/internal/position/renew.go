@@ -17,7 +17,7 @@ const lookEvery = time.Second
 type RenewedError struct{ Path string }
 
 func (e *RenewedError) Error() string {
-	return fmt.Sprintf("position %s was removed while the group reads, and was written anew; to let the group begin anew, remove it while nobody reads with the group", e.Path)
+	return fmt.Sprintf("position %s was removed while in use and has been recreated; to reset the group, stop its reader before removing the file", e.Path)
 }
 
 // file is a position file in use.

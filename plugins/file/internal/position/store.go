@@ -40,7 +40,7 @@ type store struct {
 func openFile(folder, group, name, owner string) (*os.File, error) {
 	dir := filepath.Join(folder, group)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make the folder of the group's positions: %w", err)
+		return nil, fmt.Errorf("create group position directory: %w", err)
 	}
 	path := filepath.Join(dir, fileName(name))
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
@@ -107,7 +107,7 @@ func begin(f *os.File, path, group, name string) error {
 		return &CorruptError{
 			Path:   path,
 			Reason: fmt.Sprintf("it is the position of group %q and subscription %q", hisGroup, hisName),
-			Fix:    "the file system takes names for the same that differ in case, so use others",
+			Fix:    "the file system is case-insensitive; use names that differ in more than case",
 		}
 	}
 	return nil
@@ -135,7 +135,7 @@ func (s *store) load() (*state, error) {
 		return nil, nil
 	}
 	if best == nil {
-		return nil, damaged(s.path, "the checksums of both slots do not fit")
+		return nil, damaged(s.path, "checksum mismatch in both slots")
 	}
 	return &best.state, nil
 }

@@ -80,7 +80,7 @@ func (s *source) single(at Place, size int64) (Record, error) {
 		}
 		short, ok := errors.AsType[*format.ShortError](err)
 		if !ok || at.Offset+int64(short.Need) > size {
-			return Record{}, &Problem{Kind: TornTail, Path: s.file.Path, Offset: at.Offset, Reason: "the record is not whole: " + io.ErrUnexpectedEOF.Error()}
+			return Record{}, &Problem{Kind: TornTail, Path: s.file.Path, Offset: at.Offset, Reason: "the record is incomplete: " + io.ErrUnexpectedEOF.Error()}
 		}
 		n = max(int64(short.Need), n+1)
 	}

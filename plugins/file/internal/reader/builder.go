@@ -195,5 +195,5 @@ func (b *builder) refused(err error, have int, off, size int64) stop {
 
 // passed makes a problem of a record that is passed alone.
 func passed(d *format.DamageError) *Problem {
-	return &Problem{Kind: Damage, Offset: d.Offset, Key: d.Key, Sequence: d.Sequence, Skipped: int64(d.Resume), Reason: d.Reason + "; the record is passed"}
+	return &Problem{Kind: Damage, Offset: d.Offset, Key: d.Key, Sequence: d.Sequence, Skipped: int64(d.Resume), Reason: d.Reason + "; the record is skipped"}
 }

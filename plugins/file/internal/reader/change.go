@@ -29,7 +29,7 @@ func (c *Cursor) changed(f *found, b *Batch) error {
 			return err
 		}
 		b.Problems = append(b.Problems, missing...)
-		p.Reason += "; reading goes on in the next file"
+		p.Reason += "; reading continues in the next file"
 		c.stand(next, format.HeaderSize)
 		return nil
 	}
@@ -39,12 +39,12 @@ func (c *Cursor) changed(f *found, b *Batch) error {
 			return err
 		}
 		if kept.src != nil {
-			p.Reason += "; reading goes on at its end"
+			p.Reason += "; reading continues at its end"
 			c.begin(kept)
 			return nil
 		}
 	}
-	p.Reason += "; reading goes on at the beginning"
+	p.Reason += "; reading continues at the beginning"
 	c.stand(nil, c.off)
 	return nil
 }

@@ -108,7 +108,7 @@ func (c *Cursor) tell(f *found, b *Batch) error {
 		return nil // cut off since
 	}
 	if err != nil {
-		return fmt.Errorf("look at the end of %s: %w", c.src.file.Path, err)
+		return fmt.Errorf("check the end of %s: %w", c.src.file.Path, err)
 	}
 	last := c.replay || f.final
 	if damage == nil && !last {

@@ -33,7 +33,7 @@ func (s *source) fill(off, limit int64) (found, error) {
 		return f, nil
 	case size < off:
 		f.standing = changed
-		f.change = &change{Shrunk, fmt.Sprintf("the file has %d bytes now, less than were read of it", size)}
+		f.change = &change{Shrunk, fmt.Sprintf("the file has %d bytes now, fewer than were already read", size)}
 		return f, nil
 	case size == off:
 		f.standing = nothing
@@ -164,7 +164,7 @@ func (s *source) standstill(f *found, stop stop, buf []byte, off, size int64) er
 		return err
 	case next > 0:
 		p.Skipped = next - p.Offset
-		p.Reason += fmt.Sprintf("; reading goes on behind the beacon before offset %d", next)
+		p.Reason += fmt.Sprintf("; reading continues after the beacon before offset %d", next)
 		f.chunk = &chunk{src: s, off: off, next: next, flaws: []flaw{{problem: p}}}
 	case int64(len(buf)) == size-off && format.EndRest(buf):
 		f.standing = nothing
@@ -237,7 +237,7 @@ func (s *source) name(c *chunk) {
 
 // torn makes a problem of a record that is not whole.
 func (s *source) torn(buf []byte, off, need, size int64) *Problem {
-	p := &Problem{Kind: TornTail, Path: s.file.Path, Offset: off, Reason: fmt.Sprintf("a record of which %d of %d bytes or more are there", size-off, need)}
+	p := &Problem{Kind: TornTail, Path: s.file.Path, Offset: off, Reason: fmt.Sprintf("incomplete record: %d of at least %d bytes", size-off, need)}
 	if off%int64(s.header.Interval) == 0 {
 		return p
 	}

@@ -110,7 +110,7 @@ func (r *Reader) after(s *source, off int64) (*source, []*Problem, error) {
 		if len(rest) == 0 {
 			rest = list
 		}
-		problems = append(problems, &Problem{Kind: Replaced, Path: r.path, Offset: off, Reason: "another file stands there; reading goes on at its beginning"})
+		problems = append(problems, &Problem{Kind: Replaced, Path: r.path, Offset: off, Reason: "the file was replaced; reading continues at its beginning"})
 		number = rest[0].Number - 1
 	}
 	for _, seg := range rest {
@@ -171,7 +171,7 @@ func unreadable(seg segment.Segment, err error) *Problem {
 	if !ok || seg.Active {
 		return nil
 	}
-	return &Problem{Kind: Damage, Path: seg.Path, Offset: kind.Offset, Reason: kind.Reason + "; reading goes on in the next file"}
+	return &Problem{Kind: Damage, Path: seg.Path, Offset: kind.Offset, Reason: kind.Reason + "; reading continues in the next file"}
 }
 
 // enter joins a segment of a list, unless it has another name by now or is in
@@ -209,7 +209,7 @@ func from(list []segment.Segment, number uint64) []segment.Segment {
 func gone(path string, first, count uint64) *Problem {
 	return &Problem{
 		Kind: Gone, Path: segment.Rotated(path, first),
-		Reason: fmt.Sprintf("it and what follows it, %d files, were removed before they were read; reading goes on in the next one", count),
+		Reason: fmt.Sprintf("%d files, starting with this one, were removed before they were read; reading continues in the next one", count),
 	}
 }
 

@@ -92,7 +92,7 @@ func (s *source) examine() (int64, *change, error) {
 		return 0, nil, err
 	}
 	if raw != s.raw {
-		return size, &change{Replaced, "the file has been written anew: it has another header"}, nil
+		return size, &change{Replaced, "the file was rewritten: it has another header"}, nil
 	}
 	s.mu.Lock()
 	var held [anchorSize]byte
@@ -106,7 +106,7 @@ func (s *source) examine() (int64, *change, error) {
 		return 0, nil, err
 	}
 	if !bytes.Equal(now[:len(a.head)], a.head) {
-		return size, &change{Replaced, fmt.Sprintf("the file has been written anew: another record stands at offset %d", a.off)}, nil
+		return size, &change{Replaced, fmt.Sprintf("the file was rewritten: a different record is at offset %d", a.off)}, nil
 	}
 	return size, nil, nil
 }

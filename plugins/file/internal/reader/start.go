@@ -259,5 +259,5 @@ func (r *Reader) created(at int64) (*source, error) {
 			break
 		}
 	}
-	return nil, &Problem{Kind: Gone, Path: r.path, Reason: fmt.Sprintf("no file created at %d (ms) is there any more", at)}
+	return nil, &Problem{Kind: Gone, Path: r.path, Reason: fmt.Sprintf("the file created at %d (ms) no longer exists", at)}
 }

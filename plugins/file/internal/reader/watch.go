@@ -80,7 +80,7 @@ func (w *watch) folder(dir string) *fsnotify.Watcher {
 		}
 		_ = n.Close()
 	}
-	w.log.Warn("no notifications of changes to the folder: it is polled", "path", dir, "error", err)
+	w.log.Warn("cannot watch the directory; polling instead", "path", dir, "error", err)
 	return nil
 }
 
@@ -98,7 +98,7 @@ func (w *watch) run() {
 	if w.notify != nil {
 		defer func() {
 			if err := w.notify.Close(); err != nil {
-				w.log.Warn("stop notifications of changes", "path", w.base, "error", err)
+				w.log.Warn("failed to close the directory watcher", "path", w.base, "error", err)
 			}
 		}()
 		events, faults = w.notify.Events, w.notify.Errors
@@ -133,7 +133,7 @@ func (w *watch) run() {
 			if !ok {
 				faults = nil
 			} else if w.wake(); !errors.Is(err, fsnotify.ErrEventOverflow) {
-				w.log.Warn("notifications of changes fail: polling goes on", "path", w.base, "error", err)
+				w.log.Warn("directory watcher failed; polling continues", "path", w.base, "error", err)
 			}
 		case <-w.arm:
 			timer.Reset(w.set())

@@ -119,7 +119,7 @@ func regular(path string, fi os.FileInfo) error {
 	case fi.Mode().IsRegular():
 		return nil
 	case fi.IsDir():
-		return &KindError{Path: path, Reason: "a folder"}
+		return &KindError{Path: path, Reason: "a directory"}
 	default:
 		return &KindError{Path: path, Reason: "not a regular file"}
 	}

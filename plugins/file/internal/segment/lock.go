@@ -58,7 +58,7 @@ type InTheWayError struct{ Path string }
 
 // Error names the file.
 func (e *InTheWayError) Error() string {
-	return fmt.Sprintf("%s is somebody else's file, and its name is needed: move it away", e.Path)
+	return fmt.Sprintf("%s was not created by longshore, which needs that file name: move it away", e.Path)
 }
 
 // AcquireLock locks a path without waiting: by the file path.lock, which says

@@ -52,7 +52,7 @@ func Resolve(path string) (string, error) {
 		return "", fmt.Errorf("resolve %s: %w", path, err)
 	}
 	if fi, lerr := os.Lstat(full); lerr == nil && fi.Mode()&fs.ModeSymlink != 0 {
-		return "", fmt.Errorf("resolve %s: a symbolic link to nothing: %w", path, err)
+		return "", fmt.Errorf("resolve %s: dangling symbolic link: %w", path, err)
 	}
 	dir, err := filepath.EvalSymlinks(filepath.Dir(full))
 	if err != nil {

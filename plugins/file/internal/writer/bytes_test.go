@@ -112,7 +112,7 @@ func TestBlocksAreWhatTheFormatSays(t *testing.T) {
 	})
 }
 
-// The samples that the reference wrote come out byte for byte when the same
+// The samples that RustStream wrote come out byte for byte when the same
 // messages are written at the same times, in as many runs.
 func TestTheSamplesComeOutByteForByte(t *testing.T) {
 	for _, tt := range []struct {
@@ -172,7 +172,7 @@ func TestTheSamplesComeOutByteForByte(t *testing.T) {
 	}
 }
 
-// Behind an end mark the reference appends in short files; this writer puts the
+// Behind an end mark RustStream appends in short files; this writer puts the
 // next record in the mark's place, so that a replay finds it.
 func TestTheSampleWithAnEndMarkLosesItWhenAppendedTo(t *testing.T) {
 	sample := contents(t, filepath.Join("..", "..", "testdata", "samples", "eos-then-append.ss"))

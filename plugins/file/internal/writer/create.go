@@ -110,7 +110,7 @@ func (w *Writer) mend() error {
 	var kind *segment.KindError
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		w.o.Logger.Info("a rotation that was cut short is finished", "path", w.path)
+		w.o.Logger.Info("completed an interrupted rotation", "path", w.path)
 		return os.Rename(w.path+nextSuffix, w.path)
 	case errors.As(err, &kind):
 		return w.dropNext()
@@ -130,7 +130,7 @@ func (w *Writer) mend() error {
 	if err != nil {
 		return err
 	}
-	w.o.Logger.Info("a rotation that was cut short is finished", "path", w.path)
+	w.o.Logger.Info("completed an interrupted rotation", "path", w.path)
 	return w.changeNames(list[len(list)-1].Number)
 }
 
@@ -184,6 +184,6 @@ func (w *Writer) dropNext() error {
 	if !header || len(b) > int(startLen) {
 		return &InTheWayError{Path: w.path + nextSuffix}
 	}
-	w.o.Logger.Info("a file that was in the making is removed", "path", w.path+nextSuffix)
+	w.o.Logger.Info("removed a partly created file", "path", w.path+nextSuffix)
 	return os.Remove(w.path + nextSuffix)
 }

@@ -46,7 +46,7 @@ func (b *block) record(t *table, name string, headers core.Headers, payload []by
 	return k.sequence
 }
 
-// end appends an end mark. Like the reference's, a beacon that cuts it lists it
+// end appends an end mark. Like RustStream's, a beacon that cuts it lists it
 // with the keys.
 func (b *block) end(t *table, time int64) {
 	k := t.next(format.EndKey, time)

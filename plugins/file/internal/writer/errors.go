@@ -25,7 +25,7 @@ type LimitError struct {
 
 // Error names the file, its size and the limit.
 func (e *LimitError) Error() string {
-	return fmt.Sprintf("write %s: a record of %d bytes behind %d would pass max_bytes %d", e.Path, e.Need, e.Size, e.Limit)
+	return fmt.Sprintf("write %s: a record of %d bytes at offset %d would exceed max_bytes %d", e.Path, e.Need, e.Size, e.Limit)
 }
 
 // WriteError says that a record is not in the file, and nothing of it.
@@ -38,7 +38,7 @@ type WriteError struct {
 
 // Error names the file and the offset.
 func (e *WriteError) Error() string {
-	return fmt.Sprintf("write %s at offset %d: %v; nothing of it is left in the file", e.Path, e.Offset, bare(e.Err))
+	return fmt.Sprintf("write %s at offset %d: %v; the partial write was rolled back", e.Path, e.Offset, bare(e.Err))
 }
 
 // Unwrap returns the cause.
@@ -54,7 +54,7 @@ type SyncError struct {
 
 // Error names the file and what to do.
 func (e *SyncError) Error() string {
-	return fmt.Sprintf("sync %s: %v: what was written since the last sync may be lost; look after the disk and start again", e.Path, bare(e.Err))
+	return fmt.Sprintf("sync %s: %v: records written since the last sync may be lost; check the disk and restart", e.Path, bare(e.Err))
 }
 
 // Unwrap returns the cause.
@@ -74,7 +74,7 @@ type BrokenError struct {
 
 // Error names the file and the offset.
 func (e *BrokenError) Error() string {
-	return fmt.Sprintf("%s has a torn record at offset %d that could not be cut off: %v; start again", e.Path, e.Offset, e.Err)
+	return fmt.Sprintf("%s has a torn record at offset %d that could not be truncated: %v; restart the service", e.Path, e.Offset, e.Err)
 }
 
 // Unwrap returns the cause.
@@ -89,7 +89,7 @@ type ForeignError struct {
 
 // Error names the file and what was seen.
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s is changed by somebody else: %s: a path has one writer", e.Path, e.Reason)
+	return fmt.Sprintf("%s was changed by another writer: %s: a path has one writer", e.Path, e.Reason)
 }
 
 // KeyError says that a record cannot have its key.
@@ -106,7 +106,7 @@ type SizeError struct {
 
 // Error names key and sizes.
 func (e *SizeError) Error() string {
-	return fmt.Sprintf("a message under %s takes %d bytes, a record holds %d", e.Key, e.Size, e.Limit)
+	return fmt.Sprintf("a message for %s takes %d bytes, the record limit is %d", e.Key, e.Size, e.Limit)
 }
 
 // TornError says that a file ends within a record and must not be cut.
@@ -118,7 +118,7 @@ type TornError struct {
 
 // Error names the file and the offset.
 func (e *TornError) Error() string {
-	return fmt.Sprintf("%s ends with %d bytes of a torn record at offset %d: set torn_tail to cut, or cut it by hand", e.Path, e.Bytes, e.Offset)
+	return fmt.Sprintf("%s ends with %d bytes of a torn record at offset %d: set torn_tail to cut, or truncate the file", e.Path, e.Bytes, e.Offset)
 }
 
 // DamagedError says that the end of a file is not understood. Nothing was
@@ -130,7 +130,7 @@ type DamagedError struct {
 
 // Error names the file, the offset and the reason.
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("%s is not written: its end is damaged: %v; move the file away, or cut it at that offset", e.Path, e.Err)
+	return fmt.Sprintf("%s cannot be appended to: its end is damaged: %v; move the file away, or truncate it at that offset", e.Path, e.Err)
 }
 
 // Unwrap returns the damage.
@@ -148,7 +148,7 @@ type ExhaustedError struct {
 
 // Error names the file and the number.
 func (e *ExhaustedError) Error() string {
-	return fmt.Sprintf("%s: %s is the highest possible: go on in another file", e.Path, e.What)
+	return fmt.Sprintf("%s: %s is the highest possible: use another file", e.Path, e.What)
 }
 
 // bare is the cause of an error that names its file, for a text that names it.

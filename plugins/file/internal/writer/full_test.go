@@ -71,8 +71,8 @@ func TestFailedWritesNameTheFileOnce(t *testing.T) {
 		err  error
 		want string
 	}{
-		{&WriteError{Path: cause.Path, Offset: 7, Err: cause}, "write /data/orders.ss at offset 7: no space left on device; nothing of it is left in the file"},
-		{&SyncError{Path: cause.Path, Err: cause}, "sync /data/orders.ss: no space left on device: what was written since the last sync may be lost; look after the disk and start again"},
+		{&WriteError{Path: cause.Path, Offset: 7, Err: cause}, "write /data/orders.ss at offset 7: no space left on device; the partial write was rolled back"},
+		{&SyncError{Path: cause.Path, Err: cause}, "sync /data/orders.ss: no space left on device: records written since the last sync may be lost; check the disk and restart"},
 	} {
 		if got := tt.err.Error(); got != tt.want || !errors.Is(tt.err, unix.ENOSPC) {
 			t.Errorf("got %q, want %q", got, tt.want)

@@ -28,7 +28,7 @@ func (w *Writer) look(now time.Time) error {
 		break
 	}
 	if st.Size != w.size {
-		return &ForeignError{Path: w.path, Reason: fmt.Sprintf("it is %d bytes long and was left with %d", st.Size, w.size)}
+		return &ForeignError{Path: w.path, Reason: fmt.Sprintf("it is %d bytes long, expected %d", st.Size, w.size)}
 	}
 	if since := now.Sub(w.looked); since >= 0 && since < lookEvery && st.Nlink > 0 {
 		return nil
@@ -37,11 +37,11 @@ func (w *Writer) look(now time.Time) error {
 	there, err := segment.IdentifyPath(w.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return &ForeignError{Path: w.path, Reason: "it is gone from its path"}
+		return &ForeignError{Path: w.path, Reason: "the file was removed or renamed"}
 	case err != nil:
 		return &WriteError{Path: w.path, Offset: w.block.off, Err: err}
 	case there != w.file.ID:
-		return &ForeignError{Path: w.path, Reason: "another file stands at its path"}
+		return &ForeignError{Path: w.path, Reason: "the file was replaced"}
 	}
 	return nil
 }

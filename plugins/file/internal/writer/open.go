@@ -113,7 +113,7 @@ func (w *Writer) openActive(s segment.Segment) (*segment.File, error) {
 		return nil, err
 	}
 	w.fresh = true
-	w.o.Logger.Info("the file is created", "path", w.path)
+	w.o.Logger.Info("created stream file", "path", w.path)
 	return segment.OpenWritable(s)
 }
 
@@ -146,7 +146,7 @@ func (w *Writer) header(now time.Time) (format.Header, error) {
 		return h, nil
 	}
 	if before == math.MaxInt64 {
-		return h, &ExhaustedError{Path: w.path, What: "the time of creation in its header"}
+		return h, &ExhaustedError{Path: w.path, What: "the creation time in its header"}
 	}
 	h.Created = max(h.Created, before+1)
 	return h, nil
@@ -158,7 +158,7 @@ func (w *Writer) passed(err error) bool {
 	if !errors.As(err, new(*segment.KindError)) {
 		return false
 	}
-	w.o.Logger.Warn("a rotated file cannot be read and is passed", "err", err)
+	w.o.Logger.Warn("skipping unreadable rotated file", "err", err)
 	return true
 }
 
@@ -189,10 +189,10 @@ func (w *Writer) take(ctx context.Context) error {
 		return err
 	}
 	if tail.Torn > 0 {
-		w.o.Logger.Warn("the file ends within a record; the torn bytes are cut off",
+		w.o.Logger.Warn("truncating a torn record at the end of the file",
 			"path", w.path, "offset", whole, "bytes", w.size-whole)
 		if err := w.file.Truncate(whole); err != nil {
-			return fmt.Errorf("cut the torn end off %s at offset %d: %w", w.path, whole, err)
+			return fmt.Errorf("truncate the torn end of %s at offset %d: %w", w.path, whole, err)
 		}
 		w.size = whole
 	}

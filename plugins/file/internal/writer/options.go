@@ -60,7 +60,7 @@ func (o *Options) complete() error {
 	case o.Interval%format.IntervalUnit != 0:
 		return fmt.Errorf("beacon_interval %d: not a multiple of %d", o.Interval, format.IntervalUnit)
 	case o.Sync < SyncNone || o.Sync > SyncEach:
-		return fmt.Errorf("fsync: there is no mode %d", o.Sync)
+		return fmt.Errorf("fsync: unknown mode %d", o.Sync)
 	case o.MaxBytes < 0 || o.SyncEvery < 0 || o.RotateBytes < 0 || o.RotateAge < 0 || o.Keep < 0:
 		return fmt.Errorf("max_bytes %d, fsync_interval %v, rotate %d, %v, %d: none may be negative",
 			o.MaxBytes, o.SyncEvery, o.RotateBytes, o.RotateAge, o.Keep)

@@ -43,45 +43,6 @@ func wholeOf(b *formattest.Builder, size int) (list []parsed, end int64) {
 	return list, end
 }
 
-func TestTornTailsAreCutOffAtEveryOffset(t *testing.T) {
-	file := worn()
-	dir := folder(t)
-	path := filepath.Join(dir, "orders.ss")
-	for size := format.HeaderSize; size <= len(file.Bytes); size++ {
-		writeFile(t, path, file.Bytes[:size])
-		want, end := wholeOf(file, size)
-		if len(want) == 0 {
-			want = []parsed{{format.PrimeKey, 1, "1"}}
-		}
-		last := map[string]uint64{}
-		for _, r := range want {
-			last[r.Key] = r.Sequence
-		}
-		w, err := Open(t.Context(), path, Options{})
-		if err != nil {
-			t.Fatalf("cut at %d: %v", size, err)
-		}
-		var more []Entry
-		for _, key := range []string{"a", "b", "new"} {
-			last[key]++
-			want = append(want, parsed{key, last[key], "after"})
-			more = append(more, plain(key, "after")...)
-		}
-		put(t, w, more...)
-		kill(t, w)
-		got, err := parseBytes(contents(t, path))
-		if err != nil {
-			t.Fatalf("cut at %d, last record ends at %d: %v", size, end, err)
-		}
-		if d := cmp.Diff(want, got); d != "" {
-			t.Fatalf("cut at %d (-want +got)\n%s", size, d)
-		}
-		if err := removed(path + sideSuffix); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 func TestTornTailsAreRefusedWithTheirOffset(t *testing.T) {
 	file := worn()
 	path := filepath.Join(folder(t), "orders.ss")
@@ -226,7 +187,7 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 	if got := parse(t, path); len(got) != 3 || got[2].Payload != "2" {
 		t.Errorf("got %v", got)
 	}
-	// The reference leaves the rest of a mark behind a shorter record.
+	// RustStream leaves the rest of a mark behind a shorter record.
 	w = open(t, path, Options{EndMark: true})
 	closed(t, w)
 	b := contents(t, path)

@@ -28,7 +28,7 @@ func (w *Writer) restore(ctx context.Context, active *reading, tail *index.Tail)
 	}
 	s, at := w.findSide(ctx, active)
 	if s == nil {
-		w.o.Logger.Info("no side file says what keys there are; the heads of all records are read", "path", w.path)
+		w.o.Logger.Info("no usable key index; scanning all record headers", "path", w.path)
 		at, s = 0, &side{offset: format.HeaderSize}
 	}
 	for _, k := range s.keys {
@@ -57,7 +57,7 @@ func (w *Writer) findSide(ctx context.Context, active *reading) (*side, int) {
 	s, err := readSide(w.path + sideSuffix)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			w.o.Logger.Warn("the side file cannot be used", "path", w.path+sideSuffix, "err", err)
+			w.o.Logger.Warn("ignoring unusable key index", "path", w.path+sideSuffix, "err", err)
 		}
 		return nil, 0
 	}
@@ -134,7 +134,7 @@ func (w *Writer) knowHeads(f *reading, end int64, h format.Header, from int64, l
 	if from < end {
 		tail, err := index.ReadAll(f, end, h, from, nil)
 		if err != nil {
-			return fmt.Errorf("read the heads of %s: %w", w.path, err)
+			return fmt.Errorf("scan the record headers of %s: %w", w.path, err)
 		}
 		w.knowTail(tail, here)
 	}
@@ -167,7 +167,7 @@ func (w *Writer) keepSide() {
 	n, err := w.writeSide(s, w.file)
 	w.sideWritten(n)
 	if err != nil {
-		w.o.Logger.Warn("the side file cannot be written", "path", w.path+sideSuffix, "err", err)
+		w.o.Logger.Warn("failed to write key index", "path", w.path+sideSuffix, "err", err)
 	}
 }
 

@@ -145,9 +145,9 @@ func (w *Writer) turn(file *segment.File, s *side, sideLen int) {
 	if w.sync != nil {
 		w.sync.turn(file)
 	}
-	w.o.Logger.Info("the file is rotated", "path", w.path, "to", w.rotated[len(w.rotated)-1].Path)
+	w.o.Logger.Info("rotated stream file", "path", w.path, "to", w.rotated[len(w.rotated)-1].Path)
 	if err := old.Close(); err != nil {
-		w.o.Logger.Warn("a rotated file cannot be closed", "err", err)
+		w.o.Logger.Warn("failed to close rotated file", "err", err)
 	}
 	if w.o.Written != nil {
 		w.o.Written()
@@ -158,10 +158,10 @@ func (w *Writer) turn(file *segment.File, s *side, sideLen int) {
 func (w *Writer) prune() {
 	for w.o.Keep > 0 && len(w.rotated) > w.o.Keep {
 		if err := removed(w.rotated[0].Path); err != nil {
-			w.o.Logger.Warn("an old file cannot be removed", "err", err)
+			w.o.Logger.Warn("failed to remove old file", "err", err)
 			return
 		}
-		w.o.Logger.Info("an old file is removed", "path", w.rotated[0].Path)
+		w.o.Logger.Info("removed old file", "path", w.rotated[0].Path)
 		w.rotated = w.rotated[1:]
 	}
 }

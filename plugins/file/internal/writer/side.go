@@ -59,7 +59,7 @@ type side struct {
 
 // errSide says that bytes are no side file. What is in it can be found out
 // otherwise, so nobody needs to know more.
-var errSide = errors.New("not a side file")
+var errSide = errors.New("not a key index")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

@@ -127,7 +127,7 @@ func measure(e *Entry) (size int, wrapped bool, err error) {
 	case !format.ValidKey(e.Key):
 		return 0, false, &KeyError{Key: e.Key, Reason: fmt.Sprintf("a stream key is 1 to %d letters, digits, '.', '_' and '-'", format.MaxKey)}
 	case e.Key == format.EndKey || e.Key == format.PrimeKey:
-		return 0, false, &KeyError{Key: e.Key, Reason: "the format uses it itself"}
+		return 0, false, &KeyError{Key: e.Key, Reason: "reserved by the file format"}
 	}
 	size = len(e.Payload)
 	if wrapped = envelope.Needed(e.Headers, e.Payload); wrapped {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package formattest builds stream files for tests, as the reference writes
+// Package formattest builds stream files for tests, as RustStream writes
 // them, by the shortest code that does: one record after the other, cut at the
 // places of beacons.
 package formattest
@@ -45,7 +45,7 @@ func New(interval uint32) *Builder {
 	}
 }
 
-// Prime adds the record that the reference begins files with.
+// Prime adds the record that RustStream begins files with.
 func (b *Builder) Prime() { b.Add(format.PrimeKey, "1") }
 
 // Add adds a record with the key's next sequence, one millisecond after the
@@ -60,7 +60,7 @@ func (b *Builder) End() Placed {
 	return b.Put(format.Head{Key: format.EndKey, Time: Born + int64(len(b.Records)) + 1}, []byte(format.EndPayload))
 }
 
-// Reopen forgets what the next beacons would have said, as the reference does
+// Reopen forgets what the next beacons would have said, as RustStream does
 // when it opens a file that is there: it names the keys of this run alone.
 func (b *Builder) Reopen() {
 	b.states, b.turn = map[string]format.Marker{}, 0

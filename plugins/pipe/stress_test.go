@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pipe_test
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/pipe/settings"
+)
+
+// numberedLine appends a line with its number.
+func numberedLine(b []byte, i int) []byte {
+	b = strconv.AppendInt(append(b, "line "...), int64(i), 10)
+	b = append(b, " of a million, with some more text to make it a hundred bytes long, which is "...)
+	return strconv.AppendInt(b, int64(i), 10)
+}
+
+// 1,000,000 lines pass through in bounded memory, every one of them, in order.
+func TestAMillionLines(t *testing.T) {
+	const lines, limit = 1_000_000, 100 // MiB
+	inR, inW := pipes(t)
+	outR, outW := pipes(t)
+	s := newStage(t, plainFilter)
+	s.Stdin, s.Stdout = inR, outW
+	s.begin(inR, outW)
+	plugin := s.plugin()
+	went := make(chan struct{})
+	go func() {
+		defer close(went)
+		w := bufio.NewWriterSize(inW, 64<<10)
+		var line []byte
+		for i := range lines {
+			line = append(numberedLine(line[:0], i), '\n')
+			_, _ = w.Write(line)
+		}
+		_ = w.Flush()
+	}()
+	began := time.Now()
+	scan := bufio.NewScanner(outR)
+	got := 0
+	var want []byte
+	for got < lines && scan.Scan() {
+		if want = numberedLine(want[:0], got); !bytes.Equal(scan.Bytes(), want) {
+			t.Fatalf("line %d is %q", got, scan.Text())
+		}
+		got++
+	}
+	took := time.Since(began)
+	<-went
+	host, behind := peak(t, s.Process.Pid), peak(t, plugin)
+	t.Logf("%d lines in %v (%.0f a second); at most %d MiB in the host, %d MiB in the plugin",
+		got, took.Round(time.Millisecond), float64(got)/took.Seconds(), host, behind)
+	if host > limit || behind > limit {
+		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, behind)
+	}
+	if err := inW.Close(); err != nil {
+		t.Error(err)
+	}
+	if scan.Scan() {
+		t.Errorf("one more line: %q", scan.Text())
+	}
+	s.ends(0)
+	_ = outR.Close()
+	if got != lines {
+		t.Errorf("%d lines", got)
+	}
+}
+
+// A payload of the protocol's largest size passes in its envelope; one byte more
+// is reported, and so is a line beyond any limit. Lines behind them are read.
+func TestLargestMessages(t *testing.T) {
+	const limit = 64 << 20
+	sequence := len("stream-sequence") + 1
+	enveloped := func(n int) []byte { // no header, then n bytes, of which two and each three more are four digits
+		line := append([]byte("[k] rs1:AAAAAHh4"), bytes.Repeat([]byte("eHh4"), (n-2)/3)...)
+		return base64.StdEncoding.AppendEncode(line, bytes.Repeat([]byte{'x'}, (n-2)%3))
+	}
+	b := open(t, settings.Settings{})
+	s := b.subscribe("k")
+	go func() {
+		for _, line := range [][]byte{
+			enveloped(limit - sequence), enveloped(limit - sequence + 1), append([]byte("[k] "), bytes.Repeat([]byte{'y'}, 100<<20)...), []byte("[k] z"),
+		} {
+			_, _ = b.in.Write(append(line, '\n'))
+		}
+		_ = b.in.Close()
+	}()
+	ds, rs := b.toEnd(s)
+	if len(ds) != 2 || len(ds[0].Message.Payload) != limit-sequence || string(ds[1].Message.Payload) != "z" {
+		t.Errorf("%d deliveries", len(ds))
+	}
+	if len(rs) != 2 || rs[0].Fault.Code != core.FaultTooLarge || rs[1].Fault.Code != core.FaultTooLarge || rs[1].Position != "line 3" {
+		t.Errorf("reports %+v", rs)
+	}
+}
