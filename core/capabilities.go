@@ -9,19 +9,19 @@ type AckMode uint8
 
 // The ack modes. The zero value is the weakest.
 const (
-	AckNone       AckMode = iota // nothing can be acked
-	AckSingle                    // each delivery by itself
-	AckCumulative                // everything up to the delivery, within its scope
+	AckNone       AckMode = iota // the transport has no acks
+	AckSingle                    // each delivery is acked individually
+	AckCumulative                // an ack also covers earlier deliveries of the same partition or session
 )
 
-// RequeueMode says whether a source takes deliveries back.
+// RequeueMode says whether a source can redeliver a message on request (a nack).
 type RequeueMode uint8
 
 // The requeue modes.
 const (
-	RequeueNone    RequeueMode = iota // a delivery cannot be handed back
-	RequeueNow                        // comes back at once
-	RequeueDelayed                    // comes back after a delay, see MaxDelay
+	RequeueNone    RequeueMode = iota // the source has no nack
+	RequeueNow                        // the source redelivers immediately
+	RequeueDelayed                    // the source can redeliver after a delay; see Capabilities.MaxDelay
 )
 
 // RejectMode says what a reject does with a delivery.
@@ -30,8 +30,8 @@ type RejectMode uint8
 // The reject modes.
 const (
 	RejectNone        RejectMode = iota // there is no reject
-	RejectDrops                         // gone for good
-	RejectDeadLetters                   // the source moves it to a dead letter of its own
+	RejectDrops                         // the source discards the message permanently
+	RejectDeadLetters                   // the source moves the message to its own dead-letter queue
 )
 
 // CountMode says whether the source counts deliveries.
@@ -43,15 +43,16 @@ const (
 	CountNative                  // the source counts every delivery, the first one is 1
 )
 
-// Unsettled says what becomes of a delivery that ends without a verdict.
+// Unsettled says what a source does with a message that is never acked, requeued
+// or rejected.
 type Unsettled uint8
 
-// What becomes of unsettled deliveries.
+// The ways a source treats unacked messages.
 const (
-	UnsettledLost         Unsettled = iota // never delivered again
-	UnsettledOnResume                      // again when the kept session resumes
-	UnsettledOnDisconnect                  // again when the source's connection ends
-	UnsettledOnTimeout                     // again when its hold (MaxHold) ends
+	UnsettledLost         Unsettled = iota // never redelivered
+	UnsettledOnResume                      // redelivered when the persistent session resumes
+	UnsettledOnDisconnect                  // redelivered when the connection closes
+	UnsettledOnTimeout                     // redelivered after the ack timeout, Capabilities.MaxHold
 )
 
 // OrderMode says in what order a source delivers.
@@ -64,34 +65,35 @@ const (
 	OrderTotal                     // in order
 )
 
-// Capabilities is what a source can do with its deliveries. A zero mode is the
-// weakest, a zero limit is no limit. Limits are exclusive. Subscriptions whose
-// deliveries differ (MQTT's qualities of service) have one set per profile.
+// Capabilities describes how a source settles messages. A zero mode is the
+// weakest, and a zero limit means no limit. Limits are exclusive. A subscription
+// whose deliveries differ, as MQTT's QoS levels do, has several capability sets,
+// called profiles.
 type Capabilities struct {
 	Ack       AckMode
 	Requeue   RequeueMode
-	MaxDelay  time.Duration // of a delayed requeue, exclusive; 0 = no limit
-	MaxHold   time.Duration // longest a delivery may stay unsettled, exclusive; 0 = no limit
-	Extend    bool          // the hold can be prolonged
+	MaxDelay  time.Duration // limit on the delay of a requeue
+	MaxHold   time.Duration // ack timeout: how long a delivery may stay unsettled
+	Extend    bool          // the ack timeout can be extended
 	Reject    RejectMode
 	Counts    CountMode
-	Recounts  bool   // the count lies in the source's memory: what comes again without a requeue may be 1 again
-	Address   string // publishing this name on this endpoint returns here; "" = no address of its own
+	Recounts  bool   // the delivery count is not persisted, so it may restart at 1 after a reconnect
+	Address   string // the name that publishes to this subscription on its endpoint; empty if there is none
 	Unsettled Unsettled
-	Durable   bool // what is unsettled survives the source's own restart
+	Durable   bool // unacked messages survive a broker restart
 	Order     OrderMode
-	// Rewinds: a requeue takes the scope back to it, and so does the end of its hold where
-	// Unsettled is UnsettledOnTimeout: what was delivered from behind it is void and comes
-	// again in order.
+	// Rewinds means that a requeue rewinds the partition to the message. Later
+	// deliveries become void and are redelivered in order. With UnsettledOnTimeout, an
+	// ack timeout also rewinds.
 	Rewinds bool
 }
 
-// Confirm says what a confirmed receipt of a destination is worth.
+// Confirm says what a destination guarantees when it confirms a publish.
 type Confirm uint8
 
-// What a receipt promises.
+// The confirmation levels, weakest first.
 const (
-	ConfirmNothing    Confirm = iota // nothing
+	ConfirmNothing    Confirm = iota // no guarantee
 	ConfirmQueued                    // queued in the plugin or its client
 	ConfirmHandedOver                // handed to the operating system or a peer
 	ConfirmStored                    // stored by the transport
@@ -100,32 +102,32 @@ const (
 // Retention says who keeps a published message until it is read.
 type Retention uint8
 
-// Who keeps a message.
+// The retention modes.
 const (
-	RetainNothing   Retention = iota // nobody: read at once or gone
-	RetainProcess                    // this process alone reads it
+	RetainNothing   Retention = iota // the message is lost unless a consumer is listening
+	RetainProcess                    // the message waits in this service's memory, and only this service reads it
 	RetainTransport                  // the transport keeps it
 )
 
 // HeaderMode says how a destination carries headers.
 type HeaderMode uint8
 
-// How headers travel.
+// The header modes.
 const (
-	HeadersNone        HeaderMode = iota // not at all
-	HeadersNativeText                    // beside the payload, values of text
-	HeadersNativeBytes                   // beside the payload, values of any bytes
-	HeadersEnveloped                     // inside the payload, whose bytes they change
+	HeadersNone        HeaderMode = iota // headers are not supported
+	HeadersNativeText                    // native headers with text values
+	HeadersNativeBytes                   // native headers with binary values
+	HeadersEnveloped                     // headers and payload are wrapped in an envelope
 )
 
-// Publishing is what a destination can do with messages.
+// Publishing describes the capabilities of a destination.
 type Publishing struct {
 	Confirms   Confirm
 	Retains    Retention
-	MaxDelay   time.Duration // the transport itself delivers later, exclusive; 0 = it cannot
-	Dedups     bool          // a message sent again under the same id arrives once
+	MaxDelay   time.Duration // exclusive limit on delayed delivery; 0 = not supported
+	Dedups     bool          // the destination deduplicates messages by id
 	Headers    HeaderMode
-	Repeats    bool  // several headers may have one name
+	Repeats    bool  // header names may repeat
 	MaxBytes   int64 // largest payload plus headers; 0 = the protocol's own limit
-	MaxHeaders int   // most headers; 0 = no limit
+	MaxHeaders int   // maximum number of headers; 0 = no limit
 }

@@ -11,9 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-// Carries reports whether a destination whose headers travel as m can carry x.
-// It answers for what all transports of the mode have in common; a transport
-// may carry more.
+// Carries reports whether every transport with header mode m can send x. A
+// particular transport may accept more.
 func (m HeaderMode) Carries(x Header) bool {
 	switch m {
 	case HeadersEnveloped:
@@ -44,8 +43,8 @@ func plainText(s string) bool {
 	return strings.IndexFunc(s, unicode.IsControl) < 0
 }
 
-// fit returns h as to can carry it: headers that it cannot carry, for their
-// name, their value, their repetition or their number, are encoded together.
+// fit adapts h to the destination. Headers that it cannot send, because of their
+// name, value, repetition or number, move into EncodedHeader.
 func (h Headers) fit(to Publishing) Headers {
 	if to.Headers == HeadersNone {
 		return nil
@@ -75,7 +74,7 @@ func (h Headers) fit(to Publishing) Headers {
 	if len(encoded) == 0 {
 		return out
 	}
-	// What an earlier hop encoded stays: it is the same kind of thing.
+	// Keep the headers that an earlier service encoded.
 	if old, ok := out.Get(EncodedHeader); ok {
 		if before, err := DecodeHeaders(string(old)); err == nil {
 			encoded = append(before, encoded...)
@@ -85,9 +84,9 @@ func (h Headers) fit(to Publishing) Headers {
 	return append(out, Header{Name: EncodedHeader, Value: []byte(encoded.Encode())})
 }
 
-// leastNeeded returns the index of the header that is encoded first where there
-// are too many: the last of the message's own, then of the runtime's, the count
-// and what is encoded already at the very end.
+// leastNeeded returns the index of the next header to encode when there are too
+// many. Application headers go first, from the end, then longshore's, then the
+// retry count.
 func leastNeeded(h Headers) int {
 	at, rank := 0, -1
 	for i, x := range h {
@@ -110,9 +109,9 @@ func leastNeeded(h Headers) int {
 // lengthBytes is the size of a length before a name or a value.
 const lengthBytes = 4
 
-// Encode returns the headers as the text that EncodedHeader carries: padded
-// standard base64 of name and value in turn, each after its length as four
-// bytes, most significant first.
+// Encode returns the headers in the format of [EncodedHeader]: alternating names
+// and values, each prefixed with its length as a big-endian uint32, in padded
+// standard base64.
 func (h Headers) Encode() string {
 	block := make([]byte, 0, h.Size()+2*lengthBytes*len(h))
 	for _, x := range h {
@@ -124,18 +123,19 @@ func (h Headers) Encode() string {
 	return base64.StdEncoding.EncodeToString(block)
 }
 
-// A HeadersError says why a text is no encoded list of headers.
+// A HeadersError reports that a string is not a valid header encoding.
 type HeadersError struct {
-	At     int // byte of the decoded block
+	At     int // byte offset after base64 decoding
 	Reason string
 }
 
-// Error names the place and the reason.
+// Error returns the offset and the reason.
 func (e *HeadersError) Error() string {
 	return fmt.Sprintf("decode headers: byte %d: %s", e.At, e.Reason)
 }
 
-// DecodeHeaders reads what Encode writes. The error is a *HeadersError.
+// DecodeHeaders parses the output of [Headers.Encode]. Any error is a
+// [*HeadersError].
 func DecodeHeaders(text string) (Headers, error) {
 	block, err := base64.StdEncoding.Strict().DecodeString(text)
 	if err != nil {
@@ -159,11 +159,11 @@ func DecodeHeaders(text string) (Headers, error) {
 	for at < len(block) {
 		name, ok := next()
 		if !ok {
-			return nil, &HeadersError{At: at, Reason: "a name is cut off"}
+			return nil, &HeadersError{At: at, Reason: "a name is truncated"}
 		}
 		value, ok := next()
 		if !ok {
-			return nil, &HeadersError{At: at, Reason: "a value is cut off"}
+			return nil, &HeadersError{At: at, Reason: "a value is truncated"}
 		}
 		h = append(h, Header{Name: string(name), Value: value})
 	}

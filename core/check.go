@@ -8,52 +8,53 @@ import (
 	"time"
 )
 
-// Declared is what a registration and its host declare beside the policy.
+// Declared holds the handler and host options that [Check] and [Explain] need in
+// addition to the [Policy].
 type Declared struct {
-	Cap            bool          // MaxAttempts is given, even as 0
-	RetryTo        bool          // RetryTo or RetryToFunc is given
-	DeadLetter     bool          // DeadLetterTo is given
-	LongestBackoff time.Duration // longest delay of a declared Backoff
-	MaxElapsed     time.Duration // budget of time since the first failure; 0 = none
-	Floor          time.Duration // largest wait before a plain requeue; 0 = Floor(0)
-	Forward        Route         // where every message goes before its ack; state none = it is not forwarded
-	Reply          Route         // where replies go before the ack; state none = there are none
-	Publishes      []Route       // where publishes go that are held back until the handler has returned
-	Panic          Reaction      // what a panic counts as; zero = a retry
-	Undecodable    Reaction      // what an undecodable message counts as; zero = a drop
-	Errors         []ErrorClass  // errors of the handler that count as something else than a retry
+	Cap            bool          // MaxAttempts is set, even to 0
+	RetryTo        bool          // RetryTo or RetryToFunc is set
+	DeadLetter     bool          // DeadLetterTo is set
+	LongestBackoff time.Duration // maximum delay of the Backoff
+	MaxElapsed     time.Duration // time limit for retries, from the first failure; 0 = none
+	Floor          time.Duration // upper bound of the minimum retry delay; 0 = disabled
+	Forward        Route         // where messages are forwarded before the ack, if anywhere
+	Reply          Route         // where replies are sent before the ack, if anywhere
+	Publishes      []Route       // destinations of publishes that are deferred until the handler returns
+	Panic          Reaction      // how a panic is treated; zero = retry
+	Undecodable    Reaction      // how an undecodable message is treated; zero = drop
+	Errors         []ErrorClass  // handler errors that have their own reaction
 	Snooze         Snooze
 	Journal        bool
 	Workers        int // 0 = 1
 	ByKey          bool
-	Batch          int // most deliveries that are handled at once; 0 = 1
+	Batch          int // maximum batch size; 0 = 1
 }
 
-// Reaction is what a failure counts as that says no outcome of its own. The
-// zero value stands for the default.
+// Reaction is the outcome that a failure maps to. The zero value selects the
+// default.
 type Reaction struct {
-	Outcome Outcome // its cause is not read
-	Spent   bool    // it is a retry for which no attempt is left, see Case.Spent
+	Outcome Outcome // Cause is ignored
+	Spent   bool    // treat the failure as the last attempt; see Case.Spent
 }
 
-// ErrorClass is a class of errors and what they count as.
+// ErrorClass maps a class of handler errors to a reaction.
 type ErrorClass struct {
-	Match string // in words
+	Match string // description of the class
 	Reaction
 }
 
-// Snooze bounds how often and how long a handler may put one delivery off. The
-// zero value says nothing of it.
+// Snooze limits how often and how long a handler may postpone one delivery. With
+// the zero value, [Explain] omits snoozing.
 type Snooze struct {
 	Times int
 	Total time.Duration
 }
 
-// Finding is a refusal or a warning at start. The caller adds which
-// subscription it is about.
+// Finding is a configuration error or warning found at startup. The caller adds
+// the subscription that it concerns.
 type Finding struct {
-	Warning bool   `json:"warning"` // does not refuse
-	Option  string `json:"option"`  // the rule that is wrong, such as "RetryTo"
+	Warning bool   `json:"warning"` // the service can still start
+	Option  string `json:"option"`  // the option at fault, such as "RetryTo"
 	Message string `json:"message"`
 	Fix     string `json:"fix"`
 }
@@ -70,11 +71,12 @@ func (f Finding) String() string {
 	return s
 }
 
-// Check returns what is wrong with a registration on a source with the given
-// profiles: refusals first, then warnings, each once. A destination that
-// nothing can carry comes in as a route in state refused; a RetryToFunc as an
-// open one, or as none with Declared.RetryTo set. Whether a dead letter comes
-// back to its own subscription is not seen here.
+// Check validates a policy against a source's capability sets. It returns errors
+// first, then warnings, without duplicates.
+//
+// Pass a destination that cannot be published to as [RouteRefused]. Pass a
+// RetryToFunc as [RouteOpen], or as [RouteNone] with Declared.RetryTo set. Check
+// does not detect dead letters that loop back to their own subscription.
 func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []Finding {
 	k := checker{p: p, retry: retry, dead: dead, d: d}
 	k.rules()
@@ -82,7 +84,7 @@ func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []F
 	for i := range profiles {
 		s := &profiles[i]
 		if err := s.Valid(); err != nil {
-			k.refuse("", "the source's capabilities contradict themselves: "+err.Error(), "report it to the transport's author")
+			k.refuse("", "the transport reports inconsistent capabilities: "+err.Error(), "report it to the transport's author")
 			continue
 		}
 		k.copies(s)
@@ -125,29 +127,29 @@ func (k *checker) warn(option, message, fix string) {
 	k.add(Finding{Warning: true, Option: option, Message: message, Fix: fix})
 }
 
-// rules checks the numbers of the rules themselves.
+// rules checks the ranges of numeric options.
 func (k *checker) rules() {
 	if k.d.Cap && k.p.MaxAttempts == 0 {
-		k.refuse("MaxAttempts", "it is 0, and deliveries are counted from 1", "use 1 or more, or leave it out for no cap")
+		k.refuse("MaxAttempts", "0 allows no attempts", "use 1 or more, or omit it for no attempt limit")
 	}
 	if k.d.LongestBackoff < 0 {
-		k.refuse("Backoff", fmt.Sprintf("its longest delay is %s", k.d.LongestBackoff), "use delays of 0 or more")
+		k.refuse("Backoff", fmt.Sprintf("the maximum delay %s is negative", k.d.LongestBackoff), "use delays of 0 or more")
 	}
 	if k.d.MaxElapsed < 0 {
-		k.refuse("MaxElapsed", fmt.Sprintf("it is %s", k.d.MaxElapsed), "use a time above 0, or leave it out for no limit")
+		k.refuse("MaxElapsed", fmt.Sprintf("%s is negative", k.d.MaxElapsed), "use a positive duration, or omit it for no time limit")
 	}
 	if k.d.Floor < 0 {
-		k.refuse("Floor", fmt.Sprintf("it is %s", k.d.Floor), "use 0 to turn it off, or a wait above it")
+		k.refuse("Floor", fmt.Sprintf("%s is negative", k.d.Floor), "use a positive duration, or 0 to disable it")
 	}
 	if k.d.Workers < 0 {
-		k.refuse("Workers", fmt.Sprintf("it is %d", k.d.Workers), "use 1 or more")
+		k.refuse("Workers", fmt.Sprintf("%d is negative", k.d.Workers), "use 1 or more")
 	}
 }
 
 // destinations checks what the destinations can carry.
 func (k *checker) destinations() {
 	if k.retry.State == RouteRefused {
-		k.refuse("RetryTo", fmt.Sprintf("nothing can carry %s", k.retry.To), "name a destination that can be published to, on any endpoint")
+		k.refuse("RetryTo", fmt.Sprintf("cannot publish to %s", k.retry.To), "choose another destination, on any endpoint")
 	}
 	if !k.p.DeadLetter && !k.d.DeadLetter {
 		return
@@ -155,13 +157,13 @@ func (k *checker) destinations() {
 	switch k.dead.State {
 	case RouteOpen:
 		if k.dead.Caps.Headers == HeadersNone {
-			k.warn("DeadLetterTo", fmt.Sprintf("%s carries no headers, so dead letters lose theirs, the cause and the attempts included", k.dead.To),
-				"name a destination that carries headers")
+			k.warn("DeadLetterTo", fmt.Sprintf("%s does not support headers, so dead letters lose theirs, including the error and attempt count", k.dead.To),
+				"choose a destination that supports headers")
 		}
 	case RouteRefused:
-		k.refuse("DeadLetterTo", fmt.Sprintf("nothing can carry %s", k.dead.To), "name a destination that can be published to, on any endpoint")
+		k.refuse("DeadLetterTo", fmt.Sprintf("cannot publish to %s", k.dead.To), "choose another destination, on any endpoint")
 	default:
-		k.refuse("DeadLetterTo", "it names no destination", "name one, on any endpoint")
+		k.refuse("DeadLetterTo", "the destination is empty", "set a destination, on any endpoint")
 	}
 }
 
@@ -171,23 +173,23 @@ func (k *checker) copies(s *Capabilities) {
 	switch {
 	case s.Counts == CountNative:
 		if k.d.RetryTo || k.p.RetryTo {
-			k.refuse("RetryTo", "the source counts deliveries, so no copy is made below the cap: its count would start again",
-				"leave RetryTo out; MaxAttempts and DeadLetterTo work on the source's own count")
+			k.refuse("RetryTo", "this transport counts redeliveries, and republishing a message would reset its count",
+				"remove RetryTo; MaxAttempts and DeadLetterTo use the transport's count")
 		}
 	case !possible && (s.Requeue != RequeueDelayed || k.p.capped()):
-		k.refuse("RetryTo", "there is no destination for copies: what is to be handled again is published as a copy, and nothing can be published to this source itself",
-			"name one that is read, with RetryTo or RetryToFunc")
+		k.refuse("RetryTo", "there is no destination for copies: retries are republished as copies, and this subscription has no address to publish to",
+			"set RetryTo or RetryToFunc to a destination that has a consumer")
 	case k.retry.State == RouteOpen && k.retry.Caps.Headers == HeadersNone && !k.retry.To.IsZero():
-		k.refuse("RetryTo", fmt.Sprintf("%s carries no headers, and a copy's count travels in one", k.retry.To),
-			"name a destination that carries headers")
+		k.refuse("RetryTo", fmt.Sprintf("%s does not support headers, which retries need for the attempt count", k.retry.To),
+			"choose a destination that supports headers")
 	}
 }
 
-// backoff checks that the longest delay of a Backoff can be carried.
+// backoff checks that the maximum delay of a Backoff is achievable.
 func (k *checker) backoff(s *Capabilities) {
 	longest := k.d.LongestBackoff
 	if longest <= 0 || !k.p.capped() && k.p.DeadLetter {
-		return // without a cap every retry is a dead letter at once
+		return // without an attempt limit, the first failure is dead-lettered
 	}
 	counts := s.Counts == CountNative
 	copies := !counts && (k.retry.State != RouteNone || k.d.RetryTo)
@@ -197,29 +199,29 @@ func (k *checker) backoff(s *Capabilities) {
 		return
 	}
 	if !counts && s.Requeue == RequeueNone {
-		return // a destination for copies is all that can help, which copies has said
+		return // copies has already reported the missing retry destination
 	}
-	limit := "it takes nothing back"
+	limit := "it cannot requeue messages"
 	switch {
 	case s.Requeue == RequeueDelayed && s.MaxDelay > 0:
-		limit = fmt.Sprintf("the longest delay it takes is below MaxDelay %s", shortDuration(s.MaxDelay))
+		limit = fmt.Sprintf("requeue delays must be below MaxDelay %s", shortDuration(s.MaxDelay))
 	case s.Requeue != RequeueNone:
-		limit = fmt.Sprintf("a delivery can be held for less than MaxHold %s", shortDuration(s.MaxHold))
+		limit = fmt.Sprintf("messages must be settled within MaxHold %s", shortDuration(s.MaxHold))
 	}
-	k.refuse("Backoff", fmt.Sprintf("its longest delay %s is out of the source's reach: %s", shortDuration(longest), limit),
-		"shorten Backoff's longest delay, or raise the source's limit")
+	k.refuse("Backoff", fmt.Sprintf("the maximum delay %s is too long for this transport: %s", shortDuration(longest), limit),
+		"lower the maximum delay of Backoff, or raise the transport's limit")
 }
 
-// elapsed warns of a budget of time that is spent on attempts one right after the
-// other. Where the source takes deliveries back, the floor keeps them apart.
+// elapsed warns of a time limit that would be spent in a tight retry loop. Native
+// requeues are exempt, because the minimum retry delay spaces them out.
 func (k *checker) elapsed(s *Capabilities) {
 	if k.p.Elapsed && k.p.MaxAttempts == 0 && !k.p.Backoff && s.Counts == CountNone {
-		k.warn("MaxElapsed", fmt.Sprintf("a message that always fails is handled again at once for %s, as fast as its copies come back",
-			shortDuration(k.d.MaxElapsed)), "declare Backoff, or MaxAttempts as well")
+		k.warn("MaxElapsed", fmt.Sprintf("a message that always fails is retried without any delay for %s",
+			shortDuration(k.d.MaxElapsed)), "also set Backoff or MaxAttempts")
 	}
 }
 
-// retries warns of retries that cannot be carried out.
+// retries warns when failed messages cannot be retried.
 func (k *checker) retries(s *Capabilities) {
 	timeout := s.Unsettled == UnsettledOnTimeout && s.Ack == AckSingle
 	if s.Requeue != RequeueNone || timeout {
@@ -227,10 +229,10 @@ func (k *checker) retries(s *Capabilities) {
 	}
 	switch {
 	case k.p.Empty():
-		k.warn("MaxAttempts", "a retry, and with it a handler's error, cannot be carried out: the source takes nothing back",
-			"declare MaxAttempts, DeadLetterTo or Backoff")
+		k.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages",
+			"set MaxAttempts, DeadLetterTo or Backoff")
 	case s.Counts == CountNative && k.p.MaxAttempts != 1 && (k.p.capped() || !k.p.DeadLetter):
-		k.warn("MaxAttempts", "a retry below the cap cannot be carried out: the source counts, so no copy is made, and takes nothing back",
-			"set MaxAttempts to 1 with a DeadLetterTo, or leave the cap out and keep DeadLetterTo")
+		k.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
+			"set DeadLetterTo, and remove MaxAttempts or set it to 1")
 	}
 }

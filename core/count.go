@@ -9,19 +9,17 @@ import (
 
 // The headers that the runtime reads and writes on copies.
 const (
-	// CountHeader holds how many copies of a message were published so far, in
-	// decimal. Its name is the wire format of the system that longshore works
-	// together with.
+	// CountHeader holds the number of times a message has been republished, in
+	// decimal. The name is shared with RustStream for interoperability.
 	CountHeader = "x-ruststream-retry-count"
-	// JournalHeader holds the id of a copy's row in the journal. It is on copies
-	// that only this process reads, and is taken off before a handler sees them.
+	// JournalHeader holds the id of a copy's journal row. It is set on copies that
+	// only this process reads, and removed before the handler runs.
 	JournalHeader = "x-longshore-journal"
 )
 
-// Count returns what the count header says: the copies published so far. It is
-// read leniently: absent and unreadable ones are 0, one leading plus sign and
-// leading zeros are allowed, blanks are not. bad says that there is a header and
-// it is no number.
+// Count returns the value of [CountHeader], or 0 if it is missing or malformed. A
+// leading plus sign and leading zeros are accepted; spaces are not. bad reports a
+// malformed header.
 func (h Headers) Count() (copies uint64, bad bool) {
 	v, ok := h.Get(CountHeader)
 	if !ok {
@@ -52,10 +50,9 @@ func parseCount(v []byte) (uint64, bool) {
 	return n, true
 }
 
-// ForCopy appends to into the headers of a copy of a message with the headers
-// h: as received, but for the count, which becomes count, and the journal's
-// header, which is left out. The count stands where the first of its name
-// stood, any case, else last. Values are shared with h.
+// ForCopy appends the headers of a retry copy to into. It sets [CountHeader] to
+// count, in place if h has that header and last otherwise, and omits
+// [JournalHeader]. Values share memory with h.
 func (h Headers) ForCopy(into Headers, count uint64) Headers {
 	value := strconv.AppendUint(nil, count, 10)
 	done := false
@@ -75,9 +72,8 @@ func (h Headers) ForCopy(into Headers, count uint64) Headers {
 	return into
 }
 
-// ForForward appends to into the headers of a message that is passed on as a
-// new one: as received, but without the count and everything of longshore's
-// own.
+// ForForward appends the headers of a forwarded message to into. It omits
+// [CountHeader] and all x-longshore- headers.
 func (h Headers) ForForward(into Headers) Headers {
 	for _, x := range h {
 		if !sameName(x.Name, CountHeader) && !ownName(x.Name) {

@@ -2,8 +2,8 @@
 
 package core
 
-// Cursor walks a plan. It is a value: a copy walks on by itself. Executor,
-// printer and Fate use the same one.
+// Cursor iterates over the steps of a plan. Copying a Cursor gives an independent
+// iterator.
 type Cursor struct {
 	plan    *Plan
 	at      uint8 // index of the step handed out last
@@ -20,23 +20,23 @@ type Cursor struct {
 // the cursor is in use.
 func (p *Plan) Start() Cursor { return Cursor{plan: p} }
 
-// On returns the cursor at the same place of p, a plan that is equal to its own.
-// With nil it holds no plan, and is only good for being put on one again.
+// On returns a cursor at the same position in p, which must equal the cursor's
+// plan. On(nil) detaches the cursor until the next call to On.
 func (c Cursor) On(p *Plan) Cursor {
 	c.plan = p
 	return c
 }
 
-// Next takes what became of the step handed out last and returns the next one,
-// or false where the plan ends. The result given to the first call is ignored.
+// Next takes the result of the previous step and returns the next step, or false
+// at the end of the plan. The first call ignores r.
 //
-// An unknown receipt whose step says Again gives the same step once more; how
-// often is the caller's to bound, who then reports ResultTransient. A delivery
-// found to come back by itself (ResultStaleReturns, which may answer a hold, a
-// store or a publish as well as a verdict) is not copied: what is left is the
-// removal of its row, and LogDouble where its copy is out or may be. One that
-// is gone counts as settled; only a requeue, which brings nothing back then,
-// counts as failed.
+// [ResultUnknown] repeats a step that has Again set. The caller limits the repeats
+// and then reports [ResultTransient].
+//
+// After [ResultStaleReturns] the source will redeliver the message, so no copy is
+// made. The remaining steps delete its journal row, or log [LogDouble] if a copy
+// may already be published. [ResultStaleGone] counts as success for an ack or
+// reject, and as failure for a requeue.
 func (c *Cursor) Next(r Result) (Step, bool) {
 	if c.over || c.plan == nil {
 		return Step{}, false
@@ -99,8 +99,8 @@ func (c *Cursor) passed(s *Step, r Result) bool {
 	}
 }
 
-// returns ends the walk of a delivery that comes back by itself: the row of a
-// copy that is not out is forgotten, a copy that is out makes a double.
+// returns finishes the plan of a message that the source will redeliver. It
+// deletes the row of an unpublished copy, or logs the duplicate.
 func (c *Cursor) returns(s *Step) (Step, bool) {
 	c.stale = true
 	from := c.at

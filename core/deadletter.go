@@ -10,21 +10,22 @@ import (
 	"unicode/utf8"
 )
 
-// The headers that a dead letter carries beside the count, one line of
-// printable text each.
+// The headers added to a dead letter, besides [CountHeader]. Each value is one
+// line of printable text.
 const (
-	EndpointHeader     = "x-longshore-endpoint"      // where the delivery was read
-	SubscriptionHeader = "x-longshore-subscription"  // where the delivery was read
+	EndpointHeader     = "x-longshore-endpoint"      // the source endpoint
+	SubscriptionHeader = "x-longshore-subscription"  // the source subscription
 	AttemptsHeader     = "x-longshore-attempts"      // attempts made, decimal
 	TimeHeader         = "x-longshore-time"          // when it was dead-lettered, RFC 3339 in UTC
-	ErrorHeader        = "x-longshore-error"         // the type of the cause
-	ReasonHeader       = "x-longshore-reason"        // the text of the cause
+	ErrorHeader        = "x-longshore-error"         // the error's type
+	ReasonHeader       = "x-longshore-reason"        // the error's message
 	StackHeader        = "x-longshore-stack"         // the stack of a panic
-	FirstFailureHeader = "x-longshore-first-failure" // RFC 3339 in UTC, where it is known: with MaxElapsed, then on copies as well
+	FirstFailureHeader = "x-longshore-first-failure" // RFC 3339 in UTC; set with MaxElapsed, also on retry copies
 	EncodedHeader      = "x-longshore-headers"       // the headers that the destination cannot carry
 )
 
-// Where texts of a cause are cut, in bytes. A cut text ends with an ellipsis.
+// Size limits of dead-letter headers, in bytes. Longer values are truncated and
+// end with an ellipsis.
 const (
 	MaxNameBytes   = 256  // endpoint, subscription, type of the error
 	MaxReasonBytes = 1024 // text of the error
@@ -38,16 +39,16 @@ var causeNames = [...]string{
 	ErrorHeader, ReasonHeader, StackHeader, FirstFailureHeader,
 }
 
-// DeadLetter is what is said of a delivery that becomes a dead letter. Zero
-// fields are left out.
+// DeadLetter describes why a message was dead-lettered. Zero fields produce no
+// header.
 type DeadLetter struct {
 	Endpoint     string
 	Subscription string
 	Attempts     uint64
 	Time         time.Time
-	Error        string // type of the cause
-	Reason       string // text of the cause
-	Stack        string // of a panic
+	Error        string // the error's type
+	Reason       string // the error's message
+	Stack        string // stack trace of a panic
 	FirstFailure time.Time
 }
 
@@ -76,17 +77,17 @@ func (d *DeadLetter) headers(into Headers) Headers {
 	return into
 }
 
-// maxMessage is the most payload and headers that travel at all: the limit of a
-// destination that names none.
+// maxMessage is the protocol's limit on payload plus headers.
 const maxMessage = 64 << 20
 
-// ForDeadLetter returns the headers of the dead letter of a message with the
-// headers h and payload bytes of payload: those of a copy, then what cause says
-// (nil: nothing), which replaces what the message had under these names. What
-// the destination to cannot carry travels in one header together, so that a
-// dead letter is never refused for a header; a destination without headers gets
-// none. Where the whole is too large for to, the stack goes, then the reason,
-// then the rest of the cause.
+// ForDeadLetter returns the headers for dead-lettering a message with headers h
+// and a payload of the given size. They are the headers of a copy, plus those of
+// cause if it is not nil. Cause headers replace any earlier ones.
+//
+// Headers that the destination cannot send move into [EncodedHeader], so a header
+// never makes a dead letter fail. A destination without header support gets none.
+// If the message is too large, the stack is dropped first, then the reason, then
+// the other cause headers.
 func (h Headers) ForDeadLetter(count uint64, cause *DeadLetter, to Publishing, payload int) Headers {
 	list := h.ForCopy(make(Headers, 0, len(h)+2+len(causeNames)), count)
 	if cause != nil {

@@ -20,7 +20,7 @@ var (
 	textTo  = core.Publishing{Headers: core.HeadersNativeText, Repeats: true}
 )
 
-// D7, D27, S-GEN-93.
+// S-GEN-93.
 func TestForDeadLetter(t *testing.T) {
 	at := time.Date(2026, 11, 30, 8, 22, 1, 5e8, time.FixedZone("x", 3600))
 	h := headers("a", "1", "X-Longshore-Reason", "an older one", "x-longshore-stack", "an older one", "x-longshore-journal", "r")
@@ -102,7 +102,7 @@ func TestForDeadLetterFitsItsDestination(t *testing.T) {
 	}
 }
 
-// D26, S-FIL-26, S-ZMQ-35, S-PUL-32, S-PUL-39.
+// S-FIL-26, S-ZMQ-35, S-PUL-32, S-PUL-39.
 func TestForDeadLetterEncodes(t *testing.T) {
 	once := textTo
 	once.Repeats = false

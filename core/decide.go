@@ -4,9 +4,9 @@ package core
 
 import "time"
 
-// Number returns the attempt's number: the source's own count where it counts,
-// 0 (unknown) where it does not and no copy can ever be made, else one more
-// than the copies made so far. It saturates.
+// Number returns the attempt number, starting at 1. It is the source's delivery
+// count if the source has one, and otherwise a.Copies plus one, without overflow.
+// It is 0, meaning unknown, if the source does not count and copies is false.
 func (a Attempt) Number(source Capabilities, copies bool) uint64 {
 	switch {
 	case source.Counts == CountNative:
@@ -26,16 +26,15 @@ func increment(n uint64) uint64 {
 	return n + 1
 }
 
-// Admit reports whether the handler may run. It is asked before decoding, with
-// the outcome still unset. False means that the source's own count is beyond
-// the cap: Decide's plan is carried out without a run, whatever the case's
-// outcome says.
+// Admit reports whether the handler may run. Call it before decoding; it ignores
+// c.Outcome. It returns false if the source's delivery count exceeds the attempt
+// limit. In that case, skip the handler and execute the plan from [Decide].
 func Admit(p *Policy, c *Case) bool {
 	return p.MaxAttempts == 0 || c.Source.Counts != CountNative || c.Attempt.Native <= p.MaxAttempts
 }
 
-// Decide fills into with the plan for c under p. It depends on nothing else
-// and never allocates.
+// Decide writes the plan for c under p to into. It is a pure function and does not
+// allocate.
 func Decide(p *Policy, c *Case, into *Plan) {
 	*into = Plan{}
 	if c.Void == VoidReturns {
@@ -84,8 +83,8 @@ func (d *draft) outcome() {
 	}
 }
 
-// retry applies the policy: the cap comes first, a dead letter without one takes
-// every retry, the rest goes back.
+// retry applies the policy. The attempt limit is checked first. With a dead-letter
+// destination and no limit, every failure is dead-lettered.
 func (d *draft) retry() {
 	p, c := d.policy, d.c
 	copies := c.Retry.State != RouteNone
@@ -107,7 +106,7 @@ func (d *draft) retry() {
 	}
 }
 
-// spent writes what follows where the cap is reached.
+// spent writes the steps for a message that has reached the attempt limit.
 func (d *draft) spent() {
 	d.plan.Notes |= NoteCap
 	d.quiet = true
@@ -129,14 +128,13 @@ func (d *draft) deadLetter() {
 	d.publish(TargetDead, 0, d.c.Held)
 }
 
-// refuse drops a delivery whose destination nothing can carry.
+// refuse drops a message whose destination cannot be published to.
 func (d *draft) refuse() {
 	d.log(LevelWarn, LogRefused)
 	d.settle(d.dropped())
 }
 
-// again hands the delivery back, after floor where that is not 0, or says that
-// the source cannot.
+// again requeues the message after floor, or logs that the source cannot.
 func (d *draft) again(floor time.Duration) {
 	s := &d.c.Source
 	switch {
@@ -168,7 +166,7 @@ func (d *draft) later(wait time.Duration) {
 	case native && s.Requeue != RequeueNone:
 		d.requeueLater(wait)
 	case counts || !copies:
-		// No copy is allowed or possible, and the source takes nothing back.
+		// Neither a copy nor a requeue is possible.
 		if wait > 0 && !d.gone {
 			d.late()
 		}

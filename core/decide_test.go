@@ -118,7 +118,7 @@ func TestAttemptNumber(t *testing.T) {
 	}
 }
 
-// D17: at once, then 50 ms doubling to a second.
+// The minimum retry delay is zero, then 50 ms doubling to a second.
 func TestFloor(t *testing.T) {
 	const ms = time.Millisecond
 	for k, want := range []time.Duration{0, 0, 50 * ms, 100 * ms, 200 * ms, 400 * ms, 800 * ms, time.Second, time.Second} {

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package core holds longshore's vocabulary and its settlement engine: pure
-// values, standard library only, no I/O and no goroutines.
+// Package core defines longshore's shared types and decides how messages are
+// settled. It uses only the standard library, does no I/O and starts no
+// goroutines.
 //
-// A handler says an [Outcome]. [Decide] turns the outcome, the declared
-// [Policy] and the [Capabilities] of the source into a [Plan]: the ordered
-// steps that settle the delivery. The same plan is printed by [Explain],
-// executed by the host, and cut apart by [Fate] to say what a crash after each
-// step loses.
+// A handler produces an [Outcome]. [Decide] combines it with the retry [Policy]
+// and the source's [Capabilities] into a [Plan]: the steps that settle the
+// message. If the source cannot requeue and count a message, the plan republishes
+// it instead. The republished message is called a copy.
+//
+// The host executes the plan, [Explain] describes it, and [Fate] computes what a
+// crash after each step can lose or duplicate.
 package core

@@ -18,9 +18,9 @@ const (
 	shareOfLimit = 10
 )
 
-// Floor returns the least wait before a plain requeue without a cap: 0 for the
-// first return, then 50ms, doubling to 1s. returns counts the returns, the
-// one to come included.
+// Floor returns the minimum delay before a requeue when there is no attempt limit:
+// 0 for the first redelivery, then 50ms, doubling up to 1s. returns is the number
+// of redeliveries, including the upcoming one.
 func Floor(returns uint32) time.Duration {
 	if returns < 2 {
 		return 0

@@ -8,10 +8,9 @@ import "time"
 // nanoseconds and a zone has 35 bytes.
 const maxStamp = 64
 
-// FirstFailure returns when the message failed first, as FirstFailureHeader says;
-// ok is false where it does not, or says it of a life that the message has
-// behind it: a dead letter's attempts, and their time, begin anew where it is
-// read.
+// FirstFailure returns the time in [FirstFailureHeader]. ok is false if the header
+// is missing or malformed, or if the message was dead-lettered since then: the
+// retry time limit starts over for a consumer of dead letters.
 func (h Headers) FirstFailure() (at time.Time, ok bool) {
 	at, ok = h.stamp(FirstFailureHeader)
 	if !ok {
@@ -33,10 +32,10 @@ func (h Headers) stamp(name string) (time.Time, bool) {
 	return at.UTC(), err == nil && !at.IsZero() // which is how no time is written
 }
 
-// WithFirstFailure returns the headers with FirstFailureHeader at the end, which
-// replaces what they said of it. It is written to the nanosecond, so that a short
-// budget is not lengthened from copy to copy. A TimeHeader that says a later time,
-// by a clock that was ahead, goes: the message would begin anew for ever.
+// WithFirstFailure returns the headers with [FirstFailureHeader] set to at and
+// placed last. It keeps nanoseconds so that rounding cannot change a short time
+// limit. It removes a [TimeHeader] that is not before at, which clock skew can
+// cause, because the time limit would otherwise restart on every attempt.
 func (h Headers) WithFirstFailure(at time.Time) Headers {
 	out := make(Headers, 0, len(h)+1)
 	died, dead := h.stamp(TimeHeader)

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Explain returns what each outcome leads to under p on a source with the given
-// profiles. The rows are made by Decide and Fate: what is printed is what is
-// carried out. Copies of a destination that is computed for each delivery are
-// shown with the route that the caller gives.
+// Explain describes how each handler outcome is settled under p, for each of a
+// source's capability sets. It calls [Decide] and [Fate], so it describes the
+// plans that the host executes. A retry destination that is computed per message
+// is represented by retry.
 func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) Table {
 	t := Table{
 		Policy:   policyText(&p, &retry, &dead, &d),
@@ -31,11 +31,15 @@ func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) T
 	}
 	for i := range profiles {
 		x := explainer{p: &p, s: &profiles[i], retry: &retry, dead: &dead, d: &d}
+		guarantees := x.guarantees()
 		t.Profiles = append(t.Profiles, Profile{
-			Source:   profiles[i].String(),
-			Delivery: profiles[i].delivery(),
-			Counts:   x.counts(),
-			Rows:     x.rows(),
+			Source:     profiles[i].String(),
+			Delivery:   profiles[i].delivery(),
+			Counts:     x.counts(),
+			Rows:       x.rows(),
+			Name:       profileName(profiles, i),
+			Overview:   x.overview(guarantees),
+			Guarantees: guarantees,
 		})
 		if x.copies && retry.State == RouteOpen {
 			t.Copies = routeText(&retry, "the name computed for the delivery")
@@ -161,8 +165,9 @@ func (x *explainer) classes() []class {
 	return out
 }
 
-// row makes the row of one outcome at one class of attempts.
-func (x *explainer) row(said saying, at class) Row {
+// decide returns the case and plan for one outcome at one class of attempts, and
+// the names to print them with.
+func (x *explainer) decide(said saying, at class) (Case, Plan, Names) {
 	if said.outcome.Kind != OutcomeRetry || x.p.DeadLetter && !x.p.capped() {
 		at.floor = 0 // it is for plain requeues
 	}
@@ -187,7 +192,13 @@ func (x *explainer) row(said saying, at class) Row {
 			}
 		},
 	}
-	path := plan.Path(func(Step) Result { return ResultDone }, nil)
+	return c, plan, names
+}
+
+// row makes the row of one outcome at one class of attempts.
+func (x *explainer) row(said saying, at class) Row {
+	c, plan, names := x.decide(said, at)
+	path := plan.successPath()
 	r := Row{
 		Outcome: said.name,
 		Attempt: at.name,
@@ -210,7 +221,7 @@ func (x *explainer) row(said saying, at class) Row {
 	return r
 }
 
-// steps are the deaths after each step that is more than a line.
+// steps returns the effect of a crash after each step that changes state.
 func steps(path Path, c *Case, names Names) []RowStep {
 	at := func(text string, done int) RowStep {
 		s := RowStep{

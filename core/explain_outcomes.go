@@ -9,14 +9,19 @@ import (
 	"time"
 )
 
-// sayings are the outcomes of the table. Under a Backoff a plain retry is one
-// later, by up to its longest delay.
-func (x *explainer) sayings() []saying {
+// plainRetry is a retry without its own delay. A Backoff is shown at its maximum.
+func (x *explainer) plainRetry() saying {
 	retry := saying{outcome: Outcome{Kind: OutcomeRetry}}
 	if x.p.Backoff {
 		retry.outcome = Outcome{Kind: OutcomeRetryAfter, After: x.d.LongestBackoff}
 		retry.delay = "up to " + shortDuration(x.d.LongestBackoff)
 	}
+	return retry
+}
+
+// sayings are the outcomes of the table.
+func (x *explainer) sayings() []saying {
+	retry := x.plainRetry()
 	named := func(name string, o saying, cause Cause) saying {
 		o.name, o.outcome.Cause = name, cause
 		return o

@@ -112,6 +112,7 @@ func TestExplainGolden(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			golden(t, e.name+".summary.txt", table.Summary())
 			golden(t, e.name+".txt", table.String())
 			golden(t, e.name+".brief.txt", table.Brief())
 			golden(t, e.name+".md", table.Markdown())

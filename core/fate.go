@@ -7,35 +7,35 @@ import (
 	"strings"
 )
 
-// Done is a step that was carried out and what became of it.
+// Done is an executed step and its result.
 type Done struct {
 	Step   Step
 	Result Result
 }
 
-// Party is who dies. Whoever dies comes back, but for a host's memory and a
-// plugin that is never started again.
+// Party identifies a process that can crash. It is assumed to restart, except for
+// a plugin whose Route.Restarts is false.
 type Party uint8
 
 // The parties.
 const (
-	PartyNobody       Party = iota // nobody dies
-	PartyHost                      // the host's process, and with it every plugin
+	PartyNobody       Party = iota // no crash
+	PartyHost                      // the host process and all its plugins
 	PartySourcePlugin              // the plugin that the delivery came from
-	PartySourceBroker              // what is behind it
+	PartySourceBroker              // the broker, peer or file system behind the source plugin
 	PartyTargetPlugin              // the plugin that the copy goes to
-	PartyTargetBroker              // what is behind it
+	PartyTargetBroker              // the broker, peer or file system behind the target plugin
 )
 
-// Ending is a set of what can become of a message.
+// Ending is a set of possible final states of a message.
 type Ending uint8
 
 // The endings.
 const (
-	EndingDone    Ending = 1 << iota // the outcome is carried out
-	EndingKept                       // it is still somewhere and will be dealt with
-	EndingLost                       // it is gone although the outcome wanted more
-	EndingDoubled                    // it is there once too often
+	EndingDone    Ending = 1 << iota // the outcome took effect
+	EndingKept                       // the message still exists and will be processed
+	EndingLost                       // the message is lost
+	EndingDoubled                    // the message is duplicated
 )
 
 // endingWords are the words of the endings, by bit.
@@ -52,10 +52,10 @@ func (e Ending) String() string {
 	return strings.Join(words, " or ")
 }
 
-// MarshalText returns what String returns.
+// MarshalText implements [encoding.TextMarshaler].
 func (e Ending) MarshalText() ([]byte, error) { return []byte(e.String()), nil }
 
-// UnmarshalText reads what String returns.
+// UnmarshalText parses the output of String.
 func (e *Ending) UnmarshalText(text []byte) error {
 	*e = 0
 	if len(text) == 0 {
@@ -71,14 +71,13 @@ func (e *Ending) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Fate returns what becomes of the message when dies dies after the first done
-// steps of path, which is a walk of a plan for c. A death while a step is under
-// way ends like the one before that step or like the one after it.
+// Fate returns what can happen to a message if the party dies crashes after the
+// first done steps of path. The path must come from the plan for c. A crash during
+// a step has the result of a crash just before or just after it.
 //
-// A verdict counts as carried out when the plugin has accepted it, a publish is
-// worth what its destination promises. Before the first step the end is what
-// Unsettled says, since the handler may still be running: what a host can still
-// do for a delivery that is gone is not counted on.
+// A verdict takes effect when the plugin accepts it. A publish is as safe as its
+// destination's [Confirm] level. Before the first step the handler may still be
+// running, so the source's [Unsettled] mode decides.
 func Fate(path []Done, done int, dies Party, c *Case) Ending {
 	r := reckon(path, done, c)
 	d := deathsOf(dies, r.to)
@@ -279,7 +278,7 @@ func (r *reckoning) goesOn(k presence, d deaths) Ending {
 	case !r.failed && (!d.targetPlugin || r.to.Restarts):
 		return EndingKept
 	case s.Ack == AckNone, s.Ack == AckCumulative && s.Unsettled != UnsettledOnTimeout:
-		return EndingLost // no rung of the ladder is left
+		return EndingLost // no fallback is left
 	default:
 		return EndingKept
 	}

@@ -7,41 +7,41 @@ import "time"
 // FaultCode classifies a Fault.
 type FaultCode uint8
 
-// The fault codes. They travel between plugin and host.
+// The fault codes, which are part of the plugin protocol.
 const (
 	FaultUnspecified FaultCode = iota // treated as internal, not transient
 	FaultInvalid                      // the request or a setting is wrong; see Diagnostics
-	FaultUnsupported                  // not among the capabilities
+	FaultUnsupported                  // the transport does not support the operation
 	FaultNotFound                     // the named thing does not exist
-	FaultDenied                       // credentials or permissions
-	FaultConflict                     // somebody else holds it
+	FaultDenied                       // authentication or authorization failed
+	FaultConflict                     // another client holds the resource
 	FaultTooLarge                     // over a size limit, named in the message
-	FaultUnavailable                  // not reachable now
-	FaultTimeout                      // no answer in time
-	FaultCanceled                     // cut by a stop or a cancelled context
-	FaultExhausted                    // a bound is reached
+	FaultUnavailable                  // temporarily unreachable
+	FaultTimeout                      // the operation timed out
+	FaultCanceled                     // interrupted by shutdown or a canceled context
+	FaultExhausted                    // a queue or quota is full
 	FaultClosed                       // already closed
-	FaultInternal                     // a defect
+	FaultInternal                     // a bug
 )
 
-// Diagnostic points at one field of settings or options.
+// Diagnostic describes a problem with one setting or option.
 type Diagnostic struct {
-	Path    string // field path such as "tls.ca_file" or "topics[2]"; "" = the whole
+	Path    string // field path such as "tls.ca_file" or "topics[2]"; empty for the whole object
 	Message string // what is wrong
 	Fix     string // what to do
 }
 
-// Fault is an error with a class, which crosses the process boundary whole.
-// Nothing ever decides by its text.
+// Fault is an error that keeps its structure between plugin and host. Test its
+// Code, not its Message.
 type Fault struct {
 	Code        FaultCode
 	Message     string
-	Transient   bool          // trying again can help
-	RetryAfter  time.Duration // when; 0 = unknown
+	Transient   bool          // a retry may succeed
+	RetryAfter  time.Duration // suggested retry delay; 0 = unknown
 	Diagnostics []Diagnostic
 }
 
-// Error returns the message, with the first diagnostic where there is one.
+// Error returns the message, followed by the first diagnostic if there is one.
 func (f *Fault) Error() string {
 	if f == nil {
 		return "no fault"

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// Header is one header as its transport carried it: the name with its case,
-// the value as bytes.
+// Header is a message header. The name keeps its original case.
 type Header struct {
 	Name  string
 	Value []byte
@@ -17,12 +16,11 @@ type Header struct {
 // String returns the header as name="value", the value quoted as Go does.
 func (h Header) String() string { return h.Name + "=" + strconv.Quote(string(h.Value)) }
 
-// Headers is a list of headers in the order received, repeats included (D25).
-// Lookups ignore the case of ASCII letters, and of several headers with one
-// name the last one counts.
+// Headers is a list of headers in the order received. Names may repeat. Lookups
+// ignore ASCII case and return the last match.
 type Headers []Header
 
-// String returns the headers in order, as [a="1" b="2"]. Nothing is left out.
+// String formats the headers as [a="1" b="2"]. It does not redact values.
 func (h Headers) String() string {
 	var b strings.Builder
 	b.WriteByte('[')
@@ -36,8 +34,8 @@ func (h Headers) String() string {
 	return b.String()
 }
 
-// Get returns the value of the last header called name, and whether there is
-// one. The value is the list's own, not a copy.
+// Get returns the value of the last header called name, and whether it exists. The
+// value shares memory with h.
 func (h Headers) Get(name string) ([]byte, bool) {
 	for i := len(h) - 1; i >= 0; i-- {
 		if sameName(h[i].Name, name) {
@@ -47,8 +45,7 @@ func (h Headers) Get(name string) ([]byte, bool) {
 	return nil, false
 }
 
-// Value returns the value of the last header called name as text, "" where
-// there is none.
+// Value returns the value of the last header called name as a string, or "".
 func (h Headers) Value(name string) string {
 	v, _ := h.Get(name)
 	return string(v)
@@ -60,8 +57,8 @@ func (h Headers) Has(name string) bool {
 	return ok
 }
 
-// Without returns the headers that have none of the names: h itself where
-// nothing is to be left out, else a new list.
+// Without returns a new list without the named headers, or h itself if it has none
+// of them.
 func (h Headers) Without(names ...string) Headers {
 	n := 0
 	for i := range h {
@@ -81,7 +78,7 @@ func (h Headers) Without(names ...string) Headers {
 	return kept
 }
 
-// Size returns the bytes of all names and values.
+// Size returns the total length of all names and values in bytes.
 func (h Headers) Size() int {
 	n := 0
 	for i := range h {
@@ -96,16 +93,15 @@ func (h Headers) Clone() Headers {
 	return m.Headers
 }
 
-// Message is what a transport delivers and takes: a name (topic, key, queue),
-// headers and a payload.
+// Message is a payload with headers and a name, such as a topic, key or queue.
 type Message struct {
 	Name    string
 	Headers Headers
 	Payload []byte
 }
 
-// Size returns the bytes of payload and headers, what credit and size limits
-// count.
+// Size returns the length of the payload and headers in bytes. Flow control and
+// size limits use this value.
 func (m Message) Size() int { return len(m.Payload) + m.Headers.Size() }
 
 // Clone returns a copy that shares no memory with m. A nil payload and nil

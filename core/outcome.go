@@ -4,22 +4,21 @@ package core
 
 import "time"
 
-// OutcomeKind is what a handler says of a delivery.
+// OutcomeKind is a handler's decision about a message.
 type OutcomeKind uint8
 
-// The outcomes. The zero value leaves the delivery unsettled: silence is not a
-// verdict.
+// The outcomes. The zero value neither acks nor rejects the message.
 const (
-	OutcomeLeave      OutcomeKind = iota // no outcome: the source's Unsettled decides
-	OutcomeAck                           // done
-	OutcomeRetry                         // once more, by the policy
-	OutcomeRetryAfter                    // once more after Outcome.After, by the policy
-	OutcomeDrop                          // refused, never a dead letter
-	OutcomeDeadLetter                    // straight to the dead letter
-	OutcomeFailFast                      // leave, and stop the service
+	OutcomeLeave      OutcomeKind = iota // leave unacked; the source's Unsettled mode applies
+	OutcomeAck                           // success
+	OutcomeRetry                         // retry according to the policy
+	OutcomeRetryAfter                    // retry after Outcome.After, within the policy's limits
+	OutcomeDrop                          // discard without dead-lettering
+	OutcomeDeadLetter                    // dead-letter without further attempts
+	OutcomeFailFast                      // leave unacked and shut down the service
 )
 
-// Cause says how an outcome came about; it decides which line opens the plan.
+// Cause is the origin of an outcome. It selects the plan's first log message.
 type Cause uint8
 
 // The causes.
@@ -31,11 +30,11 @@ const (
 	CauseReplyFailed              // the reply could not be published (L-REPLY)
 )
 
-// Outcome is what became of a delivery in its handler.
+// Outcome is the result of handling a message.
 type Outcome struct {
 	Kind  OutcomeKind
 	Cause Cause
-	After time.Duration // of OutcomeRetryAfter; 0 = at once, without a floor
+	After time.Duration // delay for OutcomeRetryAfter; 0 = immediately, with no minimum delay
 }
 
 // Attempt counts a message's deliveries.
@@ -44,43 +43,44 @@ type Attempt struct {
 	Copies uint64 // copies published so far, from the count header
 }
 
-// Void says what became of a delivery behind its handler's back.
+// Void says whether a delivery became invalid while in flight, for example through
+// a lost connection.
 type Void uint8
 
-// The states of a delivery whose verdict is still owed.
+// The states of an in-flight delivery.
 const (
-	VoidLive    Void = iota // the source still waits for a verdict
-	VoidReturns             // it ended without one and comes back
-	VoidGone                // it ended without one and does not come back
+	VoidLive    Void = iota // the delivery can still be settled
+	VoidReturns             // it can no longer be settled, and the source will redeliver it
+	VoidGone                // it can no longer be settled and will not be redelivered
 )
 
-// VerdictKind is what is sent to the transport about a delivery.
+// VerdictKind is the settlement operation that the host sends to a transport.
 type VerdictKind uint8
 
 // The verdicts.
 const (
 	VerdictUnspecified VerdictKind = iota
-	VerdictAck                     // the source is told that the delivery is done
-	VerdictRequeue                 // it comes back, at once or after a delay
-	VerdictReject                  // gone for good without being accepted
-	VerdictRelease                 // nothing goes to the source, the plugin forgets it, its credit returns
-	VerdictExtend                  // its hold is prolonged
+	VerdictAck                     // acknowledge the message
+	VerdictRequeue                 // nack: redeliver immediately or after a delay
+	VerdictReject                  // refuse the message permanently
+	VerdictRelease                 // free its flow-control credit without notifying the broker
+	VerdictExtend                  // extend the ack timeout
 )
 
-// Policy is what a registration declares, reduced to what decisions read.
-// Naming, backoff and jitter are applied before Decide: a plain retry under a
-// Backoff arrives as OutcomeRetryAfter.
+// Policy is the part of a handler's retry options that [Decide] reads. The caller
+// resolves destinations, backoff and jitter first, so a retry with a Backoff
+// reaches Decide as [OutcomeRetryAfter].
 type Policy struct {
-	MaxAttempts uint32 // deliveries, the first included; 0 = no cap
-	DeadLetter  bool   // a dead letter is declared
-	RetryTo     bool   // a destination for copies is named (RetryTo or RetryToFunc)
-	Backoff     bool   // a Backoff is declared
-	Elapsed     bool   // a MaxElapsed is declared: a cap on time, see Case.Spent
+	MaxAttempts uint32 // attempt limit, including the first delivery; 0 = unlimited
+	DeadLetter  bool   // DeadLetterTo is set
+	RetryTo     bool   // RetryTo or RetryToFunc is set
+	Backoff     bool   // Backoff is set
+	Elapsed     bool   // MaxElapsed is set; see Case.Spent
 }
 
-// Empty reports whether the policy declares nothing that changes a retry.
+// Empty reports whether the policy has no limit, backoff or dead-letter
+// destination.
 func (p Policy) Empty() bool { return !p.capped() && !p.DeadLetter && !p.Backoff }
 
-// capped reports whether attempts end at some time, by their number or their
-// time, so that something has to travel with the message that says when.
+// capped reports whether attempts are limited in number or time.
 func (p *Policy) capped() bool { return p.MaxAttempts > 0 || p.Elapsed }

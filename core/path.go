@@ -3,17 +3,17 @@
 package core
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// Path is steps in the order in which they were carried out, each with what
-// became of it.
+// Path is a sequence of executed steps and their results.
 type Path []Done
 
-// Path walks the plan with the results that result gives and appends each step
-// handed out to into.
+// Path simulates the plan, calling result for each step, and appends the steps to
+// into.
 func (p *Plan) Path(result func(Step) Result, into Path) Path {
 	c := p.Start()
 	r := ResultDone
@@ -27,26 +27,35 @@ func (p *Plan) Path(result func(Step) Result, into Path) Path {
 	}
 }
 
-// String returns the plan's steps where each of them succeeds, in the language
-// of the settlement reference, the destinations named "retry" and "dead".
+// String returns the steps that run if none fails, formatted by [Path.String].
 func (p *Plan) String() string {
-	return p.Path(func(Step) Result { return ResultDone }, nil).String()
+	return p.successPath().String()
 }
 
-// Names are the words that a path is printed with. An empty name is the name of
-// the route's kind, a nil function prints delays and counts as they are.
+// successPath returns the steps that run if none fails.
+func (p *Plan) successPath() Path {
+	return p.Path(func(Step) Result { return ResultDone }, nil)
+}
+
+// has reports whether the path contains the action.
+func (p Path) has(a Action) bool {
+	return slices.ContainsFunc(p, func(d Done) bool { return d.Step.Do == a })
+}
+
+// Names customizes how a path is printed. Zero fields select the defaults.
 type Names struct {
 	Retry string // the destination of copies
-	Dead  string // the dead letter
+	Dead  string // the dead-letter destination
 	Delay func(time.Duration) string
 	Count func(uint64) string
 }
 
-// String returns the path as text, the destinations named "retry" and "dead".
+// String calls Text with the destinations named "retry" and "dead".
 func (p Path) String() string { return p.Text(Names{}) }
 
-// Text returns the path in the language of the settlement reference, such as
-// "PUBLISH(own,1); ACK=FAILED; WARN(L-DBL)". A path without steps is "NONE".
+// Text formats the path in step notation, such as "PUBLISH(own,1); ACK=FAILED;
+// WARN(L-DBL)". An empty path is "NONE". The notation is described in
+// docs/explain.md.
 func (p Path) Text(n Names) string {
 	if len(p) == 0 {
 		return "NONE"
@@ -62,7 +71,7 @@ func (p Path) Text(n Names) string {
 	return string(b)
 }
 
-// Text returns the step in the language of the settlement reference.
+// Text formats the step like [Path.Text].
 func (s Step) Text(n Names) string { return string(n.step(nil, &s)) }
 
 func (n *Names) step(b []byte, s *Step) []byte {

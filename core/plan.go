@@ -13,55 +13,55 @@ type RouteState uint8
 // The states of a route.
 const (
 	RouteNone    RouteState = iota // no destination
-	RouteOpen                      // open
-	RouteRefused                   // computed for this delivery and nothing can carry it
+	RouteOpen                      // the destination accepts publishes
+	RouteRefused                   // the transport refused the destination
 )
 
-// Route is a destination as one decision sees it.
+// Route is a destination with its capabilities and state.
 type Route struct {
 	To       Destination
 	Caps     Publishing
 	State    RouteState
-	Restarts bool // its plugin is started again after a crash
-	Own      bool // on the subscription's own endpoint: its plugin and broker are the source's
+	Restarts bool // its plugin is restarted after a crash
+	Own      bool // it shares the subscription's endpoint, and so its plugin and broker
 }
 
-// Case is everything one decision depends on.
+// Case is the input to [Decide] for one delivery.
 type Case struct {
 	Source  Capabilities
-	Retry   Route // where copies go: RetryTo, else the own address
+	Retry   Route // where copies go: RetryTo, or else the subscription's own address
 	Dead    Route // where dead letters go
 	Attempt Attempt
 	Outcome Outcome
 	Held    time.Duration // time since the delivery was received
-	Floor   time.Duration // least wait before a plain requeue (D17)
+	Floor   time.Duration // minimum delay before a requeue; see Floor
 	Void    Void
-	Spent   bool // no further attempt, whatever the count says: the time for attempts is over, or the error is one that is never retried
-	Journal bool // a journal is there
-	Full    bool // no room for another waiting copy (D3)
+	Spent   bool // this is the last attempt: MaxElapsed has passed, or the error is never retried
+	Journal bool // a journal is configured
+	Full    bool // the limit on waiting copies is reached
 }
 
 // Action is what a step does.
 type Action uint8
 
-// The actions. Log lines are steps too.
+// The actions.
 const (
 	ActNone         Action = iota
 	ActNoRun               // the handler is not called
-	ActAck                 // verdict ack
-	ActRequeue             // verdict requeue, after Delay when it is not 0
-	ActReject              // verdict reject
-	ActRelease             // verdict release
-	ActHold                // stay unsettled for Delay, off the worker, keeping the credit; cut to 9/10 of MaxHold where it would reach one that cannot be prolonged
-	ActKeep                // stay unsettled; the publish of Count to To is tried for the life of the process: confirmed, it is acked (L-DBL where that fails); at stop, released
-	ActPublish             // publish to To now; Delay is what the destination itself waits
+	ActAck                 // send VerdictAck
+	ActRequeue             // send VerdictRequeue with Delay
+	ActReject              // send VerdictReject
+	ActRelease             // send VerdictRelease
+	ActHold                // keep unacked for Delay, freeing the worker but not the credit; at most 90% of a fixed MaxHold
+	ActKeep                // keep unacked and retry the publish to To; ack on success, release at shutdown
+	ActPublish             // publish to To now; the destination delays delivery by Delay
 	ActPublishLater        // wait Delay, then publish to To
 	ActStore               // store the copy in the journal, due in Delay
-	ActForget              // remove its row
-	ActForgetLater         // nothing now: the row is removed when the copy's own delivery is settled, found by JournalHeader
-	ActPark                // keep the message in the journal as one that could not be published
-	ActLog                 // write a line with Code at Level
-	ActStop                // stop the host with the failure
+	ActForget              // delete the journal row
+	ActForgetLater         // delete the journal row once the copy itself is settled; see JournalHeader
+	ActPark                // store a message that could not be published in the journal
+	ActLog                 // log Code at Level
+	ActStop                // shut down the host with the failure
 )
 
 // verdict reports whether a is a step after which the source's part is over.
@@ -92,39 +92,39 @@ const (
 	LevelNone     LogLevel = iota
 	LevelInfo              // info
 	LevelWarn              // warn
-	LevelWarnOnce          // warn for the first of its kind on the subscription, then counted and summarised
+	LevelWarnOnce          // logged once per subscription
 	LevelError             // error
 )
 
-// LogCode names a log line of reference 1.15.
+// LogCode is the "code" attribute of a log record. See docs/log-codes.md.
 type LogCode uint8
 
 // The log codes.
 const (
 	LogNone      LogCode = iota
-	LogUnsettled         // L-UNS: the outcome cannot be carried out by this source
-	LogCapDead           // L-CAP-DL: cap reached, going to the dead letter
-	LogCapReject         // L-CAP-RJ: cap reached, no dead letter
+	LogUnsettled         // L-UNS: the transport cannot apply the outcome
+	LogCapDead           // L-CAP-DL: attempt limit reached, message dead-lettered
+	LogCapReject         // L-CAP-RJ: attempt limit reached, no dead-letter destination
 	LogLost              // L-LOST: a copy could not be published and is lost
-	LogDelay             // L-DELAY: the delay cannot be honoured
-	LogDecode            // L-DEC: undecodable
+	LogDelay             // L-DELAY: the requested delay is not possible
+	LogDecode            // L-DEC: the message could not be decoded
 	LogPanic             // L-PAN: the handler panicked
-	LogFailFast          // L-FF: the service stops
+	LogFailFast          // L-FF: a fail-fast rule shuts down the service
 	LogReply             // L-REPLY: the reply could not be published
-	LogStream            // L-STREAM: a receive error not bound to a message
+	LogStream            // L-STREAM: a receive error unrelated to any one message
 	LogEnd               // L-END: the subscription ended
-	LogLength            // L-LEN: outcome list of the wrong length
-	LogDeclared          // L-DECL: something is declared
-	LogAbandoned         // L-ABND: waiting copies cut off
+	LogLength            // L-LEN: a batch handler returned the wrong number of results
+	LogDeclared          // L-DECL: the retry policy, logged at startup
+	LogAbandoned         // L-ABND: waiting copies were abandoned at shutdown
 	LogNack              // L-NACK: a requeue failed
 	LogHeld              // L-HELD: deliveries that match no subscription
 	LogError             // L-ERR: the handler returned an error
-	LogCopy              // L-COPY: a copy could not be published; what was done instead
+	LogCopy              // L-COPY: a copy could not be published, and a fallback was used
 	LogDouble            // L-DBL: the ack failed after the copy was confirmed
-	LogRefused           // L-REF: a computed destination was refused, or none is declared
-	LogCheck             // L-CHECK: a finding at start that does not refuse
-	LogCount             // L-COUNT: the count header is no number
-	LogUnrouted          // L-UNR: a copy was taken by its destination, which nobody reads
+	LogRefused           // L-REF: the destination was refused or is not configured
+	LogCheck             // L-CHECK: a configuration warning
+	LogCount             // L-COUNT: the retry count header is malformed
+	LogUnrouted          // L-UNR: a copy was published to a destination with no consumer
 )
 
 // Step is one step of a plan.
@@ -133,39 +133,39 @@ type Step struct {
 	To    Target
 	Level LogLevel
 	Code  LogCode
-	Else  uint8  // index of the step to go on with when this one fails; 0 = the plan ends
-	Again bool   // an unknown receipt is sent again
-	End   bool   // nothing follows
-	Max   bool   // Delay is the longest there is; only printing asks
-	Count uint64 // of a publish, store or park: the copy's count header
+	Else  uint8  // index of the next step if this one fails; 0 = end the plan
+	Again bool   // repeat the publish if its result is unknown
+	End   bool   // the plan ends if this step succeeds
+	Max   bool   // Delay is the source's maximum; used only for printing
+	Count uint64 // the copy's CountHeader, for a publish, store or park
 	Delay time.Duration
 }
 
-// MaxSteps is the most steps a plan has, jumps included.
+// MaxSteps is the maximum length of a plan, including failure branches.
 const MaxSteps = 16
 
-// Plan is the ordered steps that one outcome leads to. Plans are comparable.
+// Plan is the sequence of steps that settles one delivery. Plans are comparable.
 type Plan struct {
 	Steps [MaxSteps]Step
 	N     uint8 // steps in use
 	Notes Note
 }
 
-// Note is a set of remarks on a plan.
+// Note is a set of flags that describe a plan.
 type Note uint8
 
 // The notes.
 const (
-	NoteWindow  Note = 1 << iota // settled first, then waiting in memory: a crash in between loses the copy
-	NoteCap                      // the cap is reached with this attempt
-	NoteOverCap                  // the source's count is beyond the cap: the handler does not run
-	NoteDelay                    // the delay asked for is not honoured
+	NoteWindow  Note = 1 << iota // the copy waits in memory after the ack, so a crash loses it
+	NoteCap                      // this attempt reaches the attempt limit
+	NoteOverCap                  // the source's count exceeds the attempt limit, so the handler does not run
+	NoteDelay                    // the requested delay is not possible
 )
 
 // noteWords are the words of the notes, in their order.
 var noteWords = [...]string{"window", "cap", "over-cap", "delay"}
 
-// String returns the notes as words, joined by "|"; "" where there are none.
+// String returns the names of the flags, joined by "|".
 func (n Note) String() string {
 	var words []string
 	for i, w := range noteWords {
@@ -176,17 +176,17 @@ func (n Note) String() string {
 	return strings.Join(words, "|")
 }
 
-// Result is what became of a step.
+// Result is the result of executing a step.
 type Result uint8
 
-// The results of steps (reference 2.0).
+// The results of steps.
 const (
-	ResultDone         Result = iota // carried out; a receipt is confirmed
-	ResultFailed                     // the verdict, store or park could not be carried out
-	ResultStaleReturns               // too late: the delivery ended without a verdict and comes back
-	ResultStaleGone                  // too late: the delivery ended without a verdict and does not come back
-	ResultTransient                  // every try within the bound failed
-	ResultRefused                    // refused for good
-	ResultUnknown                    // the receipt says neither
-	ResultCut                        // ended by a stop before it was done
+	ResultDone         Result = iota // the step succeeded
+	ResultFailed                     // the verdict or journal write failed
+	ResultStaleReturns               // the delivery is void and will be redelivered
+	ResultStaleGone                  // the delivery is void and will not be redelivered
+	ResultTransient                  // the publish kept failing until its retries ran out
+	ResultRefused                    // the publish was refused permanently
+	ResultUnknown                    // the publish may or may not have succeeded
+	ResultCut                        // shutdown interrupted the step
 )

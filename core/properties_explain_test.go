@@ -38,7 +38,9 @@ func TestExplainIsWhole(t *testing.T) {
 			Workers: rapid.IntRange(0, 2).Draw(t, "workers"), ByKey: rapid.Bool().Draw(t, "by key"),
 			Publishes: rapid.SliceOfN(rapid.SampledFrom(retryRoutes), 0, 2).Draw(t, "publishes"),
 		}
-		table := core.Explain(p, []core.Capabilities{s}, r, deadRoute, d)
+		profiles := append([]core.Capabilities{s}, rapid.SliceOfN(rapid.SampledFrom(validSets()), 0, 2).Draw(t, "more")...)
+		table := core.Explain(p, profiles, r, deadRoute, d)
+		checkFitsScreen(t, table.Summary())
 		rowsOf := map[string]map[string]bool{}
 		for _, row := range table.Profiles[0].Rows {
 			name, _, _ := strings.Cut(row.Outcome, " d")
@@ -60,7 +62,7 @@ func TestExplainIsWhole(t *testing.T) {
 				t.Fatalf("no row for %s in %v", w, rowsOf)
 			}
 		}
-		again := core.Explain(p, []core.Capabilities{s}, r, deadRoute, d)
+		again := core.Explain(p, profiles, r, deadRoute, d)
 		if d := cmp.Diff(table, again); d != "" {
 			t.Fatalf("explained twice (-first +second):\n%s", d)
 		}

@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// String returns the capabilities in words, those that say "no" left out.
+// String describes the capabilities in English.
 func (c Capabilities) String() string {
 	if c.Ack == AckNone {
-		words := []string{"takes no verdict"}
+		words := []string{"no acks"}
 		return strings.Join(append(words, c.rest()...), ", ")
 	}
 	words := []string{"acks " + c.Ack.String()}
 	switch c.Requeue {
 	case RequeueNone:
-		words = append(words, "takes nothing back")
+		words = append(words, "cannot requeue")
 	case RequeueDelayed:
 		w := "requeues delayed"
 		if c.MaxDelay > 0 {
@@ -28,9 +28,9 @@ func (c Capabilities) String() string {
 	}
 	switch {
 	case c.Rewinds && c.Unsettled == UnsettledOnTimeout:
-		words = append(words, "a requeue, and the end of a hold, takes its scope back to it")
+		words = append(words, "a requeue or ack timeout rewinds the partition")
 	case c.Rewinds:
-		words = append(words, "a requeue takes its scope back to it")
+		words = append(words, "a requeue rewinds the partition")
 	}
 	if c.Reject != RejectNone {
 		words = append(words, "a reject "+strings.ReplaceAll(c.Reject.String(), "-", " "))
@@ -43,7 +43,7 @@ func (c Capabilities) String() string {
 		words = append(words, w)
 	}
 	if c.MaxHold > 0 {
-		w := "holds for less than " + shortDuration(c.MaxHold)
+		w := "ack timeout " + shortDuration(c.MaxHold)
 		if c.Extend {
 			w += ", extendable"
 		}
@@ -52,11 +52,11 @@ func (c Capabilities) String() string {
 	return strings.Join(append(words, c.rest()...), ", ")
 }
 
-// delivery is what a crash does to messages in work, in words.
+// delivery describes what a crash does to in-flight messages.
 func (c Capabilities) delivery() string {
 	switch {
 	case c.Unsettled == UnsettledLost:
-		return "what is in work at a crash is lost"
+		return "a crash loses in-flight messages"
 	case !c.Durable:
 		return "at least once, unless the source itself restarts"
 	default:
@@ -152,9 +152,9 @@ func routeText(r *Route, other string) string {
 	}
 	switch r.Caps.Retains {
 	case RetainNothing:
-		s += "; nobody keeps it until it is read"
+		s += "; lost unless a consumer is listening"
 	case RetainProcess:
-		s += "; only this process reads it, and it ends with it"
+		s += "; kept in this service's memory"
 	default:
 	}
 	if r.Caps.Headers == HeadersNone {
@@ -167,11 +167,11 @@ func routeText(r *Route, other string) string {
 func (x *explainer) counts() string {
 	switch {
 	case x.s.Recounts:
-		return "the source, in its memory; the first delivery is 1, and so may be one behind a restart or a lost connection"
+		return "the source, in memory; the count may restart at 1 after a restart or reconnect"
 	case x.s.Counts == CountNative:
 		return "the source; the first delivery is 1"
 	case x.retry.State != RouteNone:
-		return "the copies, in the header " + CountHeader
+		return "the host, in the header " + CountHeader
 	default:
 		return "nobody; the attempt is unknown"
 	}
@@ -181,10 +181,10 @@ func (x *explainer) counts() string {
 func (n Note) words() []string {
 	var out []string
 	if n&NoteWindow != 0 {
-		out = append(out, "loss window: it is settled before its copy leaves, and the copy waits in memory")
+		out = append(out, "loss window: the original is settled first, and the copy waits in memory")
 	}
 	if n&NoteDelay != 0 {
-		out = append(out, "the delay asked for is out of reach")
+		out = append(out, "the requested delay is not possible")
 	}
 	if n&NoteOverCap != 0 {
 		out = append(out, "the handler does not run")

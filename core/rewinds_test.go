@@ -19,8 +19,8 @@ func TestExplainTimeoutsThatRewind(t *testing.T) {
 		source    string
 		leave     string
 	}{
-		{"timeout", core.UnsettledOnTimeout, 10 * time.Second, "a requeue, and the end of a hold, takes its scope back to it", "later ones pass it, until its scope goes back to it"},
-		{"none", core.UnsettledOnDisconnect, 0, "a requeue takes its scope back to it", "later ones pass it"},
+		{"timeout", core.UnsettledOnTimeout, 10 * time.Second, "a requeue or ack timeout rewinds the partition", "later ones pass it, until its scope goes back to it"},
+		{"none", core.UnsettledOnDisconnect, 0, "a requeue rewinds the partition", "later ones pass it"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := core.Capabilities{

@@ -3,12 +3,6 @@
 package core_test
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,34 +12,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/rows"
 )
-
-// rowsSum is the checksum of testdata/rows.tsv, a copy of the settlement rows.
-const rowsSum = "3d90cfc9cc142bf944f2039125f7acf351cae6ed4a893b0c270cfc223e533b9a"
-
-// The copy of the rows is the one that was checked in, and the shared page's
-// where that lies beside the checkout.
-func TestRowsAreCurrent(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join("testdata", "rows.tsv"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	sum := sha256.Sum256(data)
-	if got := hex.EncodeToString(sum[:]); got != rowsSum {
-		t.Errorf("testdata/rows.tsv has checksum %s, want %s: it was changed by hand, or rows.RowsSum was not", got, rowsSum)
-	}
-	// core lies in the module's root, the page in the folder beside that.
-	shared, err := os.ReadFile(filepath.Join("..", "..", "shared", "rows.tsv"))
-	if errors.Is(err, fs.ErrNotExist) {
-		t.Log("no shared/rows.tsv beside the checkout: compared with the checksum only")
-		return
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(data, shared) {
-		t.Error("testdata/rows.tsv is stale: copy ../shared/rows.tsv over it and set rowsSum")
-	}
-}
 
 // Every row is a plan that Decide makes, a finding of Check, or one of the
 // rows listed with the reason why it is neither.

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Secret is a setting that must never be shown. Printing, logging and
-// marshalling give a fixed mark; Reveal gives the value.
+// Secret is a sensitive setting, such as a password. It prints, logs and marshals
+// as "[redacted]". Use Reveal to get the value.
 type Secret struct{ value string }
 
 // redacted is what a set Secret prints as.
@@ -22,10 +22,10 @@ func NewSecret(value string) Secret { return Secret{value} }
 // Reveal returns the value.
 func (s Secret) Reveal() string { return s.value }
 
-// IsZero reports whether nothing is set.
+// IsZero reports whether the secret is empty.
 func (s Secret) IsZero() bool { return s.value == "" }
 
-// String returns a fixed mark, or "" when nothing is set.
+// String returns "[redacted]", or "" for an empty secret.
 func (s Secret) String() string {
 	if s.value == "" {
 		return ""
@@ -33,22 +33,22 @@ func (s Secret) String() string {
 	return redacted
 }
 
-// GoString returns what String returns.
+// GoString returns the redacted form.
 func (s Secret) GoString() string { return s.String() }
 
-// Format writes what String returns, whatever the verb.
+// Format writes the redacted form for every verb.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String()) }
 
-// LogValue returns what String returns.
+// LogValue returns the redacted form.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// MarshalText returns what String returns.
+// MarshalText returns the redacted form.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText sets the value.
 func (s *Secret) UnmarshalText(b []byte) error { s.value = string(b); return nil }
 
-// Duration is a time.Duration that settings write as text ("1.5s").
+// Duration is a [time.Duration] that marshals as a string such as "1.5s".
 type Duration time.Duration
 
 // String returns the duration as text.
@@ -57,7 +57,7 @@ func (d Duration) String() string { return time.Duration(d).String() }
 // MarshalText returns the duration as text.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-// UnmarshalText reads what time.ParseDuration reads.
+// UnmarshalText parses the format of [time.ParseDuration].
 func (d *Duration) UnmarshalText(b []byte) error {
 	v, err := time.ParseDuration(string(b))
 	if err != nil {

@@ -9,44 +9,49 @@ import (
 	"text/tabwriter"
 )
 
-// Table is what Explain says of one registration: a row for each outcome and
-// class of attempts. It prints as text, as Markdown and as JSON.
+// Table describes how one subscription settles messages. [Table.Summary] prints an
+// overview, and [Table.String] prints every step. A Table marshals to JSON.
 type Table struct {
 	Endpoint     string    `json:"endpoint,omitempty"` // for the heading; set by the caller
 	Subscription string    `json:"subscription,omitempty"`
 	Policy       string    `json:"policy"`
 	Forward      string    `json:"forward,omitempty"`     // where messages are forwarded to before their ack
 	Reply        string    `json:"reply,omitempty"`       // where replies go before the ack
-	Publishes    []string  `json:"publishes,omitempty"`   // where publishes go that leave before the ack
-	Copies       string    `json:"copies,omitempty"`      // where copies go, and what a receipt is worth there; "" = no row makes one
-	DeadLetter   string    `json:"dead_letter,omitempty"` // the same of dead letters
+	Publishes    []string  `json:"publishes,omitempty"`   // where deferred publishes go before the ack
+	Copies       string    `json:"copies,omitempty"`      // where retry copies go; empty if none are made
+	DeadLetter   string    `json:"dead_letter,omitempty"` // where dead letters go
 	Profiles     []Profile `json:"profiles"`
 	Findings     []Finding `json:"findings,omitempty"`
+	Transport    string    `json:"transport,omitempty"` // for the heading; set by the caller
 }
 
 // Profile is the part of a table about one capability set.
 type Profile struct {
 	Source   string `json:"source"`   // the capabilities in words
-	Delivery string `json:"delivery"` // what a crash does to what is in work
-	Counts   string `json:"counts"`   // who counts
+	Delivery string `json:"delivery"` // what a crash does to in-flight messages
+	Counts   string `json:"counts"`   // who counts attempts
 	Rows     []Row  `json:"rows"`
+
+	Name       string      `json:"name,omitempty"` // distinguishes a subscription's capability sets
+	Overview   Overview    `json:"overview"`
+	Guarantees []Guarantee `json:"guarantees"` // one for each party and each stage that can occur
 }
 
-// Row is one outcome at one class of attempts.
+// Row describes the plan for one outcome over a range of attempts.
 type Row struct {
 	Outcome  string       `json:"outcome"`
 	Attempt  string       `json:"attempt"` // "any", or classes such as "first, below cap"
-	Plan     string       `json:"plan"`    // the steps, in the language of the settlement reference
+	Plan     string       `json:"plan"`    // the steps, formatted by Path.Text
 	Copy     string       `json:"copy,omitempty"`
 	Order    string       `json:"order"`
-	Ends     Ending       `json:"ends"` // where nothing fails
+	Ends     Ending       `json:"ends"` // the result if no step fails
 	Notes    []string     `json:"notes,omitempty"`
 	Steps    []RowStep    `json:"steps"`
 	Failures []RowFailure `json:"failures,omitempty"`
 }
 
-// RowStep is one step of a row and what becomes of the message when somebody
-// dies after it. The first one stands before every step.
+// RowStep is a step and the effect of each party crashing after it. A row's first
+// RowStep, "start", describes a crash before any step.
 type RowStep struct {
 	Step         string `json:"step"`
 	Host         Ending `json:"host"`
@@ -56,15 +61,15 @@ type RowStep struct {
 	TargetBroker Ending `json:"target_broker,omitempty"`
 }
 
-// RowFailure is a step that fails and what is done then.
+// RowFailure is a step's failure and the steps that follow it.
 type RowFailure struct {
 	If   string `json:"if"`
 	Then string `json:"then"`
 }
 
 // legend explains the letters of a plan.
-const legend = "n: the count that the copy carries, as received plus one; d: the delay asked for; " +
-	"a step is carried out when the one before it is done."
+const legend = "n: the copy's retry count; d: the requested delay; " +
+	"each step waits for the previous one."
 
 // grid is one of a table's blocks: a heading and cells.
 type grid struct {
@@ -77,10 +82,10 @@ type grid struct {
 func (p *Profile) grids() []grid {
 	plans := grid{head: []string{"outcome", "attempt", "steps", "copy to", "ends", "order"}}
 	deaths := grid{
-		title: "What becomes of the message when somebody dies after a step",
+		title: "Result of a crash after each step",
 		head:  []string{"outcome", "attempt", "after", "host", "source's plugin", "source's broker", "target's plugin", "target's broker"},
 	}
-	fails := grid{title: "What is done when a step fails", head: []string{"outcome", "attempt", "if", "then"}}
+	fails := grid{title: "Fallback when a step fails", head: []string{"outcome", "attempt", "if", "then"}}
 	var notes []string
 	for i := range p.Rows {
 		r := &p.Rows[i]
@@ -164,22 +169,21 @@ func (t *Table) title() string {
 	}
 }
 
-// String returns the table as text with aligned columns.
+// String returns every step, crash result and fallback as aligned text.
 func (t Table) String() string { return t.text(false) }
 
-// Brief returns the steps of each outcome as text, without deaths, failures and
-// notes.
+// Brief is like String, without the crash results, fallbacks and notes.
 func (t Table) Brief() string { return t.text(true) }
 
 func (t *Table) text(brief bool) string {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s\n", t.title())
+	fmt.Fprintf(&b, "%s\n", printable(t.title()))
 	for _, f := range t.facts() {
-		fmt.Fprintf(&b, "  %s: %s\n", f[0], f[1])
+		fmt.Fprintf(&b, "  %s: %s\n", f[0], printable(f[1]))
 	}
 	for i := range t.Profiles {
 		p := &t.Profiles[i]
-		fmt.Fprintf(&b, "\n%s\n  source: %s\n  delivery: %s\n  counts: %s\n\n", t.deliveries(i), p.Source, p.Delivery, p.Counts)
+		fmt.Fprintf(&b, "\n%s\n  source: %s\n  delivery: %s\n  counts: %s\n\n", printable(t.deliveries(i)), printable(p.Source), p.Delivery, p.Counts)
 		for j, g := range p.grids() {
 			if j > 0 && brief {
 				break
@@ -197,9 +201,9 @@ func (t *Table) text(brief bool) string {
 // deliveries names the i-th profile.
 func (t *Table) deliveries(i int) string {
 	if len(t.Profiles) == 1 {
-		return "its deliveries"
+		return "all messages"
 	}
-	return fmt.Sprintf("its deliveries of profile %d", i)
+	return "messages: " + t.Profiles[i].Name
 }
 
 // text writes the block with aligned columns.
@@ -207,7 +211,10 @@ func (g *grid) text(b *bytes.Buffer) {
 	var cells bytes.Buffer
 	w := tabwriter.NewWriter(&cells, 0, 0, 2, ' ', 0)
 	write := func(line []string) {
-		// The buffer behind it takes everything.
+		for i := range line {
+			line[i] = printable(line[i])
+		}
+		// Writes to a bytes.Buffer cannot fail.
 		_, _ = fmt.Fprintf(w, "  %s\n", strings.Join(line, "\t"))
 	}
 	if g.head != nil {
@@ -226,13 +233,13 @@ func (g *grid) text(b *bytes.Buffer) {
 // Markdown returns the table as Markdown.
 func (t Table) Markdown() string {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## %s\n\n", t.title())
+	fmt.Fprintf(&b, "## %s\n\n", printable(t.title()))
 	for _, f := range t.facts() {
-		fmt.Fprintf(&b, "- %s: %s\n", f[0], f[1])
+		fmt.Fprintf(&b, "- %s: %s\n", f[0], printable(f[1]))
 	}
 	for i := range t.Profiles {
 		p := &t.Profiles[i]
-		fmt.Fprintf(&b, "\n### %s\n\n- source: %s\n- delivery: %s\n- counts: %s\n\n", sentence(t.deliveries(i)), p.Source, p.Delivery, p.Counts)
+		fmt.Fprintf(&b, "\n### %s\n\n- source: %s\n- delivery: %s\n- counts: %s\n\n", printable(sentence(t.deliveries(i))), printable(p.Source), p.Delivery, p.Counts)
 		for j, g := range p.grids() {
 			if j > 0 {
 				fmt.Fprintf(&b, "\n#### %s\n\n", g.title)
@@ -248,7 +255,7 @@ func (t Table) Markdown() string {
 func (g *grid) markdown(b *bytes.Buffer) {
 	if g.head == nil {
 		for _, l := range g.lines {
-			fmt.Fprintf(b, "- %s\n", strings.Join(l, " "))
+			fmt.Fprintf(b, "- %s\n", printable(strings.Join(l, " ")))
 		}
 		return
 	}
@@ -257,7 +264,7 @@ func (g *grid) markdown(b *bytes.Buffer) {
 		for _, c := range line {
 			b.WriteString("| ")
 			if c != "" {
-				b.WriteString(escape.Replace(c))
+				b.WriteString(printable(escape.Replace(c)))
 				b.WriteByte(' ')
 			}
 		}

@@ -4,9 +4,8 @@ package core
 
 import "strings"
 
-// RedactURL returns a URL with the mark of a [Secret] in place of its password, so
-// that it can be shown. A text without "://" is returned as it is. A password that
-// is not percent-encoded is covered as well.
+// RedactURL replaces the password in a URL with "[redacted]", even if it is not
+// percent-encoded. A string without "://" is returned unchanged.
 func RedactURL(text string) string {
 	const separator = "://"
 	from := strings.Index(text, separator)

@@ -4,10 +4,10 @@ package core
 
 import "fmt"
 
-// A CapabilityError says that a set of capabilities contradicts itself.
+// A CapabilityError reports an inconsistent capability set.
 type CapabilityError struct {
-	Field  string // the field that is wrong, as in Capabilities
-	Reason string // what it contradicts
+	Field  string // name of the field in Capabilities
+	Reason string // why it is invalid
 	Fix    string // what to do
 }
 
@@ -16,9 +16,8 @@ func (e *CapabilityError) Error() string {
 	return fmt.Sprintf("check capabilities: %s: %s; %s", e.Field, e.Reason, e.Fix)
 }
 
-// Valid returns a *CapabilityError for the first contradiction in the set, or
-// nil. A set from a plugin that is newer than the host may hold modes that the
-// host does not know; they are contradictions too.
+// Valid returns a [*CapabilityError] for the first inconsistency in c, or nil. An
+// unknown mode, which a newer plugin may send, is also an error.
 func (c Capabilities) Valid() error {
 	for _, check := range []func() *CapabilityError{c.known, c.limits, c.withoutAcks, c.cumulative} {
 		if err := check(); err != nil {
@@ -43,7 +42,7 @@ func (c Capabilities) known() *CapabilityError {
 		{"Order", c.Order, c.Order <= OrderTotal},
 	} {
 		if !m.ok {
-			return &CapabilityError{m.field, fmt.Sprintf("%s is not known here", m.value), "use a mode of this version, or a newer host"}
+			return &CapabilityError{m.field, fmt.Sprintf("unknown mode %s", m.value), "use a supported mode, or upgrade the host"}
 		}
 	}
 	return nil
@@ -57,11 +56,11 @@ func (c Capabilities) limits() *CapabilityError {
 	case c.MaxHold < 0:
 		return &CapabilityError{"MaxHold", "it is negative", "use 0 for no limit"}
 	case c.Recounts && c.Counts == CountNone:
-		return &CapabilityError{"Recounts", "Counts is none", "set it only where the source counts"}
+		return &CapabilityError{"Recounts", "Counts is none", "set it only if the source counts deliveries"}
 	case c.Rewinds && c.Requeue == RequeueNone:
-		return &CapabilityError{"Rewinds", "Requeue is none", "set it only where deliveries can be handed back"}
+		return &CapabilityError{"Rewinds", "Requeue is none", "set it only if the source can requeue messages"}
 	case c.Rewinds && c.Order == OrderNone:
-		return &CapabilityError{"Rewinds", "Order is none", "set it only where deliveries come in order"}
+		return &CapabilityError{"Rewinds", "Order is none", "set it only if the source delivers in order"}
 	case c.MaxDelay > 0 && c.Requeue != RequeueDelayed:
 		return &CapabilityError{"MaxDelay", "Requeue is " + c.Requeue.String(), "set it only with Requeue delayed"}
 	}
@@ -71,27 +70,27 @@ func (c Capabilities) limits() *CapabilityError {
 // withoutAcks checks a source that takes no verdict.
 func (c Capabilities) withoutAcks() *CapabilityError {
 	if c.Ack == AckNone {
-		const why = "nothing can be acked"
+		const why = "the source has no acks"
 		switch {
 		case c.Requeue != RequeueNone:
 			return &CapabilityError{"Requeue", why, "set it to none"}
 		case c.Reject != RejectNone:
 			return &CapabilityError{"Reject", why, "set it to none"}
 		case c.Counts != CountNone:
-			return &CapabilityError{"Counts", why + ", so nothing is delivered again", "set it to none"}
+			return &CapabilityError{"Counts", why + ", so it cannot redeliver", "set it to none"}
 		case c.Extend:
-			return &CapabilityError{"Extend", why + ", so nothing is held", "leave it off"}
+			return &CapabilityError{"Extend", why + ", so it has no ack timeout", "leave it off"}
 		case c.MaxHold != 0:
-			return &CapabilityError{"MaxHold", why + ", so nothing is held", "leave it 0"}
+			return &CapabilityError{"MaxHold", why + ", so it has no ack timeout", "leave it 0"}
 		case c.Unsettled != UnsettledLost:
-			return &CapabilityError{"Unsettled", why + ", so nothing is delivered again", "set it to lost"}
+			return &CapabilityError{"Unsettled", why + ", so it cannot redeliver", "set it to lost"}
 		}
 	}
 	switch {
 	case c.Unsettled == UnsettledOnTimeout && c.MaxHold == 0:
 		return &CapabilityError{"MaxHold", "Unsettled is on-timeout", "set it to that timeout"}
 	case c.Extend && c.MaxHold == 0:
-		return &CapabilityError{"Extend", "there is no MaxHold to prolong", "set MaxHold, or leave it off"}
+		return &CapabilityError{"Extend", "there is no MaxHold to extend", "set MaxHold, or leave it off"}
 	}
 	return nil
 }
@@ -101,7 +100,7 @@ func (c Capabilities) cumulative() *CapabilityError {
 	if c.Ack != AckCumulative {
 		return nil
 	}
-	const why = "acks are cumulative, so no single delivery can be handed back"
+	const why = "acks are cumulative, so a single message cannot be requeued or rejected"
 	switch {
 	case c.Requeue != RequeueNone:
 		return &CapabilityError{"Requeue", why, "set it to none"}

@@ -4,10 +4,9 @@ package core
 
 import "time"
 
-// Wider names the first field, as it is spelt here, in which c can do more than
-// said, "" when none does. Two modes that do different things (single and
-// cumulative acks, the kinds of reject, what becomes of unsettled deliveries)
-// do not contain each other.
+// Wider returns the name of the first field in which c claims more than said, or
+// "". The Ack, Reject and Unsettled modes are not ordered, so any nonzero mode
+// that differs counts as wider.
 func (c Capabilities) Wider(said Capabilities) string {
 	switch {
 	case c.Ack != AckNone && c.Ack != said.Ack:

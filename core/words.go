@@ -7,18 +7,17 @@ import (
 	"strings"
 )
 
-// Every enum of this package prints, marshals and parses as a word in lower
-// case with hyphens, the one that the documentation uses. Log codes and
-// actions of plans have the words of the settlement reference.
+// Every enum in this package prints, marshals and parses as the name that the
+// documentation uses.
 
-// A WordError says that a text is none of an enum's words.
+// A WordError reports a string that is not a valid name for an enum.
 type WordError struct {
 	Kind  string // what was expected, such as "ack mode"
 	Text  string
-	Words []string // what it may be
+	Words []string // the valid names
 }
 
-// Error names the text and the words that are allowed.
+// Error returns the invalid string and the valid names.
 func (e *WordError) Error() string {
 	return fmt.Sprintf("read %s %q: use one of %s", e.Kind, e.Text, strings.Join(e.Words, ", "))
 }

@@ -2,26 +2,26 @@
 
 package core
 
-// String returns the word for it.
+// String returns the name of v.
 func (v RouteState) String() string { return word(v) }
 
-// MarshalText returns the word for it.
+// MarshalText returns the name of v.
 func (v RouteState) MarshalText() ([]byte, error) { return marshalWord(v) }
 
-// UnmarshalText reads the word for it.
+// UnmarshalText parses a name returned by String.
 func (v *RouteState) UnmarshalText(text []byte) error { return unmarshalWord(v, text) }
 
 func (RouteState) vocabulary() (string, []string) {
 	return "route state", []string{"none", "open", "refused"}
 }
 
-// String returns the word for it.
+// String returns the name of v.
 func (v Action) String() string { return word(v) }
 
-// MarshalText returns the word for it.
+// MarshalText returns the name of v.
 func (v Action) MarshalText() ([]byte, error) { return marshalWord(v) }
 
-// UnmarshalText reads the word for it.
+// UnmarshalText parses a name returned by String.
 func (v *Action) UnmarshalText(text []byte) error { return unmarshalWord(v, text) }
 
 func (Action) vocabulary() (string, []string) {
@@ -31,39 +31,39 @@ func (Action) vocabulary() (string, []string) {
 	}
 }
 
-// String returns the word for it.
+// String returns the name of v.
 func (v Target) String() string { return word(v) }
 
-// MarshalText returns the word for it.
+// MarshalText returns the name of v.
 func (v Target) MarshalText() ([]byte, error) { return marshalWord(v) }
 
-// UnmarshalText reads the word for it.
+// UnmarshalText parses a name returned by String.
 func (v *Target) UnmarshalText(text []byte) error { return unmarshalWord(v, text) }
 
 func (Target) vocabulary() (string, []string) {
 	return "target", []string{"none", "retry", "dead"}
 }
 
-// String returns the word for it.
+// String returns the name of v.
 func (v LogLevel) String() string { return word(v) }
 
-// MarshalText returns the word for it.
+// MarshalText returns the name of v.
 func (v LogLevel) MarshalText() ([]byte, error) { return marshalWord(v) }
 
-// UnmarshalText reads the word for it.
+// UnmarshalText parses a name returned by String.
 func (v *LogLevel) UnmarshalText(text []byte) error { return unmarshalWord(v, text) }
 
 func (LogLevel) vocabulary() (string, []string) {
 	return "log level", []string{"none", "info", "warn", "warn-once", "error"}
 }
 
-// String returns the word for it.
+// String returns the name of v.
 func (v LogCode) String() string { return word(v) }
 
-// MarshalText returns the word for it.
+// MarshalText returns the name of v.
 func (v LogCode) MarshalText() ([]byte, error) { return marshalWord(v) }
 
-// UnmarshalText reads the word for it.
+// UnmarshalText parses a name returned by String.
 func (v *LogCode) UnmarshalText(text []byte) error { return unmarshalWord(v, text) }
 
 func (LogCode) vocabulary() (string, []string) {
@@ -74,13 +74,13 @@ func (LogCode) vocabulary() (string, []string) {
 	}
 }
 
-// String returns the word for it.
+// String returns the name of v.
 func (v Result) String() string { return word(v) }
 
-// MarshalText returns the word for it.
+// MarshalText returns the name of v.
 func (v Result) MarshalText() ([]byte, error) { return marshalWord(v) }
 
-// UnmarshalText reads the word for it.
+// UnmarshalText parses a name returned by String.
 func (v *Result) UnmarshalText(text []byte) error { return unmarshalWord(v, text) }
 
 func (Result) vocabulary() (string, []string) {
@@ -90,13 +90,13 @@ func (Result) vocabulary() (string, []string) {
 	}
 }
 
-// String returns the word for it.
+// String returns the name of v.
 func (v Party) String() string { return word(v) }
 
-// MarshalText returns the word for it.
+// MarshalText returns the name of v.
 func (v Party) MarshalText() ([]byte, error) { return marshalWord(v) }
 
-// UnmarshalText reads the word for it.
+// UnmarshalText parses a name returned by String.
 func (v *Party) UnmarshalText(text []byte) error { return unmarshalWord(v, text) }
 
 func (Party) vocabulary() (string, []string) {

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+// Stage is a phase in the life of a message, as far as crashes are concerned.
+type Stage string
+
+// The stages.
+const (
+	// StageInFlight is a message that the source has sent and that is not yet
+	// settled, stored or republished. It includes read-ahead and snoozed messages.
+	StageInFlight Stage = "in-flight"
+	// StageRetryWaiting is a retry that is waiting for its delay to pass.
+	StageRetryWaiting Stage = "retry-waiting"
+	// StageRetrySent is a retry that is due and on its way back to a handler.
+	StageRetrySent Stage = "retry-sent"
+	// StageDeadLetter is a dead letter that has been stored or published.
+	StageDeadLetter Stage = "dead-letter"
+	// StageOutput is a confirmed forward, reply or deferred publish.
+	StageOutput Stage = "output"
+)
+
+// Guarantee says what the crash of one party can do to messages in one stage. A
+// message is safe from that crash if no stage that it passes through may lose it.
+//
+// A guarantee assumes that nothing else fails, that a crashed plugin or broker
+// returns before publishes time out, and that destinations have consumers. It
+// does not cover messages that the policy discards, or a log that is read again
+// from an earlier position.
+type Guarantee struct {
+	Crash        Party `json:"crash"`
+	Stage        Stage `json:"stage"`
+	MayLose      bool  `json:"may_lose"`
+	MayDuplicate bool  `json:"may_duplicate"`
+}
+
+// risks holds the possible endings of each stage, indexed by the party that
+// crashes.
+type risks map[Stage][PartyTargetBroker + 1]Ending
+
+// guarantees simulates each party's crash after every step of every plan.
+func (x *explainer) guarantees() []Guarantee {
+	r := risks{}
+	for _, said := range x.sayings() {
+		for _, at := range x.classes() {
+			c, plan, _ := x.decide(said, at)
+			path := plan.successPath()
+			for done := range len(path) + 1 {
+				if stage, ok := stageAfter(path, done); ok {
+					r.add(stage, path, done, &c)
+				}
+			}
+		}
+	}
+	for _, l := range x.leavings() {
+		// Like a copy, an output is published before the original is acked.
+		c, plan, _ := x.decide(saying{outcome: Outcome{Kind: OutcomeAck}}, class{})
+		c.Retry = *l.to
+		path := append(Path{{Step: Step{Do: ActPublish, To: TargetRetry}}}, plan.successPath()...)
+		r.add(StageInFlight, path, 0, &c)
+		for i := range path {
+			r.add(StageOutput, path, i+1, &c)
+		}
+	}
+	var out []Guarantee
+	for party := PartyHost; party <= PartyTargetBroker; party++ {
+		for _, stage := range []Stage{StageInFlight, StageRetryWaiting, StageRetrySent, StageDeadLetter, StageOutput} {
+			if e := r[stage][party]; e != 0 {
+				out = append(out, Guarantee{party, stage, e&EndingLost != 0, e&EndingDoubled != 0})
+			}
+		}
+	}
+	return out
+}
+
+// stageAfter returns the stage of a message after the first done steps of path,
+// or false if the host has finished with it.
+func stageAfter(path Path, done int) (Stage, bool) {
+	stage := StageInFlight
+	for _, d := range path[:done] {
+		switch s := d.Step; {
+		case s.To == TargetDead:
+			stage = StageDeadLetter
+		case s.Delay > 0 && s.Do != ActPublishLater, s.Do.verdict() && path.has(ActPublishLater):
+			stage = StageRetryWaiting
+		case s.To == TargetRetry, s.Do == ActRequeue:
+			stage = StageRetrySent
+		case s.Do.verdict() && stage == StageInFlight:
+			return "", false
+		}
+	}
+	return stage, true
+}
+
+// add records the effect of each party crashing after done steps of path.
+func (r risks) add(stage Stage, path Path, done int, c *Case) {
+	endings := r[stage]
+	state := reckon(path, done, c)
+	for party := PartyHost; party <= PartyTargetBroker; party++ {
+		endings[party] |= Fate(path, done, party, c) | state.afterHandover(stage, deathsOf(party, state.to))
+	}
+	r[stage] = endings
+}
+
+// afterHandover returns the risks that remain after a requeue or a confirmed
+// publish, which is where Fate stops following a message.
+func (r *reckoning) afterHandover(stage Stage, d deaths) Ending {
+	s := &r.c.Source
+	retry := stage == StageRetrySent || stage == StageRetryWaiting
+	sourceForgets := s.Unsettled == UnsettledLost && (d.sourcePlugin || d.sourceBroker)
+	switch {
+	case r.verdict == verdictRequeued && sourceForgets:
+		return EndingLost
+	case !r.sent:
+		return 0
+	case r.stored && d.host:
+		return EndingDoubled // the copy may have been handled before its row is deleted
+	case r.stored:
+		return 0
+	case r.to.Own && d.sourceBroker && !s.Durable,
+		retry && r.to.Own && sourceForgets,
+		retry && r.to.Caps.Retains == RetainNothing && (d.targetPlugin || d.targetBroker):
+		return EndingLost
+	default:
+		return 0
+	}
+}
