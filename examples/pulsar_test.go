@@ -42,7 +42,7 @@ func TestExamplesOverPulsar(t *testing.T) {
 // pulsarFirstSteps runs the service files of the guide as it says.
 func pulsarFirstSteps(t *testing.T, url string) {
 	dir := t.TempDir()
-	guide, err := os.ReadFile("../docs/pulsar.md")
+	guide, err := os.ReadFile("../docs/transports/pulsar.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Explain says what every outcome leads to, before anything is connected. Brief
-// is its short form; String also says what each crash would lose.
+// Explain shows how messages will be retried, without connecting to a broker.
 func ExampleHost_Explain() {
 	b := hosttest.NewBroker()
 	b.Source("orders", hosttest.CountingQueue())
@@ -26,13 +25,21 @@ func ExampleHost_Explain() {
 		fmt.Println(err)
 		return
 	}
-	for _, row := range tables[0].Profiles[0].Rows {
-		if row.Outcome == "ack" || row.Outcome == "retry" {
-			fmt.Printf("%s, %s: %s\n", row.Outcome, row.Attempt, row.Plan)
-		}
-	}
+	fmt.Print(tables[0].Summary())
 	// Output:
-	// ack, any: ACK
-	// retry, first, below cap: REQUEUE
-	// retry, at cap: WARN(L-CAP-DL); PUBLISH(orders/dead@shop,n); ACK
+	// orders on shop (hosttest)
+	//   Transport   acks: yes, nacks: yes, counts redeliveries: yes, own address: orders
+	//   Retries     native nacks, because the transport can requeue; the transport counts attempts
+	//
+	//   Handler result                         What happens
+	//   success                                ack
+	//   drop or undecodable                    reject
+	//   retry, error or panic (attempts 1-2)   nack
+	//   retry, error or panic (attempt 3)      publish to orders/dead, ack
+	//   dead-letter                            publish to orders/dead, ack
+	//   retry after delay d (attempts 1-2)     wait d, nack
+	//   snooze                                 wait, run again without counting an attempt
+	//   not run (redelivered after attempt 3)  publish to orders/dead, ack
+	//
+	//   On a crash  Unacked messages are redelivered, so duplicates are possible. Waiting retries survive.
 }

@@ -9,11 +9,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Explain says for each subscription what every outcome leads to and what a
-// crash after each step would lose. It starts the plugins and ends them again,
-// and connects nothing. A table's Findings are the warnings (L-CHECK) about its
-// subscription. What is wrong is a [*StartError], as with Run. It may be
-// called before Run, and more than once.
+// Explain describes, for each subscription, what happens after each handler
+// result and what a crash can lose or duplicate. Print [core.Table.Summary] for
+// the output of "longshore explain".
+//
+// Explain starts the plugins to query their capabilities, but connects to no
+// broker. It may be called before Run, and more than once. An invalid
+// configuration returns a [*StartError]; warnings are in each table's Findings.
 func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
 	h.made("Explain")
 	r := newRun(h)
@@ -29,19 +31,48 @@ func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
 	for _, s := range r.subs {
 		t := core.Explain(s.policy, s.profiles, s.retry, s.dead, s.declared)
 		t.Endpoint, t.Subscription = s.on.endpoint.name, s.sub.name
+		if s.rules().retryFunc != nil {
+			s.describeComputedRetries(&t)
+		}
+		t.Transport = s.on.plugin()
+		nameProfiles(&t, s.profiles)
 		t.Findings = s.warnings(found, t.Findings)
 		tables = append(tables, t)
 	}
 	return tables, nil
 }
 
-// warnings appends to told what was found about the subscription beside it.
-func (s *subscribed) warnings(found []Finding, told []core.Finding) []core.Finding {
-	for _, f := range found {
-		w := core.Finding{Warning: f.Warning, Option: f.Option, Message: f.Message, Fix: f.Fix}
-		if f.Endpoint == s.on.endpoint.name && f.Subscription == s.sub.name && !slices.Contains(told, w) {
-			told = append(told, w)
+// describeComputedRetries keeps the step tables' placeholder for a RetryToFunc
+// out of the overviews, where it would read as a real destination.
+func (s *subscribed) describeComputedRetries(t *core.Table) {
+	unnamed := s.retry
+	unnamed.To.Name = ""
+	for i, p := range core.Explain(s.policy, s.profiles, unnamed, s.dead, s.declared).Profiles {
+		t.Profiles[i].Overview = p.Overview
+	}
+}
+
+// nameProfiles gives MQTT's capability sets the names that its users know. The
+// plugin protocol carries no names, so other transports keep the generic ones.
+func nameProfiles(t *core.Table, profiles []core.Capabilities) {
+	if t.Transport != "mqtt" {
+		return
+	}
+	for i, c := range profiles {
+		t.Profiles[i].Name = "QoS 1 and 2"
+		if c.Ack == core.AckNone {
+			t.Profiles[i].Name = "QoS 0"
 		}
 	}
-	return told
+}
+
+// warnings adds the host's findings about the subscription to known.
+func (s *subscribed) warnings(found []Finding, known []core.Finding) []core.Finding {
+	for _, f := range found {
+		w := core.Finding{Warning: f.Warning, Option: f.Option, Message: f.Message, Fix: f.Fix}
+		if f.Endpoint == s.on.endpoint.name && f.Subscription == s.sub.name && !slices.Contains(known, w) {
+			known = append(known, w)
+		}
+	}
+	return known
 }

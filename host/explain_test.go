@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -42,7 +43,7 @@ func TestExplainConnectsNothing(t *testing.T) {
 		text := tables[0].String()
 		for _, w := range []string{"orders", "dead", "PUBLISH", "L-CAP-DL"} {
 			if !strings.Contains(text, w) {
-				t.Errorf("%q does not stand in:\n%s", w, text)
+				t.Errorf("%q is missing from:\n%s", w, text)
 			}
 		}
 	}
@@ -79,8 +80,22 @@ func TestExplainTellsOfRepliesAndDispatch(t *testing.T) {
 		text := tables[i].String()
 		for _, w := range words {
 			if !strings.Contains(text, w) {
-				t.Errorf("%q does not stand in:\n%s", w, text)
+				t.Errorf("%q is missing from:\n%s", w, text)
 			}
 		}
+	}
+}
+
+func TestSummaryDescribesComputedRetryDestination(t *testing.T) {
+	s := newService()
+	in := attach(s.Host, "in", newQueues())
+	host.Handle(in.Subscription("orders"), acks, host.MaxAttempts(3),
+		host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) { return in.To(m.Name), nil }))
+	tables, err := s.Explain(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := tables[0].Summary(), "republish to a computed destination"; !strings.Contains(got, want) {
+		t.Errorf("%q is missing from:\n%s", want, got)
 	}
 }

@@ -14,28 +14,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-//go:generate go test . -run ^TestSettlementPages$ -update
-
-// The settlement pages are what explain prints today.
-func TestSettlementPages(t *testing.T) {
-	files, err := filepath.Glob("../../docs/settlement/*.yaml")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("got %v, %v; want the files of the pages", files, err)
-	}
-	for _, file := range files {
-		name := filepath.Base(file)
-		t.Run(name, func(t *testing.T) {
-			cmd := command(t, "explain", "--output", "markdown", "docs/settlement/"+name)
-			cmd.Dir = "../.."
-			r := finish(t, cmd)
-			if r.status != 0 || r.err != "" {
-				t.Fatalf("got status %d:\n%s", r.status, r.err)
-			}
-			golden.Compare(t, strings.TrimSuffix(file, ".yaml")+".md", []byte(r.out))
-		})
-	}
-}
-
 // explained is a service that declares everything a pipe allows.
 const explained = `
 endpoints:
@@ -61,9 +39,43 @@ func TestExplain(t *testing.T) {
 		}
 		golden.Compare(t, "testdata/explain.golden", []byte(r.out))
 	})
+	t.Run("mqtt", func(t *testing.T) {
+		r := finish(t, command(t, "explain", service(t, `
+endpoints:
+  broker: {transport: mqtt, settings: `+mqttPersistent+`}
+subscriptions:
+  - from: broker
+    name: orders
+    exec: {command: [cat]}
+    max_attempts: 3
+    backoff: {first: 100ms, max: 5s}
+    dead_letter: {to: broker, name: dead/orders}
+`)))
+		checkSummaries(t, r.out)
+		// The host's tests cover the wording of its warning.
+		summary, _, warned := strings.Cut(r.out, "  Warning     backoff: ")
+		if r.status != 0 || !warned {
+			t.Fatalf("got status %d, want a summary with a backoff warning:\n%s%s", r.status, r.out, r.err)
+		}
+		golden.Compare(t, "testdata/explain-mqtt.golden", []byte(summary))
+	})
+	for flag, want := range map[string]string{"--verbose": "\n  Result of a crash", "--output=markdown": "\n#### Result of a crash"} {
+		t.Run(flag, func(t *testing.T) {
+			r := finish(t, command(t, "explain", flag, file))
+			if r.status != 0 || !strings.Contains(r.out, "PUBLISH(dead@pipe,n)") || strings.Count(r.out, want) != 2 {
+				t.Errorf("got status %d, want steps and crash results for both subscriptions:\n%s", r.status, r.out)
+			}
+		})
+	}
+	t.Run("brief and verbose", func(t *testing.T) {
+		r := finish(t, command(t, "explain", "--brief", "--verbose", file))
+		if r.status != 2 || !strings.Contains(r.err, "cannot be combined") {
+			t.Errorf("got status %d, want a usage error:\n%s", r.status, r.err)
+		}
+	})
 	t.Run("brief", func(t *testing.T) {
 		r := finish(t, command(t, "explain", "--brief", file))
-		if r.status != 0 || !strings.Contains(r.out, "PUBLISH(dead@pipe,n)") || strings.Contains(r.out, "dies after") {
+		if r.status != 0 || !strings.Contains(r.out, "PUBLISH(dead@pipe,n)") || strings.Contains(r.out, "Result of a crash") {
 			t.Errorf("got status %d, want the steps alone:\n%s", r.status, r.out)
 		}
 	})
@@ -74,7 +86,11 @@ func TestExplain(t *testing.T) {
 			t.Fatalf("got status %d, %v:\n%s", r.status, err, r.err)
 		}
 		if len(tables) != 2 || tables[0].Subscription != "orders" || len(tables[0].Profiles) != 1 || len(tables[0].Profiles[0].Rows) == 0 {
-			t.Errorf("got %+v, want a table for each subscription", tables)
+			t.Fatalf("got %+v, want a table for each subscription", tables)
+		}
+		want := core.Guarantee{Crash: core.PartyHost, Stage: core.StageRetryWaiting, MayLose: true}
+		if got := tables[0].Profiles[0].Guarantees; !slices.Contains(got, want) {
+			t.Errorf("got %+v, want it to contain %+v", got, want)
 		}
 	})
 	t.Run("refused", func(t *testing.T) {

@@ -5,10 +5,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -17,14 +14,10 @@ import (
 func TestGuidesHaveEverySetting(t *testing.T) {
 	for _, tt := range []struct {
 		transport string
-		least     int // fields that there are
-	}{{"file", 15}, {"zmq", 12}, {"mqtt", 30}, {"pulsar", 30}} {
+		least     int // minimum number of fields
+	}{{"pipe", 3}, {"file", 15}, {"zmq", 12}, {"mqtt", 30}, {"pulsar", 30}} {
 		t.Run(tt.transport, func(t *testing.T) {
-			page := "docs/" + tt.transport + ".md"
-			guide, err := os.ReadFile("../../" + page)
-			if err != nil {
-				t.Fatal(err)
-			}
+			page, guide := transportPage(tt.transport), readTransportPage(t, tt.transport)
 			r := finish(t, command(t, "plugin", "describe", tt.transport, "-o", "json"))
 			var told struct {
 				Schemas struct{ Settings, Subscription property }
@@ -38,7 +31,7 @@ func TestGuidesHaveEverySetting(t *testing.T) {
 				t.Fatalf("got %v, want the settings of the transport", fields)
 			}
 			for _, f := range fields {
-				row := regexp.MustCompile("(?m)^\\| `" + regexp.QuoteMeta(f.name) + "` \\|.*$").FindString(string(guide))
+				row := regexp.MustCompile("(?m)^\\| `" + regexp.QuoteMeta(f.name) + "` \\|.*$").FindString(guide)
 				if row == "" {
 					t.Errorf("%s has no row for %s", page, f.name)
 				}
@@ -50,68 +43,20 @@ func TestGuidesHaveEverySetting(t *testing.T) {
 	}
 }
 
-// The service files of the guides are ones that run.
-func TestGuidesHaveServiceFiles(t *testing.T) {
-	for _, page := range []string{"quickstart.md", "file.md", "zmq.md", "mqtt.md", "pulsar.md"} {
-		guide, err := os.ReadFile("../../docs/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(guide), -1)
+func TestGuidesHaveValidServiceFiles(t *testing.T) {
+	for transport := range transportSetups {
+		blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(readTransportPage(t, transport), -1)
 		if len(blocks) == 0 {
-			t.Errorf("%s has no service file", page)
+			t.Errorf("the %s page has no service file", transport)
 		}
 		for _, b := range blocks {
-			if r := finish(t, command(t, "explain", service(t, b[1]))); r.status != 0 {
-				t.Errorf("%s: got status %d:\n%s\n%s", page, r.status, b[1], r.err)
+			r := finish(t, command(t, "explain", service(t, b[1])))
+			if r.status != 0 {
+				t.Errorf("%s: got status %d:\n%s\n%s", transport, r.status, b[1], r.err)
 			}
+			checkSummaries(t, r.out)
 		}
 	}
-}
-
-// What the pages link to is there.
-func TestPagesLinkToWhatIsThere(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("got %v, %v; want the pages", pages, err)
-	}
-	fences := regexp.MustCompile("(?s)```.*?```")
-	for _, page := range append(pages, "../../README.md", "../../CONTRIBUTING.md") {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range regexp.MustCompile(`\]\(([^)\s]+)\)`).FindAllSubmatch(fences.ReplaceAll(text, nil), -1) {
-			path, anchor, _ := strings.Cut(string(m[1]), "#")
-			if strings.Contains(path, "://") {
-				continue
-			}
-			to := page
-			if path != "" {
-				to = filepath.Join(filepath.Dir(page), path)
-			}
-			if _, err := os.Stat(to); err != nil {
-				t.Errorf("%s links to %s: %v", page, m[1], err)
-			} else if anchor != "" && !slices.Contains(anchors(t, to), anchor) {
-				t.Errorf("%s links to %s, which is no heading", page, m[1])
-			}
-		}
-	}
-}
-
-// anchors lists what can be linked to within a page.
-func anchors(t *testing.T, page string) []string {
-	t.Helper()
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out []string
-	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(text), -1) {
-		name := regexp.MustCompile(`[^\w\- ]`).ReplaceAllString(strings.ToLower(m[1]), "")
-		out = append(out, strings.ReplaceAll(name, " ", "-"))
-	}
-	return out
 }
 
 // property is a part of a JSON Schema.

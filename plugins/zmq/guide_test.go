@@ -24,7 +24,7 @@ import (
 // first line.
 func guidePeers(t *testing.T) map[string]string {
 	t.Helper()
-	guide, err := os.ReadFile("../../docs/zmq.md")
+	guide, err := os.ReadFile("../../docs/transports/zmq.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func guidePeers(t *testing.T) map[string]string {
 // The texts of the guide's last table are those that people see.
 func TestGuideKnowsTheTexts(t *testing.T) {
 	ofTheSystem := []string{"connection refused", "no such file or directory", "address already in use"}
-	servicetest.GuideTexts(t, "../../docs/zmq.md", ofTheSystem, ".", "../../core")
+	servicetest.GuideTexts(t, "../../docs/transports/zmq.md", ofTheSystem, ".", "../../core")
 }
 
 // guidePort is an address of a program of the guide.

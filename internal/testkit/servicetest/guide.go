@@ -12,16 +12,15 @@ import (
 	"testing"
 )
 
-// GuideTexts checks that the texts in the last table of a guide, "What messages
-// mean", are those that people see: each stands in the sources below the roots,
-// or is one of elsewhere.
+// GuideTexts checks that each message quoted in the Troubleshooting table of a
+// page occurs in the sources under roots, or is listed in elsewhere.
 func GuideTexts(t testing.TB, page string, elsewhere []string, roots ...string) {
 	t.Helper()
 	guide, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, found := strings.Cut(string(guide), "\n## What messages mean\n")
+	_, table, found := strings.Cut(string(guide), "\n## Troubleshooting\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	var sources strings.Builder
 	for _, root := range roots {

@@ -95,7 +95,7 @@ func serviceFiles(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, pattern := range []string{"examples/*/*.yaml", "docs/settlement/*.yaml", "cmd/longshore/testdata/*/*.yaml"} {
+	for _, pattern := range []string{"examples/*/*.yaml", "cmd/longshore/testdata/*/*.yaml"} {
 		more, err := filepath.Glob(filepath.Join("../../../..", pattern))
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
+)
+
+//go:generate go test . -run ^TestTransportPages$ -update
+
+// transportSetup is a configuration with its own retry behavior, and a row in its
+// transport's page.
+type transportSetup struct {
+	label             string
+	settings, options string // JSON
+	retryTo           bool   // it has no address of its own
+	uncounted         bool   // it refuses attempt limits
+}
+
+const (
+	mqttClean      = `{"url": "mqtt://127.0.0.1", "client_id": "a"}`
+	mqttPersistent = `{"url": "mqtt://127.0.0.1", "client_id": "a", "clean_start": false, "session_expiry": "1h"}`
+	pulsarLocal    = `{"url": "pulsar://127.0.0.1", "default_subscription": "a"}`
+)
+
+var transportSetups = map[string][]transportSetup{
+	"pipe": {
+		{label: "Loopback", settings: `{"loopback": true}`},
+		{label: "With `retry_to`", retryTo: true},
+	},
+	"file": {
+		{label: "With a group", settings: `{"path": "orders.ss"}`, options: `{"group": "a"}`},
+		{label: "Without a group", settings: `{"path": "orders.ss"}`},
+	},
+	"zmq": {
+		{label: "Bound", settings: `{"pattern": "queue", "bind": "tcp://127.0.0.1:0"}`},
+		{label: "Connected, with `retry_to`", settings: `{"pattern": "queue", "connect": ["ipc://jobs"]}`, retryTo: true},
+	},
+	"mqtt": {
+		{label: "QoS 1 and 2, persistent session", settings: mqttPersistent},
+		{label: "QoS 1 and 2, clean session", settings: mqttClean},
+		{label: "QoS 0", settings: mqttClean, options: `{"qos": 0}`},
+	},
+	"pulsar": {
+		{label: "`shared`, `key_shared`", settings: pulsarLocal},
+		{label: "`exclusive`, `failover` (backoff only)", settings: pulsarLocal, options: `{"type": "exclusive"}`, uncounted: true},
+	},
+}
+
+// limitedPolicy is the policy that the transport pages describe.
+func (s transportSetup) limitedPolicy() []host.Rule {
+	backoff := host.Backoff(host.Constant(5 * time.Second))
+	if s.uncounted {
+		return []host.Rule{backoff}
+	}
+	return []host.Rule{backoff, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Endpoint: "disk", Name: "dead"})}
+}
+
+// explain describes a subscription on the real plugin. Nothing is connected.
+func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rule, opts ...host.Option) core.Table {
+	t.Helper()
+	plugin := func(name string) host.Plugin {
+		p := host.Plugin{Name: name, Path: filepath.Join(bin, "longshore-transport-"+name)}
+		if name == "pipe" {
+			p.Stdio = &host.Stdio{}
+		}
+		return p
+	}
+	object := func(text string) map[string]any {
+		m := map[string]any{}
+		if err := json.Unmarshal([]byte(text), &m); text != "" && err != nil {
+			t.Fatal(err)
+		}
+		return m
+	}
+	h := host.New(append(opts, host.WithLogger(slog.New(slog.DiscardHandler)))...)
+	in := h.Endpoint("in", plugin(transport), object(s.settings))
+	disk := h.Endpoint("disk", plugin("file"), object(`{"path": "disk.ss"}`))
+	if s.retryTo {
+		rules = append(rules, host.RetryTo(disk.To("retries")))
+	}
+	handler := func(context.Context, *host.Message[[]byte]) error { return nil }
+	host.Handle(in.Subscription("orders", host.Options(object(s.options))), handler, rules...)
+	tables, err := h.Explain(t.Context())
+	if err != nil {
+		t.Fatalf("%s: %v", s.label, err)
+	}
+	return tables[0]
+}
+
+func TestTransportPages(t *testing.T) {
+	const begin, end = "<!-- begin generated: make generate -->\n", "<!-- end generated -->\n"
+	for transport, setups := range transportSetups {
+		t.Run(transport, func(t *testing.T) {
+			table := "| Subscription | Error, attempts 1-2 | Error, attempt 3 | If the host crashes |\n|---|---|---|---|\n"
+			for _, s := range setups {
+				o := s.explain(t, transport, s.limitedPolicy()).Profiles[0].Overview
+				rows := slices.DeleteFunc(o.Results, func(r core.OverviewRow) bool { return !strings.Contains(r.Result, "error") })
+				table += fmt.Sprintf("| %s | %s | %s | %s |\n",
+					s.label, strings.Join(rows[0].Steps, ", "), strings.Join(rows[len(rows)-1].Steps, ", "), o.Crash)
+			}
+			before, rest, _ := strings.Cut(readTransportPage(t, transport), begin)
+			_, after, ok := strings.Cut(rest, end)
+			if !ok {
+				t.Fatalf("the page lacks the markers %q and %q", begin, end)
+			}
+			golden.Compare(t, transportPage(transport), []byte(before+begin+table+end+after))
+		})
+	}
+}
+
+func TestSummaryFitsOnEveryTransport(t *testing.T) {
+	journal := host.WithJournal(struct{ host.Journal }{}) // Explain never calls it
+	for transport, setups := range transportSetups {
+		t.Run(transport, func(t *testing.T) {
+			for _, s := range setups {
+				checkSummaries(t, s.explain(t, transport, nil).Summary())
+				checkSummaries(t, s.explain(t, transport, s.limitedPolicy()).Summary())
+				summary := s.explain(t, transport, s.limitedPolicy(), journal).Summary()
+				checkSummaries(t, summary)
+				if !strings.Contains(strings.Join(strings.Fields(summary), " "), "Waiting retries survive") {
+					t.Errorf("%s: want waiting retries to survive with a journal:\n%s", s.label, summary)
+				}
+			}
+		})
+	}
+}
+
+// checkSummaries checks that each summary in out is complete and fits on a screen.
+func checkSummaries(t *testing.T, out string) {
+	t.Helper()
+	title := 0
+	for i, line := range strings.Split(out, "\n") {
+		if line == "" {
+			continue
+		}
+		if line[0] != ' ' {
+			title = i
+		}
+		if i-title >= 25 || len(line) > 100 || strings.Contains(line, "not shown") {
+			t.Errorf("line %d: want a complete summary within 25 lines and 100 columns:\n%s", i+1, out)
+		}
+	}
+}
+
+func transportPage(transport string) string { return "../../docs/transports/" + transport + ".md" }
+
+func readTransportPage(t *testing.T, transport string) string {
+	t.Helper()
+	text, err := os.ReadFile(transportPage(transport))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
