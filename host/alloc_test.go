@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
 // TestRawHandlersDoNotAllocate holds what the host adds to the engine for an
 // ack of a raw handler at nothing.
 func TestRawHandlersDoNotAllocate(t *testing.T) {
-	for name, handle := range map[string]settlement.Handler{
+	for name, handle := range map[string]dispatch.Handler{
 		"bytes": plain[[]byte](func(_ context.Context, m *Message[[]byte]) error {
 			_ = m.Value[0]
 			return nil
@@ -55,7 +56,7 @@ func TestRawBatchesDoNotAllocate(t *testing.T) {
 		return nil
 	}}
 	b.outcomeMapper = plain[[]byte](nil).outcomeMapper
-	ds, said := make([]*settlement.Delivery, size), make([]settlement.Said, size)
+	ds, result := make([]*settlement.Delivery, size), make([]settlement.HandlerResult, size)
 	for i := range ds {
 		ds[i] = &settlement.Delivery{Message: core.Message{Name: "orders", Payload: []byte("payload")}, Number: 1}
 	}
@@ -66,8 +67,8 @@ func TestRawBatchesDoNotAllocate(t *testing.T) {
 				t.Fatal("it is not open")
 			}
 		}
-		if n := b.handleAll(ctx, ds, said); n != -1 || said[size-1].Outcome.Kind != core.OutcomeAck {
-			t.Fatalf("got %d outcomes, the last one %v", n, said[size-1].Outcome)
+		if n := b.handleAll(ctx, ds, result); n != -1 || result[size-1].Outcome.Kind != core.OutcomeAck {
+			t.Fatalf("got %d outcomes, the last one %v", n, result[size-1].Outcome)
 		}
 	})
 	if got != 0 {
@@ -82,8 +83,8 @@ func BenchmarkHandle(b *testing.B) {
 	ctx := b.Context()
 	b.ReportAllocs()
 	for b.Loop() {
-		if said := r.handle(ctx, d); said.Outcome.Kind != core.OutcomeAck {
-			b.Fatal(said)
+		if result := r.handle(ctx, d); result.Outcome.Kind != core.OutcomeAck {
+			b.Fatal(result)
 		}
 	}
 }
@@ -108,8 +109,8 @@ func TestJSONHandlersAllocateForJSON(t *testing.T) {
 		t.Skip("the race detector makes pools forget at random")
 	}
 	r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), ofBill(), t.Context()
-	if said := r.handle(ctx, d); said.Outcome.Kind != core.OutcomeAck {
-		t.Fatal(said)
+	if result := r.handle(ctx, d); result.Outcome.Kind != core.OutcomeAck {
+		t.Fatal(result)
 	}
 	into := new(bill)
 	alone := testing.AllocsPerRun(1000, func() {
@@ -127,8 +128,8 @@ func BenchmarkHandleJSON(b *testing.B) {
 	r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), ofBill(), b.Context()
 	b.ReportAllocs()
 	for b.Loop() {
-		if said := r.handle(ctx, d); said.Outcome.Kind != core.OutcomeAck {
-			b.Fatal(said)
+		if result := r.handle(ctx, d); result.Outcome.Kind != core.OutcomeAck {
+			b.Fatal(result)
 		}
 	}
 }

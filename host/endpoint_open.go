@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -74,6 +74,7 @@ func (a *attached) openStreams(ctx context.Context, g *generation) error {
 		cancel()
 		return fmt.Errorf("open publish stream: %w", err)
 	}
+	a.run.retries.Restarted(a.endpoint.name)
 	a.outbox.Attach(out, g.Generation.Generation(), cancel)
 	if err := a.subscribe(ctx, g); err != nil {
 		a.outbox.Detach(err)
@@ -144,12 +145,12 @@ func (a *attached) keepResume(resume []byte) {
 }
 
 // subscribe opens all subscriptions that have not ended, and attaches their
-// lanes once all of them are open.
+// consumers once all of them are open.
 func (a *attached) subscribe(ctx context.Context, g *generation) error {
 	if a.run.stopping() {
 		return nil // copies may still leave, nothing is read any more
 	}
-	attachments := make([]*settlement.Attachment, len(a.subs))
+	attachments := make([]*stream.Attachment, len(a.subs))
 	errs := make([]error, len(a.subs))
 	var all sync.WaitGroup
 	for i, s := range a.subs {
@@ -172,7 +173,7 @@ func (a *attached) subscribe(ctx context.Context, g *generation) error {
 			a.mu.Lock()
 			s.lost = nil
 			a.mu.Unlock()
-			s.lane.Attach(*attachments[i])
+			s.consumer.Attach(*attachments[i])
 		}
 	}
 	return nil
@@ -181,7 +182,7 @@ func (a *attached) subscribe(ctx context.Context, g *generation) error {
 // over reports whether the subscription has come to its end, so that a new
 // generation does not read it all again.
 func (s *subscribed) over() bool {
-	state := s.lane.State()
+	state := s.consumer.State()
 	return state.Ended && state.Fault == nil
 }
 
@@ -199,11 +200,11 @@ func (e *openError) Unwrap() error { return e.err }
 
 // open opens the subscription's stream on a generation and checks what it can
 // do now.
-func (s *subscribed) open(ctx context.Context, g *generation) (*settlement.Attachment, error) {
+func (s *subscribed) open(ctx context.Context, g *generation) (*stream.Attachment, error) {
 	ctx, done := context.WithTimeout(ctx, s.on.run.opts.connectLimit)
 	defer done()
 	sctx, cancel := context.WithCancel(g.ctx)
-	at, err := within(ctx, cancel, func() (*settlement.Attachment, error) { return s.begin(sctx, g) })
+	at, err := within(ctx, cancel, func() (*stream.Attachment, error) { return s.begin(sctx, g) })
 	if err != nil {
 		cancel()
 		return nil, &openError{s, err}
@@ -213,18 +214,18 @@ func (s *subscribed) open(ctx context.Context, g *generation) (*settlement.Attac
 }
 
 // begin sends Start and waits for Started.
-func (s *subscribed) begin(ctx context.Context, g *generation) (*settlement.Attachment, error) {
-	stream, err := g.Link().Subscribe(ctx)
+func (s *subscribed) begin(ctx context.Context, g *generation) (*stream.Attachment, error) {
+	sub, err := g.Link().Subscribe(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := stream.Send(&frame.SubscribeRequest{
+	if err := sub.Send(&frame.SubscribeRequest{
 		Start: &transportpb.SubscribeStart{Registration: s.on.usage.request.Registrations[s.id]},
 	}); err != nil {
 		return nil, err
 	}
 	var r frame.SubscribeResponse
-	if err := stream.Recv(&r); err != nil {
+	if err := sub.Recv(&r); err != nil {
 		return nil, err
 	}
 	if f := r.Ended.GetFault(); f != nil {
@@ -244,8 +245,8 @@ func (s *subscribed) begin(ctx context.Context, g *generation) (*settlement.Atta
 	if found = append(found, refusals(s.checkPolicy(profiles, nil))...); len(found) > 0 {
 		return nil, &refusedError{found}
 	}
-	return &settlement.Attachment{
-		Stream: stream, Profiles: profiles, Plugin: s.on.plugin(), Number: g.Generation.Generation(),
+	return &stream.Attachment{
+		Stream: sub, Profiles: profiles, Plugin: s.on.plugin(), Number: g.Generation.Generation(),
 	}, nil
 }
 
@@ -280,6 +281,6 @@ func (s *subscribed) reopen(ctx context.Context) error {
 		at.Cancel()
 		return ErrEndpointDown
 	}
-	s.lane.Attach(*at)
+	s.consumer.Attach(*at)
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -107,7 +107,8 @@ func (a *attached) ask(ctx context.Context, target *transportpb.Target) (route c
 }
 
 // routeOf returns the route of a copy that a previous run stored.
-func (r *run) routeOf(c settlement.Copy) core.Route {
+func (r *run) routeOf(record *retry.Record) core.Route {
+	c := toCopy(record)
 	p := transportpb.Purpose(c.Purpose)
 	a := r.byName[c.To.Endpoint]
 	if a == nil {

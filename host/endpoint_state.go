@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/internal/accepted"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
@@ -37,7 +38,7 @@ type attached struct {
 	publishSchema         *schemacheck.Schema         // of the options of messages
 	goodOptions           accepted.Texts              // of messages
 
-	outbox     *settlement.Outbox
+	outbox     *outbox.Outbox
 	requests   requests
 	opened     chan error         // result of the first attempt to open
 	release    context.CancelFunc // ends the supervisor
@@ -76,7 +77,7 @@ type subscribed struct {
 	dead     core.Route
 	causes   bool
 
-	lane        *settlement.Lane
+	consumer    *engine.Consumer
 	hooks       *hooks // nil = none
 	reopening   atomic.Bool
 	ended       atomic.Bool   // had already ended when shutdown began

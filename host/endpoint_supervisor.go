@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -100,7 +100,7 @@ func (a *attached) down(g process.Generation, cause error) {
 	a.run.nudge()
 }
 
-// detach takes the generation that is up, if any, off lanes and outbox.
+// detach takes the generation that is up, if any, off consumers and outbox.
 func (a *attached) detach(cause error) {
 	a.mu.Lock()
 	g := a.now
@@ -110,7 +110,7 @@ func (a *attached) detach(cause error) {
 		return
 	}
 	for _, s := range a.subs {
-		s.lane.Detach(cause)
+		s.consumer.Detach(cause)
 	}
 	a.outbox.Detach(cause)
 	g.cancel()
@@ -190,7 +190,7 @@ func (a *attached) broken(number uint64, cause error) {
 // counts only its own deliveries.
 func (a *attached) mark() {
 	for _, s := range a.subs {
-		s.staleBefore.Store(s.lane.Counters().Stale)
+		s.staleBefore.Store(s.consumer.Counters().Stale)
 	}
 }
 
@@ -218,11 +218,11 @@ func (a *attached) lossOf(s *subscribed, cause error) *EndpointError {
 
 // add counts a subscription's deliveries.
 func (e *EndpointError) add(s *subscribed) {
-	c := s.lane.Counters()
+	c := s.consumer.Counters()
 	e.Received += c.Received
 	e.Unsettled += c.InWork + c.Stale - s.staleBefore.Load()
-	if p := s.lane.State().Position; p != "" {
-		e.Position = settlement.Printable(p)
+	if p := s.consumer.State().Position; p != "" {
+		e.Position = errtext.Printable(p)
 	}
 }
 
@@ -275,7 +275,7 @@ func (s *subscribed) keepReopening() {
 	defer s.on.run.nudge()
 	defer s.reopening.Store(false)
 	pause := reopenFirst
-	if f := s.lane.State().Fault; f != nil && f.RetryAfter > 0 {
+	if f := s.consumer.State().Fault; f != nil && f.RetryAfter > 0 {
 		pause = f.RetryAfter
 	}
 	timer := time.NewTimer(pause)
@@ -286,7 +286,7 @@ func (s *subscribed) keepReopening() {
 		case <-s.on.run.ended.Done():
 			return
 		}
-		if s.on.run.stopping() || !s.lane.State().Ended {
+		if s.on.run.stopping() || !s.consumer.State().Ended {
 			return // a new generation opened it
 		}
 		err := s.reopen(s.on.run.ended)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
@@ -70,30 +71,30 @@ type batcher[T any] struct {
 
 func (b *batcher[T]) prepare() []Finding { return b.assumes(assumable[T]) }
 
-func (b *batcher[T]) batch() *settlement.Batch {
-	return &settlement.Batch{Max: b.max, Wait: b.wait, Open: b.open, Handle: b.handleAll, Exited: b.allExited}
+func (b *batcher[T]) batch() *dispatch.Batch {
+	return &dispatch.Batch{Max: b.max, Wait: b.wait, Open: b.open, Handle: b.handleAll, Exited: b.allExited}
 }
 
-// open is the settlement.Batch.Open of b.
-func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (said settlement.Said, ok bool) {
+// open is the dispatch.Batch.Open of b.
+func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult, ok bool) {
 	if unready(d) {
 		return b.unread(ctx, d), false
 	}
 	m := b.message(d)
 	defer func() {
 		if v := recover(); v != nil { // of a codec
-			said, ok = b.panicked(ctx, d, newPanicError(v)), false
+			result, ok = b.panicked(ctx, d, newPanicError(v)), false
 		}
 	}()
 	if err := decode(b.codecs, b.rules.contentType, &d.Message, &m.Value); err != nil {
 		return b.undecodable(d, err), false
 	}
 	d.Value = m
-	return settlement.Said{}, true
+	return settlement.HandlerResult{}, true
 }
 
-// handleAll is the settlement.Batch.Handle of b.
-func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, said []settlement.Said) (outcomes int) {
+// handleAll is the dispatch.Batch.Handle of b.
+func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) (outcomes int) {
 	list, _ := b.lists.Get().(*[]*Message[T])
 	if list == nil {
 		list = new([]*Message[T])
@@ -104,7 +105,7 @@ func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, s
 		m.e.delivery, m.e.index = d, i
 		ms = append(ms, m)
 	}
-	if !b.call(ctx, ds, ms[:len(ms):len(ms)], said, &outcomes) {
+	if !b.call(ctx, ds, ms[:len(ms):len(ms)], result, &outcomes) {
 		return outcomes // after a panic the messages may still be in somebody's hands
 	}
 	for _, d := range ds { // the handler may have changed ms
@@ -118,21 +119,21 @@ func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, s
 
 // call runs the handler and records each message's outcome. It reports whether the
 // handler returned normally.
-func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T], said []settlement.Said, outcomes *int) (returned bool) {
+func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T], result []settlement.HandlerResult, outcomes *int) (returned bool) {
 	defer func() {
 		var e *PanicError
 		if v := recover(); v != nil {
 			e, *outcomes = newPanicError(v), len(ds)
 			for i, d := range ds {
-				said[i] = b.panicked(ctx, d, e)
+				result[i] = b.panicked(ctx, d, e)
 			}
 		}
 		for i, d := range ds {
 			m := d.Value.(*Message[T])
 			if returned || e != nil {
-				m.e.undoUnless(&said[i])
+				m.e.undoUnless(&result[i])
 			} else { // it ends the goroutine; what is decided is up to allExited
-				m.e.undone(settlement.ErrExited)
+				m.e.undone(dispatch.ErrExited)
 			}
 		}
 	}()
@@ -144,11 +145,11 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 	for i, d := range ds {
 		switch {
 		case errs == nil, i < len(errs) && errs[i] == nil:
-			b.acked(&d.Value.(*Message[T]).e, &said[i])
+			b.acked(&d.Value.(*Message[T]).e, &result[i])
 		case i < len(errs) && errs[i] != errLeftOut: //nolint:errorlint // it is the batch's own
-			said[i] = b.classify(ctx, d, errs[i])
+			result[i] = b.classify(ctx, d, errs[i])
 		default:
-			said[i] = b.missing(ctx, d)
+			result[i] = b.missing(ctx, d)
 			if i < len(errs) {
 				*outcomes--
 			}
@@ -213,16 +214,16 @@ func (m *Message[T]) of(ds []*settlement.Delivery) bool {
 }
 
 // missing returns the outcome of a message that a batch handler gave no result for.
-func (c *outcomeMapper) missing(ctx context.Context, d *settlement.Delivery) settlement.Said {
+func (c *outcomeMapper) missing(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
 	if ctx.Err() != nil {
-		return settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
+		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
 	}
-	return c.backedOff(d, settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeRetry}})
+	return c.backedOff(d, settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry}})
 }
 
-// allExited is the settlement.Batch.Exited of b.
-func (b *batcher[T]) allExited(ctx context.Context, ds []*settlement.Delivery, said []settlement.Said) {
+// allExited is the dispatch.Batch.Exited of b.
+func (b *batcher[T]) allExited(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) {
 	for i, d := range ds {
-		said[i] = b.exited(ctx, d)
+		result[i] = b.exited(ctx, d)
 	}
 }

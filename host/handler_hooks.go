@@ -71,8 +71,8 @@ func (h *hooks) full() time.Duration {
 }
 
 // keep reports whether a hook may need the message of a delivery with this plan.
-func (h *hooks) keep(said *settlement.Said, p *core.Plan) bool {
-	switch said.Outcome.Kind {
+func (h *hooks) keep(result *settlement.HandlerResult, p *core.Plan) bool {
+	switch result.Outcome.Kind {
 	case core.OutcomeLeave, core.OutcomeFailFast:
 		return p.Notes&core.NoteOverCap != 0
 	case core.OutcomeAck:
@@ -81,9 +81,9 @@ func (h *hooks) keep(said *settlement.Said, p *core.Plan) bool {
 	return true
 }
 
-// finished is the settlement.LaneOptions.Finished of the subscription.
+// finished is the engine.Options.Finished of the subscription.
 func (h *hooks) finished(f *settlement.Finished) {
-	switch f.Said.Outcome.Kind {
+	switch f.Handler.Outcome.Kind {
 	case core.OutcomeLeave, core.OutcomeFailFast:
 		if !f.Over { // of one over its cap the handler did not run, and has said nothing
 			return
@@ -94,7 +94,7 @@ func (h *hooks) finished(f *settlement.Finished) {
 		return
 	}
 	c.s.Message, c.s.Attempt = f.Delivery.Message, f.Delivery.Number
-	c.s.Outcome, c.s.Err, c.s.Result, c.s.Took = f.Said.Outcome, f.Said.Err, Result(f.Result), f.Took
+	c.s.Outcome, c.s.Err, c.s.Result, c.s.Took = f.Handler.Outcome, f.Handler.Err, Result(f.Result), f.Took
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -114,7 +114,7 @@ func final(f *settlement.Finished) bool {
 	case f.Lost, f.Result == settlement.ResultDeadLettered:
 		return true
 	case f.Result == settlement.ResultDropped:
-		return f.Said.Outcome.Kind != core.OutcomeAck || f.Over
+		return f.Handler.Outcome.Kind != core.OutcomeAck || f.Over
 	}
 	return false
 }

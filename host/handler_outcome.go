@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -30,120 +31,120 @@ func (c *outcomeMapper) serve(s *subscribed) {
 
 // classify returns the outcome of a handler error. ctx is the shutdown context,
 // without the Timeout rule's deadline.
-func (c *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, err error) settlement.Said {
+func (c *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
 	if ctx.Err() != nil {
-		return settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
+		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
 	}
 	explicit, panicked := outcomeIn(err)
 	if panicked != nil {
 		return c.panicked(ctx, d, panicked)
 	}
 	if explicit == nil {
-		said, fits, thrown := c.rules.classified(err)
+		result, fits, thrown := c.rules.classified(err)
 		switch {
 		case thrown != nil:
 			return c.panicked(ctx, d, thrown)
 		case fits:
-			said.Err = printable(said.Err)
-			return c.backedOff(d, said)
+			result.Err = printable(result.Err)
+			return c.backedOff(d, result)
 		}
 	}
-	said := settlement.Said{Snooze: explicit != nil && explicit.snooze}
-	said.Outcome, said.Err = outcomeOf(err)
-	said.Err = printable(said.Err)
-	return c.backedOff(d, said)
+	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
+	result.Outcome, result.Err = outcomeOf(err)
+	result.Err = printable(result.Err)
+	return c.backedOff(d, result)
 }
 
 // panicked returns the outcome of a panic in user code.
-func (c *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.Said {
-	said := c.rules.panics.said(core.CausePanic, printable(e))
-	said.Thrown, said.Stack = fmt.Sprint(e.Value), e.Stack
+func (c *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {
+	result := c.rules.panics.said(core.CausePanic, printable(e))
+	result.Thrown, result.Stack = fmt.Sprint(e.Value), e.Stack
 	if ctx.Err() != nil {
-		said.Outcome.Kind = core.OutcomeLeave
+		result.Outcome.Kind = core.OutcomeLeave
 	}
-	return c.backedOff(d, said)
+	return c.backedOff(d, result)
 }
 
 // undecodable returns the outcome of a decoding failure.
-func (c *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.Said {
+func (c *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.HandlerResult {
 	return c.backedOff(d, c.rules.undecodable.said(core.CauseUndecodable, printable(err)))
 }
 
 // exited returns the outcome of runtime.Goexit in a handler.
-func (c *outcomeMapper) exited(ctx context.Context, d *settlement.Delivery) settlement.Said {
-	return c.panicked(ctx, d, &PanicError{Value: settlement.ErrExited})
+func (c *outcomeMapper) exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
+	return c.panicked(ctx, d, &PanicError{Value: dispatch.ErrExited})
 }
 
 // unready reports whether a delivery failed before decoding: the transport could
 // not read it, or the key function failed.
-func unready(d *settlement.Delivery) bool { return d.Undecodable != nil || d.Unkeyed != nil }
+func unready(d *settlement.Delivery) bool { return d.Undecodable != nil || d.KeyErr != nil }
 
 // unread returns the outcome of a delivery that failed before decoding.
-func (c *outcomeMapper) unread(ctx context.Context, d *settlement.Delivery) settlement.Said {
+func (c *outcomeMapper) unread(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
 	if d.Undecodable != nil {
 		return c.undecodable(d, d.Undecodable)
 	}
 	var e *PanicError
-	if !errors.As(d.Unkeyed, &e) {
-		e = &PanicError{Value: d.Unkeyed} // it has ended its goroutine
+	if !errors.As(d.KeyErr, &e) {
+		e = &PanicError{Value: d.KeyErr} // it has ended its goroutine
 	}
 	return c.panicked(ctx, d, e)
 }
 
 // backedOff turns a plain retry under a Backoff into a retry later.
-func (c *outcomeMapper) backedOff(d *settlement.Delivery, said settlement.Said) settlement.Said {
-	if c.rules.backoff.given() && said.Outcome.Kind == core.OutcomeRetry && !said.Spent {
-		said.Outcome.Kind = core.OutcomeRetryAfter
-		said.Outcome.After = c.rules.backoff.draw(max(d.Number, uint64(d.Returned)+1))
+func (c *outcomeMapper) backedOff(d *settlement.Delivery, result settlement.HandlerResult) settlement.HandlerResult {
+	if c.rules.backoff.given() && result.Outcome.Kind == core.OutcomeRetry && !result.Spent {
+		result.Outcome.Kind = core.OutcomeRetryAfter
+		result.Outcome.After = c.rules.backoff.draw(max(d.Number, uint64(d.Returned)+1))
 	}
-	return said
+	return result
 }
 
 // acked fills the empty said with an ack and the publishes that must precede it.
-func (c *outcomeMapper) acked(e *envelope, said *settlement.Said) {
-	said.Outcome.Kind = core.OutcomeAck
+func (c *outcomeMapper) acked(e *envelope, result *settlement.HandlerResult) {
+	result.Outcome.Kind = core.OutcomeAck
 	if e.held.Load() != nil {
-		said.Publishes = e.release()
+		result.Publishes = e.release()
 	}
 	if !c.rules.forward.IsZero() {
-		said.Publishes = append(said.Publishes, c.forward(e))
+		result.Publishes = append(result.Publishes, c.forward(e))
 	}
 	if c.replies != nil && e.replies {
 		reply, ok, err := c.replies.publish(c, e)
 		if err != nil {
-			*said = c.failed(e.delivery, err)
+			*result = c.failed(e.delivery, err)
 			return
 		}
 		if ok {
-			said.Publishes = append(said.Publishes, reply)
+			result.Publishes = append(result.Publishes, reply)
 		}
 	}
-	if len(said.Publishes) > 0 {
-		said.Failed = c.unpublished(e.undo)
+	if len(result.Publishes) > 0 {
+		result.Failed = c.unpublished(e.undo)
 	}
 }
 
 // unpublished returns the callback for a failed publish before an ack. The callback
 // also runs undo.
-func (c *outcomeMapper) unpublished(undo []func(error)) func(d *settlement.Delivery, err error) settlement.Said {
+func (c *outcomeMapper) unpublished(undo []func(error)) func(d *settlement.Delivery, err error) settlement.HandlerResult {
 	if len(undo) == 0 {
 		return c.failed
 	}
-	return func(d *settlement.Delivery, err error) settlement.Said {
+	return func(d *settlement.Delivery, err error) settlement.HandlerResult {
 		undone(c.from, undo, err)
 		return c.failed(d, err)
 	}
 }
 
 // failed returns the outcome of a failed publish before an ack.
-func (c *outcomeMapper) failed(d *settlement.Delivery, err error) settlement.Said {
-	said := settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
+func (c *outcomeMapper) failed(d *settlement.Delivery, err error) settlement.HandlerResult {
+	result := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
 	var failed *settlement.PublishError
 	if errors.As(err, &failed) {
-		said.Err = &PublishError{To: failed.To, MaybeSent: failed.MaybeSent, Err: failed}
+		result.Err = &PublishError{To: failed.To, MaybeSent: failed.MaybeSent, Err: failed}
 		if failed.Purpose == purposeReply {
-			said.Outcome.Cause = core.CauseReplyFailed
+			result.Outcome.Cause = core.CauseReplyFailed
 		}
 	}
-	return c.backedOff(d, said)
+	return c.backedOff(d, result)
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
 )
 
 // PanicError reports that a handler panicked or called runtime.Goexit. Middleware
@@ -25,7 +25,7 @@ func newPanicError(value any) *PanicError {
 
 // Error describes the panic value.
 func (e *PanicError) Error() string {
-	if err, ok := e.Value.(error); ok && errors.Is(err, settlement.ErrExited) {
+	if err, ok := e.Value.(error); ok && errors.Is(err, dispatch.ErrExited) {
 		return err.Error()
 	}
 	return fmt.Sprintf("handler panicked: %v", e.Value)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
@@ -16,10 +17,10 @@ type handlerRunner interface {
 	prepare() []Finding
 	// serve makes it ready for deliveries of a subscription in a run.
 	serve(s *subscribed)
-	handle(ctx context.Context, d *settlement.Delivery) settlement.Said
-	exited(ctx context.Context, d *settlement.Delivery) settlement.Said
+	handle(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
+	exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
 	// batch is nil if deliveries are handled one by one.
-	batch() *settlement.Batch
+	batch() *dispatch.Batch
 }
 
 // runner calls a handler for deliveries one by one.
@@ -31,7 +32,7 @@ type runner[T any] struct {
 	pool    sync.Pool           // of *Message[T]
 }
 
-func (r *runner[T]) batch() *settlement.Batch { return nil }
+func (r *runner[T]) batch() *dispatch.Batch { return nil }
 
 func (r *runner[T]) prepare() []Finding {
 	r.next = nil
@@ -106,19 +107,19 @@ func (r *runner[T]) message(d *settlement.Delivery) *Message[T] {
 	return m
 }
 
-// handle is the settlement.Handler of r.
-func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (said settlement.Said) {
+// handle is the dispatch.Handler of r.
+func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult) {
 	if unready(d) {
 		return r.unread(ctx, d)
 	}
 	m := r.message(d)
-	r.call(ctx, m, &said)
+	r.call(ctx, m, &result)
 	// Only what came to an end in order is used again: after a panic the message
 	// may still be in somebody's hands.
-	if said.Outcome.Cause != core.CausePanic {
+	if result.Outcome.Cause != core.CausePanic {
 		r.done(m)
 	}
-	return said
+	return result
 }
 
 // done returns m to the pool, unless middleware or PublishWith may still refer to
@@ -135,33 +136,33 @@ func (r *runner[T]) done(m *Message[T]) {
 	r.pool.Put(m)
 }
 
-// call decodes the message, runs the handler and reads what it said into said,
+// call decodes the message, runs the handler and reads what it said into result,
 // which is empty. Decoding may be code of the user's as well.
-func (r *runner[T]) call(ctx context.Context, m *Message[T], said *settlement.Said) {
+func (r *runner[T]) call(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
 	returned := false
 	defer func() {
 		if v := recover(); v != nil {
-			*said = r.panicked(ctx, m.e.delivery, newPanicError(v))
+			*result = r.panicked(ctx, m.e.delivery, newPanicError(v))
 		} else if !returned {
-			said.Outcome.Kind, said.Err = core.OutcomeRetry, settlement.ErrExited // for undo alone
+			result.Outcome.Kind, result.Err = core.OutcomeRetry, dispatch.ErrExited // for undo alone
 		}
-		m.e.undoUnless(said)
+		m.e.undoUnless(result)
 	}()
-	r.outcome(ctx, m, said)
+	r.outcome(ctx, m, result)
 	returned = true
 }
 
 // outcome is call without what happens when the user's code does not return.
-func (r *runner[T]) outcome(ctx context.Context, m *Message[T], said *settlement.Said) {
+func (r *runner[T]) outcome(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
 	if err := decode(r.codecs, r.rules.contentType, &m.e.delivery.Message, &m.Value); err != nil {
-		*said = r.undecodable(m.e.delivery, err)
+		*result = r.undecodable(m.e.delivery, err)
 		return
 	}
 	if err := r.run(ctx, m); err != nil {
-		*said = r.classify(ctx, m.e.delivery, err)
+		*result = r.classify(ctx, m.e.delivery, err)
 		return
 	}
-	r.acked(&m.e, said)
+	r.acked(&m.e, result)
 }
 
 // run calls the handler with its middleware.

@@ -159,7 +159,7 @@ type Counters struct {
 	Reports uint64 `json:"reports"` // transport errors not tied to a delivery
 }
 
-// countersOf turns a lane's counts into a subscription's.
+// countersOf turns a consumer's counts into a subscription's.
 func countersOf(c settlement.Counters) Counters {
 	return Counters{
 		Received: c.Received, Acked: c.Acked, Retried: c.Retried, Dropped: c.Dropped,

@@ -5,7 +5,7 @@ package host
 import (
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/internal/process"
 )
 
@@ -21,7 +21,7 @@ func (h *Host) Health() Health {
 	switch {
 	case r != nil:
 		now.Ready = now.State == StateServing && r.ready()
-		now.Waiting = r.waiting.Len()
+		now.Waiting = r.retries.Len()
 		for _, a := range r.endpoints {
 			now.Endpoints = append(now.Endpoints, a.health(now))
 		}
@@ -55,7 +55,7 @@ func (h *Host) stopped() time.Time {
 	return h.stop
 }
 
-// show lets Health read a run, whose lanes and outboxes are there.
+// show lets Health read a run, whose consumers and outboxes are there.
 func (h *Host) show(r *run) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -176,10 +176,10 @@ func (a *attached) health(host Health) EndpointHealth {
 
 // health returns the subscription's health, given the endpoint's and the host's.
 func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) SubscriptionHealth {
-	lane, lost := s.lane.State(), s.lostFor()
+	consumer, lost := s.consumer.State(), s.lostFor()
 	out := SubscriptionHealth{
-		Name: s.sub.name, State: SubscriptionOpen, Counters: countersOf(s.lane.Counters()),
-		Since: latest(lane.Since, on.Since, host.Since),
+		Name: s.sub.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
+		Since: latest(consumer.Since, on.Since, host.Since),
 	}
 	if s.hooks != nil {
 		out.Hooks = int(s.hooks.waiting()) //nolint:gosec // of what is in memory
@@ -189,27 +189,27 @@ func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) 
 	}
 	stops := host.State == StateStopping || host.State == StateStopped
 	switch {
-	case lane.Ended && lane.Fault == nil && (!stops || s.ended.Load()):
-		out.State, out.Since = SubscriptionEnded, lane.Since
+	case consumer.Ended && consumer.Fault == nil && (!stops || s.ended.Load()):
+		out.State, out.Since = SubscriptionEnded, consumer.Since
 	case lost != nil:
-		down(lane.Since, lost.Error())
+		down(consumer.Since, lost.Error())
 	case stops:
 		out.State, out.Since = SubscriptionStopped, s.on.run.host.stopped()
 	case c.generation == 0:
-		out.State, out.Since, out.Reason = SubscriptionWaiting, lane.Since, on.Reason
+		out.State, out.Since, out.Reason = SubscriptionWaiting, consumer.Since, on.Reason
 	case host.State == StateStarting:
 		out.State, out.Since = SubscriptionWaiting, host.Since
-	case lane.Ended:
-		down(lane.Since, lane.Fault.Error())
+	case consumer.Ended:
+		down(consumer.Since, consumer.Fault.Error())
 	case c.state != EndpointUp:
 		down(c.fell, on.Reason)
-	case !lane.Attached:
-		down(lane.Since, "its stream has ended")
-	case lane.Paused:
+	case !consumer.Attached:
+		down(consumer.Since, "its stream has ended")
+	case consumer.Paused:
 		out.State = SubscriptionPaused
-	case lane.Circuit != settlement.CircuitClosed:
-		out.State, out.Reason = SubscriptionTripped, "its circuit breaker is "+lane.Circuit.String()
-	case lane.CaughtUp:
+	case consumer.Circuit != dispatch.CircuitClosed:
+		out.State, out.Reason = SubscriptionTripped, "its circuit breaker is "+consumer.Circuit.String()
+	case consumer.CaughtUp:
 		out.State = SubscriptionCaughtUp
 	}
 	return out

@@ -4,12 +4,9 @@ package host
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -51,79 +48,4 @@ type Row struct {
 	ID    string
 	Copy  Copy
 	Delay time.Duration // time until it is due; zero or negative means now
-}
-
-// journal adapts a Journal to the engine and turns its panics into errors.
-type journal struct{ Journal }
-
-// engineJournal returns what the engine uses; nil stays nil.
-func engineJournal(j Journal) settlement.Journal {
-	if j == nil {
-		return nil
-	}
-	return journal{j}
-}
-
-// call calls f in a goroutine of its own, which it may end without harm to the
-// engine's.
-func (j journal) call(f func() error) error {
-	err := errors.New("journal ended its goroutine with runtime.Goexit")
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		defer func() {
-			if v := recover(); v != nil {
-				err = fmt.Errorf("journal panicked: %v", v)
-			}
-		}()
-		err = printable(f())
-	}()
-	<-done
-	return err
-}
-
-func (j journal) Store(ctx context.Context, c settlement.Copy, delay time.Duration) (row string, err error) {
-	err = j.call(func() (err error) {
-		row, err = j.Journal.Store(ctx, toCopy(c), delay)
-		return err
-	})
-	return row, err
-}
-
-func (j journal) Forget(ctx context.Context, row string) error {
-	return j.call(func() error { return j.Journal.Forget(ctx, row) })
-}
-
-func (j journal) Park(ctx context.Context, c settlement.Copy, row, reason string) error {
-	return j.call(func() error { return j.Journal.Park(ctx, toCopy(c), row, reason) })
-}
-
-func (j journal) Due(ctx context.Context, n int) ([]settlement.Row, error) {
-	var rows []Row
-	err := j.call(func() (err error) {
-		rows, err = j.Journal.Due(ctx, n)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	out := make([]settlement.Row, len(rows))
-	for i, r := range rows {
-		out[i] = settlement.Row{ID: r.ID, Copy: fromCopy(r.Copy), Delay: r.Delay}
-	}
-	return out, nil
-}
-
-func toCopy(c settlement.Copy) Copy {
-	return Copy{
-		To: c.To, Message: c.Message, Purpose: pluginapi.Purpose(c.Purpose), Carry: c.Carry,
-		Endpoint: c.Endpoint, Subscription: c.Subscription,
-	}
-}
-
-func fromCopy(c Copy) settlement.Copy {
-	return settlement.Copy{
-		To: c.To, Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry,
-		Endpoint: c.Endpoint, Subscription: c.Subscription,
-	}
 }

@@ -125,8 +125,8 @@ func undone(from *Subscription, undo []func(error), why error) {
 }
 
 // undoUnless runs the OnNotAcked callbacks unless the outcome is an ack.
-func (e *envelope) undoUnless(said *settlement.Said) {
-	if len(e.undo) > 0 && said.Outcome.Kind != core.OutcomeAck {
-		e.undone(said.Err)
+func (e *envelope) undoUnless(result *settlement.HandlerResult) {
+	if len(e.undo) > 0 && result.Outcome.Kind != core.OutcomeAck {
+		e.undone(result.Err)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -110,23 +112,23 @@ func WithMeter(m Meter) Option {
 }
 
 // metered lets the meter see what the handlers of a subscription do.
-func (s *subscribed) metered(o *settlement.LaneOptions) {
+func (s *subscribed) metered(o *engine.Options) {
 	m := s.on.run.opts.meter
 	if m == nil {
 		return
 	}
 	handle, exited, finished := o.Handle, o.Exited, o.Finished
-	o.Handle = func(ctx context.Context, d *settlement.Delivery) settlement.Said {
+	o.Handle = func(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
 		began := time.Now()
-		said := handle(ctx, d)
-		m.handled(o, d, &said, began)
-		return said
+		result := handle(ctx, d)
+		m.handled(o, d, &result, began)
+		return result
 	}
 	if exited != nil {
-		o.Exited = func(ctx context.Context, d *settlement.Delivery) settlement.Said {
-			said := exited(ctx, d)
-			m.handled(o, d, &said, time.Now())
-			return said
+		o.Exited = func(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
+			result := exited(ctx, d)
+			m.handled(o, d, &result, time.Now())
+			return result
 		}
 	}
 	if o.Batch != nil {
@@ -141,31 +143,31 @@ func (s *subscribed) metered(o *settlement.LaneOptions) {
 }
 
 // batch is a batch that the meter sees.
-func (g *guardedMeter) batch(o *settlement.LaneOptions) *settlement.Batch {
+func (g *guardedMeter) batch(o *engine.Options) *dispatch.Batch {
 	b := *o.Batch
 	inner := *o.Batch
-	b.Open = func(ctx context.Context, d *settlement.Delivery) (settlement.Said, bool) {
+	b.Open = func(ctx context.Context, d *settlement.Delivery) (settlement.HandlerResult, bool) {
 		began := time.Now()
-		said, ok := inner.Open(ctx, d)
+		result, ok := inner.Open(ctx, d)
 		if !ok {
-			g.handled(o, d, &said, began)
+			g.handled(o, d, &result, began)
 		}
-		return said, ok
+		return result, ok
 	}
-	b.Handle = func(ctx context.Context, ds []*settlement.Delivery, said []settlement.Said) int {
+	b.Handle = func(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) int {
 		began := time.Now()
-		n := inner.Handle(ctx, ds, said)
+		n := inner.Handle(ctx, ds, result)
 		for i, d := range ds {
-			g.handled(o, d, &said[i], began)
+			g.handled(o, d, &result[i], began)
 		}
 		return n
 	}
 	if inner.Exited != nil {
-		b.Exited = func(ctx context.Context, ds []*settlement.Delivery, said []settlement.Said) {
+		b.Exited = func(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) {
 			began := time.Now()
-			inner.Exited(ctx, ds, said)
+			inner.Exited(ctx, ds, result)
 			for i, d := range ds {
-				g.handled(o, d, &said[i], began)
+				g.handled(o, d, &result[i], began)
 			}
 		}
 	}
@@ -173,18 +175,18 @@ func (g *guardedMeter) batch(o *settlement.LaneOptions) *settlement.Batch {
 }
 
 // handled reports a handler that began at began.
-func (g *guardedMeter) handled(o *settlement.LaneOptions, d *settlement.Delivery, said *settlement.Said, began time.Time) {
+func (g *guardedMeter) handled(o *engine.Options, d *settlement.Delivery, result *settlement.HandlerResult, began time.Time) {
 	g.Handled(HandledEvent{
 		Endpoint: o.Endpoint, Subscription: o.Subscription, Attempt: d.Number,
-		Outcome: said.Outcome, Err: said.Err, Waited: began.Sub(d.Received), Took: time.Since(began),
+		Outcome: result.Outcome, Err: result.Err, Waited: began.Sub(d.Received), Took: time.Since(began),
 	})
 }
 
 // settled reports the end of a settlement.
-func (g *guardedMeter) settled(o *settlement.LaneOptions, f *settlement.Finished) {
+func (g *guardedMeter) settled(o *engine.Options, f *settlement.Finished) {
 	g.Settled(SettledEvent{
 		Endpoint: o.Endpoint, Subscription: o.Subscription, Attempt: f.Delivery.Number,
-		Outcome: f.Said.Outcome, Err: f.Said.Err, Result: Result(f.Result), Lost: f.Lost, OverCap: f.Over, Took: f.Took,
+		Outcome: f.Handler.Outcome, Err: f.Handler.Err, Result: Result(f.Result), Lost: f.Lost, OverCap: f.Over, Took: f.Took,
 	})
 }
 

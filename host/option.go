@@ -98,9 +98,8 @@ func WithPublishLimit(d time.Duration) Option {
 // 100,000 messages and 256 MiB.
 //
 // Each retry counts as its payload and headers, plus an eighth for allocator
-// rounding, plus 320 B. Add 384 B if it is larger than 4 KiB, journaled or observed
-// by a hook, and 2 KiB while it is being published. The garbage collector may need
-// as much memory again.
+// rounding, plus about 500 B. Add 600 B if a hook or meter observes it, and 1 KiB while
+// it is being published. The garbage collector may need as much memory again.
 func WithWaitingLimits(messages int, bytes int64) Option {
 	return Option{name: "WithWaitingLimits", place: caller(), set: func(o *options) *problem {
 		o.waitMessages, o.waitBytes = messages, bytes

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -61,7 +61,7 @@ func confirmed[T any](tb testing.TB, opts ...PublisherOption) *Publisher[T] {
 	h := New()
 	d := core.Destination{Endpoint: "out", Name: "orders"}
 	p := To[T](h, d, opts...)
-	box := settlement.NewOutbox(settlement.OutboxOptions{Endpoint: "out"})
+	box := outbox.New(outbox.Options{Endpoint: "out"})
 	ctx, cancel := context.WithCancel(context.Background())
 	box.Attach(&confirming{more: make(chan struct{}, 1), done: ctx.Done()}, 1, cancel)
 	tb.Cleanup(box.Close)

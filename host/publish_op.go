@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -15,11 +15,11 @@ import (
 // or when the caller gives up. If it was sent, only the receipt releases its
 // in-flight capacity.
 type publishOp struct {
-	settlement.Sending
-	p    *publisher
-	o    *boundDestination
-	size int64
-	wake chan struct{} // signals completion to Publish; nil for a Pending
+	sending outbox.Publish
+	p       *publisher
+	o       *boundDestination
+	size    int64
+	wake    chan struct{} // signals completion to Publish; nil for a Pending
 
 	mu        sync.Mutex
 	completed bool
@@ -38,13 +38,13 @@ type publishOp struct {
 
 // reset makes a synchronous publish ready for the next one.
 func (f *publishOp) reset() {
-	f.Sending, f.p, f.o = settlement.Sending{}, nil, nil
+	f.sending, f.p, f.o = outbox.Publish{}, nil, nil
 	f.completed, f.receipt, f.err = false, Receipt{}, nil
 	f.decided, f.back, f.past = false, false, false
 }
 
 // Receive takes the receipt.
-func (f *publishOp) Receive(r frame.Receipt) {
+func (f *publishOp) Receive(_ uint64, r frame.Receipt) {
 	receipt, err := f.o.read(r)
 	if f.p.ordered != nil {
 		f.p.ordered.decide(f, receipt, err, true)
@@ -86,7 +86,7 @@ func (f *publishOp) wait(ctx context.Context, late <-chan time.Time) (_ Receipt,
 	case <-late:
 		err = &timeoutError{f.limit}
 	}
-	sent := !f.o.on.outbox.TakeBack(&f.Sending)
+	sent := !f.o.on.outbox.Cancel(&f.sending)
 	f.mu.Lock()
 	if f.completed { // it arrived concurrently
 		f.mu.Unlock()
@@ -102,7 +102,7 @@ func (f *publishOp) wait(ctx context.Context, late <-chan time.Time) (_ Receipt,
 	}
 	if sent {
 		// What is still read must not be changed by the caller, who gets it back.
-		f.o.on.outbox.Await(&f.Sending)
+		f.o.on.outbox.AwaitWritten(&f.sending)
 	}
 	return Receipt{}, &PublishError{To: f.o.to, MaybeSent: sent, Err: err}, false
 }
@@ -119,7 +119,7 @@ func (f *publishOp) within(limit time.Duration) {
 
 // expire fails a publish that has timed out.
 func (f *publishOp) expire() {
-	sent := !f.o.on.outbox.TakeBack(&f.Sending)
+	sent := !f.o.on.outbox.Cancel(&f.sending)
 	err := &PublishError{To: f.o.to, MaybeSent: sent, Err: &timeoutError{f.limit}}
 	if f.p.ordered != nil {
 		f.p.ordered.decide(f, Receipt{}, err, !sent)

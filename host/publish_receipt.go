@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -48,7 +49,7 @@ func (e *PublishError) Unwrap() error { return e.Err }
 
 // Is matches [ErrEndpointDown] if the publish failed because the endpoint was down.
 func (e *PublishError) Is(target error) bool {
-	return target == ErrEndpointDown && errors.Is(e.Err, settlement.ErrDown)
+	return target == ErrEndpointDown && errors.Is(e.Err, outbox.ErrDown)
 }
 
 // refuse returns the error of what was not sent.

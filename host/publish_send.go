@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -176,7 +177,8 @@ func (p *publisher) submit(ctx context.Context, o *boundDestination, out *frame.
 	if p.ordered != nil {
 		p.ordered.join(f)
 	}
-	return o.on.outbox.Send(&f.Sending, out, f), nil
+	f.sending = outbox.Publish{Out: *out, Receiver: f}
+	return o.on.outbox.Send(&f.sending), nil
 }
 
 // publishSync publishes out as f and waits for its receipt. again reports that nobody

@@ -163,7 +163,7 @@ func (h *publishBuffer) hold(o *boundDestination, out *frame.Outgoing) error {
 	if f := out.Check(); f != nil {
 		return f
 	}
-	if !o.on.outbox.Attached() {
+	if o.on.outbox.Unavailable() != nil {
 		return ErrEndpointDown
 	}
 	size := int64(frame.Weight(&out.Message))

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -229,7 +229,7 @@ func unanswered(ctx context.Context, err error) (maybe bool, _ error) {
 		return true, late
 	}
 	var lost *link.LostError
-	if err = settlement.Foreign(err); errors.As(err, &lost) {
+	if err = errtext.Sanitize(err); errors.As(err, &lost) {
 		return true, &core.Fault{Code: core.FaultUnavailable, Message: "plugin lost before the reply: " + err.Error(), Transient: true}
 	}
 	var f *core.Fault

@@ -45,7 +45,7 @@ type ruleSet struct {
 	replyTo     core.Destination
 	replyOn     *Endpoint // nil = the subscription's own
 	publishes   []core.Destination
-	dispatch
+	dispatchRules
 	afterSettle  func(context.Context, Settled)
 	finalFailure func(context.Context, Failure)
 	contentType  string // assumed of messages that name none

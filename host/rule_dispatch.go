@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
 )
 
 // maxWorkers bounds Workers. A larger value is almost certainly a mistake.
@@ -19,18 +19,18 @@ const maxWorkers = 10_000
 // headerKey is the header that ByKey reads.
 const headerKey = "partition-key"
 
-// dispatch is what the rules about dispatch declare.
-type dispatch struct {
+// dispatchRules is what the rules about dispatch declare.
+type dispatchRules struct {
 	workers int // 0 = 1
 	key     func(m *core.Message) (string, error)
 	header  string     // whose last value is the key
 	limit   rate.Limit // 0 = none
 	burst   int
-	circuit *settlement.Circuit
+	circuit *dispatch.Circuit
 }
 
 // keyed reports whether there are keys.
-func (d *dispatch) keyed() bool { return d.key != nil || d.header != "" }
+func (d *dispatchRules) keyed() bool { return d.key != nil || d.header != "" }
 
 // Workers handles up to n deliveries or batches concurrently. Without [ByKey] they
 // start in order but may finish in any order. Workers are started on demand. The
@@ -137,7 +137,7 @@ func CircuitBreaker(c Circuit) Rule {
 		if c.Probes == 0 {
 			c.Probes = circuitProbes
 		}
-		s.circuit = &settlement.Circuit{Share: c.Share, Of: c.Of, Pause: c.Pause, Longest: c.Longest, Probes: c.Probes}
+		s.circuit = &dispatch.Circuit{Share: c.Share, Of: c.Of, Pause: c.Pause, Longest: c.Longest, Probes: c.Probes}
 		return allOf(
 			unless(c.Share > 0 && c.Share <= 1, fmt.Sprintf("Share %v is out of range", c.Share), "use a Share above 0 and at most 1"),
 			unless(c.Of > 0 && c.Of <= maxOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", maxOutcomes)),
@@ -188,7 +188,7 @@ func (s *subscribed) pace() func(now time.Time) time.Duration {
 }
 
 // limiter returns RateLimit as the engine asks for it, nil without that.
-func (d *dispatch) limiter() func(now time.Time) time.Duration {
+func (d *dispatchRules) limiter() func(now time.Time) time.Duration {
 	if d.limit == 0 {
 		return nil
 	}

@@ -135,7 +135,7 @@ func (c *errorClass) same(other *errorClass) string {
 
 // classified returns what an error counts as by the rules, false if none is
 // about it.
-func (s *ruleSet) classified(err error) (said settlement.Said, ok bool, panicked *PanicError) {
+func (s *ruleSet) classified(err error) (result settlement.HandlerResult, ok bool, panicked *PanicError) {
 	defer func() {
 		if v := recover(); v != nil {
 			panicked = newPanicError(v)
@@ -143,11 +143,11 @@ func (s *ruleSet) classified(err error) (said settlement.Said, ok bool, panicked
 	}()
 	for i := range s.errors {
 		if c := &s.errors[i]; c.match(err) {
-			said = c.reaction.said(core.CauseError, err)
-			return said, true, nil
+			result = c.reaction.said(core.CauseError, err)
+			return result, true, nil
 		}
 	}
-	return said, false, nil
+	return result, false, nil
 }
 
 // errorClasses are the rules for errors as Explain tells them.

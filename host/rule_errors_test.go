@@ -30,20 +30,20 @@ type odd []string
 func (odd) Error() string { return "odd" }
 
 func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
-	after := func(d time.Duration) settlement.Said {
-		return settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CauseError, After: d}}
+	after := func(d time.Duration) settlement.HandlerResult {
+		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CauseError, After: d}}
 	}
-	kind := func(k core.OutcomeKind) settlement.Said {
-		return settlement.Said{Outcome: core.Outcome{Kind: k, Cause: core.CauseError}}
+	kind := func(k core.OutcomeKind) settlement.HandlerResult {
+		return settlement.HandlerResult{Outcome: core.Outcome{Kind: k, Cause: core.CauseError}}
 	}
 	never := kind(core.OutcomeRetry)
 	never.Spent = true
-	panicked := settlement.Said{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}, Thrown: "broken match"}
+	panicked := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}, Thrown: "broken match"}
 	constant := Backoff(Constant(time.Second).Jitter(0))
 	for name, c := range map[string]struct {
 		rules []Rule
 		err   error
-		want  settlement.Said
+		want  settlement.HandlerResult
 	}{
 		"none fits":            {[]Rule{OnError(Is(errGone), AsDrop)}, errOther, kind(core.OutcomeRetry)},
 		"Is":                   {[]Rule{OnError(Is(errOther, errGone), AsDrop)}, errGone, kind(core.OutcomeDrop)},
@@ -73,7 +73,7 @@ func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
 			if got.Err == nil {
 				t.Error("no cause is there")
 			}
-			if diff := cmp.Diff(c.want, got, cmpopts.IgnoreFields(settlement.Said{}, "Err", "Stack")); diff != "" {
+			if diff := cmp.Diff(c.want, got, cmpopts.IgnoreFields(settlement.HandlerResult{}, "Err", "Stack")); diff != "" {
 				t.Errorf("said (-want +got):\n%s", diff)
 			}
 		})

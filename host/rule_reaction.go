@@ -63,8 +63,8 @@ func (r Reaction) outcome(cause core.Cause) core.Outcome {
 }
 
 // said is what a failure with the cause err counts as.
-func (r Reaction) said(cause core.Cause, err error) settlement.Said {
-	return settlement.Said{Outcome: r.outcome(cause), Err: err, Spent: r == NeverRetry}
+func (r Reaction) said(cause core.Cause, err error) settlement.HandlerResult {
+	return settlement.HandlerResult{Outcome: r.outcome(cause), Err: err, Spent: r == NeverRetry}
 }
 
 // declared is the reaction as Explain tells it.

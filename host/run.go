@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -24,10 +26,11 @@ type run struct {
 	endpoints []*attached
 	byName    map[string]*attached
 	subs      []*subscribed
-	waiting   *settlement.Waiting
+	clock     *clock.Clock
+	retries   *retry.Scheduler
 
 	state      atomic.Int32
-	changed    chan struct{} // a lane's state may have changed
+	changed    chan struct{} // a consumer's state may have changed
 	failed     chan error    // the first failure that stops the host
 	goroutines sync.WaitGroup
 	ended      context.Context // ends when the run does
@@ -129,7 +132,7 @@ func (h *Host) untilAbort(ctx context.Context) (context.Context, context.CancelF
 }
 
 // outbox returns the outbox of an endpoint, nil if there is none.
-func (r *run) outbox(name string) *settlement.Outbox {
+func (r *run) outbox(name string) *outbox.Outbox {
 	if a := r.byName[name]; a != nil {
 		return a.outbox
 	}
@@ -150,7 +153,7 @@ func (r *run) ready() bool {
 		}
 	}
 	for _, s := range r.subs {
-		state := s.lane.State()
+		state := s.consumer.State()
 		if over := state.Ended && state.Fault == nil; !over && (!state.Attached || state.Ended) {
 			return false
 		}
@@ -166,7 +169,7 @@ func (r *run) fail(err error) {
 	}
 }
 
-// nudge makes the main loop look at the lanes again.
+// nudge makes the main loop look at the consumers again.
 func (r *run) nudge() {
 	select {
 	case r.changed <- struct{}{}:
@@ -230,7 +233,7 @@ func (r *run) progress(ctx context.Context) progress {
 	// A copy may be on its way back: what the plugins had sent by now is read
 	// before the host believes that nothing is left.
 	for _, s := range r.subs {
-		if s.lane.State().CaughtUp && s.lane.Fence(ctx) != nil {
+		if s.consumer.State().CaughtUp && s.consumer.Fence(ctx) != nil {
 			return sourcesQuieting
 		}
 	}
@@ -242,9 +245,9 @@ func (r *run) progress(ctx context.Context) progress {
 
 // look takes one snapshot of the sources' progress.
 func (r *run) look() progress {
-	busy := r.waiting.Len() > 0
+	busy := r.retries.Len() > 0
 	for _, s := range r.subs {
-		state := s.lane.State()
+		state := s.consumer.State()
 		ended := state.Ended && state.Fault == nil || s.isGone()
 		if !ended && (!state.CaughtUp || state.Withheld()) {
 			return sourcesOpen
@@ -264,7 +267,7 @@ func (r *run) look() progress {
 func (r *run) received() uint64 {
 	var n uint64
 	for _, s := range r.subs {
-		n += s.lane.Counters().Received
+		n += s.consumer.Counters().Received
 	}
 	return n
 }
@@ -273,7 +276,7 @@ func (r *run) received() uint64 {
 // permanent ones.
 func (r *run) lookAtEnds() {
 	for _, s := range r.subs {
-		state := s.lane.State()
+		state := s.consumer.State()
 		if !state.Ended || state.Fault == nil || s.lostFor() != nil || s.reopening.Swap(true) {
 			continue
 		}

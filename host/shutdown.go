@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -38,15 +39,16 @@ func (r *run) stop(cause error) error {
 	defer cancel()
 	told := r.logShutdownProgress()
 	var lost abandoned
+	r.retries.Stop()
 	for _, s := range r.subs {
 		s.ended.Store(s.over())
-		s.lane.StopIntake()
+		s.consumer.StopIntake()
 	}
-	r.eachLane(func(s *subscribed) { lost.left(s.lane.Drain(ctx)) })
-	for _, w := range r.waiting.Drain(ctx) {
+	r.eachSubscription(func(s *subscribed) { lost.left(s.consumer.Drain(ctx)) })
+	for _, w := range r.retries.Drain(ctx) {
 		lost.copies(w)
 	}
-	r.eachLane(func(s *subscribed) { // what hooks publish needs the endpoints
+	r.eachSubscription(func(s *subscribed) { // what hooks publish needs the endpoints
 		if s.hooks != nil {
 			lost.hooks(s, s.hooks.drain(ctx))
 		}
@@ -57,7 +59,7 @@ func (r *run) stop(cause error) error {
 		}
 		if n := a.outbox.Drain(ctx); n > 0 {
 			a.log.Warn("shutdown abandoned unconfirmed publishes", "count", n)
-			lost.publishes(a, a.outbox.Sendings())
+			lost.publishes(a, a.outbox.Awaited())
 		}
 		return nil
 	})
@@ -86,8 +88,8 @@ func (r *run) drainContext() (context.Context, context.CancelFunc) {
 	return context.WithCancel(r.host.alive)
 }
 
-// eachLane calls f for all subscriptions at once and waits.
-func (r *run) eachLane(f func(s *subscribed)) {
+// eachSubscription calls f for all subscriptions at once and waits.
+func (r *run) eachSubscription(f func(s *subscribed)) {
 	var all sync.WaitGroup
 	for _, s := range r.subs {
 		all.Go(func() { f(s) })
@@ -95,7 +97,7 @@ func (r *run) eachLane(f func(s *subscribed)) {
 	all.Wait()
 }
 
-// close ends lanes, endpoints with their plugins, and what waits, in this order.
+// close ends consumers, endpoints with their plugins, and what waits, in this order.
 // drain is the context of the waits before.
 func (r *run) close(drain context.Context) {
 	limit := closeLimit
@@ -104,9 +106,9 @@ func (r *run) close(drain context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	r.eachLane(func(s *subscribed) {
+	r.eachSubscription(func(s *subscribed) {
 		s.sub.pausing.end()
-		if err := s.lane.Close(ctx); err != nil {
+		if err := s.consumer.Close(ctx); err != nil {
 			s.on.log.Warn("handlers did not return and were abandoned", "subscription", s.sub.name, "error", err)
 		}
 	})
@@ -115,7 +117,8 @@ func (r *run) close(drain context.Context) {
 		a.outbox.Close()
 		return nil
 	})
-	r.waiting.Close() // last: the others use its clock
+	r.retries.Close(ctx)
+	r.clock.Close()
 	r.finish()
 }
 
@@ -173,8 +176,8 @@ func (l *abandoned) entry(endpoint, subscription string) *Abandoned {
 	return &l.list[i]
 }
 
-// left adds what a lane left.
-func (l *abandoned) left(left settlement.Left) {
+// left adds what a consumer left.
+func (l *abandoned) left(left settlement.Abandoned) {
 	if left.Empty() {
 		return
 	}
@@ -190,7 +193,7 @@ func (l *abandoned) left(left settlement.Left) {
 }
 
 // copies adds waiting copies that are lost.
-func (l *abandoned) copies(w settlement.WaitingCopies) {
+func (l *abandoned) copies(w retry.Count) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entry(w.Endpoint, w.Subscription).Copies += w.Count

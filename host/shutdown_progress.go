@@ -46,14 +46,14 @@ func (r *run) logRemainingWork() {
 		}
 	}
 	for _, s := range r.subs {
-		c := s.lane.Counters()
+		c := s.consumer.Counters()
 		name := core.Destination{Endpoint: s.on.endpoint.name, Name: s.sub.name}
 		add(c.InWork-min(c.InWork, c.Waiting), "in-flight deliveries", name.String())
 		if s.hooks != nil {
 			add(s.hooks.waiting(), "hook calls", name.String())
 		}
 	}
-	for _, w := range r.waiting.List() {
+	for _, w := range r.retries.List() {
 		add(uint64(w.Count), "waiting copies", core.Destination{Endpoint: w.Endpoint, Name: w.Subscription}.String())
 	}
 	for _, a := range r.endpoints {

@@ -11,6 +11,11 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -46,7 +51,7 @@ func (r *run) start(ctx context.Context) error {
 	r.state.Store(stateServing)
 	r.host.enter(StateServing, nil)
 	for _, s := range r.subs {
-		s.lane.Grant()
+		s.consumer.Grant()
 	}
 	r.log.Info("host is ready", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
 	return nil
@@ -92,21 +97,23 @@ func (r *run) announce(found []Finding) {
 // build creates the settlement engine's components.
 func (r *run) build() {
 	o := r.opts
-	r.waiting = settlement.NewWaiting(settlement.WaitingOptions{
-		Logger: o.logger, Messages: o.waitMessages, Bytes: o.waitBytes,
+	r.clock = clock.New()
+	r.retries = retry.New(retry.Options{
+		Logger: o.logger, Clock: r.clock, Outboxes: r.outbox, PublishTimeout: o.publishLimit,
+		Messages: o.waitMessages, Bytes: o.waitBytes, Store: r.newStore(), Route: r.routeOf,
 	})
 	for _, a := range r.endpoints {
 		a.opened = make(chan error, 1)
 		a.requests.room.messages, a.requests.room.bytes = maxRequests, maxRequestBytes
-		a.outbox = settlement.NewOutbox(settlement.OutboxOptions{
-			Endpoint: a.endpoint.name, Logger: o.logger, Messages: o.windowCount, Bytes: o.windowBytes,
+		a.outbox = outbox.New(outbox.Options{
+			Endpoint: a.endpoint.name, Messages: o.windowCount, Bytes: o.windowBytes,
 			Broken: a.broken, Answered: a.published(),
 		})
 	}
 	for _, s := range r.subs {
 		s.hooks = newHooks(s)
 		s.sub.handled.runs.serve(s)
-		s.lane = s.sub.pausing.begin(s.laneOptions(), s.on.spec.GetSeeks())
+		s.consumer = s.sub.pausing.begin(s.consumerOptions(), s.on.spec.GetSeeks())
 	}
 	r.host.show(r)
 }
@@ -116,25 +123,25 @@ func (s *subscribed) credit() frame.Credit {
 	return frame.Credit{Messages: uint64(s.sub.window.messages), Bytes: uint64(s.sub.window.bytes)}
 }
 
-// laneOptions describe the subscription to the engine.
-func (s *subscribed) laneOptions() settlement.LaneOptions {
+// consumerOptions describe the subscription to the engine.
+func (s *subscribed) consumerOptions() engine.Options {
 	r, rules := s.on.run, s.rules()
-	o := settlement.LaneOptions{
-		Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Logger: r.opts.logger,
-		Policy: s.policy, Handle: s.sub.handled.runs.handle, Exited: s.sub.handled.runs.exited,
-		RetryTo: s.retry, Dead: s.dead, Causes: s.causes,
-		Batch: s.sub.handled.runs.batch(), Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit,
-		Pace:    s.pace(),
-		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.placeOf("MaxElapsed")),
+	o := engine.Options{
+		Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Clock: r.clock,
+		Window: s.credit(), Broken: s.on.broken, Changed: r.nudge,
+	}
+	o.Config = dispatch.Config{
+		Handle: s.sub.handled.runs.handle, Exited: s.sub.handled.runs.exited, Batch: s.sub.handled.runs.batch(),
+		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pace(),
 		SnoozeLimit: rules.snoozes, SnoozeTotal: rules.snoozedIn,
-		Window:   s.credit(),
-		Outboxes: r.outbox, Waiting: r.waiting, Journal: engineJournal(r.opts.journal),
-		PublishLimit: r.opts.publishLimit,
+	}
+	o.Options = settlement.Options{
+		Policy: s.policy, RetryTo: s.retry, Dead: s.dead, Causes: s.causes,
+		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.placeOf("MaxElapsed")),
+		Outboxes: r.outbox, Retries: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Err: err})
 		},
-		Broken:  s.on.broken,
-		Changed: r.nudge,
 	}
 	if s.hooks != nil {
 		o.Finished, o.Keep = s.hooks.finished, s.hooks.keep
@@ -213,9 +220,8 @@ func (a *attached) openFindings(err error) []Finding {
 
 // restore takes over the copies that previous runs left in the journal.
 func (r *run) restore(ctx context.Context) error {
-	j := engineJournal(r.opts.journal)
-	if j == nil {
-		return nil
+	if store := r.retries.Store(); store != nil {
+		return store.Load(ctx, r.retries)
 	}
-	return r.waiting.Restore(ctx, settlement.RestoreOptions{Journal: j, Outboxes: r.outbox, Route: r.routeOf})
+	return nil
 }

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
 // holdFindings reports settings that hold deliveries past the ack deadline, which
@@ -15,7 +17,7 @@ import (
 func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding) {
 	var hold time.Duration // the shortest that cannot be prolonged; 0 = none
 	for i := range profiles {
-		if c := &profiles[i]; c.MaxHold > 0 && !settlement.Prolongs(c) && (hold == 0 || c.MaxHold < hold) {
+		if c := &profiles[i]; c.MaxHold > 0 && !stream.Extends(c) && (hold == 0 || c.MaxHold < hold) {
 			hold = c.MaxHold
 		}
 	}
@@ -30,8 +32,8 @@ func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding
 		found = append(found, f)
 	}
 	if limit := float64(s.rules().limit); limit > 0 {
-		w := settlement.CreditFor(&settlement.LaneOptions{
-			Batch: s.sub.handled.runs.batch(), Workers: s.rules().workers, Window: s.credit(),
+		w := engine.CreditFor(&engine.Options{
+			Config: dispatch.Config{Batch: s.sub.handled.runs.batch(), Workers: s.rules().workers}, Window: s.credit(),
 		}, profiles)
 		if wait := float64(w.Messages) / limit; wait >= hold.Seconds() {
 			f := s.at()

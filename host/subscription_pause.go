@@ -5,15 +5,15 @@ package host
 import (
 	"sync"
 
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/engine"
 )
 
 // pauseState is whether a subscription is paused, over all runs.
 type pauseState struct {
-	mu     sync.Mutex
-	paused bool
-	lane   *settlement.Lane // of the run that serves; nil = none does
-	seeks  bool             // its transport can move it
+	mu       sync.Mutex
+	paused   bool
+	consumer *engine.Consumer // of the run that serves; nil = none does
+	seeks    bool             // its transport can move it
 }
 
 // Pause stops dispatching messages until [Subscription.Resume] is called. Running
@@ -51,26 +51,26 @@ func (s *Subscription) pause(on bool) {
 	defer p.mu.Unlock()
 	p.paused = on
 	switch {
-	case p.lane == nil:
+	case p.consumer == nil:
 	case on:
-		p.lane.Pause()
+		p.consumer.Pause()
 	default:
-		p.lane.Resume()
+		p.consumer.Resume()
 	}
 }
 
-// begin makes the lane of a run.
-func (p *pauseState) begin(o settlement.LaneOptions, seeks bool) *settlement.Lane {
+// begin makes the consumer of a run.
+func (p *pauseState) begin(o engine.Options, seeks bool) *engine.Consumer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	o.Paused = p.paused
-	p.lane, p.seeks = settlement.NewLane(o), seeks
-	return p.lane
+	p.consumer, p.seeks = engine.NewConsumer(o), seeks
+	return p.consumer
 }
 
-// end forgets the lane of a run.
+// end forgets the consumer of a run.
 func (p *pauseState) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lane = nil
+	p.consumer = nil
 }

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -67,7 +69,7 @@ func (p Position) String() string {
 	case transportpb.PositionKind_POSITION_KIND_TIME:
 		return "the first message published after " + p.time.Format(time.RFC3339Nano)
 	case transportpb.PositionKind_POSITION_KIND_EXACT:
-		return "position " + settlement.Printable(string(p.value[:min(len(p.value), shownPosition)]))
+		return "position " + errtext.Printable(string(p.value[:min(len(p.value), shownPosition)]))
 	default:
 		return "no position"
 	}
@@ -159,18 +161,18 @@ func (s *Subscription) Seek(ctx context.Context, to Position) error {
 	if err := ctx.Err(); err != nil {
 		return failed(false, err)
 	}
-	lane, can := s.seekable()
+	consumer, can := s.seekable()
 	switch {
-	case lane == nil:
+	case consumer == nil:
 		return failed(false, ErrEndpointDown)
 	case !can:
 		return failed(false, ErrNoSeek)
 	}
-	maybe, err := lane.Seek(ctx, request)
+	maybe, err := consumer.Seek(ctx, request)
 	switch {
-	case errors.Is(err, settlement.ErrDown):
+	case errors.Is(err, stream.ErrDetached):
 		return failed(maybe, ErrEndpointDown)
-	case errors.Is(err, settlement.ErrOver):
+	case errors.Is(err, stream.ErrEnded):
 		return failed(maybe, ErrSubscriptionEnded)
 	case err != nil:
 		return failed(maybe, err)
@@ -179,10 +181,10 @@ func (s *Subscription) Seek(ctx context.Context, to Position) error {
 	return nil
 }
 
-// seekable returns the lane of the run that serves, nil if none does, and
+// seekable returns the consumer of the run that serves, nil if none does, and
 // whether its transport can move it.
-func (s *Subscription) seekable() (*settlement.Lane, bool) {
+func (s *Subscription) seekable() (*engine.Consumer, bool) {
 	s.pausing.mu.Lock()
 	defer s.pausing.mu.Unlock()
-	return s.pausing.lane, s.pausing.seeks
+	return s.pausing.consumer, s.pausing.seeks
 }

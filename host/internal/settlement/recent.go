@@ -2,89 +2,83 @@
 
 package settlement
 
-import "sync/atomic"
+import (
+	"container/list"
+	"sync"
+	"sync/atomic"
+)
 
-// recentMost is how many messages a lane tells apart, for each thing that it
-// remembers of them. Beyond it the one that was entered first is forgotten.
-const recentMost = 4096
+// maxRecent is how many messages a recent remembers. The oldest is evicted first.
+const maxRecent = 4096
 
-// recent remembers something of messages, by identity. All but any is guarded by
-// the lane's lock.
+// recent is a bounded map keyed by message identity. It is safe for concurrent use, and
+// takes no lock while it is empty, because every ack calls forget.
 type recent[V any] struct {
-	any     atomic.Bool // something is remembered
-	entries map[string]*recentEntry[V]
-	oldest  *recentEntry[V]
-	newest  *recentEntry[V]
+	inUse atomic.Bool
+
+	mu      sync.Mutex
+	entries map[string]*list.Element
+	order   list.List // of *entry[V], oldest first
 }
 
-type recentEntry[V any] struct {
+type entry[V any] struct {
 	identity string
 	value    V
-	older    *recentEntry[V]
-	newer    *recentEntry[V]
 }
 
-// get returns what is remembered of a message, nil = nothing.
-func (r *recent[V]) get(identity []byte) *V {
+func (r *recent[V]) get(identity []byte) (value V, ok bool) {
+	if !r.inUse.Load() {
+		return value, false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if e := r.entries[string(identity)]; e != nil {
-		return &e.value
+		return e.Value.(*entry[V]).value, true
 	}
-	return nil
+	return value, false
 }
 
-// enter returns what is remembered of a message, the zero value where it was
-// nothing.
-func (r *recent[V]) enter(identity []byte) *V {
-	e := r.entries[string(identity)]
-	if e == nil {
-		if len(r.entries) >= recentMost {
-			r.remove(r.oldest)
-		}
+// update stores and returns f of the current value, which starts at zero.
+func (r *recent[V]) update(identity []byte, f func(V) V) V {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	element := r.entries[string(identity)]
+	if element == nil {
 		if r.entries == nil {
-			r.entries = make(map[string]*recentEntry[V])
+			r.entries = make(map[string]*list.Element)
+		} else if len(r.entries) == maxRecent {
+			r.remove(r.order.Front())
 		}
-		e = &recentEntry[V]{identity: string(identity)}
-		r.entries[e.identity] = e
-		r.any.Store(true)
-		r.append(e)
+		key := string(identity)
+		element = r.order.PushBack(&entry[V]{identity: key})
+		r.entries[key] = element
+		r.inUse.Store(true)
 	}
-	return &e.value
+	e := element.Value.(*entry[V])
+	e.value = f(e.value)
+	return e.value
 }
 
-// forget forgets a message that does not come back.
 func (r *recent[V]) forget(identity []byte) {
+	if !r.inUse.Load() {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if e := r.entries[string(identity)]; e != nil {
 		r.remove(e)
 	}
 }
 
-// clear forgets all messages.
 func (r *recent[V]) clear() {
-	r.entries, r.oldest, r.newest = nil, nil, nil
-	r.any.Store(false)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.entries = nil
+	r.order.Init()
+	r.inUse.Store(false)
 }
 
-func (r *recent[V]) append(e *recentEntry[V]) {
-	e.older = r.newest
-	if r.newest == nil {
-		r.oldest = e
-	} else {
-		r.newest.newer = e
-	}
-	r.newest = e
-}
-
-func (r *recent[V]) remove(e *recentEntry[V]) {
-	delete(r.entries, e.identity)
-	r.any.Store(len(r.entries) > 0)
-	if e.older == nil {
-		r.oldest = e.newer
-	} else {
-		e.older.newer = e.newer
-	}
-	if e.newer == nil {
-		r.newest = e.older
-	} else {
-		e.newer.older = e.older
-	}
+func (r *recent[V]) remove(e *list.Element) {
+	delete(r.entries, r.order.Remove(e).(*entry[V]).identity)
+	r.inUse.Store(len(r.entries) > 0)
 }

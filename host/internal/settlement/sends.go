@@ -3,94 +3,85 @@
 package settlement
 
 import (
-	"errors"
-	"fmt"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// sends are the publishes that one outcome depends on, from the first that is
-// handed over to the last receipt. Receipts that are late find its memory, and
-// no wait of its settlement.
+// sends are the publishes that a handler's result depends on. They are not pooled,
+// because a receipt can arrive after the settlement has moved on.
 type sends struct {
-	s     *settlement
-	token uint64 // of the wait
+	s     *Settlement
+	token uint64 // of the settlement's wait
 
-	mu      sync.Mutex // of the receipts
+	mu      sync.Mutex
 	missing int
-	all     []oneSend
-	one     [1]oneSend // all of them, nearly always
+	all     []send
+	one     [1]send // backs all in the usual case
 }
 
-// oneSend is one of them.
-type oneSend struct {
-	box      *Outbox
-	p        publish
+type send struct {
+	outbox.Publish
+	box      *outbox.Outbox
 	answered bool
 	receipt  frame.Receipt
 }
 
-// newSends returns the publishes of what s has said.
-func newSends(s *settlement) *sends {
-	d := &sends{s: s, missing: len(s.said.Publishes)}
-	if d.all = d.one[:]; d.missing > 1 {
-		d.all = make([]oneSend, d.missing)
+// sendAll queues all of the handler's publishes, or none if one cannot be sent. The plan
+// is made when the receipts are in.
+func sendAll(s *Settlement) {
+	e, publishes := s.e, s.run.result.Publishes
+	d := &sends{s: s, missing: len(publishes)}
+	if d.all = d.one[:]; len(publishes) > 1 {
+		d.all = make([]send, len(publishes))
 	}
-	for i := range d.all {
-		o, p := &s.said.Publishes[i], &d.all[i].p
-		p.to, p.token = d, uint64(i)
-		p.out = frame.Outgoing{
-			Message: o.Message, Purpose: o.Purpose, Options: o.Options,
-			DedupID: o.DedupID, DeliverAfter: o.DeliverAfter,
-		}
-		p.out.Message.Name = o.To.Name
-		if o.WithCarry {
-			p.out.Carry = s.f.item().Carry
-		}
-		d.all[i].box = s.l.o.Outboxes(o.To.Endpoint)
-	}
-	return d
-}
-
-// check looks at all of them before any leaves. It reports false, with the
-// receipt of each that cannot leave, where there is one.
-func (d *sends) check() bool {
 	ok := true
-	for i := range d.all {
-		one := &d.all[i]
-		var f *core.Fault
-		if one.box == nil {
-			f = &core.Fault{
-				Code:    core.FaultNotFound,
-				Message: "endpoint " + d.s.said.Publishes[i].To.Endpoint + " is not attached",
-			}
-		} else if f = one.p.check(); f == nil {
-			f = one.box.unready()
-		}
-		if f != nil {
-			ok, one.answered = false, true
-			one.receipt = frame.Receipt{Status: frame.ReceiptRefused, Fault: f}
-		}
+	for i := range publishes {
+		ok = d.prepare(i, &publishes[i]) && ok
 	}
-	return ok
-}
-
-// hand gives them to their outboxes, in order. Once the last one is handed over
-// d's settlement may be over.
-func (d *sends) hand() {
+	e.Lock.Lock()
+	d.token = s.startWait(waitSends, time.Now().Add(e.o.PublishTimeout))
+	if s.wait.sends = d; !ok {
+		s.endWait()
+	}
+	e.Lock.Unlock()
+	if !ok {
+		d.complete()
+		return
+	}
 	for i := range d.all {
-		d.all[i].box.hand(&d.all[i].p)
+		d.all[i].box.Send(&d.all[i].Publish)
 	}
 }
 
-// receive takes the receipt of one of them.
-func (d *sends) receive(i uint64, r frame.Receipt) {
+// prepare fills in publish i and reports whether it can be sent.
+func (d *sends) prepare(i int, p *Publish) bool {
+	one := &d.all[i]
+	one.Kind, one.Receiver, one.Token = outbox.KindHandler, d, uint64(i)
+	one.Out = frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter}
+	one.Out.Message.Name = p.To.Name
+	if p.WithCarry {
+		one.Out.Carry = d.s.item.Delivery().Carry
+	}
+	var fault *core.Fault
+	if one.box = d.s.e.o.Outboxes(p.To.Endpoint); one.box == nil {
+		fault = outbox.NotConfigured(p.To.Endpoint)
+	} else if fault = one.Check(); fault == nil {
+		fault = one.box.Unavailable()
+	}
+	if fault != nil {
+		one.answered, one.receipt = true, frame.Receipt{Status: frame.ReceiptRefused, Fault: fault}
+	}
+	return fault == nil
+}
+
+// Receive implements outbox.Receiver.
+func (d *sends) Receive(i uint64, r frame.Receipt) {
 	d.mu.Lock()
 	last := false
 	if one := &d.all[i]; !one.answered {
@@ -100,154 +91,66 @@ func (d *sends) receive(i uint64, r frame.Receipt) {
 	}
 	d.mu.Unlock()
 	if last && d.s.claim(d.token) {
-		d.s.sent(d)
+		d.complete()
 	}
 }
 
-// giveUp takes back what can be taken back. What has no receipt gets the one of
-// a publish that came too late. It reports whether any of those may have been
-// sent.
-func (d *sends) giveUp() (maybe bool) {
+func (d *sends) timeOut() {
+	d.cancel()
+	d.complete()
+}
+
+func (d *sends) abandon() {
+	d.cancel()
+	d.s.item.PinFrame()
+	d.s.run.effects |= interrupted
+	d.s.finish()
+}
+
+// cancel withdraws unsent publishes and stops waiting for the others.
+func (d *sends) cancel() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range d.all {
-		one := &d.all[i]
-		if one.answered {
-			continue
+		if one := &d.all[i]; !one.answered {
+			one.answered, one.receipt = true, outbox.TimeoutReceipt(one.box.Cancel(&one.Publish))
 		}
-		unsent := one.box.take(&one.p)
-		one.answered, one.receipt = true, overdueReceipt(unsent)
-		maybe = maybe || !unsent
 	}
-	d.missing = 0
-	return maybe
 }
 
-// send hands over what the outcome depends on, all of it or nothing. The frame
-// stays borrowed until the receipts are in.
-func (s *settlement) send() {
-	s.leave()
-	d := newSends(s)
-	if !d.check() {
-		s.sent(d)
-		return
-	}
-	s.wait.mu.Lock()
-	s.wait.sends = d
-	d.token = s.start(waitSends, time.Now().Add(s.l.o.PublishLimit), nil, nil)
-	s.wait.mu.Unlock()
-	d.hand()
-}
-
-// sent decides with the receipts. One that says neither counts as confirmed
-// where nothing can be acked: a retry could only double. Without the plugin's own
-// receipt a transport in this process may still read what it was given.
-func (s *settlement) sent(d *sends) {
-	failed := -1
+// complete executes the handler's result, or its replacement if a publish failed. On a
+// source without acks an inconclusive receipt counts as sent: a retry could only duplicate.
+func (d *sends) complete() {
+	s, r := d.s, &d.s.run
+	var failure *PublishError
 	for i := range d.all {
-		r := &d.all[i].receipt
-		if !d.all[i].answered { // another one could not leave, so it did not
+		one, p := &d.all[i], &r.result.Publishes[i]
+		if !one.answered || one.receipt.Status == frame.ReceiptConfirmed {
 			continue
 		}
-		if r.ID == 0 && r.Status != frame.ReceiptRefused {
-			s.forfeit()
+		maybeSent := one.receipt.Status != frame.ReceiptRefused
+		if maybeSent && one.receipt.ID == 0 { // not the plugin's own receipt, so it may still be reading
+			s.item.PinFrame()
 		}
-		switch {
-		case r.Status == frame.ReceiptConfirmed:
-		case r.Status != frame.ReceiptRefused && s.c.Source.Ack == core.AckNone:
-			s.l.unsure.hit("publish has no receipt that says whether it arrived, counted as sent",
-				"generation", s.generation, "delivery", s.id, "attempt", s.d.Number,
-				"destination", s.said.Publishes[i].To.String(), "error", faultText(r.Fault))
-		case failed < 0:
-			failed = i
+		if maybeSent && s.decision.Source.Ack == core.AckNone {
+			s.e.log.unconfirmed.Warn("publish was neither confirmed nor refused; counted as sent",
+				"generation", r.generation, "delivery", r.id, "attempt", s.Delivery.Number,
+				"destination", p.To.String(), "error", errtext.Fault(one.receipt.Fault))
+		} else if failure == nil {
+			failure = &PublishError{
+				To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: maybeSent,
+				Fault: one.receipt.Fault, Down: one.box != nil && one.box.Down(one.receipt),
+			}
 		}
 	}
-	if failed >= 0 {
-		s.unconfirmed(publishError(&s.said.Publishes[failed], d.all[failed].box, d.all[failed].receipt))
-	}
-	s.decide()
-}
-
-// unconfirmed takes over what is said where a publish was not confirmed.
-func (s *settlement) unconfirmed(err *PublishError) {
-	said := Said{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
-	if err.Purpose == uint8(transportpb.Purpose_PURPOSE_REPLY) {
-		said.Outcome.Cause = core.CauseReplyFailed
-	}
-	if s.said.Failed != nil {
-		said = s.said.Failed(&s.d, err)
-	}
-	said.Publishes, said.Failed = nil, nil
-	s.said = said
-}
-
-// forfeit keeps the frame from being used again.
-func (s *settlement) forfeit() {
-	s.l.mu.Lock()
-	defer s.l.mu.Unlock()
-	if s.f != nil {
-		s.f.forfeit = true
-	}
-}
-
-// PublishError says that a publish was not confirmed.
-type PublishError struct {
-	To        core.Destination
-	Purpose   uint8       // transportpb.Purpose
-	Type      string      // Publish.Type
-	MaybeSent bool        // the receipt says neither
-	Fault     *core.Fault // nil = no reason given
-	Down      bool        // its endpoint was down: it is ErrDown
-}
-
-// Error names the destination and the reason.
-func (e *PublishError) Error() string {
-	what := "not sent"
-	if e.MaybeSent {
-		what = "perhaps sent"
-	}
-	return fmt.Sprintf("publish to %s: %s: %s", e.To, what, e.Text())
-}
-
-// errNoReason stands for a reason that the plugin did not give.
-var errNoReason = errors.New("the transport gave no reason")
-
-// Reason returns the fault, or what stands in its place.
-func (e *PublishError) Reason() error {
 	switch {
-	case e.Down:
-		return ErrDown
-	case e.Fault != nil:
-		return e.Fault
+	case failure == nil:
+	case r.result.Failed != nil:
+		r.result = r.result.Failed(&s.Delivery, failure)
+	case failure.Purpose == uint8(transportpb.Purpose_PURPOSE_REPLY):
+		r.result = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseReplyFailed}, Err: failure}
 	default:
-		return errNoReason
+		r.result = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: failure}
 	}
-}
-
-// Text is the reason without what a plugin says of the destination itself: that it
-// could not publish to that name, which stands before the text already.
-func (e *PublishError) Text() string {
-	text := e.Reason().Error()
-	for _, name := range []string{strconv.Quote(e.To.Name), e.To.Name} {
-		if rest, ok := strings.CutPrefix(text, "publish to "+name+": "); ok {
-			return rest
-		}
-	}
-	return text
-}
-
-// Unwrap returns the reason, and the fault.
-func (e *PublishError) Unwrap() []error {
-	errs := []error{e.Reason()}
-	if e.Down && e.Fault != nil {
-		errs = append(errs, e.Fault)
-	}
-	return errs
-}
-
-func publishError(p *Publish, box *Outbox, r frame.Receipt) *PublishError {
-	return &PublishError{
-		To: p.To, Purpose: p.Purpose, Type: p.Type,
-		MaybeSent: r.Status != frame.ReceiptRefused, Fault: r.Fault, Down: box != nil && box.Down(r),
-	}
+	s.execute()
 }

@@ -3,243 +3,170 @@
 package settlement
 
 import (
-	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/outbox"
 )
 
-// wait is what a settlement waits for. Several may bring news at once (a
-// receipt, the clock, Void, a stop): the first one claims it, and what comes
-// later finds another token or another life. Whoever begins a wait may not touch
-// the settlement after that. Its lock is taken before those of lanes, outboxes
-// and the clock.
+// wait is what a detached settlement waits for. Several events can race to end it: the
+// one that ends it under the lock owns the settlement, and the others find nothing.
 type wait struct {
-	alarm alarm
-	life  uint64 // changes only while nobody can bring news
-
-	mu       sync.Mutex
-	kind     waitKind
-	token    uint64
-	armed    bool
-	due      time.Time // zero = the clock does not end it
-	extendAt time.Time // of the next EXTEND; zero = none
-	extendBy time.Duration
-	box      *Outbox // of waitReceipt
-	p        *publish
-	sends    *sends // of waitSends
+	kind  waitKind
+	token uint64 // never repeats, so a late event cannot end a newer wait
+	alarm clock.Alarm
+	due   time.Time    // zero if the alarm is not set
+	task  *outbox.Task // of waitCopy; only its Done ends that wait
+	sends *sends       // of waitSends
 }
 
-// waitKind is the kind of news that a settlement waits for.
 type waitKind uint8
 
 const (
 	waitNone    waitKind = iota
-	waitSends            // the receipts of what the handler publishes
-	waitReceipt          // the receipt of a copy
-	waitAgain            // the next try of a copy
-	waitHold             // the end of a hold
-	waitAnswer           // the answer to a verdict
-	waitJournal          // a call of the journal
+	waitSends            // receipts of the handler's publishes
+	waitCopy             // publishing the copy
+	waitHold             // a delay, with the delivery unsettled
+	waitAnswer           // the plugin's answer to a verdict
+	waitJournal          // a journal write
 )
 
-// await begins a wait, which the clock ends at due unless that is zero, and
-// returns its token. What brings the news must be started after it.
-func (s *settlement) await(k waitKind, due time.Time) uint64 {
-	return s.offer(k, due, nil, nil)
+// await starts a wait and applies the events that came before it.
+func (s *Settlement) await(kind waitKind, due time.Time, task *outbox.Task) (token uint64) {
+	s.e.Lock.Lock()
+	defer s.e.Lock.Unlock()
+	token = s.startWait(kind, due)
+	s.wait.task = task
+	s.Voided()
+	switch phase := s.e.Phase(); {
+	case phase == Closed:
+		s.abandon()
+	case phase >= Draining:
+		s.drain()
+	}
+	return token
 }
 
-// offer is await for the receipt of p, which box is given after it.
-func (s *settlement) offer(k waitKind, due time.Time, box *Outbox, p *publish) uint64 {
-	s.wait.mu.Lock()
-	defer s.wait.mu.Unlock()
-	return s.start(k, due, box, p)
+// claim ends the wait with the given token. It returns false if that has already ended.
+func (s *Settlement) claim(token uint64) bool {
+	s.e.Lock.Lock()
+	defer s.e.Lock.Unlock()
+	if s.wait.kind == waitNone || s.wait.token != token {
+		return false
+	}
+	s.endWait()
+	return true
 }
 
-// start is offer with wait.mu held.
-func (s *settlement) start(k waitKind, due time.Time, box *Outbox, p *publish) uint64 {
+func (s *Settlement) onAlarm() {
+	s.e.Lock.Lock()
+	defer s.e.Lock.Unlock()
+	switch w := &s.wait; {
+	case w.due.IsZero() || time.Now().Before(w.due): // it fired for an earlier wait
+	case w.kind == waitSends:
+		s.e.Lock.After(w.sends.timeOut)
+		s.endWait()
+	default:
+		s.interrupt(core.ResultDone)
+	}
+}
+
+// The remaining methods need the lock.
+
+// Voided implements stream.Watcher. A message that the broker redelivers needs no copy.
+func (s *Settlement) Voided() {
+	if k := s.wait.kind; (k == waitHold || k == waitCopy) && s.item != nil && s.item.Void() == core.VoidReturns {
+		s.interrupt(core.ResultStaleReturns)
+	}
+}
+
+// Answered implements stream.Watcher.
+func (s *Settlement) Answered(r core.Result, f *core.Fault) {
+	if s.wait.kind != waitAnswer {
+		return
+	}
+	s.endWait()
+	s.e.Lock.After(func() {
+		s.e.Lock.Lock()
+		s.recycleItem()
+		s.e.Lock.Unlock()
+		s.onAnswer(r, f)
+	})
+}
+
+// AssumeSettled implements stream.Watcher. If a copy is still to follow, assuming that
+// the ack arrived risks a duplicate, while assuming the opposite risks a loss.
+func (s *Settlement) AssumeSettled() bool {
+	r := &s.run
+	if s.wait.kind != waitAnswer || r.effects.has(published) || r.step.End || r.step.Do != core.ActAck && r.step.Do != core.ActReject {
+		return false
+	}
+	s.Answered(core.ResultDone, nil)
+	return true
+}
+
+// drain ends the waits that shutdown makes pointless: holding a message that returns
+// anyway, endless tries, and a copy that only this process would read.
+func (s *Settlement) drain() {
+	switch s.wait.kind {
+	case waitHold:
+		if s.item != nil && s.item.Returns() {
+			s.interrupt(core.ResultCut)
+		}
+	case waitCopy:
+		if s.run.step.Do == core.ActKeep || s.run.copy.Loopback() && !s.run.effects.has(saved) {
+			s.interrupt(core.ResultCut)
+		}
+	}
+}
+
+// abandon ends any wait.
+func (s *Settlement) abandon() {
+	switch w := &s.wait; w.kind {
+	case waitNone:
+	case waitCopy:
+		s.e.Lock.After(w.task.Abandon)
+	case waitSends:
+		s.e.Lock.After(w.sends.abandon)
+		s.endWait()
+	default:
+		s.interrupt(core.ResultCut)
+	}
+}
+
+func (s *Settlement) interrupt(r core.Result) {
+	if task := s.wait.task; task != nil {
+		s.e.Lock.After(func() { task.Interrupt(r) })
+		return
+	}
+	s.endWait()
+	s.e.Lock.After(func() { s.resume(r) })
+}
+
+// startWait detaches s from its worker. Only the handler's publishes still need the frame.
+func (s *Settlement) startWait(kind waitKind, due time.Time) uint64 {
+	s.detached = true
+	if s.item != nil {
+		s.item.Watcher = s
+		if kind != waitSends {
+			s.dropBorrowed()
+			s.item.DropFrame()
+		}
+	}
 	w := &s.wait
-	w.kind, w.due, w.box, w.p = k, due, box, p
+	w.kind, w.due = kind, due
 	w.token++
-	next := w.next()
-	w.armed = !next.IsZero()
-	if w.armed {
-		s.l.o.Waiting.clock.set(&w.alarm, next)
+	if !due.IsZero() {
+		s.e.Clock.Set(&w.alarm, due)
 	}
 	return w.token
 }
 
-// next is when the clock is to ring; zero = never.
-func (w *wait) next() time.Time {
-	if w.due.IsZero() || (!w.extendAt.IsZero() && w.extendAt.Before(w.due)) {
-		return w.extendAt
-	}
-	return w.due
-}
-
-// claim ends the wait with the given token. It reports false when somebody else
-// has.
-func (s *settlement) claim(token uint64) bool {
+func (s *Settlement) endWait() {
 	w := &s.wait
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.kind == waitNone || w.token != token {
-		return false
+	if !w.due.IsZero() {
+		s.e.Clock.Unset(&w.alarm)
 	}
-	s.end()
-	return true
-}
-
-// end ends the wait. wait.mu is held.
-func (s *settlement) end() waitKind {
-	w := &s.wait
-	k := w.kind
-	w.kind = waitNone
-	w.box, w.p, w.sends = nil, nil, nil
-	if w.armed {
-		w.armed = false
-		s.l.o.Waiting.clock.unset(&w.alarm)
-	}
-	return k
-}
-
-// claimIf ends the wait of the given life if want says so.
-func (s *settlement) claimIf(life uint64, want func(waitKind) bool) (waitKind, bool) {
-	w := &s.wait
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.kind == waitNone || w.life != life || !want(w.kind) {
-		return waitNone, false
-	}
-	return s.end(), true
-}
-
-// ring is the clock's: the end of a wait, or the time for an EXTEND.
-func (s *settlement) ring() {
-	w, now := &s.wait, time.Now()
-	w.mu.Lock()
-	if w.kind == waitNone || !w.armed {
-		w.mu.Unlock()
-		return
-	}
-	if !w.extendAt.IsZero() && !now.Before(w.extendAt) {
-		w.extendAt = now.Add(w.extendBy / 2)
-		s.extend()
-	}
-	if w.due.IsZero() || now.Before(w.due) {
-		s.l.o.Waiting.clock.set(&w.alarm, w.next())
-		w.mu.Unlock()
-		return
-	}
-	w.armed = false // it has rung
-	box, p, sends := w.box, w.p, w.sends
-	k := s.end()
-	w.mu.Unlock()
-	switch k {
-	case waitHold:
-		s.resume(core.ResultDone)
-	case waitAgain:
-		s.next()
-	case waitReceipt:
-		s.overdue(box.take(p))
-	case waitSends:
-		sends.giveUp()
-		s.sent(sends)
-	default:
-	}
-}
-
-// next makes the next try of a copy.
-func (s *settlement) next() {
-	if r, waits := s.try(); !waits {
-		s.resume(r)
-	}
-}
-
-// extend prolongs the delivery's hold. wait.mu is held.
-func (s *settlement) extend() {
-	l, f := s.l, s.f
-	if f == nil {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f.gen.extend(f, s.wait.extendBy)
-}
-
-// maxExtends is how many EXTEND verdicts of one delivery may be unanswered: a
-// plugin that does not answer gets no more.
-const maxExtends = 2
-
-// voided tells s that its delivery has ended without a verdict. One that comes
-// back is not copied: what has not left yet does not leave. A delivery that is
-// settled by now is no concern of it.
-func (s *settlement) voided(life uint64, v core.Void) {
-	if v != core.VoidReturns {
-		return
-	}
-	if _, ok := s.claimIf(life, func(k waitKind) bool {
-		switch {
-		case s.f == nil:
-			return false
-		case k == waitHold, k == waitAgain:
-			return true
-		default:
-			return k == waitReceipt && s.wait.box.take(s.wait.p)
-		}
-	}); ok {
-		s.resume(core.ResultStaleReturns)
-	}
-}
-
-// answered tells s the answer to its verdict.
-func (s *settlement) answered(life uint64, r core.Result, f *core.Fault) {
-	if _, ok := s.claimIf(life, func(k waitKind) bool { return k == waitAnswer }); !ok {
-		return
-	}
-	s.fault = f
-	s.land()
-	if s.acking {
-		s.acked(r)
-		return
-	}
-	s.resume(r)
-}
-
-// unanswered goes on where a verdict was sent and its plugin died before the
-// answer. What must not come back counts as accepted while nothing of the plan
-// is out: the copy that follows is then a double at worst, where taking the
-// delivery for one that returns could lose it. It reports false where this is
-// not so.
-func (s *settlement) unanswered(life uint64) bool {
-	if _, ok := s.claimIf(life, func(k waitKind) bool {
-		return k == waitAnswer && !s.acking && s.did&didPublish == 0 &&
-			(s.step.Do == core.ActAck || s.step.Do == core.ActReject) && !s.step.End
-	}); !ok {
-		return false
-	}
-	s.land()
-	s.resume(core.ResultDone)
-	return true
-}
-
-// recheck looks for what may have come between the decision to wait and the
-// wait itself.
-func (s *settlement) recheck(token uint64, f *flight) {
-	if f == nil {
-		return
-	}
-	w := &s.wait
-	w.mu.Lock()
-	if w.kind == waitNone || w.token != token {
-		w.mu.Unlock()
-		return
-	}
-	life := w.life
-	v := f.state()
-	w.mu.Unlock()
-	if v != core.VoidLive {
-		s.voided(life, v)
-	}
-	s.stopped(life)
+	w.kind, w.due, w.task, w.sends = waitNone, time.Time{}, nil, nil
 }

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+// Batch describes a handler that takes several deliveries per call. Its functions
+// recover panics.
+type Batch struct {
+	Max  int           // deliveries per call
+	Wait time.Duration // from the first delivery until a partial batch runs
+	// Open decodes a delivery into d.Value. If it returns false, the delivery is settled
+	// with the result and stays out of the batch.
+	Open func(ctx context.Context, d *settlement.Delivery) (settlement.HandlerResult, bool)
+	// Handle fills in one result per delivery. It returns how many results the user's
+	// function gave, or -1 if it gave no list.
+	Handle func(ctx context.Context, ds []*settlement.Delivery, results []settlement.HandlerResult) int
+	// Exited is Config.Exited for Handle.
+	Exited func(ctx context.Context, ds []*settlement.Delivery, results []settlement.HandlerResult)
+}
+
+// batch is a worker's current batch. While it gathers, a sweep may remove members.
+type batch struct {
+	members    []member
+	since      time.Time
+	timer      *time.Timer
+	deliveries []*settlement.Delivery
+	results    []settlement.HandlerResult
+}
+
+type member struct {
+	job job
+	s   *settlement.Settlement
+}
+
+// removeFunc reports whether it removed any member.
+func (b *batch) removeFunc(match func(job) bool) bool {
+	n := len(b.members)
+	b.members = slices.DeleteFunc(b.members, func(m member) bool {
+		if !match(m.job) {
+			return false
+		}
+		m.s.Suspend()
+		return true
+	})
+	return len(b.members) < n
+}
+
+// gather fills the batch. It returns false when the dispatcher is closed.
+func (w *worker) gather() bool {
+	d, b := w.d, &w.batch
+	d.mu.Lock() // no defer: Batch.Open may end the goroutine while unlocked
+	for !d.closed() {
+		if d.gathering != b && (d.gathering != nil || !d.queue.ready() || d.blocked()) {
+			w.sleep()
+			continue
+		}
+		d.gathering = b
+		if len(b.members) < d.c.Batch.Max && w.addToBatch() {
+			continue
+		}
+		switch wait := d.batchWait(b); {
+		case len(b.members) == 0:
+			d.gathering = nil
+			d.queue.release(&w.keys)
+		case wait > 0 || d.suspended():
+			w.awaitMore(wait)
+		default:
+			d.gathering = nil
+			for _, m := range b.members { // they may have gathered before the breaker opened
+				d.breaker.startProbe(m.s)
+			}
+			d.Wake()
+			d.mu.Unlock()
+			return true
+		}
+	}
+	d.mu.Unlock()
+	return false
+}
+
+// addToBatch takes the next delivery, if there is one, and decodes it unlocked.
+func (w *worker) addToBatch() (took bool) {
+	d, b := w.d, &w.batch
+	if w.job, took = d.take(w.s, &w.keys); !took {
+		return false
+	}
+	d.mu.Unlock()
+	var result settlement.HandlerResult
+	joins := w.open()
+	if joins {
+		w.call = callSingle
+		result, joins = d.c.Batch.Open(d.ctx, &w.s.Delivery)
+		w.call = callNone
+	}
+	if !joins {
+		w.settle(&result)
+	}
+	d.mu.Lock()
+	switch {
+	case !joins:
+	case d.discard(w.job): // a sweep missed it
+		w.s.Suspend()
+	default:
+		if b.members = append(b.members, member{w.job, w.s}); len(b.members) == 1 {
+			b.since = time.Now()
+		}
+		w.s = d.executor.Get()
+	}
+	return true
+}
+
+// batchWait returns how much longer a batch waits for more deliveries.
+func (d *Dispatcher) batchWait(b *batch) time.Duration {
+	if len(b.members) >= d.c.Batch.Max || !d.running() || d.breaker.state == CircuitHalfOpen || d.executor.Source.Exhausted() {
+		return 0
+	}
+	return time.Until(b.since.Add(d.c.Batch.Wait))
+}
+
+// awaitMore releases the lock until something changes or a positive timeout passes.
+func (w *worker) awaitMore(timeout time.Duration) {
+	var expired <-chan time.Time
+	if b := &w.batch; timeout > 0 {
+		if b.timer == nil {
+			b.timer = time.NewTimer(timeout)
+		} else {
+			b.timer.Reset(timeout)
+		}
+		expired = b.timer.C
+	}
+	w.d.mu.Unlock()
+	select {
+	case <-w.d.workers.more:
+	case <-w.d.workers.closed:
+	case <-expired:
+	}
+	w.d.mu.Lock()
+}
+
+func (w *worker) handleBatch() {
+	d, b := w.d, &w.batch
+	for _, m := range b.members {
+		b.deliveries = append(b.deliveries, &m.s.Delivery)
+		b.results = append(b.results, settlement.HandlerResult{})
+	}
+	w.call = callBatch
+	n := d.c.Batch.Handle(d.ctx, b.deliveries, b.results)
+	w.call = callNone
+	if n >= 0 && n != len(b.members) {
+		lograte.Log(d.executor.Origin.Log, slog.LevelError, core.LogLength,
+			"batch handler returned the wrong number of results; messages without one are retried and extra results are ignored",
+			"expected", len(b.members), "returned", n)
+	}
+	w.settleBatch()
+}
+
+func (w *worker) settleBatch() {
+	d, b := w.d, &w.batch
+	for i, m := range b.members {
+		r := &b.results[i]
+		r.PanicLogged = i > 0 && r.Stack != "" && r.Stack == b.results[i-1].Stack
+		if r.Snooze && d.snooze(m.job, m.s, *r) || m.s.Settle(r) {
+			d.executor.Put(m.s)
+		}
+	}
+	clear(b.members)
+	clear(b.deliveries)
+	clear(b.results)
+	b.members, b.deliveries, b.results = b.members[:0], b.deliveries[:0], b.results[:0]
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.queue.release(&w.keys)
+	d.Wake()
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
+)
+
+// snooze is a delivery that runs again later. It keeps its credit but not its key.
+type snooze struct {
+	job   job
+	alarm clock.Alarm
+}
+
+// snooze postpones a delivery, which leaves s unused. It returns false if the result
+// must be settled as a retry instead. The caller does not hold the lock.
+func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.HandlerResult) bool {
+	j.extra = cmp.Or(j.extra, new(jobExtra))
+	delay := max(r.Outcome.After, 0)
+	if !d.maySnooze(j, delay) {
+		return false
+	}
+	s.Report(&r)
+	if !d.running() && j.item.Returns() {
+		s.Yield(&r)
+		return true
+	}
+	j.extra.snoozes++
+	j.extra.snoozedFor += delay
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s.Suspend(); d.discard(j) {
+		return true
+	}
+	j.item.Isolate()
+	if j.key != nil {
+		j.key.refs++
+	}
+	if delay == 0 {
+		d.requeue(j)
+		return true
+	}
+	z := &snooze{job: j}
+	z.alarm.Fire = func() { d.endSnooze(z) }
+	d.snoozed[z] = struct{}{}
+	d.executor.Clock.Set(&z.alarm, time.Now().Add(delay))
+	return true
+}
+
+func (d *Dispatcher) maySnooze(j job, delay time.Duration) bool {
+	if j.extra.snoozes >= d.c.SnoozeLimit || delay > d.c.SnoozeTotal-j.extra.snoozedFor ||
+		j.item.Void() == core.VoidReturns || d.executor.Phase() >= settlement.Cancelled {
+		return false
+	}
+	c := j.item.Caps
+	return c.MaxHold <= 0 || stream.Extends(c) || delay <= settlement.UsableHold(c)-time.Since(j.item.Received)
+}
+
+func (d *Dispatcher) endSnooze(z *snooze) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, ok := d.snoozed[z]; ok {
+		delete(d.snoozed, z)
+		d.requeue(z.job)
+	}
+}
+
+func (d *Dispatcher) requeue(j job) {
+	d.queue.arrived.push(j)
+	d.Wake()
+}
+
+func (d *Dispatcher) sweepSnoozed(match func(job) bool) {
+	for z := range d.snoozed {
+		if match(z.job) {
+			delete(d.snoozed, z)
+			d.executor.Clock.Unset(&z.alarm)
+			d.queue.unref(z.job.key)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"errors"
+	"runtime/debug"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+// ErrExited is the error of a handler that did not return.
+var ErrExited = errors.New("handler ended its goroutine with runtime.Goexit; " +
+	"t.FailNow and t.Fatal do so: call them in the test's own goroutine")
+
+// worker runs one delivery or batch at a time.
+type worker struct {
+	d     *Dispatcher
+	s     *settlement.Settlement // the current one, or unused
+	job   job
+	keys  heldKeys
+	batch batch
+	call  userCall
+}
+
+// userCall says which user code a worker is in, in case that calls runtime.Goexit.
+type userCall uint8
+
+const (
+	callNone userCall = iota
+	callSingle
+	callBatch
+)
+
+func newWorker(d *Dispatcher) *worker { return &worker{d: d, s: d.executor.Get()} }
+
+func (w *worker) run() {
+	defer func() {
+		if w.call != callNone {
+			stack := string(debug.Stack())
+			w.d.workers.goroutines.Go(func() { w.recoverExit(stack) })
+		}
+	}()
+	if w.d.c.Batch != nil {
+		for w.gather() {
+			w.handleBatch()
+		}
+		return
+	}
+	for w.next() {
+		var result settlement.HandlerResult
+		if w.open() {
+			w.call = callSingle
+			result = w.d.c.Handle(w.d.ctx, &w.s.Delivery)
+			w.call = callNone
+		}
+		w.settle(&result)
+	}
+}
+
+// next waits for a delivery. It returns false when the dispatcher is closed.
+func (w *worker) next() (ok bool) {
+	d := w.d
+	d.mu.Lock()
+	d.queue.release(&w.keys)
+	for !d.closed() {
+		if w.job, ok = d.take(w.s, &w.keys); ok {
+			d.Wake()
+			break
+		}
+		w.sleep()
+	}
+	d.mu.Unlock()
+	return ok
+}
+
+// sleep releases the lock until there may be work.
+func (w *worker) sleep() {
+	p := &w.d.workers
+	p.idle++
+	w.d.mu.Unlock()
+	select {
+	case <-p.work:
+	case <-p.closed:
+	}
+	w.d.mu.Lock()
+	p.idle--
+}
+
+// open prepares the current delivery and reports whether its handler may run.
+func (w *worker) open() bool {
+	if x := w.job.extra; x != nil {
+		w.s.Delivery.KeyErr, w.s.Delivery.Snoozes = x.keyErr, x.snoozes
+	}
+	return w.s.Open()
+}
+
+func (w *worker) settle(r *settlement.HandlerResult) {
+	if r.Snooze && w.d.snooze(w.job, w.s, *r) {
+		return
+	}
+	if !w.s.Settle(r) {
+		w.s = w.d.executor.Get()
+	}
+}
+
+// recoverExit continues, on a new goroutine, after user code ended the worker's.
+func (w *worker) recoverExit(stack string) {
+	c, call := &w.d.c, w.call
+	w.call = callNone
+	result := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}, Err: ErrExited}
+	if b := &w.batch; call == callBatch {
+		for i := range b.results {
+			b.results[i] = result
+		}
+		if c.Batch.Exited != nil {
+			c.Batch.Exited(w.d.ctx, b.deliveries, b.results)
+		}
+		for i := range b.results {
+			b.results[i].Stack = stack
+		}
+		w.settleBatch()
+	} else {
+		if c.Exited != nil {
+			result = c.Exited(w.d.ctx, &w.s.Delivery)
+		}
+		result.Stack = stack
+		w.settle(&result)
+	}
+	w.run()
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package engine assembles a subscription from its stream, dispatcher and executor, and
+// orders their startup and shutdown. See docs/architecture.md.
+package engine
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Default credit windows. A crash loses the window of a source without acks, so that
+// one is small.
+const (
+	creditMessages       = 1024
+	creditMessagesNoAcks = 64
+	creditBytes          = 8 << 20
+)
+
+// Options describe one subscription.
+type Options struct {
+	settlement.Options
+	dispatch.Config
+
+	Endpoint     string
+	Subscription string
+	Clock        *clock.Clock
+	Window       frame.Credit // zero fields get the defaults of CreditFor
+	// Broken is stream.Options.Broken.
+	Broken func(generation uint64, cause error)
+	// Changed is called when State may have changed. It must not block.
+	Changed func()
+}
+
+// Consumer runs one subscription across plugin restarts. It is safe for concurrent use.
+//
+//  1. Attach and Detach follow the plugin. Grant starts the flow of messages.
+//  2. StopIntake and Drain shut down gracefully.
+//  3. Close must be called in any case.
+type Consumer struct {
+	o          Options
+	goroutines sync.WaitGroup
+
+	mu         monitor.Monitor // the subscription's lock, shared by the three parts
+	source     *stream.Source
+	executor   *settlement.Executor
+	dispatcher *dispatch.Dispatcher
+}
+
+// State is a snapshot of a Consumer.
+type State struct {
+	Since      time.Time // of the last change, other than to InWork and Position
+	Attached   bool
+	Generation uint64
+	Ended      bool
+	Fault      *core.Fault // why it ended, or nil
+	CaughtUp   bool
+	Paused     bool
+	Seeking    bool
+	Circuit    dispatch.CircuitState
+	Regained   time.Time // when withheld credit was last restored
+	InWork     uint64
+	Position   string // of the newest delivery
+}
+
+// Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
+func (s *State) Withheld() bool { return s.Paused || s.Seeking || s.Circuit == dispatch.CircuitOpen }
+
+// NewConsumer returns a consumer with no stream attached. It starts no goroutine.
+func NewConsumer(o Options) *Consumer {
+	c := &Consumer{o: o}
+	c.mu.OnChange = o.Changed
+	origin := o.Retries.Origin(o.Endpoint, o.Subscription)
+	c.source = stream.NewSource(stream.Options{
+		Subscription: o.Subscription, Log: origin.Log, Lock: &c.mu, Clock: o.Clock, Goroutines: &c.goroutines, Broken: o.Broken,
+	})
+	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Origin: origin}, o.Options)
+	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
+	return c
+}
+
+// CreditFor returns the credit window for a source with the given profiles.
+func CreditFor(o *Options, profiles []core.Capabilities) frame.Credit {
+	messages := uint64(creditMessagesNoAcks)
+	if slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
+		messages = creditMessages
+	}
+	// Twice what the workers hold, so that they refill while earlier work is settled.
+	held := uint64(max(o.Workers, 1))
+	if o.Batch != nil {
+		held *= uint64(o.Batch.Max)
+	}
+	return frame.Credit{Messages: cmp.Or(o.Window.Messages, max(messages, 2*held)), Bytes: cmp.Or(o.Window.Bytes, creditBytes)}
+}
+
+// Attach starts reading the stream of a new plugin generation.
+func (c *Consumer) Attach(a stream.Attachment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.executor.Phase() == settlement.Closed {
+		c.mu.After(a.Cancel)
+		return
+	}
+	c.source.Attach(a, CreditFor(&c.o, a.Profiles), c.dispatcher.NewSink())
+}
+
+// Detach drops the current stream, if any, and voids its unsettled deliveries.
+func (c *Consumer) Detach(cause error) { c.locked(func() { c.source.Detach(cause) }) }
+
+// Grant gives credit to the current stream and all later ones.
+func (c *Consumer) Grant() { c.locked(c.source.Grant) }
+
+// Pause withdraws the credit and starts no more handlers. Queued deliveries stay.
+func (c *Consumer) Pause() { c.locked(func() { c.dispatcher.SetPaused(true) }) }
+
+// Resume ends a pause.
+func (c *Consumer) Resume() { c.locked(func() { c.dispatcher.SetPaused(false) }) }
+
+// Seek moves the read position; see stream.Source.Seek.
+func (c *Consumer) Seek(ctx context.Context, to *transportpb.Seek) (maybeMoved bool, err error) {
+	return c.source.Seek(ctx, to, c.executor.Rewound)
+}
+
+// Fence waits until everything the plugin sent before the call has been read.
+func (c *Consumer) Fence(ctx context.Context) error { return c.source.Fence(ctx) }
+
+// Counters returns the delivery counters.
+func (c *Consumer) Counters() settlement.Counters {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.executor.Counters()
+}
+
+// State returns a snapshot.
+func (c *Consumer) State() State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	source := c.source.Status()
+	generation, attached := c.source.Generation()
+	return State{
+		Since: source.Since, Attached: attached, Generation: generation,
+		Ended: source.Progress == stream.Ended, Fault: source.Fault, CaughtUp: source.Progress == stream.CaughtUp,
+		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(),
+		Regained: source.Regained, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
+	}
+}
+
+func (c *Consumer) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/retry"
+)
+
+// journal is one in memory whose calls can fail.
+type journal struct {
+	mu        sync.Mutex
+	failStore bool
+	failPark  bool
+	next      int
+	rows      map[string]*retry.Record
+	parked    map[string]*retry.Record
+	calls     []string
+	due       []*retry.Record
+}
+
+func newJournal() *journal {
+	return &journal{rows: make(map[string]*retry.Record), parked: make(map[string]*retry.Record)}
+}
+
+func (j *journal) Store(_ context.Context, c *retry.Record) (string, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.calls = append(j.calls, fmt.Sprintf("store %s %v", c.Out.Message.Name, time.Until(c.Due)))
+	if j.failStore {
+		return "", errors.New("disk is full")
+	}
+	j.next++
+	row := fmt.Sprint("row", j.next)
+	j.rows[row] = c
+	return row, nil
+}
+
+func (j *journal) Forget(_ context.Context, row string) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.calls = append(j.calls, "forget "+row)
+	delete(j.rows, row)
+	return nil
+}
+
+func (j *journal) Park(_ context.Context, c *retry.Record, reason string) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.calls = append(j.calls, "park "+c.ID)
+	if j.failPark {
+		return errors.New("disk is full")
+	}
+	delete(j.rows, c.ID)
+	j.next++
+	j.parked[fmt.Sprint("parked", j.next)] = c
+	if reason == "" {
+		j.calls = append(j.calls, "without a reason")
+	}
+	return nil
+}
+
+func (j *journal) Due(_ context.Context, n int) ([]*retry.Record, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	n = min(n, len(j.due))
+	out := j.due[:n]
+	j.due = j.due[n:]
+	return out, nil
+}
+
+// kept counts rows and parked messages.
+func (j *journal) kept() (rows, parked int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return len(j.rows), len(j.parked)
+}
+
+// seed adds a row of an earlier run.
+func (j *journal) seed(id, payload string, delay time.Duration) {
+	r := &retry.Record{ID: id, Origin: &retry.Origin{Endpoint: "in", Subscription: "former"}, Endpoint: "in", Due: time.Now().Add(delay)}
+	r.Out.Message = message(payload, core.CountHeader, "2").Message
+	j.rows[id], j.due = r, append(j.due, r)
+}

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package outbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
+)
+
+// conn is the publish stream of one plugin generation, with a writer and a reader
+// goroutine. The outbox's lock guards it.
+type conn struct {
+	b          *Outbox
+	stream     link.PublishStream
+	generation uint64
+	cancel     context.CancelFunc
+
+	state  connState
+	ready  queue
+	sent   map[uint64]*Publish
+	lastID uint64
+	early  []answer // receipts of publishes that the writer is still reading
+
+	wake  chan struct{}
+	ended chan struct{} // closed when the reader returns
+}
+
+type connState uint8
+
+const (
+	connOpen    connState = iota
+	connClosing           // half-close once ready is empty
+	connDetached
+)
+
+func (c *conn) write() {
+	batch := make([]*Publish, 0, frame.MaxItems)
+	var answers []answer
+	for {
+		var state connState
+		switch batch, state = c.nextFrame(batch[:0]); {
+		case len(batch) > 0:
+			f := frame.NewPublishes()
+			for _, p := range batch {
+				f.Items = append(f.Items, p.Out)
+			}
+			if err := c.stream.Send(f); err != nil {
+				c.awaitReader(err)
+			}
+			answers = c.written(batch, answers[:0])
+			c.b.deliver(answers...)
+		case state == connDetached:
+			return
+		case state == connClosing:
+			if err := c.stream.CloseSend(); err != nil {
+				c.awaitReader(err)
+			}
+			return
+		default:
+			<-c.wake
+		}
+	}
+}
+
+// nextFrame takes as many ready publishes as fit in a frame.
+func (c *conn) nextFrame(batch []*Publish) ([]*Publish, connState) {
+	c.b.mu.Lock()
+	defer c.b.mu.Unlock()
+	var size int64
+	for p := c.ready.first; p != nil && len(batch) < frame.MaxItems; p = c.ready.first {
+		if size += p.size; len(batch) > 0 && size > frame.MaxBytes {
+			break
+		}
+		c.ready.remove(p)
+		c.lastID++
+		p.Out.ID, p.stage = c.lastID, stageSending
+		c.sent[c.lastID] = p
+		batch = append(batch, p)
+	}
+	return batch, c.state
+}
+
+// awaitReader lets the reader detach after a failed send, since only it learns why.
+func (c *conn) awaitReader(err error) {
+	if !errors.Is(err, io.EOF) {
+		c.cancel()
+	}
+	<-c.ended
+}
+
+// written ends the writer's use of a batch and returns the receipts that were held
+// back for it: a receiver may reuse a message's memory once it has the receipt.
+func (c *conn) written(batch []*Publish, answers []answer) []answer {
+	b := c.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range batch {
+		if p.written != nil {
+			close(p.written)
+			p.written = nil
+		}
+		switch {
+		case p.stage != stageSending:
+		case c.state == connDetached:
+			delete(c.sent, p.Out.ID)
+			answers = append(answers, b.complete(p, lostReceipt(ErrDown)))
+		default:
+			p.stage = stageSent
+		}
+	}
+	for _, a := range c.early {
+		answers = append(answers, b.complete(a.p, a.r))
+	}
+	clear(c.early)
+	c.early = c.early[:0]
+	b.admit()
+	return answers
+}
+
+func (c *conn) read() {
+	defer close(c.ended)
+	var receipts []frame.Receipt
+	var answers []answer
+	for err := error(nil); err == nil; answers = answers[:0] {
+		if receipts, err = c.stream.Recv(receipts[:0]); err == nil {
+			answers, err = c.match(receipts, answers)
+		}
+		if err != nil {
+			c.onEnd(errtext.Sanitize(err))
+		}
+		c.b.deliver(answers...)
+		clear(receipts)
+	}
+}
+
+// match pairs receipts with their publishes.
+func (c *conn) match(receipts []frame.Receipt, answers []answer) ([]answer, error) {
+	b := c.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, r := range receipts {
+		p := c.sent[r.ID]
+		if p == nil {
+			return answers, &core.Fault{
+				Code:    core.FaultInternal,
+				Message: fmt.Sprintf("plugin of endpoint %q sent a receipt for publish %d, which is not awaiting one", b.o.Endpoint, r.ID),
+			}
+		}
+		delete(c.sent, r.ID)
+		r.Fault = errtext.SanitizeFault(r.Fault)
+		if p.stage == stageSending {
+			p.stage = stageEarly
+			c.early = append(c.early, answer{p, r})
+		} else {
+			answers = append(answers, b.complete(p, r))
+		}
+	}
+	b.admit()
+	return answers, nil
+}
+
+// onEnd detaches a stream that has ended, and reports it unless that was expected.
+func (c *conn) onEnd(err error) {
+	b := c.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if c.state == connDetached {
+		return
+	}
+	expected := false
+	if errors.Is(err, io.EOF) {
+		expected = c.state == connClosing && len(c.sent) == 0
+		err = &link.LostError{Cause: io.ErrUnexpectedEOF}
+	}
+	c.detach(err)
+	if !expected && b.o.Broken != nil {
+		b.mu.After(func() { b.o.Broken(c.generation, err) })
+	}
+}
+
+// detach implements Outbox.Detach. The lock is held.
+func (c *conn) detach(cause error) {
+	b := c.b
+	c.state, b.conn = connDetached, nil
+	b.mu.After(c.cancel)
+	monitor.Signal(c.wake)
+	for id, p := range c.sent {
+		if p.stage != stageSending { // otherwise the writer answers it
+			delete(c.sent, id)
+			b.fail(p, lostReceipt(cause))
+		}
+	}
+	for p := c.ready.last; p != nil; p = c.ready.last {
+		b.unlink(p)
+		p.stage = stageQueued
+		if p.Kind == KindCopy {
+			b.copies.unshift(p)
+		} else {
+			b.others.unshift(p)
+		}
+	}
+	b.refuseAll(&b.others)
+}
+
+func lostReceipt(cause error) frame.Receipt {
+	text := "plugin lost before its receipt"
+	if cause != nil {
+		text += ": " + cause.Error()
+	}
+	return frame.Receipt{
+		Status: frame.ReceiptUnknown,
+		Fault:  &core.Fault{Code: core.FaultUnavailable, Message: text, Transient: true},
+	}
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package outbox
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// Publish is one message on its way through an Outbox. It may be overwritten and
+// sent again once it has its receipt or was cancelled.
+type Publish struct {
+	Out      frame.Outgoing // the outbox sets ID
+	Kind     Kind
+	Receiver Receiver
+	Token    uint64 // passed to Receiver
+
+	stage      stage
+	checked    bool
+	abandoned  bool // Cancel came too late
+	size       int64
+	queuedAt   time.Duration // since the outbox was created; only set for Options.Answered
+	written    chan struct{} // closed when the writer is done with Out; nil unless awaited
+	list       *queue
+	next, prev *Publish
+}
+
+// Kind says who publishes.
+type Kind uint8
+
+// The kinds of publishes.
+const (
+	KindApplication Kind = iota // outside a handler
+	KindHandler                 // a handler's result depends on it
+	KindCopy                    // a retry or dead letter: may fill the window, and waits for a plugin restart
+)
+
+// Receiver gets the receipt of a Publish exactly once, on any goroutine, with no
+// lock held. It must not block.
+type Receiver interface {
+	Receive(token uint64, r frame.Receipt)
+}
+
+type stage uint8
+
+const (
+	stageNew     stage = iota
+	stageQueued        // waiting for room in the window
+	stageReady         // waiting for the writer
+	stageSending       // the writer is reading it
+	stageEarly         // the writer is reading it, and its receipt has arrived
+	stageSent          // waiting for its receipt
+	stageDone          // answered or cancelled
+)
+
+// Check returns why the protocol cannot carry the message, or nil.
+func (p *Publish) Check() *core.Fault {
+	if p.checked {
+		return nil
+	}
+	f := p.Out.Check()
+	p.checked = f == nil
+	return f
+}
+
+// Counts tallies publishes by receipt. Cancelled publishes are not counted.
+type Counts struct {
+	Confirmed uint64
+	Refused   uint64 // by the transport, or because the endpoint was down
+	Unknown   uint64 // may have been sent
+	Missing   uint64 // a gauge: queued or awaiting a receipt
+}
+
+func (c *Counts) add(s frame.ReceiptStatus) {
+	switch s {
+	case frame.ReceiptConfirmed:
+		c.Confirmed++
+	case frame.ReceiptRefused:
+		c.Refused++
+	default:
+		c.Unknown++
+	}
+}

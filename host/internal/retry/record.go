@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retry
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Record is a self-contained message to publish later: a retry copy or a dead letter.
+// It refers to neither the delivery nor the plan that produced it.
+type Record struct {
+	Origin   *Origin
+	Endpoint string // of the destination; its name is Out.Message.Name
+	Out      frame.Outgoing
+	Due      time.Time
+	// ID names the record's row. It is empty until a Store has saved it.
+	ID string
+	// Retains says how long the destination keeps the message.
+	Retains core.Retention
+	// ResendUnknown sends the message again when its receipt is inconclusive.
+	ResendUnknown bool
+	// Generation, Delivery and Attempt identify the failed delivery in the log.
+	Generation, Delivery, Attempt uint64
+	// Done, if set, is called once when the record leaves the scheduler. It must not block.
+	Done func(Outcome)
+
+	size int64  // counted against the quota
+	seq  uint64 // keeps records with equal due times in order
+}
+
+// Outcome is what became of a Record.
+type Outcome struct {
+	outbox.Outcome
+	Kept bool // it was not published, and the store has it
+}
+
+// Published reports whether the message counts as sent.
+func (o Outcome) Published() bool {
+	return o.Result == core.ResultDone || o.Result == core.ResultUnknown
+}
+
+// Destination returns where the record goes.
+func (r *Record) Destination() core.Destination {
+	return core.Destination{Endpoint: r.Endpoint, Name: r.Out.Message.Name}
+}
+
+// Loopback reports whether only this process reads the destination.
+func (r *Record) Loopback() bool { return r.Retains == core.RetainProcess }
+
+// LogUnrouted logs that the record was published to a destination without readers.
+func (r *Record) LogUnrouted() {
+	what := "copy"
+	if r.Out.Purpose == uint8(transportpb.Purpose_PURPOSE_DEAD_LETTER) {
+		what = "dead letter"
+	}
+	r.Origin.unrouted.Warn(what+" is lost: nobody subscribes to its destination",
+		"attempt", r.Attempt, "destination", r.Destination().String())
+}
+
+func (r *Record) logFailure(level slog.Level, code core.LogCode, text string, f *core.Fault, more ...any) {
+	lograte.Log(r.Origin.Log, level, code, text, append([]any{
+		"generation", r.Generation, "delivery", r.Delivery, "attempt", r.Attempt,
+		"destination", r.Destination().String(), "error", errtext.Fault(f),
+	}, more...)...)
+}
+
+// LogLost logs that the record could not be published and that nothing else has it.
+func (r *Record) LogLost(f *core.Fault) {
+	r.logFailure(slog.LevelError, core.LogLost, "copy could not be published; the message is lost", f)
+}
+
+// Origin is the subscription that records come from.
+type Origin struct {
+	Endpoint     string
+	Subscription string
+	Log          *slog.Logger
+
+	unrouted *lograte.Limiter
+
+	// Guarded by the scheduler's lock.
+	used    usage
+	pending int
+	lost    int // abandoned at shutdown and not yet reported
+}
+
+// LogAbandoned logs that shutdown lost n of the origin's copies.
+func (o *Origin) LogAbandoned(n int) {
+	lograte.Log(o.Log, slog.LevelWarn, core.LogAbandoned, fmt.Sprintf("shutdown abandoned %d unpublished copies", n), "count", n)
+}
+
+// Count is a number of records of one subscription.
+type Count struct {
+	Endpoint     string
+	Subscription string
+	Count        int
+}

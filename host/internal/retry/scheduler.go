@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package retry publishes delayed retries. A plan hands a Record to Scheduler.Schedule
+// and ends. When the record is due, the scheduler feeds it to the outbox and then
+// removes it from the Store, if there is one.
+package retry
+
+import (
+	"cmp"
+	"container/heap"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+)
+
+// dueBatch is how many records start before the clock's other alarms get a turn.
+const dueBatch = 256
+
+// Options configure a Scheduler.
+type Options struct {
+	Logger *slog.Logger
+	Clock  *clock.Clock
+	// Outboxes returns the outbox of an endpoint, or nil if there is no such endpoint.
+	Outboxes func(endpoint string) *outbox.Outbox
+	// PublishTimeout bounds the tries of one record. The default is outbox.DefaultTimeout.
+	PublishTimeout time.Duration
+	// Messages and Bytes bound the records in memory; the defaults are 100,000 and 256 MiB.
+	Messages int
+	Bytes    int64
+	// Store is nil if records live only in memory.
+	Store Store
+	// Route looks up the destination of a record from the Store.
+	Route func(r *Record) core.Route
+}
+
+// Scheduler holds a host's waiting retries. It is safe for concurrent use, and runs on
+// the clock's goroutine.
+type Scheduler struct {
+	o        Options
+	alarm    clock.Alarm
+	loopback loopback
+
+	mu      monitor.Monitor
+	phase   phase
+	quota   quota
+	origins map[[2]string]*Origin
+	waiting queue
+	tasks   map[*Record]*outbox.Task
+	seq     uint64
+	pending int // scheduled and not finished
+	unsaved int // of those, the ones that only memory has
+}
+
+// New returns an empty scheduler.
+func New(o Options) *Scheduler {
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
+	s := &Scheduler{
+		o: o, quota: quota{limit: usage{cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)}},
+		origins: make(map[[2]string]*Origin), tasks: make(map[*Record]*outbox.Task),
+	}
+	s.alarm.Fire = s.publishDue
+	return s
+}
+
+// Store returns Options.Store.
+func (s *Scheduler) Store() Store { return s.o.Store }
+
+// Origin returns the origin of a subscription's records.
+func (s *Scheduler) Origin(endpoint, subscription string) *Origin {
+	log := s.o.Logger
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := [2]string{endpoint, subscription}
+	if s.origins[key] == nil {
+		log = log.With("endpoint", endpoint, "subscription", subscription)
+		s.origins[key] = &Origin{
+			Endpoint: endpoint, Subscription: subscription, Log: log,
+			unrouted: lograte.NewLimiter(log, s.o.Clock, core.LogUnrouted, 1),
+		}
+	}
+	return s.origins[key]
+}
+
+// Schedule takes over r until r.Done. reserved is the size passed to Reserve, or 0.
+// extra is the memory that r.Done keeps alive.
+func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
+	r.size = Size(&r.Out.Message, len(r.Out.Carry)+extra)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if reserved > 0 {
+		s.quota.add(r.Origin, -1, -reserved)
+	}
+	s.count(r, 1)
+	if s.abandons(r) {
+		s.mu.After(func() { s.abandon(r) })
+		return
+	}
+	s.seq++
+	r.seq = s.seq
+	if heap.Push(&s.waiting, r); s.waiting[0] == r {
+		s.setAlarm()
+	}
+}
+
+// Restore implements Loader.
+func (s *Scheduler) Restore(r *Record) {
+	r.Origin = s.Origin(r.Origin.Endpoint, r.Origin.Subscription)
+	route := s.o.Route(r)
+	if route.State != core.RouteOpen {
+		s.park(r, &core.Fault{Code: core.FaultNotFound, Message: fmt.Sprintf("%s is no longer a valid destination", r.Destination())}, func() {})
+		return
+	}
+	r.Retains, r.ResendUnknown = route.Caps.Retains, true
+	s.Schedule(r, 0, 0)
+}
+
+// Len returns the number of records that are waiting or being published.
+func (s *Scheduler) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pending
+}
+
+// List returns the number of records in memory by subscription.
+func (s *Scheduler) List() []Count { return s.counts(func(o *Origin) int { return o.pending }) }
+
+func (s *Scheduler) publishDue() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	for n := 0; n < dueBatch && s.canStart() && !s.waiting[0].Due.After(now); n++ {
+		r := heap.Pop(&s.waiting).(*Record)
+		t := s.NewTask(r, now.Add(s.o.PublishTimeout), func(o outbox.Outcome) { s.onPublished(r, o) })
+		s.tasks[r] = t
+		s.mu.After(t.Start)
+	}
+	s.setAlarm()
+}
+
+// NewTask returns an unstarted task that publishes r. Plans use it directly for copies
+// that do not wait.
+func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(outbox.Outcome)) *outbox.Task {
+	t := &outbox.Task{
+		Outbox: s.o.Outboxes(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
+		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
+	}
+	if r.ID != "" && r.Loopback() {
+		s.loopback.track(r, t)
+	}
+	return t
+}
+
+// onPublished does what core.Decide plans after a delayed publish.
+func (s *Scheduler) onPublished(r *Record, published outbox.Outcome) {
+	o, saved := Outcome{Outcome: published}, r.ID != ""
+	o.Kept = saved && !o.Published()
+	if o.Unrouted {
+		r.LogUnrouted()
+	}
+	finish := func() { s.finish(r, o) }
+	switch {
+	case o.Published() && saved && !r.Loopback():
+		s.remove(r, finish)
+	case o.Published(), o.Result == core.ResultCut:
+		finish()
+	case saved:
+		s.park(r, o.Fault, finish)
+	default:
+		r.LogLost(o.Fault)
+		finish()
+	}
+}
+
+func (s *Scheduler) remove(r *Record, then func()) {
+	s.o.Store.Remove(r, func(err error) {
+		if err != nil {
+			lograte.Log(r.Origin.Log, slog.LevelWarn, core.LogDouble,
+				"journal row was not removed; its copy is published again after a restart", "row", r.ID, "error", err)
+		}
+		then()
+	})
+}
+
+// park ignores a failure, since the saved row is still there.
+func (s *Scheduler) park(r *Record, f *core.Fault, then func()) {
+	r.logFailure(slog.LevelWarn, core.LogCopy, "copy could not be published", f, "then", core.ActPark.String())
+	s.o.Store.Park(r, errtext.Fault(f), func(error) { then() })
+}
+
+func (s *Scheduler) finish(r *Record, o Outcome) {
+	if r.Done != nil {
+		r.Done(o)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.tasks, r)
+	s.count(r, -1)
+	if o.Result == core.ResultCut && !o.Kept {
+		r.Origin.lost++
+	}
+	s.setAlarm()
+	s.mu.Notify()
+}
+
+func (s *Scheduler) counts(of func(*Origin) int) (counts []Count) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, o := range s.origins {
+		if n := of(o); n > 0 {
+			counts = append(counts, Count{o.Endpoint, o.Subscription, n})
+		}
+	}
+	slices.SortFunc(counts, func(a, b Count) int {
+		return cmp.Or(cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Subscription, b.Subscription))
+	})
+	return counts
+}
+
+// The remaining methods need the lock.
+
+// count adds r to the totals, or subtracts it if sign is -1.
+func (s *Scheduler) count(r *Record, sign int) {
+	s.quota.add(r.Origin, sign, int64(sign)*r.size)
+	s.pending += sign
+	r.Origin.pending += sign
+	if r.ID == "" {
+		s.unsaved += sign
+	}
+}
+
+func (s *Scheduler) canStart() bool { return len(s.waiting) > 0 && s.quota.admitsTask(len(s.tasks)) }
+
+func (s *Scheduler) setAlarm() {
+	if s.canStart() {
+		// A time in the past would let a backlog starve the clock's other alarms.
+		now := time.Now()
+		s.o.Clock.Set(&s.alarm, now.Add(max(s.waiting[0].Due.Sub(now), 0)))
+	}
+}

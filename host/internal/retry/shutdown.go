@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retry
+
+import (
+	"context"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+)
+
+type phase uint8
+
+const (
+	phaseRunning  phase = iota
+	phaseDraining       // only records that would otherwise be lost are published
+	phaseAborted        // nothing is published
+)
+
+// Stop begins shutdown. Saved records are left to the store. Unsaved loopback records
+// are lost, because nobody will read them. The others keep waiting.
+func (s *Scheduler) Stop() { s.enter(phaseDraining) }
+
+// Drain calls Stop and waits for the remaining records. If ctx ends first they are
+// lost. It logs and returns all losses.
+func (s *Scheduler) Drain(ctx context.Context) []Count {
+	s.Stop()
+	if s.mu.Wait(ctx, func() bool { return s.pending == 0 }) != nil {
+		s.abort()
+	}
+	if s.o.Store != nil {
+		s.o.Store.Drain(ctx)
+	}
+	return s.reportLost()
+}
+
+// Close abandons all records and closes the store.
+func (s *Scheduler) Close(ctx context.Context) {
+	s.abort()
+	if s.o.Store != nil {
+		s.o.Store.Close(ctx)
+	}
+	s.reportLost()
+}
+
+func (s *Scheduler) abort() {
+	s.enter(phaseAborted)
+	// Other goroutines may be finishing records. For unsaved ones that never blocks.
+	_ = s.mu.Wait(context.Background(), func() bool { return s.unsaved == 0 })
+}
+
+func (s *Scheduler) enter(p phase) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.phase = max(s.phase, p)
+	abandoned := s.waiting.extract(s.abandons)
+	s.mu.After(func() {
+		for _, r := range abandoned {
+			s.abandon(r)
+		}
+	})
+	for r, t := range s.tasks {
+		if s.phase == phaseAborted {
+			s.mu.After(t.Abandon)
+		} else if s.abandons(r) {
+			s.mu.After(func() { t.Interrupt(core.ResultCut) })
+		}
+	}
+}
+
+// abandons reports whether shutdown no longer waits for r. The lock is held.
+func (s *Scheduler) abandons(r *Record) bool {
+	return s.phase == phaseAborted || s.phase == phaseDraining && (r.ID != "" || r.Loopback())
+}
+
+func (s *Scheduler) abandon(r *Record) { s.onPublished(r, outbox.Outcome{Result: core.ResultCut}) }
+
+func (s *Scheduler) reportLost() []Count {
+	return s.counts(func(o *Origin) int {
+		n := o.lost
+		o.lost = 0
+		s.mu.After(o.unrouted.Flush)
+		if n > 0 {
+			s.mu.After(func() { o.LogAbandoned(n) })
+		}
+		return n
+	})
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retry
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/monitor"
+)
+
+const (
+	journalTimeout = 30 * time.Second // of one call
+	loadBatch      = 256
+)
+
+// Journal is host.Journal in the scheduler's terms.
+type Journal interface {
+	Store(ctx context.Context, r *Record) (id string, err error)
+	Forget(ctx context.Context, id string) error
+	Park(ctx context.Context, r *Record, reason string) error
+	// Due returns up to n records of earlier runs, each only once.
+	Due(ctx context.Context, n int) ([]*Record, error)
+}
+
+// WriteThrough is a Store on a Journal. Records wait in memory, and the journal is
+// read only after a restart. Each write runs on its own goroutine.
+type WriteThrough struct {
+	journal Journal
+	log     *slog.Logger
+
+	open, loading      context.Context
+	close, stopLoading context.CancelFunc
+
+	mu      monitor.Monitor
+	running int // goroutines
+}
+
+// NewWriteThrough returns a store on j.
+func NewWriteThrough(j Journal, log *slog.Logger) *WriteThrough {
+	w := &WriteThrough{journal: j, log: log}
+	w.open, w.close = context.WithCancel(context.Background())
+	w.loading, w.stopLoading = context.WithCancel(w.open)
+	return w
+}
+
+// Load implements Store.
+func (w *WriteThrough) Load(ctx context.Context, to Loader) error {
+	more, err := w.loadBatch(ctx, to)
+	w.spawn(func() {
+		for more {
+			var err error
+			if more, err = w.loadBatch(w.loading, to); err != nil && w.loading.Err() == nil {
+				w.log.Error("stored retries cannot be read; they are published after the next restart", "error", err)
+			}
+		}
+	})
+	return err
+}
+
+// Save implements Store.
+func (w *WriteThrough) Save(r *Record, done func(string, error)) {
+	w.call(func(ctx context.Context) { done(w.journal.Store(ctx, r)) })
+}
+
+// Park implements Store.
+func (w *WriteThrough) Park(r *Record, reason string, done func(error)) {
+	w.call(func(ctx context.Context) { done(w.journal.Park(ctx, r, reason)) })
+}
+
+// Remove implements Store.
+func (w *WriteThrough) Remove(r *Record, done func(error)) {
+	w.call(func(ctx context.Context) { done(w.journal.Forget(ctx, r.ID)) })
+}
+
+// Drain implements Store.
+func (w *WriteThrough) Drain(ctx context.Context) {
+	w.stopLoading()
+	_ = w.mu.Wait(ctx, func() bool { return w.running == 0 }) // an unfinished write leaves its row for the next run
+}
+
+// Close implements Store.
+func (w *WriteThrough) Close(ctx context.Context) {
+	w.close()
+	w.Drain(ctx)
+}
+
+func (w *WriteThrough) loadBatch(ctx context.Context, to Loader) (more bool, err error) {
+	n, err := to.Room(ctx)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return false, err
+	}
+	n = min(n, loadBatch)
+	records, err := w.journal.Due(ctx, n)
+	if err != nil {
+		return false, fmt.Errorf("read stored copies: %w", err)
+	}
+	for _, r := range records {
+		to.Restore(r)
+	}
+	return len(records) == n, nil
+}
+
+func (w *WriteThrough) call(f func(context.Context)) {
+	w.spawn(func() {
+		ctx, cancel := context.WithTimeout(w.open, journalTimeout)
+		defer cancel()
+		f(ctx)
+	})
+}
+
+func (w *WriteThrough) spawn(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.running++
+	go func() {
+		f()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.running--
+		w.mu.Notify()
+	}()
+}

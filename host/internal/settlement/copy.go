@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"hash/fnv"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// newCopy builds the retry copy or dead letter of a step. It shares no memory with the
+// delivery.
+func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *retry.Record {
+	e, route, m := s.e, s.decision.route(), s.Delivery.Message
+	purpose := transportpb.Purpose_PURPOSE_RETRY
+	if step.To == core.TargetDead {
+		purpose = transportpb.Purpose_PURPOSE_DEAD_LETTER
+		var cause *core.DeadLetter
+		if h := route.Caps.Headers; h == core.HeadersNativeText || h == core.HeadersNativeBytes || e.o.Causes {
+			cause = newCause(s, firstFailure)
+		} else if e.o.MaxElapsed > 0 {
+			// On its own, the dead letter's reader would take it for a failure of theirs.
+			m.Headers = m.Headers.Without(core.FirstFailureHeader)
+		}
+		m.Headers = m.Headers.ForDeadLetter(step.Count, cause, route.Caps, len(m.Payload))
+	} else {
+		m.Headers = m.Headers.ForCopy(make(core.Headers, 0, len(m.Headers)+1), step.Count)
+		if !firstFailure.IsZero() {
+			m.Headers = m.Headers.WithFirstFailure(firstFailure)
+		}
+	}
+	m.Name = route.To.Name
+	r := &retry.Record{
+		Origin: e.Origin, Endpoint: route.To.Endpoint, Retains: route.Caps.Retains,
+		Out:        frame.Outgoing{Message: m.Clone(), Purpose: uint8(purpose), Carry: bytes.Clone(s.item.Delivery().Carry)},
+		Generation: s.run.generation, Delivery: s.run.id, Attempt: s.Delivery.Number,
+	}
+	if route.Caps.Dedups {
+		r.Out.DedupID = e.ids.next(e.Origin, s.Delivery.Identity, step)
+	}
+	return r
+}
+
+func newCause(s *Settlement, firstFailure time.Time) *core.DeadLetter {
+	d := &core.DeadLetter{
+		Endpoint: s.e.Origin.Endpoint, Subscription: s.e.Origin.Subscription,
+		Attempts: s.Delivery.Number, Time: time.Now(), Stack: s.run.result.Stack, FirstFailure: firstFailure,
+	}
+	if err := s.run.result.Err; err != nil {
+		d.Error, d.Reason = errtext.TypeName(err), err.Error()
+	}
+	return d
+}
+
+// dedupIDs names copies for destinations that discard duplicates.
+type dedupIDs struct {
+	prefix string // unique to this subscription and run
+	count  atomic.Uint64
+}
+
+// next returns the id of a copy. If the message has an identity, a redelivery of the
+// same attempt gets the same id.
+func (d *dedupIDs) next(o *retry.Origin, identity []byte, step *core.Step) string {
+	if len(identity) == 0 {
+		return d.prefix + "-" + strconv.FormatUint(d.count.Add(1), 36)
+	}
+	h := fnv.New128a()
+	for _, part := range []string{o.Endpoint, o.Subscription, string(identity), step.To.String(), strconv.FormatUint(step.Count, 10)} {
+		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part) // hashes do not fail
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}

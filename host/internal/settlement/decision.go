@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/retry"
+)
+
+// decision is the input and the output of core.Decide. It outlives a delivery, since
+// the next one usually has the same profile.
+type decision struct {
+	core.Case
+	plan    core.Plan
+	profile *core.Capabilities // that Case was built for
+	fastAck bool               // the plan of a success is one ack that nobody observes
+}
+
+func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
+	o := &e.o
+	d.profile = caps
+	d.Case = core.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Retries.Store() != nil, Outcome: plainAck}
+	if o.RetryFunc != nil && d.Retry.State == core.RouteNone {
+		d.Retry.State = core.RouteOpen // until the function says otherwise
+	}
+	core.Decide(&o.Policy, &d.Case, &d.plan)
+	observed := o.Observe != nil || o.Finished != nil || e.OnResult != nil || o.MaxElapsed > 0
+	first := &d.plan.Steps[0]
+	d.fastAck = !observed && d.plan.Notes == 0 && first.Do == core.ActAck && d.ignoresAnswer(first)
+}
+
+// ignoresAnswer reports whether a verdict ends the plan and its failure is only logged.
+// The stream logs such failures by itself.
+func (d *decision) ignoresAnswer(step *core.Step) bool {
+	if !step.End || step.Else == 0 {
+		return step.End
+	}
+	failure := &d.plan.Steps[step.Else]
+	return failure.Do == core.ActLog && failure.Code == core.LogUnsettled && failure.End
+}
+
+// copyStep returns the first step about a copy or dead letter, or nil.
+func (d *decision) copyStep() *core.Step {
+	for i := range d.plan.N {
+		if d.plan.Steps[i].To != core.TargetNone {
+			return &d.plan.Steps[i]
+		}
+	}
+	return nil
+}
+
+// route returns where the plan's copy goes, or would have gone.
+func (d *decision) route() *core.Route {
+	step := d.copyStep()
+	if step != nil && step.To == core.TargetDead || step == nil && d.Outcome.Kind == core.OutcomeDeadLetter {
+		return &d.Dead
+	}
+	return &d.Retry
+}
+
+func (d *decision) schedules() bool {
+	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(s core.Step) bool { return s.Do == core.ActPublishLater })
+}
+
+// decide makes the plan for the handler's result, and the copy if the plan has one.
+func (s *Settlement) decide() {
+	e, d, r := s.e, &s.decision, &s.run
+	d.Outcome, d.Void, d.Spent = r.result.Outcome, s.item.Void(), r.result.Spent
+	d.Held, d.Floor, d.Full = 0, 0, false
+	if d.Outcome.Kind != core.OutcomeAck {
+		d.Held, d.Floor = time.Since(s.item.Received), e.history.minDelay(&s.Delivery, &d.Case)
+	}
+	firstFailure := e.history.applyMaxElapsed(&s.Delivery, &d.Case)
+	core.Decide(&e.o.Policy, &d.Case, &d.plan)
+	if step := d.copyStep(); step != nil && step.To == core.TargetRetry && e.o.RetryFunc != nil {
+		if d.Retry, r.routeErr = e.o.RetryFunc(&s.Delivery); r.routeErr != nil {
+			d.Retry.State = core.RouteRefused
+		}
+		d.profile = nil
+		core.Decide(&e.o.Policy, &d.Case, &d.plan)
+	}
+	if d.schedules() {
+		if size := retry.Size(&s.Delivery.Message, 0); e.o.Retries.Reserve(e.Origin, size) {
+			r.reserved = size
+		} else {
+			d.Full = true
+			core.Decide(&e.o.Policy, &d.Case, &d.plan)
+		}
+	}
+	e.history.countReturn(&s.Delivery, d)
+	if step := d.copyStep(); step != nil {
+		r.copy = newCopy(s, step, firstFailure)
+	}
+	if e.o.Keep != nil && e.o.Keep(&r.result, &d.plan) {
+		s.Delivery.cloneData()
+		r.effects |= cloned
+	}
+	r.effects |= planned
+	r.cursor = d.plan.Start()
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package settlement executes plans. It turns a handler's result into a core.Plan and
+// carries out the steps: verdicts, copies, journal writes and log lines.
+//
+// A Settlement starts on a worker. At the first step that has to wait it detaches from
+// the worker, and whichever goroutine ends the wait runs the next steps. No goroutine
+// is parked per message, so no step may block.
+package settlement
+
+import (
+	"cmp"
+	"crypto/rand"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/stream"
+)
+
+// Options describe how one subscription settles its deliveries.
+type Options struct {
+	Policy core.Policy
+	// RetryTo is where copies go. RetryFunc, if set, computes that per delivery.
+	RetryTo   core.Route
+	RetryFunc func(d *Delivery) (core.Route, error)
+	Dead      core.Route
+	// Causes adds the failure headers to dead letters even if that needs an envelope.
+	Causes bool
+
+	// MaxElapsed, if set, ends the retries this long after a message's first failure.
+	// MaxElapsedAt is where the user declared it.
+	MaxElapsed   time.Duration
+	MaxElapsedAt string
+	// Floor caps the growing minimum delay of unlimited requeues; the default is 1 s.
+	// NoFloor turns that delay off.
+	Floor   time.Duration
+	NoFloor bool
+
+	Outboxes func(endpoint string) *outbox.Outbox // nil for an unknown endpoint
+	Retries  *retry.Scheduler
+	// PublishTimeout bounds each publish. The default is outbox.DefaultTimeout.
+	PublishTimeout time.Duration
+
+	// These optional callbacks run on any goroutine, unlocked, and must not block.
+
+	// Finished is called once for each started delivery. For a retry that waits in memory,
+	// that is when its copy is published, parked or lost.
+	Finished func(f *Finished)
+	// Keep reports whether Finished needs a copy of the message.
+	Keep func(r *HandlerResult, p *core.Plan) bool
+	// Failed is called for the first plan that stops the host.
+	Failed func(err error)
+	// Observe shows tests each plan and the steps that ran.
+	Observe func(c *core.Case, p *core.Plan, trace []core.Done)
+}
+
+// Env is the subscription that an Executor works for.
+type Env struct {
+	Lock   *monitor.Monitor
+	Clock  *clock.Clock
+	Source *stream.Source
+	Origin *retry.Origin
+}
+
+// Executor runs the settlements of one subscription.
+type Executor struct {
+	Env
+	// OnResult, if set before the first delivery, sees each final handler result with its
+	// Settlement.Probe, unlocked. r is nil if a probe ended without a result.
+	OnResult func(probe uint64, r *HandlerResult)
+
+	o       Options
+	log     logger
+	history history
+	ids     dedupIDs
+	pool    sync.Pool
+	failed  sync.Once
+	phase   atomic.Uint32 // a Phase; written with the lock held
+
+	// Guarded by the lock.
+	active    []*Settlement // begun and not finished
+	tally     tally
+	abandoned Abandoned
+}
+
+// NewExecutor returns an executor. It starts no goroutine.
+func NewExecutor(env Env, o Options) *Executor {
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
+	e := &Executor{Env: env, o: o, log: newLogger(env.Origin, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
+	e.history.o, e.history.log = &e.o, env.Origin.Log
+	return e
+}
+
+// Get returns an unused settlement.
+func (e *Executor) Get() *Settlement {
+	s, ok := e.pool.Get().(*Settlement)
+	if !ok {
+		s = &Settlement{e: e}
+		s.wait.alarm.Fire = s.onAlarm
+	}
+	return s
+}
+
+// Put takes back an unused settlement.
+func (e *Executor) Put(s *Settlement) { e.pool.Put(s) }
+
+// Idle reports whether no settlement is active. The caller holds the lock.
+func (e *Executor) Idle() bool { return len(e.active) == 0 }
+
+// Rewound forgets what is known of earlier deliveries, after a seek.
+func (e *Executor) Rewound() { e.history.firstFailures.clear() }
+
+// FlushLogs logs suppressed lines.
+func (e *Executor) FlushLogs() { e.log.flush() }
+
+// deactivate removes s from the active settlements. The lock is held.
+func (e *Executor) deactivate(s *Settlement) {
+	n := len(e.active) - 1
+	if s.index != n {
+		last := e.active[n]
+		e.active[s.index], last.index = last, s.index
+	}
+	e.active[n] = nil
+	e.active = e.active[:n]
+	if probe := s.Probe; probe != 0 {
+		s.Probe = 0
+		e.Lock.After(func() { e.OnResult(probe, nil) })
+	}
+	e.notifyIfIdle()
+}
+
+// notifyIfIdle wakes a shutdown, or a host that exits once its sources are done. It
+// skips the common case to keep acks cheap. The lock is held.
+func (e *Executor) notifyIfIdle() {
+	if source := e.Source.Status(); e.Lock.Watched() || source.Progress != stream.Reading && source.Received == e.tally.ended {
+		e.Lock.Notify()
+	}
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"bytes"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// Delivery is a message as a handler sees it. It and everything it points to are valid
+// until the handler returns.
+type Delivery struct {
+	Message     core.Message // without core.JournalHeader
+	Attempt     core.Attempt
+	Number      uint64 // of the attempt, from 1; 0 if unknown
+	Last        bool   // this attempt reaches the attempt limit
+	Scope       string
+	Identity    []byte
+	Position    []byte
+	Published   time.Time // zero if unknown
+	Received    time.Time
+	Undecodable *core.Fault // the transport could not read the message
+	KeyErr      error       // the ordering key function failed
+	Snoozes     int
+	Returned    uint32 // uncounted redeliveries under a backoff, as far as remembered
+	Value       any    // the decoded message, in a batch
+}
+
+// dropData clears the fields that point into the frame.
+func (d *Delivery) dropData() {
+	d.Message, d.Scope, d.Identity, d.Position, d.Undecodable, d.Value = core.Message{}, "", nil, nil, nil, nil
+}
+
+// cloneData replaces the fields that point into the frame with copies.
+func (d *Delivery) cloneData() {
+	d.Message, d.Scope = d.Message.Clone(), strings.Clone(d.Scope)
+	d.Identity, d.Position = bytes.Clone(d.Identity), bytes.Clone(d.Position)
+	d.Undecodable, d.Value = nil, nil
+}
+
+// HandlerResult is what a handler returned.
+type HandlerResult struct {
+	Outcome core.Outcome
+	Err     error  // for the log and the dead letter
+	Stack   string // of a panic
+	Thrown  string // the panic value, if Err does not describe it
+	// Publishes must be confirmed before Outcome applies. If one cannot be sent at all,
+	// none is. They are queued in order before the worker's next delivery, and tried once.
+	Publishes []Publish
+	// Failed returns the result that applies when a publish is not confirmed. err is a
+	// *PublishError. If Failed is nil the delivery is retried.
+	Failed func(d *Delivery, err error) HandlerResult
+	// Spent treats a retry as if the attempt limit were reached.
+	Spent bool
+	// Snooze runs the handler again after Outcome.After without counting an attempt.
+	// Outcome applies if the snooze limits or the lease do not allow that.
+	Snooze bool
+	// PanicLogged means that another delivery of the same batch logs the panic.
+	PanicLogged bool
+}
+
+// Publish is a message that a HandlerResult depends on. It may point into the delivery.
+type Publish struct {
+	To           core.Destination
+	Message      core.Message
+	Purpose      uint8  // a transportpb.Purpose
+	Type         string // of the value, for the log
+	WithCarry    bool   // send the delivery's carry along
+	Options      []byte
+	DedupID      string
+	DeliverAfter time.Duration
+}
+
+// Finished describes a delivery whose settlement is over.
+type Finished struct {
+	// Delivery has a Message, Scope, Identity and Position only if Options.Keep asked for
+	// them. They may be kept but not changed.
+	Delivery Delivery
+	Handler  HandlerResult // without Publishes and Failed
+	Over     bool          // the broker's count was over the limit, so no handler ran
+	Result   Result
+	Lost     bool
+	Took     time.Duration // since the delivery arrived
+}

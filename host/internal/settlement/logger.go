@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/retry"
+)
+
+// logger writes the log steps of plans.
+type logger struct {
+	origin      *retry.Origin
+	noAcks      [core.OutcomeFailFast + 1]*lograte.Once // by outcome
+	unsupported *lograte.Limiter
+	unconfirmed *lograte.Limiter
+}
+
+func newLogger(o *retry.Origin, c *clock.Clock) logger {
+	l := logger{
+		origin:      o,
+		unsupported: lograte.NewLimiter(o.Log, c, core.LogUnsettled, 1),
+		unconfirmed: lograte.NewLimiter(o.Log, c, core.LogCopy, 1),
+	}
+	for kind := range l.noAcks {
+		l.noAcks[kind] = lograte.NewOnce(o.Log, c, core.LogUnsettled,
+			"this transport has no acks, so none are sent; this is expected", slog.String("outcome", core.OutcomeKind(kind).String()))
+	}
+	return l
+}
+
+func (l *logger) flush() {
+	for _, once := range l.noAcks {
+		once.Flush()
+	}
+	l.unsupported.Flush()
+	l.unconfirmed.Flush()
+}
+
+func (l *logger) badCount(d *Delivery) {
+	lograte.Log(l.origin.Log, slog.LevelWarn, core.LogCount, "retry count header is not a number; using 0",
+		"attempt", d.Number, "value", strings.Clone(errtext.Truncate(d.Message.Headers.Value(core.CountHeader), errtext.Short)))
+}
+
+// step writes the run's current step.
+func (l *logger) step(d *Delivery, c *decision, r *run) {
+	switch step := r.step; {
+	case step.Code == core.LogUnsettled && step.Level == core.LevelWarnOnce:
+		l.noAcks[c.Outcome.Kind].Count()
+	case step.Code == core.LogUnsettled:
+		l.unsupported.Warn("the transport could not carry out the handler's result",
+			"attempt", d.Number, "outcome", outcomeName(&r.result), "error", errtext.Fault(r.fault))
+	case step.Code == core.LogPanic && r.result.PanicLogged:
+	case step.Level == core.LevelInfo:
+		l.line(slog.LevelInfo, step.Code, d, c, r)
+	case step.Level == core.LevelError:
+		l.line(slog.LevelError, step.Code, d, c, r)
+	default:
+		l.line(slog.LevelWarn, step.Code, d, c, r)
+	}
+}
+
+func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decision, r *run) {
+	if !l.origin.Log.Enabled(context.Background(), level) {
+		return
+	}
+	var name []any
+	if n := d.Message.Name; n != "" && n != l.origin.Subscription { // as under a topic filter
+		name = []any{"name", strings.Clone(errtext.Truncate(n, errtext.Short))}
+	}
+	text, attrs := describe(code, c, r)
+	lograte.Log(l.origin.Log, level, code, text,
+		slices.Concat(name, []any{"generation", r.generation, "delivery", r.id, "attempt", d.Number}, attrs)...)
+}
+
+// describe returns the message and the attributes of a log code.
+func describe(code core.LogCode, c *decision, r *run) (string, []any) {
+	h := &r.result
+	failedCopy := func() []any { return []any{"destination", c.route().To.String(), "error", errtext.Fault(r.fault)} }
+	switch code {
+	case core.LogError:
+		return "handler returned an error", []any{"outcome", outcomeName(h), "error", h.Err}
+	case core.LogPanic:
+		var value any = h.Err
+		if h.Thrown != "" {
+			value = h.Thrown
+		}
+		return "handler panicked", []any{"panic", value, "stack", h.Stack}
+	case core.LogDecode:
+		return "message cannot be decoded", []any{"outcome", outcomeName(h), "error", h.Err}
+	case core.LogFailFast:
+		return "failing fast, the service stops", []any{"error", h.Err}
+	case core.LogReply:
+		var attrs []any
+		if e, ok := errors.AsType[*PublishError](h.Err); ok {
+			attrs = []any{"reply", e.To.String(), "reply_type", e.Type}
+		}
+		return "reply could not be published", append(attrs, "error", h.Err)
+	case core.LogCapDead:
+		return whyLast(c, h) + ", going to the dead letter", []any{"dead_letter", c.Dead.To.String()}
+	case core.LogCapReject:
+		return whyLast(c, h) + ", no dead letter is declared", nil
+	case core.LogDelay:
+		return "this transport cannot delay the retry that long", []any{"delay", c.Outcome.After, "then", nextAction(r.cursor)}
+	case core.LogNack:
+		return "requeue failed", []any{"error", errtext.Fault(r.fault)}
+	case core.LogCopy:
+		return "copy could not be published", append(failedCopy(), "then", nextAction(r.cursor))
+	case core.LogLost:
+		return "copy could not be published; the message is lost", failedCopy()
+	case core.LogDouble:
+		return "copy was published but the original was not acked; a duplicate is possible", failedCopy()
+	case core.LogRefused:
+		reason := "none is declared"
+		if r.routeErr != nil {
+			reason = errtext.OneLine(r.routeErr.Error(), errtext.Long)
+		}
+		return "message dropped: it has no valid destination", []any{"destination", c.route().To.String(), "reason", reason}
+	default:
+		return code.String(), nil
+	}
+}
+
+func outcomeName(h *HandlerResult) string {
+	if h.Spent && h.Outcome.Kind == core.OutcomeRetry {
+		return "never-retry"
+	}
+	return h.Outcome.Kind.String()
+}
+
+func whyLast(c *decision, h *HandlerResult) string {
+	switch {
+	case h.Spent:
+		return "never retried"
+	case c.Spent:
+		return "time for attempts used up"
+	default:
+		return "attempts used up"
+	}
+}
+
+func nextAction(c core.Cursor) string {
+	if step, ok := c.Next(core.ResultDone); ok {
+		return step.Do.String()
+	}
+	return "nothing"
+}
