@@ -108,11 +108,17 @@ soak-mqtt: needs ## send 100,000 messages over MQTT through disconnects, broker 
 soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts and plugin crashes
 	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^TestStormOverPulsar$$' ./test/e2e -soak
 
+BENCH  ?= .
+ROUNDS ?= 6
+SCALE  ?= 1
+
 .PHONY: bench
-bench: ## run the benchmarks (see docs/performance.md)
+bench: $(TOOLS)/benchstat ## run the benchmarks that match BENCH (see docs/performance.md)
 	@mkdir -p $(BIN)
-	$(PURE) $(GO) build -o $(BIN)/ ./bench/... ./plugins/file/longshore-transport-file ./plugins/zmq/longshore-transport-zmq ./plugins/mqtt/longshore-transport-mqtt ./plugins/pulsar/longshore-transport-pulsar
-	$(BIN)/longshore-bench -json bench-hop.json
+	$(PURE) $(GO) test -vet=off -tags integration -timeout 0 -bench '$(BENCH)' -benchtime 1x ./bench -rounds $(ROUNDS) -scale $(SCALE) | tee $(BIN)/bench.txt
+	@grep -q '^ok' $(BIN)/bench.txt
+	@grep -q '^Benchmark' $(BIN)/bench.txt || { echo "no benchmark matches BENCH: see docs/performance.md" >&2; exit 1; }
+	$(TOOLS)/benchstat -table .name -row /case -col /variant -ignore /round $(BIN)/bench.txt
 
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME
@@ -120,7 +126,7 @@ fuzz: ## run each fuzz target for FUZZTIME
 
 .PHONY: clean
 clean: ## remove build output
-	rm -rf $(BIN) .cache bench-*.json
+	rm -rf $(BIN) .cache
 
 $(TOOLS)/golangci-lint: tools/go.sum
 	@mkdir -p $(TOOLS)
@@ -131,3 +137,6 @@ $(TOOLS)/buf: tools/go.sum
 $(TOOLS)/govulncheck: tools/go.sum
 	@mkdir -p $(TOOLS)
 	cd tools && $(GO) build -o ../$(TOOLS)/govulncheck golang.org/x/vuln/cmd/govulncheck
+$(TOOLS)/benchstat: tools/go.sum
+	@mkdir -p $(TOOLS)
+	cd tools && $(PURE) $(GO) build -o ../$(TOOLS)/benchstat golang.org/x/perf/cmd/benchstat

@@ -1,114 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package source is the plugin's side of the benchmarks: one stream of messages
-// behind the SDK, behind the bare link, and behind generated code.
+// Package source is a synthetic transport for benchmarks. It generates
+// deliveries and discards publishes, so only the host and the SDK do work.
 package source
 
 import (
-	"encoding/json"
 	"fmt"
-	"runtime"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 )
 
-// Options say what one subscription delivers.
+// Options configures a subscription.
 type Options struct {
-	Frame   int           `json:"frame" doc:"messages a frame" min:"1" max:"256" default:"256"`
-	Payload int           `json:"payload" doc:"bytes of payload" min:"0" default:"512"`
-	Headers int           `json:"headers" doc:"headers a message" min:"0" default:"3"`
-	Every   core.Duration `json:"every" doc:"time between frames, 0s = as fast as it goes" default:"0s"`
-	JSON    bool          `json:"json" doc:"payloads are orders as JSON" default:"false"`
-	Keys    int           `json:"keys" doc:"partition keys that take turns, 0 = one" min:"0" max:"64" default:"0"`
-	Copies  bool          `json:"copies" doc:"nothing is requeued or counted, so that a retry is a copy" default:"false"`
-	Idle    bool          `json:"idle" doc:"nothing is delivered" default:"false"`
+	Count   int           `json:"count" doc:"Number of messages to deliver."`
+	Size    int           `json:"size" doc:"Payload size in bytes."`
+	Every   core.Duration `json:"every" doc:"Time between messages; 0s is full speed."`
+	NoAcks  bool          `json:"no_acks" doc:"Support neither acks nor nacks, like ZeroMQ."`
+	NoNacks bool          `json:"no_nacks" doc:"Support acks but not nacks, like MQTT."`
 }
 
-// Order is what payloads hold under Options.JSON.
+// Order is the JSON content of every payload.
 type Order struct {
 	ID       string  `json:"id"`
 	Customer int     `json:"customer"`
 	Amount   float64 `json:"amount"`
 	Paid     bool    `json:"paid"`
-	Note     string  `json:"note"` // fills the payload up
+	Note     string  `json:"note"` // padding
 }
 
-// distinct is how many payloads take turns, so that they are not all in the
-// nearest cache.
-const distinct = 64
+// Payload returns an Order as JSON, padded to size bytes.
+func Payload(size int) []byte {
+	const form = `{"id":"order-1234","customer":1234,"amount":1499.95,"paid":true,"note":"%s"}`
+	return fmt.Appendf(nil, form, strings.Repeat("x", max(size-len(form)+len("%s"), 0)))
+}
 
-// Messages returns what takes turns under o.
-func (o Options) Messages() []core.Message {
-	ms := make([]core.Message, distinct)
+// messages returns the messages that a subscription cycles through. There are
+// enough to spread over keyed workers and to overflow the L1 cache.
+func (o Options) messages() []core.Message {
+	ms := make([]core.Message, min(o.Count, 64))
 	for i := range ms {
-		customer := 1234 + i%max(o.Keys, 1)
-		headers := []core.Header{
+		ms[i] = core.Message{Name: "orders.created", Payload: Payload(o.Size), Headers: core.Headers{
 			{Name: "content-type", Value: []byte("application/json")},
 			{Name: "x-request-id", Value: []byte("4bf92f3577b34da6a3ce929d0e0e4736")},
-			{Name: "partition-key", Value: fmt.Appendf(nil, "customer-%d", customer)},
-		}
-		ms[i] = core.Message{Name: "orders.created", Payload: make([]byte, o.Payload)}
-		if o.JSON {
-			ms[i].Payload = order(customer, o.Payload)
-		}
-		for h := range o.Headers {
-			ms[i].Headers = append(ms[i].Headers, headers[h%len(headers)])
-		}
+			{Name: "partition-key", Value: fmt.Appendf(nil, "customer-%04d", i)},
+		}}
 	}
 	return ms
-}
-
-// Payloads returns the payloads that take turns under o.
-func (o Options) Payloads() [][]byte {
-	var ps [][]byte
-	for _, m := range o.Messages() {
-		ps = append(ps, m.Payload)
-	}
-	return ps
-}
-
-// order is a customer's Order in size bytes, or a little more where that is too
-// small for one.
-func order(customer, size int) []byte {
-	const form = `{"id":"order-%d","customer":%d,"amount":1499.95,"paid":true,"note":"%s"}`
-	b := fmt.Appendf(nil, form, customer, customer, "")
-	return fmt.Appendf(nil, form, customer, customer, strings.Repeat("x", max(size-len(b), 0)))
-}
-
-// Usage is what a process has used since it started.
-type Usage struct {
-	CPU    time.Duration // user and system
-	Allocs uint64        // heap objects
-}
-
-// Since returns what was used after before.
-func (u Usage) Since(before Usage) Usage {
-	return Usage{CPU: u.CPU - before.CPU, Allocs: u.Allocs - before.Allocs}
-}
-
-// Used returns this process's usage.
-func Used() (Usage, error) {
-	var r syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
-		return Usage{}, fmt.Errorf("read usage: %w", err)
-	}
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return Usage{
-		CPU:    time.Duration(r.Utime.Nano() + r.Stime.Nano()),
-		Allocs: m.Mallocs,
-	}, nil
-}
-
-// usedMessage is the reply to any request: the plugin's usage as JSON.
-func usedMessage() (core.Message, error) {
-	u, err := Used()
-	if err != nil {
-		return core.Message{}, err
-	}
-	b, err := json.Marshal(u)
-	return core.Message{Payload: b}, err
 }

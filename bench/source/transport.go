@@ -10,38 +10,37 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Transport is the source behind the SDK.
+// Transport is the synthetic transport.
 type Transport struct{}
 
-// What deliveries can do, and what those of Options.Copies can.
 var (
 	requeued = core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Counts: core.CountNative, Unsettled: core.UnsettledOnDisconnect}
 	copied   = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}
 )
 
-// profiles are those of one subscription.
 func (o Options) profiles() []core.Capabilities {
-	if o.Copies {
+	if o.NoAcks {
+		return []core.Capabilities{{}}
+	}
+	if o.NoNacks {
 		return []core.Capabilities{copied}
 	}
 	return []core.Capabilities{requeued}
 }
 
-// publishing is what every destination does: it takes a message and forgets it.
 var publishing = core.Publishing{Confirms: core.ConfirmQueued, Headers: core.HeadersNativeBytes, Retains: core.RetainTransport}
 
-// Describe says what the transport is.
+// Describe returns the transport's capabilities.
 func (Transport) Describe() pluginapi.Spec {
 	return pluginapi.Spec{
 		Name: "bench", Version: "1",
 		Subscription: pluginapi.SchemaOf[Options](),
-		Ceilings:     []core.Capabilities{requeued, copied},
+		Ceilings:     []core.Capabilities{requeued, copied, {}},
 		Publishing:   publishing,
-		Requests:     true,
 	}
 }
 
-// Configure binds nothing.
+// Configure returns an endpoint. There are no settings.
 func (Transport) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return endpoint{}, nil }
 
 type endpoint struct{}
@@ -82,25 +81,22 @@ func (conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(int,
 	}
 }
 
-func (conn) Request(context.Context, pluginapi.Outgoing) (core.Message, error) { return usedMessage() }
-
 func (conn) Close(context.Context) ([]byte, error) { return nil, nil }
 
-// subscription delivers for ever.
+// maxBatch is the most deliveries that fit in one protocol frame.
+const maxBatch = 256
+
 type subscription struct {
 	options  Options
 	messages []core.Message
 	batch    []pluginapi.Delivery
 	results  []pluginapi.Result
 	next     int
-	pace     *time.Ticker // nil = as fast as it goes
+	pace     *time.Ticker // nil at full speed
 }
 
 func newSubscription(o Options) *subscription {
-	s := &subscription{options: o}
-	if !o.Idle { // of which there are thousands
-		s.messages = o.Messages()
-	}
+	s := &subscription{options: o, messages: o.messages()}
 	if o.Every > 0 {
 		s.pace = time.NewTicker(time.Duration(o.Every))
 	}
@@ -110,7 +106,8 @@ func newSubscription(o Options) *subscription {
 func (s *subscription) Profiles() []core.Capabilities { return s.options.profiles() }
 
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	if room.Messages == 0 || s.options.Idle {
+	n := min(room.Messages, maxBatch, s.options.Count-s.next)
+	if n == 0 {
 		<-ctx.Done()
 		return pluginapi.Batch{}, ctx.Err()
 	}
@@ -119,13 +116,13 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	if s.pace != nil {
 		select {
 		case <-s.pace.C:
-			at = time.Now()
+			at, n = time.Now(), 1
 		case <-ctx.Done():
 			return pluginapi.Batch{}, ctx.Err()
 		}
 	}
-	for range min(room.Messages, s.options.Frame) {
-		s.batch = append(s.batch, pluginapi.Delivery{Message: s.messages[s.next%distinct], Attempt: 1, PublishedAt: at})
+	for range n {
+		s.batch = append(s.batch, pluginapi.Delivery{Message: s.messages[s.next%len(s.messages)], Attempt: 1, PublishedAt: at})
 		s.next++
 	}
 	return pluginapi.Batch{Deliveries: s.batch}, nil

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/plugins/file/settings"
+)
+
+func BenchmarkFile(b *testing.B) {
+	replay := func(group string, opts ...host.SubscriptionOption) func(*sample) {
+		return func(s *sample) {
+			set := settings.Settings{Path: filepath.Join(s.TempDir(), "orders.ss")}
+			s.runPeer(peer{Transport: "file", Settings: set, Name: "orders", Publish: s.n})
+			options := host.Options(settings.Subscription{Replay: true, Group: group})
+			s.service(s.plugin("file"), set).consume("orders", append(opts, options)...).report()
+		}
+	}
+	publish := func(fsync string) func(*sample) {
+		return func(s *sample) {
+			s.service(s.plugin("file"), settings.Settings{Path: filepath.Join(s.TempDir(), "orders.ss"), Fsync: fsync}).publish("orders")
+		}
+	}
+	compare(b, "replay", 150_000, variant{"default", replay("")}, variant{"tuned-window-1024", replay("", wideWindow)})
+	compare(b, "replay-group", 150_000, variant{"default", replay("billing")})
+	compare(b, "publish", 150_000, variant{"default", publish("")}, variant{"tuned-fsync-each", publish(settings.FsyncEach)})
+}

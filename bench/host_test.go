@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/bench/source"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+// synthetic returns a service on the synthetic transport's plugin.
+func (s *sample) synthetic(opts ...host.Option) *service {
+	return s.service(host.Plugin{Name: "bench", Path: programtest.Path(s, "./bench/longshore-transport-bench")}, nil, opts...)
+}
+
+// bothModes runs f with and without a plugin process. The difference is the
+// plugin RPC overhead.
+func bothModes(f func(*service)) []variant {
+	return []variant{
+		{"default", func(s *sample) { f(s.synthetic()) }},
+		{"in-process", func(s *sample) { f(s.service(host.Plugin{Name: "bench", InProcess: source.Transport{}}, nil)) }},
+	}
+}
+
+// generate subscribes to s.n synthetic messages.
+func (s *service) generate(o source.Options) *host.Subscription {
+	o.Count = s.n
+	return s.endpoint.Subscription("orders", host.Options(o))
+}
+
+// handle measures a handler of T.
+func handle[T any](o source.Options, rules ...host.Rule) func(*service) {
+	return func(s *service) {
+		m := s.meter(o.Size)
+		host.Handle(s.generate(o), count[T](m), rules...)
+		s.start()
+		m.report()
+	}
+}
+
+func BenchmarkHost(b *testing.B) {
+	orders := source.Options{Size: payloadSize}
+	compare(b, "raw", 300_000, bothModes(handle[[]byte](orders))...)
+	compare(b, "raw-no-acks", 100_000, bothModes(func(s *service) {
+		handle[[]byte](source.Options{Size: payloadSize, NoAcks: true}, host.RetryTo(s.endpoint.To("orders")))(s)
+	})...)
+	compare(b, "raw-16KiB", 30_000, bothModes(handle[[]byte](source.Options{Size: 16 << 10}))...)
+	compare(b, "json", 50_000, bothModes(handle[source.Order](orders))...)
+	compare(b, "by-key-8-workers", 200_000, bothModes(handle[[]byte](orders, host.Workers(8), host.ByKey()))...)
+	compare(b, "batch-64", 320_000, bothModes(func(s *service) {
+		m := s.meter(payloadSize)
+		host.HandleBatch(s.generate(orders), 64, 10*time.Millisecond, func(_ context.Context, batch []*host.Message[[]byte]) []error {
+			for _, msg := range batch {
+				m.add(msg.Value)
+			}
+			return nil
+		})
+		s.start()
+		m.report()
+	})...)
+	compare(b, "forward", 30_000, bothModes(func(s *service) { handle[[]byte](orders, host.Forward(s.endpoint.To("out")))(s) })...)
+	compare(b, "publish", 200_000, bothModes(func(s *service) { s.publish("orders") })...)
+}
+
+// BenchmarkLatency measures the time from transport to handler on an idle host.
+func BenchmarkLatency(b *testing.B) {
+	compare(b, "one-per-ms", 500, bothModes(func(s *service) {
+		var delays []time.Duration
+		done := make(chan struct{})
+		sub := s.generate(source.Options{Size: payloadSize, Every: core.Duration(time.Millisecond)})
+		host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
+			if delays = append(delays, time.Since(m.Published())); len(delays) == s.n {
+				close(done)
+			}
+			return nil
+		})
+		s.start()
+		select { // polling would keep the scheduler awake and shorten the delays
+		case <-done:
+		case <-s.ctx.Done():
+			s.Fatal(context.Cause(s.ctx))
+		}
+		slices.Sort(delays)
+		s.ReportMetric(float64(delays[s.n/2]), "p50-ns")
+		s.ReportMetric(float64(delays[s.n*99/100]), "p99-ns")
+	})...)
+}
+
+// BenchmarkMemory measures the host's live memory and setup time per item.
+func BenchmarkMemory(b *testing.B) {
+	compare(b, "waiting-retry", 100_000, variant{"default", func(s *sample) {
+		// The default limit is 100,000, so this matters only when scaled up.
+		waitingRetries(s.synthetic(host.WithWaitingLimits(s.n, math.MaxInt64)))
+	}})
+	compare(b, "idle-subscription", 1000, variant{"default", func(s *sample) { idleSubscriptions(s.synthetic()) }})
+}
+
+func waitingRetries(s *service) {
+	defer s.perItem()()
+	host.Handle(s.generate(source.Options{Size: payloadSize, NoNacks: true}),
+		func(context.Context, *host.Message[[]byte]) error { return host.RetryAfter(time.Hour, nil) },
+		host.RetryTo(s.endpoint.To("orders")))
+	s.start()
+	s.await("all retries to be scheduled", func() bool { return s.host.Health().Waiting == s.n })
+}
+
+func idleSubscriptions(s *service) {
+	defer s.perItem()()
+	for i := range s.n {
+		host.Handle(s.endpoint.Subscription(fmt.Sprint("idle-", i)), func(context.Context, *host.Message[[]byte]) error { return nil })
+	}
+	s.start()
+}
+
+// perItem returns a function that reports the time and memory used since.
+func (s *sample) perItem() (report func()) {
+	before, start := liveBytes(), time.Now()
+	return func() {
+		s.ReportMetric(float64(time.Since(start))/float64(s.n), "ns/item")
+		s.ReportMetric((liveBytes()-before)/float64(s.n), "B/item")
+	}
+}

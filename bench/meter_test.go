@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A meter measures throughput and CPU time over a sample's messages. The first
+// tenth is warm-up.
+type meter struct {
+	s          *sample
+	size       int
+	count      atomic.Int64
+	pids       func() []int
+	start, end chan reading
+}
+
+type reading struct {
+	at  time.Time
+	cpu time.Duration
+}
+
+func (s *sample) meter(size int) *meter {
+	return &meter{s: s, size: size, pids: sync.OnceValue(measuredPIDs), start: make(chan reading, 1), end: make(chan reading, 1)}
+}
+
+func (m *meter) warmUp() int { return max(m.s.n/10, 2) }
+
+// add counts one message. It is safe for concurrent use.
+func (m *meter) add(payload []byte) {
+	if len(payload) != m.size {
+		m.s.abort(fmt.Errorf("got a payload of %d bytes, want %d", len(payload), m.size))
+	}
+	m.pids() // the first call is slow, so all workers wait for it before counting
+	switch int(m.count.Add(1)) {
+	case m.warmUp():
+		m.start <- m.read()
+	case m.s.n:
+		m.end <- m.read()
+	}
+}
+
+// read returns the time, and the CPU time of this process and its plugins.
+func (m *meter) read() reading {
+	r := reading{at: time.Now()}
+	for _, pid := range m.pids() {
+		var t unix.Timespec
+		// This is the clock id that clock_getcpuclockid(3) returns on Linux.
+		if err := unix.ClockGettime(int32(^pid<<3|2), &t); err != nil {
+			m.s.abort(fmt.Errorf("read CPU time of process %d: %w", pid, err))
+		}
+		r.cpu += time.Duration(t.Nano())
+	}
+	return r
+}
+
+// report waits for the last message and reports the result.
+func (m *meter) report() {
+	var end reading
+	select {
+	case end = <-m.end:
+	case <-m.s.ctx.Done():
+	}
+	if err := context.Cause(m.s.ctx); err != nil {
+		m.s.Fatalf("after %d of %d messages: %v", m.count.Load(), m.s.n, err)
+	}
+	start, n := <-m.start, float64(m.s.n-m.warmUp())
+	m.s.ReportMetric(n/end.at.Sub(start.at).Seconds(), "msg/s")
+	if end.cpu > 0 {
+		m.s.ReportMetric(float64(end.cpu-start.cpu)/n, "cpu-ns/msg")
+	}
+}
+
+// measuredPIDs returns this process, then its plugins. Brokers and peers are
+// excluded. It returns nil on systems other than Linux.
+func measuredPIDs() []int {
+	if runtime.GOOS != "linux" {
+		return nil
+	}
+	pids := []int{os.Getpid()}
+	files, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, file := range files {
+		stat, _ := os.ReadFile(file) // empty if the process has exited
+		var pid, parent int
+		var state string
+		// The kernel truncates program names to 15 bytes.
+		if _, err := fmt.Sscanf(string(stat), "%d (longshore-trans) %s %d", &pid, &state, &parent); err == nil && parent == pids[0] {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// reportPluginMemory reports the peak resident size of the only plugin.
+func (s *sample) reportPluginMemory() {
+	if runtime.GOOS != "linux" {
+		s.Log("plugin memory is measured only on Linux")
+		return
+	}
+	pids := measuredPIDs()
+	if len(pids) != 2 {
+		s.Fatalf("found %d plugin processes, want 1", len(pids)-1)
+	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pids[1]))
+	s.check(err)
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	var kib float64
+	_, err = fmt.Sscan(peak, &kib)
+	s.check(err)
+	s.ReportMetric(kib*1024, "plugin-rss-B")
+}
+
+// liveBytes returns the size of this process's reachable heap and stacks.
+func liveBytes() float64 {
+	runtime.GC()
+	runtime.GC() // sync.Pool contents survive one collection
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc + m.StackInuse)
+}

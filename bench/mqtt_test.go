@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net/url"
+	"sync"
+	"testing"
+
+	"github.com/eclipse/paho.golang/autopaho"
+	"github.com/eclipse/paho.golang/paho"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+func BenchmarkMQTT(b *testing.B) {
+	// Without TCP_NODELAY, delayed TCP acks add pauses that dominate short samples.
+	broker := mosquitto.Start(b, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}})
+	for qos, n := range []int{40_000, 20_000} {
+		c := mqttCase{broker.URL(), qos}
+		compare(b, fmt.Sprint("consume-qos", qos), n, variant{"default", c.consume}, variant{"autopaho", c.libraryConsume})
+	}
+	c := mqttCase{broker.URL(), 1}
+	compare(b, "publish-qos1", 30_000,
+		variant{"default", func(s *sample) { c.service(s).publish("orders") }},
+		variant{"autopaho", c.libraryPublish})
+	compare(b, "slow-handler-qos1", 30_000, variant{"default", func(s *sample) {
+		topic := rand.Text()
+		report := c.service(s).consumeSlowly(topic)
+		c.feed(s, topic)
+		report()
+	}})
+}
+
+type mqttCase struct {
+	url string
+	qos int
+}
+
+func (c mqttCase) settings() map[string]any {
+	return map[string]any{"url": c.url, "client_id": rand.Text()}
+}
+
+func (c mqttCase) service(s *sample) *service { return s.service(s.plugin("mqtt"), c.settings()) }
+
+func (c mqttCase) feed(s *sample, topic string) {
+	s.runPeer(peer{Transport: "mqtt", Settings: c.settings(), Name: topic, Publish: s.n, Options: map[string]any{"qos": c.qos}})
+}
+
+func (c mqttCase) consume(s *sample) {
+	topic := rand.Text()
+	m := c.service(s).consume(topic, host.Options(settings.SubscribeOptions{QoS: &c.qos}))
+	c.feed(s, topic)
+	m.report()
+}
+
+// library connects autopaho with the plugin's keep-alive and receive maximum.
+func (c mqttCase) library(s *sample) *autopaho.ConnectionManager {
+	server, err := url.Parse(c.url)
+	s.check(err)
+	client, err := autopaho.NewConnection(s.ctx, autopaho.ClientConfig{
+		ServerUrls: []*url.URL{server}, KeepAlive: 60, CleanStartOnInitialConnection: true,
+		ConnectPacketBuilder: func(p *paho.Connect, _ *url.URL) (*paho.Connect, error) {
+			p.Properties = &paho.ConnectProperties{ReceiveMaximum: new(uint16(1000))}
+			return p, nil
+		},
+		ClientConfig: paho.ClientConfig{ClientID: rand.Text()},
+	})
+	s.check(err)
+	s.Cleanup(func() { <-client.Done() })
+	s.check(client.AwaitConnection(s.ctx))
+	return client
+}
+
+func (c mqttCase) libraryConsume(s *sample) {
+	client, m, topic := c.library(s), s.meter(payloadSize), rand.Text()
+	client.AddOnPublishReceived(func(p autopaho.PublishReceived) (bool, error) {
+		m.add(p.Packet.Payload)
+		return true, nil
+	})
+	_, err := client.Subscribe(s.ctx, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: topic, QoS: byte(c.qos)}}})
+	s.check(err)
+	c.feed(s, topic)
+	m.report()
+}
+
+// libraryPublish needs a goroutine per message in flight, because Publish waits
+// for the broker.
+func (c mqttCase) libraryPublish(s *sample) {
+	client, m := c.library(s), s.meter(payloadSize)
+	var publishers sync.WaitGroup
+	for first := range inFlight {
+		publishers.Go(func() {
+			for i := first; i < s.n; i += inFlight {
+				if _, err := client.Publish(s.ctx, &paho.Publish{QoS: byte(c.qos), Topic: "orders", Payload: payload}); err != nil {
+					s.abort(err)
+					return
+				}
+				m.add(payload)
+			}
+		})
+	}
+	publishers.Wait()
+	m.report()
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/file"
+	"github.com/longshore-go/longshore/plugins/mqtt"
+	"github.com/longshore-go/longshore/plugins/pulsar"
+	"github.com/longshore-go/longshore/plugins/zmq"
+)
+
+const peerEnv = "LONGSHORE_BENCH_PEER"
+
+// A peer is the other end of a transport, the same for every variant. It runs in
+// a child process so that its CPU time is not counted.
+type peer struct {
+	Transport string
+	Settings  any
+	Name      string
+	Publish   int            // messages to publish; a peer with 0 consumes instead
+	Options   map[string]any // for publishing
+}
+
+func TestMain(m *testing.M) {
+	if spec := os.Getenv(peerEnv); spec != "" {
+		if err := servePeer(spec); err != nil {
+			log.Fatal("peer: ", err)
+		}
+		return
+	}
+	m.Run()
+}
+
+// runPeer starts p and waits until it is connected and has published its
+// messages. The process lives until the sample ends.
+func (s *sample) runPeer(p peer) {
+	spec, err := json.Marshal(p)
+	s.check(err)
+	cmd := exec.CommandContext(s.ctx, os.Args[0])
+	cmd.Env, cmd.Stderr = append(cmd.Environ(), peerEnv+"="+string(spec)), os.Stderr
+	_, err = cmd.StdinPipe() // closes if this process dies, which stops the peer
+	s.check(err)
+	out, err := cmd.StdoutPipe()
+	s.check(err)
+	s.check(cmd.Start())
+	s.Cleanup(func() { _ = cmd.Wait() }) // killed through s.ctx
+	if _, err := out.Read(make([]byte, 1)); err != nil {
+		s.check(context.Cause(s.ctx))
+		s.Fatalf("the peer exited early: %v", err)
+	}
+}
+
+func servePeer(spec string) error {
+	var p peer
+	if err := json.Unmarshal([]byte(spec), &p); err != nil {
+		return err
+	}
+	transports := map[string]pluginapi.Transport{"file": file.New(), "mqtt": mqtt.New(), "pulsar": pulsar.New(), "zmq": zmq.New()}
+	ctx, h := context.Background(), newHost()
+	e := h.Endpoint("peer", host.Plugin{Name: p.Transport, InProcess: transports[p.Transport]}, p.Settings)
+	var publisher *host.Publisher[[]byte]
+	if p.Publish > 0 {
+		publisher = host.To[[]byte](h, e.To(p.Name))
+	} else {
+		host.Handle(e.Subscription(p.Name, wideWindow), func(context.Context, *host.Message[[]byte]) error { return nil })
+	}
+	var opts []host.SendOption
+	if p.Options != nil {
+		opts = append(opts, host.WithOptions(p.Options))
+	}
+	go func() { log.Fatal("peer: the host stopped: ", h.Run(ctx)) }()
+	for !h.Ready() {
+		time.Sleep(time.Millisecond)
+	}
+	if err := publishAll(ctx, publisher, p.Publish, func([]byte) {}, opts...); err != nil {
+		return err
+	}
+	fmt.Println("done")
+	_, err := io.Copy(io.Discard, os.Stdin)
+	return err
+}
