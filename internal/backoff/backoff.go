@@ -12,6 +12,7 @@ import (
 type Sequence struct {
 	First, Limit time.Duration // see [Delay]
 	Jitter       float64       // see [Jitter]
+	Stable       time.Duration // see [Sequence.ResetIfStable]
 
 	n int
 }
@@ -25,6 +26,14 @@ func (s *Sequence) Next() time.Duration {
 
 // Reset restarts the sequence at First.
 func (s *Sequence) Reset() { s.n = 0 }
+
+// ResetIfStable resets the sequence if a connection stayed up for at least
+// Stable. Delays keep growing while a server accepts connections and drops them.
+func (s *Sequence) ResetIfStable(uptime time.Duration) {
+	if uptime >= s.Stable {
+		s.Reset()
+	}
+}
 
 // Delay returns first doubled n times, but at most limit. It never overflows.
 // Negative arguments count as zero.

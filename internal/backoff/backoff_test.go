@@ -44,10 +44,12 @@ func TestJitterSpansItsShare(t *testing.T) {
 	}
 }
 
-func TestSequenceRestartsAfterReset(t *testing.T) {
-	s := Sequence{First: 2, Limit: 7}
-	got := []time.Duration{s.Next(), s.Next(), s.Next(), s.Next()}
-	s.Reset()
+func TestSequenceRestartsOnlyAfterAStableConnection(t *testing.T) {
+	s := Sequence{First: 2, Limit: 7, Stable: time.Second}
+	got := []time.Duration{s.Next(), s.Next(), s.Next()}
+	s.ResetIfStable(time.Second - 1)
+	got = append(got, s.Next())
+	s.ResetIfStable(time.Second)
 	got = append(got, s.Next())
 	if want := []time.Duration{2, 4, 7, 7, 2}; !slices.Equal(got, want) {
 		t.Errorf("got %d, want %d", got, want)

@@ -3,8 +3,9 @@
 package process
 
 import (
-	"math/rand/v2"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 // RestartPolicy says how a crashed plugin is started again.
@@ -92,13 +93,8 @@ func (b *breaker) up() bool {
 
 // pause doubles with each crash within the policy's time.
 func (b *breaker) pause() time.Duration {
-	d := b.policy.First
-	for range len(b.crashes) - 1 {
-		if d *= 2; d >= b.policy.Max {
-			break
-		}
-	}
-	// A quarter of jitter keeps plugins that died together apart.
-	d += time.Duration(rand.Int64N(int64(d)/4 + 1))
-	return min(d, b.policy.Max)
+	d := backoff.Delay(b.policy.First, b.policy.Max, len(b.crashes)-1)
+	// Jitter separates plugins that crashed together. It is added, so that no
+	// restart comes sooner than the policy says.
+	return d + min(backoff.Jitter(d/4, 1), b.policy.Max-d)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/wire"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -260,8 +261,8 @@ func (l *link) opened() []*subscription {
 // redial dials until it has a connection with all subscriptions on it. It
 // reports false when the link was stopped.
 func (l *link) redial() bool {
-	for pause := redialFirst; ; pause = min(2*pause, redialMost) {
-		t := time.NewTimer(pause)
+	for n := 0; ; n++ {
+		t := time.NewTimer(backoff.Delay(redialFirst, redialMost, n))
 		select {
 		case <-t.C:
 		case <-l.life.Done():

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -151,13 +152,13 @@ func (c *Client) leave(ctx context.Context, code byte) error {
 // run connects, serves the link, and begins again.
 func (c *Client) run() {
 	defer close(c.done)
-	b := backoff{times: c.times}
+	b := backoff.Sequence{First: c.times.backoffFirst, Limit: c.times.backoffLast, Jitter: 0.5, Stable: c.times.settled}
 	for number := uint64(1); ; {
 		s, err := c.connect(number)
 		if err == nil {
 			var lived time.Duration
 			lived, err = c.serve(number, s)
-			b.reset(lived)
+			b.ResetIfStable(lived)
 			c.judge(lived, err)
 			number++
 		}
@@ -172,7 +173,7 @@ func (c *Client) run() {
 		c.last = err
 		c.mu.Unlock()
 		c.notice.failed(c.config.Log, err)
-		if !wait.For(c.life, b.pause()) {
+		if !wait.For(c.life, b.Next()) {
 			return
 		}
 	}

@@ -5,11 +5,11 @@ package session
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -54,16 +54,16 @@ const (
 
 // sub is one filter.
 type sub struct {
-	filter Filter
-	route  route
-	stage  stage
-	level  byte // the QoS asked for; once granted what was granted, since what is less cannot become more
-	id     uint16
-	proven bool      // it was granted in this process
-	again  time.Time // not before
-	pause  time.Duration
-	done   chan struct{} // closed when the first answer is here
-	fault  *core.Fault   // that answer, where it is a refusal
+	filter  Filter
+	route   route
+	stage   stage
+	level   byte // the QoS asked for; once granted what was granted, since what is less cannot become more
+	id      uint16
+	proven  bool          // it was granted in this process
+	again   time.Time     // not before
+	retries int           // consecutive transient refusals
+	done    chan struct{} // closed when the first answer is here
+	fault   *core.Fault   // that answer, where it is a refusal
 }
 
 // subscriptions keeps the filters of a session subscribed to: it asks for them,
@@ -121,7 +121,7 @@ func (s *subscriptions) subscribe(ctx context.Context, u *sub) *core.Fault {
 		s.mu.Unlock()
 		return nil
 	case u.stage == off:
-		u.stage, u.done, u.fault, u.again, u.pause = wanted, make(chan struct{}), nil, time.Time{}, 0
+		u.stage, u.done, u.fault, u.again, u.retries = wanted, make(chan struct{}), nil, time.Time{}, 0
 	}
 	done := u.done
 	l := s.ask()
@@ -189,9 +189,9 @@ func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 	for _, u := range s.subs {
 		switch {
 		case u.stage == asked, u.stage == granted && !present:
-			u.stage, u.again, u.pause = wanted, time.Time{}, 0
+			u.stage, u.again, u.retries = wanted, time.Time{}, 0
 		case u.stage == wanted:
-			u.again, u.pause = time.Time{}, 0
+			u.again, u.retries = time.Time{}, 0
 		}
 	}
 	s.ask()
@@ -348,11 +348,12 @@ func (s *subscriptions) refused(u *sub, f *core.Fault) {
 	case !u.proven:
 		s.answer(u, off, f)
 	case f.Transient:
-		if u.pause == 0 {
+		if u.retries == 0 {
 			s.log.Warn("the server refuses a subscription that it had granted; it is asked again", "filter", u.filter.Wire(), "error", f.Error())
 		}
-		u.pause = min(max(2*u.pause, firstPause), lastPause)
-		u.stage, u.again = wanted, time.Now().Add(u.pause/2+rand.N(u.pause/2+1))
+		delay := backoff.Jitter(backoff.Delay(firstPause, lastPause, u.retries), 0.5)
+		u.retries++
+		u.stage, u.again = wanted, time.Now().Add(delay)
 	default:
 		s.log.Error("the server refuses a subscription that it had granted", "filter", u.filter.Wire(), "error", f.Error())
 		u.proven = false

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
@@ -138,16 +139,14 @@ func (c *Client) Connect(ctx context.Context) error {
 // run connects, serves the connection, and begins again.
 func (c *Client) run() {
 	defer close(c.done)
-	p := pauses{first: c.times.first, last: c.times.last}
+	delays := backoff.Sequence{First: c.times.first, Limit: c.times.last, Jitter: 0.5, Stable: c.times.settled}
 	hosts := c.config.Address.Hosts
 	for next := rand.N(len(hosts)); ; next++ {
 		l, err := c.connect(target{}, hosts[next%len(hosts)])
 		if err == nil {
 			var lived time.Duration
 			lived, err = c.serve(l)
-			if lived >= c.times.settled {
-				p.reset()
-			}
+			delays.ResetIfStable(lived)
 		} else {
 			c.failed(err)
 		}
@@ -162,7 +161,7 @@ func (c *Client) run() {
 			c.notice.failed(c.config.Log, err)
 		}
 		c.state.set(false, line(err.Error()))
-		if !wait.For(c.life, p.next()) {
+		if !wait.For(c.life, delays.Next()) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
@@ -116,7 +117,7 @@ func (p *Partition) renew(lost bool) *member {
 		return nil
 	}
 	refused := 0
-	for wait := f.times.retry; ; wait = min(2*wait, f.times.retryMost) {
+	for n := 0; ; n++ {
 		m, err := p.again()
 		if err == nil {
 			p.join(m)
@@ -142,7 +143,7 @@ func (p *Partition) renew(lost bool) *member {
 			refused = 0
 		}
 		p.say(why)
-		p.wait(wait)
+		p.wait(backoff.Delay(f.times.retry, f.times.retryMost, n))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
@@ -57,7 +58,8 @@ func (l *lane) ack(e *entry) {
 func (l *lane) send() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	pause, failing := ackRetry, false
+	delays := backoff.Sequence{First: ackRetry, Limit: ackRetryMost}
+	failing := false
 	for {
 		if !l.gather() {
 			if l.ended() {
@@ -73,19 +75,19 @@ func (l *lane) send() {
 		err := l.in.calls.ack(l.partition, l.acks)
 		l.answered(err)
 		if err == nil {
-			pause, failing = ackRetry, false
+			delays.Reset()
+			failing = false
 			continue
 		}
 		if !failing {
 			failing = true
 			l.in.log.Debug("acks were not taken and are sent again", "topic", l.partition.Scope, "error", err)
 		}
-		timer.Reset(pause)
-		pause = min(2*pause, ackRetryMost)
+		timer.Reset(delays.Next())
 		select {
 		case <-timer.C:
 		case <-l.wake: // the consumer is back
-			pause = ackRetry
+			delays.Reset()
 		case <-l.in.closing:
 			if !l.last(timer) {
 				return

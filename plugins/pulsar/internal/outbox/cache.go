@@ -4,11 +4,11 @@ package outbox
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 )
 
@@ -86,8 +86,7 @@ func (o *Outbox) evict() {
 // long as a message waits for it.
 func (l *lane) find() {
 	o := l.o
-	var pause time.Duration
-	for {
+	for retry := 0; ; retry++ {
 		n, err := l.partitions()
 		o.mu.Lock()
 		if err == nil {
@@ -105,8 +104,7 @@ func (l *lane) find() {
 			return
 		}
 		o.mu.Unlock()
-		pause = longer(pause)
-		o.sleep(pause)
+		o.sleep(retry)
 	}
 }
 
@@ -147,17 +145,14 @@ func passes(f *core.Fault) bool {
 	return f.Transient && (f.Code == core.FaultUnavailable || f.Code == core.FaultTimeout)
 }
 
-// longer is the step of the pause behind one of a step.
-func longer(step time.Duration) time.Duration { return min(max(2*step, firstPause), lastPause) }
-
-// sleep waits, less by chance so that not all come back in one moment, and until
-// nothing more is to be opened. Where no broker can be reached it ends when one can.
-func (o *Outbox) sleep(step time.Duration) {
+// sleep waits before retry n, counted from zero. It returns early when the outbox
+// closes or an unreachable broker comes back.
+func (o *Outbox) sleep(n int) {
 	up, changed := o.c.Client.Up()
 	if up {
 		changed = nil
 	}
-	t := time.NewTimer(step/2 + rand.N(step/2+1))
+	t := time.NewTimer(backoff.Jitter(backoff.Delay(firstPause, lastPause, n), 0.5))
 	defer t.Stop()
 	select {
 	case <-t.C:

@@ -29,11 +29,11 @@ func (p *part) open() {
 	o.mu.Lock()
 	p.inUse = never
 	for {
-		pause := p.pause
-		p.pause = longer(pause) // until the broker stores something
+		opens := p.opens
+		p.opens++
 		o.mu.Unlock()
-		if pause > 0 {
-			o.sleep(pause)
+		if opens > 0 {
+			o.sleep(opens - 1)
 		}
 		s, err := p.register()
 		o.mu.Lock()

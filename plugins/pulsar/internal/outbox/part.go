@@ -26,7 +26,7 @@ type part struct {
 
 	session *session // registered at a broker, nil = none
 	opening bool     // somebody opens one
-	pause   time.Duration
+	opens   int      // attempts to open a session since the broker last stored a message
 	// doubt says that a message was given up that was written. Nothing more is until
 	// the broker answers anything, so that it can be refused.
 	doubt bool

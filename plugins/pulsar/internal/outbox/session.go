@@ -50,7 +50,7 @@ func (s *session) Pause() {
 	o := p.lane.o
 	o.mu.Lock()
 	if p.session == s {
-		p.doubt, p.pause = false, 0
+		p.doubt, p.opens = false, 0
 		for i := range s.receipts {
 			p.confirm(&s.receipts[i])
 		}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
 
@@ -32,7 +33,7 @@ var errGaveWay = errors.New("it said nothing, and another connection needed its 
 // accept takes connections until the listener is closed. Nothing that a peer
 // does or leaves undone is waited for here.
 func (p *Peering) accept() {
-	var pause time.Duration
+	delays := backoff.Sequence{First: acceptPauseFirst, Limit: acceptPauseLast}
 	for {
 		nc, err := p.listener.Accept()
 		switch {
@@ -44,12 +45,11 @@ func (p *Peering) accept() {
 		case err != nil:
 			p.counters.acceptErrors.Add(1)
 			p.acceptFails(err)
-			pause = min(max(2*pause, acceptPauseFirst), acceptPauseLast)
-			if !wait.For(p.taking, pause) {
+			if !wait.For(p.taking, delays.Next()) {
 				return
 			}
 		default:
-			pause = 0
+			delays.Reset()
 			p.arrive(nc)
 		}
 	}

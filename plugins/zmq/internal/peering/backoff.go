@@ -3,8 +3,9 @@
 package peering
 
 import (
-	"math/rand/v2"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/backoff"
 )
 
 // A peer that does not answer is dialed after 100 ms, then after twice as long
@@ -20,36 +21,11 @@ const (
 // one that takes connections and drops them is not dialed ten times a second.
 const settled = time.Second
 
-// backoff is the pauses of one dial loop.
-type backoff struct {
-	last   time.Duration
-	next   time.Duration
-	random func() float64 // in [0, 1); nil = math/rand's
-}
-
-func newBackoff(a Address) *backoff {
+// newBackoff returns the delays between dials of an address.
+func newBackoff(a Address) backoff.Sequence {
+	b := backoff.Sequence{First: backoffFirst, Limit: backoffLastTCP, Jitter: 0.5, Stable: settled}
 	if a.Network == IPC {
-		return &backoff{last: backoffLastIPC}
+		b.Limit = backoffLastIPC
 	}
-	return &backoff{last: backoffLastTCP}
-}
-
-// pause returns how long to wait: from half the step to the whole of it, so that
-// the peers of one that comes back do not all arrive in one moment.
-func (b *backoff) pause() time.Duration {
-	step := max(b.next, backoffFirst)
-	b.next = min(2*step, b.last)
-	random := b.random
-	if random == nil {
-		random = rand.Float64
-	}
-	half := step / 2
-	return half + time.Duration(random()*float64(half))
-}
-
-// reset begins again, if a peer stayed long enough.
-func (b *backoff) reset(stayed time.Duration) {
-	if stayed >= settled {
-		b.next = 0
-	}
+	return b
 }

@@ -45,7 +45,7 @@ func (p *Peering) keepDialing(i int) {
 			since := time.Now()
 			p.links.attached(i)
 			err = p.serve(peer)
-			b.reset(time.Since(since))
+			b.ResetIfStable(time.Since(since))
 			if p.taking.Err() == nil { // what ends after that is the endpoint's own end, which peers follow
 				p.links.lost(i, err)
 			}
@@ -53,7 +53,7 @@ func (p *Peering) keepDialing(i int) {
 			p.counters.dialErrors.Add(1)
 			p.links.failed(i, err)
 		}
-		if !wait.For(p.taking, b.pause()) {
+		if !wait.For(p.taking, b.Next()) {
 			return
 		}
 	}

@@ -20,49 +20,18 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 )
 
-func TestBackoff(t *testing.T) {
+func TestRedialDelayLimitDependsOnTheNetwork(t *testing.T) {
 	t.Parallel()
-	ms := func(all ...int) []time.Duration {
-		var d []time.Duration
-		for _, n := range all {
-			d = append(d, time.Duration(n)*time.Millisecond)
+	for network, limit := range map[string]time.Duration{TCP: 5 * time.Second, IPC: 800 * time.Millisecond} {
+		want := backoff.Sequence{First: 100 * time.Millisecond, Limit: limit, Jitter: 0.5, Stable: time.Second}
+		if got := newBackoff(Address{Network: network}); got != want {
+			t.Errorf("%s: got %+v, want %+v", network, got, want)
 		}
-		return d
-	}
-	for _, c := range []struct {
-		name    string
-		network string
-		random  float64
-		want    []time.Duration
-	}{
-		{"tcp, least", TCP, 0, ms(50, 100, 200, 400, 800, 1600, 2500, 2500)},
-		{"tcp, middle", TCP, 0.5, ms(75, 150, 300, 600, 1200, 2400, 3750, 3750)},
-		{"ipc, least", IPC, 0, ms(50, 100, 200, 400, 400)},
-		{"ipc, middle", IPC, 0.5, ms(75, 150, 300, 600, 600)},
-	} {
-		b := newBackoff(Address{Network: c.network})
-		b.random = func() float64 { return c.random }
-		for round := range 2 {
-			var got []time.Duration
-			for range c.want {
-				got = append(got, b.pause())
-			}
-			if d := cmp.Diff(got, c.want); d != "" {
-				t.Errorf("%s, round %d (-got +want):\n%s", c.name, round, d)
-			}
-			b.reset(settled)
-		}
-	}
-	b := newBackoff(Address{Network: TCP})
-	b.random = func() float64 { return 0 }
-	b.pause()
-	b.reset(settled - 1) // it took the connection and dropped it
-	if got := b.pause(); got != 100*time.Millisecond {
-		t.Errorf("the pause after a peer that did not stay is %v", got)
 	}
 }
 
