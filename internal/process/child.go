@@ -62,7 +62,7 @@ func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
 		}
 		files = append(files, uintptr(p.fd))
 	}
-	attr := &syscall.ProcAttr{Env: env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: stdio == nil}}
+	attr := &syscall.ProcAttr{Env: env, Files: files, Sys: procAttr(stdio == nil)}
 	pid, err := execute(path, p.path, attr)
 	if err != nil {
 		ours.close()

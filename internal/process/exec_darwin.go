@@ -5,12 +5,19 @@ package process
 import (
 	"fmt"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
 // badArchitecture is what this system says of a binary for another machine.
 const badArchitecture = unix.EBADARCH
+
+// procAttr returns a plugin's process attributes. macOS has no parent-death signal,
+// so the host's death wakes a stopped plugin only if it orphans the plugin's group.
+func procAttr(ownGroup bool) *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: ownGroup}
+}
 
 // noexec says that a file lies on a file system from which nothing is executed.
 func noexec(path string) bool {

@@ -4,12 +4,26 @@ package process
 
 import (
 	"fmt"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
 // badArchitecture is what only other systems say of a foreign binary.
 const badArchitecture = unix.ENOEXEC
+
+// procAttr has the kernel send the plugin SIGCONT when the host dies, so that a
+// stopped plugin wakes, sees the end of its stdin, flushes and exits.
+//
+// The SIGCONT that an orphaned process group gets is not enough. The kernel skips
+// it if one of the plugin's threads has yet to stop, and the group is not orphaned
+// if the plugin shares the host's or a subreaper in the same session adopts it.
+//
+// The signal also fires when the forking thread exits. That is harmless and leaves
+// it armed, so the thread need not be pinned.
+func procAttr(ownGroup bool) *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: ownGroup, Pdeathsig: syscall.SIGCONT}
+}
 
 // noexec says that a file lies on a file system from which nothing is executed.
 func noexec(path string) bool {

@@ -294,6 +294,11 @@ func (h *hostProc) cleanUp() {
 	_ = h.cmd.Process.Signal(syscall.SIGCONT)
 	_ = h.cmd.Process.Kill()
 	<-h.waited
+	if h.t.Failed() {
+		for _, pid := range h.server.PIDs() {
+			_ = syscall.Kill(pid, syscall.SIGCONT) // lets a stopped plugin exit
+		}
+	}
 	h.server.Close()
 	for e := range h.events {
 		h.seen = append(h.seen, fmt.Sprint(e))

@@ -240,8 +240,7 @@ func TestHostIsKilledUnderLoad(t *testing.T) {
 	}
 }
 
-// A stopped plugin goes with its host too: its group becomes an orphan, which
-// the system tells to hang up and to continue.
+// A plugin suspended with SIGSTOP still exits when its host dies.
 func TestHostOfAStoppedPluginIsKilled(t *testing.T) {
 	t.Parallel()
 	h := startHost(t, hostSetup{})

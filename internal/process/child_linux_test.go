@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package process
+
+import (
+	"os/exec"
+	"syscall"
+	"testing"
+)
+
+// The host and its stdio plugin share the test's process group here. The host's
+// death orphans no group, so only the parent-death signal can wake the plugin.
+func TestStoppedPluginExitsWithItsHostWhenNoGroupIsOrphaned(t *testing.T) {
+	t.Parallel()
+	h := startHost(t, hostSetup{
+		config: hostConfig{Stdio: true},
+		attach: func(cmd *exec.Cmd) { cmd.SysProcAttr = nil },
+	})
+	suspend(t, h.next("up").PID)
+	h.signal(syscall.SIGKILL)
+	h.gone()
+}
