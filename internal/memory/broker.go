@@ -257,7 +257,7 @@ func (b *Broker) accept(q *queue, m Message) *record {
 	return r
 }
 
-// countHeader is the header that counts copies (reference 1.4).
+// countHeader is the header that counts copies.
 const countHeader = "x-ruststream-retry-count"
 
 // later makes a record ready after d.

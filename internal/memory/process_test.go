@@ -224,7 +224,7 @@ func TestNoise(t *testing.T) {
 	}
 }
 
-// L-05: settings that the plugin refuses name their field.
+// Settings that the plugin refuses name their field.
 func TestRefusedSettings(t *testing.T) {
 	b := memtest.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)

@@ -50,7 +50,7 @@ func byHand(t *testing.T, args ...string) (cmd *exec.Cmd, line string) {
 	return nil, ""
 }
 
-// TG-17, TG-24: a plugin started by hand is dialed, watched by no heartbeat and
+// A plugin started by hand is dialed, watched by no heartbeat and
 // never killed; hosts come and go.
 func TestReattach(t *testing.T) {
 	cmd, line := byHand(t)

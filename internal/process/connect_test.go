@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TG-23: how long a mute plugin is waited for is the start limit's matter alone.
+// How long a mute plugin is waited for is the start limit's matter alone.
 func TestConnectionIsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dial := func(context.Context, string) (net.Conn, error) {

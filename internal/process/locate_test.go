@@ -38,7 +38,7 @@ func binary(t *testing.T) []byte {
 	return content
 }
 
-// L-10: as many right reasons as there are ways to be wrong, each at once.
+// As many right reasons as there are ways to be wrong, each at once.
 func TestWrongFiles(t *testing.T) {
 	const file = handshake.FilePrefix + "test"
 	other := binary(t)
@@ -122,7 +122,7 @@ func windowsBinary() []byte {
 	return b
 }
 
-// TG-14: what was verified is what runs, for scripts too.
+// What was verified is what runs, for scripts too.
 func TestChecksum(t *testing.T) {
 	const file = handshake.FilePrefix + "test"
 	script := []byte("#!/bin/sh\nexec " + pluginPath() + "\n")
@@ -176,7 +176,7 @@ func TestChecksum(t *testing.T) {
 	})
 }
 
-// The order of section 7.1: a plugin is taken from the first folder that has a
+// Search order: a plugin is taken from the first folder that has a
 // usable one.
 func TestLocateOrder(t *testing.T) {
 	const name = "locate-order"

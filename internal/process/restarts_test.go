@@ -50,7 +50,7 @@ func measure(t *testing.T) usage {
 	return usage{runtime.NumGoroutine(), len(open), m.HeapAlloc}
 }
 
-// L-12, TG-10: a restart leaves nothing in the host.
+// A restart leaves nothing in the host.
 func TestRestartsLeaveNothing(t *testing.T) {
 	const early, late = 20, 120
 	root := privateRoot(t)
@@ -103,7 +103,7 @@ func TestRestartsLeaveNothing(t *testing.T) {
 	}
 }
 
-// L-03: a plugin that falls at once opens the breaker, with its last words; an
+// A plugin that falls at once opens the breaker, with its last words; an
 // Optional one recovers when a good one is installed.
 func TestCrashLoop(t *testing.T) {
 	run := func(t *testing.T, p RestartPolicy, o func() Options, up chan<- uint64) error {
@@ -187,7 +187,7 @@ func TestCrashLoop(t *testing.T) {
 	})
 }
 
-// L-08: nothing piles up, whatever is killed.
+// Nothing piles up, whatever is killed.
 func TestFilesLeftBehind(t *testing.T) {
 	rounds := func(n int) int {
 		if testing.Short() {
@@ -229,7 +229,7 @@ func TestFilesLeftBehind(t *testing.T) {
 	}
 }
 
-// L-01: a killed host leaves nothing, at once, and the next one starts.
+// A killed host leaves nothing, at once, and the next one starts.
 func TestHostIsKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	for range 3 {
@@ -250,7 +250,7 @@ func TestHostOfAStoppedPluginIsKilled(t *testing.T) {
 	h.gone()
 }
 
-// L-14: two hosts on one machine do not disturb each other.
+// Two hosts on one machine do not disturb each other.
 func TestTwoHosts(t *testing.T) {
 	t.Parallel()
 	a, b := startHost(t, hostSetup{}), startHost(t, hostSetup{})
@@ -278,7 +278,7 @@ func TestTwoHosts(t *testing.T) {
 	}
 }
 
-// L-11: processes are never looked up by a number that a file holds.
+// Processes are never looked up by a number that a file holds.
 func TestForeignProcessWithThatPID(t *testing.T) {
 	root := privateRoot(t)
 	sleep := exec.Command("sleep", "600")

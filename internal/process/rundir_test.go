@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// L-07: a folder that cannot hold a socket is passed over, and named when none
+// A folder that cannot hold a socket is passed over, and named when none
 // can.
 func TestTempFolders(t *testing.T) {
 	long := func(n int) string {
@@ -86,7 +86,7 @@ func TestTempFolders(t *testing.T) {
 	})
 }
 
-// L-08, L-11: only what is private, the user's own, unlocked and old is swept;
+// Only what is private, the user's own, unlocked and old is swept;
 // what stands in it does not matter, no process is ever looked up by a number.
 func TestSweep(t *testing.T) {
 	root := privateRoot(t)

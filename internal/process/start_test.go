@@ -54,7 +54,7 @@ func TestStartServesAndEnds(t *testing.T) {
 	}
 }
 
-// L-04 and the rest of what a plugin can do wrong between execution and
+// Everything a plugin can do wrong between execution and
 // Describe. Each leaves neither process nor file.
 func TestStartFails(t *testing.T) {
 	tests := []struct {
@@ -65,18 +65,18 @@ func TestStartFails(t *testing.T) {
 		output string
 		waits  bool // for the start limit: nothing else tells
 	}{
-		{"L-04 a long line before the handshake", "flood", StageHandshake, "before its handshake", strings.Repeat("x", 200), true},
-		{"L-04 no handshake", "garbage", StageHandshake, "before its handshake", strings.Repeat("no handshake ", 16)[:200], true},
+		{"a long line before the handshake", "flood", StageHandshake, "before its handshake", strings.Repeat("x", 200), true},
+		{"no handshake", "garbage", StageHandshake, "before its handshake", strings.Repeat("no handshake ", 16)[:200], true},
 		{"exit before the handshake", "exit", StageHandshake, "it exited with status 3 before its handshake", "no license file", false},
 		{"exit behind the handshake", "gone", StageConnect, "", "", false},
 		{"silent", "silent", StageHandshake, "before its handshake", "", true},
 		{"stdout closed", "closes-stdout", StageHandshake, "closed its stdout", "", false},
-		{"L-10 another protocol version", "version", StageHandshake, "version 99 of the plugin protocol", "", false},
+		{"another protocol version", "version", StageHandshake, "version 99 of the plugin protocol", "", false},
 		{"another go-plugin", "core", StageHandshake, "version 7 of go-plugin", "", false},
 		{"another protocol", "netrpc", StageHandshake, `"netrpc"`, "", false},
 		{"another network", "tcp", StageHandshake, "listens on tcp", "", false},
 		{"socket outside the private directory", "outside", StageHandshake, "lies outside", "", false},
-		{"TG-23 mute behind the connection", "mute", StageConnect, "before it took the connection", "", true},
+		{"mute behind the connection", "mute", StageConnect, "before it took the connection", "", true},
 		{"another transport", "other-name", StageDescribe, `transport "other"`, "", false},
 		{"panic in Describe", "panics", StageDescribe, "", "", false},
 	}
@@ -149,7 +149,7 @@ func visitors(t *testing.T) (*control.Server, func() []int) {
 	}
 }
 
-// L-04: what is printed beside the handshake is a warning.
+// What is printed beside the handshake is a warning.
 func TestNoiseIsAWarning(t *testing.T) {
 	tests := []struct {
 		name, mode string
@@ -205,7 +205,7 @@ func TestPluginsOfOthers(t *testing.T) {
 	}
 }
 
-// L-09: a grandchild that holds the pipes neither hides a death nor outlives
+// A grandchild that holds the pipes neither hides a death nor outlives
 // it; one that ran away to a session of its own at least does not hide it.
 func TestGrandchildHoldsThePipes(t *testing.T) {
 	for _, name := range []string{"grandchild", "runaway"} {
@@ -250,7 +250,7 @@ func readPID(t *testing.T, file string) int {
 	return pid
 }
 
-// TG-15: a stop during a start ends it at once.
+// A stop during a start ends it at once.
 func TestStartIsStopped(t *testing.T) {
 	root := privateRoot(t)
 	for _, name := range []string{"silent", "mute"} {
@@ -273,7 +273,7 @@ func TestStartIsStopped(t *testing.T) {
 	}
 }
 
-// L-05: a configuration that is refused, again and again, leaves nothing.
+// A configuration that is refused, again and again, leaves nothing.
 func TestRefusedConfigurationLeavesNothing(t *testing.T) {
 	root := privateRoot(t)
 	server, visited := visitors(t)
@@ -357,7 +357,7 @@ func TestEndByForce(t *testing.T) {
 	})
 }
 
-// TG-1: the limit is the protocol's in both directions, not gRPC's 4 MiB.
+// The limit is the protocol's in both directions, not gRPC's 4 MiB.
 func TestLargeMessages(t *testing.T) {
 	p := start(t, mode(t, "large"))
 	configure(t, p)
@@ -400,7 +400,7 @@ func suspend(t *testing.T, pid int) {
 	eventually(t, "the process is stopped", func() bool { return state(pid) == "T" })
 }
 
-// L-13: a plugin sees the allow-list, what is passed on by name, and what the
+// A plugin sees the allow-list, what is passed on by name, and what the
 // start needs; neither secrets nor proxies.
 func TestEnvironment(t *testing.T) {
 	file := filepath.Join(shortDir(t), "env")

@@ -118,7 +118,7 @@ func (m *terminal) flags() int {
 	return flags
 }
 
-// TG-18, TG-19: in the foreground a stdio plugin reads the terminal, an
+// In the foreground a stdio plugin reads the terminal, an
 // interrupt ends the host in order, and no flag of the terminal changes.
 func TestTerminalForeground(t *testing.T) {
 	t.Parallel()
@@ -141,7 +141,7 @@ func TestTerminalForeground(t *testing.T) {
 	}
 }
 
-// L-02: a plugin without the terminal is not in its group.
+// A plugin without the terminal is not in its group.
 func TestTerminalOfOtherPlugins(t *testing.T) {
 	t.Parallel()
 	m := openTerminal(t)
@@ -161,7 +161,7 @@ func TestTerminalOfOtherPlugins(t *testing.T) {
 	}
 }
 
-// TG-18: in the background reading the terminal stops host and plugin, as it
+// In the background reading the terminal stops host and plugin, as it
 // stops any job, and in the foreground both go on.
 func TestTerminalBackground(t *testing.T) {
 	t.Parallel()
@@ -203,7 +203,7 @@ func TestTerminalBackground(t *testing.T) {
 	}
 }
 
-// L-02: a signal to the whole group reaches host and stdio plugin; the plugin
+// A signal to the whole group reaches host and stdio plugin; the plugin
 // outlives the host's drain.
 func TestSignalToTheGroup(t *testing.T) {
 	t.Parallel()
@@ -240,7 +240,7 @@ func pipe(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// S-06: only the stdio plugin holds the host's stdin, and only as long as the
+// Only the stdio plugin holds the host's stdin, and only as long as the
 // host lives: then the writer before it learns that nobody reads.
 func TestStdinEndsWithTheHost(t *testing.T) {
 	t.Parallel()

@@ -124,7 +124,7 @@ func TestSupervisorEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// L-03: growing pauses, then the breaker.
+// Growing pauses, then the breaker.
 func TestCrashLoopOpensTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{up: dies(100 * time.Millisecond)}
@@ -174,7 +174,7 @@ func TestCrashesFarApartDoNotOpenTheBreaker(t *testing.T) {
 	})
 }
 
-// L-03: an Optional endpoint goes on with one try a minute, and recovers.
+// An Optional endpoint goes on with one try a minute, and recovers.
 func TestOptionalTriesOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{}

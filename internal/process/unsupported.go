@@ -8,4 +8,4 @@ package process
 // its own, on a leash that is a pipe, and may be handed the host's standard
 // input and output as descriptors. Windows has none of these, so building there
 // fails, with this name in the message, instead of leaving processes behind.
-const _ = longshore_runs_on_Linux_and_macOS_only_see_docs_adr_0040
+const _ = longshore_runs_on_Linux_and_macOS_only

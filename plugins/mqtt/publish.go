@@ -16,11 +16,11 @@ import (
 )
 
 // Publish sends messages in order and waits for nobody. A receipt is confirmed at
-// QoS 1 and 2 when the server has the message (PUBACK, PUBCOMP; D14), at QoS 0
+// QoS 1 and 2 when the server has the message (PUBACK, PUBCOMP), at QoS 0
 // when the operating system has it.
 //
 // Copies and dead letters leave with the QoS of their delivery, at least 1, over the
-// connection that it came on; copies with what is left of its expiry (D19).
+// connection that it came on; copies with what is left of its expiry.
 func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
 	var used *outbox.Outbox
 	for i := range msgs {

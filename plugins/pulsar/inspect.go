@@ -46,7 +46,7 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{pluginapi.HeldCapabilities(r.source())}}
 }
 
-// declared says what of a policy cannot work (reference 2.6). A cap, of attempts or
+// declared says what of a policy cannot work. A cap, of attempts or
 // of time, and a dead letter are declared together, where the broker counts; nothing
 // is handled again by copies.
 func (r *reader) declared(g *pluginapi.Registration) []pluginapi.Finding {

@@ -75,7 +75,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 }
 
 // source is what the broker and an ack timeout make of the deliveries of a
-// subscription's type (reference 2.6). Delays are the plugin's own, see
+// subscription's type. Delays are the plugin's own, see
 // [pluginapi.Held].
 func source(kind string, timeout time.Duration) core.Capabilities {
 	c := core.Capabilities{

@@ -48,7 +48,7 @@ const parting = 200 * time.Millisecond
 
 // openSocket opens what the endpoint needs: to read for the subscription reader,
 // or to send where that is "". It waits for no peer, but for the first
-// subscription where it is a fan-out that dials (ADR 0105).
+// subscription where it is a fan-out that dials.
 func openSocket(ctx context.Context, e *endpoint, reader string, resume []byte, link func(bool, string)) (*socket, error) {
 	s := &socket{endpoint: e, reader: reader}
 	memory := &outq.Memory{}
@@ -256,7 +256,7 @@ func (s *socket) tellMissed() {
 }
 
 // tellLeft tells what has come in, or was published to the own subscription, and
-// is lost (D16).
+// is lost.
 func (s *socket) tellLeft() {
 	left := s.intake.Left()
 	if left.Messages == 0 && left.Own == 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The kinds of reference 2.1; change fields of what they return for the
-// conditions of a row. All deliver in order.
+// The Kind functions return typical capability sets, which a test can
+// adjust. All deliver in order.
 
 // KindA settles, gives back at once and does not count.
 func KindA() core.Capabilities {

@@ -160,7 +160,7 @@ func TestManyRunsAreCut(t *testing.T) {
 	}
 }
 
-// TestLimits is L-06: sizes are refused by name before anything is sent.
+// Sizes are refused by name before anything is sent.
 func TestLimits(t *testing.T) {
 	header := func(n, size int) core.Headers {
 		hs := make(core.Headers, n)

@@ -141,7 +141,7 @@ func TestDeathIsLost(t *testing.T) {
 	})
 }
 
-// TestOverLimit is L-06: what is over a limit is refused before it is sent, with
+// What is over a limit is refused before it is sent, with
 // size and limit, and the stream goes on.
 func TestOverLimit(t *testing.T) {
 	large := make([]byte, frame.MaxPayload+1)
@@ -250,7 +250,7 @@ func TestOverLimitOfControl(t *testing.T) {
 	})
 }
 
-// TestLargest is L-06: messages above gRPC's own limit cross in both directions
+// Messages above gRPC's own limit cross in both directions
 // as they are.
 func TestLargest(t *testing.T) {
 	bytesOf := func(n int) []byte { return bytes.Repeat([]byte("longshore"), n/9+1)[:n] }

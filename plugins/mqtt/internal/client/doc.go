@@ -2,7 +2,7 @@
 
 // Package client keeps one MQTT 5 connection to one server: it dials, over TCP or
 // TLS, shakes hands, reads, writes, keeps alive, and dials again when the
-// connection is lost. What packets mean is its [Handler]'s business (ADR 0110).
+// connection is lost. What packets mean is its [Handler]'s business.
 //
 // A connection is a [Link]. Its packets are read by one goroutine, which never
 // waits for anything but the network, and they are written by whoever has any:

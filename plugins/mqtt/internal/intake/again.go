@@ -67,7 +67,7 @@ func (in *Intake) release(id uint16) {
 	code := packet.CodeSuccess
 	switch {
 	case e == nil || e.qos != 2 || e.state == stateHeld:
-		// A former process has received it (M-08), or the server asks twice.
+		// A former process has received it, or the server asks twice.
 		code = packet.CodeIDNotFound
 	default:
 		if e.seen == in.number {

@@ -205,7 +205,7 @@ func (in *Intake) exceeded() *packet.ProtocolError {
 
 // leftOver counts a message that no filter matches: one that is left in the
 // session from an earlier process. It is answered, since it would hold its slot
-// for ever (M-14).
+// for ever.
 func (in *Intake) leftOver(a *arrival) {
 	in.counters.LeftOver++
 	in.lines.hit(lineLeft, a.publish.Topic, in.clock.now())

@@ -159,7 +159,7 @@ func (h *handle) detach(f fate) {
 }
 
 // settle is a receiver's ack. The packet is answered behind the last one, unless
-// one has let go of it (D23). in.mu is held.
+// one has let go of it. in.mu is held.
 func (in *Intake) settle(h *handle, to *answers) {
 	e := h.entry
 	h.detach(fateOver)
@@ -169,7 +169,7 @@ func (in *Intake) settle(h *handle, to *answers) {
 }
 
 // letGo is a receiver that gives no verdict: the packet is not answered, and its
-// slot stays taken (S-MQT-05, S-MQT-36). in.mu is held.
+// slot stays taken. in.mu is held.
 func (h *handle) letGo() {
 	h.entry.left = true
 	h.detach(fateOver)

@@ -3,7 +3,7 @@
 // Package intake is what one MQTT session receives: it finds the subscriptions
 // that a PUBLISH is for, keeps it until they are asked for messages, answers it
 // when all of them have settled it, and knows what becomes of it when the
-// connection is lost (ADR 0113).
+// connection is lost.
 package intake
 
 import (

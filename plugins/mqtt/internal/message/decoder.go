@@ -33,7 +33,7 @@ const ours = int(kinds) + 2
 var yes = []byte("true")
 
 // Decode reads a PUBLISH that packet.ParsePublish has taken. Headers stand in the
-// order of their properties, user properties with their case and repeats (D25);
+// order of their properties, user properties with their case and repeats;
 // behind them Retained and Redelivered where they are true. A user property that
 // has the name of one of these, or of content-type, reply-to or correlation-id,
 // gives way to that; where a packet has no such property it stands in its place, of

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package message turns messages into the PUBLISH packets of the reference (3.4)
+// Package message turns messages into RustStream-compatible PUBLISH packets
 // and back: content-type, reply-to and correlation-id are properties of their own,
 // each other header is a user property.
 package message
@@ -89,7 +89,7 @@ func same[T ~string | ~[]byte](name T, ours string) bool {
 // Check says why a message cannot be published, nil = it can. Names and values of
 // headers are text without control characters and non-characters, which servers
 // end the connection for; reply-to is a topic; correlation-id is of any bytes. A
-// header that is a property of its own stands there once (D25). The fault names
+// header that is a property of its own stands there once. The fault names
 // the header and the destination.
 func Check(m *core.Message) *core.Fault { return check(m, true) }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package outbox sends what is published over one MQTT connection and tells what
-// became of it, over reconnects too (ADR 0112). It keeps the order in which
+// became of it, over reconnects too. It keeps the order in which
 // messages were added, the packet identifiers of those that the server has not
 // answered yet, and the state of QoS 2 handshakes.
 //
@@ -33,7 +33,7 @@ const (
 )
 
 // The defaults of a Config. defaultWait is long enough for a server's restart, and
-// ends well within the 60 s for which a copy is tried (D2): who tries again finds
+// ends well within the 60 s for which a copy is tried: who tries again finds
 // that the copy before has not left, and never will.
 const (
 	defaultWindow = 1024

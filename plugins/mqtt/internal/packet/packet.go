@@ -3,7 +3,7 @@
 // Package packet reads and writes MQTT 5 packets. PUBLISH and its acks are read
 // where they lie, in the pooled memory of a [Reader], and written by this package;
 // the control packets of a session are left to github.com/eclipse/paho.golang
-// behind a guard, which checks their size and structure first (ADR 0111).
+// behind a guard, which checks their size and structure first.
 //
 // # Caveats
 //

@@ -2,7 +2,7 @@
 
 // Package session joins the parts of one MQTT session: the connections of a
 // client, what is published over them, what is received, and the filters that are
-// subscribed to (ADR 0114).
+// subscribed to.
 package session
 
 import (

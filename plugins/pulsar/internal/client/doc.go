@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package client is what the Pulsar transport knows of its brokers: who they are, whether
-// they can be reached, and connections to them (ADR 0120, 0124).
+// they can be reached, and connections to them.
 //
 // One connection, the link, goes to the service URL. It makes the first connect one with
 // a limit and a reason, says whether the brokers are there, and carries what is looked

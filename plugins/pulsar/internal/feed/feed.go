@@ -60,9 +60,9 @@ type followed struct {
 }
 
 // Open subscribes to all partitions there are, and returns when all of them are
-// subscribed to (D22). What can pass is tried again, Attempts times or until ctx ends:
-// brokers that are busy, and another consumer that has the subscription for itself
-// (S-PUL-28). Errors are *core.Fault and name topic and reason.
+// subscribed to. What can pass is tried again, Attempts times or until ctx ends:
+// brokers that are busy, and another consumer that has the subscription for itself.
+// Errors are *core.Fault and name topic and reason.
 func Open(ctx context.Context, c Config) (*Feed, error) { return open(ctx, c, defaultTimes()) }
 
 // nameLetters are enough for names by chance to differ: 50 bits.

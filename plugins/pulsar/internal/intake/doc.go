@@ -2,7 +2,7 @@
 
 // Package intake is what one subscription receives: it hands out the messages of a
 // feed, carries out the verdicts on them, and knows what becomes of them when the host
-// takes too long or a consumer is lost (ADR 0123).
+// takes too long or a consumer is lost.
 //
 // There is a lane for each partition, with a table of all messages of it that are in
 // the host's hands, wait to be handed out again, or are settled without an answer of

@@ -145,7 +145,7 @@ func (in *Intake) turn(p *feed.Partition, active bool) {
 }
 
 // Close sends the acks that wait, and returns when the broker has answered them and
-// the consumers are closed (P-09); both within ctx. What is unsettled comes again.
+// the consumers are closed; both within ctx. What is unsettled comes again.
 func (in *Intake) Close(ctx context.Context) error {
 	in.mu.Lock()
 	again := in.closed

@@ -104,7 +104,7 @@ func (in *Intake) nack(ns []nack) {
 }
 
 // Release lets deliveries go: nothing is said to the broker. They come again by the
-// ack timeout, or when the consumer is gone (S-PUL-33, S-PUL-34).
+// ack timeout, or when the consumer is gone.
 func (in *Intake) Release(handles []any) {
 	now := time.Now()
 	in.mu.Lock()
@@ -129,7 +129,7 @@ func (in *Intake) Release(handles []any) {
 }
 
 // Hold is told of deliveries that are handed back when their wait is over: no ack
-// timeout counts for them until then (S-PUL-06).
+// timeout counts for them until then.
 func (in *Intake) Hold(handles []any) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -146,7 +146,7 @@ func (in *Intake) Hold(handles []any) {
 }
 
 // AckLate acks deliveries that are void, by their ids: what has come again since runs
-// once more, and that is all (S-PUL-22).
+// once more, and that is all.
 func (in *Intake) AckLate(_ context.Context, handles []any) []pluginapi.Result {
 	now := time.Now()
 	out := make([]pluginapi.Result, len(handles))

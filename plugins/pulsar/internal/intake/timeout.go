@@ -22,7 +22,7 @@ func (in *Intake) untilOverdue() time.Duration {
 }
 
 // overdue ends deliveries that the host has had for the ack timeout: they are void and
-// come again, and those that it has let go of come again as well (S-PUL-22, S-PUL-33).
+// come again, and those that it has let go of come again as well.
 // One that is held does so when its wait is over, which is shorter. in.mu is held.
 func (in *Intake) overdue(now time.Time) {
 	for e := in.hands.first; e != nil && now.Sub(e.since) >= in.timeout; e = in.hands.first {

@@ -23,7 +23,7 @@ const deadLetterProperties = 2
 // carry, which is none of ours where another endpoint delivered the message: then it
 // is For. A dead letter of ours keeps key, ordering key and event time, whatever
 // became of their headers; RealTopic and OriginMessageID are added where they are
-// absent; the count of copies is left off, for the server counts (S-PUL-08). Values
+// absent; the count of copies is left off, for the server counts. Values
 // lie in the memory of m and of the carry.
 func DeadLetter(m *core.Message, o Options, carried []byte) wire.Outgoing {
 	c, ours := parseCarry(carried)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package message turns messages into those of Pulsar and back (reference 3.5):
+// Package message turns messages into those of Pulsar and back, as RustStream does:
 // headers are properties, but for the message's key, its ordering key and its event
 // time, which are headers of their own.
 package message
@@ -64,8 +64,8 @@ func kindOf(name string) kind {
 func is(name, ours string) bool { return len(name) == len(ours) && strings.EqualFold(name, ours) }
 
 // Check says why the service cannot publish a message, nil = it can. Names and
-// values of headers are UTF-8, for properties are text (S-PUL-32); a name stands
-// there once, whatever its case, for clients make maps of properties (D25, S-PUL-39); an
+// values of headers are UTF-8, for properties are text; a name stands
+// there once, whatever its case, for clients make maps of properties; an
 // event time is a number. The fault names the header and the destination.
 func Check(m *core.Message) *core.Fault {
 	for i := range m.Headers {

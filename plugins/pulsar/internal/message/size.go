@@ -16,7 +16,7 @@ const Room = 512
 // propertySize is what a property takes beside name and value.
 const propertySize = 16
 
-// CheckSize says why a message is larger than a limit in bytes (S-PUL-31), nil = it
+// CheckSize says why a message is larger than a limit in bytes, nil = it
 // is not. The limit is the broker's, of all parts of a message together. The fault
 // names both numbers.
 func CheckSize(name string, m *wire.Outgoing, limit int) *core.Fault {

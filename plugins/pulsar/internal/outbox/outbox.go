@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package outbox publishes to Pulsar's topics and tells what became of each message
-// (ADR 0122). Topics do not wait for each other, nor do the partitions of one; within
+// Package outbox publishes to Pulsar's topics and tells what became of each message.
+// Topics do not wait for each other, nor do the partitions of one; within
 // one of them messages keep the order in which they were added. Every message has its
 // receipt within Config.Timeout, whatever the broker does.
 //

@@ -25,7 +25,7 @@ type ID struct {
 }
 
 // String returns "ledger:entry:partition", of a message in a batch with ":index"
-// behind it: the form of ORIGIN_MESSAGE_ID (reference 3.5).
+// behind it: the form of ORIGIN_MESSAGE_ID.
 func (id ID) String() string { return string(id.AppendText(nil)) }
 
 // AppendText appends what String returns.

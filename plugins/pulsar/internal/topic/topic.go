@@ -45,7 +45,7 @@ type Name struct {
 
 // Parse reads the name of a topic: "orders" (of public/default), "tenant/ns/orders"
 // or "persistent://tenant/ns/orders", where "-partition-N" at the end names one
-// partition. The parts have letters, digits, '-', '_' and '.' (reference 3.5). The
+// partition. The parts have letters, digits, '-', '_' and '.', as in RustStream. The
 // fault names the topic and says what to write instead.
 func Parse(s string) (Name, error) { return parse(s, plain) }
 

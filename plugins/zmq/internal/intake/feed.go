@@ -33,7 +33,7 @@ type feed struct {
 }
 
 // ReplyScheme is what the address of a reply begins with; the peer's identity in
-// lower-case hexadecimal digits follows (reference 3.1).
+// lower-case hexadecimal digits follows (as in RustStream).
 const ReplyScheme = "zmq-reply:"
 
 // headerReplyTo is the header with that address.

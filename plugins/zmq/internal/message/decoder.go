@@ -31,10 +31,10 @@ func (d *Decoder) Use(m *Memory) { d.lists.Use(m) }
 // Decode reads the frames of a message, of which there is at least one: name,
 // headers, payload; one of two frames has no headers, one of one neither, and
 // frames after the third are ignored. Headers keep their case, order and
-// repeats (D25); the list has room for one more. Payload and values lie in the
+// repeats; the list has room for one more. Payload and values lie in the
 // frames.
 //
-// The fault says what cannot be read (S-ZMQ-13): a header line without a colon,
+// The fault says what cannot be read: a header line without a colon,
 // a name or header frame that is not UTF-8, a name of more than MaxName bytes,
 // too many headers. The message has what can be had then: the name as UTF-8, or
 // its beginning, no headers, the payload.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package message turns messages into the three frames of the reference (3.1:
-// name, headers, payload) and back.
+// Package message turns messages into RustStream's three frames
+// (name, headers, payload) and back.
 package message
 
 import (
@@ -26,7 +26,7 @@ const MaxName = 64 << 10
 
 const separator = ": "
 
-// Check says why a message cannot be written, nil = it can (S-ZMQ-35). A header
+// Check says why a message cannot be written, nil = it can. A header
 // has to come back from its line as it was: value and name are UTF-8 without
 // line breaks and blanks at their ends, the name has no colon. The fault names
 // the header and the destination.

@@ -40,7 +40,7 @@ func (e *AddressError) Error() string {
 }
 
 // ParseAddress reads an address without any I/O: tcp://host:port or ipc://path,
-// the only two transports offered (S-ZMQ-37). To bind, the host may be * for all
+// the only two transports offered. To bind, the host may be * for all
 // interfaces, the port 0 or * for one that the system chooses; a peer that is
 // dialed has both. Errors are *AddressError.
 func ParseAddress(text string, bind bool) (Address, error) {

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// replyName is frame 0 of a reply (reference 3.1).
+// replyName is frame 0 of a reply (as in RustStream).
 const replyName = "reply"
 
 // mintedIdentity is the length of an identity given to a peer that has none.

@@ -22,7 +22,7 @@ import (
 )
 
 // DefaultWait is how long a message waits for a peer where nothing else is said
-// (reference 3.1).
+// (as in RustStream).
 const DefaultWait = 5 * time.Second
 
 // DefaultMost is how many bytes wait for all peers of a Pub together where

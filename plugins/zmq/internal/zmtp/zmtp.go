@@ -98,7 +98,7 @@ func check(o Options) error {
 }
 
 // mechanism is the library's NULL mechanism. It leaves an empty identity out of
-// READY, as libzmq and the reference do.
+// READY, as libzmq and RustStream do.
 type mechanism struct{ zmq4.Security }
 
 // Handshake implements [zmq4.Security].
