@@ -3,8 +3,11 @@
 package api
 
 import (
+	"go/ast"
 	"go/importer"
+	"go/parser"
 	"go/token"
+	"go/types"
 	"io"
 	"io/fs"
 	"os"
@@ -22,42 +25,74 @@ const (
 	root   = "../.."
 )
 
-// public are the trees that people import; what is internal or a program within
-// them is not.
-var public = []string{"./core/...", "./pluginapi/...", "./host/..."}
+// public lists the trees that hold importable packages.
+var public = []string{"./core/...", "./pluginapi/...", "./host/...", "./plugins/..."}
 
-// TestAPI compares what every public package exports with its file.
-func TestAPI(t *testing.T) {
+func TestAPIOnlyGrows(t *testing.T) {
 	readSources(t)
 	files := exportFiles(t)
 	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(files[path])
 	})
-	want := make(map[string]bool)
+	var current []string
 	for _, path := range publicPackages(t) {
-		name := strings.ReplaceAll(strings.TrimPrefix(path, module), "/", "_") + ".txt"
-		want[name] = true
-		t.Run(strings.TrimPrefix(path, module), func(t *testing.T) {
-			pkg, err := imports.Import(path)
-			if err != nil {
-				t.Fatalf("import %s: %v", path, err)
-			}
-			golden.Compare(t, filepath.Join("testdata", name), describe(pkg))
-		})
+		pkg, err := imports.Import(path)
+		if err != nil {
+			t.Fatalf("import %s: %v", path, err)
+		}
+		current = append(current, describe(pkg)...)
 	}
-	entries, err := os.ReadDir("testdata")
+	text, err := os.ReadFile("testdata/released.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range entries {
-		if !want[e.Name()] {
-			t.Errorf("testdata/%s is of no public package; delete it", e.Name())
+	released := slices.Collect(strings.Lines(string(text)))
+	for _, line := range without(released, current) {
+		t.Errorf("released API was removed or changed: %s", line)
+	}
+	golden.Compare(t, "testdata/added.txt", []byte(strings.Join(without(current, released), "")))
+}
+
+func TestSnapshotTellsBreakingChangesFromAdditions(t *testing.T) {
+	lines := func(source string) []string {
+		fset := token.NewFileSet()
+		file, err := parser.ParseFile(fset, "p.go", "package p; "+source, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pkg, err := new(types.Config).Check("p", fset, []*ast.File{file}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return describe(pkg)
+	}
+	for _, c := range []struct {
+		before, after string
+		breaks        bool
+	}{
+		{"type I interface{ A() }", "type I interface{ A(); B() }", true},
+		{"type I interface{ A() }", "type I interface{ A(); b() }", true},
+		{"type S struct{ A int }", "type S struct{}; type T struct{ A int }", true},
+		{"type S struct{ A int }", "type S struct{ A int; b []int }", true},
+		{"type S struct{ A int `json:\"a\"` }", "type S struct{ A int `json:\"b\"` }", true},
+		{"const C = 1", "const C = 2", true},
+		{"func F(...int) {}", "func F([]int) {}", true},
+		{"func F(a int) {}", "func F(b int) {}", false},
+		{"type S struct{ A int }", "type S struct{ A, B int }; func (S) M() {}", false},
+		{"type S struct{ A int `doc:\"a\"` }", "type S struct{ A int `doc:\"b\"` }", false},
+	} {
+		if lost := without(lines(c.before), lines(c.after)); (len(lost) > 0) != c.breaks {
+			t.Errorf("%s -> %s: lost %q, want breaking = %v", c.before, c.after, lost, c.breaks)
 		}
 	}
 }
 
-// readSources looks at every source file, since go test takes a former result for
-// good when no file that the test itself has looked at is another one.
+// without returns the lines of a that are not in b.
+func without(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(line string) bool { return slices.Contains(b, line) })
+}
+
+// readSources stats every source file, so that an edit invalidates the test cache.
 func readSources(t *testing.T) {
 	t.Helper()
 	for _, tree := range public {
@@ -94,7 +129,7 @@ func publicPackages(t *testing.T) []string {
 func exportFiles(t *testing.T) map[string]string {
 	t.Helper()
 	files := make(map[string]string)
-	args := append([]string{"-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}"}, public...)
+	args := append([]string{"-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}"}, publicPackages(t)...)
 	for line := range strings.Lines(list(t, args...)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		files[path] = file
@@ -108,12 +143,12 @@ func list(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...)
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "GOFLAGS=")
-	var said strings.Builder
-	cmd.Stderr = &said
+	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "GOFLAGS=", "CGO_ENABLED=0")
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, said.String())
+		t.Fatalf("go list: %v\n%s", err, stderr.String())
 	}
 	return string(out)
 }

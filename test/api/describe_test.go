@@ -3,198 +3,155 @@
 package api
 
 import (
-	"bytes"
-	"cmp"
 	"fmt"
-	"go/constant"
 	"go/types"
-	"slices"
+	"reflect"
+	"strings"
 )
 
-// describe returns what a package exports, one thing a line: constants with
-// their values, variables, functions, and types with their fields and methods.
-// The order is by kind and name, so that moving code changes nothing.
-func describe(pkg *types.Package) []byte {
+// describe returns one self-contained line for each fact about a package that an
+// importer can rely on. A compatible change only adds lines.
+func describe(pkg *types.Package) []string {
 	d := &description{pkg: pkg}
-	fmt.Fprintf(&d.out, "package %s // import %q\n", pkg.Name(), pkg.Path())
-	var objects []types.Object
-	for _, name := range pkg.Scope().Names() { // sorted
+	for _, name := range pkg.Scope().Names() {
 		if o := pkg.Scope().Lookup(name); o.Exported() {
-			objects = append(objects, o)
+			d.object(o)
 		}
 	}
-	slices.SortStableFunc(objects, func(a, b types.Object) int { return cmp.Compare(rank(a), rank(b)) })
-	before := 0
-	for _, o := range objects {
-		if r := rank(o); r != before || r == rankType {
-			d.out.WriteByte('\n')
-			before = r
-		}
-		d.object(o)
-	}
-	return d.out.Bytes()
+	return d.lines
 }
 
-// The order of kinds.
-const (
-	rankConst = iota + 1
-	rankVar
-	rankFunc
-	rankType
-)
-
-func rank(o types.Object) int {
-	switch o.(type) {
-	case *types.Const:
-		return rankConst
-	case *types.Var:
-		return rankVar
-	case *types.Func:
-		return rankFunc
-	default:
-		return rankType
-	}
-}
-
-// description is what has been written about one package.
 type description struct {
-	pkg *types.Package
-	out bytes.Buffer
+	pkg   *types.Package
+	lines []string
+}
+
+func (d *description) addf(format string, args ...any) {
+	d.lines = append(d.lines, strings.TrimPrefix(d.pkg.Path(), module)+": "+fmt.Sprintf(format, args...)+"\n")
 }
 
 func (d *description) object(o types.Object) {
 	switch o := o.(type) {
 	case *types.Const:
-		fmt.Fprintf(&d.out, "const %s %s = %s\n", o.Name(), d.text(o.Type()), exact(o.Val()))
+		d.addf("const %s %s = %s", o.Name(), d.text(o.Type()), o.Val().ExactString())
 	case *types.Var:
-		fmt.Fprintf(&d.out, "var %s %s\n", o.Name(), d.text(o.Type()))
+		d.addf("var %s %s", o.Name(), d.text(o.Type()))
 	case *types.Func:
-		fmt.Fprintf(&d.out, "func %s%s\n", o.Name(), d.signature(o.Signature()))
+		d.addf("func %s%s", o.Name(), d.signature(o.Signature()))
 	case *types.TypeName:
 		d.typeName(o)
 	}
 }
 
-// exact is a constant's value, never shortened.
-func exact(v constant.Value) string {
-	if v.Kind() == constant.Float {
-		return v.String()
-	}
-	return v.ExactString()
-}
-
 func (d *description) typeName(o *types.TypeName) {
 	named, ok := o.Type().(*types.Named)
 	if o.IsAlias() || !ok {
-		fmt.Fprintf(&d.out, "type %s = %s\n", o.Name(), d.text(types.Unalias(o.Type())))
+		d.addf("type %s = %s", o.Name(), d.text(types.Unalias(o.Type())))
 		return
 	}
-	fmt.Fprintf(&d.out, "type %s%s ", o.Name(), d.parameters(named))
+	name := o.Name() + d.typeParams(named.TypeParams())
 	switch u := named.Underlying().(type) {
 	case *types.Struct:
-		d.out.WriteString("struct\n")
-		d.fields(u)
-		d.methods(named)
-	case *types.Interface:
-		d.out.WriteString("interface\n")
-		d.interfaceMethods(u)
-	default:
-		d.out.WriteString(d.text(u) + "\n")
-		d.methods(named)
-	}
-}
-
-// parameters are a type's type parameters with their constraints.
-func (d *description) parameters(named *types.Named) string {
-	var b bytes.Buffer
-	for p := range named.TypeParams().TypeParams() {
-		if b.Len() > 0 {
-			b.WriteString(", ")
+		d.addf("type %s struct", name)
+		if types.Comparable(u) {
+			d.addf("type %s is comparable", name)
 		}
-		b.WriteString(p.Obj().Name() + " " + d.text(p.Constraint()))
+		d.fields(o.Name(), u)
+	case *types.Interface:
+		d.addf("type %s %s", name, d.methodSet(u))
+	default:
+		d.addf("type %s %s", name, d.text(u))
 	}
-	if b.Len() == 0 {
-		return ""
-	}
-	return "[" + b.String() + "]"
+	d.methods(named)
 }
 
-// fields writes the exported fields in their order, which unkeyed literals and
-// conversions depend on.
-func (d *description) fields(s *types.Struct) {
-	hidden := false
+func (d *description) fields(owner string, s *types.Struct) {
 	for i := range s.NumFields() {
 		f := s.Field(i)
 		if !f.Exported() {
-			hidden = true
 			continue
 		}
-		embedded := ""
+		text := d.text(f.Type())
 		if f.Embedded() {
-			embedded = "embedded "
+			text += " embedded"
 		}
-		fmt.Fprintf(&d.out, "\t%sfield %s %s", embedded, f.Name(), d.text(f.Type()))
-		if tag := s.Tag(i); tag != "" {
-			fmt.Fprintf(&d.out, " %q", tag)
+		if tag, ok := reflect.StructTag(s.Tag(i)).Lookup("json"); ok {
+			text += " json:" + tag
 		}
-		d.out.WriteByte('\n')
-	}
-	if hidden {
-		d.out.WriteString("\tunexported fields\n")
+		d.addf("field %s.%s %s", owner, f.Name(), text)
 	}
 }
 
-// methods writes what can be called on a value or a pointer, promoted methods
-// included.
+// methods adds the methods of a concrete type, promoted ones included.
 func (d *description) methods(named *types.Named) {
 	onValue := types.NewMethodSet(named)
 	for m := range types.NewMethodSet(types.NewPointer(named)).Methods() {
-		f, ok := m.Obj().(*types.Func)
-		if !ok || !f.Exported() {
+		f := m.Obj()
+		if !f.Exported() {
 			continue
 		}
-		receiver := "*"
-		if onValue.Lookup(f.Pkg(), f.Name()) != nil {
-			receiver = ""
+		receiver := named.Obj().Name()
+		if onValue.Lookup(f.Pkg(), f.Name()) == nil {
+			receiver = "*" + receiver
 		}
-		promoted := ""
-		if len(m.Index()) > 1 {
-			promoted = "promoted "
-		}
-		fmt.Fprintf(&d.out, "\t%smethod (%s%s) %s%s\n", promoted, receiver, named.Obj().Name(), f.Name(), d.signature(m.Type().(*types.Signature)))
+		d.addf("method (%s) %s%s", receiver, f.Name(), d.signature(m.Type().(*types.Signature)))
 	}
 }
 
-func (d *description) interfaceMethods(i *types.Interface) {
-	sealed := false
-	for m := range i.Methods() { // sorted, those of embedded interfaces included
-		if !m.Exported() {
-			sealed = true
-			continue
-		}
-		fmt.Fprintf(&d.out, "\t%s%s\n", m.Name(), d.signature(m.Signature()))
-	}
-	if sealed {
-		d.out.WriteString("\tunexported methods\n")
-	}
+// methodSet puts a whole interface on one line, because a new method breaks its
+// implementations.
+func (d *description) methodSet(i *types.Interface) string {
 	if !i.IsMethodSet() {
-		d.out.WriteString("\t" + d.text(i) + "\n")
+		return d.text(i)
 	}
+	var methods []string
+	for m := range i.Methods() {
+		if m.Exported() {
+			methods = append(methods, m.Name()+d.signature(m.Signature()))
+		}
+	}
+	if len(methods) < i.NumMethods() {
+		methods = append(methods, "unexported methods")
+	}
+	return "interface{" + strings.Join(methods, "; ") + "}"
 }
 
-// signature is a function's type parameters, parameters and results.
-func (d *description) signature(s *types.Signature) string {
-	var b bytes.Buffer
-	types.WriteSignature(&b, s, d.qualified)
-	return b.String()
-}
-
-func (d *description) text(t types.Type) string { return types.TypeString(t, d.qualified) }
-
-// qualified names packages as source does: not the own one, others by name.
-func (d *description) qualified(p *types.Package) string {
-	if p == d.pkg {
+func (d *description) typeParams(list *types.TypeParamList) string {
+	if list.Len() == 0 {
 		return ""
 	}
-	return p.Name()
+	var params []string
+	for p := range list.TypeParams() {
+		params = append(params, p.Obj().Name()+" "+d.text(p.Constraint()))
+	}
+	return "[" + strings.Join(params, ", ") + "]"
+}
+
+func (d *description) signature(s *types.Signature) string {
+	return d.typeParams(s.TypeParams()) + strings.TrimPrefix(d.text(s), "func")
+}
+
+func (d *description) text(t types.Type) string {
+	return types.TypeString(withoutParamNames(t), func(p *types.Package) string {
+		if p == d.pkg {
+			return ""
+		}
+		return p.Name()
+	})
+}
+
+// withoutParamNames strips the parameter and result names from a function type.
+func withoutParamNames(t types.Type) types.Type {
+	s, ok := t.(*types.Signature)
+	if !ok {
+		return t
+	}
+	strip := func(tuple *types.Tuple) *types.Tuple {
+		var vars []*types.Var
+		for v := range tuple.Variables() {
+			vars = append(vars, types.NewParam(v.Pos(), v.Pkg(), "", withoutParamNames(v.Type())))
+		}
+		return types.NewTuple(vars...)
+	}
+	return types.NewSignatureType(nil, nil, nil, strip(s.Params()), strip(s.Results()), s.Variadic())
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package api guards what the public packages export: its test compares every
-// signature, field and method with files under testdata. A change of the API is
-// a change of these files, seen in review; go test ./test/api -update writes
-// them.
+// Package api tests that the exported Go API only grows.
+//
+// Every line of testdata/released.txt, the API of commit 5efd7c5, must stay true.
+// testdata/added.txt lists the additions since, for review; rewrite it with
+// go test ./test/api -update. At a release, move its lines to released.txt.
 package api

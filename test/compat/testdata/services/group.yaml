@@ -1,0 +1,12 @@
+endpoints:
+  log: {transport: file, settings: {path: "${env:STREAM}/log.ss", existing_only: true}}
+  out: {transport: pipe, stdio: true, settings: {plain_output: true}}
+subscriptions:
+  - from: log
+    name: orders
+    options: {replay: true, group: billing}
+    exec:
+      command: [sh, -c, 'echo "$LONGSHORE_NAME $(cat)" $(env | grep ^LONGSHORE_HEADER_ | LC_ALL=C sort | cut -c18-)']
+      trim_newline: true
+    forward: {to: out, name: out}
+    max_attempts: 1
