@@ -24,29 +24,29 @@ func main() {
 		fmt.Fprintln(os.Stderr, "no license file")
 		os.Exit(3)
 	case "silent":
-		select {}
+		hang()
 	case "noise": // a line, as a library's init would print it
 		say("Welcome to the banner library\n")
 	case "flood": // without an end of line the handshake is part of it
 		say(strings.Repeat("x", 100<<10))
 	case "garbage":
 		say(strings.Repeat("no handshake ", 40) + "\n")
-		select {}
+		hang()
 	case "version":
 		say("1|99|unix|/nowhere|grpc\n")
-		select {}
+		hang()
 	case "core":
 		say("7|1|unix|/nowhere|grpc\n")
-		select {}
+		hang()
 	case "netrpc":
 		say("1|1|unix|/nowhere|netrpc\n")
-		select {}
+		hang()
 	case "tcp":
 		say("1|1|tcp|127.0.0.1:1|grpc\n")
-		select {}
+		hang()
 	case "closes-stdout":
 		_ = syscall.Close(1)
-		select {}
+		hang()
 	case "outside", "mute", "bare", "raw", "gone":
 		raw(mode)
 	case "chatty":
@@ -89,4 +89,12 @@ func later(status int) {
 		fmt.Fprintln(os.Stderr, "cannot reach the licence server")
 		os.Exit(status)
 	})
+}
+
+// hang blocks until the process is killed. In a build without cgo an empty select
+// would crash with a deadlock error instead.
+func hang() {
+	for {
+		time.Sleep(time.Hour)
+	}
 }

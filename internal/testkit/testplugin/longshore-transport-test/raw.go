@@ -53,7 +53,7 @@ func raw(mode string) {
 			control.At("connect")
 			defer func() { _ = conn.Close() }()
 		}
-		select {}
+		hang()
 	case "raw":
 		conn, err := lis.Accept() // and say nothing before it may go on
 		if err != nil {
@@ -83,7 +83,7 @@ func serve(lis net.Listener) {
 	g := grpc.NewServer(link.ServerOptions()...)
 	link.Register(g, pluginapi.NewInstance(&transport{}, nil, nil).Server())
 	_ = g.Serve(lis)
-	select {}
+	hang()
 }
 
 // chatty is a plugin made with go-plugin alone: its os.Stdout is a pipe that
