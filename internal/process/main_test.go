@@ -86,6 +86,9 @@ func testLogger(t *testing.T) *slog.Logger {
 // patience bounds the wait for what must happen: on a busy machine it takes long.
 const patience = 2 * time.Minute
 
+// stopped is for how long a host is stopped: longer than heartbeats may be missed.
+const stopped = (defaultMissed + 1) * defaultHeartbeat
+
 // start starts a plugin that must start, and ends it at the end of the test.
 func start(t *testing.T, o Options) *Process {
 	t.Helper()

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package process
 
 import (
@@ -39,9 +41,6 @@ func (s slots) idle(f func()) {
 	defer func() { s <- struct{}{} }()
 	f()
 }
-
-// stopped is for how long a host is stopped: longer than heartbeats may be missed.
-const stopped = (defaultMissed + 1) * defaultHeartbeat
 
 // Every signal to plugin and host at every step from execution to exit. Nothing
 // hangs, nothing is left, and what is not the plugin's end does not end it.

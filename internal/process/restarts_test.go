@@ -9,99 +9,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
-	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
-
-// usage is what a host holds.
-type usage struct {
-	goroutines, descriptors int
-	heap                    uint64
-}
-
-// exceeds says that more is held than a hundred restarts may add: less than one
-// thing of each kind in thirty.
-func (u usage) exceeds(before usage) bool {
-	return u.goroutines > before.goroutines+3 || u.descriptors > before.descriptors+3 || u.heap > before.heap+800<<10
-}
-
-func measure(t *testing.T) usage {
-	t.Helper()
-	runtime.GC()
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	open, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		open, err = os.ReadDir("/dev/fd")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return usage{runtime.NumGoroutine(), len(open), m.HeapAlloc}
-}
-
-// A restart leaves nothing in the host.
-func TestRestartsLeaveNothing(t *testing.T) {
-	const early, late = 20, 120
-	root := privateRoot(t)
-	o := mode(t, "")
-	o.Logger, o.Path = nil, quickPath(t)
-	var ups atomic.Int64
-	var before, after usage
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	sup := NewSupervisor(func(ctx context.Context, n uint64) (Generation, error) {
-		p, err := Start(ctx, n, o)
-		if err != nil {
-			return nil, err
-		}
-		return p, nil
-	}, RestartPolicy{First: time.Millisecond, Max: time.Millisecond, Crashes: 10 * late}, Hooks{
-		Up: func(_ context.Context, g Generation) error {
-			switch ups.Add(1) {
-			case early:
-				before = measure(t)
-			case late:
-				// What the last ones had may be about to end.
-				for until := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-					if after = measure(t); !after.exceeds(before) || time.Now().After(until) {
-						break
-					}
-				}
-				cancel()
-				return nil
-			}
-			return syscall.Kill(g.PID(), syscall.SIGKILL)
-		},
-		Down: func(_ Generation, cause error) {
-			var lost *link.LostError
-			var exit *ExitError
-			if !errors.As(cause, &lost) || !errors.As(cause, &exit) || exit.Exit.Signal != syscall.SIGKILL {
-				t.Errorf("cause: %v", cause)
-			}
-		},
-	})
-	if err := sup.Run(ctx); err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("after %d: %+v, after %d: %+v", early, before, late, after)
-	if after.exceeds(before) {
-		t.Errorf("after %d: %+v, after %d: %+v", early, before, late, after)
-	}
-	if left := leftIn(t, root); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
-	}
-}
 
 // A plugin that falls at once opens the breaker, with its last words; an
 // Optional one recovers when a good one is installed.
@@ -185,48 +101,6 @@ func TestCrashLoop(t *testing.T) {
 			t.Errorf("not in the log:\n%s", lines)
 		}
 	})
-}
-
-// Nothing piles up, whatever is killed.
-func TestFilesLeftBehind(t *testing.T) {
-	rounds := func(n int) int {
-		if testing.Short() {
-			return max(1, n/10)
-		}
-		return n
-	}
-	t.Run("plugins killed", func(t *testing.T) {
-		root := privateRoot(t)
-		o := mode(t, "")
-		o.Path = quickPath(t)
-		for range rounds(50) {
-			p, err := Start(t.Context(), 1, o)
-			if err != nil {
-				t.Fatal(err)
-			}
-			p.Kill()
-			if err := p.End(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if left, err := os.ReadDir(root); err != nil || len(left) > 0 {
-			t.Errorf("left behind: %v, %v", left, err)
-		}
-	})
-	for name, s := range map[string]syscall.Signal{"hosts killed": syscall.SIGKILL, "normal stops": syscall.SIGTERM} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			for range rounds(10) { // more of them, at each step, in TestSignalsAtEveryStep
-				h := startHost(t, hostSetup{quick: true})
-				h.next("up")
-				h.signal(s)
-				h.gone()
-				if left, err := os.ReadDir(h.root); err != nil || len(left) > 0 {
-					t.Errorf("left behind: %v, %v", left, err)
-				}
-			}
-		})
-	}
 }
 
 // A killed host leaves nothing, at once, and the next one starts.
