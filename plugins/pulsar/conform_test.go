@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsar_test
 
 import (
 	"context"
+	"crypto/rand"
 	"testing"
 	"time"
 
@@ -25,7 +28,6 @@ import (
 // read by the library itself.
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	stalled := full(t, broker.Broker(t))
 	collect := outside.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/pulsarbroker/longshore-pulsar-outside"), "collect"})
 	const timeout = core.Duration(3 * time.Second)
 	for _, o := range []settings.SubscribeOptions{
@@ -35,16 +37,17 @@ func TestConformance(t *testing.T) {
 	} {
 		t.Run(o.Type, func(t *testing.T) {
 			t.Parallel()
-			b := broker.Broker(t)
-			if o.Type == settings.TypeShared { // it is stopped and started again
+			var b *pulsarbroker.Broker
+			if o.Type == settings.TypeShared { // this run restarts its broker
 				b = pulsarbroker.Start(t, pulsarbroker.Config{})
-				full(t, b)
+			} else {
+				b = broker.Broker(t)
 			}
 			cut := proxy.Start(t, b.Address())
 			s := plugintest.Subject{
 				Path:     pluginPath(t),
 				Settings: settings.Settings{URL: settings.URL(cut.URL()), DefaultSubscription: "conform"}, Options: o,
-				Stalled: stalled,
+				Stalled: full(t, b),
 				Collect: func(ctx context.Context, at plugintest.Place, ready func(), got func(core.Message)) error {
 					return collect(ctx, conform.Place(at), ready, got)
 				},
@@ -54,7 +57,13 @@ func TestConformance(t *testing.T) {
 				},
 			}
 			if o.Type == settings.TypeShared {
-				s.Restart = func(context.Context, plugintest.Place) error {
+				s.Restart = func(_ context.Context, at plugintest.Place) error {
+					// The case expects acked messages to stay gone, which Pulsar promises
+					// only for saved acks. The plugin sends acks asynchronously, so wait for
+					// them (3 of 9 messages). The broker saves its cursor lazily and can fail
+					// to at shutdown, when its bookie stops too, so unload the topic first.
+					b.AwaitBacklog(at.Name, "conform", 6)
+					b.Unload(at.Name)
 					b.Stop()
 					b.Start()
 					return nil
@@ -69,8 +78,8 @@ func TestConformance(t *testing.T) {
 // wait.
 func full(t *testing.T, b *pulsarbroker.Broker) string {
 	t.Helper()
-	const namespace = "public/full"
-	const topic = namespace + "/t"
+	namespace := "public/full-" + rand.Text() // the shared broker outlives a run of the test
+	topic := namespace + "/t"
 	b.CreateNamespace(namespace)
 	b.Quota(namespace, 10, "producer_request_hold")
 	b.CreateTopic(topic)

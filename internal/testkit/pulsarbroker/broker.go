@@ -2,7 +2,8 @@
 
 // Package pulsarbroker runs Pulsar, one process of a standalone broker, for tests:
 // on ports of its own of this machine and in a folder of its own. tools/pulsar.sh
-// fetches it.
+// fetches it. The version is 4.0.7 because 4.0.8 and 4.1 do not resolve from Maven
+// Central alone.
 package pulsarbroker
 
 import (
@@ -80,7 +81,7 @@ func (s *Shared) end() {
 	}
 }
 
-// Broker returns the broker, for a test that uses topics of its own: see Topic.
+// Broker returns the broker, for a test that uses topics of its own.
 func (s *Shared) Broker(tb testing.TB) *Broker {
 	tb.Helper()
 	s.once.Do(func() {
@@ -97,7 +98,8 @@ func (s *Shared) Broker(tb testing.TB) *Broker {
 	return &Broker{tb, s.s}
 }
 
-// Stop has the broker end as a service manager does, and waits for its end.
+// Stop sends the broker SIGTERM and waits for it to exit. Recent acks can be lost;
+// Unload a topic first to save them.
 func (b *Broker) Stop() {
 	b.tb.Helper()
 	if err := b.s.stop(); err != nil {

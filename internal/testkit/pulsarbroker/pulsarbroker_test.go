@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pulsarbroker_test
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 	"strings"
 	"testing"
@@ -75,30 +78,31 @@ func receive(t *testing.T, c pulsar.Client, topic, subscription string) string {
 func TestShared(t *testing.T) {
 	b := broker.Broker(t)
 	c := client(t, pulsar.ClientOptions{URL: b.URL()})
-	b.CreateNamespace("public/kit")
-	b.CreateTopic("public/kit/a")
-	b.CreateSubscription("public/kit/a", "s")
-	if err := publish(t, c, "public/kit/a", "x"); err != nil {
+	ns := "public/" + rand.Text() // the broker outlives a run of the test
+	b.CreateNamespace(ns)
+	b.CreateTopic(ns + "/a")
+	b.CreateSubscription(ns+"/a", "s")
+	if err := publish(t, c, ns+"/a", "x"); err != nil {
 		t.Fatal(err)
 	}
-	b.AwaitBacklog("public/kit/a", "s", 1)
-	b.Unload("public/kit/a")
-	if got := receive(t, c, "public/kit/a", "s"); got != "x" {
+	b.AwaitBacklog(ns+"/a", "s", 1)
+	b.Unload(ns + "/a")
+	if got := receive(t, c, ns+"/a", "s"); got != "x" {
 		t.Errorf("got %q", got)
 	}
-	b.AwaitBacklog("public/kit/a", "s", 0)
-	b.Delete("public/kit/a")
-	if _, err := b.TryStats("public/kit/a"); err == nil {
+	b.AwaitBacklog(ns+"/a", "s", 0)
+	b.Delete(ns + "/a")
+	if _, err := b.TryStats(ns + "/a"); err == nil {
 		t.Error("a topic that was deleted has stats")
 	}
-	b.CreatePartitioned("public/kit/p", 2)
-	b.UpdatePartitions("public/kit/p", 3)
-	if ps, err := c.TopicPartitions("public/kit/p"); err != nil || len(ps) != 3 {
+	b.CreatePartitioned(ns+"/p", 2)
+	b.UpdatePartitions(ns+"/p", 3)
+	if ps, err := c.TopicPartitions(ns + "/p"); err != nil || len(ps) != 3 {
 		t.Errorf("partitions: %q, %v", ps, err)
 	}
-	b.DeletePartitioned("public/kit/p")
-	b.Deduplicate("public/kit")
-	b.Quota("public/kit", 1<<20, "producer_exception")
+	b.DeletePartitioned(ns + "/p")
+	b.Deduplicate(ns)
+	b.Quota(ns, 1<<20, "producer_exception")
 }
 
 // Messages are kept over a stop and over a kill, on the same port.
