@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -298,7 +299,7 @@ const longText = 100 << 10
 // processLong puts long texts everywhere.
 func processLong(t *Trial) {
 	for _, begins := range []string{`{"@`, `{ "@`, `{"level`, `{"message`} {
-		t.log.watch("plugin prints line=" + begins) // a record that could not be read
+		t.log.watch(process.RawStderrMessage + " line=" + begins) // a record that could not be read
 	}
 	long := strings.Repeat("long", longText/len("long"))
 	p := t.Start()

@@ -102,7 +102,7 @@ func (b *Broker) strays(c *consumer, r *record, profile core.Capabilities) bool 
 	}
 	r.queue.faults.lose--
 	if profile.Ack == core.AckNone {
-		b.lose(r, "lost on command")
+		b.lose(r, "injected message loss")
 		return true
 	}
 	r.set(Outstanding)

@@ -74,14 +74,14 @@ func (c *Client) WaitGone(ctx context.Context) error {
 	case <-c.p.gone:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("wait for plugin %d to go: %w", c.pid, context.Cause(ctx))
+		return fmt.Errorf("wait for plugin %d to disconnect: %w", c.pid, context.Cause(ctx))
 	}
 }
 
 // Signal sends the process a signal.
 func (c *Client) Signal(s syscall.Signal) error {
 	if c.pid <= 1 || c.pid == os.Getpid() {
-		return errors.New("signal plugin: it runs in this process")
+		return errors.New("cannot signal an in-process plugin")
 	}
 	return syscall.Kill(c.pid, s)
 }
@@ -177,9 +177,9 @@ func (c *Client) do(ctx context.Context, f *wire.Frame) error {
 		}
 		return nil
 	case <-c.p.gone:
-		return fmt.Errorf("command plugin to %s: it is gone", f.Text)
+		return fmt.Errorf("send command %s: the plugin disconnected", f.Text)
 	case <-ctx.Done():
-		return fmt.Errorf("command plugin to %s: %w", f.Text, context.Cause(ctx))
+		return fmt.Errorf("send command %s: %w", f.Text, context.Cause(ctx))
 	}
 }
 
@@ -196,7 +196,7 @@ func (c *Client) start(f *wire.Frame) (chan *core.Fault, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if c.p.left {
-		return nil, fmt.Errorf("command plugin to %s: it is gone", f.Text)
+		return nil, fmt.Errorf("send command %s: the plugin disconnected", f.Text)
 	}
 	f.Kind, f.Req = wire.Do, b.request()
 	done := make(chan *core.Fault, 1)

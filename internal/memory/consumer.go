@@ -109,7 +109,7 @@ func (b *Broker) subscribe(p *peer, f *wire.Frame) *core.Fault {
 		return fault(core.FaultInvalid, false, "subscribe to %q: no profile", f.Name)
 	}
 	if b.consumer(p, f.Sub) != nil {
-		return fault(core.FaultConflict, false, "subscribe to %q: the number is taken", f.Name)
+		return fault(core.FaultConflict, false, "subscribe to %q: the subscription ID is already in use", f.Name)
 	}
 	b.opened[f.Name] = true
 	b.consumers = append(b.consumers, &consumer{
@@ -153,7 +153,7 @@ func (b *Broker) detach(c *consumer) {
 	for _, r := range c.outstanding() {
 		switch profile := c.profiles[r.profile]; profile.Unsettled {
 		case core.UnsettledLost:
-			b.lose(r, "its connection ended")
+			b.lose(r, "the connection closed")
 		case core.UnsettledOnDisconnect:
 			b.back(r, profile.Order, 0)
 		case core.UnsettledOnResume:
@@ -342,7 +342,7 @@ func (b *Broker) holdFor(r *record, profile core.Capabilities, d time.Duration) 
 	delivery := r.delivery
 	r.hold = b.after(d, func() {
 		if r.state == Outstanding && r.delivery == delivery {
-			b.void([]*record{r}, profile.Unsettled != core.UnsettledLost, "its hold ended")
+			b.void([]*record{r}, profile.Unsettled != core.UnsettledLost, "the ack deadline expired")
 		}
 	})
 }

@@ -62,7 +62,7 @@ type faults struct {
 // away.
 func (b *Broker) FailSettles(queue string, f SettleFault) (cancel func()) {
 	if f.Fault == nil && f.Status == SettleFailed {
-		f.Fault = fault(core.FaultUnavailable, true, "settle failed on command")
+		f.Fault = fault(core.FaultUnavailable, true, "injected settle failure")
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -79,7 +79,7 @@ func (b *Broker) FailSettles(queue string, f SettleFault) (cancel func()) {
 // given faults are used up in order. The returned function takes it away.
 func (b *Broker) FailPublishes(queue string, f PublishFault) (cancel func()) {
 	if f.Fault == nil {
-		f.Fault = fault(core.FaultUnavailable, true, "publish failed on command")
+		f.Fault = fault(core.FaultUnavailable, true, "injected publish failure")
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -204,7 +204,7 @@ func (b *Broker) Void(queue string, returns bool, only func(Message) bool) int {
 			rs = append(rs, r)
 		}
 	}
-	b.void(rs, returns, "void on command")
+	b.void(rs, returns, "injected void")
 	b.pump()
 	return len(rs)
 }

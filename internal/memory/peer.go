@@ -133,7 +133,7 @@ func (b *Broker) leave(p *peer) {
 	for _, name := range b.names {
 		for _, r := range b.queues[name].records {
 			if r.by == p && (r.state == Queued || r.state == Outstanding) {
-				b.lose(r, "the process that kept it is gone")
+				b.lose(r, "the process holding the message exited")
 			}
 		}
 	}

@@ -38,7 +38,7 @@ func (v View) Responding() int { return v.b.responding }
 // broker's. Faults of publishes are those of requests as well.
 func (b *Broker) ask(p *peer, f *wire.Frame) {
 	if len(f.Items) != 1 {
-		p.send(reply(f.Req, fault(core.FaultInvalid, false, "a request is one message")))
+		p.send(reply(f.Req, fault(core.FaultInvalid, false, "a request must contain exactly one message")))
 		return
 	}
 	it := &f.Items[0]
@@ -65,10 +65,10 @@ func (b *Broker) ask(p *peer, f *wire.Frame) {
 		b.respond(p, f.Req, answer, m, passed)
 	case !b.reader(it.Name):
 		p.send(reply(f.Req, fault(core.FaultNotFound, false,
-			"nobody answers requests to %q: no subscription reads it, and Broker.Respond was not called for it", it.Name)))
+			"no responder for requests to %q: no subscription reads it, and Broker.Respond was not called for it", it.Name)))
 	case b.most > 0 && b.messages >= b.most:
 		b.flooded = true
-		p.send(reply(f.Req, fault(core.FaultExhausted, false, "the broker has taken %d messages", b.messages)))
+		p.send(reply(f.Req, fault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messages)))
 	default:
 		b.asked++
 		to := "_reply." + strconv.FormatUint(b.asked, 10)

@@ -127,7 +127,7 @@ func (b *Broker) take(p *peer, f *wire.Frame) {
 		s := q.faults.publish(m)
 		if b.most > 0 && b.messages >= b.most {
 			b.flooded = true
-			s = &PublishFault{Status: PublishRefused, Fault: fault(core.FaultExhausted, false, "the broker has taken %d messages", b.messages)}
+			s = &PublishFault{Status: PublishRefused, Fault: fault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messages)}
 		}
 		if s != nil {
 			receipt.Kind, receipt.Fault = uint8(s.Status), s.Fault
@@ -179,7 +179,7 @@ func (b *Broker) store(p *peer, q *queue, it *wire.Item, m Message) (r *record, 
 				return r, false
 			}
 		}
-		b.lose(r, "nobody read it")
+		b.lose(r, "no subscriber")
 		return r, true
 	}
 	return r, false
@@ -194,7 +194,7 @@ func (b *Broker) seekFrom(p *peer, f *wire.Frame) *core.Fault {
 	to := Position{Kind: PositionKind(f.Num), Time: time.Unix(0, f.Num2)}
 	if to.Kind == PositionExact {
 		if len(f.Data) != 8 {
-			return fault(core.FaultInvalid, false, "seek: not a position of this broker")
+			return fault(core.FaultInvalid, false, "seek: invalid position for this broker")
 		}
 		to.ID = positionID(f.Data)
 	}

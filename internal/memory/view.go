@@ -24,7 +24,7 @@ func (a Account) Settled() int { return a.Acked + a.Rejected + a.DeadLettered }
 // Check says what does not add up.
 func (a Account) Check() error {
 	if sum := a.Queued + a.Outstanding + a.Settled() + a.Sent + a.Lost; sum != a.Published {
-		return fmt.Errorf("account of the memory broker: %d published, %d accounted for: %v", a.Published, sum, a)
+		return fmt.Errorf("memory broker totals do not match: %d published, %d accounted for: %v", a.Published, sum, a)
 	}
 	return nil
 }
@@ -234,7 +234,7 @@ func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 // WaitIdle waits until the queues, all of them when none is named, have nothing
 // queued and nothing outstanding.
 func (b *Broker) WaitIdle(ctx context.Context, queues ...string) error {
-	return b.Wait(ctx, "an end of all work", func(v View) bool {
+	return b.Wait(ctx, "the broker to become idle", func(v View) bool {
 		a := v.Account(queues...)
 		return a.Queued == 0 && a.Outstanding == 0
 	})

@@ -55,7 +55,7 @@ func attach(ctx context.Context, generation uint64, address string, o Options) (
 	target, err := dialTarget(address)
 	if err != nil {
 		return nil, o.failed("", StageConnect, &fault{
-			reason: fmt.Sprintf("%s names the address %q: %v", handshake.EnvReattach, address, err),
+			reason: fmt.Sprintf("%s has an invalid address %q: %v", handshake.EnvReattach, address, err),
 			fix:    "use the line that the plugin prints when it is started with --listen",
 		})
 	}
@@ -68,13 +68,13 @@ func attach(ctx context.Context, generation uint64, address string, o Options) (
 	l := link.NewClient(conn)
 	about, err := l.Describe(limited, &transportpb.DescribeRequest{Host: o.Host})
 	if err == nil && about.GetName() != o.Name {
-		err = fmt.Errorf("the plugin there is of transport %q", about.GetName())
+		err = fmt.Errorf("the plugin implements transport %q", about.GetName())
 	}
 	if err != nil {
 		_ = conn.Close()
 		return nil, o.failed("", StageDescribe, &fault{
-			reason: fmt.Sprintf("at %s, which %s names: %v", address, handshake.EnvReattach, err), err: err,
-			fix: "start the plugin by hand with --listen, or unset the variable",
+			reason: fmt.Sprintf("attach to %s (from %s): %v", address, handshake.EnvReattach, err), err: err,
+			fix: "start the plugin manually with --listen, or unset the variable",
 		})
 	}
 	o.Heartbeat = -1
@@ -82,7 +82,7 @@ func attach(ctx context.Context, generation uint64, address string, o Options) (
 	a := &attached{conn: conn, stop: stop, lost: make(chan struct{})}
 	go a.watch(watched)
 	log := o.logger(generation, 0)
-	log.Log(ctx, slog.LevelWarn, "attached to a plugin that was started by hand: no heartbeats, no restart of the process",
+	log.Log(ctx, slog.LevelWarn, "attached to a manually started plugin; heartbeats and process restarts are disabled",
 		"address", address, "version", about.GetVersion())
 	return &Process{body: a, options: o, generation: generation, log: log, link: l, about: about}, nil
 }
@@ -93,16 +93,16 @@ func dialTarget(address string) (string, error) {
 	path, unix := strings.CutPrefix(address, "unix:")
 	if unix || filepath.IsAbs(address) {
 		if !filepath.IsAbs(path) {
-			return "", errors.New("the path of the socket is not absolute")
+			return "", errors.New("the socket path is not absolute")
 		}
 		return "unix:" + path, nil
 	}
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return "", errors.New("it is neither the path of a socket nor host:port")
+		return "", errors.New("expected a socket path or host:port")
 	}
 	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return "", errors.New("it is not on this machine")
+		return "", errors.New("not a loopback address")
 	}
 	return "passthrough:///" + net.JoinHostPort(host, port), nil
 }

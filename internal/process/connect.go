@@ -82,7 +82,7 @@ type connPlugin struct {
 
 // GRPCServer refuses: hosts serve nothing.
 func (connPlugin) GRPCServer(*plugin.GRPCBroker, *grpc.Server) error {
-	return errors.New("a host serves no plugin")
+	return errors.New("the host cannot serve a plugin")
 }
 
 // GRPCClient hands out the connection.

@@ -24,31 +24,31 @@ func refused(path string, err error) *fault {
 	case errors.Is(err, unix.ENOEXEC), errors.Is(err, badArchitecture):
 		f.reason, f.fix = format(path)
 	case errors.Is(err, unix.EACCES) && noexec(path):
-		f.reason = "it lies on a file system that is mounted noexec"
+		f.reason = "the file system is mounted noexec"
 		f.fix = "install it elsewhere, or mount that file system without noexec"
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
-		f.reason = "the system does not permit to execute it"
-		f.fix = "look at its permissions and at the system's security policy"
+		f.reason = "permission to execute the file was denied"
+		f.fix = "check the file's permissions and the system's security policy"
 	case errors.Is(err, unix.ENOENT) && examine(path) == nil:
-		f.reason = fmt.Sprintf("its interpreter %s is not there", interpreter(path))
+		f.reason = fmt.Sprintf("interpreter %s does not exist", interpreter(path))
 		f.fix = "install the interpreter, or a plugin that is built for this system"
 	case errors.Is(err, unix.ENOENT):
-		f.reason = "it was removed while it was started"
-		f.fix = "start again"
+		f.reason = "the file was removed during startup"
+		f.fix = "reinstall the plugin and retry"
 	case errors.Is(err, unix.ETXTBSY):
-		f.reason = "it is being written"
-		f.fix = "start again when its installation is done"
+		f.reason = "the file is still being written"
+		f.fix = "retry when the installation has finished"
 	case errors.Is(err, unix.E2BIG):
-		f.reason = "its environment is too large"
-		f.fix = "pass on fewer variables"
+		f.reason = "the environment is too large"
+		f.fix = "pass fewer environment variables to the plugin"
 	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.ENOMEM):
-		f.reason = "the system has no room for another process: " + err.Error()
+		f.reason = "cannot create a process: " + err.Error()
 		f.fix = "raise the limits on processes and memory"
 	case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE):
-		f.reason = "there is no free descriptor"
+		f.reason = "too many open files"
 		f.fix = "raise the limit on open files"
 	default:
-		f.reason = "the system does not execute it: " + err.Error()
+		f.reason = "cannot execute the file: " + err.Error()
 	}
 	return f
 }
@@ -60,24 +60,24 @@ func format(path string) (reason, fix string) {
 	if f, err := elf.Open(path); err == nil {
 		defer func() { _ = f.Close() }()
 		machine := strings.ToLower(strings.TrimPrefix(f.Machine.String(), "EM_"))
-		return fmt.Sprintf("it is an ELF binary for %s (%s), and this is %s", machine, f.Class, here), rebuild
+		return fmt.Sprintf("the file is an ELF binary for %s (%s), but this system is %s", machine, f.Class, here), rebuild
 	}
 	if f, err := macho.Open(path); err == nil {
 		defer func() { _ = f.Close() }()
-		return fmt.Sprintf("it is a Mach-O binary for %s, and this is %s", f.Cpu, here), rebuild
+		return fmt.Sprintf("the file is a Mach-O binary for %s, but this system is %s", f.Cpu, here), rebuild
 	}
 	if f, err := macho.OpenFat(path); err == nil {
 		defer func() { _ = f.Close() }()
-		return fmt.Sprintf("it is a Mach-O binary, and this is %s", here), rebuild
+		return fmt.Sprintf("the file is a Mach-O binary, but this system is %s", here), rebuild
 	}
 	if f, err := pe.Open(path); err == nil {
 		defer func() { _ = f.Close() }()
-		return fmt.Sprintf("it is a Windows binary, and this is %s", here), rebuild
+		return fmt.Sprintf("the file is a Windows binary, but this system is %s", here), rebuild
 	}
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
-		return "it is empty", "install the plugin again"
+		return "the file is empty", "reinstall the plugin"
 	}
-	return "it is no program: neither a binary nor a script with a #! line", "give the path of the plugin's binary"
+	return "the file is neither a binary nor a script with a #! line", "give the path of the plugin's binary"
 }
 
 // interpreter is what a script or a dynamically linked binary needs.

@@ -29,12 +29,12 @@ func (s *started) finish(ctx context.Context, limit time.Duration) error {
 		within(ctx, c.done, limit)
 		c.kill()
 		if !within(context.Background(), c.done, reapLimit) {
-			return fmt.Errorf("end plugin process %d: it is not dead %v after it was killed", c.pid, reapLimit)
+			return fmt.Errorf("stop plugin process %d: still running %v after SIGKILL", c.pid, reapLimit)
 		}
 	}
 	r.handshake.end()
 	if !s.endClient() {
-		return fmt.Errorf("end go-plugin's client: it did not end within %v", reapLimit)
+		return fmt.Errorf("close go-plugin client: timed out after %v", reapLimit)
 	}
 	r.output.Wait()
 	return nil

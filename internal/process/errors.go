@@ -50,7 +50,7 @@ func (e *StartError) Error() string {
 	}
 	fmt.Fprintf(&b, ": %s: %s", e.Stage, e.Reason)
 	if e.Output != "" {
-		fmt.Fprintf(&b, "; it printed %q", e.Output)
+		fmt.Fprintf(&b, "; output: %q", e.Output)
 	}
 	if e.Fix != "" {
 		b.WriteString("; " + e.Fix)
@@ -72,11 +72,11 @@ type Exit struct {
 func (e Exit) String() string {
 	switch {
 	case e.Hung:
-		return "hung: it answered no heartbeat and was killed"
+		return "hung: killed after missing its heartbeats"
 	case e.Signal != nil:
-		return "ended by signal: " + e.Signal.String()
+		return "terminated by signal: " + e.Signal.String()
 	case e.Code < 0:
-		return "ended, its status is not known"
+		return "exited with unknown status"
 	default:
 		return fmt.Sprintf("exited with status %d", e.Code)
 	}
@@ -97,7 +97,7 @@ func (e *ExitError) Error() string {
 		who = fmt.Sprintf("plugin (generation %d)", e.Generation)
 	}
 	if e.Killed != nil {
-		return fmt.Sprintf("%s broke off its supervision and was killed: %v", who, e.Killed)
+		return fmt.Sprintf("%s was killed after its supervision stream failed: %v", who, e.Killed)
 	}
 	return who + " " + e.Exit.String()
 }
@@ -121,7 +121,7 @@ func (e *CrashError) Error() string {
 	var b strings.Builder
 	switch since := e.Since.Format(time.RFC3339); {
 	case e.Never:
-		b.WriteString("plugin crashed and is not started again")
+		b.WriteString("plugin crashed and restarts are disabled")
 	case e.Crashes == 1:
 		fmt.Fprintf(&b, "plugin crashed at %s", since)
 	default:
@@ -131,7 +131,7 @@ func (e *CrashError) Error() string {
 		fmt.Fprintf(&b, ": %v", e.Cause)
 	}
 	if n := len(e.Stderr); n > 0 {
-		fmt.Fprintf(&b, "; its last line was %q", e.Stderr[n-1])
+		fmt.Fprintf(&b, "; last stderr line: %q", e.Stderr[n-1])
 	}
 	return b.String()
 }

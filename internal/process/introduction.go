@@ -50,23 +50,23 @@ func (in introduction) check() *fault {
 	switch {
 	case in.core != coreVersion:
 		return &fault{
-			reason: fmt.Sprintf("it speaks version %d of go-plugin's handshake, this host version %d", in.core, coreVersion),
+			reason: fmt.Sprintf("the plugin uses version %d of go-plugin's handshake, but this host requires version %d", in.core, coreVersion),
 			fix:    "install a plugin that is built with a matching go-plugin",
 		}
 	case in.version != handshake.Version:
 		return &fault{
-			reason: fmt.Sprintf("it speaks version %d of the plugin protocol, this host version %d", in.version, handshake.Version),
+			reason: fmt.Sprintf("the plugin uses version %d of the plugin protocol, but this host requires version %d", in.version, handshake.Version),
 			fix:    "install a plugin and a host of matching versions",
 		}
 	case in.protocol != "grpc":
 		return &fault{
-			reason: fmt.Sprintf("it speaks %q, not grpc", in.protocol),
+			reason: fmt.Sprintf("the plugin uses protocol %q, not grpc", in.protocol),
 			fix:    "install a plugin that is built for longshore",
 		}
 	case in.network != "unix":
 		return &fault{
-			reason: fmt.Sprintf("it listens on %s, not on a unix socket in its private directory", in.network),
-			fix:    "let the plugin listen in the directory that PLUGIN_UNIX_SOCKET_DIR names",
+			reason: fmt.Sprintf("the plugin listens on %s, not on a unix socket in its private directory", in.network),
+			fix:    "make the plugin create its socket in PLUGIN_UNIX_SOCKET_DIR",
 		}
 	}
 	return nil

@@ -26,13 +26,13 @@ func validName(name string) bool {
 
 const (
 	originPath   = "PATH"
-	reasonAbsent = "there is no such file"
+	reasonAbsent = "no such file"
 )
 
 // Place is one file that was looked at.
 type Place struct {
 	Origin string // why it was looked at
-	Path   string // "" = the origin names no folder
+	Path   string // "" = the origin lists no directories
 	Reason string // why it is not the plugin
 }
 
@@ -90,9 +90,9 @@ func (p *Place) counted() bool { return p.Origin == originPath && p.Reason == re
 // folders says how many there are.
 func folders(n int) string {
 	if n == 1 {
-		return "1 folder"
+		return "1 directory"
 	}
-	return fmt.Sprintf("%d folders", n)
+	return fmt.Sprintf("%d directories", n)
 }
 
 // Fix says what to do.
@@ -102,10 +102,10 @@ func (e *LocateError) Fix() string {
 	if slices.Contains(strings.Fields(ownTransports), e.Name) {
 		get = fmt.Sprintf("go install %s/plugins/%s/%s@latest", ownModule, e.Name, file)
 	}
-	fix := fmt.Sprintf("put the file %s into one of these folders, or name its folder in %s or its path in the endpoint; to get it: %s",
+	fix := fmt.Sprintf("put %s in one of these directories, set %s to its directory, or set the endpoint's plugin path; to install it: %s",
 		file, handshake.EnvPluginDir, get)
 	if len(e.Installed) > 0 {
-		fix = fmt.Sprintf("use one that is installed (%s), or %s", strings.Join(e.Installed, ", "), fix)
+		fix = fmt.Sprintf("use an installed transport (%s), or %s", strings.Join(e.Installed, ", "), fix)
 	}
 	return fix
 }
@@ -119,7 +119,7 @@ const (
 // Folder is one place of the search for plugins.
 type Folder struct {
 	Origin string // why it is searched
-	Path   string // "" = the origin names no folder
+	Path   string // "" = the origin lists no directories
 	Reason string // why it does not
 }
 
@@ -132,7 +132,7 @@ func Locate(name, path string) (string, error) {
 	if !validName(name) {
 		return "", &StartError{
 			Name: name, Stage: StageLocate,
-			Reason: fmt.Sprintf("%q cannot be the name of a transport", name),
+			Reason: fmt.Sprintf("%q is not a valid transport name", name),
 			Fix:    "use lower-case letters, digits, - and _",
 		}
 	}
@@ -176,13 +176,13 @@ func explicit(name, file, path string) (string, error) {
 	if err != nil {
 		return "", &StartError{
 			Name: name, Path: path, Stage: StageLocate, Err: err,
-			Reason: "the working directory is not known", Fix: "give an absolute path",
+			Reason: "cannot determine the working directory", Fix: "give an absolute path",
 		}
 	}
 	if filepath.Base(abs) != file {
 		return "", &StartError{
 			Name: name, Path: abs, Stage: StageLocate,
-			Reason: fmt.Sprintf("the file is not named %s, and no other file is executed", file),
+			Reason: fmt.Sprintf("the file must be named %s", file),
 			Fix:    "rename it, or make a symbolic link of that name",
 		}
 	}
@@ -206,7 +206,7 @@ func Folders() []Folder {
 
 	executable, err := os.Executable()
 	if err != nil {
-		add("beside the executable", "", "its path is not known")
+		add("beside the executable", "", "cannot determine the executable's path")
 	} else {
 		add("beside the executable", filepath.Dir(executable), "")
 	}
@@ -232,7 +232,7 @@ func Folders() []Folder {
 		}
 	}
 	if len(path) == 0 {
-		add(originPath, "", "names no folder")
+		add(originPath, "", "lists no directories")
 	}
 	return list
 }
@@ -278,11 +278,11 @@ func missing(path string, err error) *fault {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if target, e := os.Readlink(path); e == nil {
-			return &fault{reason: fmt.Sprintf("it is a link to %s, which is not there", target), fix: "install it again"}
+			return &fault{reason: fmt.Sprintf("broken symbolic link to %s", target), fix: "reinstall the plugin"}
 		}
 		return &fault{reason: reasonAbsent, fix: "check the path, or install the plugin"}
 	case errors.Is(err, fs.ErrPermission):
-		return &fault{reason: "a folder on the way to it may not be entered", fix: "change the folder's permissions"}
+		return &fault{reason: "permission denied on a parent directory", fix: "change the directory's permissions"}
 	default:
 		return &fault{reason: cause(err), fix: "check the path"}
 	}

@@ -71,17 +71,17 @@ func TestWrongFiles(t *testing.T) {
 		{name: "link to nothing", path: link, stage: StageCheck, want: "link to /nowhere/at/all"},
 		{name: "directory", path: folder, stage: StageCheck, want: "is a directory"},
 		{name: "behind a file", path: pluginPath() + "/" + file, stage: StageCheck, want: "not a directory"},
-		{name: "mode 0644", path: write(t, file, 0o644, other), stage: StageCheck, want: "not executable, its mode is 0644"},
-		{name: "text", path: write(t, file, 0o755, []byte("hello\n")), stage: StageExec, want: "no program"},
+		{name: "mode 0644", path: write(t, file, 0o644, other), stage: StageCheck, want: "not executable (mode 0644)"},
+		{name: "text", path: write(t, file, 0o755, []byte("hello\n")), stage: StageExec, want: "neither a binary nor a script"},
 		{name: "empty", path: write(t, file, 0o755, nil), stage: StageExec, want: "is empty"},
 		{name: "another architecture", path: write(t, file, 0o755, other), stage: StageExec, want: "ELF binary for"},
 		{name: "windows", path: write(t, file, 0o755, windowsBinary()), stage: StageExec, want: "Windows binary"},
 		{name: "no interpreter", path: write(t, file, 0o755, []byte("#!/nowhere/python -u\n")), stage: StageExec, want: "interpreter /nowhere/python"},
 		{name: "not a plugin", path: truth, stage: StageHandshake, want: "exited with status 0 before its handshake"},
 		{name: "another protocol version", path: pluginPath(), mode: "version", stage: StageHandshake, want: "version 99"},
-		{name: "wrong checksum", path: pluginPath(), checksum: "sha256:" + strings.Repeat("ab", 32), stage: StageCheck, want: "its checksum is sha256:"},
-		{name: "no checksum", path: pluginPath(), checksum: "md5:abc", stage: StageCheck, want: `"md5:abc" is no checksum`},
-		{name: "another name", path: "/bin/true", stage: StageLocate, want: "not named " + file},
+		{name: "wrong checksum", path: pluginPath(), checksum: "sha256:" + strings.Repeat("ab", 32), stage: StageCheck, want: "checksum is sha256:"},
+		{name: "no checksum", path: pluginPath(), checksum: "md5:abc", stage: StageCheck, want: `"md5:abc" is not a valid checksum`},
+		{name: "another name", path: "/bin/true", stage: StageLocate, want: "must be named " + file},
 	}
 	seen := map[string]string{}
 	for _, tt := range tests {
@@ -218,7 +218,7 @@ func TestLocateOrder(t *testing.T) {
 			t.Errorf("%s is not named in %v", place, err)
 		}
 	}
-	if got := err.Error(); !strings.Contains(got, "; PATH (2 folders): there is no such file") || strings.Contains(got, dirs["path1"]) {
+	if got := err.Error(); !strings.Contains(got, "; PATH (2 directories): no such file") || strings.Contains(got, dirs["path1"]) {
 		t.Errorf("PATH is not named once in %v", err)
 	}
 
@@ -294,15 +294,15 @@ func FuzzParseIntroduction(f *testing.F) {
 
 // A folder on PATH is named where there is something to be said about it.
 func TestLocateErrorNamesWhatMatters(t *testing.T) {
-	const none = "there is no such file"
+	const none = "no such file"
 	for want, places := range map[string][]Place{
-		"PATH (1 folder): " + none: {{Origin: "PATH", Path: "/a/p", Reason: none}},
-		"PATH: names no folder":    {{Origin: "PATH", Reason: "names no folder"}},
-		"data (/d): " + none + "; PATH (3 folders): " + none: {
+		"PATH (1 directory): " + none: {{Origin: "PATH", Path: "/a/p", Reason: none}},
+		"PATH: lists no directories":  {{Origin: "PATH", Reason: "lists no directories"}},
+		"data (/d): " + none + "; PATH (3 directories): " + none: {
 			{Origin: "data", Path: "/d/p", Reason: none}, {Origin: "PATH", Path: "/a/p", Reason: none},
 			{Origin: "PATH", Path: "/b/p", Reason: none}, {Origin: "PATH", Path: "/c/p", Reason: none},
 		},
-		"PATH (2 folders): " + none + "; PATH (/b): it is not executable": {
+		"PATH (2 directories): " + none + "; PATH (/b): it is not executable": {
 			{Origin: "PATH", Path: "/a/p", Reason: none}, {Origin: "PATH", Path: "/b/p", Reason: "it is not executable"},
 			{Origin: "PATH", Path: "/c/p", Reason: none},
 		},
@@ -316,18 +316,18 @@ func TestLocateErrorNamesWhatMatters(t *testing.T) {
 // The fix ends with how to get the file.
 func TestLocateErrorSaysHowToGetIt(t *testing.T) {
 	for name, want := range map[string]string{
-		"pulsar": "to get it: go install github.com/longshore-go/longshore/plugins/pulsar/longshore-transport-pulsar@latest",
-		"pipe":   "to get it: go install github.com/longshore-go/longshore/plugins/pipe/longshore-transport-pipe@latest",
-		"mqtt":   "to get it: go install github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt@latest",
-		"zmq":    "to get it: go install github.com/longshore-go/longshore/plugins/zmq/longshore-transport-zmq@latest",
-		"kafka":  "to get it: go install <its module>/longshore-transport-kafka@latest",
+		"pulsar": "to install it: go install github.com/longshore-go/longshore/plugins/pulsar/longshore-transport-pulsar@latest",
+		"pipe":   "to install it: go install github.com/longshore-go/longshore/plugins/pipe/longshore-transport-pipe@latest",
+		"mqtt":   "to install it: go install github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt@latest",
+		"zmq":    "to install it: go install github.com/longshore-go/longshore/plugins/zmq/longshore-transport-zmq@latest",
+		"kafka":  "to install it: go install <its module>/longshore-transport-kafka@latest",
 	} {
 		if got := (&LocateError{Name: name}).Fix(); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
 	got := (&LocateError{Name: "zeromq", Installed: []string{"pipe", "zmq"}}).Fix()
-	if !strings.HasPrefix(got, "use one that is installed (pipe, zmq), or put the file longshore-transport-zeromq ") {
+	if !strings.HasPrefix(got, "use an installed transport (pipe, zmq), or put longshore-transport-zeromq ") {
 		t.Errorf("got %q", got)
 	}
 }

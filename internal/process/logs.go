@@ -12,6 +12,10 @@ import (
 	"time"
 )
 
+// RawStderrMessage is the log message for a line of a plugin's stderr that is not
+// a log record. The conformance suite watches for it.
+const RawStderrMessage = "plugin wrote to stderr"
+
 const (
 	// otherBurst is how many lines that are no log records pass at once.
 	otherBurst = 20
@@ -45,18 +49,18 @@ func (l *logs) stderr(line []byte) {
 	switch l.tail.addRaw(string(line)) {
 	case panicBegins:
 		l.other.reset() // for the lines that say where
-		l.text(slog.LevelError, "plugin panics", line)
+		l.text(slog.LevelError, "plugin panicked", line)
 	case panicGoesOn:
-		l.text(slog.LevelError, "plugin panics", line)
+		l.text(slog.LevelError, "plugin panicked", line)
 	case noPanic:
-		l.text(slog.LevelWarn, "plugin prints", line)
+		l.text(slog.LevelWarn, RawStderrMessage, line)
 	}
 }
 
 // stdout takes one line of the plugin's stdout that is no handshake.
 func (l *logs) stdout(line []byte) {
 	if len(bytes.TrimSpace(line)) > 0 {
-		l.text(slog.LevelWarn, "plugin prints to stdout", line)
+		l.text(slog.LevelWarn, "plugin wrote to stdout", line)
 	}
 }
 

@@ -29,12 +29,12 @@ func TestLogBridge(t *testing.T) {
 		},
 		{"a long record", `{"@level":"info","@message":"` + long + `"}`, map[string]any{"level": "INFO", "msg": long}},
 		{"below the level", `{"@level":"trace","@message":"x"}`, nil},
-		{"no record", `{"level":"info","message":"x"}`, map[string]any{"level": "WARN", "msg": "plugin prints", "line": `{"level":"info","message":"x"}`}},
-		{"an unknown level", `{"@level":"loud","@message":"x"}`, map[string]any{"level": "WARN", "msg": "plugin prints", "line": `{"@level":"loud","@message":"x"}`}},
-		{"broken JSON", `{"@level":"info","@message":"x"`, map[string]any{"level": "WARN", "msg": "plugin prints", "line": `{"@level":"info","@message":"x"`}},
-		{"text", "hello \xff world", map[string]any{"level": "WARN", "msg": "plugin prints", "line": "hello \ufffd world"}},
-		{"long text", strings.Repeat("t", 5000), map[string]any{"level": "WARN", "msg": "plugin prints", "line": strings.Repeat("t", otherLimit), "bytes": 5000.0}},
-		{"a panic", "panic: runtime error", map[string]any{"level": "ERROR", "msg": "plugin panics", "line": "panic: runtime error"}},
+		{"no record", `{"level":"info","message":"x"}`, map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": `{"level":"info","message":"x"}`}},
+		{"an unknown level", `{"@level":"loud","@message":"x"}`, map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": `{"@level":"loud","@message":"x"}`}},
+		{"broken JSON", `{"@level":"info","@message":"x"`, map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": `{"@level":"info","@message":"x"`}},
+		{"text", "hello \xff world", map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": "hello \ufffd world"}},
+		{"long text", strings.Repeat("t", 5000), map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": strings.Repeat("t", otherLimit), "bytes": 5000.0}},
+		{"a panic", "panic: runtime error", map[string]any{"level": "ERROR", "msg": "plugin panicked", "line": "panic: runtime error"}},
 		{"nothing", "  ", nil},
 	}
 	for _, tt := range tests {

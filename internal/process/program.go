@@ -43,33 +43,33 @@ func openProgram(path, checksum string) (*program, *fault) {
 	digits, ok := strings.CutPrefix(checksum, checksumForm)
 	if sum, err := hex.DecodeString(digits); !ok || err != nil || len(sum) != sha256.Size {
 		return nil, &fault{
-			reason: fmt.Sprintf("%q is no checksum", checksum),
+			reason: fmt.Sprintf("%q is not a valid checksum", checksum),
 			fix:    "write it as sha256: and 64 hexadecimal digits",
 		}
 	}
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, &fault{
-			reason: "its checksum cannot be verified: " + cause(err),
+			reason: "cannot verify the checksum: " + cause(err),
 			fix:    "make the file readable", err: err,
 		}
 	}
 	got, err := sumOf(file)
 	if err != nil {
 		_ = file.Close()
-		return nil, &fault{reason: "its checksum cannot be verified: " + cause(err), err: err}
+		return nil, &fault{reason: "cannot verify the checksum: " + cause(err), err: err}
 	}
 	if !strings.EqualFold(got, checksum) {
 		_ = file.Close()
 		return nil, &fault{
-			reason: fmt.Sprintf("its checksum is %s, not %s", got, checksum),
+			reason: fmt.Sprintf("the file's checksum is %s, expected %s", got, checksum),
 			fix:    "install the release that the checksum belongs to, or correct the checksum",
 		}
 	}
 	p := &program{path: path, file: file}
 	if p.fd, err = moveUp(file); err != nil {
 		p.close()
-		return nil, &fault{reason: "its descriptor cannot be kept: " + cause(err), err: err}
+		return nil, &fault{reason: "cannot duplicate the file descriptor: " + cause(err), err: err}
 	}
 	return p, nil
 }
@@ -131,18 +131,18 @@ func examine(path string) *fault {
 		bad.err = err
 		return bad
 	case info.IsDir():
-		return &fault{reason: "it is a directory", fix: "give the path of the file in it"}
+		return &fault{reason: "the path is a directory", fix: "give the path of the plugin's binary"}
 	case !info.Mode().IsRegular():
-		return &fault{reason: "it is not a regular file but " + kind(info.Mode()), fix: "give the path of the plugin's binary"}
+		return &fault{reason: "the path is not a regular file but " + kind(info.Mode()), fix: "give the path of the plugin's binary"}
 	case info.Mode()&0o111 == 0:
 		return &fault{
-			reason: fmt.Sprintf("it is not executable, its mode is %04o", info.Mode().Perm()),
+			reason: fmt.Sprintf("the file is not executable (mode %04o)", info.Mode().Perm()),
 			fix:    "run chmod +x on it",
 		}
 	}
 	if err := unix.Access(path, unix.X_OK); errors.Is(err, unix.EACCES) && !noexec(path) {
 		return &fault{
-			reason: fmt.Sprintf("this user may not execute it, its mode is %04o", info.Mode().Perm()),
+			reason: fmt.Sprintf("the current user may not execute the file (mode %04o)", info.Mode().Perm()),
 			fix:    "change its owner or mode", err: err,
 		}
 	}
@@ -158,6 +158,6 @@ func kind(m os.FileMode) string {
 	case m&os.ModeDevice != 0:
 		return "a device"
 	default:
-		return "something else"
+		return "a special file"
 	}
 }

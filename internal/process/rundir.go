@@ -67,7 +67,7 @@ func makeRunDir(root string) (*runDir, error) {
 	}
 	longest := len(root) + len("/") + len(handshake.RunDirPrefix) + randomDigits
 	if longest > runDirLimit {
-		return nil, fmt.Errorf("too long by %d bytes: with a socket's name it would exceed the system's limit of 107 for socket paths", longest-runDirLimit)
+		return nil, fmt.Errorf("too long by %d bytes: the socket path would exceed the system's limit of 107 bytes", longest-runDirLimit)
 	}
 	path, err := os.MkdirTemp(root, handshake.RunDirPrefix)
 	if err != nil {
@@ -123,14 +123,14 @@ func (d *runDir) holds(socket string) error {
 		return err
 	}
 	if parent != inside && !strings.HasPrefix(parent, inside+"/") {
-		return fmt.Errorf("%q lies outside %s", socket, d.path)
+		return fmt.Errorf("%q is outside %s", socket, d.path)
 	}
 	info, err := os.Lstat(socket)
 	if err != nil {
 		return err
 	}
 	if info.Mode()&os.ModeSocket == 0 {
-		return fmt.Errorf("%q is no socket", socket)
+		return fmt.Errorf("%q is not a socket", socket)
 	}
 	return nil
 }

@@ -137,13 +137,13 @@ func (r *procRunner) stdoutLine(line []byte) {
 // is protected by it.
 func (r *procRunner) PluginToHost(network, address string) (string, string, error) {
 	if err := r.dir.holds(address); err != nil {
-		err = fmt.Errorf("refuse the plugin's address: %w", err)
+		err = fmt.Errorf("invalid plugin address: %w", err)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.stage = StageHandshake
 		r.bad = &fault{
 			reason: err.Error(), err: err,
-			fix: "let the plugin listen in the directory that PLUGIN_UNIX_SOCKET_DIR names",
+			fix: "make the plugin create its socket in PLUGIN_UNIX_SOCKET_DIR",
 		}
 		return "", "", err
 	}

@@ -35,8 +35,8 @@ func Start(ctx context.Context, generation uint64, o Options) (*Process, error) 
 	dir, err := newRunDir()
 	if err != nil {
 		return nil, o.failed(program.path, StageDirectory, &fault{
-			reason: "no folder takes its socket: " + err.Error(), err: err,
-			fix: "set XDG_RUNTIME_DIR or TMPDIR to a short path of a folder that can be written",
+			reason: "no usable directory for the plugin's socket: " + err.Error(), err: err,
+			fix: "set XDG_RUNTIME_DIR or TMPDIR to a writable directory with a short path",
 		})
 	}
 	r := &procRunner{program: program, dir: dir, options: o, handshake: newOnce(), stage: StageExec}
@@ -92,7 +92,7 @@ type started struct {
 }
 
 // errStartLimit is the cause of a context that ended by the start limit.
-var errStartLimit = errors.New("start limit reached")
+var errStartLimit = errors.New("startup timed out")
 
 // start runs all that the start limit is over.
 func (s *started) start(ctx context.Context) (link.Link, *transportpb.DescribeResponse, error) {
@@ -114,8 +114,8 @@ func (s *started) start(ctx context.Context) (link.Link, *transportpb.DescribeRe
 	}
 	if err == nil && about.GetName() != r.options.Name {
 		err = r.options.failed(r.program.path, StageDescribe, &fault{
-			reason: fmt.Sprintf("it is the plugin of transport %q", about.GetName()),
-			fix:    "give the file of the right plugin its name",
+			reason: fmt.Sprintf("the plugin implements transport %q", about.GetName()),
+			fix:    "install the correct plugin under this file name",
 		})
 	}
 	if stop() && err == nil {
@@ -149,23 +149,23 @@ func (s *started) why(limited context.Context, err error) *fault {
 	switch c := r.process(); {
 	case c != nil && c.byItself():
 		return &fault{
-			reason: "it " + c.result().String() + before(r.reached()), err: err,
-			fix: "look at what it printed; if that says nothing, it is not a plugin of longshore",
+			reason: "the plugin " + c.result().String() + before(r.reached()), err: err,
+			fix: "check its output, and that the file is a longshore plugin",
 		}
 	case errors.Is(context.Cause(limited), errStartLimit):
 		return &fault{
-			reason: fmt.Sprintf("%v passed%s", r.options.StartLimit, before(r.reached())), err: os.ErrDeadlineExceeded,
-			fix: "look at what it printed, or raise the start limit",
+			reason: fmt.Sprintf("timed out after %v%s", r.options.StartLimit, before(r.reached())), err: os.ErrDeadlineExceeded,
+			fix: "check the plugin's output, or raise the startup timeout",
 		}
 	case limited.Err() != nil:
-		return &fault{reason: "the start was stopped", err: context.Cause(limited)}
+		return &fault{reason: "startup was canceled", err: context.Cause(limited)}
 	case r.reached() == StageHandshake:
 		return &fault{
-			reason: "it closed its stdout without a handshake", err: err,
-			fix: "look at what it printed; it is not a plugin of longshore",
+			reason: "the plugin closed its stdout without a handshake", err: err,
+			fix: "check its output, and that the file is a longshore plugin",
 		}
 	case err == nil:
-		return &fault{reason: "it was killed"}
+		return &fault{reason: "the plugin was killed"}
 	default:
 		return &fault{reason: cause(err), err: err}
 	}
@@ -176,7 +176,7 @@ func before(s Stage) string {
 	case StageHandshake:
 		return " before its handshake"
 	case StageConnect:
-		return " before it took the connection"
+		return " before it accepted the connection"
 	case StageDescribe:
 		return " before it answered Describe"
 	default:

@@ -67,7 +67,7 @@ func TestStartFails(t *testing.T) {
 	}{
 		{"a long line before the handshake", "flood", StageHandshake, "before its handshake", strings.Repeat("x", 200), true},
 		{"no handshake", "garbage", StageHandshake, "before its handshake", strings.Repeat("no handshake ", 16)[:200], true},
-		{"exit before the handshake", "exit", StageHandshake, "it exited with status 3 before its handshake", "no license file", false},
+		{"exit before the handshake", "exit", StageHandshake, "the plugin exited with status 3 before its handshake", "no license file", false},
 		{"exit behind the handshake", "gone", StageConnect, "", "", false},
 		{"silent", "silent", StageHandshake, "before its handshake", "", true},
 		{"stdout closed", "closes-stdout", StageHandshake, "closed its stdout", "", false},
@@ -75,8 +75,8 @@ func TestStartFails(t *testing.T) {
 		{"another go-plugin", "core", StageHandshake, "version 7 of go-plugin", "", false},
 		{"another protocol", "netrpc", StageHandshake, `"netrpc"`, "", false},
 		{"another network", "tcp", StageHandshake, "listens on tcp", "", false},
-		{"socket outside the private directory", "outside", StageHandshake, "lies outside", "", false},
-		{"mute behind the connection", "mute", StageConnect, "before it took the connection", "", true},
+		{"socket outside the private directory", "outside", StageHandshake, "is outside", "", false},
+		{"mute behind the connection", "mute", StageConnect, "before it accepted the connection", "", true},
 		{"another transport", "other-name", StageDescribe, `transport "other"`, "", false},
 		{"panic in Describe", "panics", StageDescribe, "", "", false},
 	}
@@ -261,7 +261,7 @@ func TestStartIsStopped(t *testing.T) {
 		_, err := Start(ctx, 1, o)
 		cancel()
 		var start *StartError
-		if !errors.As(err, &start) || !strings.Contains(start.Reason, "stopped") {
+		if !errors.As(err, &start) || !strings.Contains(start.Reason, "startup was canceled") {
 			t.Errorf("%s: got %v", name, err)
 		}
 		if took := time.Since(began); took > patience {

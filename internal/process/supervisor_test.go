@@ -348,13 +348,13 @@ func TestTextsOfLosses(t *testing.T) {
 		want string
 	}{
 		{"exit", &ExitError{Generation: 1, PID: 7, Exit: Exit{Code: 3}}, "plugin process 7 (generation 1) exited with status 3"},
-		{"signal", &ExitError{Generation: 1, PID: 7, Exit: Exit{Code: -1, Signal: syscall.SIGKILL}}, "plugin process 7 (generation 1) ended by signal: killed"},
-		{"hung", &ExitError{Generation: 1, PID: 7, Exit: Exit{Code: -1, Signal: syscall.SIGKILL, Hung: true}}, "plugin process 7 (generation 1) hung: it answered no heartbeat and was killed"},
-		{"killed", killed, "plugin process 7 (generation 2) broke off its supervision and was killed: unexpected EOF"},
-		{"no process", &ExitError{Generation: 1, Exit: Exit{Code: -1}}, "plugin (generation 1) ended, its status is not known"},
+		{"signal", &ExitError{Generation: 1, PID: 7, Exit: Exit{Code: -1, Signal: syscall.SIGKILL}}, "plugin process 7 (generation 1) terminated by signal: killed"},
+		{"hung", &ExitError{Generation: 1, PID: 7, Exit: Exit{Code: -1, Signal: syscall.SIGKILL, Hung: true}}, "plugin process 7 (generation 1) hung: killed after missing its heartbeats"},
+		{"killed", killed, "plugin process 7 (generation 2) was killed after its supervision stream failed: unexpected EOF"},
+		{"no process", &ExitError{Generation: 1, Exit: Exit{Code: -1}}, "plugin (generation 1) exited with unknown status"},
 		{"one crash", &CrashError{Crashes: 1, Since: since, Cause: killed}, "plugin crashed at 2026-11-30T12:00:00Z: " + killed.Error()},
-		{"crashes", &CrashError{Crashes: 5, Since: since, Stderr: []string{"a", "b"}}, `plugin crashed 5 times since 2026-11-30T12:00:00Z; its last line was "b"`},
-		{"never", &CrashError{Crashes: 1, Never: true}, "plugin crashed and is not started again"},
+		{"crashes", &CrashError{Crashes: 5, Since: since, Stderr: []string{"a", "b"}}, `plugin crashed 5 times since 2026-11-30T12:00:00Z; last stderr line: "b"`},
+		{"never", &CrashError{Crashes: 1, Never: true}, "plugin crashed and restarts are disabled"},
 	} {
 		if got := tt.err.Error(); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)

@@ -99,7 +99,7 @@ func collect(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) 
 		known := fields(schema, e.SchemaURL)
 		not, _ := at(schema, e.SchemaURL)["x-longshore-unsupported"].(map[string]any)
 		for _, name := range k.Properties {
-			d := core.Diagnostic{Path: joinPath(where, name), Message: "is no known field", Fix: unknownFix(name, known)}
+			d := core.Diagnostic{Path: joinPath(where, name), Message: "is not a known field", Fix: unknownFix(name, known)}
 			if fix, ok := not[name].(string); ok {
 				d.Message, d.Fix = "is not supported", fix
 			}
@@ -132,9 +132,9 @@ func unknownFix(name string, known []string) string {
 	}
 	switch n := len(known); {
 	case n == 0:
-		return "remove it: nothing can be set here"
+		return "remove it: no fields are allowed here"
 	case n > shownFields:
-		return "remove it, or look for a typing error"
+		return "remove it, or check the spelling"
 	}
 	return "remove it, or use one of " + strings.Join(known, ", ")
 }
@@ -193,7 +193,7 @@ func schemaMessage(k jsonschema.ErrorKind) (message, fix string) {
 		for i, w := range k.Want {
 			words[i] = fmt.Sprint(w)
 		}
-		return "is none of the values that it may have", "use one of " + strings.Join(words, ", ")
+		return "is not an allowed value", "use one of " + strings.Join(words, ", ")
 	case *kind.Minimum:
 		return "is too small", "use " + k.Want.RatString() + " or more"
 	case *kind.ExclusiveMinimum:
@@ -208,21 +208,21 @@ func schemaMessage(k jsonschema.ErrorKind) (message, fix string) {
 		}
 		return "is too short", fmt.Sprintf("use %d characters or more", k.Want)
 	case *kind.MaxLength:
-		return "is too long", fmt.Sprintf("use %d characters or less", k.Want)
+		return "is too long", fmt.Sprintf("use %d characters or fewer", k.Want)
 	case *kind.MinItems:
 		return "has too few entries", fmt.Sprintf("give %d or more", k.Want)
 	case *kind.MaxItems:
-		return "has too many entries", fmt.Sprintf("give %d or less", k.Want)
+		return "has too many entries", fmt.Sprintf("give %d or fewer", k.Want)
 	case *kind.Pattern:
-		return "does not have the form that it must have", "write it to match " + k.Want
+		return "has an invalid format", "write it to match " + k.Want
 	case *kind.Format:
-		return "does not have the form that it must have", "write it as a " + k.Want
+		return "has an invalid format", "write it as a " + k.Want
 	default:
 		keyword := strings.Join(k.KeywordPath(), ".")
 		if keyword == "" {
 			keyword = "the transport's schema"
 		}
-		return "does not satisfy " + keyword, "see what the transport's documentation says of it"
+		return "does not satisfy " + keyword, "see the transport's documentation"
 	}
 }
 

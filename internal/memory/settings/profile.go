@@ -19,7 +19,7 @@ type Profile struct {
 	Extend    bool          `json:"extend,omitempty"`
 	Reject    string        `json:"reject,omitempty" enum:"none,drops,dead-letters"`
 	Counts    string        `json:"counts,omitempty" enum:"none,native"`
-	Address   string        `json:"address,omitempty" doc:"A name, or own for the subscription's."`
+	Address   string        `json:"address,omitempty" doc:"Retry address; own means the subscription's name."`
 	Unsettled string        `json:"unsettled,omitempty" enum:"lost,on-resume,on-disconnect,on-timeout"`
 	Durable   bool          `json:"durable,omitempty"`
 	Order     string        `json:"order,omitempty" enum:"none,per-scope,total"`

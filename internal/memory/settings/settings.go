@@ -26,7 +26,7 @@ type Settings struct {
 	Control bool `json:"control,omitempty" doc:"Dial the broker in Configure."`
 	// Session names a session that is kept over connections; empty means that
 	// the broker gives one, which goes on by the resume bytes.
-	Session string `json:"session,omitempty" doc:"Name of the kept session."`
+	Session string `json:"session,omitempty" doc:"Name of the persistent session."`
 	// Password is checked by nobody; tests see that it is shown nowhere.
 	Password core.Secret `json:"password,omitzero" doc:"A secret that must not be shown."`
 	// Sources says what subscriptions can do, by name; see Rest. Without an
@@ -44,36 +44,36 @@ type Source struct {
 	// Profiles are its capability sets; a message names its own by index.
 	Profiles []Profile `json:"profiles,omitempty" doc:"Capability sets."`
 	// Started is what opening the subscription says in place of Profiles.
-	Started []Profile `json:"started,omitempty" doc:"Capability sets as opened, narrower."`
+	Started []Profile `json:"started,omitempty" doc:"Narrower capability sets reported once subscribed."`
 	// Raw leaves out the helpers of the SDK: acks of a cumulative profile go to the
 	// broker as they come.
-	Raw bool `json:"raw,omitempty" doc:"Without the helpers of the SDK."`
+	Raw bool `json:"raw,omitempty" doc:"Bypass the SDK's helpers."`
 	// Held makes a delayed requeue of one at once by holding deliveries in the
 	// plugin, MaxHeld at most.
 	Held    bool `json:"held,omitempty" doc:"Delayed requeues by the SDK's Held."`
-	MaxHeld int  `json:"max_held,omitempty" min:"0" doc:"How many it holds, 0 for its default."`
+	MaxHeld int  `json:"max_held,omitempty" min:"0" doc:"Maximum number of held messages; 0 uses the default."`
 	// LateAcks makes the broker take an ack of a delivery that became void as long
 	// as its message was not delivered again.
-	LateAcks bool `json:"late_acks,omitempty" doc:"Acks by identity are taken after a void."`
+	LateAcks bool `json:"late_acks,omitempty" doc:"Accept acks by identity after a delivery is voided."`
 	// NoIdentity leaves identities off deliveries.
 	NoIdentity bool `json:"no_identity,omitempty" doc:"Deliveries have no identity."`
 	// Refuse and Warn are findings of Inspect.
-	Refuse string `json:"refuse,omitempty" doc:"Refused by Inspect for this reason."`
-	Warn   string `json:"warn,omitempty" doc:"Warned of by Inspect."`
+	Refuse string `json:"refuse,omitempty" doc:"Error that Inspect reports."`
+	Warn   string `json:"warn,omitempty" doc:"Warning that Inspect reports."`
 }
 
 // Destination is what one name can do as a destination.
 type Destination struct {
-	Confirms   string        `json:"confirms,omitempty" enum:"nothing,queued,handed-over,stored" doc:"What a receipt is worth, stored by default."`
+	Confirms   string        `json:"confirms,omitempty" enum:"nothing,queued,handed-over,stored" doc:"What a publish receipt guarantees, stored by default."`
 	Retains    string        `json:"retains,omitempty" enum:"nothing,process,transport" doc:"Who keeps a message, transport by default."`
-	MaxDelay   core.Duration `json:"max_delay,omitzero" doc:"Limit of delays that the broker carries out."`
-	Dedups     bool          `json:"dedups,omitempty" doc:"One message for one dedup id."`
+	MaxDelay   core.Duration `json:"max_delay,omitzero" doc:"Longest delivery delay the broker supports."`
+	Dedups     bool          `json:"dedups,omitempty" doc:"Drop messages with a duplicate dedup ID."`
 	Headers    string        `json:"headers,omitempty" enum:"none,native-text,native-bytes,enveloped" doc:"How headers travel, native-bytes by default."`
-	NoRepeats  bool          `json:"no_repeats,omitempty" doc:"One header name cannot come several times."`
+	NoRepeats  bool          `json:"no_repeats,omitempty" doc:"Reject repeated header names."`
 	MaxBytes   int64         `json:"max_bytes,omitempty" doc:"Largest payload plus headers."`
-	MaxHeaders int           `json:"max_headers,omitempty" doc:"Most headers."`
-	Refuse     string        `json:"refuse,omitempty" doc:"Refused by Inspect for this reason."`
-	Warn       string        `json:"warn,omitempty" doc:"Warned of by Inspect."`
+	MaxHeaders int           `json:"max_headers,omitempty" doc:"Maximum number of headers."`
+	Refuse     string        `json:"refuse,omitempty" doc:"Error that Inspect reports."`
+	Warn       string        `json:"warn,omitempty" doc:"Warning that Inspect reports."`
 }
 
 // Source returns what holds for a subscription.

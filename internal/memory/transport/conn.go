@@ -49,7 +49,7 @@ func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message,
 		return core.Message{}, asFault(err)
 	}
 	if len(answer.Items) != 1 {
-		return core.Message{}, &core.Fault{Code: core.FaultInternal, Message: "request: an answer without a message"}
+		return core.Message{}, &core.Fault{Code: core.FaultInternal, Message: "request: the reply contains no message"}
 	}
 	got := answer.Items[0]
 	return core.Message{Name: got.Name, Headers: got.Headers, Payload: got.Payload}, nil

@@ -34,7 +34,7 @@ func (e *endpoint) logger() *slog.Logger {
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	var in pluginapi.Inspection
 	if err := e.link.at(context.Background(), memory.AtInspect, ""); err != nil {
-		in.Findings = []pluginapi.Finding{{Message: err.Error(), Fix: "do not deny it"}}
+		in.Findings = []pluginapi.Finding{{Message: err.Error(), Fix: "remove the injected failure"}}
 	}
 	for _, r := range u.Registrations {
 		src := e.settings.Source(r.Name)
@@ -83,10 +83,10 @@ func seen(src settings.Source, cs []core.Capabilities) []core.Capabilities {
 func findings(refuse, warn string) []pluginapi.Finding {
 	var fs []pluginapi.Finding
 	if refuse != "" {
-		fs = append(fs, pluginapi.Finding{Option: "refuse", Message: refuse, Fix: "take the setting away"})
+		fs = append(fs, pluginapi.Finding{Option: "refuse", Message: refuse, Fix: "remove the setting"})
 	}
 	if warn != "" {
-		fs = append(fs, pluginapi.Finding{Warning: true, Option: "warn", Message: warn, Fix: "take the setting away"})
+		fs = append(fs, pluginapi.Finding{Warning: true, Option: "warn", Message: warn, Fix: "remove the setting"})
 	}
 	return fs
 }

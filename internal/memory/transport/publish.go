@@ -62,11 +62,11 @@ func carried(m *pluginapi.Outgoing, p core.Publishing) (core.Headers, *core.Faul
 		name := strings.ToLower(h.Name)
 		switch {
 		case p.Headers == core.HeadersNone:
-			return nil, refusal(core.FaultUnsupported, "%s takes no headers", m.Message.Name)
+			return nil, refusal(core.FaultUnsupported, "%s does not support headers", m.Message.Name)
 		case p.Headers == core.HeadersNativeText && (!utf8.Valid(h.Value) || strings.ContainsAny(string(h.Value), "\r\n\x00")):
 			return nil, refusal(core.FaultInvalid, "header %s is not one line of text", h.Name)
 		case !p.Repeats && seen[name]:
-			return nil, refusal(core.FaultInvalid, "header %s comes several times", h.Name)
+			return nil, refusal(core.FaultInvalid, "header %s is repeated", h.Name)
 		}
 		seen[name] = true
 	}

@@ -282,5 +282,5 @@ func TestBrokenBytesAreErrors(t *testing.T) {
 func ExampleOutgoing_Check() {
 	o := Outgoing{Message: core.Message{Name: "orders", Payload: make([]byte, MaxPayload+1)}}
 	fmt.Println(o.Check())
-	// Output: payload and headers of a message: 67108865 bytes are over the limit of 67108864; send a reference to the data instead
+	// Output: payload and headers of a message: 67108865 bytes is over the limit of 67108864; send a reference to the data instead
 }

@@ -85,7 +85,7 @@ func checkSize(m *core.Message, wire int) *core.Fault {
 func TooLarge(what string, size, limit int) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultTooLarge,
-		Message: fmt.Sprintf("%s: %d bytes are over the limit of %d; send a reference to the data instead", what, size, limit),
+		Message: fmt.Sprintf("%s: %d bytes is over the limit of %d; send a reference to the data instead", what, size, limit),
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 var (
 	errTruncated = errors.New("truncated field")
 	errTag       = errors.New("field number out of range")
-	errTooMany   = errors.New("more entries than a frame may have")
-	errControl   = fmt.Errorf("over the limit of %d bytes for what is neither messages nor results", MaxControl)
+	errTooMany   = errors.New("too many entries in one frame")
+	errControl   = fmt.Errorf("over the limit of %d bytes for control data", MaxControl)
 )
 
 // reader walks over the fields of one message.

@@ -31,7 +31,7 @@ func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Faul
 		e.parts = 0
 		e.settle = newCutter(r.Settle, MaxEntries, sizeRun)
 		if !e.settle.fits() {
-			return tooLong("the reason of a reject")
+			return tooLong("a reject reason")
 		}
 	case r.Credit != nil:
 		e.part = appendLength(e.part, 2, sizeUint(r.Credit.Messages)+sizeUint(r.Credit.Bytes))

@@ -42,7 +42,7 @@ func (e *SubscribeResponseEncoder) Reset(r *SubscribeResponse) (refused *core.Fa
 	case len(r.Settled) > 0:
 		e.settled = newCutter(r.Settled, MaxEntries, sizeResult)
 		if !e.settled.fits() {
-			return tooLong("the result of a verdict")
+			return tooLong("a settlement result")
 		}
 	case r.CaughtUp:
 		e.part, e.parts = appendLength(e.part, 6, 0), 1

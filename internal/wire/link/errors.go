@@ -157,7 +157,7 @@ func ended(ctx context.Context) error {
 
 // errGone is what a plugin's side of a stream says when the host is gone. It is
 // context.Canceled, as is the error of a stream that the host cancelled.
-var errGone = fmt.Errorf("host is gone: %w", context.Canceled)
+var errGone = fmt.Errorf("host disconnected: %w", context.Canceled)
 
 // fromHost is what a plugin sees of an error of its stream: io.EOF, the end of
 // the stream's context, or the fault of a frame that could not be read.
