@@ -50,7 +50,7 @@ func TestLogger(t *testing.T) {
 		}
 		text := log.text.String()
 		has(t, text, `level=ERROR msg="handler panicked" endpoint=in`, "    stack:\n        goroutine ", "        \t", "logger_test.go:")
-		for _, not := range []string{`\n`, "pid=", "closed at its limit"} {
+		for _, not := range []string{`\n`, "pid=", "close timed out"} {
 			if strings.Contains(text, not) {
 				t.Errorf("%q is in:\n%s", not, text)
 			}
