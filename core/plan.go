@@ -125,6 +125,9 @@ const (
 	LogCheck             // L-CHECK: a configuration warning
 	LogCount             // L-COUNT: the retry count header is malformed
 	LogUnrouted          // L-UNR: a copy was published to a destination with no consumer
+	LogJournal           // L-JOURNAL: the journal failed, recovered, or holds rows for an unknown endpoint
+	LogFull              // L-FULL: the memory for waiting retries is full
+	LogEarly             // L-EARLY: shutdown published waiting retries before they were due
 )
 
 // Step is one step of a plan.

@@ -25,9 +25,18 @@ const nameKept = 1 << 10
 type routes struct {
 	s       *subscribed
 	purpose transportpb.Purpose
+	cache   routeCache
+}
 
+// routeCache remembers what plugins answered about destinations.
+type routeCache struct {
 	mu    sync.Mutex
-	known map[core.Destination]knownRoute
+	known map[routeKey]knownRoute
+}
+
+type routeKey struct {
+	core.Destination
+	purpose transportpb.Purpose
 }
 
 // knownRoute is a route, or why there is none.
@@ -39,17 +48,22 @@ type knownRoute struct {
 // to returns the route to a destination; one that nothing can carry is refused,
 // with the reason.
 func (c *routes) to(d core.Destination) (core.Route, error) {
+	return c.cache.get(routeKey{d, c.purpose}, func() (core.Route, bool, error) { return c.ask(d) })
+}
+
+// get returns a cached route, or calls ask and caches a lasting answer.
+func (c *routeCache) get(d routeKey, ask func() (route core.Route, lasting bool, err error)) (core.Route, error) {
 	c.mu.Lock()
 	known, ok := c.known[d]
 	c.mu.Unlock()
 	if ok {
 		return known.route, known.err
 	}
-	route, lasting, err := c.ask(d)
+	route, lasting, err := ask()
 	if lasting && len(d.Name) <= nameKept {
 		c.mu.Lock()
 		if c.known == nil || len(c.known) >= routesKept {
-			c.known = make(map[core.Destination]knownRoute)
+			c.known = make(map[routeKey]knownRoute)
 		}
 		c.known[d] = knownRoute{route, err}
 		c.mu.Unlock()
@@ -106,7 +120,7 @@ func (a *attached) ask(ctx context.Context, target *transportpb.Target) (route c
 	return route, true, nil
 }
 
-// routeOf returns the route of a copy that a previous run stored.
+// routeOf returns the route of a copy from the journal.
 func (r *run) routeOf(record *retry.Record) core.Route {
 	c := toCopy(record)
 	p := transportpb.Purpose(c.Purpose)
@@ -120,7 +134,9 @@ func (r *run) routeOf(record *retry.Record) core.Route {
 			Restarts: a.restarts(), Own: c.Endpoint == c.To.Endpoint,
 		}
 	}
-	route, _, _ := a.ask(context.Background(), &transportpb.Target{Name: c.To.Name, Purpose: p})
+	route, _ := r.stored.get(routeKey{c.To, p}, func() (core.Route, bool, error) { // an error means a refused route
+		return a.ask(context.Background(), &transportpb.Target{Name: c.To.Name, Purpose: p})
+	})
 	route.Own = c.Endpoint == c.To.Endpoint
 	return route
 }

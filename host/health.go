@@ -14,15 +14,22 @@ type Health struct {
 	State State `json:"state"`
 	// Ready reports that shutdown has not begun, every endpoint is connected, and
 	// every subscription is open or has reached its end. A subscription paused by
-	// the application or a circuit breaker counts as open.
+	// the application or a circuit breaker counts as open. Ready is false while the
+	// journal fails.
 	Ready bool `json:"ready"`
 	// Since is when State last changed.
 	Since time.Time `json:"since"`
 	// Reason is the error that prevented startup or caused or accompanied shutdown,
-	// if any.
+	// if any. While the host serves, it reports a failing journal or full waiting limits.
 	Reason string `json:"reason,omitempty"`
 	// Waiting is the number of delayed retries waiting to be published.
 	Waiting int `json:"waiting"`
+	// Parked is the number of messages in a [BatchJournal] whose publish failed and will be
+	// tried again.
+	Parked int `json:"parked,omitempty"`
+	// Orphaned is the number of messages in a [BatchJournal] for endpoints that are not
+	// configured.
+	Orphaned int `json:"orphaned,omitempty"`
 	// Endpoints lists the endpoints in registration order. It is empty until Run is
 	// called.
 	Endpoints []EndpointHealth `json:"endpoints"`

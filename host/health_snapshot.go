@@ -3,9 +3,11 @@
 package host
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/process"
 )
 
@@ -21,7 +23,11 @@ func (h *Host) Health() Health {
 	switch {
 	case r != nil:
 		now.Ready = now.State == StateServing && r.ready()
-		now.Waiting = r.retries.Len()
+		retries := r.retries.Status()
+		now.Waiting, now.Parked, now.Orphaned = retries.Waiting, retries.Parked, retries.Orphaned
+		if now.State == StateServing {
+			now.Reason = r.retryProblem(retries)
+		}
 		for _, a := range r.endpoints {
 			now.Endpoints = append(now.Endpoints, a.health(now))
 		}
@@ -31,6 +37,19 @@ func (h *Host) Health() Health {
 		}
 	}
 	return now
+}
+
+// retryProblem returns why retries cannot be scheduled, or "".
+func (r *run) retryProblem(status retry.Status) string {
+	if status.Err != nil {
+		return shorten("journal failed: " + status.Err.Error())
+	}
+	for _, s := range r.subs {
+		if r.retries.Full(r.retries.Origin(s.on.endpoint.name, s.sub.name)) {
+			return fmt.Sprintf("subscription %s: %v", s.sub.name, retry.ErrFull)
+		}
+	}
+	return ""
 }
 
 // enter sets the host's state. A nil cause keeps the previous reason.

@@ -18,6 +18,9 @@ import (
 // this process reads the copy's destination, the host waits until the copy has been
 // delivered and settled. The next run that uses the journal publishes any remaining
 // rows.
+//
+// With a plain Journal, retries also wait in memory, within [WithWaitingLimits], and parked
+// messages are not tried again. See [BatchJournal].
 type Journal interface {
 	// Store saves a copy that is due after delay and returns its row ID.
 	Store(ctx context.Context, c Copy, delay time.Duration) (row string, err error)
@@ -41,6 +44,8 @@ type Copy struct {
 	Carry        []byte // opaque transport data from the original delivery
 	Endpoint     string // where the original delivery was received
 	Subscription string
+	DedupID      string // for a destination that discards duplicates
+	Options      []byte // the transport's publish options, as JSON
 }
 
 // Row is a copy stored in a [Journal].

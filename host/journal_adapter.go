@@ -15,10 +15,17 @@ import (
 
 // newStore returns the scheduler's store, or nil without a journal.
 func (r *run) newStore() retry.Store {
-	if r.opts.journal == nil {
+	switch j := r.opts.journal.(type) {
+	case nil:
 		return nil
+	case BatchJournal:
+		return retry.NewDurable(retry.DurableOptions{
+			Journal: batchAdapter{j}, Logger: r.log, PublishTimeout: r.opts.publishLimit,
+			Configured: func(endpoint string) bool { return r.byName[endpoint] != nil },
+		})
+	default:
+		return retry.NewWriteThrough(journalAdapter{j}, r.log)
 	}
-	return retry.NewWriteThrough(journalAdapter{r.opts.journal}, r.log)
 }
 
 // journalAdapter implements retry.Journal.
@@ -48,6 +55,44 @@ func (a journalAdapter) Due(ctx context.Context, n int) ([]*retry.Record, error)
 	return records, err
 }
 
+// batchAdapter implements retry.BatchJournal.
+type batchAdapter struct{ journal BatchJournal }
+
+func (a batchAdapter) Write(ctx context.Context, add, reschedule []retry.Entry, remove []string) ([]string, error) {
+	return callJournal(func() ([]string, error) {
+		return a.journal.Write(ctx, JournalBatch{Add: toEntries(add), Reschedule: toEntries(reschedule), Remove: remove})
+	})
+}
+
+func (a batchAdapter) Claim(ctx context.Context, c retry.Claim) ([]*retry.Record, error) {
+	entries, err := callJournal(func() ([]JournalEntry, error) { return a.journal.Claim(ctx, JournalClaim(c)) })
+	records := make([]*retry.Record, len(entries))
+	for i, e := range entries {
+		r := toRecord(e.ID, e.Copy, e.Due)
+		r.Key, r.Attempt, r.Failures, r.Reason = e.Key, e.Attempt, e.Failures, e.Reason
+		records[i] = r
+	}
+	return records, err
+}
+
+func (a batchAdapter) Stats(ctx context.Context) ([]retry.Stats, error) {
+	all, err := callJournal(func() ([]JournalStats, error) { return a.journal.Stats(ctx) })
+	stats := make([]retry.Stats, len(all))
+	for i, s := range all {
+		stats[i] = retry.Stats(s)
+	}
+	return stats, err
+}
+
+func toEntries(from []retry.Entry) []JournalEntry {
+	entries := make([]JournalEntry, len(from))
+	for i, e := range from {
+		r := e.Record
+		entries[i] = JournalEntry{ID: r.ID, Copy: toCopy(r), Due: e.Due, Key: r.Key, Attempt: r.Attempt, Failures: e.Failures, Reason: e.Reason}
+	}
+	return entries
+}
+
 // callJournal runs user code on its own goroutine, so that a panic or runtime.Goexit
 // becomes an error.
 func callJournal[T any](f func() (T, error)) (result T, err error) {
@@ -70,7 +115,7 @@ func callJournal[T any](f func() (T, error)) (result T, err error) {
 func toCopy(r *retry.Record) Copy {
 	return Copy{
 		To: r.Destination(), Message: r.Out.Message, Purpose: pluginapi.Purpose(r.Out.Purpose), Carry: r.Out.Carry,
-		Endpoint: r.Origin.Endpoint, Subscription: r.Origin.Subscription,
+		Endpoint: r.Origin.Endpoint, Subscription: r.Origin.Subscription, DedupID: r.Out.DedupID, Options: r.Out.Options,
 	}
 }
 
@@ -78,6 +123,6 @@ func toRecord(id string, c Copy, due time.Time) *retry.Record {
 	c.Message.Name = c.To.Name
 	return &retry.Record{
 		ID: id, Due: due, Origin: &retry.Origin{Endpoint: c.Endpoint, Subscription: c.Subscription}, Endpoint: c.To.Endpoint,
-		Out: frame.Outgoing{Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry},
+		Out: frame.Outgoing{Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry, DedupID: c.DedupID, Options: c.Options},
 	}
 }

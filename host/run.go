@@ -28,6 +28,7 @@ type run struct {
 	subs      []*subscribed
 	clock     *clock.Clock
 	retries   *retry.Scheduler
+	stored    routeCache // destinations of journal rows
 
 	state      atomic.Int32
 	changed    chan struct{} // a consumer's state may have changed
@@ -144,7 +145,7 @@ func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
 // ready reports whether everything serves.
 func (r *run) ready() bool {
-	if r.state.Load() != stateServing {
+	if r.state.Load() != stateServing || r.retries.Status().Err != nil {
 		return false
 	}
 	for _, a := range r.endpoints {
@@ -245,7 +246,7 @@ func (r *run) progress(ctx context.Context) progress {
 
 // look takes one snapshot of the sources' progress.
 func (r *run) look() progress {
-	busy := r.retries.Len() > 0
+	busy := r.retries.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
 		ended := state.Ended && state.Fault == nil || s.isGone()

@@ -39,7 +39,7 @@ func (r *run) stop(cause error) error {
 	defer cancel()
 	told := r.logShutdownProgress()
 	var lost abandoned
-	r.retries.Stop()
+	r.retries.Stop(ctx)
 	for _, s := range r.subs {
 		s.ended.Store(s.over())
 		s.consumer.StopIntake()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -25,6 +26,7 @@ func TestAbandonedListIsComplete(t *testing.T) {
 
 func testAbandonedListIsComplete(t *testing.T) {
 	q, far := newQueues(), newQueues()
+	q.publishing.Retains = core.RetainNothing // so the retry cannot be published early
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
 	far.published = func(pluginapi.Outgoing) *pluginapi.Receipt {

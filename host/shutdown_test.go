@@ -181,7 +181,8 @@ func TestStopWithWaitingCopies(t *testing.T) {
 		abandons int
 	}{
 		"S-GEN-41: waits without a limit":            {retains: core.RetainTransport, took: delay, copied: true},
-		"S-GEN-42: cut off at the limit":             {opts: []host.Option{host.WithDrainLimit(5 * time.Second)}, retains: core.RetainTransport, took: 5 * time.Second, abandons: 1},
+		"S-GEN-42: cut off at the limit":             {opts: []host.Option{host.WithDrainLimit(5 * time.Second)}, retains: core.RetainNothing, took: 5 * time.Second, abandons: 1},
+		"published early before the limit":           {opts: []host.Option{host.WithDrainLimit(2 * time.Second)}, retains: core.RetainTransport, took: time.Second, copied: true},
 		"S-GEN-94: kept by the journal":              {retains: core.RetainTransport, journal: true},
 		"S-ZMQ-34: read by this process alone":       {retains: core.RetainProcess, abandons: 1},
 		"read by this process alone, with a journal": {retains: core.RetainProcess, journal: true},

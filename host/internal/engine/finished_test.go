@@ -155,7 +155,8 @@ func TestFinished(t *testing.T) {
 			want: []string{"x 6 in 1m0s"}, // what is sent is waited for
 		},
 		"stopped while it waits": {
-			caps: kindA, result: settlement.HandlerResult{Outcome: later(time.Minute), Err: broken},
+			change: func(s *setup) { s.o.RetryTo.Caps.Retains = core.RetainNothing },
+			caps:   kindA, result: settlement.HandlerResult{Outcome: later(time.Minute), Err: broken},
 			do:   func(b *fixture) { b.stop(limited(b.t, time.Second)) },
 			want: []string{"x 2 in 1s, lost"}, // S-GEN-42
 		},

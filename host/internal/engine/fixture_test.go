@@ -218,7 +218,7 @@ func (b *fixture) close() {
 
 // stop is the host's stop of one consumer.
 func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []retry.Count, int) {
-	b.waiting.Stop()
+	b.waiting.Stop(ctx)
 	b.consumer.StopIntake()
 	left := b.consumer.Drain(ctx)
 	lost := b.waiting.Drain(ctx)

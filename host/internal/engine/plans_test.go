@@ -244,7 +244,10 @@ func checkBooks(t *testing.T, b *fixture, j *journal, o observed) {
 			t.Errorf("a copy left without a count: %+v", s)
 		}
 	}
-	besides := len(b.logs.lines("L-COUNT")) + len(b.logs.lines("L-ABND"))
+	besides := 0
+	for _, code := range []string{"L-COUNT", "L-ABND", "L-FULL", "L-JOURNAL"} {
+		besides += len(b.logs.lines(code))
+	}
 	if got := len(b.logs.lines("")) - besides; got != lines {
 		t.Errorf("%d lines, the trace has %d: %v", got, lines, b.logs.lines(""))
 	}

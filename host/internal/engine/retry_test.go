@@ -232,7 +232,7 @@ func TestStopCutsWaitingCopies(t *testing.T) {
 	for name, blind := range map[string]bool{"told": false, "not told": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) { s.blind = blind })
+				b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) { s.blind, s.o.RetryTo.Caps.Retains = blind, core.RetainNothing })
 				synctest.Wait()
 				for range 5 {
 					b.p.deliver(message("x"))

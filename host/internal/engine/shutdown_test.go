@@ -29,6 +29,8 @@ func limited(t *testing.T, d time.Duration) context.Context {
 func TestStopWaitsForWaitingCopies(t *testing.T) {
 	process := stored
 	process.Retains = core.RetainProcess
+	fleeting := stored
+	fleeting.Retains = core.RetainNothing
 	tests := map[string]struct { // S-GEN-41, 42, 94, S-ZMQ-34, S-FIL-20
 		caps    core.Capabilities
 		to      core.Publishing
@@ -40,9 +42,9 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 		rows    int
 		want    string
 	}{
-		"no limit": {kindA, stored, false, 0, 10 * time.Minute, 0, 1, 0, "ACK; PUBLISH+10m(own,1)"},
-		"limit":    {kindA, stored, false, 5 * time.Second, 5 * time.Second, 1, 0, 0, "ACK; PUBLISH+10m(own,1)=CUT"},
-		"journal":  {kindA, stored, true, 0, 0, 0, 0, 1, "STORE(own,1,10m); ACK; PUBLISH+10m(own,1)=CUT"},
+		"no limit":                         {kindA, stored, false, 0, 10 * time.Minute, 0, 1, 0, "ACK; PUBLISH+10m(own,1)"},
+		"limit, destination keeps nothing": {kindA, fleeting, false, 5 * time.Second, 5 * time.Second, 1, 0, 0, "ACK; PUBLISH+10m(own,1)=CUT"},
+		"journal":                          {kindA, stored, true, 0, 0, 0, 0, 1, "STORE(own,1,10m); ACK; PUBLISH+10m(own,1)=CUT"},
 		"only this process would read it": {kindU, process, false, 0, 0, 1, 0, 0,
 			"RELEASE; PUBLISH+10m(own,1)=CUT"},
 		"only this process would read it, journal": {kindU, process, true, 0, 0, 0, 0, 1,

@@ -30,6 +30,9 @@ type Ticket struct {
 	received bool
 }
 
+// Row returns the ID of the row.
+func (t *Ticket) Row() string { return t.record.ID }
+
 // track adds a token to the task's message.
 func (l *loopback) track(r *Record, task *outbox.Task) {
 	t := &Ticket{token: rand.Text(), record: r}
@@ -71,8 +74,14 @@ func (s *Scheduler) Return(t *Ticket, settled bool) {
 	_, open := s.loopback.copies[t.token]
 	delete(s.loopback.copies, t.token)
 	s.loopback.mu.Unlock()
-	if open && settled {
+	s.mu.Lock()
+	running := s.phase == phaseRunning
+	s.mu.Unlock()
+	switch {
+	case open && settled:
 		s.remove(t.record, func() {})
+	case open && running && s.Offloads():
+		s.o.Store.Park(t.record, "the handler left the message unsettled", func(error) {})
 	}
 }
 
@@ -83,6 +92,7 @@ func (s *Scheduler) Restarted(endpoint string) {
 	for token, t := range s.loopback.copies {
 		if t.record.Endpoint == endpoint && t.sent && !t.received {
 			delete(s.loopback.copies, token)
+			s.o.Store.Release(t.record)
 		}
 	}
 }

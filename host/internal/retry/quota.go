@@ -4,8 +4,12 @@ package retry
 
 import (
 	"context"
+	"errors"
+	"log/slog"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -14,13 +18,18 @@ const (
 	defaultBytes    = 256 << 20
 
 	// Memory use beside the message's own bytes.
-	recordBytes = 384
+	recordBytes = 416
 	headerBytes = 48
 	taskBytes   = 1 << 10
 
 	// minTasks records may be published at a time even when the quota is used up.
 	minTasks = 256
+
+	fullLogInterval = time.Minute
 )
+
+// ErrFull reports that a retry found no room in memory.
+var ErrFull = errors.New("too many retries are waiting in memory; further failed messages stay unacked, which can stall consumption")
 
 type usage struct {
 	messages int
@@ -66,6 +75,12 @@ func (s *Scheduler) Reserve(o *Origin, size int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.quota.admits(o, len(s.origins) > 1) {
+		if time.Since(o.refused) >= fullLogInterval {
+			o.refused = time.Now()
+			s.mu.After(func() {
+				lograte.Log(o.Log, slog.LevelWarn, core.LogFull, ErrFull.Error(), "fix", "use a journal from package journal, or raise the waiting limits")
+			})
+		}
 		return false
 	}
 	s.quota.add(o, 1, size)
@@ -94,4 +109,11 @@ func (s *Scheduler) Bytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.quota.used.bytes
+}
+
+// Full reports whether a subscription has been refused room and still has none.
+func (s *Scheduler) Full(o *Origin) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !o.refused.IsZero() && !s.quota.admits(o, len(s.origins) > 1)
 }

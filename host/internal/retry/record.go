@@ -24,6 +24,11 @@ type Record struct {
 	Due      time.Time
 	// ID names the record's row. It is empty until a Store has saved it.
 	ID string
+	// Key, if set, is the same for the records that redeliveries of one message produce.
+	Key string
+	// Failures and Reason say how often and why a stored record was parked.
+	Failures int
+	Reason   string
 	// Retains says how long the destination keeps the message.
 	Retains core.Retention
 	// ResendUnknown sends the message again when its receipt is inconclusive.
@@ -89,7 +94,8 @@ type Origin struct {
 	// Guarded by the scheduler's lock.
 	used    usage
 	pending int
-	lost    int // abandoned at shutdown and not yet reported
+	refused time.Time // when a full quota was last logged
+	lost    int       // abandoned at shutdown and not yet reported
 }
 
 // LogAbandoned logs that shutdown lost n of the origin's copies.

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // dueBatch is how many records start before the clock's other alarms get a turn.
@@ -46,6 +47,7 @@ type Options struct {
 type Scheduler struct {
 	o        Options
 	alarm    clock.Alarm
+	flush    clock.Alarm
 	loopback loopback
 
 	mu      monitor.Monitor
@@ -66,12 +68,15 @@ func New(o Options) *Scheduler {
 		o: o, quota: quota{limit: usage{cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)}},
 		origins: make(map[[2]string]*Origin), tasks: make(map[*Record]*outbox.Task),
 	}
-	s.alarm.Fire = s.publishDue
+	s.alarm.Fire, s.flush.Fire = s.publishDue, s.publishEarly
 	return s
 }
 
 // Store returns Options.Store.
 func (s *Scheduler) Store() Store { return s.o.Store }
+
+// Offloads reports whether there is a store that offloads.
+func (s *Scheduler) Offloads() bool { return s.o.Store != nil && s.o.Store.Offloads() }
 
 // Origin returns the origin of a subscription's records.
 func (s *Scheduler) Origin(endpoint, subscription string) *Origin {
@@ -103,6 +108,9 @@ func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
 		s.mu.After(func() { s.abandon(r) })
 		return
 	}
+	if s.phase == phaseFlushing {
+		r.bringForward(time.Now())
+	}
 	s.seq++
 	r.seq = s.seq
 	if heap.Push(&s.waiting, r); s.waiting[0] == r {
@@ -122,11 +130,29 @@ func (s *Scheduler) Restore(r *Record) {
 	s.Schedule(r, 0, 0)
 }
 
-// Len returns the number of records that are waiting or being published.
+// Len returns the number of records in memory.
 func (s *Scheduler) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.pending
+}
+
+// Status returns the state of the store. If that does not offload, Waiting is Len.
+func (s *Scheduler) Status() (status Status) {
+	if s.o.Store != nil {
+		status = s.o.Store.Status()
+	}
+	if !s.Offloads() {
+		status.Waiting = s.Len()
+	}
+	return status
+}
+
+// Busy reports whether a host whose sources have ended still has retries to publish.
+// Parked and orphaned records do not keep it running.
+func (s *Scheduler) Busy() bool {
+	status := s.Status()
+	return status.Waiting > 0 || status.Writes > 0 || s.Len() > 0
 }
 
 // List returns the number of records in memory by subscription.
@@ -161,6 +187,9 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(outbox.Outc
 // onPublished does what core.Decide plans after a delayed publish.
 func (s *Scheduler) onPublished(r *Record, published outbox.Outcome) {
 	o, saved := Outcome{Outcome: published}, r.ID != ""
+	if o.Unrouted && s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION) { // its reader may only be reconnecting
+		o.Outcome = outbox.Outcome{Result: core.ResultRefused, Fault: &core.Fault{Code: core.FaultNotFound, Message: "nobody subscribes to the destination"}}
+	}
 	o.Kept = saved && !o.Published()
 	if o.Unrouted {
 		r.LogUnrouted()

@@ -7,6 +7,9 @@ import "context"
 // Store keeps records across restarts. Writes do not block: each calls done exactly
 // once, on any goroutine, when it is durable or has failed.
 type Store interface {
+	// Offloads reports whether saved records wait in the store, which loads them when they
+	// are due. If not, each saved record must also be passed to Scheduler.Schedule.
+	Offloads() bool
 	// Load starts feeding stored records to the scheduler. It returns after the first batch.
 	Load(ctx context.Context, to Loader) error
 	// Save stores a new record and returns its ID.
@@ -15,10 +18,27 @@ type Store interface {
 	Park(r *Record, reason string, done func(error))
 	// Remove deletes a saved record.
 	Remove(r *Record, done func(error))
-	// Drain stops loading and waits for outstanding writes, or until ctx ends.
+	// Release gives back a saved record whose copy was lost on the way.
+	Release(r *Record)
+	// Rewound reports a seek: messages that come again are not redeliveries.
+	Rewound()
+	// Status returns a snapshot, without I/O.
+	Status() Status
+	// Stop stops loading.
+	Stop()
+	// Drain waits for outstanding writes, or until ctx ends.
 	Drain(ctx context.Context)
 	// Close cancels outstanding writes and waits for them, or until ctx ends.
 	Close(ctx context.Context)
+}
+
+// Status describes a Store. The counts are zero unless it offloads.
+type Status struct {
+	Waiting  int
+	Parked   int
+	Orphaned int   // for endpoints that are not configured
+	Writes   int   // outstanding
+	Err      error // why the journal does not work, or nil
 }
 
 // Loader is the scheduler as a Store sees it.

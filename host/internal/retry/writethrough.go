@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 )
 
@@ -30,7 +32,7 @@ type Journal interface {
 // read only after a restart. Each write runs on its own goroutine.
 type WriteThrough struct {
 	journal Journal
-	log     *slog.Logger
+	health  health
 
 	open, loading      context.Context
 	close, stopLoading context.CancelFunc
@@ -41,7 +43,7 @@ type WriteThrough struct {
 
 // NewWriteThrough returns a store on j.
 func NewWriteThrough(j Journal, log *slog.Logger) *WriteThrough {
-	w := &WriteThrough{journal: j, log: log}
+	w := &WriteThrough{journal: j, health: health{log: log}}
 	w.open, w.close = context.WithCancel(context.Background())
 	w.loading, w.stopLoading = context.WithCancel(w.open)
 	return w
@@ -54,7 +56,7 @@ func (w *WriteThrough) Load(ctx context.Context, to Loader) error {
 		for more {
 			var err error
 			if more, err = w.loadBatch(w.loading, to); err != nil && w.loading.Err() == nil {
-				w.log.Error("stored retries cannot be read; they are published after the next restart", "error", err)
+				lograte.Log(w.health.log, slog.LevelError, core.LogJournal, "stored retries cannot be read; they are published after the next restart", "error", err)
 			}
 		}
 	})
@@ -63,12 +65,15 @@ func (w *WriteThrough) Load(ctx context.Context, to Loader) error {
 
 // Save implements Store.
 func (w *WriteThrough) Save(r *Record, done func(string, error)) {
-	w.call(func(ctx context.Context) { done(w.journal.Store(ctx, r)) })
+	w.call(func(ctx context.Context) {
+		id, err := w.journal.Store(ctx, r)
+		done(id, w.note(err))
+	})
 }
 
 // Park implements Store.
 func (w *WriteThrough) Park(r *Record, reason string, done func(error)) {
-	w.call(func(ctx context.Context) { done(w.journal.Park(ctx, r, reason)) })
+	w.call(func(ctx context.Context) { done(w.note(w.journal.Park(ctx, r, reason))) })
 }
 
 // Remove implements Store.
@@ -76,9 +81,23 @@ func (w *WriteThrough) Remove(r *Record, done func(error)) {
 	w.call(func(ctx context.Context) { done(w.journal.Forget(ctx, r.ID)) })
 }
 
+// Offloads implements Store.
+func (*WriteThrough) Offloads() bool { return false }
+
+// Release implements Store. The row stays for the next run.
+func (*WriteThrough) Release(*Record) {}
+
+// Rewound implements Store.
+func (*WriteThrough) Rewound() {}
+
+// Status implements Store. A failure lasts until a record is stored again.
+func (w *WriteThrough) Status() Status { return Status{Err: w.health.get()} }
+
+// Stop implements Store.
+func (w *WriteThrough) Stop() { w.stopLoading() }
+
 // Drain implements Store.
 func (w *WriteThrough) Drain(ctx context.Context) {
-	w.stopLoading()
 	_ = w.mu.Wait(ctx, func() bool { return w.running == 0 }) // an unfinished write leaves its row for the next run
 }
 
@@ -102,6 +121,13 @@ func (w *WriteThrough) loadBatch(ctx context.Context, to Loader) (more bool, err
 		to.Restore(r)
 	}
 	return len(records) == n, nil
+}
+
+func (w *WriteThrough) note(err error) error {
+	if w.open.Err() == nil {
+		w.health.set(err)
+	}
+	return err
 }
 
 func (w *WriteThrough) call(f func(context.Context)) {

@@ -4,6 +4,7 @@ package settlement
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"hash/fnv"
@@ -48,7 +49,28 @@ func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *retry.Reco
 	if route.Caps.Dedups {
 		r.Out.DedupID = e.ids.next(e.Origin, s.Delivery.Identity, step)
 	}
+	if e.o.Retries.Offloads() {
+		r.Key = journalKey(s, r, step.Count)
+	}
 	return r
+}
+
+// journalKey returns retry.Record.Key, or "" if a redelivery cannot be recognised. It
+// covers the payload because a replaced stream can reuse identities.
+func journalKey(s *Settlement, r *retry.Record, count uint64) string {
+	var identity string
+	switch {
+	case s.ticket != nil:
+		identity = s.ticket.Row()
+	case len(s.Delivery.Identity) > 0 && s.item.Returns():
+		identity = string(s.Delivery.Identity)
+	default:
+		return ""
+	}
+	h := sha256.New()
+	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", r.Origin.Endpoint, r.Origin.Subscription, identity, r.Destination(), count) // hashes do not fail
+	h.Write(r.Out.Message.Payload)
+	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
 func newCause(s *Settlement, firstFailure time.Time) *core.DeadLetter {

@@ -82,7 +82,7 @@ func (s *Settlement) decide() {
 		d.profile = nil
 		core.Decide(&e.o.Policy, &d.Case, &d.plan)
 	}
-	if d.schedules() {
+	if d.schedules() && !e.o.Retries.Offloads() {
 		if size := retry.Size(&s.Delivery.Message, 0); e.o.Retries.Reserve(e.Origin, size) {
 			r.reserved = size
 		} else {

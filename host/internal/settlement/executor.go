@@ -114,7 +114,12 @@ func (e *Executor) Put(s *Settlement) { e.pool.Put(s) }
 func (e *Executor) Idle() bool { return len(e.active) == 0 }
 
 // Rewound forgets what is known of earlier deliveries, after a seek.
-func (e *Executor) Rewound() { e.history.firstFailures.clear() }
+func (e *Executor) Rewound() {
+	e.history.firstFailures.clear()
+	if store := e.o.Retries.Store(); store != nil {
+		store.Rewound()
+	}
+}
 
 // FlushLogs logs suppressed lines.
 func (e *Executor) FlushLogs() { e.log.flush() }

@@ -54,6 +54,10 @@ func (s *Settlement) finish() (reusable bool) {
 // scheduler takes the copy.
 func (s *Settlement) handOver() (reusable bool) {
 	e, r, record := s.e, &s.run, s.run.copy
+	if s.offloaded() {
+		r.effects |= republished
+		return s.finish()
+	}
 	if record.ResendUnknown = r.step.Again; record.ID == "" {
 		record.Due = time.Now().Add(r.step.Delay)
 	}

@@ -51,9 +51,17 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 			s.await(waitHold, time.Now().Add(step.Delay), nil)
 			return false
 		case core.ActPublish, core.ActKeep:
-			s.publish()
-			return false
-		case core.ActStore, core.ActForget, core.ActPark:
+			if !s.offloaded() {
+				s.publish()
+				return false
+			}
+		case core.ActForget:
+			// The ack failed. A row with a key stays, because the redelivery may already rely on it.
+			if s.run.copy.Key == "" {
+				s.writeJournal()
+				return false
+			}
+		case core.ActStore, core.ActPark:
 			s.writeJournal()
 			return false
 		case core.ActPublishLater:
@@ -64,6 +72,9 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		s.run.record(r, s.e.o.Observe != nil)
 	}
 }
+
+// offloaded reports whether the copy is in a store that publishes it by itself.
+func (s *Settlement) offloaded() bool { return s.run.effects.has(saved) && s.e.o.Retries.Offloads() }
 
 // sendVerdict reports whether it waits, which it does only if something depends on the
 // answer.
