@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package interop runs implementations by others of what longshore reads and
-// writes, for tests in both directions.
-//
-// The SeaStreamer file client is a program of a few lines around the crate
-// sea-streamer-file, in folder seastreamer. tools/seastreamer.sh builds it.
+//go:build integration
+
 package interop
 
 import (
@@ -71,34 +68,6 @@ func program() (string, error) {
 		return "", fmt.Errorf("the SeaStreamer client is not built: run make needs: %w", err)
 	}
 	return path, nil
-}
-
-// Record is a record as the client takes and shows it.
-type Record struct {
-	Key      string `json:"key"`
-	Shard    uint64 `json:"shard"`
-	Sequence uint64 `json:"sequence"`
-	Time     int64  `json:"time"` // ms since the epoch
-	Payload  Bytes  `json:"payload"`
-}
-
-// Bytes travel as hex digits.
-type Bytes []byte
-
-// UnmarshalText takes hex digits.
-func (b *Bytes) UnmarshalText(text []byte) error {
-	*b = make([]byte, hex.DecodedLen(len(text)))
-	_, err := hex.Decode(*b, text)
-	return err
-}
-
-// Equal is for comparisons: no bytes are no bytes.
-func (b Bytes) Equal(other Bytes) bool { return bytes.Equal(b, other) }
-
-// End is why a reader of the client ended.
-type End struct {
-	Why   string `json:"end"`   // eos, eof, seek (refused), error
-	Error string `json:"error"` // the client's words
 }
 
 // line is what the program prints: one of these.

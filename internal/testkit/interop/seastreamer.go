@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package interop
 
 import (
@@ -10,29 +12,6 @@ import (
 	"strconv"
 	"testing"
 )
-
-// Header is the header of a file.
-type Header struct {
-	Name     string `json:"name"`
-	Created  int64  `json:"created"` // ms since the epoch
-	Interval uint32 `json:"interval"`
-}
-
-// Beacon is a beacon of a file.
-type Beacon struct {
-	Number    uint32   `json:"beacon"` // it stands at Number × Interval
-	Remaining uint32   `json:"remaining"`
-	Markers   []Marker `json:"markers"`
-}
-
-// Marker is an entry of a beacon.
-type Marker struct {
-	Key      string `json:"key"`
-	Shard    uint64 `json:"shard"`
-	Sequence uint64 `json:"sequence"`
-	Time     int64  `json:"time"`
-	Checksum uint16 `json:"checksum"`
-}
 
 // WriteOptions tune the client's writer.
 type WriteOptions struct {
@@ -81,14 +60,6 @@ func Replay(tb testing.TB, path string, args ...string) ([]Record, End) {
 		records = append(records, l.Record)
 	}
 	return records, lines[len(lines)-1].End
-}
-
-// Content is a file as the client's parser sees it.
-type Content struct {
-	Header  Header
-	Records []Record // end marks and what stands behind them too
-	Beacons []Beacon
-	End     End
 }
 
 // Dump takes a whole file apart by the client's parser.

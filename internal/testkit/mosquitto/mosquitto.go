@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package mosquitto runs Mosquitto, the MQTT broker, for tests: each broker on
 // a port of its own of this machine and in a folder of its own. Its command line
 // clients are the far ends.

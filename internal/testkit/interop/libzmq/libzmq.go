@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package libzmq drives sockets of libzmq, the implementation of ZeroMQ that
 // most programs use, for tests of interoperability. They live in processes of
 // Python, whose binding of it, pyzmq, is packaged everywhere.

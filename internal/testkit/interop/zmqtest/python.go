@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zmqtest runs peers of another make for tests: libzmq, by way of pyzmq.
+//go:build integration
+
 package zmqtest
 
 import (

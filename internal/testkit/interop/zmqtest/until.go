@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+// Package zmqtest has helpers for ZeroMQ tests. With the integration build tag it
+// also runs pyzmq scripts as peers.
 package zmqtest
 
 import (

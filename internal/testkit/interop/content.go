@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package interop checks stream files against the SeaStreamer file client.
+//
+// The client is a small program around the sea-streamer-file crate, built by
+// tools/seastreamer.sh. The functions that run it need the integration build tag.
+package interop
+
+import (
+	"bytes"
+	"encoding/hex"
+)
+
+// Record is a record as the client takes and shows it.
+type Record struct {
+	Key      string `json:"key"`
+	Shard    uint64 `json:"shard"`
+	Sequence uint64 `json:"sequence"`
+	Time     int64  `json:"time"` // ms since the epoch
+	Payload  Bytes  `json:"payload"`
+}
+
+// Bytes travel as hex digits.
+type Bytes []byte
+
+// UnmarshalText takes hex digits.
+func (b *Bytes) UnmarshalText(text []byte) error {
+	*b = make([]byte, hex.DecodedLen(len(text)))
+	_, err := hex.Decode(*b, text)
+	return err
+}
+
+// Equal is for comparisons: no bytes are no bytes.
+func (b Bytes) Equal(other Bytes) bool { return bytes.Equal(b, other) }
+
+// Header is the header of a file.
+type Header struct {
+	Name     string `json:"name"`
+	Created  int64  `json:"created"` // ms since the epoch
+	Interval uint32 `json:"interval"`
+}
+
+// Beacon is a beacon of a file.
+type Beacon struct {
+	Number    uint32   `json:"beacon"` // it stands at Number × Interval
+	Remaining uint32   `json:"remaining"`
+	Markers   []Marker `json:"markers"`
+}
+
+// Marker is an entry of a beacon.
+type Marker struct {
+	Key      string `json:"key"`
+	Shard    uint64 `json:"shard"`
+	Sequence uint64 `json:"sequence"`
+	Time     int64  `json:"time"`
+	Checksum uint16 `json:"checksum"`
+}
+
+// Content is a file as the client's parser sees it.
+type Content struct {
+	Header  Header
+	Records []Record // end marks and what stands behind them too
+	Beacons []Beacon
+	End     End
+}
+
+// End is why a reader of the client ended.
+type End struct {
+	Why   string `json:"end"`   // eos, eof, seek (refused), error
+	Error string `json:"error"` // the client's words
+}
