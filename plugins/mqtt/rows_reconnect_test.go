@@ -82,7 +82,7 @@ func TestS_MQT_24(t *testing.T) {
 			h.b.Stop()
 			h.b.Configure(mosquitto.Config{Persistent: true, Users: map[string]string{"ann": "secret"}})
 			h.b.Start()
-			h.Eventually("it is told", func() bool { return len(h.Log.Lines("host stops")) > 0 })
+			h.Eventually("it is told", func() bool { return len(h.Log.Lines("host is shutting down")) > 0 })
 			h.goOn <- host.Retry(nil)
 			e, ok := errors.AsType[*host.EndpointError](h.Wait())
 			if !ok || e.Endpoint != "in" {

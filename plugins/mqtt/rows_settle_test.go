@@ -269,7 +269,7 @@ func TestS_MQT_37(t *testing.T) {
 			s.stop()
 			s.sent()
 			s.codes(map[string]int{"L-UNS": tt.uns})
-			if lines := s.Log.Lines("level=INFO", "subscription=t", "not promised to come again"); len(lines) != 1 {
+			if lines := s.Log.Lines("level=INFO", "subscription=t", "does not guarantee redelivery"); len(lines) != 1 {
 				t.Errorf("%d lines say what is lost\n%s", len(lines), s.Log)
 			}
 			explained(t, tt.set, "unsettled deliveries are lost")
@@ -297,7 +297,7 @@ func explained(t *testing.T, set func(*settings.Settings), text string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, _, _ := strings.Cut(tables[0].String(), "its deliveries of profile 1")
+	first := tables[0].Profiles[0].Source
 	if !strings.Contains(first, text) {
 		t.Errorf("explained as\n%s", first)
 	}

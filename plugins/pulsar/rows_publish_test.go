@@ -82,5 +82,5 @@ func TestS_PUL_32_dead_letter(t *testing.T) {
 
 func TestS_PUL_39(t *testing.T) {
 	t.Parallel()
-	refused(t, nil, "x", []host.SendOption{host.WithHeader("a", "1"), host.WithHeader("a", "2")}, "header a", "several times")
+	refused(t, nil, "x", []host.SendOption{host.WithHeader("a", "1"), host.WithHeader("a", "2")}, "header a", "is repeated")
 }

@@ -63,7 +63,7 @@ func TestS_ZMQ_19(t *testing.T) {
 				s.other = s.attach("other", other)
 				s.says(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("jobs")))
 				s.Launch() // it is not ready without its peer
-				s.Eventually("the host serves", func() bool { return len(s.Log.Lines("host serves")) > 0 })
+				s.Eventually("the host serves", func() bool { return len(s.Log.Lines("host is ready")) > 0 })
 				s.far = p.open(t, "PUSH", where{connect: []string{s.address(s.in)}})
 				began := time.Now()
 				s.put("x")

@@ -110,7 +110,7 @@ func TestSignalOverMQTT(t *testing.T) {
 			eventually(t, "all commands run", func() bool { return lineCount(began) == n })
 			signalled := time.Now()
 			p.signalGroup(tt.signal)
-			p.says("msg", "stopping; the next signal ends at once")
+			p.says("msg", "shutting down; send the signal again to abort")
 			want, acks := n+1, n
 			if tt.twice {
 				want, acks = 2*n+1, 0

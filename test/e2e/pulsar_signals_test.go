@@ -108,7 +108,7 @@ func TestSignalOverPulsar(t *testing.T) {
 			eventually(t, "all commands run", func() bool { return lineCount(began) == n })
 			signalled := time.Now()
 			p.signalGroup(tt.signal)
-			p.says("msg", "stopping; the next signal ends at once")
+			p.says("msg", "shutting down; send the signal again to abort")
 			want, left := n, int64(0)
 			if tt.twice {
 				want, left = 2*n, n

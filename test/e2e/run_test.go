@@ -190,7 +190,7 @@ func (p *process) says(attrs ...string) line {
 }
 
 // serves waits until the host of a program serves.
-func (p *process) serves() { p.t.Helper(); p.says("msg", "host serves") }
+func (p *process) serves() { p.t.Helper(); p.says("msg", "host is ready") }
 
 // servesSoon is serves of a host that nothing of a former one keeps from it.
 func (p *process) servesSoon() {

@@ -160,7 +160,7 @@ func TestSignalToTheGroup(t *testing.T) {
 			eventually(t, "all commands run", func() bool { return lineCount(began) == 2*each+1 })
 			signalled := time.Now()
 			p.signalGroup(tt.signal)
-			p.says("msg", "stopping; the next signal ends at once")
+			p.says("msg", "shutting down; send the signal again to abort")
 			if tt.twice {
 				until(signalled.Add(200 * time.Millisecond)) // another signal is a second one
 				p.signalGroup(tt.signal)

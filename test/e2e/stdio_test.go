@@ -252,7 +252,7 @@ subscriptions:
 	}
 	<-fedAll
 	said := p.says("msg", "host stopped").text("error")
-	if !regexp.MustCompile(`subscription orders of endpoint pipe: .*[1-9]\d* settlements were cut off`).MatchString(said) || status != 5 {
+	if !regexp.MustCompile(`subscription orders of endpoint pipe: .*[1-9]\d* settlements were interrupted`).MatchString(said) || status != 5 {
 		t.Errorf("status %d; it does not say how many were not settled: %s", status, said)
 	}
 }

@@ -163,7 +163,7 @@ func TestStopInAFlood(t *testing.T) { // alone, since it takes all there is of t
 					w.sends(n)
 					eventually(t, "the workers are busy", func() bool { return ends.Load() == 304 })
 					s.stop()
-					eventually(t, "it stops", func() bool { return len(s.log.having("INFO", "host stops")) > 0 })
+					eventually(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
 					if limit == 0 {
 						close(release)
 					}
@@ -217,7 +217,7 @@ func TestStopInAFloodTwice(t *testing.T) { // alone, since it takes all there is
 	wirePeer(t, c).sends(n)
 	p.next("run")
 	p.signal(syscall.SIGTERM)
-	p.says("msg", "stopping; the next signal ends at once")
+	p.says("msg", "shutting down; send the signal again to abort")
 	signalled := time.Now()
 	until(signalled.Add(200 * time.Millisecond)) // another signal is a second one
 	p.signal(syscall.SIGTERM)

@@ -89,7 +89,7 @@ func TestRepliesAtTheStop(t *testing.T) {
 	eventually(t, "the workers are busy", func() bool { all, _ := runs.total(); return all == workers })
 	eventually(t, "the window is full", func() bool { return s.counters("ask").Received == 64 })
 	s.stop()
-	eventually(t, "it stops", func() bool { return len(s.log.having("INFO", "host stops")) > 0 })
+	eventually(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
 	close(gate)
 	err := s.ends()
 	var cut host.Abandoned

@@ -117,7 +117,7 @@ func (p *process) lostAtStop(t *testing.T, asked bool, n, status int) {
 		t.Errorf("status %d; %q does not say %q of jobs", status, said, want)
 	}
 	lines := p.log.of("L-ABND", "jobs")
-	if len(lines) != 1 || lines[0].text("level") != "WARN" || lines[0].text("msg") != fmt.Sprintf("%d copies cut off by the stop", n) {
+	if len(lines) != 1 || lines[0].text("level") != "WARN" || lines[0].text("msg") != fmt.Sprintf("shutdown abandoned %d unpublished copies", n) {
 		t.Errorf("lines of L-ABND: %v", lines)
 	}
 }

@@ -93,7 +93,7 @@ func (s *service) serves() {
 			s.t.Fatalf("the host does not start: %v", s.err)
 		default:
 		}
-		return len(s.log.having("INFO", "host serves")) > 0
+		return len(s.log.having("INFO", "host is ready")) > 0
 	})
 }
 
