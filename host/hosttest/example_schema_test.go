@@ -35,5 +35,5 @@ func Example_settings() {
 	}
 	// Output:
 	// settings.loopbck is not known; did you mean loopback?
-	// options.qos is no known field; remove it: nothing can be set here
+	// options.qos is not a known field; remove it: no fields are allowed here
 }
