@@ -20,20 +20,16 @@ func (a *App) demoCommand() *cobra.Command {
 	var pace time.Duration
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Shows real lines going through real plugins: acked, retried, dropped, dead-lettered and filed",
-		Long: `Runs a small service in this process: lines about airports go through the pipe
-plugin, a process of its own, to a handler that forwards most of them, retries
-some, drops some, and panics on some. A second one appends what it gets to a stream
-file, by the file plugin, and the file is read in the end: by a replay, and by a
-group that is stopped and started again. Before, it prints what must become of
-each outcome; after, a balance that must add up: if it does not, the exit status
-is 1.
-SIGINT ends the lines early, with a balance of those before it; a second one ends
-at once, without.`,
+		Short: "Run one handler and retry policy on three transports",
+		Long: `Send the same orders through the file, MQTT and ZeroMQ plugins, and show how each
+retries failures. The demo kills one plugin to show recovery. It runs its own
+MQTT broker, and exits with 1 if the totals do not add up.
+
+SIGINT stops sending and prints the totals so far. A second signal aborts.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if pace < 0 {
-				return &usageError{cmd.CommandPath(), fmt.Errorf("--pace cannot be %v: use 0 for as fast as it goes, or more", pace)}
+				return &usageError{cmd.CommandPath(), fmt.Errorf("--pace cannot be %v: use a positive duration, or 0 for no pause", pace)}
 			}
 			log, err := a.quietLogger(cmd)
 			if err != nil {
@@ -42,15 +38,14 @@ at once, without.`,
 			ctx, caught, release := catchSignals(cmd.Context(), log)
 			defer release()
 			err = demo.Run(ctx, demo.Options{
-				Out: a.Out, Style: a.Style, Live: a.Live, Pace: pace, Log: log, Abort: caught.again,
+				Out: a.Out, Style: a.Style, Pace: pace, Log: log, Abort: caught.again,
 			})
-			var wrong *demo.BalanceError
-			if ctx.Err() != nil && !errors.As(err, &wrong) {
+			if ctx.Err() != nil && !errors.Is(err, demo.ErrTotals) {
 				return &interruptedError{caught.last}
 			}
 			return err
 		},
 	}
-	durationFlag(cmd, &pace, "pace", defaultPace, "pause between two lines")
+	durationFlag(cmd, &pace, "pace", defaultPace, "pause between messages")
 	return cmd
 }

@@ -9,19 +9,17 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"time"
 
 	server "github.com/mochi-mqtt/server/v2"
 	"github.com/mochi-mqtt/server/v2/listeners"
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// broker is an MQTT broker within the demo's own process, on a free port of this
-// machine. It lets in nobody but the demo.
+// broker is an embedded MQTT broker on a free loopback port. A random password
+// keeps other local users out.
 type broker struct {
 	server  *server.Server
 	address string
@@ -39,7 +37,7 @@ func newBroker() (*broker, error) {
 		address: l.Addr().String(),
 		secret:  rand.Text(),
 	}
-	err = b.server.AddHook(&door{secret: []byte(b.secret)}, nil)
+	err = b.server.AddHook(&passwordHook{secret: []byte(b.secret)}, nil)
 	if err == nil {
 		err = b.server.AddListener(listeners.NewNet("demo", l))
 	}
@@ -47,50 +45,38 @@ func newBroker() (*broker, error) {
 		err = b.server.Serve()
 	}
 	if err != nil {
-		_ = l.Close() // nobody uses it
+		_ = l.Close()
 		return nil, fmt.Errorf("start an MQTT broker: %w", err)
 	}
 	return b, nil
 }
 
 // close ends the broker and all connections.
-func (b *broker) close() { _ = b.server.Close() } // it has no error to tell
+func (b *broker) close() { _ = b.server.Close() } // it never fails
 
-// cut ends the connection of a client, as a network does that fails. The client
-// may connect again.
-func (b *broker) cut(client string) {
-	if c, there := b.server.Clients.Get(client); there {
-		c.Stop(packets.ErrUnspecifiedError)
-	}
+// settings returns the settings of an endpoint that connects to the broker.
+func (b *broker) settings() mqtt.Settings {
+	return mqtt.Settings{URL: mqtt.URL("mqtt://" + b.address), ClientID: "demo", Username: "demo", Password: core.NewSecret(b.secret)}
 }
 
-// endpoint attaches the broker to a host, under a client id. The broker keeps what
-// a client has not acked while that is away.
-func (b *broker) endpoint(h *host.Host, client string) *host.Endpoint {
-	return h.Endpoint("broker", host.Plugin{Name: "mqtt"}, mqtt.Settings{
-		URL: mqtt.URL("mqtt://" + b.address), ClientID: client, Username: "demo", Password: core.NewSecret(b.secret),
-		CleanStart: new(false), SessionExpiry: core.Duration(time.Hour),
-	})
-}
-
-// door lets in those who know the password, and lets them do everything.
-type door struct {
+// passwordHook grants full access to clients that know the password.
+type passwordHook struct {
 	server.HookBase
 	secret []byte
 }
 
 // ID names the hook.
-func (d *door) ID() string { return "door" }
+func (d *passwordHook) ID() string { return "passwordHook" }
 
-// Provides says what the hook is asked about.
-func (d *door) Provides(b byte) bool {
+// Provides reports whether the hook handles an event.
+func (d *passwordHook) Provides(b byte) bool {
 	return bytes.Contains([]byte{server.OnConnectAuthenticate, server.OnACLCheck}, []byte{b})
 }
 
 // OnConnectAuthenticate reports whether a client may connect.
-func (d *door) OnConnectAuthenticate(_ *server.Client, p packets.Packet) bool {
+func (d *passwordHook) OnConnectAuthenticate(_ *server.Client, p packets.Packet) bool {
 	return subtle.ConstantTimeCompare(p.Connect.Password, d.secret) == 1
 }
 
 // OnACLCheck reports whether a client may use a topic.
-func (d *door) OnACLCheck(*server.Client, string, bool) bool { return true }
+func (d *passwordHook) OnACLCheck(*server.Client, string, bool) bool { return true }

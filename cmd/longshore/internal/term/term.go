@@ -44,13 +44,11 @@ func Is(f *os.File) bool {
 
 // The escape sequences of SGR (ECMA-48).
 const (
-	reset  = "\x1b[0m"
-	bold   = "\x1b[1m"
-	faint  = "\x1b[2m"
-	red    = "\x1b[31m"
-	green  = "\x1b[32m"
-	yellow = "\x1b[33m"
-	blue   = "\x1b[34m"
+	reset = "\x1b[0m"
+	bold  = "\x1b[1m"
+	faint = "\x1b[2m"
+	red   = "\x1b[31m"
+	green = "\x1b[32m"
 )
 
 // Bold makes headings.
@@ -64,12 +62,6 @@ func (s Style) Red(text string) string { return s.with(red, text) }
 
 // Green makes what went well.
 func (s Style) Green(text string) string { return s.with(green, text) }
-
-// Yellow makes what deserves a look.
-func (s Style) Yellow(text string) string { return s.with(yellow, text) }
-
-// Blue makes names.
-func (s Style) Blue(text string) string { return s.with(blue, text) }
 
 func (s Style) with(code, text string) string {
 	if !s.on || text == "" {

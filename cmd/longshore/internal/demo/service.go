@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package demo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	file "github.com/longshore-go/longshore/plugins/file/settings"
+)
+
+// orderTimeout bounds the wait for one order, including a plugin restart.
+const orderTimeout = 30 * time.Second
+
+// service runs the handler on one transport. It sends one order at a time, so
+// every run prints the same totals.
+type service struct {
+	options   Options
+	killAt    uint64
+	host      *host.Host
+	publisher *host.Publisher[uint64]
+	plugin    pluginProcess
+
+	calls atomic.Uint64
+	held  atomic.Bool // order killAt is waiting to enter the handler
+}
+
+func newService(t transport, dir string, o Options) *service {
+	s := &service{options: o, killAt: t.killAt, plugin: pluginProcess{endpoint: t.name}}
+	var log slog.Handler = slog.NewJSONHandler(&s.plugin, nil)
+	if o.Log.Enabled(context.Background(), slog.LevelInfo) { // by default, hide the expected warnings
+		log = slog.NewMultiHandler(log, o.Log.Handler())
+	}
+	s.host = host.New(host.WithLogger(slog.New(log)), host.WithDrainLimit(orderTimeout))
+	source := s.host.Endpoint(t.name, host.Plugin{Name: t.name}, t.settings)
+	dead := s.host.Endpoint("dead", host.Plugin{Name: "file"}, file.Settings{Path: filepath.Join(dir, "dead.ss")})
+	s.publisher = host.To[uint64](s.host, source.To("orders"))
+	host.Handle(source.Subscription("orders", t.options...), s.observe,
+		host.MaxAttempts(maxAttempts), host.DeadLetterTo(dead.To("orders")))
+	return s
+}
+
+// observe counts handler calls and keeps order killAt in flight until its plugin dies.
+func (s *service) observe(ctx context.Context, m *host.Message[uint64]) error {
+	s.calls.Add(1)
+	if m.Value == s.killAt && !s.held.Swap(true) {
+		if err := poll(ctx, func() bool { return s.source().Restarts > 0 }); err != nil {
+			return err
+		}
+	}
+	return handle(ctx, m)
+}
+
+func (s *service) source() host.EndpointHealth { return s.host.Health().Endpoints[0] }
+
+// run sends the orders, shuts the host down and returns its totals.
+func (s *service) run(ctx context.Context) (totals, error) {
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	var sent uint64
+	var sendErr error
+	fed, stopped := make(chan struct{}), make(chan error, 1)
+	go func() {
+		defer close(fed)
+		defer stop()
+		sent, sendErr = s.feed(running, ctx.Done())
+	}()
+	go func() {
+		err := s.host.Run(running)
+		stop()
+		<-fed
+		stopped <- cmp.Or(err, sendErr)
+	}()
+	select {
+	case <-s.options.Abort:
+		s.host.Abort()
+		return totals{}, errors.Join(errors.New("aborted"), <-stopped)
+	case err := <-stopped:
+		if err != nil {
+			return totals{}, err
+		}
+		return totalsOf(s.host.Health(), sent, s.calls.Load()), nil
+	}
+}
+
+// feed sends orders until all are sent or it is interrupted, and returns their number.
+func (s *service) feed(ctx context.Context, interrupted <-chan struct{}) (uint64, error) {
+	pause := time.NewTicker(max(s.options.Pace, time.Microsecond))
+	defer pause.Stop()
+	for id := uint64(1); id <= orders; id++ {
+		if err := s.send(ctx, id); err != nil {
+			return 0, fmt.Errorf("order %d: %w", id, err)
+		}
+		select {
+		case <-pause.C:
+		case <-interrupted:
+			return id, nil
+		case <-ctx.Done():
+			return id, ctx.Err()
+		}
+	}
+	return orders, nil
+}
+
+// send publishes an order and waits until it is acked, dropped or dead-lettered.
+func (s *service) send(ctx context.Context, id uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
+	if err := poll(ctx, s.host.Ready); err != nil {
+		return err
+	}
+	if _, err := s.publisher.Publish(ctx, id); err != nil {
+		return err
+	}
+	if id == s.killAt {
+		if err := s.crash(ctx); err != nil {
+			return err
+		}
+	}
+	return poll(ctx, func() bool {
+		c := s.source().Subscriptions[0].Counters
+		return c.Acked+c.Dropped+c.DeadLettered >= id
+	})
+}
+
+// crash kills the plugin once order killAt is in flight and waits for the redelivery.
+func (s *service) crash(ctx context.Context) error {
+	if err := poll(ctx, s.held.Load); err != nil {
+		return err
+	}
+	calls := s.calls.Load()
+	if err := s.plugin.kill(); err != nil {
+		return err
+	}
+	if err := poll(ctx, func() bool { return s.calls.Load() > calls }); err != nil {
+		return err
+	}
+	return s.options.printf("  %s during order %d: the plugin restarted and redelivered it\n", s.options.Style.Red("kill -9"), s.killAt)
+}
+
+// poll waits until done reports true.
+func poll(ctx context.Context, done func() bool) error {
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for !done() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package demo
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+// ErrTotals reports that a message was lost or unexpectedly duplicated.
+var ErrTotals = errors.New("the demo's totals do not add up; rerun with --log-level debug and report the output")
+
+// totals compares the demo's own counts (sent, calls) with the host's counters.
+type totals struct {
+	sent, acked, dropped, dead           uint64
+	calls, requeued, copies, redelivered uint64
+}
+
+func totalsOf(h host.Health, sent, calls uint64) totals {
+	source, dead := h.Endpoints[0], h.Endpoints[1]
+	c := source.Subscriptions[0].Counters
+	copies := source.Published.Confirmed - sent // only orders and copies are published there
+	return totals{
+		sent: sent, acked: c.Acked, dropped: c.Dropped, dead: dead.Published.Confirmed,
+		calls: calls, requeued: c.Retried - copies, copies: copies, redelivered: c.Stale,
+	}
+}
+
+func (t totals) check() error {
+	if t.sent != t.acked+t.dropped+t.dead || t.calls != t.sent+t.requeued+t.copies+t.redelivered {
+		return ErrTotals
+	}
+	return nil
+}
+
+// String formats the two sums that check verifies.
+func (t totals) String() string {
+	return fmt.Sprintf("  %d sent = %d succeeded + %d dropped + %d dead-lettered\n", t.sent, t.acked, t.dropped, t.dead) +
+		fmt.Sprintf("  %d handler calls = %d first + %d requeued + %d copies + %d after a crash\n",
+			t.calls, t.sent, t.requeued, t.copies, t.redelivered)
+}
