@@ -134,19 +134,3 @@ func TestCustomTransportIsSmall(t *testing.T) {
 		}
 	}
 }
-
-// The README shows the code of the quickstart, whole.
-func TestReadmeShowsTheQuickstart(t *testing.T) {
-	readme, err := os.ReadFile("../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := os.ReadFile("quickstart/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	code := source[bytes.Index(source, []byte("package main\n")):]
-	if !bytes.Contains(readme, code) {
-		t.Errorf("README.md lacks this code of examples/quickstart:\n%s", code)
-	}
-}

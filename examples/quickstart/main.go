@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command quickstart is a service of one handler: it reads orders from standard
-// input and prints those that are shipped. main_test.go tests it.
+// Command quickstart reads orders from standard input and prints the shipped orders
+// and dead letters.
 //
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/quickstart < examples/quickstart/orders.txt
 package main
@@ -32,8 +32,8 @@ func register(h *host.Host) {
 	pipe := h.Endpoint("pipe", host.Plugin{Name: "pipe", Stdio: &host.Stdio{}}, settings.Settings{Loopback: true})
 	host.Handle(pipe.Subscription("orders"), func(ctx context.Context, m *host.Message[Order]) error {
 		if m.Value.Address == "" {
-			return errors.New("an order without an address") // a plain error is a retry
+			return errors.New("order has no address") // retry, up to MaxAttempts
 		}
-		return nil // acks, and forwards
+		return nil // forward, then ack
 	}, host.Forward(pipe.To("shipped")), host.MaxAttempts(3), host.DeadLetterTo(pipe.To("dead")))
 }

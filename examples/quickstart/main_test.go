@@ -41,7 +41,7 @@ func TestOrdersWithoutAnAddressAreTriedThreeTimes(t *testing.T) {
 			t.Errorf("%d copies, want 2", n)
 		}
 		dead := b.Published("dead")
-		if len(dead) != 1 || dead[0].Header("x-longshore-reason") != "an order without an address" {
+		if len(dead) != 1 || dead[0].Header("x-longshore-reason") != "order has no address" {
 			t.Errorf("dead letters %v", dead)
 		}
 	})

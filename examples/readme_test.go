@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package examples
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+var codeBlock = regexp.MustCompile("(?s)```(\\w*)\n(.*?)```")
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// pageScript turns a page's code blocks into a shell script and its expected output.
+// Commands in sh blocks must succeed, console blocks also give their output, and
+// yaml blocks are saved under the name in their first line.
+func pageScript(t *testing.T, page string) (script, want string) {
+	t.Helper()
+	var commands, output strings.Builder
+	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, page), -1) {
+		switch kind, body := m[1], m[2]; kind {
+		case "sh":
+			// The test targets would run this test again, so only check that they exist.
+			body = regexp.MustCompile(`(?m)^make (test\S*)`).ReplaceAllString(body, "grep -q '^$1:' Makefile")
+			fmt.Fprintf(&commands, "{\n%s} >&2\n", body)
+		case "yaml":
+			fmt.Fprintf(&commands, "cat > %s <<'EOF'\n%sEOF\n", strings.Fields(body)[1], body)
+		case "console":
+			for line := range strings.Lines(body) {
+				if command, ok := strings.CutPrefix(line, "$ "); ok {
+					commands.WriteString(command)
+				} else {
+					output.WriteString(line)
+				}
+			}
+		case "go":
+			if !strings.HasSuffix(readText(t, "quickstart/main.go"), body) {
+				t.Errorf("%s: the Go example differs from quickstart/main.go", page)
+			}
+		default:
+			t.Errorf("%s: cannot run a code block of type %q", page, kind)
+		}
+	}
+	return commands.String(), output.String()
+}
+
+func TestReadmeAndQuickstartRun(t *testing.T) {
+	// t.TempDir is too long for the plugins' Unix sockets on some systems.
+	dir, err := os.MkdirTemp("", "ls-doc")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	for _, page := range []string{"../README.md", "../docs/quickstart.md"} {
+		t.Run(filepath.Base(page), func(t *testing.T) {
+			script, want := pageScript(t, page)
+			cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
+			cmd.Dir = ".."
+			cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOBIN="+dir, "TMPDIR="+dir, "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=", "GOSUMDB=off")
+			var log strings.Builder
+			cmd.Stderr = &log
+			got, err := cmd.Output()
+			if err != nil {
+				t.Fatalf("%v:\n%s", err, &log)
+			}
+			if diff := cmp.Diff(stamp.ReplaceAllString(want, "["), stamp.ReplaceAllString(string(got), "[")); diff != "" {
+				t.Errorf("output (-want +got):\n%s\n%s", diff, &log)
+			}
+		})
+	}
+}
+
+func TestServiceFileReferenceExampleRuns(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "service.yaml")
+	example := codeBlock.FindStringSubmatch(readText(t, "../docs/service-file.md"))[2]
+	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, log := run(t, "..", "quickstart/orders.txt", "longshore", "run", file)
+	if strings.Count(out, "| shipped |") != 2 || strings.Count(out, "| dead |") != 1 {
+		t.Errorf("got:\n%s\nwant two shipped orders and one dead letter:\n%s", out, log)
+	}
+}
