@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command audit-log writes down what is done before it counts as done, and has
-// readers that go on where they were. main_test.go tests it.
+// Command audit-log records actions durably and reads them with consumer groups.
 //
-//	audit-log record FILE < ACTIONS   writes each action down and prints it when it is on the disk
-//	audit-log read FILE GROUP         prints what the group has not read yet, and ends
+//	audit-log record FILE < ACTIONS   append each action, and print it once it is on disk
+//	audit-log read FILE GROUP         print the group's unread actions and exit
 package main
 
 import (
@@ -19,7 +18,7 @@ import (
 	pipe "github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// Action is what somebody did.
+// Action is an audit log entry.
 type Action struct {
 	Who string `json:"who"`
 	Did string `json:"did"`
@@ -40,20 +39,20 @@ func main() {
 	}
 }
 
-// record writes actions down. With FsyncEach a receipt says that the entry is on
-// the disk; entries that wait at the same time share one fsync.
+// record appends actions to the log. With FsyncEach, a publish is confirmed once the
+// entry is on disk. Concurrent entries share one fsync.
 func record(h *host.Host, path string) {
 	lines := h.Endpoint("lines", host.Plugin{Name: "pipe", Stdio: &host.Stdio{}}, pipe.Settings{Loopback: true})
 	audit := h.Endpoint("audit", host.Plugin{Name: "file"}, file.Settings{Path: path, Fsync: file.FsyncEach})
 	entries := host.To[Action](h, audit.To("actions"))
 	host.Handle(lines.Subscription("actions"), func(ctx context.Context, m *host.Message[Action]) error {
 		_, err := entries.Publish(ctx, m.Value)
-		return err // what is not written down is not done: it is tried again
+		return err // retry: an action counts only once it is recorded
 	}, host.Forward(lines.To("done")), host.MaxAttempts(3), host.DeadLetterTo(lines.To("refused")))
 }
 
-// read prints what a group has not read yet. What is acked is kept beside the
-// file under the group's name; a reader that dies before it acks reads once more.
+// read prints a group's unread actions. The group's position is stored next to the
+// file. If a reader crashes before an ack, that action is redelivered.
 func read(h *host.Host, path, group string, out io.Writer) {
 	audit := h.Endpoint("audit", host.Plugin{Name: "file"}, file.Settings{Path: path, ExistingOnly: true})
 	actions := audit.Subscription("actions", host.Options(file.Subscription{Group: group, Replay: true}))

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command bridge lets the ships of a harbour, which speak MQTT, and its office, on
-// Pulsar, hear each other on one topic: what either side publishes is there on both,
-// once. main_test.go tests it.
-//
-// It needs two brokers, such as Debian's mosquitto and a Pulsar standalone:
+// Command bridge mirrors a topic between MQTT (ships) and Pulsar (a harbour office)
+// without forwarding loops. It needs both brokers:
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/bridge mqtt://127.0.0.1:1883 pulsar://127.0.0.1:6650 2>log
 //
-// Ships, office and bridge are in one process here, each with plugins of its own.
+// The three hosts share this process, but each has its own plugins.
 package main
 
 import (
@@ -28,7 +25,7 @@ import (
 	pulsar "github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// over is the last thing that each side says: what it said before is through.
+// over is the last message from each side.
 const over = "over"
 
 func main() {
@@ -45,7 +42,7 @@ func main() {
 	}
 }
 
-// run has both sides say something and prints what they hear of each other.
+// run publishes on both sides and prints the messages that cross.
 func run(ctx context.Context, seaURL mqtt.URL, landURL pulsar.URL, fromShips, fromOffice []string) error {
 	h := host.New()
 	n := bridge(h, seaURL, landURL)
@@ -87,7 +84,7 @@ func run(ctx context.Context, seaURL mqtt.URL, landURL pulsar.URL, fromShips, fr
 	return nil
 }
 
-// until collects what is heard, up to the last word.
+// until collects messages until the last one arrives.
 func until(ctx context.Context, heard <-chan string) (words []string, err error) {
 	for {
 		select {
@@ -102,11 +99,11 @@ func until(ctx context.Context, heard <-chan string) (words []string, err error)
 	}
 }
 
-// listen passes on what comes from the other side.
+// listen passes on messages from the other side.
 func listen(s *host.Subscription, heard chan<- string) {
 	host.Handle(s, func(ctx context.Context, m *host.Message[core.Message]) error {
 		if m.Header(crossed) == "" {
-			return nil // our own side's
+			return nil // published on this side
 		}
 		select {
 		case heard <- string(m.Payload()):
@@ -117,8 +114,7 @@ func listen(s *host.Subscription, heard chan<- string) {
 	})
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

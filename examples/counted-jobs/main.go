@@ -1,17 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command counted-jobs has jobs done by three workers that share a subscription
-// over Pulsar. A job that fails is tried by whoever gets it next: the broker counts
-// the attempts, whichever worker makes them, and at the third one the job becomes a
-// dead letter, which the office reads. main_test.go tests it.
-//
-// It needs a broker, such as a Pulsar standalone:
+// Command counted-jobs runs three workers on a shared Pulsar subscription. The broker
+// counts attempts across workers, and a job is dead-lettered after the third. It needs
+// a Pulsar broker:
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/counted-jobs pulsar://127.0.0.1:6650 2>log
 //
-// Office and workers are in one process here, each with a plugin of its own, as if
-// they were on four machines.
+// The four hosts share this process, but each has its own plugin.
 package main
 
 import (
@@ -31,20 +27,20 @@ import (
 	pulsar "github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// Job is what a worker is to do.
+// Job is a unit of work.
 type Job struct{ Number int }
 
-// Report is what a worker says of a job that is done.
+// Report describes a completed job.
 type Report struct {
 	Worker   string
 	Job      int
 	Attempts uint64
 }
 
-// The jobs at which something happens.
+// Jobs that simulate failures.
 const (
-	hard   = 5 // fails at its first two attempts
-	broken = 8 // fails always
+	hard   = 5 // fails twice
+	broken = 8 // always fails
 )
 
 // The topics.
@@ -66,7 +62,7 @@ func main() {
 	}
 }
 
-// run has jobs done by workers and prints what became of them.
+// run sends jobs to the workers and prints the results.
 func run(ctx context.Context, url pulsar.URL, n int, workers ...string) error {
 	for _, name := range workers {
 		h := host.New()
@@ -91,7 +87,7 @@ func run(ctx context.Context, url pulsar.URL, n int, workers ...string) error {
 		}
 	}
 	reports, lost := map[int]Report{}, map[int]string{}
-	for len(reports)+len(lost) < n { // a job may be reported twice: it is done at least once
+	for len(reports)+len(lost) < n { // delivery is at least once, so reports can repeat
 		select {
 		case x := <-news:
 			switch x := x.(type) {
@@ -108,7 +104,7 @@ func run(ctx context.Context, url pulsar.URL, n int, workers ...string) error {
 	return nil
 }
 
-// show prints what became of jobs.
+// show prints the results.
 func show(reports map[int]Report, lost map[int]string) {
 	by := map[string]bool{}
 	for _, r := range reports {
@@ -125,21 +121,21 @@ func show(reports map[int]Report, lost map[int]string) {
 func work(h *host.Host, url pulsar.URL, name string) {
 	broker := h.Endpoint("broker", host.Plugin{Name: "pulsar"}, pulsar.Settings{URL: url})
 	todo := broker.Subscription(jobs, host.Options(pulsar.SubscribeOptions{
-		Subscription: "workers", // whoever has this name shares the jobs
-		// Hardly any is read ahead, so that none waits here while another worker is idle.
+		Subscription: "workers", // consumers with the same name share the jobs
+		// A small prefetch keeps jobs from waiting here while another worker is idle.
 		ReceiverQueue: 1,
 	}), host.Window(1, 0))
 	reports := host.To[Report](h, broker.To(done))
 	host.Handle(todo, func(ctx context.Context, m *host.Message[Job]) error {
 		select {
-		case <-time.After(20 * time.Millisecond): // it takes a while
+		case <-time.After(20 * time.Millisecond): // simulate work
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		if m.Value.Number == broken || m.Value.Number == hard && m.Attempt() < 3 {
 			return errors.New("the valve is stuck") // a plain error is a retry
 		}
-		// The report leaves, and is with the broker, before the job is acked.
+		// The broker confirms the report before the job is acked.
 		return reports.PublishWith(m, Report{name, m.Value.Number, m.Attempt()})
 	}, host.MaxAttempts(3), host.DeadLetterTo(broker.To(dead)), host.Publishes(reports))
 }
@@ -150,8 +146,7 @@ type givenUp struct {
 	why string
 }
 
-// office declares what gives jobs out, reads reports, and reads the dead letters,
-// as the subscription that has kept them.
+// office registers the job publisher and the handlers for reports and dead letters.
 func office(h *host.Host, url pulsar.URL, news chan<- any) *host.Publisher[Job] {
 	tell := func(ctx context.Context, x any) error {
 		select {
@@ -166,7 +161,7 @@ func office(h *host.Host, url pulsar.URL, news chan<- any) *host.Publisher[Job] 
 		return tell(ctx, m.Value)
 	})
 	letters := broker.Subscription(dead, host.Options(pulsar.SubscribeOptions{
-		Subscription: "longshore-dead-letters", // the workers' plugin has made it: dead_letter_subscription
+		Subscription: "longshore-dead-letters", // created by the workers' plugin; see dead_letter_subscription
 	}))
 	host.Handle(letters, func(ctx context.Context, m *host.Message[Job]) error {
 		why := fmt.Sprintf("%s attempts: %s", m.Header("x-longshore-attempts"), m.Header("x-longshore-reason"))
@@ -175,8 +170,7 @@ func office(h *host.Host, url pulsar.URL, news chan<- any) *host.Publisher[Job] 
 	return host.To[Job](h, broker.To(jobs))
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-transport-tick delivers numbers, those to be tried again included.
+// Command longshore-transport-tick is a minimal transport that delivers numbers.
 package main
 
 import (
@@ -40,13 +40,13 @@ func (t *ticks) Subscribe(_ context.Context, r api.Registration) (api.Subscripti
 	for n := range t.Count {
 		q.waiting <- n + 1
 	}
-	return api.Held(q, 0), nil // makes of a requeue at once one after a delay
+	return api.Held(q, 0), nil // adds delayed requeues
 }
 
 type queue struct {
 	name    string
 	waiting chan int
-	open    int // numbers without their last verdict
+	open    int // numbers not yet acked
 }
 
 func (q *queue) Profiles() []core.Capabilities { return able }
@@ -55,7 +55,7 @@ func (q *queue) Close(context.Context) error   { return nil }
 func (q *queue) Receive(ctx context.Context, room api.Room) (b api.Batch, err error) {
 	from := q.waiting
 	if room.Messages == 0 {
-		from = nil // nothing is wanted now
+		from = nil // the host has no room
 	}
 	select {
 	case n, more := <-from:

@@ -1,4 +1,4 @@
-# A service that reads the transport of this folder.
+# Runs a service on the transport in this directory.
 #
 #   go build -C examples/custom-transport -o "$PWD/bin/"
 #   bin/longshore run examples/custom-transport/service.yaml

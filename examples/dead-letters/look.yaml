@@ -1,5 +1,4 @@
-# Prints the dead letters, each with its number, how often it was tried and why in
-# vain, and ends.
+# Prints each dead letter with its sequence number, attempt count and error.
 #
 #   export WORK=/tmp/weighing
 #   bin/longshore run examples/dead-letters/look.yaml
@@ -20,4 +19,4 @@ subscriptions:
       trim_newline: true
       on_exit: {70: drop}
     forward: {to: out, name: containers}
-    max_attempts: 1 # and no dead letters: these are
+    max_attempts: 1 # do not retry dead letters

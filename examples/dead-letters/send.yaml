@@ -1,5 +1,5 @@
-# Sends lines of standard input over a ZeroMQ queue, and ends when all are sent.
-# Where nobody listens each line is tried three times for 5 s, and given up then.
+# Sends each line of standard input to a ZeroMQ queue. Without a receiver, a line is
+# discarded after three attempts of 5s each.
 #
 #   export WORK=/tmp/weighing
 #   bin/longshore run examples/dead-letters/send.yaml < examples/dead-letters/containers.txt

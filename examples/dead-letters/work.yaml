@@ -1,16 +1,16 @@
-# Weighs what comes over a ZeroMQ queue. A container that cannot be weighed is tried
-# three times: ZeroMQ takes nothing back, so each further try is a copy that the
-# service sends to its own queue. Then it goes to a stream file.
+# Weighs containers from a ZeroMQ queue. ZeroMQ cannot requeue, so retries are copies
+# sent to the service's own queue. After three attempts, a container is dead-lettered
+# to a stream file.
 #
 #   make build
 #   export WORK=/tmp/weighing && mkdir -p $WORK
 #   bin/longshore run examples/dead-letters/work.yaml
 #
-# Ctrl-C ends it. In another terminal, with the same WORK, what sends, as often as you like:
+# Stop it with Ctrl-C. Send containers from another terminal with the same WORK:
 #
 #   bin/longshore run examples/dead-letters/send.yaml < examples/dead-letters/containers.txt
 #
-# and what shows the dead letters:
+# Print the dead letters:
 #
 #   bin/longshore run examples/dead-letters/look.yaml
 endpoints:

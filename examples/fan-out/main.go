@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command fan-out publishes news over ZeroMQ: a publisher listens, readers dial it,
-// and each gets what begins with the name that it subscribed to. main_test.go
-// tests it.
+// Command fan-out publishes news over ZeroMQ PUB/SUB. Each reader receives the
+// messages whose name starts with its subscription.
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/fan-out 2>log
 //
-// All hosts are in one process here. As services of their own they would know an
-// address that does not change, such as tcp://news:5556.
+// The hosts share this process. Separate services would use a fixed address, such as
+// tcp://news:5556.
 package main
 
 import (
@@ -25,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// item is something new under its name.
+// item is a news item and its topic.
 type item struct{ name, text string }
 
 func main() {
@@ -42,7 +41,7 @@ func main() {
 	}
 }
 
-// run publishes items and prints who got what.
+// run publishes items and prints who received them.
 func run(ctx context.Context, items []item) error {
 	h := host.New()
 	press := h.Endpoint("press", host.Plugin{Name: "zmq"}, settings.Settings{
@@ -88,7 +87,7 @@ func names(items []item) []string {
 	return out
 }
 
-// What the readers subscribe to.
+// The readers' subscriptions.
 const (
 	sport  = "sport."
 	prices = "prices."
@@ -99,14 +98,13 @@ func read(h *host.Host, prefix, address string, got chan<- string) {
 	press := h.Endpoint("press", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternFanOut, Connect: []string{address},
 	})
-	// Nothing can be sent back to a publisher: what is tried again goes through a
-	// queue of the reader's own.
+	// A subscriber cannot send to the publisher, so retries use the reader's own queue.
 	again := h.Endpoint("again", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue, Bind: "tcp://127.0.0.1:0",
 	})
 	show := func(ctx context.Context, m *host.Message[[]byte]) error {
 		if len(m.Value) == 0 {
-			return nil // it was asked only whether anybody is there
+			return nil // only a connection probe
 		}
 		select {
 		case got <- fmt.Sprintf("the reader of %s* got %s: %s", prefix, m.Name(), m.Value):
@@ -119,7 +117,7 @@ func read(h *host.Host, prefix, address string, got chan<- string) {
 	host.Handle(again.Subscription(prefix), show, host.MaxAttempts(3))
 }
 
-// expect returns when somebody reads what a publisher publishes.
+// expect waits until the publisher has a subscriber.
 func expect(ctx context.Context, p *host.Publisher[[]byte]) error {
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
@@ -136,7 +134,7 @@ func expect(ctx context.Context, p *host.Publisher[[]byte]) error {
 	}
 }
 
-// publish publishes items and prints what was got, and what nobody reads.
+// publish publishes items and prints which were received and which had no subscriber.
 func publish(ctx context.Context, publishers map[string]*host.Publisher[[]byte], items []item, got <-chan string) error {
 	for _, i := range items {
 		r, err := publishers[i.name].Publish(ctx, []byte(i.text))
@@ -157,8 +155,7 @@ func publish(ctx context.Context, publishers map[string]*host.Publisher[[]byte],
 	return nil
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

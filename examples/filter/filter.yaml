@@ -1,5 +1,5 @@
-# A Unix filter with retries: each line of standard input goes through a command,
-# and what the command prints is a line of standard output.
+# A Unix filter with retries: runs a command for each input line and prints its
+# output.
 #
 #   bin/longshore run examples/filter/filter.yaml < examples/filter/words.txt
 endpoints:
@@ -9,5 +9,5 @@ subscriptions:
     name: words
     exec: {command: [examples/filter/translate.sh], timeout: 5s, trim_newline: true}
     forward: {to: lines, name: out}
-    max_attempts: 3 # a line that fails comes back to the end of the queue
+    max_attempts: 3 # a failed line goes to the back of the queue
     backoff: {first: 50ms, max: 1s}

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Translates a word. Exit status 75 asks for another try, 65 drops the line.
+# Translates a word. Exit status 75 retries the line, and 65 drops it.
 word=$(cat)
 case $word in
 "") exit 65 ;;

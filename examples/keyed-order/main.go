@@ -1,17 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command keyed-order shows what a KeyShared subscription of Pulsar keeps: two
-// desks share the reports of ships, each ship is at one desk, and what a ship
-// reports is handled in its order, though both desks handle several ships at a time.
-// main_test.go tests it.
-//
-// It needs a broker, such as a Pulsar standalone:
+// Command keyed-order shows per-key ordering on a Pulsar KeyShared subscription. Two
+// desks handle ships concurrently, but each ship's reports reach one desk, in order.
+// It needs a Pulsar broker:
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/keyed-order pulsar://127.0.0.1:6650 2>log
 //
-// The desks are in one process here, each with a plugin of its own, as if they were
-// on two machines.
+// The desks share this process, but each has its own plugin.
 package main
 
 import (
@@ -33,7 +29,7 @@ import (
 // reports is the topic.
 const reports = "keyed-order-reports"
 
-// Entry is what a desk has handled.
+// Entry is a report that a desk has handled.
 type Entry struct{ Ship, Desk, Step string }
 
 func main() {
@@ -49,7 +45,7 @@ func main() {
 	}
 }
 
-// run has ships report and prints what the desks have handled of each.
+// run publishes the ships' reports and prints the order in which they were handled.
 func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) error {
 	entries := make(chan Entry)
 	for _, name := range []string{"north", "south"} {
@@ -70,7 +66,7 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 	}
 	defer stop()
 	for _, step := range steps {
-		for _, ship := range ships { // all ships between one another
+		for _, ship := range ships { // interleave the ships
 			if _, err := say.Publish(ctx, step, host.WithOptions(pulsar.PublishOptions{Key: ship})); err != nil {
 				return err
 			}
@@ -91,7 +87,7 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 	return nil
 }
 
-// line tells what was handled of a ship.
+// line summarises a ship's handled reports.
 func line(es []Entry) string {
 	var desks, steps []string
 	for _, e := range es {
@@ -107,12 +103,12 @@ func line(es []Entry) string {
 	return fmt.Sprintf("%s, %s: %s", es[0].Ship, where, strings.Join(steps, ", "))
 }
 
-// desk declares one of those that share the reports.
+// desk registers one consumer of the shared subscription.
 func desk(h *host.Host, url pulsar.URL, name string, entries chan<- Entry) {
 	broker := h.Endpoint("broker", host.Plugin{Name: "pulsar"}, pulsar.Settings{URL: url})
 	in := broker.Subscription(reports, host.Options(pulsar.SubscribeOptions{
 		Subscription: "desks",
-		Type:         pulsar.TypeKeyShared, // a key is at one consumer, in order
+		Type:         pulsar.TypeKeyShared, // each key goes to one consumer, in order
 	}))
 	host.Handle(in, func(ctx context.Context, m *host.Message[string]) error {
 		select {
@@ -129,8 +125,7 @@ func desk(h *host.Host, url pulsar.URL, name string, entries chan<- Entry) {
 	}, host.Workers(4), host.ByKey()) // four ships at a time, and one report of each
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# setup.sh DIR makes DIR/longshore-transport-sqlite: installs what requirements.txt
-# names below DIR, generates the protocol's code there, and writes the launcher.
-# What is up to date stays as it is.
+# setup.sh DIR installs the requirements and generated protocol code into DIR, and
+# writes the launcher DIR/longshore-transport-sqlite. It skips up-to-date steps.
 set -eu
 
 fail() {
@@ -24,14 +23,14 @@ command -v "$python" >/dev/null || fail "$python is not there; install it (Debia
 
 mkdir -p "$1"
 dir=$(cd "$1" && pwd)
-python=$("$python" -c 'import sys; print(sys.executable)') # not a script that looks for it
+python=$("$python" -c 'import sys; print(sys.executable)') # resolve shims
 stamp=$(cat "$here/requirements.txt" "$here/setup.sh" "$proto/$transport" | cksum; echo "$python $("$python" -V) $here")
 if [ -x "$dir/longshore-transport-sqlite" ] && [ "$(cat "$dir/stamp")" = "$stamp" ]; then
 	exit 0
 fi
 
-# Packages go into a folder of their own, by whichever pip there is: Debian's
-# Python has none, nor one in its virtual environments, until it is installed.
+# Install into a private directory with any available pip. Debian ships Python without
+# pip, even in virtual environments.
 work=$(mktemp -d "$dir/setup.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 pip=$python
@@ -46,8 +45,8 @@ fi
 	fail "pip cannot install what $here/requirements.txt names; its reason stands above"
 PYTHONPATH=$work/lib "$python" -m grpc_tools.protoc -I "$proto" --python_out="$work/lib" --grpc_python_out="$work/lib" "$transport"
 
-# One executable file with the plugin's name. Signals are ignored before Python
-# runs; exec leaves one process, so the leash and the signals are Python's.
+# The launcher ignores signals before Python starts. With exec, Python itself receives
+# signals and detects the host's death.
 cat >"$work/launcher" <<EOF
 #!/bin/sh
 trap '' INT TERM HUP PIPE

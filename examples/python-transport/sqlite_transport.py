@@ -2,11 +2,11 @@
 """longshore-transport-sqlite: durable queues in one SQLite file, written from docs/protocol.md."""
 import asyncio, collections, concurrent.futures, contextlib, json, os, shutil, signal, sqlite3, sys, threading, time
 pool = concurrent.futures.ThreadPoolExecutor(1)  # the database's thread
-def leash():
+def watch_host():
     """The end of standard input means that the host is gone."""
     while os.read(0, 4096):
         pass
-    flush = threading.Thread(target=pool.shutdown, daemon=True)  # it takes nothing more, and does what it was given
+    flush = threading.Thread(target=pool.shutdown, daemon=True)  # finish queued work, accept no more
     flush.start()
     flush.join(timeout=1)
     shutil.rmtree(os.environ.get("LONGSHORE_RUN_DIR", ""), ignore_errors=True)
@@ -16,7 +16,7 @@ for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGPIPE):
     signal.signal(number, signal.SIG_IGN)
 if os.environ.get("LONGSHORE_PLUGIN") != "6c6f6e6773686f7265" or "1" not in os.environ.get("PLUGIN_PROTOCOL_VERSIONS", "").split(","):
     sys.exit("longshore-transport-sqlite is a plugin: it is started by a longshore host that speaks version 1 of the protocol")
-threading.Thread(target=leash, daemon=True).start()  # before the imports that take time
+threading.Thread(target=watch_host, daemon=True).start()  # before the slow imports
 import grpc
 from google.protobuf.any import pack
 from google.rpc.status_pb2 import Status
@@ -36,20 +36,20 @@ class Fault(Exception):
     def __init__(self, code, message, **more):
         self.pb = pb.Fault(code="FAULT_CODE_" + code, message=message, **more)
 def call(method):
-    """Ends a call that raises with a status that has the fault among its details."""
+    """Converts an exception to a gRPC status with the fault in its details."""
     async def answer(self, request, context):
         try:
             return await method(self, request, context)
         except Exception as e:
             code = "UNAVAILABLE" if isinstance(e, sqlite3.OperationalError) else "INTERNAL"
             fault = e if isinstance(e, Fault) else Fault(code, f"{method.__name__}: {self.path}: {e}")
-        code = grpc.StatusCode.ABORTED  # the host looks at the fault alone
+        code = grpc.StatusCode.ABORTED  # the host reads only the fault
         status = Status(code=code.value[0], message=fault.pb.message, details=[pack(fault.pb)])
         await context.abort(code, fault.pb.message, (("grpc-status-details-bin", status.SerializeToString()),))
     return answer
 
 def check(raw, schema):
-    """Returns an object of required texts, and a diagnostic for each that is wrong."""
+    """Returns the required string fields and a diagnostic for each invalid one."""
     given, fields = None, schema.get("properties", {})
     with contextlib.suppress(ValueError, RecursionError):
         given = json.loads(raw or b"{}")
@@ -66,7 +66,7 @@ def weight(message):
     return len(message.payload) + sum(len(h.name.encode()) + len(h.value) for h in message.headers)
 
 class Database:
-    """Runs on the pool's thread, so that the heartbeat waits for no disk. due: 0 is ready, above is when, below is who holds it."""
+    """Runs on the pool's thread, so disk I/O never blocks heartbeats. due: 0 is ready, >0 a due time, <0 the holder."""
     sql = None
     def open(self, path, patience):
         self.sql = sqlite3.connect(path, timeout=patience, check_same_thread=False)
@@ -81,7 +81,7 @@ class Database:
             for statement, rows in batches:
                 self.sql.executemany(statement, rows)
     def take(self, queue, holder, room, room_bytes):
-        """Takes what window and frame have room for, oldest first, and says when more is due."""
+        """Takes the oldest messages that fit the window and frame, and returns the next due time."""
         taken, total = [], 0
         with self.sql:
             self.sql.execute("UPDATE message SET due = 0 WHERE queue = ? AND due BETWEEN 1 AND ?", (queue, time.time_ns()))
@@ -132,7 +132,7 @@ class Subscription:
                     await asyncio.wait_for(self.wake.wait(), due and max(0.001, (due - time.time_ns()) / 1e9))
                 self.busy = True
     async def hear(self, requests):
-        answers = []  # whether DONE is told, the result, the row to settle, its new due
+        answers = []  # whether to report DONE, the result, the row, its new due time
         for r in requests:
             part = r is not grpc.aio.EOF and r.WhichOneof("part")
             if part == "credit":
@@ -143,7 +143,7 @@ class Subscription:
                 answers += [answer for verdicts in r.settle.runs for answer in self.decide(verdicts)]
             elif part == "seek":
                 await self.send(sought=pb.Sought(fault=Fault("UNSUPPORTED", "seek: a queue has no positions").pb))
-            elif part:  # one that is not known is None
+            elif part:  # None for unknown deliveries
                 raise Fault("INVALID", f"Subscribe: {part}: start comes once, runs are {ENTRIES} at most")
         try:
             if [row for _, _, row, _ in answers if row]:
@@ -166,10 +166,10 @@ class Subscription:
             at = i + 1
             if i == end:
                 return
-            row, size = self.open[i] if run.kind == EXTEND else self.open.pop(i)  # all else ends the delivery
+            row, size = self.open[i] if run.kind == EXTEND else self.open.pop(i)  # other verdicts end the delivery
             self.bytes -= 0 if run.kind == EXTEND else size
             if run.kind in (ACK, REJECT, RELEASE) or run.kind == REQUEUE and 0 <= run.delay < MAX_DELAY:
-                row = None if run.kind == RELEASE else row  # which stays held until the stream ends
+                row = None if run.kind == RELEASE else row  # a released row stays held until the stream ends
                 yield (run.want_result, pb.SettleResult(first=i, count=1, status=pb.SETTLE_STATUS_DONE), row,
                        (run.delay and time.time_ns() + run.delay) if run.kind == REQUEUE else None)
             else:
@@ -189,7 +189,7 @@ class Transport(rpc.TransportServiceServicer):
         if not least <= self.state <= most:
             raise Fault("CONFLICT", f"{name}: " + ("it comes once" if self.state > most else f"{STATES[self.state]} comes before it"))
     async def only(self, stream):
-        for _ in range(50):  # one that was cancelled is about to end
+        for _ in range(50):  # wait for a cancelled stream to end
             if not self.streams[stream].locked():
                 return self.streams[stream]
             await asyncio.sleep(0.02)
@@ -220,7 +220,7 @@ class Transport(rpc.TransportServiceServicer):
     async def Connect(self, request, context):
         async with await self.only("Connect"):
             self.need("Connect", CONFIGURED, CONFIGURED)
-            try:  # a predecessor that is dying is waited for
+            try:  # waits for the previous process to exit
                 await in_pool(self.db.open, self.path, min(3, (context.time_remaining() or 9) / 2))
                 self.state = CONNECTED
                 return pb.ConnectResponse()
@@ -238,7 +238,7 @@ class Transport(rpc.TransportServiceServicer):
             s = self.subscriptions[r.id] = Subscription(context, r, self.db)
             try:
                 await s.serve()
-            finally:  # of a stream that was cancelled, too: what is unsettled comes again
+            finally:  # redeliver unacked messages, even after cancellation
                 s.reader.cancel()
                 del self.subscriptions[r.id]
                 with contextlib.suppress(sqlite3.Error):  # closed: the next Connect does it
@@ -278,7 +278,7 @@ class Transport(rpc.TransportServiceServicer):
         self.wake()
         while any(s.busy or s.heard for s in self.subscriptions.values()) and time.monotonic() < until:
             await asyncio.sleep(0.002)
-        if self.state == CONNECTED:  # behind what the pool was given
+        if self.state == CONNECTED:  # runs after the pool's queued work
             await asyncio.wait([in_pool(self.db.sql.close)], timeout=max(0, until - time.monotonic()))
         return pb.CloseResponse()
     @call
@@ -295,6 +295,6 @@ async def main():
     server.add_insecure_port("unix:" + socket)
     await server.start()
     print(f"1|1|unix|{socket}|grpc|", flush=True)
-    await server.wait_for_termination()  # the leash ends the process
+    await server.wait_for_termination()  # watch_host ends the process
 transport = Transport()
 asyncio.run(main())

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command queue-workers shares jobs out over a ZeroMQ queue: a ventilator listens,
-// workers dial it, and each job goes to one of them, in turn. main_test.go tests it.
+// Command queue-workers distributes jobs round-robin over ZeroMQ PUSH/PULL. A
+// ventilator binds an address and workers connect to it.
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/queue-workers 2>log
 //
-// All hosts are in one process here. As services of their own they would know an
-// address that does not change, such as tcp://ventilator:5557.
+// The hosts share this process. Separate services would use a fixed address, such as
+// tcp://ventilator:5557.
 package main
 
 import (
@@ -24,10 +24,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// Job is what a worker is to do. Number 0 asks only who is there.
+// Job is a unit of work. Number 0 is a connection probe.
 type Job struct{ Number int }
 
-// report is what a worker says of a job that is done.
+// report describes a completed job.
 type report struct {
 	worker   string
 	job      int
@@ -42,7 +42,7 @@ func main() {
 	}
 }
 
-// run has jobs done by workers and prints who did how many.
+// run sends jobs to the workers and prints how many each completed.
 func run(ctx context.Context, jobs int, workers ...string) error {
 	h := host.New()
 	bench := h.Endpoint("bench", host.Plugin{Name: "zmq"}, settings.Settings{
@@ -66,8 +66,7 @@ func run(ctx context.Context, jobs int, workers ...string) error {
 		}
 		defer stop()
 	}
-	// Jobs go to the workers that are connected: without this, those that were
-	// there first would get more.
+	// Wait for all workers, or the first to connect would get more jobs.
 	if err := greet(ctx, give, done, len(workers)); err != nil {
 		return err
 	}
@@ -79,8 +78,7 @@ func work(h *host.Host, name, address string, done chan<- report) {
 	jobs := h.Endpoint("jobs", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue, Connect: []string{address},
 	})
-	// A job that is tried again cannot go back: the ventilator only sends. So a
-	// worker keeps a queue of its own for those.
+	// The ventilator only sends, so each worker has its own queue for retries.
 	again := h.Endpoint("again", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue, Bind: "tcp://127.0.0.1:0",
 	})
@@ -99,7 +97,7 @@ func work(h *host.Host, name, address string, done chan<- report) {
 	host.Handle(again.Subscription("jobs"), do, host.MaxAttempts(3))
 }
 
-// greet returns when so many workers have answered.
+// greet waits until the given number of workers have answered a probe.
 func greet(ctx context.Context, give *host.Publisher[Job], done <-chan report, workers int) error {
 	for there := map[string]bool{}; len(there) < workers; {
 		if _, err := give.Publish(ctx, Job{}); err != nil {
@@ -114,7 +112,7 @@ func greet(ctx context.Context, give *host.Publisher[Job], done <-chan report, w
 	return nil
 }
 
-// share gives jobs to workers and prints what became of them.
+// share sends jobs to the workers and prints the results.
 func share(ctx context.Context, give *host.Publisher[Job], done <-chan report, jobs int, workers []string) error {
 	for n := range jobs {
 		if _, err := give.Publish(ctx, Job{Number: n + 1}); err != nil {
@@ -152,8 +150,7 @@ func next(ctx context.Context, done <-chan report) (report, error) {
 	}
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

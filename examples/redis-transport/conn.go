@@ -14,24 +14,24 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// oldest is the first major version of the server that the scripts work with.
+// oldest is the minimum major version of Redis.
 const oldest = 7
 
-// conn is the connected endpoint. client is for all that does not wait for
-// messages; each subscription waits on a connection of its own.
+// conn is the connected endpoint. client runs non-blocking commands. Each subscription
+// has its own connection for blocking reads.
 type conn struct {
 	endpoint *endpoint
 	client   *redis.Client
 	consumer string
-	durable  bool // the server remembers what is pending
+	durable  bool // pending entries survive a server restart
 	link     link
 
 	mu   sync.Mutex
 	subs map[*subscription]bool
 }
 
-// learn asks the server for its version, and whether it is as durable as the
-// settings say: what Inspect promised may be narrowed, never widened.
+// learn checks the server's version and persistence. A connection may narrow the
+// capabilities that Inspect reported, but never widen them.
 func (c *conn) learn(ctx context.Context) error {
 	info, err := c.client.Info(ctx, "server", "persistence").Result()
 	if err != nil {
@@ -53,12 +53,12 @@ func (c *conn) learn(ctx context.Context) error {
 	}
 	c.durable = c.endpoint.settings.Durable && facts["aof_enabled"] == "1"
 	if c.endpoint.settings.Durable && !c.durable {
-		c.endpoint.log.Warn("the settings say durable, and the server writes no append-only file; it counts as not durable")
+		c.endpoint.log.Warn("ignoring durable: the server has no append-only file; set appendonly yes")
 	}
 	return nil
 }
 
-// Subscribe makes stream and group where they are not there yet.
+// Subscribe creates the stream and group if they do not exist.
 func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
 	o, err := c.endpoint.options(r)
 	if err != nil {
@@ -69,7 +69,7 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 		start = "$"
 	}
 	err = c.client.XGroupCreateMkStream(ctx, r.Name, o.Group, start).Err()
-	if err != nil && code(err) != "BUSYGROUP" { // that is: it exists
+	if err != nil && code(err) != "BUSYGROUP" { // BUSYGROUP: the group exists
 		return nil, c.endpoint.fault(err)
 	}
 	s := newSubscription(c, r, o.Group)

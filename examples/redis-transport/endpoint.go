@@ -25,8 +25,8 @@ type endpoint struct {
 	log      *slog.Logger
 }
 
-// Inspect says what each stream can do. Streams and groups are made when they are
-// needed, so any name is good.
+// Inspect reports each stream's capabilities. Streams and groups are created on
+// demand, so any name is valid.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	var in pluginapi.Inspection
 	groups := make([]string, len(u.Registrations))
@@ -69,8 +69,7 @@ func nameFindings(name string) []pluginapi.Finding {
 	return []pluginapi.Finding{{Option: "name", Message: "is empty", Fix: "name the stream's key"}}
 }
 
-// options are those of one subscription, with the endpoint's for what it leaves
-// out.
+// options returns a subscription's options, with defaults from the endpoint.
 func (e *endpoint) options(r pluginapi.Registration) (options, error) {
 	var o options
 	err := r.Options.Bind(&o)
@@ -80,7 +79,7 @@ func (e *endpoint) options(r pluginapi.Registration) (options, error) {
 	return o, err
 }
 
-// Connect reaches the server and asks it what it is.
+// Connect connects to the server and checks its capabilities.
 func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error) {
 	c := &conn{endpoint: e, client: redis.NewClient(e.clientOptions()), consumer: consumerName(), subs: make(map[*subscription]bool)}
 	if err := c.learn(ctx); err != nil {
@@ -90,9 +89,8 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 	return c, nil
 }
 
-// clientOptions are those of every connection. Nothing is retried by the client: a
-// publish that was sent twice is two messages, and an ack that was answered and
-// not heard would look as if it came too late.
+// clientOptions disables client retries: a repeated publish would create a duplicate,
+// and a repeated ack would look stale.
 func (e *endpoint) clientOptions() *redis.Options {
 	s := &e.settings
 	o := &redis.Options{
@@ -114,8 +112,8 @@ func (e *endpoint) clientOptions() *redis.Options {
 	return o
 }
 
-// consumerName is this process in its groups: no other process, not even the next
-// life of this one, may settle what it holds.
+// consumerName is unique to this process, so that not even a restarted plugin can
+// settle its deliveries.
 func consumerName() string {
 	host, _ := os.Hostname()
 	return fmt.Sprintf("%s-%d-%s", host, os.Getpid(), rand.Text()[:8])

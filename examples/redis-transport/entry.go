@@ -18,8 +18,7 @@ const (
 	headerPrefix = "h:"
 )
 
-// firstTime is before the first stream there was. Ids below it were given by
-// hand and are no times.
+// firstTime predates Redis Streams. Smaller ids are not timestamps.
 const firstTime = 1483228800000 // 2017, in ms
 
 // fieldsOf returns m as the fields of XADD.
@@ -32,8 +31,8 @@ func fieldsOf(m core.Message) []any {
 	return fields
 }
 
-// messageOf reads an entry. What others have written, and is no message, comes
-// with a fault and with its fields as headers where they can be.
+// messageOf decodes an entry. An entry in another format gets a fault, and its fields
+// become headers where possible.
 func messageOf(stream string, fields []string) (core.Message, *core.Fault) {
 	m := core.Message{Name: stream}
 	var fault *core.Fault
@@ -65,8 +64,7 @@ func undecodable(why string) *core.Fault {
 	}
 }
 
-// timeOf returns when an entry was added by the server's clock, which the first
-// half of its id is; zero where somebody chose the id.
+// timeOf returns the timestamp in an entry's id, or zero for a custom id.
 func timeOf(id string) time.Time {
 	first, _, _ := strings.Cut(id, "-")
 	ms, err := strconv.ParseInt(first, 10, 64)

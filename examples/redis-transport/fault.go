@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// code is the first word of what the server answers, which says the kind of its
-// errors; "" where the server has answered nothing.
+// code returns the Redis error prefix, or "" if the server did not reply.
 func code(err error) string {
 	answer, ok := errors.AsType[redis.Error](err)
 	if !ok {
@@ -23,7 +22,7 @@ func code(err error) string {
 	return word
 }
 
-// fault says an error in the host's words. What was being done the host knows.
+// fault classifies an error for the host, which adds the operation's name.
 func (e *endpoint) fault(err error) *core.Fault {
 	f := &core.Fault{Message: "redis at " + e.settings.Address + ": " + err.Error()}
 	switch code(err) {
@@ -33,7 +32,7 @@ func (e *endpoint) fault(err error) *core.Fault {
 		f.Code, f.Transient = core.FaultUnavailable, true
 	case "OOM":
 		f.Code, f.Transient = core.FaultExhausted, true
-	case "NOGROUP": // opening the subscription again makes it anew
+	case "NOGROUP": // resubscribing recreates the group
 		f.Code, f.Transient = core.FaultNotFound, true
 	case "NOAUTH", "WRONGPASS", "NOPERM":
 		f.Code = core.FaultDenied

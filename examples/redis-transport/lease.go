@@ -9,24 +9,24 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// lease is one delivery, and the Handle of it.
+// lease tracks one delivery and serves as its Handle.
 type lease struct {
 	id    string
 	count int64
-	until time.Time // then anybody may claim the entry; never before the server says so
-	open  bool      // there is no verdict; else it was given back and is due at until
+	until time.Time // when others may claim the entry; never earlier than on the server
+	open  bool      // awaiting a verdict; false once requeued
 }
 
-// leases are the deliveries of a subscription whose entries will be due again.
-// Receive adds and expires them, Settle ends them.
+// leases tracks a subscription's pending deliveries. Receive adds and expires them,
+// and Settle ends them.
 type leases struct {
 	mu    sync.Mutex
 	byID  map[string]*lease
 	voids []pluginapi.Void // for the next Receive
 }
 
-// add holds a delivery of an entry, and returns the void of an earlier one that
-// is still held: the server has given the entry out again.
+// add tracks a delivery. If the server redelivered a held entry, add returns a void
+// for the earlier delivery.
 func (l *leases) add(e entry, until time.Time) (*lease, []pluginapi.Void) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,7 +39,7 @@ func (l *leases) add(e entry, until time.Time) (*lease, []pluginapi.Void) {
 	return x, voids
 }
 
-// end takes x out, whose entry is acked or somebody else's.
+// end removes x after its entry was acked or claimed by another consumer.
 func (l *leases) end(x *lease, acked bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,20 +48,20 @@ func (l *leases) end(x *lease, acked bool) {
 		return
 	}
 	delete(l.byID, x.id)
-	if now != x && now.open { // a late ack: the later delivery is void, for good
+	if now != x && now.open { // a late ack permanently voids the newer delivery
 		l.voids = append(l.voids, void(now, false))
 	}
 }
 
-// move notes that x, open or given back, lasts until then.
+// move updates x's deadline and state.
 func (l *leases) move(x *lease, until time.Time, open bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	x.until, x.open = until, open
 }
 
-// expire takes out what is due, and returns all that is void and whether anything
-// was due.
+// expire removes expired leases. It returns the pending voids and whether any lease
+// expired.
 func (l *leases) expire(now time.Time) (voids []pluginapi.Void, due bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +79,7 @@ func (l *leases) expire(now time.Time) (voids []pluginapi.Void, due bool) {
 	return voids, due
 }
 
-// next returns when something is due, at the latest limit.
+// next returns the earliest deadline, or limit if that is sooner.
 func (l *leases) next(limit time.Time) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

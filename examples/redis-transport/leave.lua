@@ -1,5 +1,4 @@
--- Deletes a consumer, unless something is pending with it: that would be deleted
--- as well.
+-- Deletes a consumer unless it has pending entries, which would be lost.
 --
 -- KEYS: the stream
 -- ARGV: group, consumer

@@ -10,20 +10,20 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// How often the server is asked whether it is there.
+// Ping timing.
 const (
 	pingUp   = time.Second
 	pingDown = 250 * time.Millisecond
 )
 
-// link watches the connection to the server. One goroutine tells the host, so
-// that states keep their order.
+// link monitors the connection. A single goroutine reports state changes, which keeps
+// them in order.
 type link struct {
 	cancel context.CancelFunc
 	over   sync.WaitGroup
 }
 
-// ReportLink tells the state now, which is up, and every change from then on.
+// ReportLink reports the initial state (up) and every later change.
 func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 	report(pluginapi.LinkState{Up: true})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -64,7 +64,7 @@ func pause(up bool) time.Duration {
 	return pingDown
 }
 
-// stop returns when nothing is reported any more.
+// stop waits for the monitor to exit.
 func (l *link) stop() {
 	if l.cancel != nil {
 		l.cancel()

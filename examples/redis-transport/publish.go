@@ -23,8 +23,8 @@ func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func
 	}
 }
 
-// receipt says what became of one message. An answer of the server is certain,
-// and so is a connection that could not be made; anything else may have arrived.
+// receipt classifies a publish result. Only a server reply or a failed dial is
+// certain. After any other error, the message may have arrived.
 func (c *conn) receipt(add *redis.StringCmd) pluginapi.Receipt {
 	id, err := add.Result()
 	if err == nil {

@@ -4,7 +4,7 @@ package main
 
 import (
 	"context"
-	_ "embed" // of the scripts
+	_ "embed" // for the scripts
 	"errors"
 	"time"
 
@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Between two commands others may claim an entry or settle it. What must not be
-// torn apart is a script, which the server runs as one command.
+// Another consumer can claim or settle an entry between two commands, so atomic
+// operations are Lua scripts.
 var (
 	//go:embed take.lua
 	takeSource string
@@ -28,8 +28,7 @@ var (
 	leaveScript  = redis.NewScript(leaveSource)
 )
 
-// maxTake is the most entries of one script: the server does nothing else
-// meanwhile.
+// maxTake limits the entries per call, because a script blocks the server.
 const maxTake = 256
 
 // entry is an entry of a stream as a group delivers it.
@@ -43,7 +42,7 @@ type entry struct {
 type taken struct {
 	entries []entry
 	deleted []string // ids of pending entries that are not in the stream any more
-	full    bool     // the room is used up, there may be more
+	full    bool     // the host has no more room; more entries may be ready
 }
 
 // runTake runs take.lua.
@@ -74,9 +73,8 @@ func (s *subscription) runLeave(ctx context.Context) error {
 	return leaveScript.Run(ctx, s.conn.client, []string{s.stream}, s.group, s.consumer).Err()
 }
 
-// readNew waits on the subscription's own connection for one new entry, at most
-// for limit. The client's own call would give the fields as a map, which has
-// neither order nor repeats.
+// readNew blocks up to limit for one new entry. It avoids the client's typed call,
+// which returns fields as a map and loses their order and repeats.
 func (s *subscription) readNew(ctx context.Context, limit time.Duration) ([]entry, error) {
 	res, err := s.waiter.Do(ctx, "XREADGROUP", "GROUP", s.group, s.consumer, "COUNT", 1,
 		"BLOCK", max(limit.Milliseconds(), 1), "STREAMS", s.stream, ">").Slice()
@@ -96,11 +94,10 @@ func (s *subscription) readNew(ctx context.Context, limit time.Duration) ([]entr
 	return entriesOf(stream[1])
 }
 
-// errAnswer says that the server is not what it was taken for.
-var errAnswer = errors.New("the answer is not as expected")
+// errAnswer reports a reply with an unexpected shape.
+var errAnswer = errors.New("unexpected reply from the server")
 
-// entriesOf reads a list of entries, each its id, its fields and, where it is not
-// the first delivery, its count.
+// entriesOf parses entries: an id, fields and, for redeliveries, a count.
 func entriesOf(x any) ([]entry, error) {
 	list, ok := x.([]any)
 	if !ok {

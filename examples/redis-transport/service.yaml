@@ -1,4 +1,4 @@
-# A service that works off a stream, with retries that the server counts.
+# Consumes a Redis stream. The server counts the attempts.
 #
 #   redis-server --daemonize yes
 #   go build -C examples/redis-transport -o "$PWD/bin/"

@@ -11,11 +11,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// maxSettle is the most verdicts of one script: the server does nothing else
-// meanwhile.
+// maxSettle limits the verdicts per call, because a script blocks the server.
 const maxSettle = 512
 
-// Settle carries verdicts out, in order.
+// Settle applies verdicts in order.
 func (s *subscription) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	results := make([]pluginapi.Result, 0, len(vs))
 	for part := range slices.Chunk(vs, maxSettle) {
@@ -24,7 +23,7 @@ func (s *subscription) Settle(ctx context.Context, vs []pluginapi.Verdict) []plu
 	return results
 }
 
-// settle carries out what one script takes.
+// settle applies one batch of verdicts.
 func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	results := make([]pluginapi.Result, len(vs))
 	steps := make([]any, 0, 3*len(vs))
@@ -52,8 +51,8 @@ func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict) []plu
 	return results
 }
 
-// step is what settle.lua does for a verdict: ack, or set the time that the entry
-// has been idle for. At hold it is due.
+// step translates a verdict for settle.lua: an ack, or a new idle time. An entry is
+// due when its idle time reaches hold.
 func (s *subscription) step(v pluginapi.Verdict) any {
 	left := v.Delay // until it is due
 	switch v.Kind {
@@ -65,8 +64,8 @@ func (s *subscription) step(v pluginapi.Verdict) any {
 	return (s.hold - left).Milliseconds()
 }
 
-// settled keeps the leases as the server does. What could not be carried out stays
-// with its consumer, and is due when its hold is over.
+// settled updates the leases to match the server. After a failed verdict, the entry
+// stays pending until its hold expires.
 func (s *subscription) settled(v pluginapi.Verdict, status pluginapi.ResultStatus, asked time.Time) {
 	x := v.Handle.(*lease)
 	switch {
@@ -78,12 +77,12 @@ func (s *subscription) settled(v pluginapi.Verdict, status pluginapi.ResultStatu
 	case v.Kind == core.VerdictExtend:
 		s.leases.move(x, asked.Add(v.Hold), true)
 	case v.Kind == core.VerdictRequeue:
-		s.leases.move(x, time.Now().Add(v.Delay+time.Millisecond), false) // the server counts whole ones
+		s.leases.move(x, time.Now().Add(v.Delay+time.Millisecond), false) // the server counts whole milliseconds
 	}
 }
 
-// AckLate acks what became void. The group knows an entry by its id, whoever has
-// it now.
+// AckLate acks voided deliveries. XACK works by id, whichever consumer holds the
+// entry.
 func (s *subscription) AckLate(ctx context.Context, handles []any) []pluginapi.Result {
 	vs := make([]pluginapi.Verdict, len(handles))
 	for i, h := range handles {

@@ -16,8 +16,7 @@ local function ack(id)
   return n
 end
 
--- Only what is still this very delivery is touched: by now the entry may be
--- somebody else's, or a later delivery to this consumer.
+-- Skip entries that have since been redelivered, to this consumer or another.
 local function move(id, count, idle)
   local p = redis.call('XPENDING', stream, group, id, id, 1)[1]
   if not p or p[2] ~= me or p[4] ~= count then

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// The pauses of Receive while the server is not reachable.
+// Backoff for Receive while the server is unreachable.
 const (
 	firstPause = 50 * time.Millisecond
 	lastPause  = time.Second
@@ -35,8 +35,8 @@ type subscription struct {
 	leases   leases
 	closing  sync.Once
 
-	// Of Receive.
-	look  time.Time // when to ask the server again for what is due
+	// Used only by Receive.
+	look  time.Time // when to next scan for expired holds
 	pause time.Duration
 }
 
@@ -53,13 +53,12 @@ func newSubscription(c *conn, r pluginapi.Registration, group string) *subscript
 	return s
 }
 
-// Profiles are what Inspect said, and no more than the server can do.
+// Profiles returns the inspected capabilities, narrowed to those the server supports.
 func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{capabilities(s.stream, s.hold, s.conn.durable)}
 }
 
-// Receive takes what is there, and waits where there is nothing. What is void is
-// told first: an entry that is delivered again was void before.
+// Receive waits for deliveries. It reports a void before the entry's redelivery.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	for ctx.Err() == nil {
 		var b pluginapi.Batch
@@ -81,10 +80,9 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	return pluginapi.Batch{}, ctx.Err()
 }
 
-// take asks the server for what is due and what is new, and waits for something
-// new where there is neither. The server has to go through all that is pending to
-// find what is due, so it does when something of this process is, and once per
-// poll for what others held.
+// take fetches due and new entries, and blocks if there are none. Finding due entries
+// scans the pending list, so it does that only when a local lease expires and once per
+// poll interval.
 func (s *subscription) take(ctx context.Context, room pluginapi.Room, b *pluginapi.Batch) error {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerLimit)
 	defer cancel()
@@ -110,7 +108,7 @@ func (s *subscription) take(ctx context.Context, room pluginapi.Room, b *plugina
 	return err
 }
 
-// deliver makes deliveries of entries, and voids what they replace.
+// deliver converts entries to deliveries and voids earlier deliveries of them.
 func (s *subscription) deliver(entries []entry, b *pluginapi.Batch) {
 	until := time.Now().Add(s.hold)
 	for _, e := range entries {
@@ -128,8 +126,8 @@ func (s *subscription) deliver(entries []entry, b *pluginapi.Batch) {
 	}
 }
 
-// survive waits after an error that passes by itself, and returns any other. A
-// group that is gone has taken with it what was pending.
+// survive backs off after a transient error and returns any other. Deleting a group
+// also deletes its pending list.
 func (s *subscription) survive(ctx context.Context, err error, b *pluginapi.Batch) error {
 	if err == nil {
 		s.pause = firstPause
@@ -148,7 +146,7 @@ func (s *subscription) survive(ctx context.Context, err error, b *pluginapi.Batc
 	return nil
 }
 
-// Close leaves what has no verdict pending: it comes again when its hold is over.
+// Close leaves unacked entries pending. They are redelivered when their hold expires.
 func (s *subscription) Close(ctx context.Context) error {
 	var err error
 	s.closing.Do(func() {

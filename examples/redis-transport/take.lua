@@ -33,8 +33,7 @@ if ARGV[6] == '1' then
     else
       deleted[#deleted + 1] = id
     end
-    -- A consumer that died leaves its name behind. Should it live, Redis makes it
-    -- again with its next read.
+    -- Remove dead consumers. Redis recreates a live one on its next read.
     if owner ~= me and #pending('-', '+', 1, owner) == 0 then
       redis.call('XGROUP', 'DELCONSUMER', stream, group, owner)
     end

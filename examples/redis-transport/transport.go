@@ -12,34 +12,34 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// maxMessage bounds payload and headers of a message. Redis takes more, and does
-// nothing else while it copies it.
+// maxMessage limits payload plus headers. Redis accepts more, but blocks while copying
+// it.
 const maxMessage = 16 << 20
 
-// settings are those of an endpoint.
+// settings configures an endpoint.
 type settings struct {
-	Address     string        `json:"address" doc:"host:port, or unix:/path of a socket" default:"127.0.0.1:6379"`
-	TLS         bool          `json:"tls" doc:"speak TLS; the server's certificate is checked"`
-	Username    string        `json:"username" doc:"user of the server's access list"`
-	Password    core.Secret   `json:"password" doc:"password of the user"`
-	DB          int           `json:"db" doc:"number of the database" default:"0" min:"0"`
-	Group       string        `json:"group" doc:"consumer group that subscriptions read in" default:"longshore" min:"1"`
-	Hold        core.Duration `json:"hold" doc:"how long a delivery stays with its consumer" default:"30s" min:"100ms" max:"24h"`
-	Timeout     core.Duration `json:"timeout" doc:"the longest that the server may take to answer" default:"5s" min:"100ms" max:"1m"`
-	Durable     bool          `json:"durable" doc:"the server writes an append-only file, so it remembers what is pending"`
-	DeleteAcked bool          `json:"delete_acked" doc:"delete entries once they are acked; only where one group reads the stream"`
+	Address     string        `json:"address" doc:"Server address: host:port or unix:/path." default:"127.0.0.1:6379"`
+	TLS         bool          `json:"tls" doc:"Use TLS and verify the server's certificate."`
+	Username    string        `json:"username" doc:"ACL user name."`
+	Password    core.Secret   `json:"password" doc:"Password."`
+	DB          int           `json:"db" doc:"Database number." default:"0" min:"0"`
+	Group       string        `json:"group" doc:"Default consumer group." default:"longshore" min:"1"`
+	Hold        core.Duration `json:"hold" doc:"Idle time after which an unacked entry is redelivered." default:"30s" min:"100ms" max:"24h"`
+	Timeout     core.Duration `json:"timeout" doc:"Timeout for server replies." default:"5s" min:"100ms" max:"1m"`
+	Durable     bool          `json:"durable" doc:"Declare that the server uses an append-only file."`
+	DeleteAcked bool          `json:"delete_acked" doc:"Delete acked entries. Safe only if one group reads the stream."`
 }
 
-// options are those of a subscription.
+// options configures a subscription.
 type options struct {
-	Group string `json:"group" doc:"consumer group, instead of the endpoint's"`
-	Start string `json:"start" doc:"where a group that does not exist yet begins" enum:"beginning,end" default:"beginning"`
+	Group string `json:"group" doc:"Consumer group, overriding the endpoint's."`
+	Start string `json:"start" doc:"Start position of a new group." enum:"beginning,end" default:"beginning"`
 }
 
 // transport is Redis Streams. It has no state.
 type transport struct{}
 
-// Describe says the widest that any settings allow.
+// Describe reports the widest capabilities that any settings allow.
 func (transport) Describe() pluginapi.Spec {
 	ceiling := capabilities("the stream", 24*time.Hour, true)
 	return pluginapi.Spec{
@@ -53,19 +53,15 @@ func (transport) Describe() pluginapi.Spec {
 	}
 }
 
-// capabilities are those of every delivery of a stream. What makes each true:
+// capabilities returns a stream's capabilities:
 //
-//   - Requeue and MaxDelay: an entry whose idle time is set to hold-d is due
-//     after d, and d cannot be more than hold.
-//   - MaxHold and Unsettled: an entry that has been idle for hold is delivered
-//     again, by whoever looks next.
-//   - Extend: its idle time is set back.
+//   - Requeue, MaxDelay: setting the idle time to hold-d makes an entry due after d.
+//   - MaxHold, Unsettled: any consumer can claim an entry that was idle for hold.
+//   - Extend: resets the idle time.
 //   - Counts: the group counts the deliveries of each pending entry.
-//   - Reject is left out: Redis knows one way to be rid of an entry, the ack.
-//   - Order is left out: consumers of a group take turns, and what comes again
-//     comes late.
-//   - Durable is what the settings say, and what the server says where that is
-//     less, see conn.go.
+//   - No Reject: only an ack removes a pending entry.
+//   - No Order: consumers take turns, and redeliveries arrive late.
+//   - Durable: from the settings, if the server confirms it (see conn.go).
 func capabilities(stream string, hold time.Duration, durable bool) core.Capabilities {
 	return core.Capabilities{
 		Ack:       core.AckSingle,
@@ -80,9 +76,8 @@ func capabilities(stream string, hold time.Duration, durable bool) core.Capabili
 	}
 }
 
-// publishing is what every stream takes. Stored: XADD answers when the entry is
-// in the stream. What a crash of the server's machine leaves of it depends on the
-// server's persistence.
+// publishing describes every stream. XADD replies once the entry is stored. Whether it
+// survives a crash depends on the server's persistence settings.
 var publishing = core.Publishing{
 	Confirms: core.ConfirmStored,
 	Retains:  core.RetainTransport,
@@ -91,7 +86,7 @@ var publishing = core.Publishing{
 	MaxBytes: maxMessage,
 }
 
-// Configure binds the settings and checks what their schema cannot say.
+// Configure binds the settings and runs the checks that the schema cannot express.
 func (transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	e := &endpoint{log: s.Logger}
 	if e.log == nil {
@@ -104,7 +99,7 @@ func (transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 		return nil, &core.Fault{
 			Code: core.FaultInvalid, Message: "configure redis",
 			Diagnostics: []core.Diagnostic{{
-				Path: "address", Message: "is neither host:port nor unix:/path", Fix: `write it like "127.0.0.1:6379"`,
+				Path: "address", Message: "is neither host:port nor unix:/path", Fix: `use an address such as "127.0.0.1:6379"`,
 			}},
 		}
 	}

@@ -10,20 +10,18 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// The wait for something new.
+// Timing of blocking reads.
 const (
-	// poll is how often a subscription looks for entries whose hold is over
-	// elsewhere, and the longest that it waits without looking.
+	// poll is how often a subscription scans for other consumers' expired holds.
 	poll = time.Second
-	// answerLimit is what an answer may take: Receive has to return within five
-	// seconds of the end of its context, whatever the server does.
+	// answerLimit is the reply timeout. Receive must return within five seconds of
+	// cancellation, even if the server hangs.
 	answerLimit = 3 * time.Second
-	// unblockPause is between two tries to end a wait that had not begun yet.
+	// unblockPause is the delay between CLIENT UNBLOCK attempts.
 	unblockPause = 2 * time.Millisecond
 )
 
-// newWaiter returns a client of one connection that tells its id, by which the
-// server ends its wait.
+// newWaiter returns a single-connection client that records its id for CLIENT UNBLOCK.
 func (s *subscription) newWaiter() *redis.Client {
 	o := s.conn.endpoint.clientOptions()
 	o.PoolSize, o.MaxActiveConns, o.PipelinePoolSize = 1, 1, -1
@@ -36,10 +34,9 @@ func (s *subscription) newWaiter() *redis.Client {
 	return redis.NewClient(o)
 }
 
-// await waits until limit for a new entry, or until ctx ends or the subscription
-// is woken. The server is asked to end the wait, and its answer is read: were the
-// connection cut instead, an entry that is on its way would be delivered and
-// nobody would see it before its hold is over.
+// await blocks until a new entry, limit, cancellation or a wake-up. It unblocks the
+// read and consumes the reply. Closing the connection instead could hide an in-flight
+// entry until its hold expires.
 func (s *subscription) await(ctx context.Context, limit time.Time) ([]entry, error) {
 	wait := time.Until(limit)
 	if wait <= 0 {
@@ -50,7 +47,7 @@ func (s *subscription) await(ctx context.Context, limit time.Time) ([]entry, err
 	over := make(chan struct{})
 	var unblocker sync.WaitGroup
 	unblocker.Go(func() {
-		exact := time.NewTimer(wait) // the server ends waits by a tenth of a second
+		exact := time.NewTimer(wait) // server timeouts have a resolution of 100ms
 		defer exact.Stop()
 		select {
 		case <-exact.C:
@@ -63,15 +60,15 @@ func (s *subscription) await(ctx context.Context, limit time.Time) ([]entry, err
 	})
 	entries, err := s.readNew(reading, wait)
 	if err != nil && code(err) == "" {
-		s.waiterID.Store(0) // the connection is broken, and its id may become another's
+		s.waiterID.Store(0) // the server may reuse a broken connection's id
 	}
 	close(over)
 	unblocker.Wait()
 	return entries, err
 }
 
-// unblock ends the wait under way. One that has not reached the server yet cannot
-// be ended, so it tries again.
+// unblock interrupts the blocking read. It retries, because the read may not have
+// reached the server yet.
 func (s *subscription) unblock(ctx context.Context, over <-chan struct{}) {
 	again := time.NewTimer(0)
 	defer again.Stop()

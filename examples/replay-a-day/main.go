@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command replay-a-day handles what a stream file got on one day once more, and
-// ends when it has read it. main_test.go tests it; harbour.ss holds the calls of
-// three days.
+// Command replay-a-day replays one day of a stream file and exits. The sample file
+// harbour.ss holds three days of port calls.
 //
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/replay-a-day examples/replay-a-day/harbour.ss 2026-11-29
 package main
@@ -44,18 +43,18 @@ func main() {
 	fmt.Print(sum)
 }
 
-// register reads the calls of a day in UTC; enough is called at the first one
-// behind it.
+// register subscribes to the calls of one UTC day. It calls enough at the first later
+// call.
 func register(h *host.Host, path string, day time.Time, enough func()) *sum {
 	s := &sum{day: day, tons: map[int]int{}}
 	harbour := h.Endpoint("harbour", host.Plugin{Name: "file"}, settings.Settings{Path: path, ExistingOnly: true})
 	calls := harbour.Subscription("calls", host.Options(settings.Subscription{
-		Replay: true,                                       // end where the file ends, in place of waiting for more
-		Start:  settings.After(day.Add(-time.Millisecond)), // it is strictly later than that
+		Replay: true,                                       // stop at the end of the file
+		Start:  settings.After(day.Add(-time.Millisecond)), // After is exclusive
 	}))
 	host.Handle(calls, func(_ context.Context, m *host.Message[Call]) error {
 		if !m.Published().Before(day.AddDate(0, 0, 1)) {
-			enough() // the rest of a long file need not be read
+			enough() // skip the rest of the file
 			return nil
 		}
 		s.calls++
@@ -65,14 +64,14 @@ func register(h *host.Host, path string, day time.Time, enough func()) *sum {
 	return s
 }
 
-// sum is what a day came to.
+// sum holds a day's totals.
 type sum struct {
 	day   time.Time
 	calls int
 	tons  map[int]int // by berth
 }
 
-// String writes the sum down.
+// String formats the totals.
 func (s *sum) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %d calls\n", s.day.Format(time.DateOnly), s.calls)

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command request-reply asks over MQTT and gets answers: a request names the topic
-// that its reply is to be published to. main_test.go tests it.
-//
-// It needs a broker, such as Debian's mosquitto:
+// Command request-reply sends requests over MQTT 5 and receives replies on a response
+// topic. It needs an MQTT broker:
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/request-reply mqtt://127.0.0.1:1883 2>log
 //
-// Both sides are in one process here, as two clients of the broker.
+// Both clients run in this process.
 package main
 
 import (
@@ -32,8 +30,7 @@ type Question struct {
 	Metres int // its length
 }
 
-// Answer is the berth, or why there is none: an error of the handler would be no
-// answer.
+// Answer holds a berth or a refusal. A handler error would send no reply.
 type Answer struct {
 	Berth string `json:",omitempty"`
 	Error string `json:",omitempty"`
@@ -51,7 +48,7 @@ func main() {
 	}
 }
 
-// run asks for berths and prints what comes of it.
+// run requests berths and prints the replies.
 func run(ctx context.Context, url mqtt.URL) error {
 	h := host.New()
 	answer(h, url)
@@ -69,14 +66,13 @@ func run(ctx context.Context, url mqtt.URL) error {
 	return nil
 }
 
-// berths is the topic of questions.
+// berths is the request topic.
 const berths = "harbour/berths"
 
-// slow is how long the office looks for what is not there.
+// slow is the duration of a simulated slow lookup.
 const slow = time.Second
 
-// answer declares the harbour's office. Of several such services in the same group
-// each question goes to one.
+// answer registers the harbour office. Services in the same group share the requests.
 func answer(h *host.Host, url mqtt.URL) {
 	office := h.Endpoint("office", host.Plugin{Name: "mqtt"}, mqtt.Settings{
 		URL: url, ClientID: "request-reply-office",
@@ -102,7 +98,7 @@ func answer(h *host.Host, url mqtt.URL) {
 	}, host.Workers(4), host.MaxAttempts(2))
 }
 
-// ask asks a question and returns what comes of it.
+// ask sends a request and describes the result.
 func ask(ctx context.Context, h *host.Host, to core.Destination, q Question) string {
 	a, err := host.Request[Question, Answer](ctx, h, to, q, host.WithTimeout(300*time.Millisecond))
 	switch {
@@ -116,8 +112,7 @@ func ask(ctx context.Context, h *host.Host, to core.Destination, q Question) str
 	return a.Berth
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command rpc asks over ZeroMQ and gets answers, as long as the one that is asked
-// is quick enough. main_test.go tests it.
+// Command rpc shows request/reply over ZeroMQ, including a timeout.
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/rpc 2>log
 //
-// Both hosts are in one process here. As services of their own they would know an
-// address that does not change, such as tcp://bank:5558.
+// The hosts share this process. Separate services would use a fixed address, such as
+// tcp://bank:5558.
 package main
 
 import (
@@ -29,8 +28,7 @@ import (
 // Question asks for the rate between two currencies.
 type Question struct{ From, To string }
 
-// Answer is the rate, or why there is none: an error of the handler would be no
-// answer.
+// Answer holds a rate or a refusal. A handler error would send no reply.
 type Answer struct {
 	Rate  float64 `json:",omitempty"`
 	Error string  `json:",omitempty"`
@@ -44,7 +42,7 @@ func main() {
 	}
 }
 
-// run asks a bank some questions and prints what comes of them.
+// run requests exchange rates and prints the replies.
 func run(ctx context.Context) error {
 	b := host.New()
 	bank := answer(b)
@@ -78,8 +76,8 @@ func answer(h *host.Host) *host.Endpoint {
 		Pattern: settings.PatternRPC,
 		Bind:    "tcp://127.0.0.1:0", // a free port
 	})
-	// A question cannot be put back to those who ask. One that the handler fails on,
-	// or whose answer nobody waits for any more, comes here.
+	// Requests cannot be requeued. They go here if the handler fails or the caller has
+	// gone.
 	failed := h.Endpoint("failed", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue, Bind: "tcp://127.0.0.1:0",
 	})
@@ -107,7 +105,7 @@ func answer(h *host.Host) *host.Endpoint {
 	return bank
 }
 
-// ask asks a question and returns what comes of it.
+// ask sends a request and describes the result.
 func ask(ctx context.Context, h *host.Host, rates core.Destination, q Question) string {
 	a, err := host.Request[Question, Answer](ctx, h, rates, q, host.WithTimeout(300*time.Millisecond))
 	switch {
@@ -121,8 +119,7 @@ func ask(ctx context.Context, h *host.Host, rates core.Destination, q Question) 
 	return strconv.FormatFloat(a.Rate, 'g', -1, 64)
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

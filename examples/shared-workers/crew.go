@@ -16,17 +16,16 @@ import (
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// ready is what a worker prints once it gets jobs.
+// ready is the line a worker prints once it has subscribed.
 const ready = "ready"
 
-// crew keeps a process for each worker, as a service manager does: one that is
-// killed is started again.
+// crew supervises worker processes and restarts any that die.
 type crew struct {
 	url    mqtt.URL
-	ctx    context.Context // ends when they are to stop
+	ctx    context.Context // cancelled to stop the workers
 	cancel context.CancelFunc
 	all    sync.WaitGroup
-	failed chan error // the first that could not be started again
+	failed chan error // the first restart error
 }
 
 func newCrew(ctx context.Context, url mqtt.URL) *crew {
@@ -41,7 +40,7 @@ func (c *crew) stop() {
 	c.all.Wait()
 }
 
-// hire starts a worker. It returns once it gets jobs.
+// hire starts a supervised worker and waits until it is ready.
 func (c *crew) hire(name string) error {
 	w, err := c.start(name)
 	if err != nil {
@@ -57,7 +56,7 @@ func (c *crew) hire(name string) error {
 			if w, err = c.start(name); err != nil {
 				select {
 				case c.failed <- err:
-				default: // another one was first
+				default: // an error was already reported
 				}
 				return
 			}
@@ -66,7 +65,7 @@ func (c *crew) hire(name string) error {
 	return nil
 }
 
-// start starts a process for a worker. It returns once it gets jobs.
+// start starts a worker process and waits until it is ready.
 func (c *crew) start(name string) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command shared-workers has jobs done by two processes that share a topic over
-// MQTT. One of them is killed at a job: it is started again, and the broker gives
-// it that job once more. main_test.go tests it.
-//
-// It needs a broker, such as Debian's mosquitto:
+// Command shared-workers runs two processes on an MQTT shared subscription. One is
+// killed during a job, restarts, and receives that job again. It needs an MQTT broker:
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/shared-workers mqtt://127.0.0.1:1883 2>log
@@ -28,18 +25,18 @@ import (
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// Job is what a worker is to do.
+// Job is a unit of work.
 type Job struct{ Number int }
 
-// Report is what a worker says of a job that is done.
+// Report describes a completed job.
 type Report struct {
 	Worker   string
 	Job      int
 	Attempts uint64
-	Again    bool // the broker has sent it before
+	Again    bool // the job was redelivered
 }
 
-// The jobs at which something happens.
+// Jobs that simulate failures.
 const (
 	deadly = 5 // kills the first worker that gets it
 	hard   = 7 // fails at its first attempt
@@ -53,7 +50,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var err error
-	if len(os.Args) > 2 { // a process that the crew has started
+	if len(os.Args) > 2 { // running as a worker
 		err = worker(ctx, mqtt.URL(url), os.Args[2])
 	} else {
 		err = run(ctx, mqtt.URL(url), 12, "ann", "ben")
@@ -63,7 +60,7 @@ func main() {
 	}
 }
 
-// run has jobs done by workers and prints what became of them.
+// run sends jobs to the workers and prints the results.
 func run(ctx context.Context, url mqtt.URL, jobs int, workers ...string) error {
 	h := host.New()
 	done := make(chan Report)
@@ -86,7 +83,7 @@ func run(ctx context.Context, url mqtt.URL, jobs int, workers ...string) error {
 		}
 	}
 	reports := map[int]Report{}
-	for len(reports) < jobs { // a job may be reported twice: it is done at least once
+	for len(reports) < jobs { // delivery is at least once, so reports can repeat
 		select {
 		case r := <-done:
 			reports[r.Job] = r
@@ -100,7 +97,7 @@ func run(ctx context.Context, url mqtt.URL, jobs int, workers ...string) error {
 	return nil
 }
 
-// show prints what became of jobs.
+// show prints the results.
 func show(reports map[int]Report) {
 	by := map[string]bool{}
 	for _, r := range reports {
@@ -113,7 +110,7 @@ func show(reports map[int]Report) {
 	fmt.Printf("job %d took %d attempts\n", hard, reports[hard].Attempts)
 }
 
-// office declares what gives jobs out and reads reports.
+// office registers the job publisher and the report handler.
 func office(h *host.Host, url mqtt.URL, done chan<- Report) *host.Publisher[Job] {
 	broker := h.Endpoint("broker", host.Plugin{Name: "mqtt"}, mqtt.Settings{
 		URL: url, ClientID: "shared-workers-office",
@@ -129,7 +126,7 @@ func office(h *host.Host, url mqtt.URL, done chan<- Report) *host.Publisher[Job]
 	return host.To[Job](h, broker.To("jobs"))
 }
 
-// worker is a process that does jobs until it is told to stop.
+// worker handles jobs until shutdown.
 func worker(ctx context.Context, url mqtt.URL, name string) error {
 	h := host.New()
 	work(h, url, name, func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) })
@@ -147,8 +144,8 @@ func worker(ctx context.Context, url mqtt.URL, name string) error {
 func work(h *host.Host, url mqtt.URL, name string, die func()) {
 	broker := h.Endpoint("broker", host.Plugin{Name: "mqtt"}, mqtt.Settings{
 		URL: url, ClientID: "shared-workers-" + name,
-		// The broker keeps for a minute what this worker has not acked, and gives it
-		// to the next process under the same client id.
+		// With a persistent session, the broker keeps unacked jobs for a minute and redelivers
+		// them to the same client id.
 		CleanStart:    new(false),
 		SessionExpiry: core.Duration(time.Minute),
 	})
@@ -162,13 +159,12 @@ func work(h *host.Host, url mqtt.URL, name string, die func()) {
 		case m.Value.Number == hard && m.Attempt() == 1:
 			return errors.New("the tool broke") // a plain error is a retry
 		}
-		// The report leaves, and is with the broker, before the job is acked.
+		// The broker confirms the report before the job is acked.
 		return done.PublishWith(m, Report{name, m.Value.Number, m.Attempt(), again})
 	}, host.MaxAttempts(3), host.Publishes(done))
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

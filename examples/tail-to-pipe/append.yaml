@@ -1,6 +1,5 @@
-# Writes lines of standard input to a stream file. At its end it writes the end
-# mark, and whoever follows the file ends as well. Order is kept within each of the
-# subscriptions, not among them.
+# Appends standard input to a stream file, then writes an end-of-stream marker that
+# stops live readers. Order is preserved within each subscription only.
 #
 #   export LOG=/tmp/harbour.ss
 #   bin/longshore run examples/tail-to-pipe/append.yaml < examples/tail-to-pipe/lines.txt

@@ -1,5 +1,5 @@
-# Prints what a stream file holds, each record with its key and number, and ends.
-# It has no group, so it leaves nothing beside the file.
+# Prints every record of a stream file with its key and sequence number. It has no
+# consumer group, so it stores no position.
 #
 #   export LOG=/tmp/harbour.ss
 #   bin/longshore run examples/tail-to-pipe/look.yaml
@@ -9,7 +9,7 @@ endpoints:
 subscriptions:
   - from: harbour
     name: "*"
-    options: {replay: true} # and start, to begin at a time
+    options: {replay: true} # add start to replay from a timestamp
     exec: {command: [sh, -c, 'printf "%s %s: " "$LONGSHORE_NAME" "$LONGSHORE_HEADER_STREAM_SEQUENCE"; cat']}
     forward: {to: out, name: all}
-    retry_to: {to: out, name: again} # all keys together are no address for copies
+    retry_to: {to: out, name: again} # copies cannot be published to a wildcard

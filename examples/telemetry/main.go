@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command telemetry reads what sensors publish over MQTT, all of them with one
-// filter, and tries again what it cannot place yet. main_test.go tests it.
-//
-// It needs a broker, such as Debian's mosquitto:
+// Command telemetry reads all sensors with one MQTT wildcard filter, and retries
+// readings from unknown gauges. It needs an MQTT broker:
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/telemetry mqtt://127.0.0.1:1883 2>log
 //
-// Sensors and station are in one process here, as two clients of the broker.
+// Both clients run in this process.
 package main
 
 import (
@@ -27,7 +25,7 @@ import (
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// Reading is what a sensor has measured.
+// Reading is a sensor measurement.
 type Reading struct {
 	Metres float64 `json:"metres"`
 }
@@ -51,7 +49,7 @@ func main() {
 	}
 }
 
-// run publishes readings and prints what the station makes of them.
+// run publishes readings and prints the station's results.
 func run(ctx context.Context, url mqtt.URL, levels []level) error {
 	h := host.New()
 	placed := make(chan string)
@@ -68,7 +66,7 @@ func run(ctx context.Context, url mqtt.URL, levels []level) error {
 		return err
 	}
 	defer stop()
-	// A reading that is lost is followed by the next one, so QoS 0 is enough.
+	// The next reading replaces a lost one, so QoS 0 is enough.
 	qos0 := host.WithOptions(mqtt.PublishOptions{QoS: new(0)})
 	for _, l := range levels {
 		if _, err := gauges[l.gauge].Publish(ctx, Reading{l.metres}, qos0); err != nil {
@@ -84,7 +82,7 @@ func run(ctx context.Context, url mqtt.URL, levels []level) error {
 	return nil
 }
 
-// allGauges is the filter that the readings of all gauges go through.
+// allGauges matches the topics of all gauges.
 const allGauges = "harbour/+/level"
 
 // read declares the station.
@@ -109,23 +107,22 @@ func read(h *host.Host, url mqtt.URL, placed chan<- string) {
 			return ctx.Err()
 		}
 	}, host.MaxAttempts(3), host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) {
-		// Nothing can be published to a filter: a copy goes to the topic that its
-		// message came from.
+		// Copies cannot be published to a filter, so send each to its original topic.
 		return station.To(m.Name), nil
 	}))
 }
 
-// gauge is the name within a topic.
+// gauge extracts the gauge's name from a topic.
 func gauge(topic string) string { return strings.Split(topic, "/")[1] }
 
-// chart says where gauges are. It needs no lock: a subscription has one worker
-// unless it says otherwise.
+// chart holds gauge locations. It needs no lock, because a subscription has one worker
+// by default.
 type chart map[string]string
 
 // errUnknown says that a gauge is not on the chart yet.
 var errUnknown = errors.New("a new gauge: it is being looked up")
 
-// place returns where a gauge is. Of one that is new it is not known at once.
+// place returns a gauge's location. The first lookup of a new gauge fails.
 func (c chart) place(gauge string) (string, error) {
 	place, known := c[gauge]
 	if !known {
@@ -135,8 +132,7 @@ func (c chart) place(gauge string) (string, error) {
 	return place, nil
 }
 
-// serve runs a host until the returned function is called. It returns once the
-// host serves.
+// serve starts a host, waits until it is ready and returns a function that stops it.
 func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
