@@ -255,7 +255,7 @@ func interruptTwice(t *testing.T) (left bool, took time.Duration) {
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
-	errs.says(t, "stopping; the next signal ends at once")
+	errs.says(t, "shutting down; signal again to abort")
 	_ = cmd.Process.Signal(syscall.SIGINT) // it may have ended
 	took = time.Since(first)
 	_ = cmd.Wait()

@@ -39,7 +39,7 @@ subscriptions:
 %s`, script, more)
 }
 
-// S-02: the last line needs no line end, and the end of the input ends the
+// The last line needs no line end, and the end of the input ends the
 // service with status 0 within 2 s.
 func TestLastLineWithoutNewline(t *testing.T) {
 	const tries = 10 // of a machine that is busy with something else
@@ -90,7 +90,7 @@ func TestDocumentedForm(t *testing.T) {
 	}
 }
 
-// S-03: at log level debug, with a handler that fails, standard output holds
+// At log level debug, with a handler that fails, standard output holds
 // nothing but message lines.
 func TestOutputHoldsMessagesAlone(t *testing.T) {
 	file := service(t, executing(`echo noise >&2; read -r x; [ "$x" != bad ] || exit 65; echo "$x"`, ""))
@@ -227,7 +227,7 @@ func TestCommandTimeout(t *testing.T) {
 	if r.status != 0 || !holds(keyed(t, r.out)["done"], "again") {
 		t.Fatalf("got status %d, %q:\n%s", r.status, r.out, r.err)
 	}
-	if !strings.Contains(r.err, "no end within 300ms") {
+	if !strings.Contains(r.err, "timed out after 300ms") {
 		t.Errorf("the log does not tell of the timeout:\n%s", r.err)
 	}
 	b, err := os.ReadFile(pidFile)
@@ -262,10 +262,10 @@ func TestRefusedStart(t *testing.T) {
 		{
 			"command",
 			"endpoints:\n  in: {transport: pipe, stdio: true}\nsubscriptions:\n  - {from: in, name: orders, exec: {command: [longshore-no-such-program]}}\n",
-			"service.yaml:4:37: subscription orders of endpoint in: exec.command: find command longshore-no-such-program: executable file not found in $PATH; install it, or write its path",
+			"service.yaml:4:37: subscription orders of endpoint in: exec.command: find command longshore-no-such-program: executable file not found in $PATH; install it or use its full path",
 		},
 		{
-			"subscription twice (E-12)",
+			"subscription twice",
 			"endpoints:\n  in: {transport: pipe, stdio: true, settings: {loopback: true}}\nsubscriptions:\n" +
 				"  - {from: in, name: orders, forward: {to: in, name: x}}\n  - {from: in, name: orders, forward: {to: in, name: y}}\n",
 			"service.yaml:5:16: subscription orders of endpoint in: name: declared twice on its endpoint; keep one, or attach a second endpoint",

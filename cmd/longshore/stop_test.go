@@ -70,7 +70,7 @@ func TestSignalStops(t *testing.T) {
 	}
 }
 
-// L-02: what is in work when the signal comes is finished.
+// What is in work when the signal comes is finished.
 func TestSignalWaitsForCommands(t *testing.T) {
 	dir := t.TempDir()
 	script := fmt.Sprintf(`touch %s/begun; sleep 1; touch %s/finished`, dir, dir)
@@ -102,14 +102,14 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		return pid != 0
 	})
 	s.signal(t, syscall.SIGTERM)
-	s.log.says(t, "the next signal ends at once")
+	s.log.says(t, "signal again to abort")
 	time.Sleep(100 * time.Millisecond) // one that comes sooner is the same one
 	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 143)
 	eventually(t, "the command's child is gone", func() bool { return !alive(pid) })
 }
 
-// E-07, E-08, S-05: at the drain limit a stop cuts off the command that still
+// At the drain limit a stop cuts off the command that still
 // runs and what has not begun, says how much that is, and has its own status.
 // Nothing is dead-lettered for a stop.
 func TestDrainLimit(t *testing.T) {
@@ -148,7 +148,7 @@ func TestAbandonedCopies(t *testing.T) {
 	}
 }
 
-// L-01: kill -9 leaves neither plugin nor command.
+// Kill -9 leaves neither plugin nor command.
 func TestKillLeavesNothing(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	s := start(t, service(t, executing(fmt.Sprintf(`echo $$ > %s; exec sleep 600`, pidFile), "")))

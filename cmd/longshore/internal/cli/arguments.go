@@ -22,7 +22,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if !cmd.HasSubCommands() {
-		return fmt.Errorf("%s takes no argument, not even %q", cmd.CommandPath(), args[0])
+		return fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
 	}
 	text := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
 	cmd.SuggestionsMinimumDistance = likely
@@ -41,7 +41,7 @@ func exactlyOne(name string) cobra.PositionalArgs {
 		case 1:
 			return nil
 		}
-		return fmt.Errorf("there is one %s, and %d arguments", name, len(args))
+		return fmt.Errorf("expected one %s, got %d arguments", name, len(args))
 	}
 }
 
@@ -58,7 +58,7 @@ func durationFlag(cmd *cobra.Command, into *time.Duration, name string, fallback
 func (d *duration) Set(text string) error {
 	v, err := time.ParseDuration(text)
 	if err != nil {
-		return errors.New("write it like 5s or 1m30s")
+		return errors.New("use a duration such as 5s or 1m30s")
 	}
 	*d = duration(v)
 	return nil
@@ -113,13 +113,13 @@ func words(line string) ([]string, error) {
 		}
 	}
 	if quote != 0 || plain {
-		return nil, errors.New("a quote or backslash has no end")
+		return nil, errors.New("unterminated quote or backslash")
 	}
 	if begun {
 		list = append(list, word.String())
 	}
 	if len(list) == 0 {
-		return nil, errors.New("it is empty")
+		return nil, errors.New("the command is empty")
 	}
 	return list, nil
 }

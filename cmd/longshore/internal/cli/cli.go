@@ -22,7 +22,6 @@ type App struct {
 	Out     io.Writer
 	Err     io.Writer
 	Style   term.Style // of Out
-	Live    bool       // Out is a terminal that can be written over
 	Environ []string
 	Lookup  func(name string) (string, bool) // of environment variables
 
@@ -32,10 +31,9 @@ type App struct {
 
 // Standard returns the call that the process was started with.
 func Standard() *App {
-	kind, _ := os.LookupEnv("TERM")
 	return &App{
 		Args: os.Args[1:], Out: os.Stdout, Err: os.Stderr,
-		Style: term.For(os.Stdout, os.LookupEnv), Live: term.Is(os.Stdout) && kind != "dumb", Environ: os.Environ(), Lookup: os.LookupEnv,
+		Style: term.For(os.Stdout, os.LookupEnv), Environ: os.Environ(), Lookup: os.LookupEnv,
 	}
 }
 
@@ -56,9 +54,9 @@ func (a *App) Main() int {
 func (a *App) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "longshore",
-		Short: "Runs messaging services and shows how they settle messages",
-		Long: `longshore runs messaging services: transports as plugin processes, handlers as
-commands, and a retry policy for each subscription.
+		Short: "Run messaging services and manage transport plugins",
+		Long: `longshore runs messaging services described in YAML. Transports are plugin
+processes, handlers are commands, and each subscription has a retry policy.
 
 ` + exitStatuses,
 		SilenceErrors: true,
@@ -73,10 +71,10 @@ commands, and a retry policy for each subscription.
 			return err
 		},
 	}
-	root.PersistentFlags().StringVar(&a.logLevel, "log-level", defaultLogLevel, "least level that is logged: debug, info, warn or error")
-	root.PersistentFlags().StringVar(&a.logFormat, "log-format", "text", "form of the log on standard error: text or json")
+	root.PersistentFlags().StringVar(&a.logLevel, "log-level", defaultLogLevel, "minimum log level: debug, info, warn or error")
+	root.PersistentFlags().StringVar(&a.logFormat, "log-format", "text", "log format on standard error: text or json")
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.Flags().Bool("version", false, "print the version, as longshore version does") // without a letter of its own
+	root.Flags().Bool("version", false, "print the version") // without a letter of its own
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &usageError{command: cmd.CommandPath(), err: err}
 	})
@@ -149,7 +147,7 @@ func outputFlag(cmd *cobra.Command, into *string, forms ...string) {
 			list += ", " + f
 		}
 	}
-	cmd.Flags().StringVarP(into, "output", "o", forms[0], "form of the output: "+list)
+	cmd.Flags().StringVarP(into, "output", "o", forms[0], "output format: "+list)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		for _, f := range forms {
 			if *into == f {

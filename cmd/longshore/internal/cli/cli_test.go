@@ -49,21 +49,21 @@ func TestUsageErrors(t *testing.T) {
 		args []string
 		want string
 	}{
-		{"unknown command", []string{"rnu", "x.yaml"}, `unknown command "rnu" for "longshore": did you mean run?; longshore --help says what there is`},
-		{"unknown command like none", []string{"frobnicate"}, `unknown command "frobnicate" for "longshore"; longshore --help says what there is`},
+		{"unknown command", []string{"rnu", "x.yaml"}, `unknown command "rnu" for "longshore": did you mean run?; see longshore --help`},
+		{"unknown command like none", []string{"frobnicate"}, `unknown command "frobnicate" for "longshore"; see longshore --help`},
 		{"swapped letters", []string{"explian", "x.yaml"}, "did you mean explain?"},
-		{"an argument too many", []string{"version", "1"}, `longshore version takes no argument, not even "1"`},
-		{"unknown flag", []string{"run", "--drain", "1s", "x.yaml"}, "unknown flag: --drain; longshore run --help says what there is"},
-		{"no file", []string{"run"}, "FILE is missing; longshore run --help says what there is"},
-		{"two files", []string{"explain", "a.yaml", "b.yaml"}, "there is one FILE, and 2 arguments"},
+		{"an argument too many", []string{"version", "1"}, `longshore version takes no arguments, got "1"`},
+		{"unknown flag", []string{"run", "--drain", "1s", "x.yaml"}, "unknown flag: --drain; see longshore run --help"},
+		{"no file", []string{"run"}, "FILE is missing; see longshore run --help"},
+		{"two files", []string{"explain", "a.yaml", "b.yaml"}, "expected one FILE, got 2 arguments"},
 		{"output form", []string{"explain", "-o", "xml", "a.yaml"}, `--output cannot be "xml": use text, json or markdown`},
 		{"brief JSON", []string{"explain", "--brief", "-o", "json", "a.yaml"}, "--brief is for --output text"},
 		{"log level", []string{"version", "--log-level", "loud"}, `--log-level cannot be "loud": use debug, info, warn or error`},
 		{"log format", []string{"version", "--log-format", "xml"}, `--log-format cannot be "xml": use text or json`},
-		{"duration", []string{"run", "--drain-limit", "5", "x.yaml"}, `invalid argument "5" for "--drain-limit" flag: write it like 5s or 1m30s`},
+		{"duration", []string{"run", "--drain-limit", "5", "x.yaml"}, `invalid argument "5" for "--drain-limit" flag: use a duration such as 5s or 1m30s`},
 		{"no plugin name", []string{"plugin", "describe"}, "NAME is missing"},
-		{"negative duration", []string{"run", "--drain-limit", "-5s", "x.yaml"}, "use 0 for no limit"},
-		{"negative pace", []string{"demo", "--pace", "-5s"}, "use 0 for as fast as it goes"},
+		{"negative duration", []string{"run", "--drain-limit", "-5s", "x.yaml"}, "or 0 for no timeout"},
+		{"negative pace", []string{"demo", "--pace", "-5s"}, "or 0 for no pause"},
 		{"unknown plugin command", []string{"plugin", "install"}, `unknown command "install" for "longshore plugin"`},
 		{"missing file", []string{"run", "no-such-file.yaml"}, "read service file: open no-such-file.yaml: no such file or directory"},
 	} {
@@ -88,9 +88,9 @@ func TestBadServiceFile(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			status, out, errs := call(t, command, path)
 			want := "longshore: " + strings.Join([]string{
-				path + ":2:7: endpoints.in.transport: is missing; add it: the transport's name: the plugin is the file longshore-transport-<name>",
+				path + ":2:7: endpoints.in.transport: is missing; add it: transport name, as in longshore-transport-<name>",
 				path + ":2:8: endpoints.in.transprot: unknown field; did you mean transport?",
-				path + ":3:16: subscriptions: is empty; add one",
+				path + ":3:16: subscriptions: is empty; add at least one entry",
 			}, "\n") + "\n"
 			if diff := cmp.Diff(want, errs); diff != "" {
 				t.Errorf("standard error (-want +got):\n%s", diff)
@@ -156,7 +156,7 @@ func TestUnwritableOutput(t *testing.T) {
 
 func TestPluginThatIsNotThere(t *testing.T) {
 	status, _, errs := call(t, "plugin", "describe", "no-such-transport")
-	if status != ExitStart || !strings.Contains(errs, "longshore plugin list shows what is installed") {
+	if status != ExitStart || !strings.Contains(errs, "run longshore plugin list to see the installed plugins") {
 		t.Errorf("got status %d and %q", status, errs)
 	}
 }

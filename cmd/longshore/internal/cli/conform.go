@@ -18,43 +18,40 @@ import (
 // conformStatuses is the part of the help text about exit statuses.
 const conformStatuses = `Exit status:
   0    no case failed
-  1    internal error, or the output or a card cannot be written
-  2    wrong arguments, or an error in a settings file
+  1    internal error, or the output or a report cannot be written
+  2    invalid arguments or settings file
   7    at least one case failed
-  8    there is no plugin: the file is missing, cannot be run, or is none
-  9    the plugin refuses the settings, the subscription or the destination
-  10   the plugin does not connect to its transport
+  8    PATH is missing, not executable or not a plugin
+  9    the plugin rejected the settings, subscription or destination
+  10   the plugin could not connect
   130  interrupted by SIGINT (143: SIGTERM)
 
-But for 0 and 7 no case speaks for the plugin, and no card is written.`
+Reports are written only for statuses 0 and 7.`
 
 // conformCommand proves a plugin.
 func (a *App) conformCommand() *cobra.Command {
 	var f conformFlags
 	cmd := &cobra.Command{
 		Use:   "conform PATH",
-		Short: "Proves from outside that a transport keeps what it promises",
-		Long: `Starts the plugin binary at PATH as a host does and drives it over the protocol,
-case by case, as its capabilities say. Each case has processes, names and messages
-of its own.
+		Short: "Run the conformance suite against a transport plugin",
+		Long: `Start the plugin at PATH and test each capability that it declares. Every case
+uses its own processes, names and messages.
 
-The file of --settings holds the settings of an endpoint, in YAML or JSON, as they
-stand under settings: in a service file. In their texts, in names and in options
-{case} stands for a word and {dir} for an empty folder of each case; quote them
-in YAML: "{dir}/queue.db".
+--settings takes a YAML or JSON file with an endpoint's settings. In settings,
+options and names, {case} expands to a unique word and {dir} to an empty
+directory for each case. Quote them in YAML: "{dir}/queue.db".
 
-Where what the plugin publishes comes back on its subscription, nothing more is
-needed. Else --inject puts messages where the subscription reads, and --collect
-reads what was published. Both are commands, run without a shell, with
-LONGSHORE_CONFORM_NAME, LONGSHORE_CONFORM_DIR and LONGSHORE_CONFORM_SETTINGS in
-their environment. An injector gets a line for each message on standard input and
-exits with 0 when the transport has them all; a collector prints {"ready":true}
-and then a line for each message, until SIGTERM:
+If the plugin cannot receive the messages it publishes, use --inject to send
+messages to the subscription and --collect to read published messages. Both
+commands run without a shell, with LONGSHORE_CONFORM_NAME, LONGSHORE_CONFORM_DIR
+and LONGSHORE_CONFORM_SETTINGS set. An injector reads one line per message from
+standard input and exits with 0 once all are sent. A collector prints
+{"ready":true}, then one line per message until SIGTERM:
 
   {"headers":[["name","base64"]],"payload":"base64"}
 
-Of a plugin that uses standard input and output, their descriptor 3 is the other
-end.
+If the plugin uses standard input and output, these commands get the other end
+as file descriptor 3.
 
 ` + conformStatuses,
 		Example: `  longshore conform ./longshore-transport-mine --settings mine.yaml --card mine.md

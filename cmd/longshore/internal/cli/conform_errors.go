@@ -21,9 +21,9 @@ type failedError struct {
 
 func (e *failedError) Error() string {
 	if len(e.cases) == 1 {
-		return fmt.Sprintf("plugin %s fails 1 case: %s", e.plugin, e.cases[0])
+		return fmt.Sprintf("plugin %s failed 1 case: %s", e.plugin, e.cases[0])
 	}
-	return fmt.Sprintf("plugin %s fails %d cases: %s", e.plugin, len(e.cases), strings.Join(e.cases, ", "))
+	return fmt.Sprintf("plugin %s failed %d cases: %s", e.plugin, len(e.cases), strings.Join(e.cases, ", "))
 }
 
 // noPluginError says that what was to be proved is no plugin.

@@ -38,26 +38,26 @@ const defaultParallel = 4
 // add adds the flags to the command.
 func (f *conformFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.settings, "settings", "", "file with the settings of the endpoint, in YAML or JSON")
-	flags.StringVar(&f.subscription, "subscription", conform.DefaultSubscription, "name that is read")
-	flags.StringVar(&f.options, "options", "", "file with the options of the subscription, in YAML or JSON")
-	flags.StringVar(&f.to, "to", "", "name that is published to (default the name that is read)")
-	flags.StringVar(&f.inject, "inject", "", "command that puts messages where the subscription reads")
-	flags.StringVar(&f.collect, "collect", "", "command that reads what is published")
-	flags.StringVar(&f.disconnect, "disconnect", "", "command that cuts the plugin's connection to its transport")
-	flags.StringVar(&f.restart, "restart", "", "command that restarts the transport itself")
-	flags.StringVar(&f.stalled, "stalled", "", "name of a destination that takes nothing and answers nothing")
-	flags.StringVar(&f.echo, "echo", "", "name of a destination that answers each request with its payload")
-	flags.StringArrayVar(&f.env, "env", nil, "name of an environment variable that the plugin gets (repeatable)")
+	flags.StringVar(&f.settings, "settings", "", "YAML or JSON file with endpoint settings")
+	flags.StringVar(&f.subscription, "subscription", conform.DefaultSubscription, "name to subscribe to")
+	flags.StringVar(&f.options, "options", "", "YAML or JSON file with subscription options")
+	flags.StringVar(&f.to, "to", "", "name to publish to (default: the subscription's name)")
+	flags.StringVar(&f.inject, "inject", "", "command that sends messages to the subscription")
+	flags.StringVar(&f.collect, "collect", "", "command that reads published messages")
+	flags.StringVar(&f.disconnect, "disconnect", "", "command that breaks the plugin's connection")
+	flags.StringVar(&f.restart, "restart", "", "command that restarts the broker")
+	flags.StringVar(&f.stalled, "stalled", "", "destination where publishes block forever")
+	flags.StringVar(&f.echo, "echo", "", "destination that replies to each request with its payload")
+	flags.StringArrayVar(&f.env, "env", nil, "environment variable to pass to the plugin (repeatable)")
 	flags.StringVar(&f.pattern, "run", "", "run only the cases whose id matches this regular expression")
-	flags.StringArrayVar(&f.cards, "card", nil, "file that the card is written to, .json or .md (repeatable)")
-	flags.BoolVar(&f.stable, "stable", false, "leave out of cards what differs from run to run: times, notes, logs, version, checksum")
-	flags.IntVar(&f.parallel, "parallel", defaultParallel, "cases that run at a time")
-	durationFlag(cmd, &f.wait, "wait", conform.DefaultWait, "longest that anything may take")
-	durationFlag(cmd, &f.quiet, "quiet", conform.DefaultQuiet, "how long nothing may come where nothing may come")
-	durationFlag(cmd, &f.late, "late", conform.DefaultLate, "latest that something delayed may come after its time")
-	durationFlag(cmd, &f.maxHold, "max-hold", conform.DefaultMaxHold, "leave out cases that outlast a longer hold than this")
-	flags.BoolVar(&f.list, "list", false, "list the cases and what they claim, and run none")
+	flags.StringArrayVar(&f.cards, "card", nil, "write the conformance report to this .json or .md file (repeatable)")
+	flags.BoolVar(&f.stable, "stable", false, "omit times, notes, logs, version and checksum from reports")
+	flags.IntVar(&f.parallel, "parallel", defaultParallel, "number of cases to run in parallel")
+	durationFlag(cmd, &f.wait, "wait", conform.DefaultWait, "timeout for each step of a case")
+	durationFlag(cmd, &f.quiet, "quiet", conform.DefaultQuiet, "how long to watch for messages that must not arrive")
+	durationFlag(cmd, &f.late, "late", conform.DefaultLate, "how late a delayed message may arrive")
+	durationFlag(cmd, &f.maxHold, "max-hold", conform.DefaultMaxHold, "skip cases that must wait out an ack deadline longer than this")
+	flags.BoolVar(&f.list, "list", false, "list the cases without running them")
 	outputFlag(cmd, &f.output, "text", "json", "markdown")
 }
 
@@ -91,14 +91,14 @@ func (f *conformFlags) only() (func(id string) bool, error) {
 // commands, so that a run ends with what it is to leave behind.
 func (f *conformFlags) proof(path string, lookup func(string) (string, bool)) (*proof, error) {
 	if f.parallel < 1 {
-		return nil, &argumentError{"--parallel", fmt.Errorf("it cannot be %d; run one case at a time, or more", f.parallel)}
+		return nil, &argumentError{"--parallel", fmt.Errorf("must be at least 1, got %d", f.parallel)}
 	}
 	for _, d := range []struct {
 		flag string
 		time time.Duration
 	}{{"--wait", f.wait}, {"--quiet", f.quiet}, {"--late", f.late}, {"--max-hold", f.maxHold}} {
 		if d.time <= 0 {
-			return nil, &argumentError{d.flag, fmt.Errorf("it cannot be %v; give it more", d.time)}
+			return nil, &argumentError{d.flag, fmt.Errorf("%v is too short; use a longer duration", d.time)}
 		}
 	}
 	for _, c := range f.cards {

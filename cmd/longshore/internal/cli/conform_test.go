@@ -37,7 +37,7 @@ func TestWords(t *testing.T) {
 			t.Errorf("words(%q) = %q, %v; want %q", in, got, err, want)
 		}
 	}
-	for in, want := range map[string]string{"": "it is empty", "  ": "it is empty", "a 'b": "has no end", `a\`: "has no end", `"a\"`: "has no end"} {
+	for in, want := range map[string]string{"": "the command is empty", "  ": "the command is empty", "a 'b": "unterminated", `a\`: "unterminated", `"a\"`: "unterminated"} {
 		if got, err := words(in); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("words(%q) = %q, %v; want an error that says %q", in, got, err, want)
 		}
@@ -57,23 +57,23 @@ func TestConformUsage(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no path":            {nil, "PATH is missing; longshore conform --help says what there is"},
+		"no path":            {nil, "PATH is missing; see longshore conform --help"},
 		"path with list":     {[]string{"--list", path}, "takes no argument"},
 		"output form":        {[]string{path, "-o", "xml"}, `--output cannot be "xml": use text, json or markdown`},
-		"list as page":       {[]string{"--list", "-o", "markdown"}, "--list is for --output text or json"},
+		"list as page":       {[]string{"--list", "-o", "markdown"}, "--list supports only --output text or json"},
 		"pattern":            {[]string{path, "--run", "("}, "--run: error parsing regexp"},
 		"no such case":       {[]string{path, "--run", "^nothing$"}, `--run: no case matches "^nothing$"; --list shows them`},
-		"none at a time":     {[]string{path, "--parallel", "0"}, "--parallel: it cannot be 0"},
-		"no wait":            {[]string{path, "--wait", "0s"}, "--wait: it cannot be 0s; give it more"},
-		"duration":           {[]string{path, "--max-hold", "5"}, "write it like 5s or 1m30s"},
+		"none at a time":     {[]string{path, "--parallel", "0"}, "--parallel: must be at least 1, got 0"},
+		"no wait":            {[]string{path, "--wait", "0s"}, "--wait: 0s is too short; use a longer duration"},
+		"duration":           {[]string{path, "--max-hold", "5"}, "use a duration such as 5s or 1m30s"},
 		"card of no form":    {[]string{path, "--card", "card.txt"}, "write card card.txt: its name says no form; end it with .json or .md"},
 		"card in no folder":  {[]string{path, "--card", dir + "/none/card.md"}, "there is no folder " + dir + "/none"},
-		"injector":           {[]string{path, "--inject", "no-such-injector x"}, "--inject: find command no-such-injector: executable file not found in $PATH; install it, or write its path"},
-		"quote":              {[]string{path, "--collect", "cat 'x"}, "--collect: a quote or backslash has no end"},
-		"settings":           {[]string{path, "--settings", bad}, bad + ":2:1: a: is given twice"},
-		"options":            {[]string{path, "--options", bad}, bad + ":2:1: a: is given twice"},
+		"injector":           {[]string{path, "--inject", "no-such-injector x"}, "--inject: find command no-such-injector: executable file not found in $PATH; install it or use its full path"},
+		"quote":              {[]string{path, "--collect", "cat 'x"}, "--collect: unterminated quote or backslash"},
+		"settings":           {[]string{path, "--settings", bad}, bad + ":2:1: a: is already defined"},
+		"options":            {[]string{path, "--options", bad}, bad + ":2:1: a: is already defined"},
 		"no settings file":   {[]string{path, "--settings", dir + "/none.yaml"}, "read settings file: open " + dir + "/none.yaml: no such file or directory"},
-		"empty disconnecter": {[]string{path, "--disconnect", " "}, "--disconnect: it is empty"},
+		"empty disconnecter": {[]string{path, "--disconnect", " "}, "--disconnect: the command is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, out, errs := call(t, append([]string{"conform"}, tt.args...)...)
@@ -191,7 +191,7 @@ func TestExplainErrors(t *testing.T) {
 		t.Errorf("got status %d for a folder that cannot be made, want %d: that is no plugin's fault", got, ExitStart)
 	}
 	lacking := p.explain(&conform.SubjectError{Field: "destination", Reason: "is none", Fix: "give one"})
-	if got, want := lacking.Error(), "--to: is none; give one; longshore conform --help says what there is"; got != want || status(lacking) != ExitUsage {
+	if got, want := lacking.Error(), "--to: is none; give one; see longshore conform --help"; got != want || status(lacking) != ExitUsage {
 		t.Errorf("got status %d, %q; want %q", status(lacking), got, want)
 	}
 	other := errors.New("x")

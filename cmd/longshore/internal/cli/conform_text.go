@@ -97,7 +97,7 @@ func (a *App) listCases(only func(id string) bool, output string) error {
 	case "json":
 		return writeJSON(a.Out, all)
 	case "markdown":
-		return &usageError{"longshore conform", errors.New("--list is for --output text or json")}
+		return &usageError{"longshore conform", errors.New("--list supports only --output text or json")}
 	}
 	if _, err := io.WriteString(a.Out, text.String()); err != nil {
 		return fmt.Errorf("write output: %w", err)

@@ -35,15 +35,15 @@ const (
 
 // exitStatuses is the part of the help text about them.
 const exitStatuses = `Exit status:
-  0    done; a stop by SIGINT or SIGTERM that waited for all work included
+  0    success, including a graceful shutdown on SIGINT or SIGTERM
   1    internal error, or the output cannot be written
-  2    wrong arguments, or an error in the service file
-  3    the start was refused; nothing was delivered
-  4    an endpoint was lost, for instance the reader of standard output is gone
-  5    a stop cut work off at the drain limit
-  6    a message stopped the service (on_undecodable: fail_fast)
-  7    a case failed; 7 to 10 are those of longshore conform, see its help
-  130  ended at once by a second SIGINT (143: SIGTERM)`
+  2    invalid arguments or service file
+  3    startup failed; no message was delivered
+  4    an endpoint was lost, for example because standard output was closed
+  5    shutdown timed out (--drain-limit)
+  6    a message stopped the service (fail_fast)
+  7    a conformance case failed; for 7 to 10 see longshore conform --help
+  130  aborted by a second SIGINT (143: SIGTERM)`
 
 // usageError is a mistake in the arguments.
 type usageError struct {
@@ -52,7 +52,7 @@ type usageError struct {
 }
 
 func (e *usageError) Error() string {
-	return fmt.Sprintf("%v; %s --help says what there is", e.err, e.command)
+	return fmt.Sprintf("%v; see %s --help", e.err, e.command)
 }
 
 func (e *usageError) Unwrap() error { return e.err }

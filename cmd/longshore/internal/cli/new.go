@@ -18,7 +18,7 @@ import (
 func (a *App) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
-		Short: "Begins something new: a transport of your own",
+		Short: "Generate code for a new transport",
 		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cmd.Help()
@@ -33,20 +33,19 @@ func (a *App) newTransportCommand() *cobra.Command {
 	var m scaffold.Module
 	cmd := &cobra.Command{
 		Use:   "transport NAME",
-		Short: "Writes a Go module with a transport that passes the conformance suite",
-		Long: `Writes the Go module of the plugin longshore-transport-NAME: a queue in memory
-that builds and passes the conformance suite as it stands, with a test, a workflow
-for CI and a README. Comments say what to replace by a transport of your own, and
-which rule holds where. It writes all files or none.`,
+		Short: "Generate a Go module for a transport plugin",
+		Long: `Generate the Go module longshore-transport-NAME: an in-memory queue that passes
+the conformance suite, with a test, a CI workflow and a README. Comments marked
+REPLACE show where your code goes. On failure, no files are written.`,
 		Args: exactlyOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.Name, m.Version = args[0], releaseOf(debug.ReadBuildInfo())
 			return a.newTransport(cmd, m.WithDefaults())
 		},
 	}
-	cmd.Flags().StringVar(&m.Dir, "dir", "", "the module's folder, not there yet or empty (default longshore-transport-NAME)")
-	cmd.Flags().StringVar(&m.Path, "module", "", "the module's path, which ends in longshore-transport-NAME (default example.com/longshore-transport-NAME)")
-	cmd.Flags().StringVar(&m.Replace, "replace", "", "build with the longshore checkout in this folder instead of a released version")
+	cmd.Flags().StringVar(&m.Dir, "dir", "", "output directory, new or empty (default longshore-transport-NAME)")
+	cmd.Flags().StringVar(&m.Path, "module", "", "module path, ending in longshore-transport-NAME (default example.com/longshore-transport-NAME)")
+	cmd.Flags().StringVar(&m.Replace, "replace", "", "build against the longshore checkout in this directory instead of a release")
 	return cmd
 }
 
@@ -81,16 +80,17 @@ func nextSteps(m scaffold.Module, files int) string {
 		fmt.Fprintf(&s, "  go mod edit -replace %s=CHECKOUT   # see below\n", scaffold.Longshore)
 	}
 	fmt.Fprintf(&s, `  go mod tidy
-  go test ./...        # builds the plugin and proves that it keeps what it promises
+  go test ./...        # builds the plugin and runs the conformance suite
   go build -o bin/ .
   longshore conform bin/%s --card card.md
 
-grep -rn REPLACE . lists the places where your transport comes in; README.md says which rule holds where.
+Read README.md, then run grep -rn REPLACE . to see where your code goes.
 `, m.Program())
 	if m.Version == "" && m.Replace == "" {
 		s.WriteString(`
-This longshore is a development build, so no version of it can be required. CHECKOUT is the folder of its source, absolute or
-relative to the new module (--replace writes that line at once). Without it go mod tidy takes the newest version that is published.
+This longshore is a development build, so go.mod cannot require its version.
+Replace CHECKOUT with the path of your longshore clone, or generate the module
+with --replace. Otherwise go mod tidy looks for the latest published version.
 `)
 	}
 	return s.String()

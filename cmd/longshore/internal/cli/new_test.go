@@ -59,7 +59,7 @@ func TestNewTransport(t *testing.T) {
 	}
 	// A second time there is something already.
 	status, out, errs = call(t, "new", "transport", "harbour", "--dir", "a/b")
-	if status != ExitUsage || out != "" || !strings.Contains(errs, `--dir cannot be "a/b": it is there and holds`) {
+	if status != ExitUsage || out != "" || !strings.Contains(errs, `--dir cannot be "a/b": it already contains`) {
 		t.Errorf("got status %d, %q and %q, want %d", status, out, errs, ExitUsage)
 	}
 }
@@ -75,8 +75,8 @@ func TestNewTransportUsage(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"no name", nil, ExitUsage, "NAME is missing; longshore new transport --help says what there is"},
-		{"two names", []string{"a", "b"}, ExitUsage, "there is one NAME, and 2 arguments"},
+		{"no name", nil, ExitUsage, "NAME is missing; see longshore new transport --help"},
+		{"two names", []string{"a", "b"}, ExitUsage, "expected one NAME, got 2 arguments"},
 		{"name", []string{"My Queue"}, ExitUsage, `NAME cannot be "My Queue"`},
 		{"module", []string{"x", "--module", "github.com/me/x"}, ExitUsage, "use github.com/me/x/longshore-transport-x; longshore new transport --help"},
 		{"replace", []string{"x", "--replace", "nowhere"}, ExitUsage, `--replace cannot be "nowhere"`},

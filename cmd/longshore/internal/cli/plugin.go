@@ -19,7 +19,7 @@ import (
 func (a *App) pluginCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plugin",
-		Short: "Shows which transports are installed and what they can do",
+		Short: "List and inspect transport plugins",
 		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cmd.Help()
@@ -42,10 +42,10 @@ func (a *App) pluginListCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "Lists the transports that are installed",
-		Long: `Lists the files longshore-transport-<name> in the folders that are searched:
-$LONGSHORE_PLUGIN_DIR, the folder of this program, $XDG_DATA_HOME/longshore/plugins
-(~/.local/share/longshore/plugins) and PATH, in this order. None of them is run.`,
+		Short: "List installed transport plugins",
+		Long: `List the longshore-transport-<name> files without running them. The search order
+is $LONGSHORE_PLUGIN_DIR, this program's directory, $XDG_DATA_HOME/longshore/plugins
+(default ~/.local/share/longshore/plugins), then PATH.`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			found := []installed{}
@@ -65,7 +65,7 @@ func (a *App) list(found []installed, output string) error {
 		return writeJSON(a.Out, found)
 	}
 	if len(found) == 0 {
-		_, err := fmt.Fprintln(a.Err, "no transport is installed; put a file longshore-transport-<name> beside this program or into PATH")
+		_, err := fmt.Fprintln(a.Err, "no transport is installed; put longshore-transport-<name> next to this program or on PATH")
 		return err
 	}
 	w := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
@@ -91,7 +91,7 @@ func (a *App) pluginDescribeCommand() *cobra.Command {
 	var output, path string
 	cmd := &cobra.Command{
 		Use:   "describe NAME",
-		Short: "Starts a transport and shows what it can do and which settings it has",
+		Short: "Show a transport's capabilities and settings",
 		Args:  exactlyOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			log, err := a.quietLogger(cmd)
@@ -101,7 +101,7 @@ func (a *App) pluginDescribeCommand() *cobra.Command {
 			return a.describe(cmd.Context(), process.Options{Name: args[0], Path: path, Logger: log}, output)
 		},
 	}
-	cmd.Flags().StringVar(&path, "path", "", "the plugin's file, instead of looking for it by name")
+	cmd.Flags().StringVar(&path, "path", "", "plugin executable to use instead of searching by name")
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -116,7 +116,7 @@ func (a *App) describe(ctx context.Context, o process.Options, output string) er
 	}
 	var missing *process.StartError
 	if errors.As(err, &missing) && missing.Stage == process.StageLocate && o.Path == "" {
-		return fmt.Errorf("%w; longshore plugin list shows what is installed", err)
+		return fmt.Errorf("%w; run longshore plugin list to see the installed plugins", err)
 	}
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (a *App) describe(ctx context.Context, o process.Options, output string) er
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), endLimit)
 	defer cancel()
 	if err := p.End(ending); err != nil {
-		return fmt.Errorf("end plugin %s: %w", o.Name, err)
+		return fmt.Errorf("stop plugin %s: %w", o.Name, err)
 	}
 	if output == "json" {
 		return writeJSON(a.Out, d)

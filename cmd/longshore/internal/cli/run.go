@@ -23,26 +23,25 @@ func (a *App) runCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "run FILE",
-		Short: "Runs the service that a file describes",
-		Long: `Runs the service that a YAML file describes: endpoints, subscriptions, and for
-each subscription where its messages are forwarded to or which command handles
-them.
+		Short: "Run a service file",
+		Long: `Run the service described in a YAML file. Each subscription runs a command for
+every message, forwards it, or both.
 
-The service ends by itself when all that it reads has ended. SIGINT and SIGTERM
-stop it: nothing more is read, what is in work is settled, and copies that wait
-for their time are sent. A second signal ends at once.
+The service exits when all its subscriptions reach the end of their input. On
+SIGINT or SIGTERM it stops reading, finishes in-flight messages and publishes
+waiting retries. A second signal aborts it immediately.
 
-A command gets the payload on its standard input and in its environment
+A command reads the payload from standard input. Its environment includes
 LONGSHORE_NAME, LONGSHORE_ATTEMPT, LONGSHORE_ENDPOINT, LONGSHORE_SUBSCRIPTION and
-LONGSHORE_HEADER_<NAME> for each header. Its exit status decides: 0 ack, 75 retry,
-65 drop, 70 dead letter, any other retry.
+LONGSHORE_HEADER_<NAME> for each header. Exit with 0 to ack, 65 to drop or 70 to
+dead-letter the message. Other statuses retry it.
 
 ` + exitStatuses,
 		Example: "  producer | longshore run service.yaml | consumer",
 		Args:    exactlyOne("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if drain < 0 {
-				return &usageError{cmd.CommandPath(), fmt.Errorf("--drain-limit cannot be %v: use 0 for no limit, or more", drain)}
+				return &usageError{cmd.CommandPath(), fmt.Errorf("--drain-limit cannot be %v: use a positive duration, or 0 for no timeout", drain)}
 			}
 			opts := []host.Option{host.WithDrainLimit(drain)}
 			if stayUp {
@@ -51,8 +50,8 @@ LONGSHORE_HEADER_<NAME> for each header. Its exit status decides: 0 ack, 75 retr
 			return a.run(cmd.Context(), args[0], opts)
 		},
 	}
-	durationFlag(cmd, &drain, "drain-limit", 0, "longest time that a stop waits for work and waiting copies; 0: no limit")
-	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running when all that is read has ended")
+	durationFlag(cmd, &drain, "drain-limit", 0, "shutdown timeout for in-flight messages and waiting retries (0: none)")
+	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running after all input has ended")
 	return cmd
 }
 

@@ -29,7 +29,7 @@ func (a *App) versionCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Prints the version, and the plugin protocol that it speaks",
+		Short: "Print the longshore and plugin protocol versions",
 		Args:  noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			b := thisBuild()

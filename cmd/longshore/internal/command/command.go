@@ -76,11 +76,11 @@ func Find(name string) (string, error) {
 	case err == nil:
 		return path, nil
 	case errors.Is(err, exec.ErrDot):
-		return "", fmt.Errorf("find command %s: it is in the current folder, which is not searched; write ./%s", name, name)
+		return "", fmt.Errorf("find command %s: the current directory is not searched; use ./%s", name, name)
 	case errors.Is(err, fs.ErrPermission):
-		return "", fmt.Errorf("find command %s: it is not an executable file; run chmod +x, or name another: %w", name, err)
+		return "", fmt.Errorf("find command %s: not an executable file; run chmod +x or use another command: %w", name, err)
 	default:
-		return "", fmt.Errorf("find command %s: %w; install it, or write its path", name, errors.Unwrap(err))
+		return "", fmt.Errorf("find command %s: %w; install it or use its full path", name, errors.Unwrap(err))
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 	cmd := exec.CommandContext(limited, c.Path, c.Args...)
 	env, left := environment(c.Env, in)
 	for _, name := range left {
-		c.Logger.Debug("header left out of the environment", "header", name)
+		c.Logger.Debug("header omitted from the environment", "header", name)
 	}
 	cmd.Env = env
 	cmd.Stdin = bytes.NewReader(in.Message.Payload)
@@ -134,7 +134,7 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 		return nil, nil
 	}
 	if stdout.cut > 0 {
-		return nil, fmt.Errorf("command %s: its output is %d bytes, above the limit of %d for a payload", c.Path, maxPayload+stdout.cut, maxPayload)
+		return nil, fmt.Errorf("command %s: output of %d bytes exceeds the payload limit of %d", c.Path, maxPayload+stdout.cut, maxPayload)
 	}
 	return stdout.kept, nil
 }

@@ -146,7 +146,7 @@ func TestOutputGoesToTheLog(t *testing.T) {
 	if err != nil || got != nil {
 		t.Fatalf("got %q, %v; want neither", got, err)
 	}
-	for _, want := range []string{"msg=out ", "msg=err ", "stream=stdout", "stream=stderr", `msg="more output not shown"`} {
+	for _, want := range []string{"msg=out ", "msg=err ", "stream=stdout", "stream=stderr", `msg="command output truncated"`} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("log lacks %s:\n%.500s", want, log)
 		}
@@ -159,7 +159,7 @@ func TestOutputGoesToTheLog(t *testing.T) {
 func TestTooLargePayload(t *testing.T) {
 	c, _ := shell(t, `head -c 67108865 /dev/zero`)
 	_, err := c.Run(t.Context(), input(""))
-	if err == nil || !strings.Contains(err.Error(), "67108865 bytes, above the limit of 67108864") {
+	if err == nil || !strings.Contains(err.Error(), "67108865 bytes exceeds the payload limit of 67108864") {
 		t.Errorf("got %v, want both sizes", err)
 	}
 }
@@ -260,9 +260,9 @@ func TestFind(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct{ name, program, want string }{
-		{"missing", "longshore-no-such-program", "executable file not found in $PATH; install it, or write its path"},
-		{"missing path", filepath.Join(dir, "none"), "no such file or directory; install it, or write its path"},
-		{"not executable", plain, "it is not an executable file; run chmod +x"},
+		{"missing", "longshore-no-such-program", "executable file not found in $PATH; install it or use its full path"},
+		{"missing path", filepath.Join(dir, "none"), "no such file or directory; install it or use its full path"},
+		{"not executable", plain, "not an executable file; run chmod +x"},
 		{"directory", dir, "; "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -278,7 +278,7 @@ func TestFind(t *testing.T) {
 		if err := os.Chmod(plain, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Find("plain"); err == nil || !strings.Contains(err.Error(), "write ./plain") {
+		if _, err := Find("plain"); err == nil || !strings.Contains(err.Error(), "use ./plain") {
 			t.Errorf("got %v, want the way out", err)
 		}
 	})

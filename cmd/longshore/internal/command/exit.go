@@ -25,9 +25,9 @@ func (e *ExitError) Error() string {
 	var how string
 	switch {
 	case e.Timeout > 0:
-		how = fmt.Sprintf("no end within %v", e.Timeout)
+		how = fmt.Sprintf("timed out after %v", e.Timeout)
 	case e.Signal != 0:
-		how = "ended by signal " + e.Signal.String()
+		how = "terminated by signal " + e.Signal.String()
 	default:
 		how = fmt.Sprintf("exit status %d", e.Status)
 	}
@@ -73,6 +73,6 @@ func (c *Command) log(stream string, o *output) {
 		}
 	}
 	if o.cut > 0 {
-		c.Logger.Info("more output not shown", "command", c.Path, "stream", stream, "bytes", o.cut)
+		c.Logger.Info("command output truncated", "command", c.Path, "stream", stream, "bytes", o.cut)
 	}
 }

@@ -45,7 +45,7 @@ func (c *checker) fail(path, fix, format string, args ...any) {
 // at most.
 func (c *checker) endpoints() {
 	if c.file.Endpoints != nil && len(c.file.Endpoints) == 0 {
-		c.fail("endpoints", "add one: name: {transport: pipe, stdio: true}", "is empty")
+		c.fail("endpoints", "add an endpoint, such as in: {transport: pipe, stdio: true}", "is empty")
 	}
 	first := ""
 	for _, name := range slices.Sorted(maps.Keys(c.file.Endpoints)) {
@@ -53,7 +53,7 @@ func (c *checker) endpoints() {
 			continue
 		}
 		if first != "" {
-			c.fail("endpoints."+name+".stdio", "set it on one endpoint only", "standard input and output belong to endpoint %s already", first)
+			c.fail("endpoints."+name+".stdio", "set it on one endpoint only", "endpoint %s already uses standard input and output", first)
 			continue
 		}
 		first = name
@@ -64,7 +64,7 @@ func (c *checker) endpoints() {
 func (c *checker) subscription(path string, s *Subscription) {
 	c.endpoint(path+".from", s.From)
 	if (s.From != "" || s.Name != "") && !c.has(path+".forward") && !c.has(path+".exec") {
-		c.fail(path, "add forward, exec or both", "nothing is done with its messages")
+		c.fail(path, "add forward, exec or both", "has no handler")
 	}
 	if s.Forward != nil {
 		c.endpoint(path+".forward.to", s.Forward.To)
@@ -82,7 +82,7 @@ func (c *checker) exec(path string, s *Subscription) {
 		return
 	}
 	if s.Exec.TrimNewline && s.Forward == nil && !c.has(path+".forward") {
-		c.fail(path+".exec.trim_newline", "add forward, or remove it", "the command's output is not a new payload here")
+		c.fail(path+".exec.trim_newline", "add forward, or remove it", "has no effect without forward")
 	}
 	c.snoozes(path, s)
 }
@@ -95,12 +95,12 @@ func (c *checker) endpoint(path, name string) {
 	known := slices.Sorted(maps.Keys(c.file.Endpoints))
 	fix := "add it to endpoints"
 	if len(known) > 0 {
-		fix += ", or write " + oneOf(known)
+		fix += ", or use " + oneOf(known)
 	}
 	if s := spelling.Nearest(name, known); s != "" {
 		fix = "did you mean " + s + "?"
 	}
-	c.fail(path, fix, "there is no endpoint %q", name)
+	c.fail(path, fix, "unknown endpoint %q", name)
 }
 
 // has reports whether the file holds the path, right or wrong.

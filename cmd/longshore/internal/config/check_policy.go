@@ -18,14 +18,14 @@ func (c *checker) policy(path string, p *Policy) {
 		c.backoff(path+".backoff", p.Backoff)
 	}
 	if w := path + ".window"; p.Window != nil && !c.has(w+".messages") && !c.has(w+".bytes") {
-		c.fail(w, "write messages, bytes or both", "bounds nothing")
+		c.fail(w, "set messages, bytes or both", "sets no limit")
 	}
 	b := p.CircuitBreaker
 	if b != nil && b.Pause > 0 && b.Longest > 0 && b.Longest < b.Pause {
-		c.fail(path+".circuit_breaker.longest", "write at least "+b.Pause.String(), "is shorter than pause")
+		c.fail(path+".circuit_breaker.longest", "use at least "+b.Pause.String(), "is shorter than pause")
 	}
 	if s := p.Snooze; s != nil && s.Delay > 0 && s.Total > 0 && s.Total < s.Delay {
-		c.fail(path+".snooze.total", "write at least "+s.Delay.String(), "is shorter than delay")
+		c.fail(path+".snooze.total", "use at least "+s.Delay.String(), "is shorter than delay")
 	}
 }
 
@@ -53,11 +53,11 @@ func (c *checker) backoff(path string, b *Backoff) {
 		case needed && !given:
 			c.fail(path+"."+name, "add it: "+meaning[name], "is missing")
 		case !needed && given:
-			c.fail(path+"."+name, "remove it, or write another kind", "is of no use with %s", kind)
+			c.fail(path+"."+name, "remove it or change kind", "does not apply to %s", kind)
 		}
 	}
 	if b.First > 0 && b.Max > 0 && b.Max < b.First {
-		c.fail(path+".max", "write at least "+b.First.String(), "is shorter than first")
+		c.fail(path+".max", "use at least "+b.First.String(), "is shorter than first")
 	}
 	if kind != BackoffDelays || b.Delays == nil {
 		return
@@ -67,12 +67,12 @@ func (c *checker) backoff(path string, b *Backoff) {
 			return
 		}
 	}
-	c.fail(path+".delays", "list one above 0s, or remove backoff for further attempts at once", "lists no delay")
+	c.fail(path+".delays", "add a delay above 0s, or remove backoff to retry immediately", "lists no delay")
 }
 
 // meaning says what the fields of a backoff are.
 var meaning = map[string]string{
-	"first": "the wait before the second attempt", "max": "the longest wait", "delays": "the waits one after the other",
+	"first": "the delay before the second attempt", "max": "the maximum delay", "delays": "the list of retry delays",
 }
 
 // snoozes checks that a command whose exit status may put a message off has
@@ -85,7 +85,7 @@ func (c *checker) snoozes(path string, s *Subscription) {
 		for status, means := range exits {
 			if at := path + ".exec.on_exit." + status; means == ExitSnooze && !c.told[at] {
 				c.told[at] = true
-				c.fail(at, "add snooze: {delay: 30s}", "nothing says for how long")
+				c.fail(at, "add snooze: {delay: 30s}", "snooze has no delay")
 			}
 		}
 	}

@@ -45,7 +45,7 @@ func (d *decoder) fail(n *yaml.Node, path, fix, format string, args ...any) {
 func (d *decoder) enter(n *yaml.Node) (_ *yaml.Node, ok bool) {
 	d.visited++
 	if d.visited == maxNodes || d.depth == maxDepth {
-		d.fail(n, "", "check its aliases for one that holds itself", "the file is too large: more than %d values, or more than %d within one another", maxNodes, maxDepth)
+		d.fail(n, "", "check for a recursive alias", "the file is too large: more than %d values or %d levels of nesting", maxNodes, maxDepth)
 	}
 	if d.visited >= maxNodes || d.depth >= maxDepth {
 		return n, false
@@ -70,7 +70,7 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 	}
 	defer d.leave()
 	if isNull(n) && f.typ != reflect.TypeFor[map[string]any]() {
-		d.fail(n, path, "give it one, or remove it", "has no value")
+		d.fail(n, path, "set a value or remove the field", "has no value")
 		return
 	}
 	switch {
@@ -111,13 +111,13 @@ func (d *decoder) pairs(n *yaml.Node, path, want string, each func(key, value *y
 		at := join(path, key.Value)
 		switch {
 		case key.ShortTag() == "!!merge":
-			d.fail(key, at, "write the fields out, or use an alias for a whole value", "merge keys are not part of the form")
+			d.fail(key, at, "write the fields out, or use an alias for a whole value", "merge keys are not supported")
 			continue
 		case key.Kind != yaml.ScalarNode || isNull(key):
-			d.fail(key, path, "use a text as key", "a key is %s", kindOf(key))
+			d.fail(key, path, "use a string key", "a key is %s", kindOf(key))
 			continue
 		case seen[key.Value] != 0:
-			d.fail(key, at, "remove one, or rename it", "is given twice, first on line %d", seen[key.Value])
+			d.fail(key, at, "remove one, or rename it", "is already defined on line %d", seen[key.Value])
 			continue
 		}
 		seen[key.Value] = key.Line
@@ -130,7 +130,7 @@ func (d *decoder) pairs(n *yaml.Node, path, want string, each func(key, value *y
 func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 	fields := fieldsOf(v.Type())
 	given := map[string]bool{}
-	d.pairs(n, path, "write fields: "+strings.Join(names(fields), ", "), func(key, value *yaml.Node, at string) {
+	d.pairs(n, path, "use a mapping with these fields: "+strings.Join(names(fields), ", "), func(key, value *yaml.Node, at string) {
 		for _, f := range fields {
 			if f.name == key.Value {
 				given[f.name] = true
@@ -138,9 +138,9 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 				return
 			}
 		}
-		fix := "remove it; the fields here are " + strings.Join(names(fields), ", ")
+		fix := "remove it; valid fields are " + strings.Join(names(fields), ", ")
 		if slices.Contains(names(fields), "settings") {
-			fix = "remove it, or put it under settings if it is the transport's; the fields here are " + strings.Join(names(fields), ", ")
+			fix = "remove it, or move a transport setting under settings; valid fields are " + strings.Join(names(fields), ", ")
 		}
 		if s := spelling.Nearest(key.Value, names(fields)); s != "" {
 			fix = "did you mean " + s + "?"
@@ -160,13 +160,13 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 // named decodes a mapping from names to structs or texts.
 func (d *decoder) named(n *yaml.Node, path string, v reflect.Value, f field) {
 	v.Set(reflect.MakeMap(f.typ))
-	each := "write name: {...} for each"
+	each := "use a mapping of name: {...}"
 	if f.typ.Elem().Kind() == reflect.String {
-		each = "write name: value for each"
+		each = "use a mapping of name: value"
 	}
 	d.pairs(n, path, each, func(key, value *yaml.Node, at string) {
 		if !regexp.MustCompile(f.like).MatchString(key.Value) {
-			d.fail(key, at, "use "+f.as, "the name %q cannot be used", key.Value)
+			d.fail(key, at, "use "+f.as, "invalid name %q", key.Value)
 			return
 		}
 		e := reflect.New(f.typ.Elem()).Elem()
@@ -180,11 +180,11 @@ func (d *decoder) named(n *yaml.Node, path string, v reflect.Value, f field) {
 // list decodes a sequence.
 func (d *decoder) list(n *yaml.Node, path string, v reflect.Value, f field) {
 	if n.Kind != yaml.SequenceNode {
-		d.fail(n, path, "write a list: [...], or a line with - for each", "is %s", kindOf(n))
+		d.fail(n, path, "use a list, such as [a, b]", "is %s", kindOf(n))
 		return
 	}
 	if f.required && len(n.Content) == 0 {
-		d.fail(n, path, "add one", "is empty")
+		d.fail(n, path, "add at least one entry", "is empty")
 		return
 	}
 	out := reflect.MakeSlice(f.typ, len(n.Content), len(n.Content))
@@ -219,9 +219,9 @@ func kindOf(n *yaml.Node) string {
 	case "!!int", "!!float":
 		return "the number " + n.Value
 	case "!!bool":
-		return "the truth value " + n.Value
+		return "the boolean " + n.Value
 	}
-	return "a text"
+	return "a string"
 }
 
 // lowerFirst makes a sentence fit behind a colon.

@@ -26,9 +26,9 @@ import (
 
 // File is one service: its endpoints and what is done with what they deliver.
 type File struct {
-	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"The attached transports by the name that the rest of the file uses; each runs as a plugin process of its own." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
-	Defaults      *Defaults            `json:"defaults" doc:"What holds for all subscriptions where neither they nor their endpoint's defaults say anything."`
-	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"What is read, and what is done with each message."`
+	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
+	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
+	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 
 	name      string
 	positions map[string]Position
@@ -36,52 +36,52 @@ type File struct {
 
 // Endpoint is one attached transport.
 type Endpoint struct {
-	Transport string         `json:"transport" required:"true" doc:"The transport's name: the plugin is the file longshore-transport-<name>." like:"^[a-z0-9][a-z0-9_-]*$" as:"lower-case letters, digits, - and _"`
-	Path      string         `json:"path" env:"true" doc:"The plugin's file, instead of looking for it by name."`
-	Checksum  string         `json:"checksum" doc:"The plugin file's checksum; another file is not started." like:"^sha256:[0-9a-f]{64}$" as:"sha256: and 64 hexadecimal digits, as sha256sum prints them"`
-	Env       []string       `json:"env" doc:"Names of environment variables that the plugin gets; it gets no others but a short list of harmless ones." like:"^[A-Za-z_][A-Za-z0-9_]*$" as:"the name of a variable"`
-	Stdio     bool           `json:"stdio" doc:"The transport reads this process's standard input and writes its standard output. One endpoint at most."`
-	Optional  bool           `json:"optional" doc:"The service goes on without this endpoint when its plugin keeps crashing, and tries it once a minute."`
-	Settings  map[string]any `json:"settings" env:"true" doc:"The transport's own settings; longshore plugin describe NAME lists them."`
-	Defaults  *Defaults      `json:"defaults" doc:"What holds for its subscriptions where they say nothing; before the defaults of the file."`
+	Transport string         `json:"transport" required:"true" doc:"Transport name, as in longshore-transport-<name>." like:"^[a-z0-9][a-z0-9_-]*$" as:"lower-case letters, digits, - and _"`
+	Path      string         `json:"path" env:"true" doc:"Plugin executable to use instead of searching by name."`
+	Checksum  string         `json:"checksum" doc:"Expected checksum of the plugin executable. Startup fails on a mismatch." like:"^sha256:[0-9a-f]{64}$" as:"sha256: and 64 hexadecimal digits, as sha256sum prints them"`
+	Env       []string       `json:"env" doc:"Environment variables to pass to the plugin, in addition to a small default set." like:"^[A-Za-z_][A-Za-z0-9_]*$" as:"the name of a variable"`
+	Stdio     bool           `json:"stdio" doc:"Give the plugin this process's standard input and output. At most one endpoint can have them."`
+	Optional  bool           `json:"optional" doc:"Keep the service running if this plugin keeps crashing, and retry it once a minute."`
+	Settings  map[string]any `json:"settings" env:"true" doc:"Transport settings. Run longshore plugin describe NAME to list them."`
+	Defaults  *Defaults      `json:"defaults" doc:"Default policy for this endpoint's subscriptions. Overrides the top-level defaults."`
 }
 
 // Subscription is one thing to read and what is done with it.
 type Subscription struct {
 	From    string         `json:"from" required:"true" doc:"The endpoint to read from."`
-	Name    string         `json:"name" required:"true" env:"true" doc:"What to read there: a topic, key, queue or filter."`
-	Options map[string]any `json:"options" env:"true" doc:"The transport's own options of a subscription."`
+	Name    string         `json:"name" required:"true" env:"true" doc:"The topic, key, queue or filter to subscribe to."`
+	Options map[string]any `json:"options" env:"true" doc:"Transport-specific subscription options."`
 
-	Forward *Destination `json:"forward" doc:"Publish each message here; beside exec: publish the command's standard output."`
+	Forward *Destination `json:"forward" doc:"Publish each message here. With exec, publish the command's standard output instead."`
 	Exec    *Exec        `json:"exec" doc:"Run a command for each message."`
 
-	RetryTo *Destination `json:"retry_to" doc:"Where copies go that are tried again; needed where nothing can be published to the source itself."`
+	RetryTo *Destination `json:"retry_to" doc:"Destination for retry copies. Required if the transport can neither requeue nor publish to the subscription."`
 
 	Policy
-	NoDefaults bool `json:"no_defaults" doc:"Nothing of any defaults applies here."`
-	Paused     bool `json:"paused" doc:"Everything is checked and opened, but nothing is read."`
+	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults."`
+	Paused     bool `json:"paused" doc:"Validate and open the subscription, but read no messages."`
 }
 
 // Destination is a name on an endpoint.
 type Destination struct {
-	To   string `json:"to" required:"true" doc:"The endpoint."`
-	Name string `json:"name" required:"true" env:"true" doc:"The name to publish under there."`
+	To   string `json:"to" required:"true" doc:"The endpoint to publish to."`
+	Name string `json:"name" required:"true" env:"true" doc:"The topic, key or queue to publish to."`
 }
 
 // DeadLetter is a destination for messages that are given up.
 type DeadLetter struct {
-	To     string `json:"to" required:"true" doc:"The endpoint."`
-	Name   string `json:"name" required:"true" env:"true" doc:"The name to publish under there."`
-	Causes bool   `json:"causes" doc:"Say in x-longshore-* headers why it was given up, also where headers become part of the payload."`
+	To     string `json:"to" required:"true" doc:"The endpoint to publish to."`
+	Name   string `json:"name" required:"true" env:"true" doc:"The topic, key or queue to publish to."`
+	Causes bool   `json:"causes" doc:"Add x-longshore-* failure headers even if the transport encodes headers in the payload."`
 }
 
 // Exec is a command that is run for each message.
 type Exec struct {
-	Command     []string `json:"command" required:"true" doc:"The program and its arguments; no shell is involved."`
-	Timeout     Duration `json:"timeout" doc:"When the command and what it started are ended and the message is tried again; 30s unless said otherwise." min:"1ms"`
-	TrimNewline bool     `json:"trim_newline" doc:"Leave one line end at the end of the command's output out of the new payload; only beside forward."`
+	Command     []string `json:"command" required:"true" doc:"The program and its arguments, run without a shell."`
+	Timeout     Duration `json:"timeout" doc:"Kill the command and its children after this long and retry the message. Default: 30s." min:"1ms"`
+	TrimNewline bool     `json:"trim_newline" doc:"Remove one trailing newline from the command's output. Requires forward."`
 
-	OnExit map[string]string `json:"on_exit" doc:"What exit statuses mean, in place of what they mean otherwise." like:"^([1-9]|[1-9][0-9]|1[0-9][0-9]|2[0-4][0-9]|25[0-5])$" as:"an exit status from 1 to 255" enum:"retry,drop,dead_letter,give_up,snooze,fail_fast"`
+	OnExit map[string]string `json:"on_exit" doc:"Outcomes by exit status, overriding the built-in mapping." like:"^([1-9]|[1-9][0-9]|1[0-9][0-9]|2[0-4][0-9]|25[0-5])$" as:"an exit status from 1 to 255" enum:"retry,drop,dead_letter,give_up,snooze,fail_fast"`
 }
 
 // DefaultExecTimeout is how long a command may run unless the form says

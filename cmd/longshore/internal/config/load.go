@@ -49,7 +49,7 @@ func read(path, what string) ([]byte, error) {
 // Parse checks the text of a file. name stands in its errors.
 func Parse(name string, text []byte, lookup func(string) (string, bool)) (*File, error) {
 	file := &File{name: name}
-	d, err := decode(name, text, lookup, reflect.ValueOf(file).Elem(), "add endpoints and subscriptions", "put each service into a file of its own")
+	d, err := decode(name, text, lookup, reflect.ValueOf(file).Elem(), "add endpoints and subscriptions", "use one file per service")
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func decode(name string, text []byte, lookup func(string) (string, bool), v refl
 	d := &decoder{lookup: lookup, positions: map[string]Position{}}
 	d.value(doc.Content[0], "", v, field{typ: v.Type()})
 	if err := dec.Decode(&more); err == nil {
-		d.fail(&more, "", split, "a second document begins")
+		d.fail(&more, "", split, "multiple YAML documents are not supported")
 	} else if !errors.Is(err, io.EOF) {
 		return nil, syntaxError(name, text, err)
 	}
@@ -98,9 +98,9 @@ func usual(text []byte, line int, fix string) (int, string) {
 		indent := lines[i][:len(lines[i])-len(bytes.TrimLeft(lines[i], " \t"))]
 		switch {
 		case bytes.ContainsRune(indent, '\t'):
-			return i + 1, "indent with spaces: YAML takes no tabs there"
+			return i + 1, "indent with spaces, not tabs"
 		case star.Match(lines[i]):
-			return i + 1, `put a text that begins with * or & in quotes, as in "*:5555"`
+			return i + 1, `quote strings that start with * or &, as in "*:5555"`
 		}
 	}
 	return line, fix
@@ -113,10 +113,10 @@ const starText = `[:\[,-]\s*[*&]([^\w-]|$)`
 // syntaxError wraps what the YAML parser says. It gives the line only within
 // its text; a text of another form costs nothing but the line.
 func syntaxError(name string, text []byte, err error) *Error {
-	line, message, fix := 1, strings.TrimPrefix(err.Error(), "yaml: "), "correct the YAML"
+	line, message, fix := 1, strings.TrimPrefix(err.Error(), "yaml: "), "fix the YAML"
 	if n, _ := fmt.Sscanf(message, "line %d:", &line); n == 1 {
 		_, message, _ = strings.Cut(message, ": ")
-		fix += " here or on the lines before"
+		fix += " on or before this line"
 	}
 	line, fix = usual(text, line, fix)
 	return &Error{File: name, Problems: []Problem{{

@@ -29,7 +29,7 @@ func environment(name string) (string, bool) {
 	return v, ok
 }
 
-// E-12: each bad file is refused with an error that names the line, the field
+// Each bad file is refused with an error that names the line, the field
 // and the fix, all of them together.
 func TestBadFiles(t *testing.T) {
 	files, err := filepath.Glob("testdata/bad/*.yaml")

@@ -21,7 +21,7 @@ func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 	switch f.typ.Kind() {
 	case reflect.Bool:
 		if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!bool" {
-			d.fail(n, path, "write true or false", "is %s", kindOf(n))
+			d.fail(n, path, "use true or false", "is %s", kindOf(n))
 			return
 		}
 		v.SetBool(n.Value[0] == 't' || n.Value[0] == 'T')
@@ -37,12 +37,12 @@ func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 // number decodes a whole number.
 func (d *decoder) number(n *yaml.Node, path string, v reflect.Value, f field) {
 	least, most := f.whole()
-	fix := fmt.Sprintf("write a whole number from %d to %d", least, most)
+	fix := fmt.Sprintf("use an integer from %d to %d", least, most)
 	if most == math.MaxInt64 {
-		fix = fmt.Sprintf("write a whole number from %d on", least)
+		fix = fmt.Sprintf("use an integer of at least %d", least)
 	}
 	if !f.required {
-		fix += ", or leave it out for " + f.without()
+		fix += ", or omit it for " + f.without()
 	}
 	var got int64
 	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!int" {
@@ -58,9 +58,9 @@ func (d *decoder) number(n *yaml.Node, path string, v reflect.Value, f field) {
 
 // fraction decodes a number that need not be whole.
 func (d *decoder) fraction(n *yaml.Node, path string, v reflect.Value, f field) {
-	fix := "write a number from " + f.min + " on"
+	fix := "use a number of at least " + f.min
 	if f.max != "" {
-		fix = "write a number from " + f.min + " to " + f.max
+		fix = "use a number of at least " + f.min + " to " + f.max
 	}
 	var got float64
 	if n.Kind != yaml.ScalarNode || (n.ShortTag() != "!!int" && n.ShortTag() != "!!float") {
@@ -81,7 +81,7 @@ func (d *decoder) fraction(n *yaml.Node, path string, v reflect.Value, f field) 
 
 // duration decodes a duration written as text.
 func (d *decoder) duration(n *yaml.Node, path string, v reflect.Value, f field) {
-	const fix = "write it like 250ms, 1.5s or 2m"
+	const fix = "use a duration such as 250ms, 1.5s or 2m"
 	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" {
 		d.fail(n, path, fix, "is %s, not a duration", kindOf(n))
 		return
@@ -92,7 +92,7 @@ func (d *decoder) duration(n *yaml.Node, path string, v reflect.Value, f field) 
 		return
 	}
 	if least, _ := time.ParseDuration(f.min); got < least {
-		d.fail(n, path, "write at least "+f.min, "%s is too short", n.Value)
+		d.fail(n, path, "use at least "+f.min, "%s is too short", n.Value)
 		return
 	}
 	v.SetInt(int64(got))
@@ -101,14 +101,14 @@ func (d *decoder) duration(n *yaml.Node, path string, v reflect.Value, f field) 
 // text decodes a text.
 func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" {
-		fix := "write a text"
+		fix := "use a string"
 		switch {
 		case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!bool" && f.as != "":
 			fix = "use " + f.as
 		case n.Kind == yaml.ScalarNode:
-			fix = "put it into quotes"
+			fix = "quote it"
 		}
-		d.fail(n, path, fix, "is %s, not a text", kindOf(n))
+		d.fail(n, path, fix, "is %s, not a string", kindOf(n))
 		return
 	}
 	s := n.Value
@@ -120,17 +120,17 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 	}
 	switch {
 	case s == "" && f.required:
-		d.fail(n, path, "give it a value", "is empty")
+		d.fail(n, path, "set a value", "is empty")
 		return
 	case len(f.enum) > 0 && !slices.Contains(f.enum, s):
-		fix := "write " + oneOf(f.enum)
+		fix := "use " + oneOf(f.enum)
 		if m := spelling.Nearest(s, f.enum); m != "" {
-			fix = "did you mean " + m + "? It can be " + oneOf(f.enum)
+			fix = "did you mean " + m + "? Use " + oneOf(f.enum)
 		}
 		d.fail(n, path, fix, "cannot be %q", s)
 		return
 	case f.like != "" && !regexp.MustCompile(f.like).MatchString(s):
-		d.fail(n, path, "use "+f.as, "%q cannot be used", s)
+		d.fail(n, path, "use "+f.as, "invalid value %q", s)
 		return
 	}
 	v.SetString(s)
@@ -155,7 +155,7 @@ func (d *decoder) expand(n *yaml.Node, path, s string) (string, bool) {
 			d.fail(n, path, "write ${env:NAME}", "${env:} names no environment variable")
 			fine = false
 		case !ok:
-			d.fail(n, path, "set it, or write $${env:"+name+"} for the text as it is", "the environment variable %s is not set", name)
+			d.fail(n, path, "set it, or write $${env:"+name+"} for the literal string", "the environment variable %s is not set", name)
 			fine = false
 		}
 		return value
@@ -170,7 +170,7 @@ func (d *decoder) free(n *yaml.Node, path string, v reflect.Value) {
 		return
 	}
 	out := map[string]any{}
-	d.pairs(n, path, "write fields, or {} for none", func(key, value *yaml.Node, at string) {
+	d.pairs(n, path, "use a mapping, or {} for none", func(key, value *yaml.Node, at string) {
 		out[key.Value] = d.any(value, at)
 	})
 	v.Set(reflect.ValueOf(out))
@@ -205,17 +205,17 @@ func (d *decoder) any(n *yaml.Node, path string) any {
 	case "!!int":
 		var i int64
 		if err := n.Decode(&i); err != nil {
-			d.fail(n, path, "put it into quotes where it is a text", "the number %s is too large", n.Value)
+			d.fail(n, path, "quote it if it is a string", "the number %s is too large", n.Value)
 		}
 		return i
 	case "!!float":
 		var x float64
 		if err := n.Decode(&x); err != nil || math.IsInf(x, 0) || math.IsNaN(x) {
-			d.fail(n, path, "write a number, or put it into quotes", "%s is not a number", n.Value)
+			d.fail(n, path, "use a finite number or quote it", "%s is not a number", n.Value)
 		}
 		return x
 	case "!!binary":
-		d.fail(n, path, "write it as the text that the transport wants", "binary values are not part of the form")
+		d.fail(n, path, "use a string in the encoding that the transport expects", "binary values are not supported")
 		return nil
 	}
 	s, _ := d.expand(n, path, n.Value)

@@ -22,7 +22,7 @@ func Schema() []byte {
 	root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	root["$id"] = "https://github.com/longshore-go/longshore/cmd/longshore/config.schema.json"
 	root["title"] = "longshore service file"
-	root["description"] = "What longshore run and longshore explain read: endpoints, and what is done with the messages that they deliver."
+	root["description"] = "Endpoints, subscriptions and retry policies for longshore run and longshore explain."
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)

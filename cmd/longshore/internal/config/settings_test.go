@@ -45,17 +45,17 @@ func TestSettings(t *testing.T) {
 
 func TestSettingsRefused(t *testing.T) {
 	for name, tt := range map[string]struct{ text, want string }{
-		"empty":          {"", "x.yaml:1:1: the file is empty; write fields, or {} for none"},
-		"a list":         {"[a]", "x.yaml:1:1: is a list; write fields, or {} for none"},
-		"twice":          {"a: 1\na: 2\n", "x.yaml:2:1: a: is given twice, first on line 1; remove one, or rename it"},
-		"two documents":  {"a: 1\n---\nb: 1\n", "a second document begins; put them into one"},
-		"no YAML":        {"a: [1\n", "x.yaml:1:1: did not find expected ',' or ']'; correct the YAML here or on the lines before"},
-		"tabs":           {"a: 1\nb:\n\tc: 1\n", "x.yaml:3:1: found character that cannot start any token; indent with spaces: YAML takes no tabs there"},
-		"star":           {"a: 1\nbind: *:5600\n", `x.yaml:2:1: did not find expected alphabetic or numeric character; put a text that begins with * or & in quotes, as in "*:5555"`},
-		"star in a map":  {"a: {b: 1, bind: *:5600}\n", `put a text that begins with * or & in quotes`},
+		"empty":          {"", "x.yaml:1:1: the file is empty; use a mapping, or {} for none"},
+		"a list":         {"[a]", "x.yaml:1:1: is a list; use a mapping, or {} for none"},
+		"twice":          {"a: 1\na: 2\n", "x.yaml:2:1: a: is already defined on line 1; remove one, or rename it"},
+		"two documents":  {"a: 1\n---\nb: 1\n", "multiple YAML documents are not supported; merge them into one document"},
+		"no YAML":        {"a: [1\n", "x.yaml:1:1: did not find expected ',' or ']'; fix the YAML on or before this line"},
+		"tabs":           {"a: 1\nb:\n\tc: 1\n", "x.yaml:3:1: found character that cannot start any token; indent with spaces, not tabs"},
+		"star":           {"a: 1\nbind: *:5600\n", `x.yaml:2:1: did not find expected alphabetic or numeric character; quote strings that start with * or &, as in "*:5555"`},
+		"star in a map":  {"a: {b: 1, bind: *:5600}\n", `quote strings that start with * or &`},
 		"missing":        {"a: ${env:LONGSHORE_TEST_NONE}", "x.yaml:1:4: a: the environment variable LONGSHORE_TEST_NONE is not set; set it"},
 		"bare {dir}":     {"dir: {dir}/q", "x.yaml:1:"},
-		"a whole number": {"7", "x.yaml:1:1: is the number 7; write fields, or {} for none"},
+		"a whole number": {"7", "x.yaml:1:1: is the number 7; use a mapping, or {} for none"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := ParseSettings("x.yaml", []byte(tt.text), environment)

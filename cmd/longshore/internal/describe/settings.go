@@ -107,7 +107,7 @@ func (s *shape) kind() string {
 	case kind == "string" && strings.Contains(s.Pattern, "(ns|us|"):
 		return "duration"
 	case kind == "string":
-		return "text"
+		return "string"
 	case kind == "object" && s.Properties == nil:
 		return "map"
 	}

@@ -20,39 +20,39 @@ func (p Plugin) Write(w io.Writer, s term.Style) error {
 	for _, line := range p.traits() {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}
-	fmt.Fprintf(&b, "\n%s\n", s.Bold("A subscription, at most"))
+	fmt.Fprintf(&b, "\n%s\n", s.Bold("Subscription capabilities (depending on settings)"))
 	for _, c := range p.Sources {
 		writeWords(&b, c.words())
 	}
 	if len(p.Sources) == 0 {
-		b.WriteString("  there are none\n")
+		b.WriteString("  none\n")
 	}
-	fmt.Fprintf(&b, "\n%s\n", s.Bold("A destination, at most"))
+	fmt.Fprintf(&b, "\n%s\n", s.Bold("Publishing capabilities (depending on settings)"))
 	writeWords(&b, p.Publishing.words())
-	writeSettings(&b, s.Bold("Settings of an endpoint"), p.Schemas.Settings)
-	writeSettings(&b, s.Bold("Options of a subscription"), p.Schemas.Subscription)
-	writeSettings(&b, s.Bold("Options of a message"), p.Schemas.Publish)
+	writeSettings(&b, s.Bold("Endpoint settings"), p.Schemas.Settings)
+	writeSettings(&b, s.Bold("Subscription options"), p.Schemas.Subscription)
+	writeSettings(&b, s.Bold("Publish options"), p.Schemas.Publish)
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
 // traits are what holds for the plugin as a whole.
 func (p Plugin) traits() []string {
-	lines := []string{"is started again after a crash"}
+	lines := []string{"restarts after a crash"}
 	if !p.Restarts {
-		lines[0] = "is not started again after a crash: its endpoint ends"
+		lines[0] = "does not restart after a crash: the endpoint is lost"
 	}
 	if p.WantsStdio {
 		lines = append(lines, "needs stdio: true")
 	}
 	if p.Requests {
-		lines = append(lines, "can send a request and wait for its reply")
+		lines = append(lines, "supports request/reply")
 	}
 	if p.Seeks {
-		lines = append(lines, "can move to another position")
+		lines = append(lines, "supports seeking")
 	}
 	if p.LinkStates {
-		lines = append(lines, "reports whether it is connected")
+		lines = append(lines, "reports its connection state")
 	}
 	return lines
 }
@@ -60,22 +60,22 @@ func (p Plugin) traits() []string {
 // words says what a subscription can do.
 func (c Source) words() []string {
 	words := []string{map[core.AckMode]string{
-		core.AckNone:       "cannot be acked",
-		core.AckSingle:     "acks single messages",
-		core.AckCumulative: "acks up to a message",
+		core.AckNone:       "no acks",
+		core.AckSingle:     "individual acks",
+		core.AckCumulative: "cumulative acks",
 	}[c.Ack]}
 	switch c.Requeue {
 	case core.RequeueNone:
 	case core.RequeueNow:
-		words = append(words, "requeues at once")
+		words = append(words, "requeues immediately")
 	case core.RequeueDelayed:
 		words = append(words, "requeues after a delay"+below(c.MaxDelay))
 	}
 	switch {
 	case c.Rewinds && c.Unsettled == core.UnsettledOnTimeout:
-		words = append(words, "a requeue, and the end of a hold, takes its scope back to it")
+		words = append(words, "a requeue or ack timeout rewinds the partition to that message")
 	case c.Rewinds:
-		words = append(words, "a requeue takes its scope back to it")
+		words = append(words, "a requeue rewinds the partition to that message")
 	}
 	if c.Reject != core.RejectNone {
 		words = append(words, "rejects ("+c.Reject.String()+")")
@@ -88,21 +88,21 @@ func (c Source) words() []string {
 		words = append(words, counts)
 	}
 	if c.MaxHold != "" {
-		words = append(words, "holds a message"+below(c.MaxHold))
+		words = append(words, "ack deadline: "+c.MaxHold)
 		if c.Extend {
-			words = append(words, "longer on request")
+			words = append(words, "deadline can be extended")
 		}
 	}
 	if c.OwnAddress {
-		words = append(words, "has an address of its own")
+		words = append(words, "has its own address")
 	}
-	unsettled := "what is unsettled is lost with the process"
+	unsettled := "a crash loses in-flight messages"
 	if c.Unsettled != core.UnsettledLost {
-		unsettled = "what is unsettled comes back " + c.Unsettled.String()
+		unsettled = "unacked messages are redelivered " + c.Unsettled.String()
 	}
 	words = append(words, unsettled)
 	if c.Durable {
-		words = append(words, "also after a restart of the source")
+		words = append(words, "survives broker restarts")
 	}
 	return append(words, "order: "+c.Order.String())
 }
@@ -110,15 +110,15 @@ func (c Source) words() []string {
 // words says what a destination can do.
 func (d Destination) words() []string {
 	words := []string{
-		"a receipt means: " + d.Confirms.String(),
-		"kept by: " + d.Retains.String(),
+		"confirmation: " + d.Confirms.String(),
+		"retained by: " + d.Retains.String(),
 		"headers: " + d.Headers.String(),
 	}
 	if d.MaxDelay != "" {
-		words = append(words, "delivers later"+below(d.MaxDelay))
+		words = append(words, "supports delays"+below(d.MaxDelay))
 	}
 	if d.Dedups {
-		words = append(words, "drops doubles")
+		words = append(words, "deduplicates")
 	}
 	if d.MaxBytes > 0 {
 		words = append(words, fmt.Sprintf("at most %d bytes", d.MaxBytes))

@@ -60,11 +60,11 @@ func checkName(name string) *ArgumentError {
 	}
 	switch {
 	case strings.HasPrefix(name, handshake.FilePrefix):
-		return refuse(fmt.Sprintf("is %q, and the program's name begins with %s by itself", name, handshake.FilePrefix))
+		return refuse(fmt.Sprintf("cannot be %q: the prefix %s is added automatically", name, handshake.FilePrefix))
 	case len(name) > nameLimit:
 		return refuse(fmt.Sprintf("has %d characters, and the limit is %d", len(name), nameLimit))
 	case !nameForm.MatchString(name):
-		return refuse(fmt.Sprintf("cannot be %q: a transport's name has lower-case letters, digits, - and _, and begins with a letter or digit", name))
+		return refuse(fmt.Sprintf("cannot be %q: it must start with a letter or digit and contain only lower-case letters, digits, - and _", name))
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (m Module) checkPath() *ArgumentError {
 	for _, w := range words {
 		if !wordForm.MatchString(w) || strings.HasSuffix(w, ".") {
 			return &ArgumentError{
-				Argument: "--module", Reason: fmt.Sprintf("cannot be %q: that is no module path", m.Path),
+				Argument: "--module", Reason: fmt.Sprintf("cannot be %q: invalid module path", m.Path),
 				Fix: "use one like github.com/you/" + m.Program(),
 			}
 		}
@@ -96,7 +96,7 @@ func (m Module) checkPath() *ArgumentError {
 	}
 	if last != m.Program() {
 		return &ArgumentError{
-			Argument: "--module", Reason: fmt.Sprintf("is %q, and go install names the program by its end, which has to be %s", m.Path, m.Program()),
+			Argument: "--module", Reason: fmt.Sprintf("cannot be %q: it must end in %s, because go install names the executable after it", m.Path, m.Program()),
 			Fix: "use " + m.Path + "/" + m.Program(),
 		}
 	}
@@ -108,18 +108,18 @@ func checkCheckout(dir string) *ArgumentError {
 	refuse := func(reason string) *ArgumentError {
 		return &ArgumentError{
 			Argument: "--replace", Reason: fmt.Sprintf("cannot be %q: %s", dir, reason),
-			Fix: "name the folder that holds the go.mod of " + Longshore,
+			Fix: "use the directory that contains the go.mod of " + Longshore,
 		}
 	}
 	file, err := os.Open(filepath.Join(dir, "go.mod"))
 	if err != nil {
-		return refuse("it has no go.mod that can be read")
+		return refuse("it has no readable go.mod")
 	}
 	defer func() { _ = file.Close() }() // it was only read
 	for lines := bufio.NewScanner(file); lines.Scan(); {
 		if path, ok := strings.CutPrefix(lines.Text(), "module "); ok {
 			if path = strings.TrimSpace(path); path != Longshore {
-				return refuse("its go.mod is that of " + path)
+				return refuse("its go.mod declares module " + path)
 			}
 			return nil
 		}

@@ -132,12 +132,12 @@ func TestArguments(t *testing.T) {
 		{"no letter at all", Module{Name: "ж"}, ArgumentError{"NAME", `cannot be "ж"`, "choose one like"}},
 		{"a line", Module{Name: "x\n"}, ArgumentError{"NAME", `cannot be "x\n"`, "use x"}},
 		{"too long", Module{Name: strings.Repeat("x", 65)}, ArgumentError{"NAME", "has 65 characters, and the limit is 64", "choose one like"}},
-		{"the program's name", Module{Name: "longshore-transport-x"}, ArgumentError{"NAME", "begins with longshore-transport- by itself", "use x"}},
+		{"the program's name", Module{Name: "longshore-transport-x"}, ArgumentError{"NAME", "the prefix longshore-transport- is added automatically", "use x"}},
 		{"module with a space", Module{Name: "x", Path: "a b"}, ArgumentError{"--module", `cannot be "a b"`, "use one like github.com/you/longshore-transport-x"}},
-		{"module with an empty part", Module{Name: "x", Path: "a//longshore-transport-x"}, ArgumentError{"--module", "no module path", "use one like"}},
-		{"module of another end", Module{Name: "x", Path: "github.com/me/x"}, ArgumentError{"--module", `is "github.com/me/x"`, "use github.com/me/x/longshore-transport-x"}},
-		{"replace nothing", Module{Name: "x", Replace: "no-such-folder"}, ArgumentError{"--replace", "no go.mod", "go.mod of github.com/longshore-go/longshore"}},
-		{"replace another", Module{Name: "x", Replace: other}, ArgumentError{"--replace", "that of example.com/other", "go.mod of github.com/longshore-go/longshore"}},
+		{"module with an empty part", Module{Name: "x", Path: "a//longshore-transport-x"}, ArgumentError{"--module", "invalid module path", "use one like"}},
+		{"module of another end", Module{Name: "x", Path: "github.com/me/x"}, ArgumentError{"--module", `cannot be "github.com/me/x"`, "use github.com/me/x/longshore-transport-x"}},
+		{"replace nothing", Module{Name: "x", Replace: "no-such-folder"}, ArgumentError{"--replace", "no readable go.mod", "go.mod of github.com/longshore-go/longshore"}},
+		{"replace another", Module{Name: "x", Replace: other}, ArgumentError{"--replace", "declares module example.com/other", "go.mod of github.com/longshore-go/longshore"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

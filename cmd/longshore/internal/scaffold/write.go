@@ -31,11 +31,11 @@ func (m Module) Write() ([]File, error) {
 		beside = m.Dir
 	}
 	if err := os.MkdirAll(beside, 0o777); err != nil {
-		return nil, fmt.Errorf("make the folder: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
 	draft, err := os.MkdirTemp(beside, ".longshore-new-")
 	if err != nil {
-		return nil, fmt.Errorf("make the folder: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
 	whole := filepath.Join(draft, "module")
 	err = fill(whole, files)
@@ -57,27 +57,27 @@ func (m Module) Write() ([]File, error) {
 // something.
 func (m Module) free() (there bool, err error) {
 	refuse := func(reason string) error {
-		return &ArgumentError{Argument: "--dir", Reason: fmt.Sprintf("cannot be %q: %s", m.Dir, reason), Fix: "name a folder that is not there or is empty"}
+		return &ArgumentError{Argument: "--dir", Reason: fmt.Sprintf("cannot be %q: %s", m.Dir, reason), Fix: "use a new or empty directory"}
 	}
 	info, err := os.Stat(m.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(m.Dir); err == nil {
-			return false, refuse("it is a link to nothing")
+			return false, refuse("it is a broken symbolic link")
 		}
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look at the folder: %w", err)
+		return false, fmt.Errorf("read directory: %w", err)
 	}
 	if !info.IsDir() {
 		return false, refuse("it is a file")
 	}
 	entries, err := os.ReadDir(m.Dir)
 	if err != nil {
-		return false, fmt.Errorf("look at the folder: %w", err)
+		return false, fmt.Errorf("read directory: %w", err)
 	}
 	if len(entries) > 0 {
-		return false, refuse(fmt.Sprintf("it is there and holds %s", entries[0].Name()))
+		return false, refuse(fmt.Sprintf("it already contains %s", entries[0].Name()))
 	}
 	return true, nil
 }
@@ -106,7 +106,7 @@ func moveAll(from, to string) error {
 	for _, e := range entries {
 		target := filepath.Join(to, e.Name())
 		if _, err = os.Lstat(target); err == nil {
-			err = fmt.Errorf("%s has come into the folder meanwhile", e.Name())
+			err = fmt.Errorf("%s was created by another process", e.Name())
 		} else {
 			err = os.Rename(filepath.Join(from, e.Name()), target)
 		}

@@ -81,7 +81,7 @@ func TestWriteRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct{ dir, want string }{
-		{dir, "it is there and holds mine.txt"}, {file, "it is a file"}, {link, "it is a link to nothing"},
+		{dir, "it already contains mine.txt"}, {file, "it is a file"}, {link, "it is a broken symbolic link"},
 	} {
 		_, err := Module{Name: "x", Dir: tt.dir}.Write()
 		var wrong *ArgumentError
