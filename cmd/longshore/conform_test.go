@@ -135,7 +135,7 @@ func TestConformLiar(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "card.json")
 	r := finish(t, command(t, "conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest+"lie: ignores-credit\n"),
 		"--run", "^(credit/messages|settle/ack)$", "--card", path))
-	if r.status != 7 || !strings.HasPrefix(r.err, "longshore: plugin liar fails ") || !strings.Contains(r.err, "credit/messages") {
+	if r.status != 7 || !strings.HasPrefix(r.err, "longshore: plugin liar failed ") || !strings.Contains(r.err, "credit/messages") {
 		t.Errorf("got status %d, %q; want 7 and the cases", r.status, r.err)
 	}
 	if !strings.Contains(r.out, "FAIL  credit/messages") || !strings.Contains(r.out, "\n      delivery ") {
@@ -255,7 +255,7 @@ func interruptTwice(t *testing.T) (left bool, took time.Duration) {
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
-	errs.says(t, "shutting down; signal again to abort")
+	errs.says(t, "shutting down; send the signal again to abort")
 	_ = cmd.Process.Signal(syscall.SIGINT) // it may have ended
 	took = time.Since(first)
 	_ = cmd.Wait()

@@ -36,8 +36,8 @@ func TestMain(m *testing.M) {
 		defer os.RemoveAll(dir)
 		if err := programtest.Folder(dir,
 			"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file",
-			"./plugins/zmq/longshore-transport-zmq", "./plugins/mqtt/longshore-transport-mqtt", "./internal/testkit/mosquitto/longshore-mqtt-outside",
-			"./plugins/pulsar/longshore-transport-pulsar", "./internal/testkit/pulsarbroker/longshore-pulsar-outside"); err != nil {
+			"./plugins/zmq/longshore-transport-zmq", "./plugins/mqtt/longshore-transport-mqtt",
+			"./plugins/pulsar/longshore-transport-pulsar"); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}

@@ -102,7 +102,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		return pid != 0
 	})
 	s.signal(t, syscall.SIGTERM)
-	s.log.says(t, "signal again to abort")
+	s.log.says(t, "signal=terminated")
 	time.Sleep(100 * time.Millisecond) // one that comes sooner is the same one
 	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 143)

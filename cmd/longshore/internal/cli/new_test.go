@@ -78,7 +78,7 @@ func TestNewTransportUsage(t *testing.T) {
 		{"no name", nil, ExitUsage, "NAME is missing; see longshore new transport --help"},
 		{"two names", []string{"a", "b"}, ExitUsage, "expected one NAME, got 2 arguments"},
 		{"name", []string{"My Queue"}, ExitUsage, `NAME cannot be "My Queue"`},
-		{"module", []string{"x", "--module", "github.com/me/x"}, ExitUsage, "use github.com/me/x/longshore-transport-x; longshore new transport --help"},
+		{"module", []string{"x", "--module", "github.com/me/x"}, ExitUsage, "use github.com/me/x/longshore-transport-x; see longshore new transport --help"},
 		{"replace", []string{"x", "--replace", "nowhere"}, ExitUsage, `--replace cannot be "nowhere"`},
 		{"a file", []string{"x", "--dir", "file"}, ExitUsage, `--dir cannot be "file": it is a file`},
 		{"below a file", []string{"x", "--dir", "file/x"}, ExitInternal, "not a directory"},

@@ -42,7 +42,7 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 					return
 				}
 				first = false
-				log.Info("shutting down; signal again to abort", "signal", sig.String())
+				log.Info("shutting down; send the signal again to abort", "signal", sig.String())
 				cancel()
 			case <-s.done:
 				return

@@ -59,7 +59,7 @@ type transport struct {
 	name, about string
 	settings    any
 	options     []host.SubscriptionOption
-	killAt      uint64 // the order during which the plugin is killed; 0 for none
+	killAt      uint64 // the plugin is killed during this order's retry; 0 for none
 }
 
 func transports(dir string, b *broker) []transport {
@@ -67,7 +67,7 @@ func transports(dir string, b *broker) []transport {
 		name: "file", about: "a consumer group can nack, so retries are native requeues",
 		settings: file.Settings{Path: filepath.Join(dir, "orders.ss")},
 		options:  []host.SubscriptionOption{host.Options(file.Subscription{Group: "demo"})},
-		killAt:   42,
+		killAt:   43,
 	}, {
 		name: "mqtt", about: "MQTT has acks but no nack, so retries are republished copies",
 		settings: b.settings(),

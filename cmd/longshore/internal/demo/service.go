@@ -48,9 +48,11 @@ func newService(t transport, dir string, o Options) *service {
 }
 
 // observe counts handler calls and keeps order killAt in flight until its plugin dies.
+// It waits for the retry, which proves that the plugin has stored all earlier acks.
+// Acks are asynchronous, so an earlier kill could also redeliver finished orders.
 func (s *service) observe(ctx context.Context, m *host.Message[uint64]) error {
 	s.calls.Add(1)
-	if m.Value == s.killAt && !s.held.Swap(true) {
+	if m.Value == s.killAt && m.Attempt() > 1 && !s.held.Swap(true) {
 		if err := poll(ctx, func() bool { return s.source().Restarts > 0 }); err != nil {
 			return err
 		}
