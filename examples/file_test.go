@@ -62,7 +62,7 @@ func TestTailToPipe(t *testing.T) {
 func tail(t *testing.T, serving func()) {
 	t.Helper()
 	out, told := serve(t, "examples/tail-to-pipe/tail.yaml", func(line string, _ *os.Process) {
-		if strings.Contains(line, "host serves") {
+		if strings.Contains(line, "host is ready") {
 			serving()
 		}
 	})

@@ -101,7 +101,7 @@ func service(t *testing.T, dir, file string) <-chan string {
 	go func() {
 		defer close(ended)
 		for lines := bufio.NewScanner(log); lines.Scan(); {
-			if strings.Contains(lines.Text(), "host serves") {
+			if strings.Contains(lines.Text(), "host is ready") {
 				close(serves)
 			}
 		}

@@ -29,7 +29,7 @@ func checkDeadLetters(t *testing.T, send func(dir string)) {
 	dead := 0
 	_, log := serve(t, "examples/dead-letters/work.yaml", func(line string, p *os.Process) {
 		switch {
-		case strings.Contains(line, "host serves"):
+		case strings.Contains(line, "host is ready"):
 			send(dir)
 		case strings.Contains(line, "code=L-CAP-DL"):
 			dead++

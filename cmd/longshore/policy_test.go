@@ -100,7 +100,7 @@ func TestElapsedTime(t *testing.T) {
 		t.Fatalf("got status %d and %q, want a dead letter:\n%s", r.status, r.out, r.err)
 	}
 	// After about 0, 100, 200 and 300 ms, or fewer where they take longer.
-	slow := logged(t, r.err, "code=L-ERR").Sub(logged(t, r.err, "host serves")) > 150*time.Millisecond
+	slow := logged(t, r.err, "code=L-ERR").Sub(logged(t, r.err, "host is ready")) > 150*time.Millisecond
 	if n := strings.Count(r.err, "code=L-ERR"); n < 2 && !slow || n > 4 {
 		t.Errorf("%d attempts, want 2 to 4:\n%s", n, r.err)
 	}
@@ -169,7 +169,7 @@ func TestPacedAndGuarded(t *testing.T) {
 		t.Errorf("got status %d and %d done, want all:\n%s", r.status, len(got["done"]), r.err)
 	}
 	// 30 runs, of which the first 5 may begin at once.
-	if took := logged(t, r.err, "host stopped").Sub(logged(t, r.err, "host serves")); took < 25*time.Second/40 {
+	if took := logged(t, r.err, "host stopped").Sub(logged(t, r.err, "host is ready")); took < 25*time.Second/40 {
 		t.Errorf("it took %v, want 625ms at least", took)
 	}
 }
@@ -212,5 +212,24 @@ subscriptions:
 	r := run(t, file, "")
 	if r.status != 3 || strings.Count(r.err, ":6:3: ") != 1 {
 		t.Errorf("got status %d, want 3 and one line about line 6:\n%s", r.status, r.err)
+	}
+}
+
+// The CLI translates the host's advice by matching its text, so this uses a real host.
+func TestStartupWarningsUseServiceFileNames(t *testing.T) {
+	file := service(t, `endpoints:
+  in: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: a, clean_start: false, session_expiry: 1h}}
+subscriptions:
+  - {from: in, name: orders, exec: {command: [cat]}, max_attempts: 3, backoff: {delays: [1h]}}
+`)
+	r := finish(t, command(t, "explain", "-o", "json", file)) // explain does not connect
+	for _, want := range []string{
+		"run with --drain-limit above 1h0m0s, or add snooze and exit with 69",
+		"a dead-letter exit status such as 70 drops the message",
+		"add dead_letter, or use on_exit: {70: drop}",
+	} {
+		if !strings.Contains(r.out, want) {
+			t.Errorf("the output lacks %q:\n%s%s", want, r.out, r.err)
+		}
 	}
 }

@@ -101,7 +101,7 @@ func TestOutputHoldsMessagesAlone(t *testing.T) {
 	if n := len(keyed(t, r.out)["done"]); n != 2 {
 		t.Errorf("got %q, want two lines", r.out)
 	}
-	for _, want := range []string{"level=DEBUG", "host serves", "host stopped", "msg=noise", "code=L-ERR"} {
+	for _, want := range []string{"level=DEBUG", "host is ready", "host stopped", "msg=noise", "code=L-ERR"} {
 		if !strings.Contains(r.err, want) {
 			t.Errorf("standard error lacks %q", want)
 		}

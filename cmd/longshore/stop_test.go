@@ -37,7 +37,7 @@ func start(t *testing.T, file string, args ...string) *started {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.cmd.Process.Kill() }) // it has ended unless the test failed
-	s.log.says(t, "host serves")
+	s.log.says(t, "host is ready")
 	return s
 }
 
@@ -102,7 +102,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		return pid != 0
 	})
 	s.signal(t, syscall.SIGTERM)
-	s.log.says(t, "signal=terminated")
+	s.log.says(t, "send the signal again to abort")
 	time.Sleep(100 * time.Millisecond) // one that comes sooner is the same one
 	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 143)
@@ -125,7 +125,7 @@ func TestDrainLimit(t *testing.T) {
 	})
 	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 5)
-	if !strings.Contains(s.log.String(), "longshore: stop cut work off: subscription orders of endpoint pipe: ") {
+	if !strings.Contains(s.log.String(), "longshore: shutdown left work unfinished: subscription orders of endpoint pipe: ") {
 		t.Errorf("it does not say what was cut off:\n%s", s.log.String())
 	}
 	if strings.Contains(s.log.String(), "L-CAP-DL") {

@@ -63,8 +63,8 @@ func field(option string) string {
 func inForm(text string) string {
 	return strings.NewReplacer(
 		"RetryTo or RetryToFunc", "retry_to",
-		"give WithJournal, or WithDrainLimit above", "run with --drain-limit above",
-		"return Snooze instead", "declare snooze and exit with 69",
+		"add WithJournal, set WithDrainLimit above", "run with --drain-limit above",
+		"return Snooze instead", "add snooze and exit with 69",
 		"AsDeadLetter", "dead_letter",
 		"AsDrop", "drop",
 		"RetryTo", "retry_to",
@@ -97,8 +97,8 @@ func told(option, text string) string {
 		return text
 	}
 	return strings.NewReplacer(
-		"dead_letter drops the message", "an exit status that asks for the dead letter, as 70 does, drops the message",
-		"or say drop", "or say on_exit: {70: drop}",
+		"dead_letter drops the message", "a dead-letter exit status such as 70 drops the message",
+		"or use drop", "or use on_exit: {70: drop}",
 	).Replace(text)
 }
 

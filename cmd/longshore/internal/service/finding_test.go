@@ -82,10 +82,10 @@ func TestDescribe(t *testing.T) {
 		{
 			"exit status without a dead letter", host.Finding{
 				Endpoint: "in", Subscription: "orders", Option: "OnError", Message: "AsDeadLetter drops the message: there is none",
-				Fix: "declare DeadLetterTo, or say AsDrop",
+				Fix: "add DeadLetterTo, or use AsDrop",
 			},
-			"service.yaml:10:5: subscription orders of endpoint in: exec.on_exit: an exit status that asks for the dead letter, as 70 does, " +
-				"drops the message: there is none; declare dead_letter, or say on_exit: {70: drop}",
+			"service.yaml:10:5: subscription orders of endpoint in: exec.on_exit: a dead-letter exit status such as 70 " +
+				"drops the message: there is none; add dead_letter, or use on_exit: {70: drop}",
 		},
 		{
 			"rule that is missing", host.Finding{
