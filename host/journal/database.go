@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"io/fs"
+	"net/url"
+	"sync"
+)
+
+// readWrite configures a writing connection. SQLite must not create the file, because it
+// would be readable by everyone. The page cache is 16 MiB, and a log that a burst has grown
+// is cut back to 64 MiB. On macOS only fullfsync reaches the disk.
+const readWrite = "mode=rw&_pragma=cache_size(-16384)&_pragma=journal_size_limit(67108864)" +
+	"&_pragma=wal_autocheckpoint(8192)&_pragma=temp_store(memory)&_pragma=fullfsync(on)"
+
+// durability is a value of SQLite's synchronous setting.
+type durability string
+
+const (
+	synced   durability = "FULL"
+	unsynced durability = "NORMAL" // a power failure can undo the transaction
+)
+
+// database is one SQLite connection with its prepared statements. Once it is shared,
+// statements run only inside read or write.
+//
+// Statements take no context: they are short, and watching one has a cost for each row.
+type database struct {
+	path string
+	pool *sql.DB
+
+	mu         sync.Mutex
+	conn       *sql.Conn // nil after close
+	statements map[string]*sql.Stmt
+	durability durability
+}
+
+// connect opens the file at an absolute path. Statements wait 10s for other writers.
+func connect(path, options string) (*database, error) {
+	uri := url.URL{Scheme: "file", Path: path, RawQuery: options + "&_pragma=busy_timeout(10000)"}
+	pool, err := sql.Open("sqlite", uri.String())
+	if err != nil {
+		return nil, err
+	}
+	conn, err := pool.Conn(context.Background())
+	if err != nil {
+		return nil, errors.Join(err, pool.Close())
+	}
+	return &database{path: path, pool: pool, conn: conn, statements: make(map[string]*sql.Stmt)}, nil
+}
+
+func (d *database) close() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.conn == nil {
+		return nil
+	}
+	var err error
+	for _, s := range d.statements {
+		err = errors.Join(err, s.Close())
+	}
+	err = errors.Join(err, d.conn.Close(), d.pool.Close())
+	d.conn = nil
+	return err
+}
+
+// read gives f sole use of the connection.
+func (d *database) read(ctx context.Context, f func() error) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.conn == nil {
+		return describe(d.path, fs.ErrClosed)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return describe(d.path, f())
+}
+
+// write is like read, and runs f in a transaction.
+func (d *database) write(ctx context.Context, level durability, f func() error) error {
+	return d.read(ctx, func() error { return d.transact(level, f) })
+}
+
+func (d *database) transact(level durability, f func() error) error {
+	if level != d.durability {
+		if err := d.script("PRAGMA synchronous = " + string(level)); err != nil {
+			return err
+		}
+		d.durability = level
+	}
+	if _, err := d.exec("BEGIN IMMEDIATE"); err != nil {
+		return err
+	}
+	err := f()
+	if err == nil {
+		_, err = d.exec("COMMIT")
+	}
+	if err != nil {
+		_ = d.script("ROLLBACK") // fails if SQLite has already rolled back
+		// If the log could not grow, this lets the next transaction reuse its space.
+		_ = d.script("PRAGMA wal_checkpoint(PASSIVE)")
+	}
+	return err
+}
+
+// script runs statements without keeping them prepared.
+func (d *database) script(statements string) error {
+	_, err := d.conn.ExecContext(context.Background(), statements)
+	return err
+}
+
+func (d *database) prepare(query string) (*sql.Stmt, error) {
+	if s := d.statements[query]; s != nil {
+		return s, nil
+	}
+	s, err := d.conn.PrepareContext(context.Background(), query)
+	if err == nil {
+		d.statements[query] = s
+	}
+	return s, err
+}
+
+// effect is the result of a statement.
+type effect struct{ changed, lastID int64 }
+
+func (d *database) exec(query string, args ...any) (effect, error) {
+	s, err := d.prepare(query)
+	if err != nil {
+		return effect{}, err
+	}
+	result, err := s.Exec(args...)
+	if err != nil {
+		return effect{}, err
+	}
+	changed, changedErr := result.RowsAffected()
+	lastID, err := result.LastInsertId()
+	return effect{changed, lastID}, errors.Join(changedErr, err)
+}
+
+// get scans a query's first row into dest.
+func (d *database) get(query string, args []any, dest ...any) error {
+	s, err := d.prepare(query)
+	if err != nil {
+		return err
+	}
+	return s.QueryRow(args...).Scan(dest...)
+}
+
+// each scans one row after another into dest, until next returns false.
+func (d *database) each(query string, args, dest []any, next func() bool) error {
+	s, err := d.prepare(query)
+	if err != nil {
+		return err
+	}
+	rows, err := s.Query(args...)
+	if err != nil {
+		return err
+	}
+	for rows.Next() {
+		if err = rows.Scan(dest...); err != nil || !next() {
+			break
+		}
+	}
+	return errors.Join(err, rows.Err(), rows.Close())
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+const (
+	// never is the due time of a damaged entry.
+	never int64 = math.MaxInt64
+	// inList is a condition whose parameter is an idList.
+	inList = "id IN (SELECT value FROM json_each(?))"
+)
+
+// add inserts entries and returns their IDs.
+func (d *database) add(entries []host.JournalEntry) ([]string, error) {
+	ids := make([]string, len(entries))
+	counts := make(map[string]struct{ total, parked int })
+	var message []byte
+	for i := range entries {
+		e := &entries[i]
+		var key any
+		if e.Key != "" {
+			key = []byte(e.Key)
+		}
+		message = encodeCopy(message, &e.Copy)
+		result, err := d.exec(`INSERT INTO entries (endpoint, subscription, due, key, attempt, failures, reason, message)
+			VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`,
+			e.Copy.To.Endpoint, e.Copy.Subscription, nanos(e.Due), key, int64(e.Attempt), int64(e.Failures), e.Reason, message)
+		if err != nil {
+			return nil, err
+		}
+		if result.changed == 0 {
+			if err := d.get("SELECT id FROM entries WHERE key = ?", []any{key}, &ids[i]); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		ids[i] = formatID(result.lastID)
+		n := counts[e.Copy.To.Endpoint]
+		n.total++
+		if e.Failures > 0 {
+			n.parked++
+		}
+		counts[e.Copy.To.Endpoint] = n
+	}
+	for endpoint, n := range counts {
+		if _, err := d.exec(`INSERT INTO counts VALUES (?, ?, ?) ON CONFLICT DO UPDATE
+			SET total = total + excluded.total, parked = parked + excluded.parked`, endpoint, n.total, n.parked); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+// park counts a failure for each entry and ends its lease.
+func (d *database) park(ids []string, due int64, reason string) (effect, error) {
+	if len(ids) == 0 {
+		return effect{}, nil
+	}
+	return d.exec("UPDATE entries SET failures = failures + 1, lease = NULL, due = ?, reason = ? WHERE "+inList, due, reason, idList(ids))
+}
+
+// scan calls next for the entries that match a WHERE clause, until it returns false.
+func (d *database) scan(where string, args []any, next func(e Entry, leased bool) bool) error {
+	var (
+		e                          Entry
+		id, due, attempt, failures int64
+		endpoint, subscription     string
+		message                    []byte
+		leased                     bool
+	)
+	return d.each(`SELECT id, endpoint, subscription, due, lease IS NOT NULL, coalesce(key, ''), attempt, failures, reason, message
+		FROM entries WHERE `+where, args,
+		[]any{&id, &endpoint, &subscription, &due, &leased, &e.Key, &attempt, &failures, &e.Reason, &message},
+		func() bool {
+			e.ID, e.Due, e.Attempt, e.Failures = formatID(id), time.Unix(0, due), uint64(attempt), int(failures)
+			e.Copy, e.Err = decodeCopy(message)
+			e.Copy.To.Endpoint, e.Copy.Subscription = endpoint, subscription
+			return next(e, leased)
+		})
+}
+
+// take returns intact entries up to a count and a total size. It parks the damaged ones
+// that it passes.
+func (d *database) take(where string, args []any, messages int, bytes int64) ([]host.JournalEntry, error) {
+	if messages <= 0 {
+		return nil, nil
+	}
+	var entries []host.JournalEntry
+	var damaged []string
+	var size int64
+	err := d.scan(where, args, func(e Entry, _ bool) bool {
+		if e.Err != nil {
+			damaged = append(damaged, e.ID)
+			return true
+		}
+		entries = append(entries, e.JournalEntry)
+		size += int64(e.Copy.Message.Size())
+		return len(entries) < messages && size < bytes
+	})
+	if err == nil {
+		_, err = d.park(damaged, never, errDamaged.Error())
+	}
+	return entries, err
+}
+
+func (d *database) lastID() (id int64, err error) {
+	err = d.get("SELECT coalesce(max(id), 0) FROM entries", nil, &id)
+	return id, err
+}
+
+// stats costs two index lookups for each endpoint.
+func (d *database) stats(ctx context.Context) (all []host.JournalStats, err error) {
+	var s host.JournalStats
+	var due, lease int64
+	err = d.read(ctx, func() error {
+		return d.each(`SELECT endpoint, total - parked, parked,
+			coalesce((SELECT min(due) FROM entries WHERE endpoint = c.endpoint AND lease IS NULL), ?),
+			coalesce((SELECT min(lease) FROM entries WHERE endpoint = c.endpoint AND lease IS NOT NULL), ?)
+			FROM counts c WHERE total > 0 ORDER BY endpoint`, []any{never, never},
+			[]any{&s.Endpoint, &s.Waiting, &s.Parked, &due, &lease},
+			func() bool {
+				s.NextDue = time.Unix(0, min(due, lease))
+				all = append(all, s)
+				return true
+			})
+	})
+	return all, err
+}

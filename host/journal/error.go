@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"modernc.org/sqlite"
+	sqlite3 "modernc.org/sqlite/lib"
+)
+
+var (
+	// ErrInUse means that another host has the journal open.
+	ErrInUse = errors.New("in use by another host: stop that host, or give each host its own journal")
+	// ErrNotFound means that no entry has the given ID.
+	ErrNotFound = errors.New("no such entry")
+
+	errCorrupt    = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")
+	errNotJournal = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
+	errForeign    = errors.New("the file is another application's SQLite database: use another path")
+	errDamaged    = errors.New("the stored message is damaged and cannot be published: cancel this entry")
+)
+
+// describe adds the journal's path to err, and the fix if SQLite's error has one.
+func describe(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	var code int
+	if e, ok := errors.AsType[*sqlite.Error](err); ok {
+		code = e.Code() & 0xff // without the extended part
+	} else if errors.Is(err, syscall.ENOSPC) {
+		code = sqlite3.SQLITE_FULL
+	}
+	switch code {
+	case sqlite3.SQLITE_CORRUPT:
+		err = errCorrupt
+	case sqlite3.SQLITE_NOTADB:
+		err = errNotJournal
+	case sqlite3.SQLITE_FULL:
+		err = fmt.Errorf("%w: free some disk space", err)
+	case sqlite3.SQLITE_IOERR:
+		err = fmt.Errorf("%w: check for a full or failing disk, a quota or a file size limit", err)
+	case sqlite3.SQLITE_BUSY:
+		err = fmt.Errorf("%w: close the other program that is writing to the file", err)
+	case sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN:
+		err = fmt.Errorf("%w: check that this user can write to the file and its directory", err)
+	}
+	return fmt.Errorf("journal %s: %w", path, err)
+}

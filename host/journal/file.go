@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	ownerOnly = 0o600
+	// minFileSize is SQLite's smallest page. It would overwrite some shorter files.
+	minFileSize = 512
+	// maxCheckedSize keeps startup fast: a structure check reads the whole file.
+	maxCheckedSize = 32 << 20
+)
+
+// create makes an empty file unless one exists. It must not open an existing one: closing
+// any descriptor of a file drops the locks that SQLite holds on it in this process.
+func create(path string) error {
+	if _, err := os.Lstat(path); err == nil {
+		return nil
+	}
+	if err := checkNoLog(path); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, ownerOnly)
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w: create the directory %s", errors.Unwrap(err), filepath.Dir(path))
+	case err != nil:
+		return fmt.Errorf("%w: use a directory that this user can write to", errors.Unwrap(err))
+	}
+	return f.Close()
+}
+
+// checkNoLog refuses a write-ahead log without its database. SQLite would delete it.
+func checkNoLog(path string) error {
+	if fileSize(path+"-wal") > 0 && fileSize(path) == 0 {
+		return fmt.Errorf("the file is missing or empty, but its log remains: restore the file, or remove %s-wal to start with an empty journal", path)
+	}
+	return nil
+}
+
+func fileSize(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// locate returns the real path of a writable file, so that symbolic links share its lock.
+func locate(path string) (string, error) {
+	path, err := filepath.EvalSymlinks(path)
+	if err == nil {
+		path, err = filepath.Abs(path)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%w: check the path", err)
+	}
+	dir := filepath.Dir(path)
+	for _, name := range []string{path, path + "-wal", path + "-shm", path + lockSuffix, dir} {
+		info, err := os.Stat(name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return "", err
+		case name != dir && !info.Mode().IsRegular():
+			return "", fmt.Errorf("%s is not a regular file: use a path such as retries.db", name)
+		case info.Mode()&0o222 == 0 || denied(unix.Access(name, unix.W_OK)): // root passes Access
+			return "", fmt.Errorf("%s is read-only for this user: make it writable, or run as its owner", name)
+		}
+	}
+	return path, nil
+}
+
+func denied(err error) bool { return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) }
+
+// inspect returns a file's schema version without modifying the file. It checks the
+// structure of files up to checkSize bytes.
+func inspect(path string, checkSize int64) (version int, err error) {
+	size := fileSize(path)
+	if size == 0 {
+		return 0, checkNoLog(path)
+	}
+	if size < minFileSize {
+		return 0, errNotJournal
+	}
+	options := "mode=ro"
+	if _, err := os.Stat(path + "-wal"); err != nil {
+		options += "&immutable=1" // or SQLite leaves a log beside a file that we refuse
+	}
+	d, err := connect(path, options)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, d.close()) }()
+	if version, err = d.version(); err != nil || size > checkSize {
+		return version, err
+	}
+	var verdict string
+	if err = d.get("PRAGMA quick_check(1)", nil, &verdict); err == nil && verdict != "ok" {
+		err = errCorrupt
+	}
+	return version, err
+}

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+// Journal is a [host.BatchJournal] in a SQLite file. It serves one host at a time and is
+// safe for concurrent use.
+type Journal struct {
+	db     *database
+	unlock func() error
+
+	// Due has yet to return the IDs in (returned, inherited].
+	dueMu               sync.Mutex
+	returned, inherited int64
+}
+
+var _ host.BatchJournal = (*Journal)(nil)
+
+// Open opens the journal at path, or creates it. The directory must exist. Entries that a
+// previous host had claimed can be claimed again at once.
+//
+// Open refuses a file that is corrupt, read-only, not a journal, from a newer version or
+// in use ([ErrInUse]). It leaves such a file unchanged.
+func Open(path string) (*Journal, error) {
+	if path == "" {
+		return nil, errors.New("journal path is empty: use a path such as retries.db")
+	}
+	j, err := open(path)
+	return j, describe(path, err)
+}
+
+func open(path string) (*Journal, error) {
+	if err := create(path); err != nil {
+		return nil, err
+	}
+	path, err := locate(path)
+	if err != nil {
+		return nil, err
+	}
+	version, err := inspect(path, maxCheckedSize)
+	if err == nil && version == 0 {
+		err = os.Chmod(path, ownerOnly) // SQLite gives its other files the same mode
+	}
+	if err != nil {
+		return nil, err
+	}
+	lock, err := lockHost(path)
+	if err != nil {
+		return nil, err
+	}
+	j := &Journal{unlock: sync.OnceValue(func() error { return unlock(lock) })}
+	if j.db, err = connect(path, readWrite); err != nil {
+		return nil, errors.Join(err, j.unlock())
+	}
+	if err := j.takeOver(); err != nil {
+		return nil, errors.Join(err, j.Close())
+	}
+	return j, nil
+}
+
+// takeOver updates the schema and ends the previous host's leases.
+func (j *Journal) takeOver() error {
+	if err := j.db.script("PRAGMA journal_mode = WAL"); err != nil {
+		return err
+	}
+	return j.db.transact(synced, func() (err error) {
+		if err := j.db.migrate(); err != nil {
+			return err
+		}
+		if j.inherited, err = j.db.lastID(); err != nil {
+			return err
+		}
+		_, err = j.db.exec("UPDATE entries INDEXED BY entries_lease SET lease = NULL WHERE lease IS NOT NULL")
+		return err
+	})
+}
+
+// Close closes the file and lets another host open it. Call it after the host's Run has
+// returned. Closing twice is harmless.
+func (j *Journal) Close() error {
+	return describe(j.db.path, errors.Join(j.db.close(), j.unlock()))
+}
+
+// Write implements [host.BatchJournal]. The batch is synced to disk before Write returns.
+// After an error, such as a full disk, the journal remains usable.
+func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
+	var ids []string
+	err := j.db.write(ctx, synced, func() (err error) {
+		if ids, err = j.db.add(b.Add); err != nil {
+			return err
+		}
+		for _, e := range b.Reschedule {
+			if _, err := j.db.exec("UPDATE entries SET due = ?, failures = ?, reason = ?, lease = NULL WHERE id = ?",
+				nanos(e.Due), e.Failures, e.Reason, parseID(e.ID)); err != nil {
+				return err
+			}
+		}
+		if len(b.Remove) > 0 {
+			_, err = j.db.exec("DELETE FROM entries WHERE "+inList, idList(b.Remove))
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return ids, nil
+}
+
+// Claim implements [host.BatchJournal]. It does not sync the leases to disk.
+func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
+	var entries []host.JournalEntry
+	err := j.db.write(ctx, unsynced, func() (err error) {
+		args := []any{c.Endpoint, nanos(c.Now)}
+		if _, err := j.db.exec("UPDATE entries SET lease = NULL WHERE endpoint = ? AND lease <= ?", args...); err != nil {
+			return err
+		}
+		entries, err = j.db.take("endpoint = ? AND due <= ? AND lease IS NULL ORDER BY due, id", args, c.Messages, c.Bytes)
+		if err != nil {
+			return err
+		}
+		ids := make([]string, len(entries))
+		for i := range entries {
+			ids[i] = entries[i].ID
+		}
+		_, err = j.db.exec("UPDATE entries SET lease = ? WHERE "+inList, nanos(c.Now.Add(c.Lease)), idList(ids))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return entries, nil
+}
+
+// Stats implements [host.BatchJournal]. The result is sorted by endpoint.
+func (j *Journal) Stats(ctx context.Context) ([]host.JournalStats, error) { return j.db.stats(ctx) }

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	lockSuffix = ".lock"
+	// lockWait outlasts a probe by hostRunning, and the exit of a host that was just killed.
+	lockWait = 500 * time.Millisecond
+	lockPoll = 10 * time.Millisecond
+)
+
+// lockHost takes the lock that admits one host. The kernel releases it when the process
+// dies, and Go opens files close-on-exec, so plugins do not inherit it. The file is never
+// removed, because two hosts could then lock different files of the same name.
+func lockHost(path string) (*os.File, error) {
+	f, err := os.OpenFile(path+lockSuffix, os.O_RDWR|os.O_CREATE, ownerOnly)
+	if err != nil {
+		return nil, err
+	}
+	deadline := time.Now().Add(lockWait)
+	for {
+		err := flock(f, unix.LOCK_EX)
+		if err == nil {
+			return f, nil
+		}
+		if !errors.Is(err, ErrInUse) || time.Now().After(deadline) {
+			return nil, errors.Join(err, f.Close())
+		}
+		time.Sleep(lockPoll)
+	}
+}
+
+// hostRunning reports whether a host holds the lock.
+func hostRunning(path string) (bool, error) {
+	f, err := os.Open(path + lockSuffix)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	if err = flock(f, unix.LOCK_SH); errors.Is(err, ErrInUse) {
+		return true, f.Close()
+	}
+	return false, errors.Join(err, unlock(f))
+}
+
+// unlock releases the lock before it closes f. A child between fork and exec shares it.
+func unlock(f *os.File) error { return errors.Join(flock(f, unix.LOCK_UN), f.Close()) }
+
+func flock(f *os.File, how int) error {
+	err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return ErrInUse
+	}
+	if err != nil {
+		return fmt.Errorf("lock %s: %w: use a local file system", f.Name(), err)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import "fmt"
+
+// applicationID marks a SQLite file as a journal. It spells "LSHJ".
+const applicationID = 0x4c53484a
+
+// schemaVersion is the user_version of an up-to-date journal.
+const schemaVersion = len(migrations)
+
+// migrations[n] upgrades version n to n+1. Released steps never change: append a new one.
+var migrations = [...]string{`
+CREATE TABLE entries (
+	id           INTEGER PRIMARY KEY AUTOINCREMENT,
+	endpoint     TEXT NOT NULL,    -- of the destination
+	subscription TEXT NOT NULL,
+	due          INTEGER NOT NULL, -- Unix nanoseconds
+	lease        INTEGER,          -- when the claim expires; NULL if not claimed
+	key          BLOB,
+	attempt      INTEGER NOT NULL,
+	failures     INTEGER NOT NULL,
+	reason       TEXT NOT NULL,
+	message      BLOB NOT NULL
+) STRICT;
+CREATE INDEX entries_due ON entries (endpoint, due) WHERE lease IS NULL;
+CREATE INDEX entries_lease ON entries (endpoint, lease) WHERE lease IS NOT NULL;
+CREATE UNIQUE INDEX entries_key ON entries (key) WHERE key IS NOT NULL;
+
+-- Inserts have no trigger. They delay acks, so the writer counts them once per batch.
+CREATE TABLE counts (
+	endpoint TEXT PRIMARY KEY,
+	total    INTEGER NOT NULL,
+	parked   INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+CREATE TRIGGER count_update AFTER UPDATE OF failures ON entries BEGIN
+	UPDATE counts SET parked = parked + (new.failures > 0) - (old.failures > 0) WHERE endpoint = old.endpoint;
+END;
+CREATE TRIGGER count_delete AFTER DELETE ON entries BEGIN
+	UPDATE counts SET total = total - 1, parked = parked - (old.failures > 0) WHERE endpoint = old.endpoint;
+END;
+`}
+
+// version returns the schema version, which is 0 for an empty database. It refuses other
+// applications' databases and newer journals.
+func (d *database) version() (int, error) {
+	var id, version, objects int
+	err := d.get(`SELECT application_id, user_version, (SELECT count(*) FROM sqlite_schema)
+		FROM pragma_application_id, pragma_user_version`, nil, &id, &version, &objects)
+	switch {
+	case err != nil:
+		return 0, err
+	case id == 0 && version == 0 && objects == 0:
+		return 0, nil
+	case id != applicationID:
+		return 0, errForeign
+	case version < 1:
+		return 0, errCorrupt
+	case version > schemaVersion:
+		return 0, fmt.Errorf("written by a newer longshore (format %d; this one reads up to %d): upgrade longshore, or use another path", version, schemaVersion)
+	}
+	return version, nil
+}
+
+// migrate brings the schema up to date. It runs in the caller's transaction.
+func (d *database) migrate() error {
+	version, err := d.version()
+	if err != nil || version == schemaVersion {
+		return err
+	}
+	for _, step := range migrations[version:] {
+		if err := d.script(step); err != nil {
+			return err
+		}
+	}
+	return d.script(fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = %d", applicationID, schemaVersion))
+}
