@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package examples runs the examples as their comments say, and compares what
-// they print with what stands beside them.
+// Package examples runs the examples, README and quickstart and checks their output.
 package examples
 
 import (
@@ -21,10 +20,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// bin is where the programs are that the examples need.
+// bin is the directory of the built programs.
 var bin string
 
-// TestMain builds them into one folder, as make build does.
+// TestMain builds the programs into one directory, as make build does.
 func TestMain(m *testing.M) {
 	os.Exit(func() int {
 		dir, err := os.MkdirTemp("", "longshore-examples")
@@ -45,7 +44,7 @@ func TestMain(m *testing.M) {
 		}
 		cmd := exec.Command("go", "build", "-o", dir+"/", ".")
 		cmd.Dir = "custom-transport"
-		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as the others, so that what it imports is compiled once
+		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // share the build cache with make build
 		if out, err := cmd.CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "build custom-transport: %v\n%s", err, out)
 			return 1
@@ -55,14 +54,14 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// limit is what any program here may take; all of them end long before.
+// limit is a generous timeout that only a hung test reaches.
 const limit = 2 * time.Minute
 
 // stamp is the time in a line of the pipe transport.
 var stamp = regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| `)
 
-// run runs a program in a folder to its end, with a file as its standard
-// input, and returns its output and its log.
+// run runs a program in dir with the file input on standard input, and returns its output
+// and log.
 func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -85,7 +84,7 @@ func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 	return stamp.ReplaceAllString(printed.String(), "[TIME | "), errs.String()
 }
 
-// compare compares an example's output with what stands beside it.
+// compare compares an example's output with its expected.txt.
 func compare(t *testing.T, name, got, log string) {
 	t.Helper()
 	want, err := os.ReadFile(filepath.Join(name, "expected.txt"))
@@ -117,7 +116,7 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// The toy transport stays a toy, and needs nothing but what its authors get.
+// The minimal transport stays small and imports only the public SDK.
 func TestCustomTransportIsSmall(t *testing.T) {
 	source, err := os.ReadFile("custom-transport/main.go")
 	if err != nil {

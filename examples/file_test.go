@@ -13,8 +13,7 @@ import (
 	"testing"
 )
 
-// The audit log's expected output is a session: lines that begin with $ are
-// commands, what follows is what they print.
+// In expected.txt, lines that start with $ are commands and the rest is their output.
 func TestAuditLog(t *testing.T) {
 	want, err := os.ReadFile("audit-log/expected.txt")
 	if err != nil {
@@ -38,8 +37,8 @@ func TestAuditLog(t *testing.T) {
 	compare(t, "audit-log", got.String(), logs.String())
 }
 
-// What one service writes another prints, from the moment at which it first reads,
-// and, when it is started again, from where it was. The end mark ends it.
+// A reader starts at the end of the file, resumes after a restart, and exits at the
+// end-of-stream marker.
 func TestTailToPipe(t *testing.T) {
 	t.Setenv("LOG", filepath.Join(t.TempDir(), "harbour.ss"))
 	write := func() {
@@ -57,8 +56,7 @@ func TestTailToPipe(t *testing.T) {
 	}
 }
 
-// tail runs the reader, calls a function once it serves, and compares what it has
-// printed when it has ended.
+// tail runs the reader, calls serving once it is ready, and checks its output.
 func tail(t *testing.T, serving func()) {
 	t.Helper()
 	out, told := serve(t, "examples/tail-to-pipe/tail.yaml", func(line string, _ *os.Process) {
@@ -66,7 +64,7 @@ func tail(t *testing.T, serving func()) {
 			serving()
 		}
 	})
-	// Keys are written beside one another.
+	// Different keys are written concurrently.
 	compare(t, "tail-to-pipe", strings.Join(slices.Sorted(strings.Lines(out)), ""), told)
 }
 

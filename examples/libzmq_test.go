@@ -13,7 +13,7 @@ import (
 // python is the interpreter that Debian's python3-zmq belongs to.
 const python = "/usr/bin/python3"
 
-// pushed sends containers as any ZeroMQ program does, by way of libzmq.
+// pushed sends containers with libzmq.
 const pushed = `
 import sys, zmq
 context = zmq.Context()

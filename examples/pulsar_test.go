@@ -71,8 +71,8 @@ func pulsarFirstSteps(t *testing.T, url string) {
 	}
 }
 
-// service runs a service file until the test ends, and returns the lines that it
-// prints, once it serves.
+// service runs a service file until the test ends. It waits until the service is ready and
+// returns its output lines.
 func service(t *testing.T, dir, file string) <-chan string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
@@ -111,7 +111,7 @@ func service(t *testing.T, dir, file string) <-chan string {
 		<-ended
 		for range printed {
 		}
-		_ = cmd.Wait() // it was told to end
+		_ = cmd.Wait() // stopped by SIGTERM
 	})
 	select {
 	case <-serves:

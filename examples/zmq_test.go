@@ -19,7 +19,7 @@ func TestDeadLetters(t *testing.T) {
 // checks that the failed messages reach the stream file.
 func checkDeadLetters(t *testing.T, send func(dir string)) {
 	t.Helper()
-	// A test's own folder can be too long for a socket.
+	// t.TempDir can be too long for a Unix socket path.
 	dir, err := os.MkdirTemp("", "ls-dead-")
 	if err != nil {
 		t.Fatal(err)

@@ -14,8 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// recorder runs record with a broker in place of the pipe and one in place of the
-// file.
+// recorder runs record with test brokers in place of the pipe and the file.
 func recorder(t *testing.T) (lines, audit *hosttest.Broker, s *hosttest.Service) {
 	t.Helper()
 	lines, audit = hosttest.NewBroker(), hosttest.NewBroker()
@@ -42,7 +41,7 @@ func TestActionsAreWrittenDown(t *testing.T) {
 	})
 }
 
-// While nothing can be written down nothing is done.
+// An action is not printed while the log is unavailable.
 func TestNothingIsDoneUnrecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines, audit, s := recorder(t)
@@ -61,8 +60,7 @@ func TestNothingIsDoneUnrecorded(t *testing.T) {
 	})
 }
 
-// reader runs read on a broker in the test, to its end: the group's position is
-// with the broker.
+// reader runs read to completion on a test broker, which stores the group's position.
 func reader(t *testing.T, audit *hosttest.Broker, out io.Writer) {
 	t.Helper()
 	h := host.New(audit.Replace(), hosttest.Logger(t))
@@ -72,7 +70,7 @@ func reader(t *testing.T, audit *hosttest.Broker, out io.Writer) {
 	}
 }
 
-// A reader that comes again gets what is new.
+// A restarted reader receives only new entries.
 func TestReadersGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		audit := hosttest.NewBroker()
@@ -90,7 +88,7 @@ func TestReadersGoOn(t *testing.T) {
 	})
 }
 
-// jammed is a printer that takes nothing at first.
+// jammed is a writer whose first writes fail.
 type jammed struct {
 	strings.Builder
 	times int
@@ -103,7 +101,7 @@ func (j *jammed) Write(p []byte) (int, error) {
 	return j.Builder.Write(p)
 }
 
-// What cannot be printed is not read: it comes again until it is.
+// An entry is redelivered until it has been printed.
 func TestWhatIsNotPrintedComesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		audit := hosttest.NewBroker()

@@ -27,7 +27,7 @@ func between(t *testing.T) (sea, land *hosttest.Broker, s *hosttest.Service) {
 	return sea, land, hosttest.Start(t, h)
 }
 
-// headers are a message's, one a line.
+// headers formats a message's headers, one per line.
 func headers(m hosttest.Message) string {
 	var lines []string
 	for _, h := range m.Headers {
@@ -36,8 +36,7 @@ func headers(m hosttest.Message) string {
 	return strings.Join(lines, "\n")
 }
 
-// Each message crosses once and does not come back, with its headers but for the
-// runtime's own, and one value of each.
+// Each message crosses once, without runtime headers or repeated headers.
 func TestMessagesCrossOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sea, land, s := between(t)
@@ -60,8 +59,8 @@ func TestMessagesCrossOnce(t *testing.T) {
 	})
 }
 
-// What the other side does not take is tried three times on its own side, and is a
-// dead letter there, with one count. Nobody but the bridge gets the copies.
+// A message that the other side refuses is dead-lettered on its own side after three
+// attempts. Only the bridge sees the copies.
 func TestTheOtherSideFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sea, land, s := between(t)

@@ -25,7 +25,7 @@ func crew(t *testing.T) (*hosttest.Broker, []*hosttest.Service) {
 	return b, all
 }
 
-// A job that fails comes again, to either worker, and is counted.
+// A failed job is redelivered to either worker, with its attempt count.
 func TestAJobThatFailsComesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, all := crew(t)
@@ -44,7 +44,7 @@ func TestAJobThatFailsComesAgain(t *testing.T) {
 	})
 }
 
-// A job that fails always is a dead letter after three attempts in all.
+// A job is dead-lettered after three attempts across all workers.
 func TestAJobIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, all := crew(t)

@@ -14,9 +14,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// The transport runs in the test's own process, in the host that a service would
-// have; what the service publishes goes to a broker in the test. The numbers end,
-// so the host ends by itself.
+// The transport runs in process and publishes go to a test broker. The host exits after
+// the last number.
 func TestServiceOnTheTransport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

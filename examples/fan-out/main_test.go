@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A reader shows what it gets, and nothing of what asked only whether it is there.
+// A reader prints news but not connection probes.
 func TestAReaderShowsWhatItGets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		press, again := hosttest.NewBroker(), hosttest.NewBroker()

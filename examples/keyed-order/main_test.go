@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A desk handles several ships at a time, and what one of them reports in order.
+// A desk handles ships concurrently, but each ship's reports in order.
 func TestAShipIsHandledInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

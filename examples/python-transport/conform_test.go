@@ -2,7 +2,7 @@
 
 //go:build integration
 
-// Package pythontransport proves the transport plugin that is written in Python.
+// Package pythontransport tests the Python transport plugin.
 package pythontransport
 
 import (
@@ -18,15 +18,14 @@ import (
 
 // TestConformance runs the whole suite, each case with a database of its own.
 func TestConformance(t *testing.T) {
-	t.Setenv("CGO_ENABLED", "0") // of a program that the suite builds, so that what it imports is compiled once
+	t.Setenv("CGO_ENABLED", "0") // share the build cache with make build
 	plugintest.Run(t, plugintest.Subject{
 		Path:     setUp(t),
 		Settings: map[string]any{"path": plugintest.DirWord + "/queue.db"},
 	})
 }
 
-// setUp runs setup.sh, whose folder is kept from one run to the next, and
-// returns the plugin's path.
+// setUp runs setup.sh in a cached directory and returns the plugin's path.
 func setUp(t *testing.T) string {
 	t.Helper()
 	key := sha256.New()

@@ -14,8 +14,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// register is a service: orders lie in a database, and what is shipped goes to
-// another transport.
+// register forwards orders from a SQLite queue to another transport.
 func register(h *host.Host, sqlite host.Plugin, database string) *host.Publisher[string] {
 	shop := h.Endpoint("shop", sqlite, map[string]any{"path": database})
 	out := h.Endpoint("out", host.Plugin{Name: "mqtt"}, nil)

@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// start runs the service's own wiring on a broker in the test. Its source settles
-// nothing, as a pipe.
+// start runs the service on a test broker that, like a pipe, has no acks.
 func start(t *testing.T) (*hosttest.Broker, *hosttest.Service) {
 	b := hosttest.NewBroker()
 	b.Source("orders", hosttest.Stream())

@@ -12,11 +12,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 )
 
-// The built plugin keeps the promises of the protocol. It talks to itself: what is
-// published to a stream comes back through the group. LONGSHORE_CARD names a file
-// for the card.
+// The plugin receives its own publishes, so the suite needs no injector. Set
+// LONGSHORE_CARD to save the conformance report.
 func TestConformance(t *testing.T) {
-	t.Setenv("CGO_ENABLED", "0") // of the programs that are built, so that what they import is compiled once
+	t.Setenv("CGO_ENABLED", "0") // share the build cache with make build
 	s := startServer(t, "--appendonly", "yes", "--appendfsync", "no")
 	var opts []plugintest.Option
 	if card := os.Getenv("LONGSHORE_CARD"); card != "" {
@@ -27,6 +26,6 @@ func TestConformance(t *testing.T) {
 		Settings:   map[string]any{"address": s.address(), "hold": "2s", "durable": true, "delete_acked": true},
 		Disconnect: s.disconnect,
 		Restart:    s.restart,
-		Late:       1500 * time.Millisecond, // less than the hold: what comes back with its end was not given back
+		Late:       1500 * time.Millisecond, // below the hold, so an expired hold cannot pass for a requeue
 	}, opts...)
 }

@@ -44,8 +44,7 @@ func TestWrongPassword(t *testing.T) {
 	}
 }
 
-// A server that is killed and comes back has what is pending, with its counts,
-// where it writes an append-only file.
+// With an append-only file, pending entries and their counts survive a server crash.
 func TestServerIsKilled(t *testing.T) {
 	s := startServer(t, "--appendonly", "yes")
 	c := s.connect(`, "durable": true`)
@@ -81,8 +80,8 @@ func TestServerIsKilled(t *testing.T) {
 	}
 }
 
-// A server that has forgotten everything ends the subscription with a fault that
-// passes, so that it is opened anew.
+// If the server loses its data, the subscription ends with a transient fault so that the
+// host reopens it.
 func TestServerForgets(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "durable": true`)
@@ -110,7 +109,7 @@ func TestServerForgets(t *testing.T) {
 	}
 }
 
-// A server that hangs holds nobody up for longer than is allowed.
+// Calls time out when the server hangs.
 func TestServerHangs(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "timeout": "300ms"`)
@@ -140,8 +139,7 @@ func consumers(t *testing.T, s *server, stream string) map[string]int64 {
 	return got
 }
 
-// A consumer goes when it is closed with nothing pending. One that died with
-// something goes when that has been claimed, with its counts.
+// A consumer is deleted on close, or after its pending entries are claimed.
 func TestConsumersLeave(t *testing.T) {
 	s := startServer(t)
 	const more = `, "hold": "300ms"`
@@ -195,7 +193,7 @@ func TestAckedEntriesStayUnlessDeleted(t *testing.T) {
 	}
 }
 
-// An entry that somebody deletes while it is pending is told.
+// Deleting a pending entry is reported.
 func TestPendingEntryIsDeleted(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "hold": "300ms"`)

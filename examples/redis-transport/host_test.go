@@ -26,8 +26,8 @@ func bakery(h *host.Host, address string) {
 	}, host.MaxAttempts(3), host.Backoff(host.Constant(50*time.Millisecond)), host.DeadLetterTo(shop.To("orders.dead")), host.Forward(shop.To("orders.done")))
 }
 
-// The same wiring runs without a server: on a broker that can do what the
-// transport says it can, where a lease of ten seconds passes at once.
+// The same service runs on a test broker with the transport's capabilities and a fake
+// clock.
 func TestBakeryWithoutRedis(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

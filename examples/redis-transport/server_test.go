@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 )
 
-// limit is the longest that anything in a test may take.
+// limit is a generous timeout that only a hung test reaches.
 const limit = time.Minute
 
 // server is a redis-server of a test's own, on a Unix socket.
@@ -25,7 +25,7 @@ type server struct {
 	dir    string
 	args   []string
 	cmd    *exec.Cmd
-	client *redis.Client // what others do
+	client *redis.Client // an independent client
 }
 
 // startServer starts a server; args are added to its configuration.
@@ -82,7 +82,7 @@ func (s *server) restart(context.Context, plugintest.Place) error {
 	return nil
 }
 
-// until waits until what is so.
+// until waits for a condition.
 func (s *server) until(what string, so func() bool) {
 	s.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)

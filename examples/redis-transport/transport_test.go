@@ -101,7 +101,7 @@ func TestRequeueWakesAReceiveThatWaits(t *testing.T) {
 	publish(c, text("s", "x"))
 	d := r.next()
 	const rounds = 50
-	late := 0 // as by a machine that is busy
+	late := 0 // tolerate a busy machine
 	for range rounds {
 		got := make(chan pluginapi.Delivery, 1)
 		from := time.Now()
@@ -117,7 +117,7 @@ func TestRequeueWakesAReceiveThatWaits(t *testing.T) {
 	}
 }
 
-// A delivery whose hold is over goes to somebody else; whoever acks first, acks.
+// An expired delivery goes to another consumer, and the first ack wins.
 func TestHoldEndsElsewhere(t *testing.T) {
 	s := startServer(t)
 	const more = `, "hold": "400ms"`
@@ -148,8 +148,8 @@ func TestHoldEndsElsewhere(t *testing.T) {
 
 func same(a, b *lease) bool { return a == b }
 
-// The same within one process: the new delivery comes with the void of the old
-// one, and is void itself once the old one is acked.
+// Within one process, a redelivery voids the old delivery, and a late ack voids the new
+// one.
 func TestHoldEndsHere(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -188,13 +188,13 @@ func TestExtendProlongs(t *testing.T) {
 	}
 }
 
-// A Receive that is called back loses nothing, and what it took counts once.
+// A cancelled Receive neither loses messages nor counts them twice.
 func TestReceiveIsCalledBackAtOnce(t *testing.T) {
 	s := startServer(t)
 	c := s.connect("")
 	r := s.subscribe(c, "s", "{}")
 	const calls = 20
-	late := 0 // as by a machine that is busy
+	late := 0 // tolerate a busy machine
 	for range calls {
 		from := time.Now()
 		r.receive(5*time.Millisecond, wide)
@@ -238,7 +238,7 @@ func TestRoomIsKept(t *testing.T) {
 		if len(r.held) != tt.want {
 			t.Errorf("room %+v: %d deliveries, want %d", tt.room, len(r.held), tt.want)
 		}
-		for _, d := range r.held { // what is due keeps to it as well
+		for _, d := range r.held { // redeliveries respect the limit too
 			r.settle(d, pluginapi.Verdict{Kind: core.VerdictRequeue}, pluginapi.ResultDone)
 		}
 	}

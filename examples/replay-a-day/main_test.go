@@ -14,8 +14,7 @@ import (
 // day is the day of the tests.
 var day = time.Date(2026, time.November, 29, 0, 0, 0, 0, time.UTC)
 
-// harbour is a broker whose source settles nothing and says when it has read all
-// there is, as a replay does.
+// harbour is a test broker that behaves like a replay: no acks, and finite input.
 func harbour() *hosttest.Broker {
 	b := hosttest.NewBroker()
 	b.Source("calls", hosttest.Stream())
@@ -23,7 +22,7 @@ func harbour() *hosttest.Broker {
 	return b
 }
 
-// call puts a call into it at a time.
+// call delivers a port call with a timestamp.
 func call(b *hosttest.Broker, at time.Time, c Call) {
 	time.Sleep(time.Until(at))
 	b.Deliver("calls", hosttest.JSON(c))
@@ -54,7 +53,7 @@ func TestADayIsSummedUp(t *testing.T) {
 	})
 }
 
-// What came on the next day is enough, and counts nowhere.
+// The next day's first call ends the replay and is not counted.
 func TestTheNextDayIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := harbour()
@@ -68,7 +67,7 @@ func TestTheNextDayIsEnough(t *testing.T) {
 	})
 }
 
-// A call that is none is left out, and the rest is read.
+// An undecodable record is skipped.
 func TestRubbishIsLeftOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := harbour()

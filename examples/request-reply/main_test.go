@@ -40,7 +40,7 @@ func TestTheOfficeAnswers(t *testing.T) {
 	})
 }
 
-// A ship does not wait longer than it likes.
+// A slow request times out.
 func TestShipsWaitNoLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

@@ -16,7 +16,7 @@ func TestTheBankAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bank, failed := hosttest.NewBroker(), hosttest.NewBroker()
 		asked := hosttest.Stream()
-		asked.Address = "" // nothing can be put back to those who ask
+		asked.Address = "" // requests cannot be republished
 		bank.Source("rates", asked)
 		failed.Source("rates", hosttest.Stream())
 		h := host.New(hosttest.ReplaceEach(map[string]*hosttest.Broker{"bank": bank, "failed": failed}), hosttest.Logger(t))
@@ -46,7 +46,7 @@ func TestTheBankAnswers(t *testing.T) {
 	})
 }
 
-// Whoever asks does not wait longer than it likes.
+// A slow request times out.
 func TestTheDeskWaitsNoLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

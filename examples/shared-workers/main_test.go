@@ -22,7 +22,7 @@ func ann(t *testing.T) (b *hosttest.Broker, s *hosttest.Service, killed *int) {
 	return b, hosttest.Start(t, h), killed
 }
 
-// reports are what a worker has said so far.
+// reports returns the worker's reports so far.
 func reports(t *testing.T, b *hosttest.Broker) (list []Report) {
 	t.Helper()
 	for _, m := range b.Published("jobs/done") {
@@ -35,7 +35,7 @@ func reports(t *testing.T, b *hosttest.Broker) (list []Report) {
 	return list
 }
 
-// A job that fails is tried again by way of the topic: any worker may get it.
+// A failed job is republished to the topic, so any worker may get it.
 func TestAJobThatFailsIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, s, killed := ann(t)
@@ -50,7 +50,7 @@ func TestAJobThatFailsIsTriedAgain(t *testing.T) {
 	})
 }
 
-// A job kills its worker, but not where it comes again.
+// The job kills its worker only on the first delivery.
 func TestAJobKillsItsWorkerOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, s, killed := ann(t)

@@ -15,7 +15,7 @@ func station(t *testing.T, placed chan<- string) (*hosttest.Broker, *hosttest.Se
 	t.Helper()
 	b := hosttest.NewBroker(hosttest.Matching(hosttest.Topics))
 	unsettled := hosttest.Stream()
-	unsettled.Address = "" // a filter names no one topic
+	unsettled.Address = "" // a filter is not a publishable topic
 	b.Source(allGauges, unsettled)
 	h := host.New(b.Replace(), hosttest.Logger(t))
 	read(h, "mqtt://127.0.0.1", placed)
@@ -43,7 +43,7 @@ func TestReadingsArePlaced(t *testing.T) {
 	})
 }
 
-// What cannot be placed yet comes again by way of its own topic.
+// A reading from an unknown gauge is republished to its own topic.
 func TestANewGaugeIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		placed := make(chan string, 1)
