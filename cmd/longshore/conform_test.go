@@ -157,8 +157,8 @@ func TestConformRefused(t *testing.T) {
 		status int
 		want   string
 	}{
-		"missing":          {[]string{plugin("none")}, 8, "longshore: start plugin none (" + plugin("none") + "): check: there is no such file; "},
-		"unknown setting":  {[]string{liartest.Binary(t, ""), "--settings", unknown}, 9, "longshore: " + unknown + ":2:1: lei: is no known field; "},
+		"missing":          {[]string{plugin("none")}, 8, "longshore: start plugin none (" + plugin("none") + "): check: no such file; "},
+		"unknown setting":  {[]string{liartest.Binary(t, ""), "--settings", unknown}, 9, "longshore: " + unknown + ":2:1: lei: is not a known field; "},
 		"missing setting":  {[]string{liartest.Binary(t, "")}, 9, "longshore: plugin liar refuses the settings: schema validation failed: dir: is required; set it"},
 		"unknown option":   {[]string{liartest.Binary(t, ""), "--settings", settingsOf(t, honest), "--options", unknown}, 9, "longshore: " + unknown + ":1:1: dir: "},
 		"transport down":   {[]string{liartest.Binary(t, ""), "--settings", down}, 10, "longshore: plugin liar does not connect: "},

@@ -151,7 +151,7 @@ func TestPluginDescribe(t *testing.T) {
 		args       []string
 	}{
 		{"not installed", "start plugin nowhere", []string{"nowhere"}},
-		{"no name", `"../pipe" cannot be the name of a transport`, []string{"../pipe"}},
+		{"no name", `"../pipe" is not a valid transport name`, []string{"../pipe"}},
 		{"no plugin", "handshake", []string{"true", "--path", truth(t)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

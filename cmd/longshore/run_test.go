@@ -290,7 +290,7 @@ func TestOneMistakeOneFinding(t *testing.T) {
 			"an option of a subscription",
 			"endpoints:\n  in: {transport: pipe, stdio: true}\nsubscriptions:\n" +
 				"  - {from: in, name: orders, retry_to: {to: in, name: orders}, options: {skip: -1}, forward: {to: in, name: x}}\n",
-			"service.yaml:4:74: subscription orders of endpoint in: options.skip: is no known field; remove it: nothing can be set here\n",
+			"service.yaml:4:74: subscription orders of endpoint in: options.skip: is not a known field; remove it: no fields are allowed here\n",
 		},
 		{
 			"no stdio",

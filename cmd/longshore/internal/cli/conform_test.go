@@ -98,12 +98,12 @@ func TestConformNoPlugin(t *testing.T) {
 		return path
 	}
 	for name, tt := range map[string]struct{ path, want string }{
-		"missing":        {filepath.Join(dir, "longshore-transport-none"), "there is no such file"},
-		"folder":         {dir, "the file is not named longshore-transport-"},
+		"missing":        {filepath.Join(dir, "longshore-transport-none"), "no such file"},
+		"folder":         {dir, "the file must be named longshore-transport-"},
 		"not executable": {write("longshore-transport-plain", "x", 0o600), "chmod +x"},
-		"no program":     {write("longshore-transport-text", "x\n", 0o700), "exec: it is no program"},
-		"other name":     {write("plugin", "#!/bin/sh\n", 0o700), "the file is not named longshore-transport-"},
-		"other program":  {write("longshore-transport-sh", "#!/bin/sh\necho hello\n", 0o700), "it exited with status 0 before its handshake"},
+		"no program":     {write("longshore-transport-text", "x\n", 0o700), "exec: the file is neither"},
+		"other name":     {write("plugin", "#!/bin/sh\n", 0o700), "the file must be named longshore-transport-"},
+		"other program":  {write("longshore-transport-sh", "#!/bin/sh\necho hello\n", 0o700), "the plugin exited with status 0 before its handshake"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cards := t.TempDir()

@@ -60,7 +60,7 @@ func (d *decoder) number(n *yaml.Node, path string, v reflect.Value, f field) {
 func (d *decoder) fraction(n *yaml.Node, path string, v reflect.Value, f field) {
 	fix := "use a number of at least " + f.min
 	if f.max != "" {
-		fix = "use a number of at least " + f.min + " to " + f.max
+		fix = "use a number from " + f.min + " to " + f.max
 	}
 	var got float64
 	if n.Kind != yaml.ScalarNode || (n.ShortTag() != "!!int" && n.ShortTag() != "!!float") {

@@ -66,6 +66,6 @@ func TestSettingsRefused(t *testing.T) {
 		})
 	}
 	if _, err := LoadSettings(filepath.Join(t.TempDir(), "none.yaml"), environment); err == nil || !strings.HasPrefix(err.Error(), "read settings file: open ") {
-		t.Errorf("got %v, want that there is no such file", err)
+		t.Errorf("got %v, want that no such file", err)
 	}
 }
