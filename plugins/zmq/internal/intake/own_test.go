@@ -107,7 +107,9 @@ func (b *bench) flood(peers int) {
 // through its own socket would stand still with the window full of deliveries
 // that wait for their copies, and the socket full of new messages.
 func TestS_ZMQ_05_AllMessagesFailForEver(t *testing.T) {
-	total := 1_000_000
+	// With n copies waiting, one new message is admitted per 4n copies. That guarantees
+	// about sqrt(total/2) of them, which must exceed the minimum checked below.
+	total := 200_000
 	if poison.On {
 		total = 30_000
 	}
