@@ -295,7 +295,7 @@ func TestNobodySubscribed(t *testing.T) {
 	s.stop()
 	s.copiedFirst("t", "dlq/x", 1)
 	s.codes(map[string]int{"L-CAP-DL": 1})
-	if lines := s.Log.Lines("level=WARN", "dlq/x", "nobody reads"); len(lines) != 1 {
+	if lines := s.Log.Lines("level=WARN", "dlq/x", "nobody subscribes"); len(lines) != 1 {
 		t.Errorf("%d lines say that nobody reads it\n%s", len(lines), s.Log)
 	}
 }

@@ -90,7 +90,8 @@ func build(importPaths ...string) (dir string, err error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("build %v: lock %s: %w", importPaths, dir, err)
 	}
-	cmd := exec.Command("go", append([]string{"build", "-ldflags=-s -w", "-o", linked + string(filepath.Separator)}, importPaths...)...)
+	// Some helper programs have the integration tag. No product code depends on it.
+	cmd := exec.Command("go", append([]string{"build", "-tags=integration", "-ldflags=-s -w", "-o", linked + string(filepath.Separator)}, importPaths...)...)
 	cmd.Dir = root
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as make builds them, so that they are compiled once
 	if out, err := cmd.CombinedOutput(); err != nil {
