@@ -27,8 +27,6 @@ RACE ?= $(shell [ "$$($(GO) env CGO_ENABLED)" = 1 ] && $$($(GO) env CC) -E -incl
 # `make lint` runs vet.
 GOTEST = $(if $(RACE),,env $(PURE)) $(GO) test $(RACE) -vet=off -timeout 20m
 NORACE = env $(PURE) $(GO) test -vet=off -timeout 20m
-# Leaving out packages without tests avoids compiling the benchmarks' client libraries.
-TESTED = $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
 
 .PHONY: help
 help: ## list the targets
@@ -40,13 +38,14 @@ build: ## build the CLI and the transport plugins into bin/
 	$(PURE) $(GO) build -o $(BIN)/ $(PROGRAMS)
 
 .PHONY: demo
-demo: build ## show acks, retries, dead letters and a reconnect on real plugins
+demo: build ## run one handler on three transports, with a plugin crash
 	$(BIN)/longshore demo
 
+# Four packages run at once even on two cores, because their tests mostly wait.
 .PHONY: test
 test: ## run the tests that need only Go
 	$(if $(RACE),,@echo "Testing without the race detector, which needs cgo and a C compiler.")
-	$(GOTEST) $$($(TESTED))
+	$(GOTEST) -p 4 ./...
 	cd examples/custom-transport && $(GOTEST) ./...
 	$(if $(RACE),./tools/select-tests.sh norace $(NORACE))
 

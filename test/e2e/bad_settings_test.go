@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -171,14 +170,14 @@ func rules(handle host.Handler[[]byte], rules ...host.Rule) func(in *host.Endpoi
 
 // A handler's retry after 0 or less is at once, as documented; one after
 // 292 years, the longest there is, waits and hurts nobody. A stop without a
-// limit would wait for it, one with a limit lists it.
+// limit would wait for it, one with a limit publishes it early.
 func TestOddDelaysOfHandlers(t *testing.T) {
 	t.Parallel()
 	for _, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
 			b := newBench(t)
-			s := newService(t, host.WithDrainLimit(200*time.Millisecond))
+			s := newService(t, host.WithDrainLimit(2*time.Second))
 			in := b.attach(s, "mem", b.Settings.With("orders", k.caps))
 			runs := newTally()
 			after := map[string]time.Duration{"zero": 0, "negative": -time.Hour, "for ever": math.MaxInt64, "least": math.MinInt64}
@@ -211,10 +210,10 @@ func TestOddDelaysOfHandlers(t *testing.T) {
 				})
 				return
 			}
-			var e *host.AbandonedError
-			if !errors.As(err, &e) || len(e.Subscriptions) != 1 || e.Subscriptions[0].Copies != 1 {
-				t.Errorf("got %v, want the copy that waits to be listed", err)
+			if early := s.log.of("L-EARLY", ""); err != nil || len(early) != 1 || early[0]["count"] != 1.0 {
+				t.Errorf("got %v and %v, want a clean shutdown that publishes one retry early", err, early)
 			}
+			b.wait("the retry is on the broker", func(v memory.View) bool { return v.Account("orders").Queued == 1 })
 		})
 	}
 }

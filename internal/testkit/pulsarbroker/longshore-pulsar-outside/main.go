@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Command longshore-pulsar-outside is the far end of `longshore conform` over
 // Pulsar: "collect" prints what is published to LONGSHORE_CONFORM_NAME, as a
 // collector of the suite does. It uses apache/pulsar-client-go by itself, so that
