@@ -7,6 +7,8 @@ package main
 import (
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 )

@@ -5,6 +5,7 @@ package main
 import (
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"go.uber.org/goleak"
 )
 
