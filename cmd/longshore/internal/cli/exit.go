@@ -75,6 +75,7 @@ func status(err error) int {
 		unreadable  *os.PathError
 		refused     *host.StartError
 		plugin      *process.StartError
+		unopened    *journalError
 		endpoint    *host.EndpointError
 		abandoned   *host.AbandonedError
 		handler     *host.HandlerError
@@ -108,7 +109,7 @@ func status(err error) int {
 		return ExitEndpoint
 	case errors.As(err, &abandoned):
 		return ExitAbandoned
-	case errors.As(err, &refused), errors.As(err, &plugin):
+	case errors.As(err, &refused), errors.As(err, &plugin), errors.As(err, &unopened):
 		return ExitStart
 	case errors.As(err, &unreadable) && unreadable.Op != "write": // the service file
 		return ExitUsage

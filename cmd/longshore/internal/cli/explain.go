@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 )
 
 // explainCommand prints what each outcome leads to.
@@ -68,7 +69,11 @@ func (a *App) explain(ctx context.Context, log *slog.Logger, path, output string
 	}
 	ctx, caught, release := catchSignals(ctx, log)
 	defer release()
-	h, found := service.Build(f, service.Options{Logger: log, Environ: a.Environ})
+	var opts []host.Option
+	if f.Journal != nil {
+		opts = append(opts, host.WithJournal(unopenedJournal{}))
+	}
+	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: a.Environ})
 	for _, fd := range found { // they do not change the tables
 		log.Warn(service.Describe(f, fd), "code", core.LogCheck.String())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 )
 
 // runCommand runs a service file.
@@ -28,8 +29,9 @@ func (a *App) runCommand() *cobra.Command {
 every message, forwards it, or both.
 
 The service exits when all its subscriptions reach the end of their input. On
-SIGINT or SIGTERM it stops reading, finishes in-flight messages and publishes
-waiting retries. A second signal aborts it immediately.
+SIGINT or SIGTERM it stops reading and finishes in-flight messages. Waiting
+retries stay in the journal, or are published first if there is none. A second
+signal aborts it immediately.
 
 A command reads the payload from standard input. Its environment includes
 LONGSHORE_NAME, LONGSHORE_ATTEMPT, LONGSHORE_ENDPOINT, LONGSHORE_SUBSCRIPTION and
@@ -56,7 +58,7 @@ dead-letter the message. Other statuses retry it.
 }
 
 // run runs the service until it ends or is ended.
-func (a *App) run(ctx context.Context, path string, opts []host.Option) error {
+func (a *App) run(ctx context.Context, path string, opts []host.Option) (err error) {
 	log, err := a.logger(a.Err)
 	if err != nil {
 		return err
@@ -64,6 +66,14 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option) error {
 	f, err := config.Load(path, a.Lookup)
 	if err != nil {
 		return err
+	}
+	if f.Journal != nil {
+		j, openErr := journal.Open(f.Journal.Path)
+		if openErr != nil {
+			return &journalError{f, openErr}
+		}
+		defer func() { err = errors.Join(err, j.Close()) }()
+		opts = append(opts, host.WithJournal(j))
 	}
 	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: a.Environ})
 	if len(found) > 0 {

@@ -28,10 +28,16 @@ import (
 type File struct {
 	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
+	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file, so that they survive a crash."`
 	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 
 	name      string
 	positions map[string]Position
+}
+
+// Journal configures durable retries.
+type Journal struct {
+	Path string `json:"path" required:"true" env:"true" doc:"The journal file, such as retries.db, relative to the working directory."`
 }
 
 // Endpoint is one attached transport.

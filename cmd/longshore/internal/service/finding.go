@@ -36,6 +36,8 @@ func field(option string) string {
 		return "name"
 	case "Forward":
 		return "forward"
+	case "WithJournal":
+		return "journal"
 	case "Plugin":
 		return "transport"
 	}
@@ -64,6 +66,7 @@ func inForm(text string) string {
 	return strings.NewReplacer(
 		"RetryTo or RetryToFunc", "retry_to",
 		"add WithJournal, set WithDrainLimit above", "run with --drain-limit above",
+		"add a journal (journal.Open and WithJournal, or journal: {path: FILE})", "add journal: {path: FILE}",
 		"return Snooze instead", "add snooze and exit with 69",
 		"AsDeadLetter", "dead_letter",
 		"AsDrop", "drop",

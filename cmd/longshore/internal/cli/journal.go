@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/host"
+)
+
+// unopenedJournal stands in for the journal in Host.Explain, which only checks its type.
+type unopenedJournal struct{ host.BatchJournal }
+
+// journalError reports that a service's journal cannot be opened.
+type journalError struct {
+	file *config.File
+	err  error
+}
+
+func (e *journalError) Error() string {
+	return config.Problem{Position: e.file.At("journal.path"), Message: e.err.Error()}.In(e.file.Name())
+}
+
+func (e *journalError) Unwrap() error { return e.err }

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// journaledService fails each first attempt and waits an hour for the second.
+const journaledService = `journal: {path: retries.db}
+endpoints:
+  in: {transport: pipe, stdio: true, settings: {loopback: true}}
+subscriptions:
+  - from: in
+    name: orders
+    exec: {command: [sh, -c, '[ "$LONGSHORE_ATTEMPT" = 2 ] && cat']}
+    forward: {to: in, name: shipped}
+    max_attempts: 2
+    backoff: {delays: [1h], jitter: 0}
+`
+
+// journaled writes a service file and moves to another, empty directory.
+func journaled(t *testing.T, text string) string {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	return service(t, text)
+}
+
+// holdJournal opens the journal as a running service does.
+func holdJournal(t *testing.T) *journal.Journal {
+	t.Helper()
+	j, err := journal.Open("retries.db")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = j.Close() })
+	return j
+}
+
+// expect runs longshore, checks its status and a part of its output, and returns stdout.
+func expect(t *testing.T, status int, text string, args ...string) string {
+	t.Helper()
+	r := finish(t, command(t, args...))
+	if r.status != status || !strings.Contains(r.out+r.err, text) {
+		t.Fatalf("%v: got status %d, want %d and %q:\n%s%s", args, r.status, status, text, r.out, r.err)
+	}
+	return r.out
+}
+
+func TestExplainReflectsTheJournalWithoutOpeningIt(t *testing.T) {
+	file := journaled(t, journaledService)
+	out := expect(t, 0, "Waiting retries survive in the journal", "explain", file)
+	if files, _ := filepath.Glob("*"); len(files) > 0 {
+		t.Errorf("explain created %v", files)
+	}
+	holdJournal(t)
+	expect(t, 0, out, "explain", file)
+}
+
+func TestRunRefusesAnUnusableJournal(t *testing.T) {
+	t.Run("in use", func(t *testing.T) {
+		file := journaled(t, journaledService)
+		holdJournal(t)
+		expect(t, 3, "service.yaml:1:11: journal retries.db: in use by another host", "run", file)
+	})
+	t.Run("missing directory", func(t *testing.T) {
+		file := journaled(t, strings.Replace(journaledService, "retries.db", "state/retries.db", 1))
+		expect(t, 3, "create the directory state", "run", file)
+	})
+	t.Run("another file", func(t *testing.T) {
+		file := journaled(t, journaledService)
+		if err := os.WriteFile("retries.db", []byte("notes"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, 3, "is not a journal", "run", file)
+		if got, _ := os.ReadFile("retries.db"); string(got) != "notes" {
+			t.Errorf("the file now holds %q", got)
+		}
+	})
+}
