@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package demo runs one handler and retry policy on three transport plugins, kills
-// one of the plugins, and checks that every message is accounted for.
+// a plugin, restarts a host, and checks that every message is accounted for.
 package demo
 
 import (
@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	file "github.com/longshore-go/longshore/plugins/file/settings"
 	zmq "github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -32,13 +33,14 @@ type Options struct {
 const (
 	orders      = 100
 	maxAttempts = 3
+	retryDelay  = 10 * time.Millisecond
 )
 
 const intro = `%s
 
 One handler and one retry policy on three transports, each in a plugin process.
   Handler  gets %d orders: some fail once, some always fail, some are dropped
-  Policy   %d attempts, then dead-letter to a stream file
+  Policy   %d attempts with backoff and a journal, then dead-letter to a stream file
 `
 
 // handle is the handler for every transport. An order is just its number.
@@ -60,6 +62,7 @@ type transport struct {
 	settings    any
 	options     []host.SubscriptionOption
 	killAt      uint64 // the plugin is killed during this order's retry; 0 for none
+	restartAt   uint64 // the host restarts while this order's retry waits; 0 for none
 }
 
 func transports(dir string, b *broker) []transport {
@@ -70,7 +73,8 @@ func transports(dir string, b *broker) []transport {
 		killAt:   43,
 	}, {
 		name: "mqtt", about: "MQTT has acks but no nack, so retries are republished copies",
-		settings: b.settings(),
+		settings:  b.settings(),
+		restartAt: 63,
 	}, {
 		name: "zmq", about: "ZeroMQ has no acks, so retries are copies sent to its own queue",
 		settings: zmq.Settings{Pattern: zmq.PatternQueue, Bind: "ipc://" + filepath.Join(dir, "queue")},
@@ -98,7 +102,7 @@ func Run(ctx context.Context, o Options) error {
 		if err := o.printf("\n%s: %s\n", o.Style.Bold(t.name), t.about); err != nil {
 			return err
 		}
-		sum, err := newService(t, dir, o).run(ctx)
+		sum, err := t.run(ctx, dir, o)
 		if err != nil {
 			return fmt.Errorf("run the demo on %s: %w", t.name, err)
 		}
@@ -107,6 +111,37 @@ func Run(ctx context.Context, o Options) error {
 		}
 	}
 	return o.printf("\n%s Next: docs/quickstart.md\n", o.Style.Green("Everything adds up."))
+}
+
+// run sends all orders through the transport.
+func (t transport) run(ctx context.Context, dir string, o Options) (_ totals, err error) {
+	path := filepath.Join(dir, t.name+".db")
+	j, err := journal.Open(path)
+	if err != nil {
+		return totals{}, err
+	}
+	defer func() { err = errors.Join(err, j.Close()) }()
+	sum, err := newService(t, dir, j, totals{}, o).run(ctx)
+	if err != nil || sum.sent != t.restartAt {
+		return sum, err
+	}
+	if err := runRetriesNow(context.WithoutCancel(ctx), path); err != nil {
+		return sum, err
+	}
+	if sum, err = newService(t, dir, j, sum, o).run(ctx); err != nil {
+		return sum, err
+	}
+	return sum, o.printf("  %s during order %d: the journal kept its retry\n", o.Style.Red("host restart"), t.restartAt)
+}
+
+// runRetriesNow does what longshore retries run-now --all does.
+func runRetriesNow(ctx context.Context, path string) error {
+	admin, err := journal.OpenAdmin(path)
+	if err != nil {
+		return err
+	}
+	_, err = admin.RunNow(ctx, journal.Filter{})
+	return errors.Join(err, admin.Close())
 }
 
 func (o Options) printf(format string, args ...any) error {

@@ -24,26 +24,28 @@ const orderTimeout = 30 * time.Second
 type service struct {
 	options   Options
 	killAt    uint64
+	restartAt uint64
+	before    totals // of the previous host
 	host      *host.Host
 	publisher *host.Publisher[uint64]
 	plugin    pluginProcess
 
 	calls atomic.Uint64
-	held  atomic.Bool // order killAt is waiting to enter the handler
+	held  atomic.Bool // order killAt or restartAt is being held back
 }
 
-func newService(t transport, dir string, o Options) *service {
-	s := &service{options: o, killAt: t.killAt, plugin: pluginProcess{endpoint: t.name}}
+func newService(t transport, dir string, j host.Journal, before totals, o Options) *service {
+	s := &service{options: o, killAt: t.killAt, restartAt: t.restartAt, before: before, plugin: pluginProcess{endpoint: t.name}}
 	var log slog.Handler = slog.NewJSONHandler(&s.plugin, nil)
 	if o.Log.Enabled(context.Background(), slog.LevelInfo) { // by default, hide the expected warnings
 		log = slog.NewMultiHandler(log, o.Log.Handler())
 	}
-	s.host = host.New(host.WithLogger(slog.New(log)), host.WithDrainLimit(orderTimeout))
+	s.host = host.New(host.WithLogger(slog.New(log)), host.WithDrainLimit(orderTimeout), host.WithJournal(j))
 	source := s.host.Endpoint(t.name, host.Plugin{Name: t.name}, t.settings)
 	dead := s.host.Endpoint("dead", host.Plugin{Name: "file"}, file.Settings{Path: filepath.Join(dir, "dead.ss")})
 	s.publisher = host.To[uint64](s.host, source.To("orders"))
 	host.Handle(source.Subscription("orders", t.options...), s.observe,
-		host.MaxAttempts(maxAttempts), host.DeadLetterTo(dead.To("orders")))
+		host.MaxAttempts(maxAttempts), host.Backoff(host.Constant(retryDelay)), host.DeadLetterTo(dead.To("orders")))
 	return s
 }
 
@@ -56,6 +58,10 @@ func (s *service) observe(ctx context.Context, m *host.Message[uint64]) error {
 		if err := poll(ctx, func() bool { return s.source().Restarts > 0 }); err != nil {
 			return err
 		}
+	}
+	if m.Value == s.restartAt && m.Attempt() == 1 {
+		s.held.Store(true)
+		return host.RetryAfter(time.Hour, handle(ctx, m)) // outlasts this host
 	}
 	return handle(ctx, m)
 }
@@ -88,17 +94,20 @@ func (s *service) run(ctx context.Context) (totals, error) {
 		if err != nil {
 			return totals{}, err
 		}
-		return totalsOf(s.host.Health(), sent, s.calls.Load()), nil
+		return s.before.plus(s.host.Health(), sent, s.calls.Load()), nil
 	}
 }
 
-// feed sends orders until all are sent or it is interrupted, and returns their number.
+// feed sends orders until the end, a restart or an interrupt, and returns the last one.
 func (s *service) feed(ctx context.Context, interrupted <-chan struct{}) (uint64, error) {
 	pause := time.NewTicker(max(s.options.Pace, time.Microsecond))
 	defer pause.Stop()
-	for id := uint64(1); id <= orders; id++ {
+	for id := s.before.sent + 1; id <= orders; id++ {
 		if err := s.send(ctx, id); err != nil {
 			return 0, fmt.Errorf("order %d: %w", id, err)
+		}
+		if id == s.restartAt {
+			return id, nil
 		}
 		select {
 		case <-pause.C:
@@ -121,6 +130,9 @@ func (s *service) send(ctx context.Context, id uint64) error {
 	if _, err := s.publisher.Publish(ctx, id); err != nil {
 		return err
 	}
+	if id == s.restartAt {
+		return poll(ctx, s.held.Load) // the next host finishes it
+	}
 	if id == s.killAt {
 		if err := s.crash(ctx); err != nil {
 			return err
@@ -128,7 +140,7 @@ func (s *service) send(ctx context.Context, id uint64) error {
 	}
 	return poll(ctx, func() bool {
 		c := s.source().Subscriptions[0].Counters
-		return c.Acked+c.Dropped+c.DeadLettered >= id
+		return s.before.finished()+c.Acked+c.Dropped+c.DeadLettered >= id
 	})
 }
 

@@ -18,18 +18,21 @@ type totals struct {
 	calls, requeued, copies, redelivered uint64
 }
 
-func totalsOf(h host.Health, sent, calls uint64) totals {
+// plus adds the counters of a host that sent the orders up to last.
+func (t totals) plus(h host.Health, last, calls uint64) totals {
 	source, dead := h.Endpoints[0], h.Endpoints[1]
 	c := source.Subscriptions[0].Counters
-	copies := source.Published.Confirmed - sent // only orders and copies are published there
+	copies := source.Published.Confirmed - (last - t.sent) // only orders and copies are published there
 	return totals{
-		sent: sent, acked: c.Acked, dropped: c.Dropped, dead: dead.Published.Confirmed,
-		calls: calls, requeued: c.Retried - copies, copies: copies, redelivered: c.Stale,
+		sent: last, acked: t.acked + c.Acked, dropped: t.dropped + c.Dropped, dead: t.dead + dead.Published.Confirmed,
+		calls: t.calls + calls, requeued: t.requeued + c.Retried - copies, copies: t.copies + copies, redelivered: t.redelivered + c.Stale,
 	}
 }
 
+func (t totals) finished() uint64 { return t.acked + t.dropped + t.dead }
+
 func (t totals) check() error {
-	if t.sent != t.acked+t.dropped+t.dead || t.calls != t.sent+t.requeued+t.copies+t.redelivered {
+	if t.sent != t.finished() || t.calls != t.sent+t.requeued+t.copies+t.redelivered {
 		return ErrTotals
 	}
 	return nil
