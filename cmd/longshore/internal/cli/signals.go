@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// signals turns SIGINT and SIGTERM into a stop: the first one ends the context,
-// the second one closes again.
+// signals turns SIGINT, SIGTERM and SIGHUP into a shutdown: the first one ends the
+// context, the second one closes again.
 type signals struct {
 	again chan struct{} // closed by the second signal
 	last  os.Signal     // valid once again or the context is closed
@@ -29,6 +29,9 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 	pipe := make(chan os.Signal, 1) // never read: delivery to it is what counts
 	signal.Notify(pipe, syscall.SIGPIPE)
 	signal.Notify(s.ch, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
+		signal.Notify(s.ch, syscall.SIGHUP)
+	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -36,6 +39,9 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 		for {
 			select {
 			case sig := <-s.ch:
+				if !first && sig == syscall.SIGHUP { // a closing terminal can send several
+					continue
+				}
 				s.last = sig
 				if !first {
 					close(s.again)
