@@ -19,6 +19,7 @@ import (
 // are the process's own.
 type App struct {
 	Args    []string // without the program
+	In      *os.File // for confirmations; may be nil
 	Out     io.Writer
 	Err     io.Writer
 	Style   term.Style // of Out
@@ -32,7 +33,7 @@ type App struct {
 // Standard returns the call that the process was started with.
 func Standard() *App {
 	return &App{
-		Args: os.Args[1:], Out: os.Stdout, Err: os.Stderr,
+		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		Style: term.For(os.Stdout, os.LookupEnv), Environ: os.Environ(), Lookup: os.LookupEnv,
 	}
 }
@@ -78,7 +79,7 @@ processes, handlers are commands, and each subscription has a retry policy.
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &usageError{command: cmd.CommandPath(), err: err}
 	})
-	root.AddCommand(a.runCommand(), a.explainCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
+	root.AddCommand(a.runCommand(), a.explainCommand(), a.retriesCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
 	checkArgs(root)
 	return root
 }

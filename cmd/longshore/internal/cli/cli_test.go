@@ -28,7 +28,7 @@ func call(t *testing.T, args ...string) (status int, out, errs string) {
 }
 
 func TestHelp(t *testing.T) {
-	for _, command := range []string{"", "run", "explain", "plugin", "plugin list", "plugin describe", "conform", "demo", "version"} {
+	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "plugin", "plugin list", "plugin describe", "conform", "demo", "version"} {
 		name := strings.ReplaceAll(strings.TrimSpace("longshore "+command), " ", "-")
 		t.Run(name, func(t *testing.T) {
 			status, out, errs := call(t, append(strings.Fields(command), "--help")...)
@@ -65,6 +65,16 @@ func TestUsageErrors(t *testing.T) {
 		{"negative duration", []string{"run", "--drain-limit", "-5s", "x.yaml"}, "or 0 for no timeout"},
 		{"negative pace", []string{"demo", "--pace", "-5s"}, "or 0 for no pause"},
 		{"unknown plugin command", []string{"plugin", "install"}, `unknown command "install" for "longshore plugin"`},
+		{"no selection", []string{"retries", "cancel", "x.yaml", "--yes"}, "no retries are selected"},
+		{"ID and --all", []string{"retries", "cancel", "x.yaml", "1", "--all"}, "cannot be combined"},
+		{"ID and filter", []string{"retries", "run-now", "x.yaml", "1", "--state=parked"}, "cannot be combined"},
+		{"empty filter", []string{"retries", "cancel", "x.yaml", "--state=parked", "--endpoint="}, "give a name"},
+		{"repeated filter", []string{"retries", "list", "x.yaml", "--endpoint=a", "--endpoint=b"}, "use each filter once"},
+		{"empty ID", []string{"retries", "cancel", "x.yaml", ""}, `invalid ID ""`},
+		{"no ID", []string{"retries", "show", "x.yaml"}, "expected SERVICE_FILE and one ID"},
+		{"unknown state", []string{"retries", "list", "x.yaml", "--state=dead"}, "use waiting, parked or publishing"},
+		{"page size", []string{"retries", "list", "x.yaml", "--limit=0"}, "use 1 to 10000"},
+		{"page start", []string{"retries", "list", "x.yaml", "--after=x"}, `invalid ID "x"`},
 		{"missing file", []string{"run", "no-such-file.yaml"}, "read service file: open no-such-file.yaml: no such file or directory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/process"
 )
@@ -93,7 +94,7 @@ func status(err error) int {
 			return exitSignal + int(s)
 		}
 		return exitSignal + int(syscall.SIGINT)
-	case errors.As(err, &usage), errors.As(err, &file):
+	case errors.As(err, &usage), errors.As(err, &file), errors.Is(err, journal.ErrNotFound):
 		return ExitUsage
 	case errors.As(err, &failed):
 		return ExitFailed

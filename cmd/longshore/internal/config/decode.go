@@ -23,7 +23,7 @@ const (
 
 // decoder fills structs from nodes and collects what is wrong.
 type decoder struct {
-	lookup    func(name string) (string, bool) // of environment variables
+	env       variables
 	positions map[string]Position
 	problems  []Problem
 	visited   int

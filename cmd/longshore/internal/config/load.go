@@ -29,6 +29,22 @@ func Load(path string, lookup func(string) (string, bool)) (*File, error) {
 	return Parse(path, text, lookup)
 }
 
+// LoadForJournal is like Load, for commands that only open the journal. It requires one.
+// It expands no environment variables outside that section, so secrets need not be set.
+func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, error) {
+	text, err := read(path, "service file")
+	if err != nil {
+		return nil, err
+	}
+	f, err := parse(path, text, variables{lookup: lookup, within: "journal."})
+	if err == nil && f.Journal == nil {
+		return nil, &Error{File: path, Problems: []Problem{{
+			Position: Position{1, 1}, Message: "the service has no journal", Fix: "add journal: {path: retries.db} and restart it",
+		}}}
+	}
+	return f, err
+}
+
 // read reads a file, which what names.
 func read(path, what string) ([]byte, error) {
 	f, err := os.Open(path)
@@ -48,8 +64,12 @@ func read(path, what string) ([]byte, error) {
 
 // Parse checks the text of a file. name stands in its errors.
 func Parse(name string, text []byte, lookup func(string) (string, bool)) (*File, error) {
+	return parse(name, text, variables{lookup: lookup})
+}
+
+func parse(name string, text []byte, env variables) (*File, error) {
 	file := &File{name: name}
-	d, err := decode(name, text, lookup, reflect.ValueOf(file).Elem(), "add endpoints and subscriptions", "use one file per service")
+	d, err := decode(name, text, env, reflect.ValueOf(file).Elem(), "add endpoints and subscriptions", "use one file per service")
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +83,7 @@ func Parse(name string, text []byte, lookup func(string) (string, bool)) (*File,
 
 // decode decodes the one document of a text into v and notes what is wrong;
 // fill and split say what to do about a text without and with several.
-func decode(name string, text []byte, lookup func(string) (string, bool), v reflect.Value, fill, split string) (*decoder, error) {
+func decode(name string, text []byte, env variables, v reflect.Value, fill, split string) (*decoder, error) {
 	dec := yaml.NewDecoder(bytes.NewReader(text))
 	var doc, more yaml.Node
 	if err := dec.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
@@ -74,7 +94,7 @@ func decode(name string, text []byte, lookup func(string) (string, bool), v refl
 			Position: Position{1, 1}, Message: "the file is empty", Fix: fill,
 		}}}
 	}
-	d := &decoder{lookup: lookup, positions: map[string]Position{}}
+	d := &decoder{env: env, positions: map[string]Position{}}
 	d.value(doc.Content[0], "", v, field{typ: v.Type()})
 	if err := dec.Decode(&more); err == nil {
 		d.fail(&more, "", split, "multiple YAML documents are not supported")

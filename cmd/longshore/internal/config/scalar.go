@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -140,16 +141,25 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 // before it makes it plain text.
 const reference = `\$?\$\{env:([^}]*)\}`
 
+// variables resolves references in the fields whose path starts with within.
+type variables struct {
+	lookup func(name string) (string, bool)
+	within string
+}
+
 // expand replaces references to environment variables. What they hold is never
 // shown.
 func (d *decoder) expand(n *yaml.Node, path, s string) (string, bool) {
+	if !strings.HasPrefix(path, d.env.within) {
+		return s, true
+	}
 	re, fine := regexp.MustCompile(reference), true
 	out := re.ReplaceAllStringFunc(s, func(m string) string {
 		if m[1] == '$' {
 			return m[1:]
 		}
 		name := re.FindStringSubmatch(m)[1]
-		value, ok := d.lookup(name)
+		value, ok := d.env.lookup(name)
 		switch {
 		case name == "":
 			d.fail(n, path, "write ${env:NAME}", "${env:} names no environment variable")

@@ -27,7 +27,7 @@ func LoadSettings(path string, lookup func(string) (string, bool)) (*Settings, e
 // ParseSettings checks the text of a file. name stands in its errors.
 func ParseSettings(name string, text []byte, lookup func(string) (string, bool)) (*Settings, error) {
 	s := &Settings{name: name}
-	d, err := decode(name, text, lookup, reflect.ValueOf(&s.Values).Elem(), "use a mapping, or {} for none", "merge them into one document")
+	d, err := decode(name, text, variables{lookup: lookup}, reflect.ValueOf(&s.Values).Elem(), "use a mapping, or {} for none", "merge them into one document")
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+)
+
+const (
+	defaultListLimit = 50
+	maxListLimit     = 10_000 // a page is built in memory
+)
+
+// retriesCommand groups the commands that work on a service's journal.
+func (a *App) retriesCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "retries",
+		Short: "List, run or cancel the retries in a service's journal",
+		Long: `List, run or cancel the retries in a service's journal, whether or not the
+service is running. These commands need no plugins, brokers or secrets.
+
+If the journal's path is relative, run them in the service's working directory.`,
+		Example: `  longshore retries list service.yaml --state parked
+  longshore retries show service.yaml 17
+  longshore retries run-now service.yaml --all
+  longshore retries cancel service.yaml 17 18`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(a.retriesListCommand(), a.retriesShowCommand(), a.retriesRunNowCommand(), a.retriesCancelCommand())
+	return cmd
+}
+
+func (a *App) retriesListCommand() *cobra.Command {
+	var (
+		sel           selection
+		output, after string
+		limit         int
+	)
+	cmd := &cobra.Command{
+		Use:   "list SERVICE_FILE",
+		Short: "List stored retries, oldest first",
+		Args: cobra.MatchAll(exactlyOne("SERVICE_FILE"), func(*cobra.Command, []string) error {
+			if limit < 1 || limit > maxListLimit {
+				return fmt.Errorf("--limit cannot be %d: use 1 to %d, and --after for the next page", limit, maxListLimit)
+			}
+			if after != "" {
+				return checkID(after)
+			}
+			return nil
+		}),
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
+			if err != nil {
+				return err
+			}
+			return a.print(output, page, page.Text(time.Now()))
+		}),
+	}
+	sel.filterFlags(cmd)
+	cmd.Flags().IntVar(&limit, "limit", defaultListLimit, "the most retries to list")
+	cmd.Flags().StringVar(&after, "after", "", "start after this `ID`")
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+func (a *App) retriesShowCommand() *cobra.Command {
+	var output, id string
+	cmd := &cobra.Command{
+		Use:   "show SERVICE_FILE ID",
+		Short: "Show a retry with its headers and payload",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return errors.New("expected SERVICE_FILE and one ID")
+			}
+			id = args[1]
+			return checkID(id)
+		},
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			detail, err := s.Detail(cmd.Context(), id)
+			if err != nil {
+				return err
+			}
+			return a.print(output, detail, detail.Text(time.Now()))
+		}),
+	}
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+// withRetries runs a command on the journal of the service file in its first argument.
+func (a *App) withRetries(run func(*cobra.Command, *retries.Store) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		f, err := config.LoadForJournal(args[0], a.Lookup)
+		if err != nil {
+			return err
+		}
+		s, err := retries.Open(f)
+		if err != nil {
+			return &journalError{f, err}
+		}
+		return errors.Join(run(cmd, s), s.Close())
+	}
+}
+
+// print writes a result as JSON or as text.
+func (a *App) print(output string, result any, text string) error {
+	if output == "json" {
+		return writeJSON(a.Out, result)
+	}
+	if _, err := io.WriteString(a.Out, text); err != nil {
+		return fmt.Errorf("write output: %w", err)
+	}
+	return nil
+}

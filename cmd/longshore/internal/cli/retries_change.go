@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+func (a *App) retriesRunNowCommand() *cobra.Command {
+	var (
+		sel    selection
+		output string
+	)
+	cmd := &cobra.Command{
+		Use:   "run-now SERVICE_FILE [ID...]",
+		Short: "Make retries due now",
+		Long: `Make retries due now. Select them by ID, with filters, or with --all.
+
+A running service notices within a second. A stopped one publishes them when it
+starts. Retries for an endpoint that is not in the service file stay stored.`,
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			if err := sel.checkExists(cmd.Context(), s); err != nil {
+				return err
+			}
+			_, err := a.change(cmd.Context(), output, "Made %s due now.\n", func(ctx context.Context) (journal.Result, error) {
+				return s.RunNow(ctx, sel.Filter)
+			})
+			return err
+		}),
+	}
+	sel.require(cmd)
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+func (a *App) retriesCancelCommand() *cobra.Command {
+	var (
+		sel    selection
+		output string
+		yes    bool
+	)
+	cmd := &cobra.Command{
+		Use:   "cancel SERVICE_FILE [ID...]",
+		Short: "Delete retries permanently",
+		Long: `Delete retries permanently, without a dead letter. Select them by ID, with
+filters, or with --all. Filters and --all need confirmation.
+
+Retries that the service is publishing are skipped, and the exit status is 1.`,
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			if err := sel.checkExists(cmd.Context(), s); err != nil {
+				return err
+			}
+			cancel := func(ctx context.Context) (journal.Result, error) { return s.Cancel(ctx, sel.Filter) }
+			if len(sel.IDs) == 0 && !yes {
+				ids, err := a.confirmCancel(cmd, s, sel.Filter)
+				if err != nil {
+					return err
+				}
+				cancel = func(ctx context.Context) (journal.Result, error) { return s.CancelIDs(ctx, ids) }
+			}
+			r, err := a.change(cmd.Context(), output, "Cancelled %s.\n", cancel)
+			if err == nil && r.Publishing > 0 {
+				return fmt.Errorf("could not cancel %s: try again later, or stop the service first", retries.Count(r.Publishing))
+			}
+			return err
+		}),
+	}
+	sel.require(cmd)
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+// confirmCancel returns the IDs that the user agreed to cancel. Retries that are stored
+// while the question is open are not among them.
+func (a *App) confirmCancel(cmd *cobra.Command, s *retries.Store, f journal.Filter) ([]string, error) {
+	if !term.Is(a.In) {
+		return nil, &usageError{cmd.CommandPath(), errors.New("cannot ask for confirmation without a terminal: add --yes to delete the retries permanently")}
+	}
+	ids, err := s.IDs(cmd.Context(), f)
+	if err != nil || len(ids) == 0 {
+		return nil, err
+	}
+	if _, err := fmt.Fprintf(a.Err, "Permanently delete %s? [y/N] ", retries.Count(len(ids))); err != nil {
+		return nil, fmt.Errorf("ask for confirmation: %w", err)
+	}
+	answer, _ := bufio.NewReader(a.In).ReadString('\n') // no answer means no
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return ids, nil
+	}
+	return nil, errors.New("nothing was cancelled")
+}
+
+// change applies a change and prints its counts, even if an error or a signal cut it short.
+func (a *App) change(ctx context.Context, output, format string, apply func(context.Context) (journal.Result, error)) (journal.Result, error) {
+	ctx, caught, release := catchSignals(ctx, slog.New(slog.DiscardHandler))
+	r, err := apply(ctx)
+	release()
+	if errors.Is(err, context.Canceled) {
+		err = &interruptedError{caught.last}
+	}
+	text := fmt.Sprintf(format, retries.Count(r.Changed))
+	if r.Publishing > 0 {
+		text += fmt.Sprintf("Skipped %s that the service is publishing.\n", retries.Count(r.Publishing))
+	}
+	return r, errors.Join(err, a.print(output, retries.Change(r), text))
+}

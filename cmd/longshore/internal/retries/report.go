@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"bytes"
+	"encoding/base64"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// Page is the output of retries list.
+type Page struct {
+	Retries   []Summary `json:"retries"`
+	NextAfter string    `json:"next_after,omitempty"` // set if more retries match
+	Totals    []Total   `json:"totals"`               // of the whole journal
+}
+
+// Total counts the retries for one destination endpoint.
+type Total struct {
+	Endpoint string `json:"endpoint"`
+	Waiting  int    `json:"waiting"`
+	Parked   int    `json:"parked"`
+	Orphaned bool   `json:"orphaned"`
+}
+
+// Summary describes a retry without its message.
+type Summary struct {
+	ID           string        `json:"id"`
+	State        journal.State `json:"state"`
+	Kind         string        `json:"kind"`
+	Due          time.Time     `json:"due"`
+	Endpoint     string        `json:"endpoint"` // of the destination
+	Name         string        `json:"name"`
+	From         string        `json:"from"`
+	Subscription string        `json:"subscription"`
+	Attempt      uint64        `json:"attempt"`
+	Failures     int           `json:"publish_failures"`
+	Error        string        `json:"error,omitempty"`
+	Size         int           `json:"payload_bytes"`
+	Orphaned     bool          `json:"orphaned"` // Endpoint is not in the service file
+
+	preview string
+}
+
+// Detail is the output of retries show.
+type Detail struct {
+	Summary
+	Headers []Header `json:"headers"`
+	Payload Bytes    `json:"payload"`
+}
+
+// Header is a message header.
+type Header struct {
+	Name  string `json:"name"`
+	Value Bytes  `json:"value"`
+}
+
+// Bytes is message data in JSON, whose strings cannot hold arbitrary bytes.
+type Bytes struct {
+	Text   *string `json:"text,omitempty"` // set if the data is printable UTF-8
+	Base64 string  `json:"base64"`
+
+	raw []byte
+}
+
+// Change is the output of retries run-now and retries cancel.
+type Change struct {
+	Changed    int `json:"changed"`
+	Publishing int `json:"publishing"` // skipped
+}
+
+const kindDamaged = "damaged"
+
+func newSummary(e journal.Entry, orphaned bool) Summary {
+	c := e.Copy
+	s := Summary{
+		ID: e.ID, State: e.State, Kind: "publish", Due: e.Due.UTC(), Endpoint: c.To.Endpoint, Name: c.To.Name,
+		From: c.Endpoint, Subscription: c.Subscription, Attempt: e.Attempt, Failures: e.Failures, Error: e.Reason,
+		Size: len(c.Message.Payload), Orphaned: orphaned, preview: term.Escape(string(c.Message.Payload), cellLimit),
+	}
+	switch {
+	case e.Err != nil:
+		s.Kind, s.Error = kindDamaged, e.Err.Error()
+	case c.Purpose == pluginapi.PurposeRetry:
+		s.Kind = "retry"
+	case c.Purpose == pluginapi.PurposeDeadLetter:
+		s.Kind = "dead_letter"
+	}
+	return s
+}
+
+func newDetail(e journal.Entry, orphaned bool) Detail {
+	d := Detail{Summary: newSummary(e, orphaned), Headers: []Header{}, Payload: newBytes(e.Copy.Message.Payload)}
+	for _, h := range e.Copy.Message.Headers {
+		d.Headers = append(d.Headers, Header{h.Name, newBytes(h.Value)})
+	}
+	return d
+}
+
+func newBytes(data []byte) Bytes {
+	b := Bytes{Base64: base64.StdEncoding.EncodeToString(data), raw: data}
+	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' && r != '\t' }
+	if utf8.Valid(data) && !bytes.ContainsFunc(data, control) {
+		b.Text = new(string(data))
+	}
+	return b
+}

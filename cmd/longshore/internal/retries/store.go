@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package retries reads a service's journal and formats it for longshore retries.
+package retries
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"path/filepath"
+	"slices"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// batchSize is the most entries that one journal call reads or names.
+const batchSize = 1000
+
+// Store is the journal of a service, which may be running.
+type Store struct {
+	*journal.Admin
+	file *config.File
+}
+
+// Open opens the journal that f configures. It never creates one.
+func Open(f *config.File) (*Store, error) {
+	path := f.Journal.Path
+	admin, err := journal.OpenAdmin(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		fix := "start the service to create it"
+		if abs, err := filepath.Abs(path); err == nil && !filepath.IsAbs(path) {
+			path, fix = abs, "run this command in the service's working directory, or "+fix
+		}
+		return nil, fmt.Errorf("there is no journal at %s: %s", path, fix)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Store{admin, f}, nil
+}
+
+// Page returns up to limit matching retries that follow the ID after.
+func (s *Store) Page(ctx context.Context, f journal.Filter, after string, limit int) (Page, error) {
+	p := Page{Retries: []Summary{}, Totals: []Total{}}
+	for e, err := range s.entries(ctx, f, after, min(limit+1, batchSize)) {
+		if err != nil {
+			return Page{}, err
+		}
+		if len(p.Retries) == limit {
+			p.NextAfter = p.Retries[limit-1].ID
+			break
+		}
+		p.Retries = append(p.Retries, newSummary(e, s.orphaned(e.Copy.To.Endpoint)))
+	}
+	stats, err := s.Stats(ctx)
+	for _, t := range stats {
+		p.Totals = append(p.Totals, Total{t.Endpoint, t.Waiting, t.Parked, s.orphaned(t.Endpoint)})
+	}
+	return p, err
+}
+
+// Detail returns one retry with its message.
+func (s *Store) Detail(ctx context.Context, id string) (Detail, error) {
+	e, err := s.Get(ctx, id)
+	if err != nil {
+		return Detail{}, err
+	}
+	return newDetail(e, s.orphaned(e.Copy.To.Endpoint)), nil
+}
+
+// IDs returns the IDs of the matching retries.
+func (s *Store) IDs(ctx context.Context, f journal.Filter) ([]string, error) {
+	var ids []string
+	for e, err := range s.entries(ctx, f, "", batchSize) {
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, e.ID)
+	}
+	return ids, nil
+}
+
+// CancelIDs cancels exactly the given retries, which may be none or millions.
+func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, error) {
+	var total journal.Result
+	for batch := range slices.Chunk(ids, batchSize) {
+		r, err := s.Cancel(ctx, journal.Filter{IDs: batch})
+		total.Changed += r.Changed
+		total.Publishing += r.Publishing
+		if err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+func (s *Store) orphaned(endpoint string) bool { return s.file.Endpoints[endpoint] == nil }
+
+// entries yields the matching entries, and holds at most n in memory.
+func (s *Store) entries(ctx context.Context, f journal.Filter, after string, n int) iter.Seq2[journal.Entry, error] {
+	return func(yield func(journal.Entry, error) bool) {
+		for {
+			batch, err := s.List(ctx, f, after, n)
+			if err != nil {
+				yield(journal.Entry{}, err)
+				return
+			}
+			if len(batch) == 0 {
+				return
+			}
+			for _, e := range batch {
+				if !yield(e, nil) {
+					return
+				}
+				after = e.ID
+			}
+		}
+	}
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"fmt"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/core"
+)
+
+// The most characters of one value in a list and in a detail view. JSON is never cut.
+const (
+	cellLimit  = 40
+	valueLimit = 4096
+)
+
+const orphanedNote = "not in the service file; add the endpoint again or cancel its retries"
+
+// Text formats the page as a table, followed by the journal's totals.
+func (p Page) Text(now time.Time) string {
+	if len(p.Totals) == 0 && len(p.Retries) == 0 {
+		return "The journal is empty.\n"
+	}
+	var b strings.Builder
+	if len(p.Retries) == 0 {
+		b.WriteString("No retries match.\n")
+	} else {
+		b.WriteString("ID\tSTATE\tKIND\tDUE\tATTEMPT\tENDPOINT\tNAME\tPAYLOAD\n")
+	}
+	for _, s := range p.Retries {
+		endpoint := term.Escape(s.Endpoint, valueLimit)
+		if s.Orphaned {
+			endpoint += " (orphaned)"
+		}
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n",
+			s.ID, s.State, s.Kind, s.dueIn(now), s.Attempt, endpoint, term.Escape(s.Name, cellLimit), s.preview)
+	}
+	if p.NextAfter != "" {
+		fmt.Fprintf(&b, "More retries match. Continue with --after %s.\n", p.NextAfter)
+	}
+	b.WriteString("\n")
+	for _, t := range p.Totals {
+		fmt.Fprintf(&b, "Total for %s: %d waiting, %d parked", term.Escape(t.Endpoint, valueLimit), t.Waiting, t.Parked)
+		if t.Orphaned {
+			b.WriteString(" (" + orphanedNote + ")")
+		}
+		b.WriteString("\n")
+	}
+	return align(b.String())
+}
+
+// Text formats the retry with one field on each line.
+func (d Detail) Text(now time.Time) string {
+	var b strings.Builder
+	field := func(name string, value any) {
+		fmt.Fprintf(&b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
+	}
+	field("ID", d.ID)
+	field("State", d.State)
+	field("Kind", d.Kind)
+	field("Due", d.Due.Format(time.RFC3339)+" ("+d.dueIn(now)+")")
+	if d.Subscription != "" {
+		field("From", core.Destination{Endpoint: d.From, Name: d.Subscription})
+		field("Failed attempt", d.Attempt)
+	}
+	field("To", core.Destination{Endpoint: d.Endpoint, Name: d.Name})
+	if d.Orphaned {
+		field("Orphaned", d.Endpoint+" is "+orphanedNote)
+	}
+	if d.Error != "" {
+		field("Publish failures", d.Failures)
+		field("Last error", d.Error)
+	}
+	for _, h := range d.Headers {
+		field("Header", h.Name+": "+string(h.Value.raw))
+	}
+	field("Payload bytes", d.Size)
+	field("Payload", string(d.Payload.raw))
+	if d.Size > valueLimit {
+		b.WriteString("Use --output json for the whole payload.\n")
+	}
+	return align(b.String())
+}
+
+// Count returns "1 retry" or "n retries".
+func Count(n int) string {
+	if n == 1 {
+		return "1 retry"
+	}
+	return fmt.Sprintf("%d retries", n)
+}
+
+func (s Summary) dueIn(now time.Time) string {
+	switch wait := s.Due.Sub(now).Round(time.Second); {
+	case s.Kind == kindDamaged:
+		return "never"
+	case wait > 0:
+		return "in " + wait.String()
+	case wait < 0:
+		return wait.Abs().String() + " ago"
+	}
+	return "now"
+}
+
+// align pads tab-separated columns.
+func align(text string) string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	_, _ = w.Write([]byte(text)) // a Builder does not fail
+	_ = w.Flush()
+	return b.String()
+}

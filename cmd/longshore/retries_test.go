@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/creack/pty"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/golden"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// sampleRetries returns a waiting retry, and a parked dead letter for a removed endpoint.
+func sampleRetries() []host.JournalEntry {
+	due := time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+	return []host.JournalEntry{{
+		Due: due, Attempt: 1,
+		Copy: host.Copy{
+			To: core.Destination{Endpoint: "in", Name: "orders"}, Purpose: pluginapi.PurposeRetry, Endpoint: "in", Subscription: "orders",
+			Message: core.Message{Payload: []byte(`{"id":1,"address":"Pier 4","note":"leave it at the gate"}`)},
+		},
+	}, {
+		Due: due, Attempt: 3, Failures: 2, Reason: "not\nauthorized",
+		Copy: host.Copy{
+			To: core.Destination{Endpoint: "old", Name: "dead\t"}, Purpose: pluginapi.PurposeDeadLetter, Endpoint: "in", Subscription: "refunds",
+			Message: core.Message{Payload: []byte("\x1b[2J\xff\x00"), Headers: core.Headers{{Name: "note\a", Value: []byte("café\n")}}},
+		},
+	}}
+}
+
+func addRetries(t *testing.T, j *journal.Journal, entries []host.JournalEntry) {
+	t.Helper()
+	if _, err := j.Write(t.Context(), host.JournalBatch{Add: entries}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func listRetries(t *testing.T, args ...string) (page retries.Page) {
+	t.Helper()
+	out := expect(t, 0, "", append([]string{"retries", "list", "-o", "json"}, args...)...)
+	if err := json.Unmarshal([]byte(out), &page); err != nil {
+		t.Fatal(err)
+	}
+	return page
+}
+
+func retryIDs(t *testing.T, file string) string {
+	t.Helper()
+	var ids []string
+	for _, r := range listRetries(t, file).Retries {
+		ids = append(ids, r.ID)
+	}
+	return strings.Join(ids, " ")
+}
+
+func TestRetriesRunAndCancelBeforeAndAfterACrash(t *testing.T) {
+	file := journaled(t, journaledService)
+	cmd := command(t, "run", file)
+	var out, errs log
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader("[orders] a\n[orders] b\n[orders] c\n[orders] d\n"), &out, &errs
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	errs.says(t, "L-ERR")
+	eventually(t, "four retries are stored", func() bool { return retryIDs(t, file) == "1 2 3 4" })
+	expect(t, 0, "Cancelled 1 retry.", "retries", "cancel", file, "1")
+	expect(t, 0, "Made 1 retry due now.", "retries", "run-now", file, "2")
+	eventually(t, "two retries remain", func() bool { return retryIDs(t, file) == "3 4" })
+	if err := cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = cmd.Wait()
+
+	expect(t, 0, "Cancelled 1 retry.", "retries", "cancel", file, "3")
+	expect(t, 0, `"changed": 1`, "retries", "run-now", file, "--all", "-o", "json")
+	got := append(keyed(t, out.String())["shipped"], keyed(t, expect(t, 0, "", "run", file))["shipped"]...)
+	if diff := cmp.Diff([]string{"b", "d"}, got); diff != "" {
+		t.Errorf("shipped (-want +got):\n%s", diff)
+	}
+	expect(t, 0, "The journal is empty.", "retries", "list", file)
+}
+
+func TestRetriesOutputEscapesMessagesAndMarksOrphans(t *testing.T) {
+	want, err := filepath.Abs("testdata/retries.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := journaled(t, journaledService)
+	addRetries(t, holdJournal(t), sampleRetries())
+	var got string
+	for _, args := range [][]string{{"list", file}, {"show", file, "2"}, {"list", file, "--limit=1", "-ojson"}, {"show", file, "2", "-ojson"}} {
+		got += expect(t, 0, "", append([]string{"retries"}, args...)...) + "\n"
+	}
+	got = regexp.MustCompile(`\w+ ago`).ReplaceAllString(got, "TIME ago")
+	got = regexp.MustCompile(`(DUE|ago) +`).ReplaceAllString(got, "$1  ") // its width varies too
+	golden.Compare(t, want, []byte(got))
+}
+
+func TestRetriesListIsPagedAndFiltered(t *testing.T) {
+	file := journaled(t, journaledService)
+	addRetries(t, holdJournal(t), slices.Repeat(sampleRetries(), 600))
+	for _, tt := range []struct {
+		flags, first, next string
+		count              int
+	}{
+		{"", "1", "50", 50},
+		{"--after 50 --limit 1150", "51", "", 1150},
+		{"--endpoint old", "2", "100", 50},
+		{"--subscription orders", "1", "99", 50},
+		{"--state parked --after 1190", "1192", "", 5},
+	} {
+		p := listRetries(t, append(strings.Fields(tt.flags), file)...)
+		if len(p.Retries) != tt.count || p.Retries[0].ID != tt.first || p.NextAfter != tt.next {
+			t.Errorf("got %d retries and next_after %q, want %+v", len(p.Retries), p.NextAfter, tt)
+		}
+	}
+}
+
+func TestRetriesCancelDeletesOnlyWhatWasConfirmed(t *testing.T) {
+	for answer, want := range map[string]string{"y\n": "3 4", "\n": "1 2 3 4"} {
+		file := journaled(t, journaledService)
+		j := holdJournal(t)
+		addRetries(t, j, sampleRetries())
+		cmd := command(t, "retries", "cancel", file, "--all")
+		var errs log
+		cmd.Stderr = &errs
+		terminal, err := pty.Start(cmd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer terminal.Close()
+		errs.says(t, "Permanently delete 2 retries? [y/N]")
+		addRetries(t, j, sampleRetries())
+		_, _ = terminal.WriteString(answer)
+		_, _ = io.Copy(io.Discard, terminal)
+		err = cmd.Wait()
+		if got := retryIDs(t, file); got != want || (err == nil) != (answer == "y\n") {
+			t.Errorf("answer %q: got retries %q and exit %v, want %q", answer, got, err, want)
+		}
+	}
+}
+
+func TestRetriesCancelReportsWhatItLeaves(t *testing.T) {
+	file := journaled(t, journaledService)
+	j := holdJournal(t)
+	addRetries(t, j, sampleRetries())
+	expect(t, 2, "add --yes", "retries", "cancel", file, "--all")
+	expect(t, 2, "add --yes", "retries", "cancel", file, "--endpoint", "old")
+	expect(t, 2, `no such entry "9"`, "retries", "cancel", file, "1", "9")
+	expect(t, 0, "Cancelled 1 retry.", "retries", "cancel", file, "--endpoint", "old", "--yes")
+	if _, err := j.Claim(t.Context(), host.JournalClaim{Endpoint: "in", Now: time.Now(), Lease: time.Hour, Messages: 1}); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, 1, "Skipped 1 retry that the service is publishing.", "retries", "cancel", file, "1")
+}
+
+func TestRetriesNeedsOnlyTheJournal(t *testing.T) {
+	const rest = `
+endpoints:
+  in: {transport: not-installed, settings: {password: "${env:LONGSHORE_TEST_UNSET}"}}
+subscriptions:
+  - {from: in, name: "${env:LONGSHORE_TEST_UNSET}", exec: {command: [not-installed]}}
+`
+	expect(t, 2, "the service has no journal", "retries", "list", service(t, rest))
+	file := journaled(t, `journal: {path: "${env:LONGSHORE_TEST_JOURNAL}"}`+rest)
+	expect(t, 2, "LONGSHORE_TEST_JOURNAL is not set", "retries", "list", file)
+	t.Setenv("LONGSHORE_TEST_JOURNAL", "retries.db")
+	expect(t, 3, "run this command in the service's working directory", "retries", "list", file)
+	if files, _ := filepath.Glob("*"); len(files) > 0 {
+		t.Errorf("retries list created %v", files)
+	}
+	holdJournal(t)
+	expect(t, 0, "The journal is empty.", "retries", "list", file)
+}
