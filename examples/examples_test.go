@@ -96,12 +96,16 @@ func compare(t *testing.T, name, got, log string) {
 	}
 }
 
+func TestQuickstartProgram(t *testing.T) {
+	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "quickstart") // it creates a journal
+	compare(t, "quickstart", out, log)
+}
+
 func TestExamples(t *testing.T) {
 	for _, tt := range []struct {
 		name, input string
 		args        []string
 	}{
-		{"quickstart", "quickstart/orders.txt", []string{"quickstart"}},
 		{"filter", "filter/words.txt", []string{"longshore", "run", "examples/filter/filter.yaml"}},
 		{"custom-transport", "", []string{"longshore", "run", "examples/custom-transport/service.yaml"}},
 		{"replay-a-day", "", []string{"replay-a-day", "examples/replay-a-day/harbour.ss", "2026-11-29"}},

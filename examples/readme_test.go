@@ -90,7 +90,7 @@ func TestServiceFileReferenceExampleRuns(t *testing.T) {
 	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, log := run(t, "..", "quickstart/orders.txt", "longshore", "run", file)
+	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "longshore", "run", file)
 	if strings.Count(out, "| shipped |") != 2 || strings.Count(out, "| dead |") != 1 {
 		t.Errorf("got:\n%s\nwant two shipped orders and one dead letter:\n%s", out, log)
 	}

@@ -28,3 +28,4 @@ subscriptions:
           [ "${tons:-0}" -gt 0 ] || { echo "no weight for $name" >&2; exit 75; } # a retry
     max_attempts: 3
     dead_letter: {to: dead, name: containers, causes: true}
+    on_undecodable: dead_letter

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command quickstart reads orders from standard input and prints the shipped orders
-// and dead letters.
+// and dead letters. It keeps waiting retries in retries.db in the working directory.
 //
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/quickstart < examples/quickstart/orders.txt
 package main
@@ -10,8 +10,10 @@ import (
 	"context"
 	"errors"
 	"log"
+	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
@@ -21,9 +23,13 @@ type Order struct {
 }
 
 func main() {
-	h := host.New()
+	j, err := journal.Open("retries.db") // waiting retries survive a crash
+	if err != nil {
+		log.Fatal(err)
+	}
+	h := host.New(host.WithJournal(j))
 	register(h)
-	if err := host.RunUntilSignal(context.Background(), h); err != nil {
+	if err := errors.Join(host.RunUntilSignal(context.Background(), h), j.Close()); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -35,5 +41,7 @@ func register(h *host.Host) {
 			return errors.New("order has no address") // retry, up to MaxAttempts
 		}
 		return nil // forward, then ack
-	}, host.Forward(pipe.To("shipped")), host.MaxAttempts(3), host.DeadLetterTo(pipe.To("dead")))
+	}, host.Forward(pipe.To("shipped")),
+		host.MaxAttempts(3), host.Backoff(host.Constant(time.Second)),
+		host.DeadLetterTo(pipe.To("dead")), host.OnUndecodable(host.AsDeadLetter))
 }

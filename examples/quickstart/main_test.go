@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -42,6 +43,17 @@ func TestOrdersWithoutAnAddressAreTriedThreeTimes(t *testing.T) {
 		dead := b.Published("dead")
 		if len(dead) != 1 || dead[0].Header("x-longshore-reason") != "order has no address" {
 			t.Errorf("dead letters %v", dead)
+		}
+	})
+}
+
+func TestUndecodableOrdersAreDeadLettered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, s := start(t)
+		b.Deliver("orders", hosttest.JSON("not an order"))
+		s.Wait()
+		if got, want := fmt.Sprint(b.Published("dead")), "not an order"; !strings.Contains(got, want) {
+			t.Errorf("dead letters %s, want %q", got, want)
 		}
 	})
 }

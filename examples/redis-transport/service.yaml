@@ -15,5 +15,6 @@ subscriptions:
     max_attempts: 3
     backoff: {first: 200ms, max: 5s}
     dead_letter: {to: shop, name: orders.dead}
+    on_undecodable: dead_letter
     exec: {command: [sh, -c, 'read -r order; [ "$order" != "no bread" ] && echo "$order, attempt $LONGSHORE_ATTEMPT"'], trim_newline: true}
     forward: {to: shop, name: orders.done}
