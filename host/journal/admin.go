@@ -154,8 +154,8 @@ func (a *Admin) changePage(ctx context.Context, ids, statement string, args []an
 		if err := a.db.get("SELECT count(*) FROM entries WHERE "+inList+" AND "+publishing, []any{ids, running}, &r.Publishing); err != nil {
 			return err
 		}
-		result, err := a.db.exec(statement+" WHERE "+inList+" AND NOT "+publishing, append(args, ids, running)...)
-		r.Changed = int(result.changed)
+		changed, err := a.db.exec(statement+" WHERE "+inList+" AND NOT "+publishing, append(args, ids, running)...)
+		r.Changed = int(changed)
 		return err
 	})
 	return r, err

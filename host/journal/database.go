@@ -9,13 +9,23 @@ import (
 	"io/fs"
 	"net/url"
 	"sync"
+	"time"
+
+	sqlite3 "modernc.org/sqlite/lib"
 )
 
 // readWrite configures a writing connection. SQLite must not create the file, because it
-// would be readable by everyone. The page cache is 16 MiB, and a log that a burst has grown
-// is cut back to 64 MiB. On macOS only fullfsync reaches the disk.
-const readWrite = "mode=rw&_pragma=cache_size(-16384)&_pragma=journal_size_limit(67108864)" +
+// would be readable by everyone. The page cache is 8 MiB. The log is checkpointed at 32 MiB,
+// and cut back to 64 MiB after a burst. On macOS only fullfsync reaches the disk.
+const readWrite = "mode=rw&_pragma=cache_size(-8192)&_pragma=journal_size_limit(67108864)" +
 	"&_pragma=wal_autocheckpoint(8192)&_pragma=temp_store(memory)&_pragma=fullfsync(on)"
+
+// How long and how often to try while another process writes. SQLite's own polling slows
+// to 100ms, and then keeps missing the gaps between a busy host's transactions.
+const (
+	busyTimeout = 10 * time.Second
+	busyPoll    = 200 * time.Microsecond
+)
 
 // durability is a value of SQLite's synchronous setting.
 type durability string
@@ -39,14 +49,18 @@ type database struct {
 	durability durability
 }
 
-// connect opens the file at an absolute path. Statements wait 10s for other writers.
+// connect opens the file at an absolute path.
 func connect(path, options string) (*database, error) {
-	uri := url.URL{Scheme: "file", Path: path, RawQuery: options + "&_pragma=busy_timeout(10000)"}
+	uri := url.URL{Scheme: "file", Path: path, RawQuery: options}
 	pool, err := sql.Open("sqlite", uri.String())
 	if err != nil {
 		return nil, err
 	}
-	conn, err := pool.Conn(context.Background())
+	var conn *sql.Conn
+	err = whileBusy(context.Background(), func() (err error) {
+		conn, err = pool.Conn(context.Background())
+		return err
+	})
 	if err != nil {
 		return nil, errors.Join(err, pool.Close())
 	}
@@ -75,10 +89,17 @@ func (d *database) read(ctx context.Context, f func() error) error {
 	if d.conn == nil {
 		return describe(d.path, fs.ErrClosed)
 	}
-	if err := ctx.Err(); err != nil {
-		return err
+	return describe(d.path, whileBusy(ctx, f))
+}
+
+// whileBusy calls f again for as long as another process has the database locked.
+func whileBusy(ctx context.Context, f func() error) error {
+	for start := time.Now(); ctx.Err() == nil; time.Sleep(busyPoll) {
+		if err := f(); resultCode(err) != sqlite3.SQLITE_BUSY || time.Since(start) > busyTimeout {
+			return err
+		}
 	}
-	return describe(d.path, f())
+	return ctx.Err()
 }
 
 // write is like read, and runs f in a transaction.
@@ -125,21 +146,16 @@ func (d *database) prepare(query string) (*sql.Stmt, error) {
 	return s, err
 }
 
-// effect is the result of a statement.
-type effect struct{ changed, lastID int64 }
-
-func (d *database) exec(query string, args ...any) (effect, error) {
+func (d *database) exec(query string, args ...any) (changed int64, err error) {
 	s, err := d.prepare(query)
 	if err != nil {
-		return effect{}, err
+		return 0, err
 	}
 	result, err := s.Exec(args...)
 	if err != nil {
-		return effect{}, err
+		return 0, err
 	}
-	changed, changedErr := result.RowsAffected()
-	lastID, err := result.LastInsertId()
-	return effect{changed, lastID}, errors.Join(changedErr, err)
+	return result.RowsAffected()
 }
 
 // get scans a query's first row into dest.

@@ -13,12 +13,12 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// encodeCopy encodes the message column, reusing buf. The column holds the parts of a copy
+// appendCopy appends a value for the message column. The column holds the parts of a copy
 // that queries do not need: a purpose byte, seven fields, two fields for each header, and
 // a big-endian CRC-32 of all that. A field is a uvarint of its length plus one, then its
 // bytes. Zero stands for nil, which some transports distinguish from empty.
-func encodeCopy(buf []byte, c *host.Copy) []byte {
-	b := append(buf[:0], byte(c.Purpose))
+func appendCopy(buf []byte, c *host.Copy) []byte {
+	b := append(buf, byte(c.Purpose))
 	for _, s := range [...]string{c.To.Name, c.Message.Name, c.Endpoint, c.DedupID} {
 		b = appendField(b, s)
 	}
@@ -28,7 +28,7 @@ func encodeCopy(buf []byte, c *host.Copy) []byte {
 	for _, h := range c.Message.Headers {
 		b = appendNullable(appendField(b, h.Name), h.Value)
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[len(buf):]))
 }
 
 func appendField[T string | []byte](b []byte, v T) []byte {
@@ -42,7 +42,7 @@ func appendNullable(b, v []byte) []byte {
 	return appendField(b, v)
 }
 
-// decodeCopy reverses encodeCopy. The result shares memory with b.
+// decodeCopy reverses appendCopy. The result shares memory with b.
 func decodeCopy(b []byte) (host.Copy, error) {
 	end := len(b) - crc32.Size
 	if end < 1 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) {

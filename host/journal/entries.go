@@ -17,51 +17,10 @@ const (
 	inList = "id IN (SELECT value FROM json_each(?))"
 )
 
-// add inserts entries and returns their IDs.
-func (d *database) add(entries []host.JournalEntry) ([]string, error) {
-	ids := make([]string, len(entries))
-	counts := make(map[string]struct{ total, parked int })
-	var message []byte
-	for i := range entries {
-		e := &entries[i]
-		var key any
-		if e.Key != "" {
-			key = []byte(e.Key)
-		}
-		message = encodeCopy(message, &e.Copy)
-		result, err := d.exec(`INSERT INTO entries (endpoint, subscription, due, key, attempt, failures, reason, message)
-			VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`,
-			e.Copy.To.Endpoint, e.Copy.Subscription, nanos(e.Due), key, int64(e.Attempt), int64(e.Failures), e.Reason, message)
-		if err != nil {
-			return nil, err
-		}
-		if result.changed == 0 {
-			if err := d.get("SELECT id FROM entries WHERE key = ?", []any{key}, &ids[i]); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		ids[i] = formatID(result.lastID)
-		n := counts[e.Copy.To.Endpoint]
-		n.total++
-		if e.Failures > 0 {
-			n.parked++
-		}
-		counts[e.Copy.To.Endpoint] = n
-	}
-	for endpoint, n := range counts {
-		if _, err := d.exec(`INSERT INTO counts VALUES (?, ?, ?) ON CONFLICT DO UPDATE
-			SET total = total + excluded.total, parked = parked + excluded.parked`, endpoint, n.total, n.parked); err != nil {
-			return nil, err
-		}
-	}
-	return ids, nil
-}
-
 // park counts a failure for each entry and ends its lease.
-func (d *database) park(ids []string, due int64, reason string) (effect, error) {
+func (d *database) park(ids []string, due int64, reason string) (changed int64, err error) {
 	if len(ids) == 0 {
-		return effect{}, nil
+		return 0, nil
 	}
 	return d.exec("UPDATE entries SET failures = failures + 1, lease = NULL, due = ?, reason = ? WHERE "+inList, due, reason, idList(ids))
 }
@@ -110,8 +69,9 @@ func (d *database) take(where string, args []any, messages int, bytes int64) ([]
 	return entries, err
 }
 
+// lastID returns the highest ID ever used.
 func (d *database) lastID() (id int64, err error) {
-	err = d.get("SELECT coalesce(max(id), 0) FROM entries", nil, &id)
+	err = d.get("SELECT coalesce(max(seq), 0) FROM sqlite_sequence WHERE name = 'entries'", nil, &id)
 	return id, err
 }
 

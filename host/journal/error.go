@@ -23,18 +23,23 @@ var (
 	errDamaged    = errors.New("the stored message is damaged and cannot be published: cancel this entry")
 )
 
+// resultCode returns the primary SQLite result code for err, or 0.
+func resultCode(err error) int {
+	if e, ok := errors.AsType[*sqlite.Error](err); ok {
+		return e.Code() & 0xff
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		return sqlite3.SQLITE_FULL
+	}
+	return 0
+}
+
 // describe adds the journal's path to err, and the fix if SQLite's error has one.
 func describe(path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	var code int
-	if e, ok := errors.AsType[*sqlite.Error](err); ok {
-		code = e.Code() & 0xff // without the extended part
-	} else if errors.Is(err, syscall.ENOSPC) {
-		code = sqlite3.SQLITE_FULL
-	}
-	switch code {
+	switch resultCode(err) {
 	case sqlite3.SQLITE_CORRUPT:
 		err = errCorrupt
 	case sqlite3.SQLITE_NOTADB:

@@ -35,6 +35,8 @@ func create(path string) error {
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: create the directory %s", errors.Unwrap(err), filepath.Dir(path))
+	case errors.Is(err, unix.ENOSPC):
+		return err
 	case err != nil:
 		return fmt.Errorf("%w: use a directory that this user can write to", errors.Unwrap(err))
 	}
@@ -94,7 +96,7 @@ func inspect(path string, checkSize int64) (version int, err error) {
 	if size < minFileSize {
 		return 0, errNotJournal
 	}
-	options := "mode=ro"
+	options := fmt.Sprintf("mode=ro&_pragma=busy_timeout(%d)", busyTimeout.Milliseconds())
 	if _, err := os.Stat(path + "-wal"); err != nil {
 		options += "&immutable=1" // or SQLite leaves a log beside a file that we refuse
 	}

@@ -60,7 +60,7 @@ func open(path string) (*Journal, error) {
 	if j.db, err = connect(path, readWrite); err != nil {
 		return nil, errors.Join(err, j.unlock())
 	}
-	if err := j.takeOver(); err != nil {
+	if err := whileBusy(context.Background(), j.takeOver); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
 	return j, nil

@@ -10,6 +10,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -152,6 +153,37 @@ func TestDuplicateKeyKeepsTheFirstEntry(t *testing.T) {
 	j = reopen(t, j)
 	equal(t, add(j, second), []string{"1"})
 	equal(t, must(j.Stats(t.Context())), []host.JournalStats{{Endpoint: "a", Waiting: 2, NextDue: first.Due}})
+}
+
+func TestEachIDOfAMixedBatchNamesItsOwnEntry(t *testing.T) {
+	j, batch := openAt(t, tempPath(t)), make([]host.JournalEntry, 200)
+	for i := range batch {
+		e := entry(strconv.Itoa(i/100), time.Duration(i))
+		e.Failures, e.Attempt, e.Copy.Message.Payload = i/150, uint64(i), []byte{byte(i)}
+		switch i % 5 {
+		case 0:
+			e.Key = strconv.Itoa(i)
+		case 3:
+			e = batch[i-3]
+		}
+		batch[i] = e
+	}
+	a := adminAt(t, j.db.path)
+	for i, id := range add(j, batch...) {
+		batch[i].ID = id
+		equal(t, must(a.Get(t.Context(), id)).JournalEntry, batch[i])
+	}
+	equal(t, must(j.Stats(t.Context())), []host.JournalStats{
+		{Endpoint: "0", Waiting: 80, NextDue: epoch}, {Endpoint: "1", Waiting: 40, Parked: 40, NextDue: epoch.Add(100)},
+	})
+}
+
+func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
+	j := openAt(t, tempPath(t))
+	check(t, adminAt(t, j.db.path).db.script("BEGIN IMMEDIATE"))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	defer cancel()
+	equal(t, j.Forget(ctx, "1"), context.DeadlineExceeded)
 }
 
 func TestIDsAreNeverReused(t *testing.T) {

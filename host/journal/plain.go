@@ -31,8 +31,8 @@ func (j *Journal) Forget(ctx context.Context, row string) error {
 func (j *Journal) Park(ctx context.Context, c host.Copy, row, reason string) error {
 	return j.db.write(ctx, synced, func() error {
 		now := time.Now()
-		result, err := j.db.park([]string{row}, nanos(now), reason)
-		if err == nil && result.changed == 0 {
+		changed, err := j.db.park([]string{row}, nanos(now), reason)
+		if err == nil && changed == 0 {
 			_, err = j.db.add([]host.JournalEntry{{Copy: c, Due: now, Failures: 1, Reason: reason}})
 		}
 		return err

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+// version1 returns a copy of a journal in the first format. Never regenerate that file.
+func version1(t *testing.T) string {
+	path := tempPath(t)
+	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v1.db")), ownerOnly))
+	return path
+}
+
+func errorContains(t *testing.T, err error, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if err == nil || !strings.Contains(err.Error(), part) {
+			t.Fatalf("got error %v, want one with %q", err, part)
+		}
+	}
+}
+
+func TestVersion1StillOpens(t *testing.T) {
+	path := version1(t)
+	equal(t, must(adminAt(t, path).Get(t.Context(), "1")).JournalEntry, samples()[0])
+	j := openAt(t, path)
+	equal(t, must(j.Stats(t.Context())), []host.JournalStats{{Endpoint: "a", Waiting: 2, Parked: 1, NextDue: epoch}})
+	equal(t, must(j.Claim(t.Context(), host.JournalClaim{Endpoint: "a", Now: epoch, Messages: 9, Bytes: 1 << 20})), samples())
+	equal(t, add(j, entry("a", 0), samples()[0]), []string{"4", "1"})
+}
+
+func TestFilesHaveTheExactNameAndAreOwnerOnly(t *testing.T) {
+	for _, name := range []string{"a b?mode=ro&c#d%41%é.db", ":memory:", "file:x", "touched"} {
+		t.Chdir(t.TempDir())
+		if name == "touched" {
+			check(t, os.WriteFile(name, nil, 0o644))
+		}
+		add(openAt(t, name), entry("a", 0))
+		equal(t, must(adminAt(t, name).Stats(t.Context()))[0].Waiting, 1)
+		modes := make(map[string]fs.FileMode)
+		for _, f := range must(os.ReadDir(".")) {
+			modes[f.Name()] = must(f.Info()).Mode()
+		}
+		equal(t, modes, map[string]fs.FileMode{name: 0o600, name + "-wal": 0o600, name + "-shm": 0o600, name + ".lock": 0o600})
+	}
+}
+
+func TestBadFilesAreRefusedAndUnchanged(t *testing.T) {
+	good := must(os.ReadFile("testdata/v1.db"))
+	content := func(b []byte) func(string) error {
+		return func(path string) error { return os.WriteFile(path, b, ownerOnly) }
+	}
+	run := func(statement string) func(string) error {
+		return func(path string) error {
+			d := must(connect(path, readWrite))
+			return errors.Join(d.script(statement), d.close())
+		}
+	}
+	for _, c := range []struct {
+		name  string
+		spoil func(path string) error
+		want  string
+	}{
+		{"one byte", content([]byte("\n")), "not a journal: check the path"},
+		{"text", content(bytes.Repeat([]byte("text\n"), 1000)), "not a journal: check the path"},
+		{"truncated", content(good[:len(good)/2]), "corrupt: restore a backup"},
+		{"zeroed pages", content(append(bytes.Clone(good[:len(good)/2]), make([]byte, len(good)/2)...)), "corrupt: restore a backup"},
+		{"foreign", run("PRAGMA application_id = 7"), "another application's SQLite database: use another path"},
+		{"foreign without an id", run("PRAGMA application_id = 0; PRAGMA user_version = 0"), "another application's"},
+		{"newer", run("PRAGMA user_version = 99"), "upgrade longshore"},
+		{"read-only", func(p string) error { return os.Chmod(p, 0o400) }, "read-only for this user: make it writable"},
+		{"read-only directory", func(p string) error { return os.Chmod(filepath.Dir(p), 0o500) }, "read-only"},
+		{"directory", func(p string) error { return errors.Join(os.Remove(p), os.Mkdir(p, 0o700)) }, "not a regular file"},
+		{"log alone", func(p string) error { return os.Rename(p, p+"-wal") }, "its log remains: restore the file"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			path := version1(t)
+			dir := filepath.Dir(path)
+			defer os.Chmod(dir, 0o700)
+			check(t, c.spoil(path))
+			snapshot := func() (files []any) {
+				for _, f := range must(os.ReadDir(dir)) {
+					b, _ := os.ReadFile(filepath.Join(dir, f.Name())) // nil for a directory
+					files = append(files, f.Name(), must(f.Info()).Mode(), sha256.Sum256(b))
+				}
+				return files
+			}
+			before := snapshot()
+			_, err := Open(path)
+			errorContains(t, err, path, c.want)
+			equal(t, snapshot(), before)
+		})
+	}
+}
+
+func TestMissingPathsAreNotCreated(t *testing.T) {
+	path := tempPath(t)
+	_, err := OpenAdmin(path)
+	equal(t, err, fs.ErrNotExist)
+	_, err = Open(filepath.Join(path, "x.db"))
+	errorContains(t, err, "create the directory "+path)
+	_, err = Open("")
+	errorContains(t, err, "path is empty")
+	equal(t, len(must(os.ReadDir(filepath.Dir(path)))), 0)
+}
+
+func TestSecondHostIsRefusedEvenThroughALink(t *testing.T) {
+	j, link := openAt(t, tempPath(t)), tempPath(t)
+	add(j, entry("a", 0))
+	claim(j, 0, 1)
+	check(t, os.Symlink(j.db.path, link))
+	_, err := Open(link)
+	equal(t, err, ErrInUse)
+	errorContains(t, err, link)
+	equal(t, claim(j, 0, 1), nil) // the lease still holds
+}
