@@ -114,13 +114,18 @@ func (s *sample) reportPluginMemory() {
 	if len(pids) != 2 {
 		s.Fatalf("found %d plugin processes, want 1", len(pids)-1)
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pids[1]))
+	s.ReportMetric(s.peakResident(pids[1]), "plugin-rss-B")
+}
+
+// peakResident returns a Linux process's peak resident size in bytes.
+func (s *sample) peakResident(pid int) float64 {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	s.check(err)
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	var kib float64
 	_, err = fmt.Sscan(peak, &kib)
 	s.check(err)
-	s.ReportMetric(kib*1024, "plugin-rss-B")
+	return kib * 1024
 }
 
 // liveBytes returns the size of this process's reachable heap and stacks.
