@@ -4,6 +4,7 @@ package journal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"time"
@@ -19,7 +20,8 @@ const (
 )
 
 // Admin inspects and changes a journal, whether or not a host has it open. A running host
-// notices changes within a second. Admin is safe for concurrent use.
+// notices changes within a second. Only RunNow and Cancel modify the journal. Admin is
+// safe for concurrent use.
 type Admin struct{ db *database }
 
 // Result counts the entries that matched in [Admin.RunNow] or [Admin.Cancel].
@@ -52,7 +54,7 @@ func openExisting(path string) (*database, error) {
 	if version == 0 {
 		return nil, fmt.Errorf("%w or is empty: start the service to create it", fs.ErrNotExist)
 	}
-	return connect(path, readWrite)
+	return connect(path, "mode=ro") // a writer would checkpoint the log when it closes
 }
 
 // Close closes the file. Closing twice is harmless.
@@ -124,6 +126,11 @@ func (a *Admin) change(ctx context.Context, f Filter, statement string, args ...
 	if err := a.db.read(ctx, func() (err error) { last, err = a.db.lastID(); return err }); err != nil {
 		return total, err
 	}
+	writer, err := connect(a.db.path, readWrite)
+	if err != nil {
+		return total, describe(a.db.path, err)
+	}
+	defer func() { err = errors.Join(err, describe(writer.path, writer.close())) }()
 	for after := ""; ; {
 		page, err := a.List(ctx, f, after, pageEntries)
 		var ids []string
@@ -135,7 +142,7 @@ func (a *Admin) change(ctx context.Context, f Filter, statement string, args ...
 		if err != nil || len(ids) == 0 {
 			return total, err
 		}
-		r, err := a.changePage(ctx, idList(ids), statement, args)
+		r, err := writer.changePage(ctx, idList(ids), statement, args)
 		if err != nil {
 			return total, err
 		}
@@ -144,17 +151,17 @@ func (a *Admin) change(ctx context.Context, f Filter, statement string, args ...
 	}
 }
 
-func (a *Admin) changePage(ctx context.Context, ids, statement string, args []any) (r Result, err error) {
-	err = a.db.write(ctx, synced, func() error {
+func (d *database) changePage(ctx context.Context, ids, statement string, args []any) (r Result, err error) {
+	err = d.write(ctx, synced, func() error {
 		// No host can claim during this transaction, not even one that starts now.
-		running, err := hostRunning(a.db.path)
+		running, err := hostRunning(d.path)
 		if err != nil {
 			return err
 		}
-		if err := a.db.get("SELECT count(*) FROM entries WHERE "+inList+" AND "+publishing, []any{ids, running}, &r.Publishing); err != nil {
+		if err := d.get("SELECT count(*) FROM entries WHERE "+inList+" AND "+publishing, []any{ids, running}, &r.Publishing); err != nil {
 			return err
 		}
-		changed, err := a.db.exec(statement+" WHERE "+inList+" AND NOT "+publishing, append(args, ids, running)...)
+		changed, err := d.exec(statement+" WHERE "+inList+" AND NOT "+publishing, append(args, ids, running)...)
 		r.Changed = int(changed)
 		return err
 	})

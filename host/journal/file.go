@@ -23,6 +23,9 @@ const (
 // create makes an empty file unless one exists. It must not open an existing one: closing
 // any descriptor of a file drops the locks that SQLite holds on it in this process.
 func create(path string) error {
+	if _, name := filepath.Split(path); name == "" {
+		return errors.New("the path names a directory: add a file name, such as retries.db")
+	}
 	if _, err := os.Lstat(path); err == nil {
 		return nil
 	}

@@ -110,6 +110,8 @@ func TestMissingPathsAreNotCreated(t *testing.T) {
 	equal(t, err, fs.ErrNotExist)
 	_, err = Open(filepath.Join(path, "x.db"))
 	errorContains(t, err, "create the directory "+path)
+	_, err = Open(path + "/")
+	errorContains(t, err, "add a file name")
 	_, err = Open("")
 	errorContains(t, err, "path is empty")
 	equal(t, len(must(os.ReadDir(filepath.Dir(path)))), 0)

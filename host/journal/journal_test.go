@@ -180,7 +180,9 @@ func TestEachIDOfAMixedBatchNamesItsOwnEntry(t *testing.T) {
 
 func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
 	j := openAt(t, tempPath(t))
-	check(t, adminAt(t, j.db.path).db.script("BEGIN IMMEDIATE"))
+	other := must(connect(j.db.path, readWrite))
+	defer other.close()
+	check(t, other.script("BEGIN IMMEDIATE"))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	equal(t, j.Forget(ctx, "1"), context.DeadlineExceeded)

@@ -68,6 +68,13 @@ func TestKilledHostLeavesItsEntriesButNoLockOrLease(t *testing.T) {
 	equal(t, err, ErrInUse)
 	check(t, cmd.Process.Kill())
 	errorContains(t, cmd.Wait(), "killed")
+
+	files := func() [][]byte { return [][]byte{must(os.ReadFile(path)), must(os.ReadFile(path + "-wal"))} }
+	before := files()
+	a := adminAt(t, path)
+	equal(t, listed(t, a, Filter{}), []string{"1 waiting", "2 waiting"})
+	check(t, a.Close())
+	equal(t, files(), before)
 	equal(t, claim(openAt(t, path), 0, 9), []string{"1", "2"})
 }
 
