@@ -3,9 +3,9 @@
 package mqtt_test
 
 import (
-	"errors"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
-	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // broker is one for all tests of the package; each has topics of its own.
