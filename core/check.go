@@ -27,7 +27,8 @@ type Declared struct {
 	Journal        bool
 	Workers        int // 0 = 1
 	ByKey          bool
-	Batch          int // maximum batch size; 0 = 1
+	Batch          int  // maximum batch size; 0 = 1
+	BatchJournal   bool // the journal is a host.BatchJournal
 }
 
 // Reaction is the outcome that a failure maps to. The zero value selects the
@@ -81,6 +82,7 @@ func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []F
 	k := checker{p: p, retry: retry, dead: dead, d: d}
 	k.rules()
 	k.destinations()
+	k.unusedDelays()
 	for i := range profiles {
 		s := &profiles[i]
 		if err := s.Valid(); err != nil {
@@ -164,6 +166,25 @@ func (k *checker) destinations() {
 		k.refuse("DeadLetterTo", fmt.Sprintf("cannot publish to %s", k.dead.To), "choose another destination, on any endpoint")
 	default:
 		k.refuse("DeadLetterTo", "the destination is empty", "set a destination, on any endpoint")
+	}
+}
+
+// unusedDelays warns of retry delays in a policy that never retries.
+func (k *checker) unusedDelays() {
+	if !k.p.DeadLetter || k.p.capped() || k.d.Cap {
+		return
+	}
+	check := func(option string, delays bool) {
+		if delays {
+			k.warn(option, "the retry delay is never used: with DeadLetterTo and no attempt limit, the first failure is dead-lettered",
+				"set MaxAttempts or MaxElapsed")
+		}
+	}
+	check("Backoff", k.p.Backoff)
+	check("OnPanic", k.d.Panic.Outcome.After > 0)
+	check("OnUndecodable", k.d.Undecodable.Outcome.After > 0)
+	for _, e := range k.d.Errors {
+		check("OnError", e.Outcome.After > 0)
 	}
 }
 

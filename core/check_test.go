@@ -17,6 +17,7 @@ func TestCheck(t *testing.T) {
 	counting := rows.Kinds()["M"]
 	counting.Counts = core.CountNative
 	refused := core.Route{To: core.Destination{Name: "t"}, State: core.RouteRefused}
+	later := core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}}
 	plain := open
 	plain.Caps.Headers = core.HeadersNone
 	limited := rows.Kinds()["C"]
@@ -43,7 +44,9 @@ func TestCheck(t *testing.T) {
 		{name: "backoff within a hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 29 * time.Second}},
 		{name: "backoff beyond the hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
 		{name: "backoff that a copy carries", p: core.Policy{Backoff: true}, s: a, retry: open, d: core.Declared{LongestBackoff: time.Hour}},
-		{name: "backoff that nothing asks for", p: core.Policy{Backoff: true, DeadLetter: true}, s: b, dead: open, d: core.Declared{LongestBackoff: time.Hour}},
+		{name: "backoff and dead letter without a limit", p: core.Policy{Backoff: true, DeadLetter: true}, s: b, dead: open, d: core.Declared{LongestBackoff: time.Hour}, warns: "Backoff"},
+		{name: "backoff and dead letter with a time limit", p: core.Policy{Backoff: true, DeadLetter: true, Elapsed: true}, s: a, retry: open, dead: open, d: core.Declared{LongestBackoff: time.Hour}},
+		{name: "delayed reactions and dead letter without a limit", p: core.Policy{DeadLetter: true}, s: b, dead: open, d: core.Declared{Panic: later, Errors: []core.ErrorClass{{Reaction: later}}}, warns: "OnPanic OnError"},
 		{name: "backoff on a source that takes nothing back", p: core.Policy{Backoff: true, MaxAttempts: 1}, s: counting, d: core.Declared{LongestBackoff: time.Hour}, refuses: "Backoff"},
 		{name: "backoff whose copies have no destination", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: rows.Kinds()["U"], d: core.Declared{LongestBackoff: time.Hour}, refuses: "RetryTo"},
 	} {

@@ -2,7 +2,11 @@
 
 package core
 
-import "time"
+import (
+	"cmp"
+	"math"
+	"time"
+)
 
 // route returns the route that t names.
 func (c *Case) route(t Target) *Route {
@@ -15,6 +19,12 @@ func (c *Case) route(t Target) *Route {
 // step returns a step about the copy that goes to t.
 func (d *draft) step(do Action, t Target, delay time.Duration) Step {
 	s := Step{Do: do, To: t, Count: increment(d.c.Attempt.Copies), Delay: delay}
+	if t == TargetDead && d.c.Source.Counts == CountNative {
+		// A dead letter carries the attempts made, whoever counted them. Deliveries
+		// beyond the limit reach no handler.
+		attempts := min(d.c.Attempt.Native, cmp.Or(d.policy.MaxAttempts, math.MaxUint32))
+		s.Count = max(s.Count, uint64(attempts))
+	}
 	if do == ActPublish || do == ActPublishLater {
 		// At-least-once: what may not have arrived is sent again.
 		s.Again = d.acks != AckNone || d.c.route(t).Caps.Dedups

@@ -10,9 +10,10 @@ import (
 // The headers that the runtime reads and writes on copies.
 const (
 	// CountHeader holds the number of times a message has been republished, in
-	// decimal. The name is shared with RustStream for interoperability.
+	// decimal. On a dead letter it is the number of attempts made. The name is shared
+	// with RustStream for interoperability.
 	CountHeader = "x-ruststream-retry-count"
-	// JournalHeader holds the id of a copy's journal row. It is set on copies that
+	// JournalHeader holds a token for a copy's journal row. It is set on copies that
 	// only this process reads, and removed before the handler runs.
 	JournalHeader = "x-longshore-journal"
 )

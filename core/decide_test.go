@@ -201,7 +201,7 @@ func TestPlansBesideTheRows(t *testing.T) {
 			core.Case{Source: lost, Retry: open, Attempt: core.Attempt{Native: 1}, Outcome: retry, Void: core.VoidGone}, nil, "WARN(L-UNS)"},
 		{"gone at the cap", core.Policy{MaxAttempts: 3, DeadLetter: true},
 			core.Case{Source: lost, Dead: open, Attempt: core.Attempt{Native: 3}, Outcome: retry, Void: core.VoidGone}, fail(core.ActPublish, core.ResultRefused),
-			"WARN(L-CAP-DL); PUBLISH(dead,1)=REFUSED; ERROR(L-LOST)"},
+			"WARN(L-CAP-DL); PUBLISH(dead,3)=REFUSED; ERROR(L-LOST)"},
 		{"gone with a delay", core.Policy{},
 			core.Case{Source: rows.Kinds()["A"], Retry: open, Outcome: later(time.Second), Void: core.VoidGone}, nil, "PUBLISH+1s(retry,1)"},
 		{"gone and acked", core.Policy{}, core.Case{Source: rows.Kinds()["A"], Outcome: core.Outcome{Kind: core.OutcomeAck}, Void: core.VoidGone}, nil, "NONE"},

@@ -208,6 +208,9 @@ func (x *explainer) row(said saying, at class) Row {
 		Ends:    Fate(path, len(path), PartyNobody, &c),
 		Steps:   steps(path, &c, names),
 	}
+	if x.d.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
+		r.Notes = append(r.Notes, "the copy is published from the journal; later steps do not wait for that")
+	}
 	r.Failures = x.failures(&plan, path, names)
 	x.copies = x.copies || copying(path)
 	for i := range path {
@@ -274,6 +277,9 @@ func (x *explainer) failures(plan *Plan, path Path, names Names) []RowFailure {
 		then := walk[i+1:].Text(names)
 		if len(walk) == i+1 {
 			then = "nothing more"
+		}
+		if x.d.BatchJournal {
+			then = batchFallback(walk, i, then)
 		}
 		out = append(out, RowFailure{If: walk[i : i+1].Text(names), Then: then})
 	}

@@ -54,7 +54,7 @@ var explained = []struct {
 		[]core.Capabilities{rows.Kinds()["M"], {Address: "own"}},
 		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored()},
 		core.Route{},
-		core.Declared{Floor: time.Second, Journal: true},
+		core.Declared{Floor: time.Second, Journal: true, BatchJournal: true},
 	},
 	{
 		"log", core.Policy{RetryTo: true},

@@ -48,6 +48,9 @@ func (x *explainer) guarantees() []Guarantee {
 			for done := range len(path) + 1 {
 				if stage, ok := stageAfter(path, done); ok {
 					r.add(stage, path, done, &c)
+					if x.resends(path[:done]) {
+						r.addResend(stage, c.route(path[done-1].Step.To))
+					}
 				}
 			}
 		}
@@ -98,6 +101,28 @@ func (r risks) add(stage Stage, path Path, done int, c *Case) {
 	state := reckon(path, done, c)
 	for party := PartyHost; party <= PartyTargetBroker; party++ {
 		endings[party] |= Fate(path, done, party, c) | state.afterHandover(stage, deathsOf(party, state.to))
+	}
+	r[stage] = endings
+}
+
+// resends reports whether the last step is a publish that is repeated if its receipt
+// is lost. A batch journal repeats it even for a source without acks.
+func (x *explainer) resends(done Path) bool {
+	if len(done) == 0 {
+		return false
+	}
+	s := done[len(done)-1].Step
+	return (s.Do == ActPublish || s.Do == ActPublishLater) && (s.Again || x.d.BatchJournal && done.has(ActStore))
+}
+
+// addResend records the duplicate that follows when the destination's plugin crashes
+// between a publish and its receipt.
+func (r risks) addResend(stage Stage, to *Route) {
+	endings := r[stage]
+	for _, party := range []Party{PartySourcePlugin, PartyTargetPlugin} {
+		if deathsOf(party, to).targetPlugin && !to.Caps.Dedups {
+			endings[party] |= EndingDoubled
+		}
 	}
 	r[stage] = endings
 }

@@ -16,6 +16,9 @@ type Overview struct {
 	Retries      string        `json:"retries"`      // the mechanism, the reason for it, and who counts attempts
 	Results      []OverviewRow `json:"results"`
 	Crash        string        `json:"crash"` // the guarantees for a crash of the host
+	// Journal says what the journal does, or what shutdown does without one. It is
+	// empty if the subscription would store nothing.
+	Journal string `json:"journal,omitempty"`
 }
 
 // OverviewRow lists what happens after a handler result.
@@ -32,6 +35,7 @@ func (x *explainer) overview(guarantees []Guarantee) Overview {
 		Retries: x.retryMechanism(),
 		Results: x.results(),
 		Crash:   x.crashText(guarantees),
+		Journal: x.journalText(),
 	}
 }
 
@@ -106,8 +110,7 @@ func (x *explainer) crashText(guarantees []Guarantee) string {
 	if host[StageInFlight].MayLose {
 		text = "In-flight messages are LOST."
 	}
-	delays := x.delays()
-	_, longest, _ := x.decide(delays[len(delays)-1], x.classes()[0])
+	longest := x.longestRetry()
 	switch waiting, ok := host[StageRetryWaiting]; {
 	case !ok:
 	case waiting.MayLose && longest.Notes&NoteWindow != 0 && x.retry.Caps.MaxDelay > 0:
@@ -135,6 +138,13 @@ func (x *explainer) crashText(guarantees []Guarantee) string {
 		text += " " + sentence(joinList(lost, "and")) + " already sent can be LOST."
 	}
 	return text
+}
+
+// longestRetry returns the plan for a first failure with the longest delay.
+func (x *explainer) longestRetry() Plan {
+	delays := x.delays()
+	_, plan, _ := x.decide(delays[len(delays)-1], x.classes()[0])
+	return plan
 }
 
 // joinList joins one or more words as in "a, b or c".

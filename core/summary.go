@@ -23,6 +23,7 @@ const essentialRows = 4
 // A summary that is too long drops its entries of the lowest priority first.
 const (
 	priorityDetail = iota
+	priorityJournal
 	priorityWarning
 	priorityEssential
 	priorityAlways
@@ -52,6 +53,9 @@ func (t Table) Summary() string {
 		entries = append(entries, blank, labeled(priorityAlways, "On a crash", first.Crash))
 		for _, p := range t.Profiles[1:] {
 			entries = append(entries, labeled(priorityEssential, p.Name, p.Overview.differences(first)))
+		}
+		if first.Journal != "" {
+			entries = append(entries, labeled(priorityJournal, "Journal", first.Journal))
 		}
 	}
 	for _, f := range t.Findings {

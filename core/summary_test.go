@@ -128,3 +128,35 @@ func TestCrashGuarantees(t *testing.T) {
 		})
 	}
 }
+
+func TestExplainSaysWhereRetriesWait(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		d       core.Declared
+		retains core.Retention
+		want    string
+		resent  bool // a plugin crash can duplicate a retry
+	}{
+		{"no journal", core.Declared{}, core.RetainTransport, "publishes them early at the drain limit. Add one with journal: {path: FILE}", false},
+		{"no journal, loopback", core.Declared{}, core.RetainProcess, "Shutdown loses waiting retries", false},
+		{"no journal, broadcast", core.Declared{}, core.RetainNothing, "loses them at the drain limit", false},
+		{"plain journal", core.Declared{Journal: true}, core.RetainTransport, "parked and not tried again", false},
+		{"batch journal", core.Declared{Journal: true, BatchJournal: true}, core.RetainTransport, "parked and tried again", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			to := open
+			to.Caps.Retains = tt.retains
+			profile := core.Explain(core.Policy{MaxAttempts: 3}, []core.Capabilities{{Address: "own"}}, to, core.Route{}, tt.d).Profiles[0]
+			if got := profile.Overview.Journal; !strings.Contains(got, tt.want) {
+				t.Errorf("got %q, want it to contain %q", got, tt.want)
+			}
+			resent := false
+			for _, g := range profile.Guarantees {
+				resent = resent || g.Crash == core.PartyTargetPlugin && g.Stage == core.StageRetrySent && g.MayDuplicate
+			}
+			if resent != tt.resent {
+				t.Errorf("a plugin crash may duplicate a retry: got %v, want %v", resent, tt.resent)
+			}
+		})
+	}
+}

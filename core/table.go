@@ -5,6 +5,7 @@ package core
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 )
@@ -146,6 +147,11 @@ func (t *Table) facts() [][2]string {
 	}
 	if t.DeadLetter != "" {
 		out = append(out, [2]string{"dead letters go to", t.DeadLetter})
+	}
+	for i := range t.Profiles {
+		if fact := [2]string{"journal", t.Profiles[i].Overview.Journal}; fact[1] != "" && !slices.Contains(out, fact) {
+			out = append(out, fact)
+		}
 	}
 	for _, f := range t.Findings {
 		word := "refused"
