@@ -90,6 +90,9 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Unlock()
 	err := c.output.close(ctx, c.log)
 	if r := c.reader.Load(); r != nil {
+		if c.output.retried.Swap(false) {
+			c.logUnreadCopies(ctx, r)
+		}
 		err = errors.Join(err, r.Close(ctx))
 	}
 	if err != nil {

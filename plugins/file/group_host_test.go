@@ -196,6 +196,22 @@ func TestGroupOfCountedRecords(t *testing.T) {
 	w.put("orders", "3")
 }
 
+func TestDeadLetterOfAGroupKeepsItsAttempts(t *testing.T) {
+	for limit, want := range map[int][]string{3: {"dead 3 x"}, 5: {"dead 4 x", "dead 5 x"}} {
+		set, o := settings.Settings{Path: written(t, "orders x")}, settings.Subscription{Group: "billing", Replay: true}
+		s := newService(t, set)
+		s.Handle(s.read("orders", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
+		s.Launch()
+		s.Ended()
+
+		s = newService(t, set)
+		s.Handle(s.read("dead", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(limit))
+		s.Launch()
+		s.Ended()
+		servicetest.Expect(t, "runs", s.Runs(), want...)
+	}
+}
+
 // holder is the process that has the group's position.
 func holder(t *testing.T, path string) int {
 	t.Helper()

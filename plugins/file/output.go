@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
@@ -20,6 +21,7 @@ import (
 type output struct {
 	path    string
 	options writer.Options
+	retried atomic.Bool // a retry copy was published
 
 	turn   chan struct{} // held by whoever uses what follows
 	writer *writer.Writer

@@ -67,6 +67,18 @@ func (p *places) of(r *pluginapi.Registration) (place, bool) {
 	return at, ok && at.Name == r.Name && at.Options == string(r.Options.JSON())
 }
 
+// finished returns where each replay reached the end of the file.
+func (p *places) finished() (ends []place) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, at := range p.at {
+		if at.Caught {
+			ends = append(ends, at)
+		}
+	}
+	return ends
+}
+
 // moved takes note of where a registration stands. options are its own, as
 // JSON.
 func (p *places) moved(r *pluginapi.Registration, options string, at reader.Place, caught bool) {

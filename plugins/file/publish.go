@@ -41,6 +41,9 @@ func (o *output) publish(ctx context.Context, msgs []pluginapi.Outgoing, done fu
 		if at != nil {
 			at = append(at, i)
 		}
+		if msgs[i].Purpose == pluginapi.PurposeRetry {
+			o.retried.Store(true)
+		}
 		o.entries = append(o.entries, entryOf(&msgs[i]))
 	}
 	o.writer.Append(o.entries, func(k int, sequence uint64, err error) {

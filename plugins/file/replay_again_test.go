@@ -112,3 +112,18 @@ func TestReplaysThatGrowAreToldOf(t *testing.T) {
 		})
 	}
 }
+
+func TestReplayReportsItsUnreadCopies(t *testing.T) {
+	path := written(t, "k 1", "other 1", "k 2", "k 3")
+	// The second run reads the three copies too, and dead-letters them.
+	for range 2 {
+		s := newService(t, settings.Settings{Path: path})
+		s.Handle(s.read("k", settings.Subscription{Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), host.DeadLetterTo(s.in.To("dead")))
+		s.Handle(s.read("other", settings.Subscription{Replay: true}), servicetest.Always(nil))
+		s.Launch()
+		s.Ended()
+		if len(s.Log.Lines("unread")) != 1 || len(s.Log.Lines("WARN", "retry copies unread", "subscription=k", "count=3")) != 1 {
+			t.Errorf("want one warning about 3 unread copies:\n%s", s.Log)
+		}
+	}
+}
