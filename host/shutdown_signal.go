@@ -22,12 +22,13 @@ const abortLimit = 3 * time.Second
 const duplicateSignalWindow = 50 * time.Millisecond
 
 // RunUntilSignal calls [Host.Run] and shuts down gracefully when one of the signals
-// arrives. The default signals are SIGINT and SIGTERM. It returns Run's result, or
-// nil if the signal interrupted startup.
+// arrives. The default signals are SIGINT, SIGTERM and, unless it is ignored as under
+// nohup, SIGHUP. It returns Run's result, or nil if the signal interrupted startup.
 //
 // A second signal aborts the host, and RunUntilSignal returns a [*SignalError]
-// within 3 s. A repeat of the first signal within 50 ms is ignored. SIGPIPE is also
-// caught, so a closed log pipe does not kill the service.
+// within 3 s. A repeat of the first signal within 50 ms is ignored. SIGHUP never
+// aborts, because a closing terminal or systemd may send it after another signal.
+// SIGPIPE is also caught, so a closed log pipe does not kill the service.
 //
 // RunUntilSignal does not work in a testing/synctest bubble. In tests, use
 // [Host.Run] or package hosttest.
@@ -36,6 +37,9 @@ func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
 	signals = slices.DeleteFunc(slices.Clone(signals), func(s os.Signal) bool { return s == nil })
 	if len(signals) == 0 {
 		signals = []os.Signal{os.Interrupt, syscall.SIGTERM}
+		if !signal.Ignored(syscall.SIGHUP) {
+			signals = append(signals, syscall.SIGHUP)
+		}
 	}
 	pipe := make(chan os.Signal, 1) // never read: delivery to it is what counts
 	signal.Notify(pipe, syscall.SIGPIPE)
@@ -72,7 +76,7 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 			}
 			return err
 		case s := <-caught:
-			if s != first || time.Since(since) > duplicateSignalWindow {
+			if s != syscall.SIGHUP && (s != first || time.Since(since) > duplicateSignalWindow) {
 				return h.abortOnSignal(s, ran)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/signal"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -16,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// untilSignal runs the host until a signal, SIGINT and SIGTERM by default.
+// untilSignal runs the host until a signal.
 func (s *service) untilSignal(t *testing.T, signals ...os.Signal) {
 	t.Helper()
 	ended := make(chan struct{})
@@ -72,6 +73,29 @@ func TestFirstSignalStopsInOrder(t *testing.T) {
 	}
 }
 
+func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
+	stoppedBy := func(want syscall.Signal, sent ...syscall.Signal) {
+		t.Helper()
+		s := newService()
+		host.Handle(attach(s.Host, "in", newQueues()).Subscription("orders"), acks)
+		s.untilSignal(t)
+		eventually(t, "the host is ready", s.Ready)
+		for _, sig := range sent {
+			send(t, sig)
+		}
+		if err := s.result(t); err != nil || len(s.log.lines("shutting down", "signal="+want.String())) != 1 {
+			t.Errorf("got %v, want a clean shutdown on %v:\n%s", err, want, s.log.text())
+		}
+	}
+	signal.Ignore(syscall.SIGHUP)
+	stoppedBy(syscall.SIGTERM, syscall.SIGHUP, syscall.SIGTERM)
+
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGHUP) // undoes Ignore
+	defer signal.Stop(c)
+	stoppedBy(syscall.SIGHUP, syscall.SIGHUP)
+}
+
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	q := newQueues()
 	q.put("orders", "one")
@@ -111,6 +135,7 @@ func TestSignalThatComesTwiceIsOne(t *testing.T) {
 	}{
 		"at a time":              {syscall.SIGTERM, 0, false},
 		"within 50 ms":           {syscall.SIGTERM, 50 * time.Millisecond, false},
+		"a hangup":               {syscall.SIGHUP, time.Second, false},
 		"later":                  {syscall.SIGTERM, 51 * time.Millisecond, true},
 		"another one at a time":  {syscall.SIGINT, 0, true},
 		"another one after 50ms": {syscall.SIGINT, 50 * time.Millisecond, true},
