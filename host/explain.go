@@ -14,8 +14,9 @@ import (
 // the output of "longshore explain".
 //
 // Explain starts the plugins to query their capabilities, but connects to no
-// broker. It may be called before Run, and more than once. An invalid
-// configuration returns a [*StartError]; warnings are in each table's Findings.
+// broker and does not call the journal. It may be called before Run, and more than
+// once. An invalid configuration returns a [*StartError];
+// warnings are in each table's Findings.
 func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
 	h.made("Explain")
 	r := newRun(h)

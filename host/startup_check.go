@@ -51,6 +51,7 @@ func (s *subscribed) route() bool {
 		Backoff:     rules.backoff.given(),
 		Elapsed:     rules.maxElapsed > 0,
 	}
+	_, batched := s.on.run.opts.journal.(BatchJournal)
 	s.declared = core.Declared{
 		Cap:            capped,
 		RetryTo:        rules.redirects(),
@@ -62,6 +63,7 @@ func (s *subscribed) route() bool {
 		Errors:         rules.errorClasses(),
 		Floor:          floor,
 		Journal:        s.on.run.opts.journal != nil,
+		BatchJournal:   batched,
 		Workers:        rules.workers,
 		ByKey:          rules.keyed(),
 		Batch:          s.sub.handled.most,

@@ -6,40 +6,59 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 )
 
-// waitFindings warns when Backoff moves messages from a durable transport into
-// memory. A drain limit above the longest delay shows that the user has considered
-// this.
+// addJournal is the advice for both Go programs and service files.
+const addJournal = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
+
+// waitFindings warns when a configured delay moves messages from a durable transport
+// into memory.
 func (s *subscribed) waitFindings(profiles []core.Capabilities) []Finding {
-	longest := s.rules().backoff.longest
-	limit := s.on.run.opts.drainLimit
-	if !s.rules().backoff.given() || longest <= 0 || limit > longest || !slices.ContainsFunc(profiles, s.waitsInMemory) {
+	option, longest := s.longestDelay()
+	if !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return s.waitsInMemory(c, longest) }) {
 		return nil
 	}
-	f := s.at()
-	f.Option, f.Warning = "Backoff", true
-	stop := ""
-	if limit > 0 {
-		stop = fmt.Sprintf(", or a shutdown that exceeds the drain limit of %v,", limit)
+	cause := "a crash"
+	switch limit, retains := s.on.run.opts.drainLimit, s.retry.Caps.Retains; {
+	case retains == core.RetainProcess:
+		cause += " or a shutdown"
+	case retains == core.RetainNothing && limit > 0 && limit <= longest:
+		cause += fmt.Sprintf(", or a shutdown that exceeds the drain limit of %v,", limit)
 	}
-	f.Message = fmt.Sprintf("retried messages are acked and then wait up to %v in memory instead of in the transport: a crash%s loses them",
-		longest, stop)
-	f.Fix = fmt.Sprintf("add WithJournal, set WithDrainLimit above %v, or return Snooze instead", longest)
+	f := s.at()
+	f.Option, f.Warning, f.Fix = option, true, addJournal
+	f.Message = fmt.Sprintf("retried messages are acked and then wait up to %v in memory instead of in the transport: %s loses them", longest, cause)
 	return []Finding{f}
 }
 
-// waitsInMemory reports whether a retry under the Backoff is a copy that waits in
+// longestDelay returns the longest configured retry delay and the rule that sets it.
+func (s *subscribed) longestDelay() (option string, longest time.Duration) {
+	consider := func(rule string, d time.Duration) {
+		if d > longest {
+			option, longest = rule, d
+		}
+	}
+	consider("Backoff", s.declared.LongestBackoff)
+	consider("OnPanic", s.declared.Panic.Outcome.After)
+	consider("OnUndecodable", s.declared.Undecodable.Outcome.After)
+	for _, e := range s.declared.Errors {
+		consider("OnError", e.Outcome.After)
+	}
+	return option, longest
+}
+
+// waitsInMemory reports whether a retry after delay is a copy that waits in
 // memory while its original is gone from a source that would have kept it.
-func (s *subscribed) waitsInMemory(source core.Capabilities) bool {
+func (s *subscribed) waitsInMemory(source core.Capabilities, delay time.Duration) bool {
 	if source.Ack == core.AckNone || source.Unsettled == core.UnsettledLost {
 		return false
 	}
 	c := core.Case{
 		Source: source, Retry: s.retry, Dead: s.dead, Attempt: core.Attempt{Native: 1}, Journal: s.declared.Journal,
-		Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CauseError, After: s.rules().backoff.longest},
+		Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CauseError, After: delay},
 	}
 	var plan core.Plan
 	core.Decide(&s.policy, &c, &plan)
@@ -102,13 +121,14 @@ func (r *run) checkCounts() (found []Finding) {
 	for _, s := range r.subs {
 		n, limit := come[s], s.rules().maxAttempts
 		native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
-		if n == 0 || limit <= 1 || limit > n || native {
+		// Capabilities do not say that a file group continues from the count header.
+		if n == 0 || limit <= 1 || limit > n || native && s.on.plugin() != "file" {
 			continue
 		}
 		f := s.at()
 		f.Option, f.Warning, f.Places = "MaxAttempts", true, places(s.placeOf("MaxAttempts"))
-		f.Message = fmt.Sprintf("dead letters from %s keep their attempt count of %d, so the first attempt here is number %d and a limit of %d allows no retry",
-			strings.Join(from[s], ", "), n, uint64(n)+1, limit)
+		f.Message = fmt.Sprintf("dead letters from %s keep their attempt count of %d, so a limit of %d allows no retry",
+			strings.Join(from[s], ", "), n, limit)
 		f.Fix = fmt.Sprintf("use the sum, MaxAttempts(%d), or MaxElapsed", uint64(n)+uint64(limit))
 		found = append(found, f)
 	}
@@ -116,13 +136,9 @@ func (r *run) checkCounts() (found []Finding) {
 }
 
 // lastAttempt returns the attempt count that dead letters carry, or 0 if unknown.
-// Native delivery counts do not carry over.
 func (s *subscribed) lastAttempt() uint32 {
-	native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
-	switch {
-	case native || s.policy.MaxAttempts == 0 && !s.policy.Elapsed:
+	if s.policy.MaxAttempts == 0 && !s.policy.Elapsed {
 		return 1
-	default:
-		return s.policy.MaxAttempts
 	}
+	return s.policy.MaxAttempts
 }

@@ -3,6 +3,7 @@
 package host_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -42,17 +43,25 @@ func warned(t *testing.T, s *service) []string {
 	return told
 }
 
-func TestBackoffsThatMoveMessagesIntoMemory(t *testing.T) {
+func TestRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
 	const message = "Backoff retried messages are acked and then wait up to 1m0s in memory instead of in the transport: a crash"
+	const crash = message + " loses them FIX add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
+	short := []host.Option{host.WithDrainLimit(5 * time.Second)}
 	for name, c := range map[string]struct {
 		change func(*queues)
 		opts   []host.Option
 		rules  []host.Rule
 		want   string // "" = nothing
 	}{
-		"by default":       {want: message + " loses them FIX"},
-		"short drain":      {opts: []host.Option{host.WithDrainLimit(5 * time.Second)}, want: message + ", or a shutdown that exceeds the drain limit of 5s, loses them FIX"},
-		"long drain":       {opts: []host.Option{host.WithDrainLimit(2 * time.Minute)}},
+		"by default":  {want: crash},
+		"short drain": {opts: short, want: crash},
+		"long drain":  {opts: []host.Option{host.WithDrainLimit(2 * time.Minute)}, want: crash},
+		"short drain, broadcast": {
+			change: func(q *queues) { q.publishing.Retains = core.RetainNothing }, opts: short,
+			want: message + ", or a shutdown that exceeds the drain limit of 5s, loses them FIX",
+		},
+		"loopback":         {change: func(q *queues) { q.publishing.Retains = core.RetainProcess }, want: message + " or a shutdown loses them FIX"},
+		"longer reaction":  {rules: []host.Rule{host.OnPanic(host.AsRetryAfter(time.Hour))}, want: "OnPanic retried messages are acked and then wait up to 1h0m0s"},
 		"with a journal":   {opts: []host.Option{host.WithJournal(newJournal().open())}},
 		"lost anyway":      {change: func(q *queues) { q.source.Unsettled = core.UnsettledLost }},
 		"the target waits": {change: func(q *queues) { q.publishing.MaxDelay = time.Hour }},
@@ -80,8 +89,8 @@ func TestCapsThatDeadLettersUseUp(t *testing.T) {
 		native bool
 		want   []string
 	}{
-		"not above": {limit: 3, want: []string{"MaxAttempts dead letters from orders keep their attempt count of 3, so the first attempt here is number 4 " +
-			"and a limit of 3 allows no retry FIX use the sum, MaxAttempts(6), or MaxElapsed"}},
+		"not above": {limit: 3, want: []string{"MaxAttempts dead letters from orders keep their attempt count of 3, " +
+			"so a limit of 3 allows no retry FIX use the sum, MaxAttempts(6), or MaxElapsed"}},
 		"above":     {limit: 6},
 		"one alone": {limit: 1},
 		"counted":   {limit: 3, native: true},
@@ -148,5 +157,40 @@ func TestIdleKeysAreExplained(t *testing.T) {
 	host.Handle(attach(s.Host, "in", newQueues()).Subscription("orders"), acks, host.ByKey())
 	if got := warned(t, s); len(got) != 1 || !strings.HasPrefix(got[0], "ByKey has no effect") {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestDroppedUndecodableMessageNamesTheOptionThatKeepsIt(t *testing.T) {
+	for reaction, want := range map[host.Reaction]int{host.AsDrop: 1, host.AsDeadLetter: 0} {
+		q, s := newQueues(), newService()
+		q.put("orders", "not a number")
+		q.end("orders")
+		in := attach(s.Host, "in", q)
+		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[int]) error { return nil },
+			host.DeadLetterTo(in.To("dead")), host.OnUndecodable(reaction))
+		s.run(t)
+		if err := s.result(t); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.log.lines("code=L-DEC", "on_undecodable: dead_letter", "OnUndecodable(AsDeadLetter)"); len(got) != want {
+			t.Errorf("%v: got %q, want %d lines", reaction, got, want)
+		}
+	}
+}
+
+func TestExplainDescribesAJournalWithoutCallingIt(t *testing.T) {
+	for want, j := range map[string]host.Journal{ // every method panics
+		"Retries wait on disk":        struct{ host.BatchJournal }{},
+		"Retries also wait in memory": struct{ host.Journal }{},
+	} {
+		s := newService(host.WithJournal(j))
+		host.Handle(attach(s.Host, "in", newQueues()).Subscription("orders"), acks, host.Backoff(host.Constant(time.Hour)))
+		tables, err := s.Explain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := tables[0].Summary(); !strings.Contains(got, want) {
+			t.Errorf("got %s, want it to contain %q", got, want)
+		}
 	}
 }

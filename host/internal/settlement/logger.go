@@ -55,6 +55,9 @@ func (l *logger) step(d *Delivery, c *decision, r *run) {
 	switch step := r.step; {
 	case step.Code == core.LogUnsettled && step.Level == core.LevelWarnOnce:
 		l.noAcks[c.Outcome.Kind].Count()
+	case step.Code == core.LogUnsettled && c.Outcome.Kind == core.OutcomeRetry && c.Source.Requeue == core.RequeueNone && r.copy == nil && r.fault == nil:
+		l.unsupported.Warn("message is not retried: this transport cannot requeue messages",
+			"attempt", d.Number, "outcome", outcomeName(&r.result), "error", "", "fix", "set MaxAttempts (max_attempts) to retry with republished copies")
 	case step.Code == core.LogUnsettled:
 		l.unsupported.Warn("the transport could not carry out the handler's result",
 			"attempt", d.Number, "outcome", outcomeName(&r.result), "error", errtext.Fault(r.fault))
@@ -95,7 +98,11 @@ func describe(code core.LogCode, c *decision, r *run) (string, []any) {
 		}
 		return "handler panicked", []any{"panic", value, "stack", h.Stack}
 	case core.LogDecode:
-		return "message cannot be decoded", []any{"outcome", outcomeName(h), "error", h.Err}
+		attrs := []any{"outcome", outcomeName(h), "error", h.Err}
+		if h.Outcome.Kind == core.OutcomeDrop && c.Dead.State == core.RouteOpen {
+			attrs = append(attrs, "fix", "to keep such messages, set on_undecodable: dead_letter, or OnUndecodable(AsDeadLetter) in Go")
+		}
+		return "message cannot be decoded", attrs
 	case core.LogFailFast:
 		return "failing fast, the service stops", []any{"error", h.Err}
 	case core.LogReply:
