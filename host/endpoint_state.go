@@ -42,6 +42,7 @@ type attached struct {
 	requests   requests
 	opened     chan error         // result of the first attempt to open
 	release    context.CancelFunc // ends the supervisor
+	giveUp     context.CancelFunc // ends its wait for the plugin to exit
 	supervised chan struct{}      // closed when it has ended
 
 	mu       sync.Mutex
@@ -153,7 +154,10 @@ func (a *attached) spawnInProcess(number uint64) (process.Generation, error) {
 	}
 	if o.Stdio != nil {
 		a.run.goroutines.Go(func() {
-			<-g.Done()
+			select {
+			case <-g.Done():
+			case <-a.run.ended.Done(): // the transport is stuck
+			}
 			closeStdio(o.Stdio)
 		})
 	}

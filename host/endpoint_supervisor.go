@@ -29,17 +29,19 @@ const (
 const brokenGrace = 2 * time.Second
 
 // supervise keeps the endpoint's plugin alive until ctx ends. The result of the
-// first try to open it goes to opened.
-func (a *attached) supervise(ctx context.Context) {
+// first try to open it goes to opened. ending bounds the wait for the plugin to exit.
+func (a *attached) supervise(ctx, ending context.Context) {
 	o := a.run.opts
 	policy := process.RestartPolicy{
 		Never: !a.restarts(), First: o.backoffFirst, Max: o.backoffMax,
 		Crashes: o.crashes, Within: o.crashesWithin, Optional: a.endpoint.plugin.Optional,
 	}
-	err := process.NewSupervisor(a.start, policy, process.Hooks{
+	supervisor := process.NewSupervisor(a.start, policy, process.Hooks{
 		Up: a.up, Down: a.down, State: a.breaker, Link: a.link,
 		Resume: func(_ process.Generation, resume []byte) { a.keepResume(resume) },
-	}).Run(ctx)
+	})
+	supervisor.Ending = ending
+	err := supervisor.Run(ctx)
 	a.reportOpened(err)
 	a.detach(err)
 	if err != nil && ctx.Err() == nil {

@@ -104,7 +104,7 @@ type AbandonedError struct {
 // Abandoned counts the work that shutdown left unfinished on one subscription.
 type Abandoned struct {
 	Endpoint     string
-	Subscription string   // empty in the entry for the endpoint's publishers
+	Subscription string   // empty in the entry for the endpoint and its publishers
 	Handlers     int      // handlers that did not return; their deliveries are unsettled
 	Cancelled    int      // handlers that returned an error after cancellation; also unsettled
 	Unhandled    int      // deliveries that reached no handler and will not be redelivered
@@ -114,6 +114,7 @@ type Abandoned struct {
 	Copies       int      // delayed retries that were still waiting and are lost
 	Publishes    int      // unconfirmed messages from the endpoint's publishers
 	Hooks        int      // AfterSettle and OnFinalFailure calls that did not run or return
+	Unresponsive bool     // the plugin did not close in time; its last acks and publishes may not have arrived
 }
 
 // counts lists what is not zero.
@@ -131,6 +132,9 @@ func (a *Abandoned) counts() string {
 		if c.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", c.n, c.what))
 		}
+	}
+	if a.Unresponsive {
+		parts = append(parts, "the plugin did not close in time")
 	}
 	return strings.Join(parts, ", ")
 }
@@ -162,6 +166,7 @@ func (e *AbandonedError) fix() string {
 	var all Abandoned
 	for _, s := range e.Subscriptions {
 		all.Handlers += s.Handlers
+		all.Unresponsive = all.Unresponsive || s.Unresponsive
 		all.Copies += s.Copies
 		all.Cancelled += s.Cancelled + s.Unhandled + s.Settlements + s.Publishes + s.Hooks
 	}
@@ -169,10 +174,13 @@ func (e *AbandonedError) fix() string {
 	if all.Handlers > 0 {
 		fixes = append(fixes, "make handlers return when their context is cancelled")
 	}
+	if all.Unresponsive {
+		fixes = append(fixes, "check whether the plugin is suspended or blocked")
+	}
 	switch {
 	case all.Copies > 0:
-		fixes = append(fixes, "raise the drain limit above the longest delay of copies that other processes consume, or keep copies in a journal")
-	case all.Handlers == 0 || all.Cancelled > 0:
+		fixes = append(fixes, "raise the drain limit above the longest delay of copies that other processes consume, or "+addJournal)
+	case len(fixes) == 0 || all.Cancelled > 0:
 		fixes = append(fixes, "raise the drain limit")
 	}
 	return strings.Join(fixes, "; ")

@@ -334,3 +334,16 @@ func TestHungPluginIsReplaced(t *testing.T) {
 	}
 	b.nothingLeft(t, c.PID())
 }
+
+func TestShutdownKillsAndReportsAFrozenPlugin(t *testing.T) {
+	b := newBench(t)
+	s := b.service(host.WithHeartbeat(time.Hour, 1), host.WithDrainLimit(100*time.Millisecond))
+	host.Handle(b.attach(s.Host, "in", b.Settings.With("orders", settings.KindA())).Subscription("orders"), acks)
+	s.serve(t)
+	c, err := b.Client(b.ctx, "in")
+	b.must(t, err)
+	b.must(t, c.Signal(syscall.SIGSTOP))
+	s.stop()
+	wantUnresponsive(t, s.result(t))
+	b.nothingLeft(t, c.PID())
+}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -20,6 +21,11 @@ import (
 const (
 	closeLimit     = 5 * time.Second
 	closeLimitLate = 100 * time.Millisecond
+	// answerGrace is how much longer the host waits for the answer to Close.
+	answerGrace = 800 * time.Millisecond
+	// exitGrace is how long after the drain limit a plugin may exit by itself. That
+	// leaves time to kill it and return within 2 s.
+	exitGrace = 1500 * time.Millisecond
 )
 
 // shownLimit is the drain limit for people: 0 is none.
@@ -34,7 +40,11 @@ func (r *run) shownLimit() any {
 func (r *run) stop(cause error) error {
 	r.state.Store(stateStopping)
 	r.host.enter(StateStopping, cause)
-	r.log.Info("host is shutting down", "limit", r.shownLimit())
+	attrs := []any{"limit", r.shownLimit()}
+	if n := r.retries.Status().Waiting; n > 0 {
+		attrs = append(attrs, "waiting_retries", n)
+	}
+	r.log.Info("host is shutting down", attrs...)
 	ctx, cancel := r.drainContext()
 	defer cancel()
 	told := r.logShutdownProgress()
@@ -64,7 +74,7 @@ func (r *run) stop(cause error) error {
 		return nil
 	})
 	told()
-	r.close(ctx)
+	r.close(ctx, &lost)
 	for _, s := range r.subs {
 		if s.hooks != nil {
 			lost.hooks(s, s.hooks.late())
@@ -99,12 +109,8 @@ func (r *run) eachSubscription(f func(s *subscribed)) {
 
 // close ends consumers, endpoints with their plugins, and what waits, in this order.
 // drain is the context of the waits before.
-func (r *run) close(drain context.Context) {
-	limit := closeLimit
-	if drain.Err() != nil {
-		limit = closeLimitLate
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+func (r *run) close(drain context.Context, lost *abandoned) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, closeLimitLate))
 	defer cancel()
 	r.eachSubscription(func(s *subscribed) {
 		s.sub.pausing.end()
@@ -113,7 +119,9 @@ func (r *run) close(drain context.Context) {
 		}
 	})
 	r.each(func(a *attached) []Finding {
-		a.close(limit)
+		if !a.close(drain) {
+			lost.unresponsive(a)
+		}
 		a.outbox.Close()
 		return nil
 	})
@@ -126,7 +134,7 @@ func (r *run) close(drain context.Context) {
 func (r *run) abandonStart() {
 	r.state.Store(stateStopping)
 	r.host.enter(StateStopping, nil)
-	r.close(context.Background())
+	r.close(context.Background(), new(abandoned))
 }
 
 // finish waits for the run's own goroutines.
@@ -135,27 +143,61 @@ func (r *run) finish() {
 	r.goroutines.Wait()
 }
 
-// close asks the plugin to close its endpoint and ends its process.
-func (a *attached) close(limit time.Duration) {
+// closeTimeout returns the time for one step of closing, which may end up to grace
+// after the drain limit or an abort.
+func closeTimeout(drain context.Context, grace time.Duration) time.Duration {
+	if errors.Is(drain.Err(), context.Canceled) {
+		return grace
+	}
+	if deadline, ok := drain.Deadline(); ok {
+		return max(min(time.Until(deadline), closeLimit-grace)+grace, closeLimitLate)
+	}
+	return closeLimit
+}
+
+// close asks the plugin to close its endpoint and ends its process. It returns false if
+// the plugin was unresponsive.
+func (a *attached) close(drain context.Context) (responsive bool) {
+	defer a.giveUp()
+	responsive = true
 	if g := a.current(); g != nil {
 		if a.run.host.alive.Err() != nil {
 			g.Kill()
 		} else {
-			a.flush(g, limit)
+			responsive = a.flush(drain, g)
 		}
 	}
 	a.release()
-	<-a.supervised
+	timer := time.NewTimer(closeTimeout(drain, exitGrace))
+	defer timer.Stop()
+	select {
+	case <-a.supervised:
+	case <-timer.C:
+		a.log.Warn("plugin did not exit in time; shutdown no longer waits for it")
+		a.giveUp()
+		<-a.supervised
+		// A process is dead by now, but an in-process transport is still running.
+		responsive = responsive && a.endpoint.plugin.InProcess == nil
+	}
 	a.setState(EndpointStopped, nil)
+	return responsive
 }
 
-// flush calls the plugin's Close.
-func (a *attached) flush(g *generation, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(a.run.host.alive, limit)
+// flush calls the plugin's Close. It returns false if there is no answer, or if closing
+// outlasts the drain limit.
+func (a *attached) flush(drain context.Context, g *generation) bool {
+	limit := closeTimeout(drain, closeLimitLate)
+	ctx, cancel := context.WithTimeout(a.run.host.alive, limit+answerGrace)
 	defer cancel()
-	if _, err := g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)}); err != nil {
-		a.log.Warn("endpoint did not close cleanly", "error", err)
+	_, err := g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)})
+	if err == nil {
+		return true
 	}
+	a.log.Warn("endpoint did not close cleanly", "error", err)
+	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultTimeout && drain.Err() != nil {
+		return false
+	}
+	return !errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
 // abandoned collects the work that shutdown left unfinished.
@@ -217,6 +259,13 @@ func (l *abandoned) publishes(a *attached, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entry(a.endpoint.name, "").Publishes += n
+}
+
+// unresponsive adds an endpoint that did not close in time.
+func (l *abandoned) unresponsive(a *attached) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.entry(a.endpoint.name, "").Unresponsive = true
 }
 
 // err returns what was cut off as an error, nil for nothing.

@@ -87,13 +87,13 @@ func testAbandonedListIsComplete(t *testing.T) {
 		{Endpoint: "in", Subscription: "deaf", Handlers: 1, Messages: []string{"deaf at 1"}},
 		{Endpoint: "in", Subscription: "hooked", Hooks: 1},
 		{Endpoint: "in", Subscription: "waiting", Copies: 1},
-		{Endpoint: "out", Publishes: 3},
+		{Endpoint: "out", Publishes: 3, Unresponsive: true}, // its Publish never returns
 	}
 	if d := cmp.Diff(want, e.Subscriptions); d != "" {
 		t.Errorf("listed (-want +got):\n%s", d)
 	}
 	for _, part := range []string{
-		"subscription deaf of endpoint in: 1 handlers did not return (deaf at", "; endpoint out: 3 publishes have no receipt; make handlers return when their context is cancelled; raise the drain limit above the longest delay of copies that other processes consume, or keep copies in a journal",
+		"subscription deaf of endpoint in: 1 handlers did not return (deaf at", "; endpoint out: 3 publishes have no receipt, the plugin did not close in time; make handlers return when their context is cancelled; check whether the plugin is suspended or blocked; raise the drain limit above the longest delay of copies that other processes consume, or add a journal (journal.Open and WithJournal, or journal: {path: FILE})",
 	} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("%q is not in %v", part, err)
@@ -147,7 +147,7 @@ func TestAbandonedErrorsAdvise(t *testing.T) {
 		"deaf":      {host.Abandoned{Handlers: 1}, "; make handlers return when their context is cancelled"},
 		"cancelled": {host.Abandoned{Cancelled: 1}, "; raise the drain limit"},
 		"both":      {host.Abandoned{Handlers: 1, Hooks: 1}, "; make handlers return when their context is cancelled; raise the drain limit"},
-		"copies":    {host.Abandoned{Copies: 1}, "lost; raise the drain limit above the longest delay of copies that other processes consume, or keep copies in a journal"},
+		"copies":    {host.Abandoned{Copies: 1}, "lost; raise the drain limit above the longest delay of copies that other processes consume, or add a journal (journal.Open and WithJournal, or journal: {path: FILE})"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.left.Endpoint = "in"

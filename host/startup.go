@@ -156,11 +156,12 @@ func (s *subscribed) consumerOptions() engine.Options {
 // startSupervisor starts the endpoint's supervisor.
 func (a *attached) startSupervisor() {
 	ctx, cancel := context.WithCancel(context.Background())
-	a.release, a.gone = cancel, false
+	ending, giveUp := context.WithCancel(context.Background())
+	a.release, a.giveUp, a.gone = cancel, giveUp, false
 	a.supervised = make(chan struct{})
 	go func() {
 		defer close(a.supervised)
-		a.supervise(ctx)
+		a.supervise(ctx, ending)
 	}()
 }
 

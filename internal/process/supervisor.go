@@ -51,6 +51,10 @@ type Hooks struct {
 
 // Supervisor keeps one endpoint's plugin alive. It runs once.
 type Supervisor struct {
+	// Ending bounds the wait for a generation to end. When it is done, a process is
+	// killed and an in-process transport is left behind. It may be set before Run.
+	Ending context.Context
+
 	start   func(ctx context.Context, generation uint64) (Generation, error)
 	hooks   Hooks
 	first   chan struct{}
@@ -59,7 +63,7 @@ type Supervisor struct {
 
 // NewSupervisor returns a supervisor that makes generations with start.
 func NewSupervisor(start func(ctx context.Context, generation uint64) (Generation, error), p RestartPolicy, h Hooks) *Supervisor {
-	return &Supervisor{start: start, hooks: h, first: make(chan struct{}), breaker: newBreaker(p)}
+	return &Supervisor{Ending: context.Background(), start: start, hooks: h, first: make(chan struct{}), breaker: newBreaker(p)}
 }
 
 // First is closed when the first generation is up.
@@ -127,14 +131,14 @@ func (s *Supervisor) live(ctx context.Context, n uint64) *loss {
 	for {
 		select {
 		case <-ctx.Done():
-			_ = g.End(context.WithoutCancel(ctx)) // logged by the generation
+			_ = g.End(s.Ending) // logged by the generation
 			return nil
 		case <-w.news:
 			s.report(g, w)
 		case <-g.Done():
-			return s.down(ctx, g, w)
+			return s.down(g, w)
 		case <-w.lost:
-			return s.down(ctx, g, w)
+			return s.down(g, w)
 		}
 	}
 }
@@ -173,7 +177,7 @@ func (s *Supervisor) refuse(ctx context.Context, g Generation, w *watch, err err
 		w.settle(g) // a broken connection may come before the death that explains it
 	}
 	died := closed(g.Done())
-	_ = g.End(context.WithoutCancel(ctx))
+	_ = g.End(s.Ending)
 	switch {
 	case isFault && !fault.Transient:
 		return &loss{cause: err, final: true}
@@ -186,20 +190,20 @@ func (s *Supervisor) refuse(ctx context.Context, g Generation, w *watch, err err
 }
 
 // down ends a generation that was up.
-func (s *Supervisor) down(ctx context.Context, g Generation, w *watch) *loss {
+func (s *Supervisor) down(g Generation, w *watch) *loss {
 	w.settle(g)
 	var killed error
 	if !closed(g.Done()) {
 		killed = w.err
 		g.Kill() // it lives, but nobody can reach it
-		within(context.Background(), g.Done(), reapLimit)
+		within(s.Ending, g.Done(), reapLimit)
 	}
 	s.report(g, w)
 	cause := &link.LostError{Cause: exitError(g, killed)}
 	if s.hooks.Down != nil {
 		s.hooks.Down(g, cause)
 	}
-	_ = g.End(context.WithoutCancel(ctx))
+	_ = g.End(s.Ending)
 	return &loss{cause: cause, stderr: g.Stderr(), lived: true}
 }
 

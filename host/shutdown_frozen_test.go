@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// freezing is a transport whose Close ignores its context.
+type freezing struct {
+	*queues
+	thaw chan struct{}
+}
+
+type freezingConn struct {
+	pluginapi.Conn
+	thaw chan struct{}
+}
+
+func (f freezing) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return f, nil }
+
+func (f freezing) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
+	c, err := f.queues.Connect(ctx, resume)
+	return freezingConn{c, f.thaw}, err
+}
+
+func (c freezingConn) Close(ctx context.Context) ([]byte, error) {
+	<-c.thaw
+	return c.Conn.Close(ctx)
+}
+
+func wantUnresponsive(t *testing.T, err error) {
+	t.Helper()
+	e, ok := errors.AsType[*host.AbandonedError](err)
+	if !ok || !e.Subscriptions[0].Unresponsive || !strings.Contains(err.Error(), "endpoint in: the plugin did not close in time") {
+		t.Errorf("got %v, want an *AbandonedError that names the plugin", err)
+	}
+}
+
+func TestFrozenTransportDelaysShutdownByAtMostTwoSeconds(t *testing.T) {
+	const limit = 3 * time.Second
+	for _, call := range []string{"Close", "Publish", "Connect"} {
+		t.Run(call, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, thaw := newQueues(), make(chan struct{})
+				defer close(thaw)
+				q.published = func(pluginapi.Outgoing) *pluginapi.Receipt { <-thaw; return nil }
+				q.connected = func(context.Context, []byte) error {
+					if q.subscriptions("orders") > 0 {
+						<-thaw
+					}
+					return nil
+				}
+				var transport pluginapi.Transport = q
+				if call != "Connect" {
+					transport = freezing{q, thaw}
+				}
+				s := newService(host.WithDrainLimit(limit))
+				host.Handle(s.Endpoint("in", host.Plugin{InProcess: transport}, nil).Subscription("orders"), retries, host.MaxAttempts(2))
+				s.serve(t)
+				switch call {
+				case "Publish":
+					q.put("orders", "one")
+				case "Connect":
+					s.Crash("in")
+				}
+				time.Sleep(time.Second)
+				began := time.Now()
+				s.stop()
+				wantUnresponsive(t, s.result(t))
+				if took := s.stopTook(began); took > limit+2*time.Second {
+					t.Errorf("shutdown took %v with a limit of %v", took, limit)
+				}
+			})
+		})
+	}
+}
