@@ -58,6 +58,6 @@
 //   - A plain error retries the message. Return [Drop] to discard it.
 //   - A handler that ignores its context cannot be stopped. At the drain limit it
 //     is abandoned and listed in an [*AbandonedError].
-//   - Without a [Journal], a crash loses delayed retries that are waiting in
+//   - Without [WithJournal], a crash loses delayed retries that are waiting in
 //     memory. [Host.Explain] shows which subscriptions are affected.
 package host

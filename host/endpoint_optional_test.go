@@ -85,7 +85,7 @@ func TestOptionalEndpointCrashesForGood(t *testing.T) {
 		s.Crash("side")
 		synctest.Wait()
 		time.Sleep(time.Hour)
-		lost := "plugin crashed and is not started again: " + crashed(1)
+		lost := "plugin crashed and restarts are disabled: " + crashed(1)
 		s.is(t, "after the crash", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
 			"side(1,0) lost since 1s: "+lost, "side/extras down since 1s: "+lost)
 		works(t, s, main)

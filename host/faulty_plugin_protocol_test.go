@@ -64,7 +64,7 @@ func TestBreachesOfASubscription(t *testing.T) {
 			s.send(&pb.Started{})
 			s.deliver(2)
 		}, "sent delivery 2 after delivery 0"},
-		{"257 messages in a frame", func(s *hostileStream, _ uint64) { s.deliver(many...) }, "more entries than a frame may have"},
+		{"257 messages in a frame", func(s *hostileStream, _ uint64) { s.deliver(many...) }, "too many entries in one frame"},
 		{"no protobuf", func(s *hostileStream, _ uint64) { s.send([]byte{0xff, 0xff, 0xff}) }, "truncated"},
 		{"no protobuf inside", func(s *hostileStream, _ uint64) { s.send([]byte{0x12, 0x04, 0x0a, 0x02, 0x08, 0xff}) }, "truncated"},
 		{"a frame beyond the limit", func(s *hostileStream, _ uint64) { s.send(make([]byte, 66<<20)) }, "larger than max"},

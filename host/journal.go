@@ -36,14 +36,15 @@ type Journal interface {
 	Due(ctx context.Context, n int) ([]Row, error)
 }
 
-// Copy is a message that the host republishes as a retry or a dead letter.
+// Copy is a message that the host publishes later: a retry, a dead letter, or a publish
+// with [WithDelay].
 type Copy struct {
 	To           core.Destination
 	Message      core.Message
 	Purpose      pluginapi.Purpose
-	Carry        []byte // opaque transport data from the original delivery
+	Carry        []byte // opaque data, to be returned unchanged
 	Endpoint     string // where the original delivery was received
-	Subscription string
+	Subscription string // empty for a delayed publish
 	DedupID      string // for a destination that discards duplicates
 	Options      []byte // the transport's publish options, as JSON
 }

@@ -32,7 +32,7 @@ func (r *run) newStore() retry.Store {
 type journalAdapter struct{ journal Journal }
 
 func (a journalAdapter) Store(ctx context.Context, r *retry.Record) (string, error) {
-	return callJournal(func() (string, error) { return a.journal.Store(ctx, toCopy(r), max(time.Until(r.Due), 0)) })
+	return callJournal(func() (string, error) { return a.journal.Store(ctx, packOptions(toCopy(r)), max(time.Until(r.Due), 0)) })
 }
 
 func (a journalAdapter) Forget(ctx context.Context, id string) error {
@@ -41,7 +41,7 @@ func (a journalAdapter) Forget(ctx context.Context, id string) error {
 }
 
 func (a journalAdapter) Park(ctx context.Context, r *retry.Record, reason string) error {
-	_, err := callJournal(func() (any, error) { return nil, a.journal.Park(ctx, toCopy(r), r.ID, reason) })
+	_, err := callJournal(func() (any, error) { return nil, a.journal.Park(ctx, packOptions(toCopy(r)), r.ID, reason) })
 	return err
 }
 
@@ -120,6 +120,7 @@ func toCopy(r *retry.Record) Copy {
 }
 
 func toRecord(id string, c Copy, due time.Time) *retry.Record {
+	c = unpackOptions(c)
 	c.Message.Name = c.To.Name
 	return &retry.Record{
 		ID: id, Due: due, Origin: &retry.Origin{Endpoint: c.Endpoint, Subscription: c.Subscription}, Endpoint: c.To.Endpoint,

@@ -61,8 +61,17 @@ func WithLogger(l *slog.Logger) Option {
 	}}
 }
 
-// WithJournal stores delayed retries and unpublishable messages in j so that they
-// survive a restart. By default there is no journal.
+// WithJournal stores delayed retries, delayed publishes (see [WithDelay]) and
+// unpublishable copies in j, so that they survive a crash. A retry is stored before its
+// delivery is acked, and shutdown does not wait for it. Create j with journal.Open, and
+// close it after Run returns. By default there is no journal.
+//
+// With a [BatchJournal], such as that of journal.Open:
+//   - Messages wait on disk, so [WithWaitingLimits] does not limit them.
+//   - A message that cannot be published is parked, and tried again after a delay that
+//     grows from 5 s to 5 minutes.
+//   - A failed write is tried again every second. Meanwhile its delivery stays unacked
+//     and the host is not ready.
 func WithJournal(j Journal) Option {
 	return Option{name: "WithJournal", place: caller(), set: func(o *options) *problem {
 		o.journal = j
@@ -77,6 +86,13 @@ func WithJournal(j Journal) Option {
 // handlers and delayed retries to finish. Handler contexts are cancelled a tenth of
 // d before the deadline, or one second before it if that is later. The default, 0,
 // means no timeout.
+//
+// Retries in a journal do not delay shutdown. Without a journal, waiting retries are
+// published early, shortly before the deadline, if their destination keeps messages
+// after this process exits. The others are lost.
+//
+// Run returns within 2 s of the deadline even if a plugin is frozen. The plugin is killed,
+// or left behind if it is in-process, and listed in an [*AbandonedError].
 func WithDrainLimit(d time.Duration) Option {
 	return Option{name: "WithDrainLimit", place: caller(), set: func(o *options) *problem {
 		o.drainLimit = d
@@ -95,7 +111,7 @@ func WithPublishLimit(d time.Duration) Option {
 
 // WithWaitingLimits limits the delayed retries held in memory, by count and by
 // bytes. Beyond either limit a delivery stays unsettled instead. The defaults are
-// 100,000 messages and 256 MiB.
+// 100,000 messages and 256 MiB. Messages that wait in a [BatchJournal] do not count.
 //
 // Each retry counts as its payload and headers, plus an eighth for allocator
 // rounding, plus about 500 B. Add 600 B if a hook or meter observes it, and 1 KiB while

@@ -37,7 +37,7 @@ func TestPublishIsCheckedBeforeItLeaves(t *testing.T) {
 		"cannot delay":            {settings.Destination{}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "remove WithDelay"},
 		"not that long":           {settings.Destination{MaxDelay: core.Duration(time.Second)}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "use a shorter delay"},
 		"a negative delay":        {settings.Destination{}, []host.SendOption{host.WithDelay(-time.Second)}, core.FaultInvalid, "invalid delay -1s"},
-		"options without any":     {settings.Destination{}, []host.SendOption{host.WithOptions(map[string]any{"qos": 1})}, core.FaultInvalid, "qos: is no known field; remove it"},
+		"options without any":     {settings.Destination{}, []host.SendOption{host.WithOptions(map[string]any{"qos": 1})}, core.FaultInvalid, "qos: is not a known field; remove it"},
 		"a header name not UTF-8": {settings.Destination{}, []host.SendOption{header("\xff", "1")}, core.FaultInvalid, "UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestOptionsOfMessagesAreCheckedByTheSchema(t *testing.T) {
 		{map[string]any{"qos": 2, "expiry": "3s"}, ""},
 		{nil, ""},
 		{messageOptions{QoS: 3}, "qos: is too large; use 2 or less"},
-		{map[string]any{"qqos": 1}, "qqos: is no known field"},
+		{map[string]any{"qqos": 1}, "qqos: is not a known field"},
 		{map[string]any{"key": 1}, "key: has the type number"},
 		{[]int{1}, "options"},
 		{make(chan int), "encode options"},

@@ -15,10 +15,11 @@ import (
 
 // boundDestination is a destination bound to a running endpoint, with its capabilities.
 type boundDestination struct {
-	on     *attached
-	to     core.Destination
-	caps   core.Publishing
-	shares bool // its transport runs in this process, and reads what it was given until the receipt
+	on        *attached
+	to        core.Destination
+	caps      core.Publishing
+	shares    bool // its transport runs in this process, and reads what it was given until the receipt
+	publisher bool // false for requests, which a journal cannot delay
 }
 
 func bindDestination(a *attached, to core.Destination, caps core.Publishing) *boundDestination {
@@ -29,7 +30,9 @@ func bindDestination(a *attached, to core.Destination, caps core.Publishing) *bo
 func (r *run) bindPublishers() {
 	for _, p := range r.host.publishers {
 		t := r.target(p.to, transportpb.Purpose_PURPOSE_APPLICATION)
-		p.bound.Store(bindDestination(r.byName[p.to.Endpoint], p.to, convert.ToPublishing(t.GetPublishing())))
+		o := bindDestination(r.byName[p.to.Endpoint], p.to, convert.ToPublishing(t.GetPublishing()))
+		o.publisher = true
+		p.bound.Store(o)
 	}
 }
 
@@ -45,7 +48,7 @@ func (r *run) unbindPublishers() {
 func (o *boundDestination) validate(out *frame.Outgoing) *core.Fault {
 	headers := out.Message.Headers
 	switch size := int64(frame.Weight(&out.Message)); {
-	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= o.caps.MaxDelay:
+	case out.DeliverAfter < 0, out.DeliverAfter > 0 && out.DeliverAfter >= o.caps.MaxDelay && !o.journaled():
 		return o.delayFault(out)
 	case o.caps.MaxBytes > 0 && size > o.caps.MaxBytes:
 		return refused(core.FaultTooLarge, "%d bytes of payload and headers exceed the destination's limit of %d; send less, or a reference to the data", size, o.caps.MaxBytes)
@@ -64,14 +67,21 @@ func (o *boundDestination) validate(out *frame.Outgoing) *core.Fault {
 	return nil
 }
 
+// journaled reports whether a journal takes the delays that the destination cannot.
+func (o *boundDestination) journaled() bool { return o.publisher && o.on.run.opts.journal != nil }
+
 func (o *boundDestination) delayFault(out *frame.Outgoing) *core.Fault {
+	alternative := ""
+	if o.publisher {
+		alternative = ", or " + addJournal
+	}
 	switch {
 	case out.DeliverAfter < 0:
 		return refused(core.FaultInvalid, "invalid delay %v; use a positive duration, or 0 for none", out.DeliverAfter)
 	case o.caps.MaxDelay == 0:
-		return refused(core.FaultUnsupported, "the destination cannot delay messages; remove WithDelay")
+		return refused(core.FaultUnsupported, "the destination cannot delay messages; remove WithDelay%s", alternative)
 	default:
-		return refused(core.FaultUnsupported, "a delay of %v is not below the destination's limit of %v; use a shorter delay", out.DeliverAfter, o.caps.MaxDelay)
+		return refused(core.FaultUnsupported, "a delay of %v is not below the destination's limit of %v; use a shorter delay%s", out.DeliverAfter, o.caps.MaxDelay, alternative)
 	}
 }
 

@@ -180,7 +180,7 @@ func TestPublishMiddlewareTriesAgain(t *testing.T) {
 	if _, err := p.Publish(x.ctx, []byte("m")); err != nil {
 		t.Error(err)
 	}
-	if len(seen) != 2 || !strings.Contains(seen[0], "on command") {
+	if len(seen) != 2 || !strings.Contains(seen[0], "injected publish failure") {
 		t.Errorf("seen %v", seen)
 	}
 	x.FailPublishes("out", memory.PublishFault{Times: 1, Status: memory.PublishUnknown})

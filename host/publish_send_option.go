@@ -40,8 +40,14 @@ func WithContentType(t string) SendOption { return func(s *send) { s.contentType
 // "longshore plugin describe".
 func WithDedupID(id string) SendOption { return func(s *send) { s.dedupID = id } }
 
-// WithDelay asks the transport to deliver the message after d. The publish fails if
-// the destination does not support a delay of that length.
+// WithDelay delivers the message after d. If the destination cannot delay it that
+// long, the host stores it in the journal and publishes it, at least once, when it is
+// due. Without a journal, or in a [Request], such a delay is an error.
+//
+// The receipt of a stored message is empty and means that the journal has it durably.
+// If the transport later refuses the message, it is parked; see [WithJournal]. While a
+// [BatchJournal] is failing, the publish waits. If it is cancelled or times out with
+// [PublishError.MaybeSent] set, the message may still be stored.
 func WithDelay(d time.Duration) SendOption { return func(s *send) { s.after = d } }
 
 // WithTimeout limits how long a publish may take, including the wait for capacity.

@@ -208,7 +208,7 @@ func TestPublishWithIsRefused(t *testing.T) {
 		"WithTimeout is not supported by PublishWith",
 		"the destination cannot delay",
 		"is not UTF-8",
-		"options: a: is no known field",
+		"options: a: is not a known field",
 		"the message passed to PublishWith is not being handled",
 		"the message passed to PublishWith is not being handled",
 		"the message passed to PublishWith is not being handled",

@@ -107,7 +107,7 @@ func (r *run) build() {
 		a.requests.room.messages, a.requests.room.bytes = maxRequests, maxRequestBytes
 		a.outbox = outbox.New(outbox.Options{
 			Endpoint: a.endpoint.name, Messages: o.windowCount, Bytes: o.windowBytes,
-			Broken: a.broken, Answered: a.published(),
+			Broken: a.broken, Answered: a.published(), Delayer: a.newDelayer(),
 		})
 	}
 	for _, s := range r.subs {

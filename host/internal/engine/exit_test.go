@@ -36,9 +36,9 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop, Cause: core.CausePanic}, Err: errors.New("left")}
 	}
 	for name, c := range map[string]struct {
-		exited    dispatch.Handler
-		plan      string
-		want string
+		exited dispatch.Handler
+		plan   string
+		want   string
 	}{
 		"by default":       {nil, "ERROR(L-PAN); PUBLISH(own,1); ACK", dispatch.ErrExited.Error()},
 		"as the host says": {asDrop, "ERROR(L-PAN); REJECT", "left"},

@@ -40,6 +40,8 @@ type Options struct {
 	Broken func(generation uint64, cause error)
 	// Answered, if set, sees each receipt and its latency. It must not block.
 	Answered func(out *frame.Outgoing, r frame.Receipt, took time.Duration)
+	// Delayer is nil without a journal.
+	Delayer Delayer
 }
 
 // Outbox publishes to one endpoint across plugin restarts. It is safe for concurrent
@@ -59,6 +61,7 @@ type Outbox struct {
 	closed       bool
 	copies       queue
 	others       queue
+	delayed      delayed
 	usedMessages int
 	usedBytes    int64
 	counts       Counts
@@ -88,6 +91,7 @@ func (b *Outbox) Send(p *Publish) bool {
 		p.queuedAt = time.Since(b.created)
 	}
 	fault := p.Check()
+	diverted := fault == nil && b.diverts(p)
 	b.mu.Lock()
 	if p.stage == stageDone { // cancelled before it was queued
 		b.mu.Unlock()
@@ -105,9 +109,13 @@ func (b *Outbox) Send(p *Publish) bool {
 	}
 	b.counts.Missing++
 	p.stage = stageQueued
-	if p.Kind == KindCopy {
+	switch {
+	case diverted:
+		b.delayed.queued.push(p)
+		b.admitDelayed()
+	case p.Kind == KindCopy:
 		b.copies.push(p)
-	} else {
+	default:
 		b.others.push(p)
 	}
 	b.admit()
@@ -179,8 +187,10 @@ func (b *Outbox) Awaited() int {
 			n++
 		}
 	}
-	for p := b.others.first; p != nil; p = p.next {
-		count(p)
+	for _, q := range []*queue{&b.others, &b.delayed.queued, &b.delayed.storing} {
+		for p := q.first; p != nil; p = p.next {
+			count(p)
+		}
 	}
 	if b.conn != nil {
 		for p := b.conn.ready.first; p != nil; p = p.next {
@@ -251,6 +261,7 @@ func (b *Outbox) Close() {
 		b.conn.detach(ErrDown)
 	}
 	b.refuseAll(&b.copies)
+	b.closeDelayed()
 	b.mu.Unlock()
 	b.goroutines.Wait()
 }
@@ -303,7 +314,12 @@ func (b *Outbox) unlink(p *Publish) {
 	if p.list != nil {
 		p.list.remove(p)
 	}
-	if p.stage != stageQueued {
+	switch p.stage {
+	case stageQueued:
+	case stageStoring:
+		b.delayed.messages--
+		b.delayed.bytes -= p.size
+	default:
 		b.usedMessages--
 		b.usedBytes -= p.size
 	}

@@ -52,6 +52,7 @@ const (
 	stageSending       // the writer is reading it
 	stageEarly         // the writer is reading it, and its receipt has arrived
 	stageSent          // waiting for its receipt
+	stageStoring       // with the Delayer
 	stageDone          // answered or cancelled
 )
 

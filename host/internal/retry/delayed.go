@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retry
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// Delayer is the outbox.Delayer of one endpoint. It stores the application's delayed
+// publishes as records, which are then published like retries.
+type Delayer struct {
+	Scheduler    *Scheduler // must have a Store
+	Endpoint     string
+	Destinations map[string]core.Publishing // by name
+}
+
+// Takes implements outbox.Delayer.
+func (d *Delayer) Takes(out *frame.Outgoing) bool {
+	return out.DeliverAfter >= d.Destinations[out.Message.Name].MaxDelay
+}
+
+// Store implements outbox.Delayer.
+func (d *Delayer) Store(out frame.Outgoing, done func(frame.Receipt)) {
+	s := d.Scheduler
+	r := &Record{
+		Origin: s.Origin(d.Endpoint, ""), Endpoint: d.Endpoint, Out: out, Due: time.Now().Add(out.DeliverAfter),
+		Retains: d.Destinations[out.Message.Name].Retains, ResendUnknown: true,
+	}
+	r.Out.DeliverAfter = 0
+	inMemory, size := !s.Offloads(), Size(&out.Message, len(out.Options))
+	if inMemory && !s.Reserve(r.Origin, size) {
+		done(frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{
+			Code: core.FaultExhausted, Transient: true,
+			Message: "too many delayed messages are waiting in memory; raise WithWaitingLimits, or pass the result of journal.Open to WithJournal",
+		}})
+		return
+	}
+	s.o.Store.Save(r, func(id string, err error) {
+		switch {
+		case !inMemory:
+		case err != nil:
+			s.Unreserve(r.Origin, size)
+		default:
+			r.ID = id
+			s.Schedule(r, size, len(out.Options))
+		}
+		done(storeReceipt(err))
+	})
+}
+
+func storeReceipt(err error) frame.Receipt {
+	if err == nil {
+		return frame.Receipt{Status: frame.ReceiptConfirmed}
+	}
+	status := frame.ReceiptRefused
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) { // it may have been committed
+		status = frame.ReceiptUnknown
+	}
+	return frame.Receipt{Status: status, Fault: &core.Fault{
+		Code: core.FaultUnavailable, Transient: true, Message: "store delayed message in the journal: " + err.Error(),
+	}}
+}

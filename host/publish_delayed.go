@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"encoding/json"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// newDelayer returns the store for the endpoint's delayed publishes, or nil without a
+// journal.
+func (a *attached) newDelayer() outbox.Delayer {
+	r := a.run
+	if r.opts.journal == nil {
+		return nil
+	}
+	d := &retry.Delayer{Scheduler: r.retries, Endpoint: a.endpoint.name, Destinations: make(map[string]core.Publishing)}
+	for _, p := range r.host.publishers {
+		if p.to.Endpoint == d.Endpoint {
+			d.Destinations[p.to.Name] = convert.ToPublishing(r.target(p.to, transportpb.Purpose_PURPOSE_APPLICATION).GetPublishing())
+		}
+	}
+	return d
+}
+
+// packedOptions is stored in the otherwise unused Copy.Carry of a delayed publish,
+// because a plain Journal may predate Copy.DedupID and Copy.Options.
+type packedOptions struct {
+	DedupID string `json:"dedup_id,omitempty"`
+	Options []byte `json:"options,omitempty"`
+}
+
+func packOptions(c Copy) Copy {
+	if c.Purpose == pluginapi.PurposeApplication && (c.DedupID != "" || len(c.Options) > 0) {
+		c.Carry, _ = json.Marshal(packedOptions{c.DedupID, c.Options}) // strings and bytes always encode
+	}
+	return c
+}
+
+func unpackOptions(c Copy) Copy {
+	if c.Purpose != pluginapi.PurposeApplication || len(c.Carry) == 0 {
+		return c
+	}
+	var p packedOptions
+	if json.Unmarshal(c.Carry, &p) == nil && (p.DedupID != "" || len(p.Options) > 0) {
+		c.Carry, c.DedupID, c.Options = nil, p.DedupID, p.Options
+	}
+	return c
+}
