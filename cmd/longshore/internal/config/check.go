@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/longshore-go/longshore/internal/spelling"
 )
@@ -22,6 +23,9 @@ type checker struct {
 func check(f *File) []Problem {
 	c := &checker{file: f, told: map[string]bool{}}
 	c.endpoints()
+	if f.Journal != nil && strings.HasPrefix(f.Journal.Path, "~/") {
+		c.fail("journal.path", "use ${env:HOME}", "~ is not expanded")
+	}
 	c.defaults("defaults", f.Defaults)
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {
 		c.defaults("endpoints."+name+".defaults", f.Endpoints[name].Defaults)

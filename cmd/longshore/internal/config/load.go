@@ -56,6 +56,11 @@ func read(path, what string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", what, err)
 	}
+	if bytes.HasPrefix(text, []byte("SQLite format 3\x00")) {
+		return nil, &Error{File: path, Problems: []Problem{{
+			Position: Position{1, 1}, Message: "this is a journal or another SQLite database", Fix: "pass the " + what + " instead",
+		}}}
+	}
 	if len(text) > maxFile {
 		return nil, fmt.Errorf("read %s: %s is larger than %d bytes; is it a %s?", what, path, maxFile, what)
 	}
@@ -119,6 +124,10 @@ func usual(text []byte, line int, fix string) (int, string) {
 		switch {
 		case bytes.ContainsRune(indent, '\t'):
 			return i + 1, "indent with spaces, not tabs"
+		case bytes.ContainsRune(lines[i], '\u00a0'):
+			return i + 1, "replace the non-breaking spaces on this line with ordinary ones"
+		case bytes.HasPrefix(lines[i], []byte("```")):
+			return i + 1, "remove the Markdown code fence"
 		case star.Match(lines[i]):
 			return i + 1, `quote strings that start with * or &, as in "*:5555"`
 		}

@@ -29,6 +29,23 @@ func environment(name string) (string, bool) {
 	return v, ok
 }
 
+func TestCommonMistakesNameTheirFix(t *testing.T) {
+	for text, want := range map[string]string{
+		"SQLite format 3\x00":             "pass the service file instead",
+		"journal: {path: ~/retries.db}":   "use ${env:HOME}",
+		"```yaml\nendpoints: {}\n```":     "remove the Markdown code fence",
+		"- from:\u00a0in\n  name: orders": "replace the non-breaking spaces",
+	} {
+		path := filepath.Join(t.TempDir(), "service.yaml")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Load(path, environment); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
 // Each bad file is refused with an error that names the line, the field
 // and the fix, all of them together.
 func TestBadFiles(t *testing.T) {
