@@ -54,7 +54,7 @@ func expect(t *testing.T, status int, text string, args ...string) string {
 
 func TestExplainReflectsTheJournalWithoutOpeningIt(t *testing.T) {
 	file := journaled(t, journaledService)
-	out := expect(t, 0, "Waiting retries survive in the journal", "explain", file)
+	out := expect(t, 0, "Retries wait on disk", "explain", file)
 	if files, _ := filepath.Glob("*"); len(files) > 0 {
 		t.Errorf("explain created %v", files)
 	}

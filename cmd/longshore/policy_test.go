@@ -224,7 +224,7 @@ subscriptions:
 `)
 	r := finish(t, command(t, "explain", "-o", "json", file)) // explain does not connect
 	for _, want := range []string{
-		"run with --drain-limit above 1h0m0s, or add snooze and exit with 69",
+		"add journal: {path: FILE}",
 		"a dead-letter exit status such as 70 drops the message",
 		"add dead_letter, or use on_exit: {70: drop}",
 	} {

@@ -65,9 +65,7 @@ func field(option string) string {
 func inForm(text string) string {
 	return strings.NewReplacer(
 		"RetryTo or RetryToFunc", "retry_to",
-		"add WithJournal, set WithDrainLimit above", "run with --drain-limit above",
 		"add a journal (journal.Open and WithJournal, or journal: {path: FILE})", "add journal: {path: FILE}",
-		"return Snooze instead", "add snooze and exit with 69",
 		"AsDeadLetter", "dead_letter",
 		"AsDrop", "drop",
 		"RetryTo", "retry_to",
