@@ -25,6 +25,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
 )
 `
 
@@ -55,7 +56,7 @@ func TestEmbeddingGuide(t *testing.T) {
 	})
 	t.Run("snippets compile and the sample test passes", func(t *testing.T) {
 		dir := newModule(t, program)
-		retries := codeBlocks(t, readFile(t, "retries.md"), "go")
+		retries := codeBlocks(t, readFile(t, "retries.md")+readFile(t, "journal.md"), "go")
 		writeFile(t, dir, "main_test.go", snippetHeader+strings.Join(snippets, "")+strings.Join(retries, ""))
 		run(t, dir, "go test -vet=off -v", "--- PASS: TestOrderWithoutAddressIsDeadLettered")
 	})
