@@ -106,7 +106,7 @@ type SubscriptionHealth struct {
 	Name  string            `json:"name"`
 	State SubscriptionState `json:"state"`
 	Since time.Time         `json:"since"` // when State last changed
-	// Reason explains an unintended interruption of deliveries. It is empty
+	// Reason explains an unintended interruption of deliveries, or a risk of one. It is empty
 	// otherwise.
 	Reason   string   `json:"reason,omitempty"`
 	Counters Counters `json:"counters"`

@@ -231,6 +231,10 @@ func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) 
 	case consumer.CaughtUp:
 		out.State = SubscriptionCaughtUp
 	}
+	if out.State == SubscriptionOpen && consumer.Unacked > 0 {
+		out.Reason = fmt.Sprintf("messages left unacked since the subscription opened: %d; the broker may stop delivering; "+
+			"set MaxAttempts (max_attempts) to retry failed messages", consumer.Unacked)
+	}
 	return out
 }
 

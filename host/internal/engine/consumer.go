@@ -72,6 +72,7 @@ type State struct {
 	Circuit    dispatch.CircuitState
 	Regained   time.Time // when withheld credit was last restored
 	InWork     uint64
+	Unacked    uint64 // see stream.Status
 	Position   string // of the newest delivery
 }
 
@@ -153,7 +154,7 @@ func (c *Consumer) State() State {
 		Since: source.Since, Attached: attached, Generation: generation,
 		Ended: source.Progress == stream.Ended, Fault: source.Fault, CaughtUp: source.Progress == stream.CaughtUp,
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(),
-		Regained: source.Regained, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
+		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
 	}
 }
 

@@ -208,7 +208,7 @@ func TestFailFast(t *testing.T) { // S-GEN-45
 		synctest.Wait()
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		want := `handle delivery of subscription "jobs" on endpoint "in": failure 1`
+		want := "failure 1"
 		if len(b.failed) != 1 || b.failed[0].Error() != want {
 			t.Errorf("failed with %v", b.failed)
 		}

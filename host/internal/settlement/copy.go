@@ -70,7 +70,8 @@ func journalKey(s *Settlement, r *retry.Record, count uint64) string {
 	h := sha256.New()
 	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", r.Origin.Endpoint, r.Origin.Subscription, identity, r.Destination(), count) // hashes do not fail
 	h.Write(r.Out.Message.Payload)
-	return hex.EncodeToString(h.Sum(nil)[:16])
+	// Identities tend to ascend, so starting with one keeps a batch's keys on few index pages.
+	return fmt.Sprintf("%.32x-%.12x", identity, h.Sum(nil))
 }
 
 func newCause(s *Settlement, firstFailure time.Time) *core.DeadLetter {

@@ -4,7 +4,6 @@ package settlement
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -206,8 +205,6 @@ func (e *Executor) fail(err error) {
 		err = errors.New("the handler asked for it")
 	}
 	if e.o.Failed != nil {
-		e.failed.Do(func() {
-			e.o.Failed(fmt.Errorf("handle delivery of subscription %q on endpoint %q: %w", e.Origin.Subscription, e.Origin.Endpoint, err))
-		})
+		e.failed.Do(func() { e.o.Failed(err) })
 	}
 }

@@ -83,6 +83,9 @@ func (i *Item) Settle(v frame.VerdictRun) bool {
 	case core.VoidLive:
 		v.First, v.Count = i.ID, 1
 		i.conn.queueVerdict(v)
+		if c := i.Caps; v.Kind == core.VerdictRelease && c.Ack == core.AckSingle && c.Requeue == core.RequeueNone && c.Unsettled != core.UnsettledOnTimeout {
+			i.conn.source.status.Unacked++
+		}
 	case core.VoidReturns:
 		i.conn.source.status.Failed++
 		return false

@@ -88,6 +88,9 @@ type Status struct {
 	Received uint64
 	Failed   uint64 // verdicts that failed or came too late
 	Reports  uint64 // receive errors that belong to no delivery
+	// Unacked counts messages released on the current stream that the broker keeps in flight,
+	// since the transport cannot requeue them.
+	Unacked uint64
 }
 
 type intake uint8
@@ -129,6 +132,7 @@ func (s *Source) Attach(a Attachment, window frame.Credit, sink Sink) {
 	s.Detach(nil)
 	s.conn = newConn(s, a, window, sink)
 	s.advance(Reading, nil)
+	s.status.Unacked = 0
 	s.conn.out.stop = s.intake == intakeStopped
 	s.sendCredit()
 	s.o.Goroutines.Go(s.conn.read)
