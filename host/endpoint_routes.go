@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -118,25 +117,4 @@ func (a *attached) ask(ctx context.Context, target *transportpb.Target) (route c
 	}
 	route.Caps = convert.ToPublishing(t.GetPublishing())
 	return route, true, nil
-}
-
-// routeOf returns the route of a copy from the journal.
-func (r *run) routeOf(record *retry.Record) core.Route {
-	c := toCopy(record)
-	p := transportpb.Purpose(c.Purpose)
-	a := r.byName[c.To.Endpoint]
-	if a == nil {
-		return core.Route{To: c.To, State: core.RouteRefused}
-	}
-	if t := r.target(c.To, p); t != nil {
-		return core.Route{
-			To: c.To, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen,
-			Restarts: a.restarts(), Own: c.Endpoint == c.To.Endpoint,
-		}
-	}
-	route, _ := r.stored.get(routeKey{c.To, p}, func() (core.Route, bool, error) { // an error means a refused route
-		return a.ask(context.Background(), &transportpb.Target{Name: c.To.Name, Purpose: p})
-	})
-	route.Own = c.Endpoint == c.To.Endpoint
-	return route
 }

@@ -22,13 +22,13 @@ type Health struct {
 	// Reason is the error that prevented startup or caused or accompanied shutdown,
 	// if any. While the host serves, it reports a failing journal or full waiting limits.
 	Reason string `json:"reason,omitempty"`
-	// Waiting is the number of delayed retries waiting to be published.
+	// Waiting is the number of delayed retries and delayed publishes that the host holds.
 	Waiting int `json:"waiting"`
 	// Parked is the number of messages in a [BatchJournal] whose publish failed and will be
 	// tried again.
 	Parked int `json:"parked,omitempty"`
 	// Orphaned is the number of messages in a [BatchJournal] for endpoints that are not
-	// configured.
+	// configured or are permanently lost.
 	Orphaned int `json:"orphaned,omitempty"`
 	// Endpoints lists the endpoints in registration order. It is empty until Run is
 	// called.
@@ -148,7 +148,7 @@ const (
 type Counters struct {
 	Received     uint64 `json:"received"`
 	Acked        uint64 `json:"acked"`
-	Retried      uint64 `json:"retried"`       // requeued or republished
+	Retried      uint64 `json:"retried"`       // requeued, republished, or stored in a BatchJournal
 	Dropped      uint64 `json:"dropped"`       // discarded without a dead letter, including lost messages
 	DeadLettered uint64 `json:"dead_lettered"` // published as a dead letter
 	Parked       uint64 `json:"parked"`        // kept by the journal
@@ -156,9 +156,9 @@ type Counters struct {
 	Stale        uint64 `json:"stale"`         // reclaimed by the transport, or invalidated by a plugin crash
 
 	InWork  uint64 `json:"in_work"` // gauge: in flight
-	Waiting uint64 `json:"waiting"` // gauge: delayed retries, included in InWork
+	Waiting uint64 `json:"waiting"` // gauge: delayed retries in memory, included in InWork
 
-	// These stand beside the above.
+	// These are not part of the sum.
 
 	// The remaining counters are not part of the sum.
 	Lost    uint64 `json:"lost"`    // messages lost unintentionally

@@ -57,7 +57,7 @@ func (s *service) is(t *testing.T, when string, began time.Time, want ...string)
 
 // crashed is the reason of an endpoint whose plugin was killed.
 func crashed(generation int) string {
-	return fmt.Sprintf("plugin lost: plugin process %d (generation %d) ended by signal: killed", os.Getpid(), generation)
+	return fmt.Sprintf("plugin lost: plugin process %d (generation %d) terminated by signal: killed", os.Getpid(), generation)
 }
 
 func TestHealthFromStartToStop(t *testing.T) {

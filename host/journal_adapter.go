@@ -21,7 +21,7 @@ func (r *run) newStore() retry.Store {
 	case BatchJournal:
 		return retry.NewDurable(retry.DurableOptions{
 			Journal: batchAdapter{j}, Logger: r.log, PublishTimeout: r.opts.publishLimit,
-			Configured: func(endpoint string) bool { return r.byName[endpoint] != nil },
+			Configured: func(endpoint string) bool { return r.byName[endpoint] != nil && !r.byName[endpoint].isGone() },
 		})
 	default:
 		return retry.NewWriteThrough(journalAdapter{j}, r.log)

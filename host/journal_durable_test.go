@@ -195,10 +195,11 @@ func TestFailedPublishesAreKeptAndTriedAgain(t *testing.T) {
 		result  error
 		receipt pluginapi.Receipt
 	}{
-		"delayed retry":          {host.RetryAfter(time.Second, nil), refused},
-		"immediate retry":        {host.Retry(nil), refused},
-		"dead letter":            {host.DeadLetter(nil), refused},
-		"retry without a reader": {host.RetryAfter(time.Second, nil), pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: true}},
+		"delayed retry":                {host.RetryAfter(time.Second, nil), refused},
+		"immediate retry":              {host.Retry(nil), refused},
+		"dead letter":                  {host.DeadLetter(nil), refused},
+		"dead letter without a reader": {host.DeadLetter(nil), pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: true}},
+		"retry without a reader":       {host.RetryAfter(time.Second, nil), pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -274,11 +275,7 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 		if time.Sleep(3 * time.Minute); copies.Load() != 0 || storedRows(t, j) != 1 {
 			t.Errorf("after the lease: %d copies and %d rows, want 0 and 1", copies.Load(), storedRows(t, j))
 		}
-		q.mu.Lock()
-		clear(q.queue("orders").out) // nothing survives this transport's crash
-		clear(q.queue("orders").subs[0].mine)
-		q.mu.Unlock()
-		s.Crash("in")
+		crashLoopback(s, q)
 		if time.Sleep(30 * time.Second); copies.Load() != 2 || storedRows(t, j) != 0 {
 			t.Errorf("after the crash: %d copies and %d rows, want 2 and 0", copies.Load(), storedRows(t, j))
 		}
@@ -299,6 +296,102 @@ func TestFiniteRunWaitsForStoredRetriesButNotForOrphans(t *testing.T) {
 		}
 		if err := s.result(t); err != nil || len(q.verdicts("orders")) != 2 || storedRows(t, j) != 1 {
 			t.Errorf("Run = %v with verdicts %v and %d rows, want both attempts and the orphan", err, q.verdicts("orders"), storedRows(t, j))
+		}
+	})
+}
+
+// failingJournal refuses writes until a given time.
+type failingJournal struct {
+	host.BatchJournal
+	until time.Time
+	added atomic.Int64
+}
+
+func (j *failingJournal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
+	if time.Now().Before(j.until) {
+		return nil, errBroken
+	}
+	j.added.Add(int64(len(b.Add)))
+	return j.BatchJournal.Write(ctx, b)
+}
+
+func TestRedeliveriesDoNotPileUpBehindAFailingJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, j := newQueues(), &failingJournal{BatchJournal: openSQLite(t), until: time.Now().Add(30 * time.Second)}
+		q.put("orders", "one")
+		s := serveOrders(t, q, retryOnceAfter(time.Hour), host.WithJournal(j))
+		for range 2 {
+			s.Crash("in")
+			time.Sleep(10 * time.Second)
+		}
+		if time.Sleep(15 * time.Second); j.added.Load() != 1 || len(q.left("orders")) != 0 {
+			t.Errorf("%d entries written with %v unacked, want 1 and none", j.added.Load(), q.left("orders"))
+		}
+	})
+}
+
+func TestParkedRowsDoNotKeepAFiniteRunAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, j := newQueues(), openSQLite(t)
+		q.published = refuseFor("dead")
+		var batch host.JournalBatch
+		for i := range 100 { // staggered, so that one is always being tried
+			batch.Add = append(batch.Add, host.JournalEntry{Copy: host.Copy{To: dest("in", "dead"), Purpose: pluginapi.PurposeDeadLetter}, Failures: 1, Due: time.Now().Add(time.Duration(i) * time.Second)})
+		}
+		if _, err := j.Write(t.Context(), batch); err != nil {
+			t.Fatal(err)
+		}
+		q.replay("orders")
+		began, s := time.Now(), serveOrders(t, q, acks, host.WithJournal(j), host.WithPublishLimit(5*time.Second))
+		if err := s.result(t); err != nil || s.stopTook(began) > 6*time.Second || storedRows(t, j) != 100 {
+			t.Errorf("Run = %v after %v with %d rows", err, s.stopTook(began), storedRows(t, j))
+		}
+	})
+}
+
+func TestPluginRestartDoesNotResendLoopbackCopiesThatTheHostHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, j := loopbackQueues(), openSQLite(t)
+		q.put("orders", "one", "two")
+		s := serveOrders(t, q, func(_ context.Context, m *rawMessage) error {
+			if m.Attempt() == 1 {
+				return host.RetryAfter(time.Second, nil)
+			}
+			time.Sleep(20 * time.Second) // the other copy waits in the queue
+			return nil
+		}, host.WithJournal(j))
+		time.Sleep(2 * time.Second)
+		crashLoopback(s, q)
+		if time.Sleep(time.Minute); len(q.took("orders")) != 4 || storedRows(t, j) != 0 {
+			t.Errorf("%d copies and %d rows, want 2 and 0", len(q.took("orders"))-2, storedRows(t, j))
+		}
+	})
+}
+
+// crashLoopback kills the plugin of a transport that redelivers nothing.
+func crashLoopback(s *service, q *queues) {
+	q.mu.Lock()
+	clear(q.queue("orders").subs[0].mine)
+	q.mu.Unlock()
+	s.Crash("in")
+}
+
+func TestInconclusiveForwardIsRetriedWithAJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, far := loopbackQueues(), newQueues()
+		var dropped atomic.Bool
+		far.published = func(pluginapi.Outgoing) *pluginapi.Receipt {
+			if dropped.Swap(true) {
+				return nil
+			}
+			return &pluginapi.Receipt{Status: pluginapi.ReceiptUnknown}
+		}
+		q.put("orders", "one")
+		s := newService(host.WithJournal(openSQLite(t)))
+		host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks, host.Forward(attach(s.Host, "out", far).To("done")), host.MaxAttempts(3))
+		s.run(t)
+		if time.Sleep(time.Second); len(far.took("done")) != 1 {
+			t.Errorf("forwarded %v, want the message once", far.took("done"))
 		}
 	})
 }

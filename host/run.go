@@ -28,7 +28,7 @@ type run struct {
 	subs      []*subscribed
 	clock     *clock.Clock
 	retries   *retry.Scheduler
-	stored    routeCache // destinations of journal rows
+	stored    storedRoutes // destinations of journal rows
 
 	state      atomic.Int32
 	changed    chan struct{} // a consumer's state may have changed
@@ -256,7 +256,7 @@ func (r *run) look() progress {
 		busy = busy || state.InWork > 0 || !ended && time.Since(state.Regained) < regainedWait
 	}
 	for _, a := range r.endpoints {
-		busy = busy || a.outbox.Missing() > 0
+		busy = busy || a.outbox.Awaited() > 0
 	}
 	if busy {
 		return sourcesQuieting

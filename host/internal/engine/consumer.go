@@ -118,7 +118,13 @@ func (c *Consumer) Attach(a stream.Attachment) {
 }
 
 // Detach drops the current stream, if any, and voids its unsettled deliveries.
-func (c *Consumer) Detach(cause error) { c.locked(func() { c.source.Detach(cause) }) }
+func (c *Consumer) Detach(cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.source.Detach(cause)
+	// Loopback copies that are queued here survive the plugin and need not be sent again.
+	c.dispatcher.Sweep(func(item *stream.Item) { c.executor.Redeem(item) })
+}
 
 // Grant gives credit to the current stream and all later ones.
 func (c *Consumer) Grant() { c.locked(c.source.Grant) }

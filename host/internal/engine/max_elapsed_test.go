@@ -152,7 +152,7 @@ func TestBudgetByIdentity(t *testing.T) {
 		returns(2)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		want := []string{"REQUEUE", "HOLD(50ms); REQUEUE", "RELEASE", "ACK", "REQUEUE", "WARN(L-CAP-DL); PUBLISH(q,1); ACK"}
+		want := []string{"REQUEUE", "HOLD(50ms); REQUEUE", "RELEASE", "ACK", "REQUEUE", "WARN(L-CAP-DL); PUBLISH(q,2); ACK"}
 		if diff := cmp.Diff(want, b.texts()); diff != "" {
 			t.Error(diff)
 		}

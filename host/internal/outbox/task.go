@@ -43,6 +43,8 @@ type Task struct {
 	Deadline time.Time
 	// ResendUnknown sends the message again when its receipt is inconclusive.
 	ResendUnknown bool
+	// RequireReader treats a confirmation that nobody subscribes as a refusal.
+	RequireReader bool
 	// Done is called exactly once, with no lock held. It must not block.
 	Done func(Outcome)
 
@@ -135,6 +137,9 @@ func (t *Task) try() {
 }
 
 func (t *Task) onReceipt(r frame.Receipt) {
+	if r.Unrouted && t.RequireReader {
+		r = refusal(&core.Fault{Code: core.FaultNotFound, Message: "nobody subscribes to the destination"})
+	}
 	t.outcome.Fault = r.Fault
 	switch refused := r.Status == frame.ReceiptRefused; {
 	case r.Status == frame.ReceiptConfirmed:

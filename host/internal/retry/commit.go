@@ -37,8 +37,8 @@ func (d *Durable) enqueue(w write) {
 	monitor.Signal(d.wake)
 }
 
-// takeQueued empties the queue. It answers by itself the saves for redelivered messages
-// whose retry has already gone out.
+// takeQueued empties the queue. It answers withdrawn saves by itself, and those for
+// redelivered messages whose retry has already gone out.
 func (d *Durable) takeQueued() []write {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -46,13 +46,18 @@ func (d *Durable) takeQueued() []write {
 		if w.op != opAdd {
 			return false
 		}
+		var err error
 		id, seen := d.claims.recent(w.Record.Key)
-		if done := w.done; seen {
-			d.unfinished--
-			d.mu.Notify()
-			d.mu.After(func() { done(id, nil) })
+		if w.Record.withdrawn.Load() {
+			id, err = "", ErrWithdrawn
+		} else if !seen {
+			return false
 		}
-		return seen
+		done := w.done
+		d.unfinished--
+		d.mu.Notify()
+		d.mu.After(func() { done(id, err) })
+		return true
 	})
 	d.queued = nil
 	return writes

@@ -26,6 +26,7 @@ const (
 	minTasks = 256
 
 	fullLogInterval = time.Minute
+	addJournal      = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 )
 
 // ErrFull reports that a retry found no room in memory.
@@ -78,7 +79,7 @@ func (s *Scheduler) Reserve(o *Origin, size int64) bool {
 		if time.Since(o.refused) >= fullLogInterval {
 			o.refused = time.Now()
 			s.mu.After(func() {
-				lograte.Log(o.Log, slog.LevelWarn, core.LogFull, ErrFull.Error(), "fix", "use a journal from package journal, or raise the waiting limits")
+				lograte.Log(o.Log, slog.LevelWarn, core.LogFull, ErrFull.Error(), "fix", addJournal+", or raise the waiting limits")
 			})
 		}
 		return false

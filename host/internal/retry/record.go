@@ -3,8 +3,10 @@
 package retry
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -38,8 +40,9 @@ type Record struct {
 	// Done, if set, is called once when the record leaves the scheduler. It must not block.
 	Done func(Outcome)
 
-	size int64  // counted against the quota
-	seq  uint64 // keeps records with equal due times in order
+	withdrawn atomic.Bool
+	size      int64  // counted against the quota
+	seq       uint64 // keeps records with equal due times in order
 }
 
 // Outcome is what became of a Record.
@@ -52,6 +55,12 @@ type Outcome struct {
 func (o Outcome) Published() bool {
 	return o.Result == core.ResultDone || o.Result == core.ResultUnknown
 }
+
+// ErrWithdrawn is the result of a write that was skipped because of Withdraw.
+var ErrWithdrawn = errors.New("the broker redelivers the message")
+
+// Withdraw lets a Store skip saving the record, because the broker has taken the message back.
+func (r *Record) Withdraw() { r.withdrawn.Store(true) }
 
 // Destination returns where the record goes.
 func (r *Record) Destination() core.Destination {

@@ -38,7 +38,8 @@ type Options struct {
 	Bytes    int64
 	// Store is nil if records live only in memory.
 	Store Store
-	// Route looks up the destination of a record from the Store.
+	// Route looks up the destination of a record from the Store. It returns
+	// RouteNone if the plugin does not answer.
 	Route func(r *Record) core.Route
 }
 
@@ -49,6 +50,7 @@ type Scheduler struct {
 	alarm    clock.Alarm
 	flush    clock.Alarm
 	loopback loopback
+	started  time.Time
 
 	mu      monitor.Monitor
 	phase   phase
@@ -59,13 +61,14 @@ type Scheduler struct {
 	seq     uint64
 	pending int // scheduled and not finished
 	unsaved int // of those, the ones that only memory has
+	parked  int // and the parked ones that became due during this run
 }
 
 // New returns an empty scheduler.
 func New(o Options) *Scheduler {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
 	s := &Scheduler{
-		o: o, quota: quota{limit: usage{cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)}},
+		o: o, started: time.Now(), quota: quota{limit: usage{cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)}},
 		origins: make(map[[2]string]*Origin), tasks: make(map[*Record]*outbox.Task),
 	}
 	s.alarm.Fire, s.flush.Fire = s.publishDue, s.publishEarly
@@ -123,7 +126,11 @@ func (s *Scheduler) Restore(r *Record) {
 	r.Origin = s.Origin(r.Origin.Endpoint, r.Origin.Subscription)
 	route := s.o.Route(r)
 	if route.State != core.RouteOpen {
-		s.park(r, &core.Fault{Code: core.FaultNotFound, Message: fmt.Sprintf("%s is no longer a valid destination", r.Destination())}, func() {})
+		fault := &core.Fault{Code: core.FaultNotFound, Message: fmt.Sprintf("%s is no longer a valid destination", r.Destination())}
+		if route.State == core.RouteNone {
+			fault = &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("endpoint %q does not answer", r.Endpoint)}
+		}
+		s.park(r, fault, func() {})
 		return
 	}
 	r.Retains, r.ResendUnknown = route.Caps.Retains, true
@@ -149,10 +156,12 @@ func (s *Scheduler) Status() (status Status) {
 }
 
 // Busy reports whether a host whose sources have ended still has retries to publish.
-// Parked and orphaned records do not keep it running.
+// A parked record keeps it running only if it was due at startup, for that one try.
 func (s *Scheduler) Busy() bool {
 	status := s.Status()
-	return status.Waiting > 0 || status.Writes > 0 || s.Len() > 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return status.Waiting > 0 || status.Writes > 0 || s.pending > s.parked
 }
 
 // List returns the number of records in memory by subscription.
@@ -177,6 +186,8 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(outbox.Outc
 	t := &outbox.Task{
 		Outbox: s.o.Outboxes(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
 		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
+		// A store that tries again can keep the message until its reader is back.
+		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
 	}
 	if r.ID != "" && r.Loopback() {
 		s.loopback.track(r, t)
@@ -187,9 +198,6 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(outbox.Outc
 // onPublished does what core.Decide plans after a delayed publish.
 func (s *Scheduler) onPublished(r *Record, published outbox.Outcome) {
 	o, saved := Outcome{Outcome: published}, r.ID != ""
-	if o.Unrouted && s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION) { // its reader may only be reconnecting
-		o.Outcome = outbox.Outcome{Result: core.ResultRefused, Fault: &core.Fault{Code: core.FaultNotFound, Message: "nobody subscribes to the destination"}}
-	}
 	o.Kept = saved && !o.Published()
 	if o.Unrouted {
 		r.LogUnrouted()
@@ -262,6 +270,8 @@ func (s *Scheduler) count(r *Record, sign int) {
 	r.Origin.pending += sign
 	if r.ID == "" {
 		s.unsaved += sign
+	} else if r.Failures > 0 && r.Due.After(s.started) {
+		s.parked += sign
 	}
 }
 

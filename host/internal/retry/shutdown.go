@@ -79,7 +79,7 @@ func (s *Scheduler) publishEarly() {
 		s.setAlarm()
 		s.mu.After(func() {
 			lograte.Log(s.o.Logger, slog.LevelWarn, core.LogEarly, "shutdown is about to time out; publishing waiting retries early",
-				"count", n, "fix", "add a journal to keep their delays")
+				"count", n, "fix", addJournal+" to keep their delays")
 		})
 	}
 }

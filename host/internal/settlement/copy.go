@@ -47,17 +47,17 @@ func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *retry.Reco
 		Generation: s.run.generation, Delivery: s.run.id, Attempt: s.Delivery.Number,
 	}
 	if route.Caps.Dedups {
-		r.Out.DedupID = e.ids.next(e.Origin, s.Delivery.Identity, step)
+		r.Out.DedupID = e.ids.next(e.Origin, &s.Delivery, step.To)
 	}
 	if e.o.Retries.Offloads() {
-		r.Key = journalKey(s, r, step.Count)
+		r.Key = journalKey(s, r)
 	}
 	return r
 }
 
 // journalKey returns retry.Record.Key, or "" if a redelivery cannot be recognised. It
 // covers the payload because a replaced stream can reuse identities.
-func journalKey(s *Settlement, r *retry.Record, count uint64) string {
+func journalKey(s *Settlement, r *retry.Record) string {
 	var identity string
 	switch {
 	case s.ticket != nil:
@@ -68,7 +68,7 @@ func journalKey(s *Settlement, r *retry.Record, count uint64) string {
 		return ""
 	}
 	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", r.Origin.Endpoint, r.Origin.Subscription, identity, r.Destination(), count) // hashes do not fail
+	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", r.Origin.Endpoint, r.Origin.Subscription, identity, r.Destination(), s.Delivery.Attempt.Copies) // hashes do not fail
 	h.Write(r.Out.Message.Payload)
 	// Identities tend to ascend, so starting with one keeps a batch's keys on few index pages.
 	return fmt.Sprintf("%.32x-%.12x", identity, h.Sum(nil))
@@ -93,12 +93,12 @@ type dedupIDs struct {
 
 // next returns the id of a copy. If the message has an identity, a redelivery of the
 // same attempt gets the same id.
-func (d *dedupIDs) next(o *retry.Origin, identity []byte, step *core.Step) string {
-	if len(identity) == 0 {
+func (d *dedupIDs) next(o *retry.Origin, of *Delivery, to core.Target) string {
+	if len(of.Identity) == 0 {
 		return d.prefix + "-" + strconv.FormatUint(d.count.Add(1), 36)
 	}
 	h := fnv.New128a()
-	for _, part := range []string{o.Endpoint, o.Subscription, string(identity), step.To.String(), strconv.FormatUint(step.Count, 10)} {
+	for _, part := range []string{o.Endpoint, o.Subscription, string(of.Identity), to.String(), strconv.FormatUint(of.Attempt.Copies+1, 10)} {
 		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part) // hashes do not fail
 	}
 	return hex.EncodeToString(h.Sum(nil))

@@ -121,6 +121,14 @@ func (e *Executor) Rewound() {
 	}
 }
 
+// Redeem tells the scheduler that a loopback copy has arrived and returns its ticket. It
+// returns nil for any other item.
+func (e *Executor) Redeem(item *stream.Item) *retry.Ticket {
+	m := &item.Delivery().Message
+	token, _ := m.Headers.Get(core.JournalHeader)
+	return e.o.Retries.Redeem(token, core.Destination{Endpoint: e.Origin.Endpoint, Name: m.Name})
+}
+
 // FlushLogs logs suppressed lines.
 func (e *Executor) FlushLogs() { e.log.flush() }
 

@@ -119,7 +119,8 @@ func (d *sends) cancel() {
 }
 
 // complete executes the handler's result, or its replacement if a publish failed. On a
-// source without acks an inconclusive receipt counts as sent: a retry could only duplicate.
+// source without acks an inconclusive receipt counts as sent, unless a journal makes the
+// retry dependable.
 func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	var failure *PublishError
@@ -132,7 +133,7 @@ func (d *sends) complete() {
 		if maybeSent && one.receipt.ID == 0 { // not the plugin's own receipt, so it may still be reading
 			s.item.PinFrame()
 		}
-		if maybeSent && s.decision.Source.Ack == core.AckNone {
+		if maybeSent && s.decision.Source.Ack == core.AckNone && !s.e.o.Retries.Offloads() {
 			s.e.log.unconfirmed.Warn("publish was neither confirmed nor refused; counted as sent",
 				"generation", r.generation, "delivery", r.id, "attempt", s.Delivery.Number,
 				"destination", p.To.String(), "error", errtext.Fault(one.receipt.Fault))

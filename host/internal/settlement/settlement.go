@@ -67,8 +67,8 @@ func (s *Settlement) Open() bool {
 	var badCount bool
 	if h := d.Message.Headers; len(h) > 0 {
 		d.Attempt.Copies, badCount = h.Count()
-		if token, ok := h.Get(core.JournalHeader); ok {
-			s.ticket = e.o.Retries.Redeem(token, core.Destination{Endpoint: e.Origin.Endpoint, Name: d.Message.Name})
+		if h.Has(core.JournalHeader) {
+			s.ticket = e.Redeem(s.item)
 			d.Message.Headers = h.Without(core.JournalHeader)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -178,6 +179,8 @@ func (s *Settlement) writeJournal() {
 	done := func(err error) {
 		switch {
 		case !s.claim(token):
+		case errors.Is(err, retry.ErrWithdrawn):
+			s.resume(core.ResultStaleReturns)
 		case err != nil:
 			s.run.fault = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
 			s.resume(core.ResultFailed)

@@ -76,8 +76,14 @@ func (s *Settlement) onAlarm() {
 
 // Voided implements stream.Watcher. A message that the broker redelivers needs no copy.
 func (s *Settlement) Voided() {
-	if k := s.wait.kind; (k == waitHold || k == waitCopy) && s.item != nil && s.item.Void() == core.VoidReturns {
+	if s.item == nil || s.item.Void() != core.VoidReturns {
+		return
+	}
+	switch s.wait.kind {
+	case waitHold, waitCopy:
 		s.interrupt(core.ResultStaleReturns)
+	case waitJournal:
+		s.run.copy.Withdraw()
 	}
 }
 
@@ -111,8 +117,11 @@ func (s *Settlement) AssumeSettled() bool {
 func (s *Settlement) drain() {
 	switch s.wait.kind {
 	case waitHold:
-		if s.item != nil && s.item.Returns() {
+		switch held := s.run.copy; {
+		case s.item != nil && s.item.Returns(), held != nil && held.Loopback() && !s.decision.Journal:
 			s.interrupt(core.ResultCut)
+		case held != nil && (held.Loopback() || held.Retains == core.RetainTransport && s.e.Phase() == Cancelled):
+			s.interrupt(core.ResultDone) // storing or publishing it early beats losing it
 		}
 	case waitCopy:
 		if s.run.step.Do == core.ActKeep || s.run.copy.Loopback() && !s.run.effects.has(saved) {
@@ -131,7 +140,10 @@ func (s *Settlement) abandon() {
 		s.e.Lock.After(w.sends.abandon)
 		s.endWait()
 	default:
-		s.interrupt(core.ResultCut)
+		// An unanswered ack may still take effect, so its copy must be accounted for.
+		if s.e.Phase() == Closed || !s.AssumeSettled() {
+			s.interrupt(core.ResultCut)
+		}
 	}
 }
 
