@@ -26,8 +26,9 @@ func (d *draft) step(do Action, t Target, delay time.Duration) Step {
 		s.Count = max(s.Count, uint64(attempts))
 	}
 	if do == ActPublish || do == ActPublishLater {
-		// At-least-once: what may not have arrived is sent again.
-		s.Again = d.acks != AckNone || d.c.route(t).Caps.Dedups
+		// At-least-once: what may not have arrived is sent again. With a journal
+		// that holds without acks too, because the message may have come from it.
+		s.Again = d.acks != AckNone || d.c.Journal || d.c.route(t).Caps.Dedups
 	}
 	return s
 }

@@ -16,7 +16,7 @@ const (
 	StageRetrySent Stage = "retry-sent"
 	// StageDeadLetter is a dead letter that has been stored or published.
 	StageDeadLetter Stage = "dead-letter"
-	// StageOutput is a confirmed forward, reply or deferred publish.
+	// StageOutput is a forward, reply or deferred publish.
 	StageOutput Stage = "output"
 )
 
@@ -48,9 +48,6 @@ func (x *explainer) guarantees() []Guarantee {
 			for done := range len(path) + 1 {
 				if stage, ok := stageAfter(path, done); ok {
 					r.add(stage, path, done, &c)
-					if x.resends(path[:done]) {
-						r.addResend(stage, c.route(path[done-1].Step.To))
-					}
 				}
 			}
 		}
@@ -59,7 +56,8 @@ func (x *explainer) guarantees() []Guarantee {
 		// Like a copy, an output is published before the original is acked.
 		c, plan, _ := x.decide(saying{outcome: Outcome{Kind: OutcomeAck}}, class{})
 		c.Retry = *l.to
-		path := append(Path{{Step: Step{Do: ActPublish, To: TargetRetry}}}, plan.successPath()...)
+		retried := x.s.Ack != AckNone || x.d.BatchJournal && !x.p.Empty()
+		path := append(Path{{Step: Step{Do: ActPublish, To: TargetRetry, Again: retried}}}, plan.successPath()...)
 		r.add(StageInFlight, path, 0, &c)
 		for i := range path {
 			r.add(StageOutput, path, i+1, &c)
@@ -100,31 +98,29 @@ func (r risks) add(stage Stage, path Path, done int, c *Case) {
 	endings := r[stage]
 	state := reckon(path, done, c)
 	for party := PartyHost; party <= PartyTargetBroker; party++ {
-		endings[party] |= Fate(path, done, party, c) | state.afterHandover(stage, deathsOf(party, state.to))
-	}
-	r[stage] = endings
-}
-
-// resends reports whether the last step is a publish that is repeated if its receipt
-// is lost. A batch journal repeats it even for a source without acks.
-func (x *explainer) resends(done Path) bool {
-	if len(done) == 0 {
-		return false
-	}
-	s := done[len(done)-1].Step
-	return (s.Do == ActPublish || s.Do == ActPublishLater) && (s.Again || x.d.BatchJournal && done.has(ActStore))
-}
-
-// addResend records the duplicate that follows when the destination's plugin crashes
-// between a publish and its receipt.
-func (r risks) addResend(stage Stage, to *Route) {
-	endings := r[stage]
-	for _, party := range []Party{PartySourcePlugin, PartyTargetPlugin} {
-		if deathsOf(party, to).targetPlugin && !to.Caps.Dedups {
-			endings[party] |= EndingDoubled
+		d := deathsOf(party, state.to)
+		endings[party] |= Fate(path, done, party, c) | state.afterHandover(stage, d)
+		if done > 0 {
+			endings[party] |= state.withoutReceipt(path[done-1].Step, d)
 		}
 	}
 	r[stage] = endings
+}
+
+// withoutReceipt returns the risk of the target crashing during step s, which
+// leaves the host unable to tell whether a publish succeeded.
+func (r *reckoning) withoutReceipt(s Step, d deaths) Ending {
+	publishes := s.Do == ActPublish || s.Do == ActPublishLater
+	switch {
+	case !publishes, d.host, !d.targetPlugin && !d.targetBroker:
+		return 0
+	case !s.Again:
+		return EndingLost
+	case r.to.Caps.Dedups:
+		return 0
+	default:
+		return EndingDoubled
+	}
 }
 
 // afterHandover returns the risks that remain after a requeue or a confirmed

@@ -25,7 +25,8 @@ func spentIsTheCap(s *situation) string {
 		p.MaxAttempts = 1
 		switch {
 		case c.Source.Counts == core.CountNative:
-			c.Attempt.Native = 1
+			c.Attempt.Native = max(c.Attempt.Native, 1)
+			p.MaxAttempts = c.Attempt.Native
 		case c.Retry.State == core.RouteNone:
 			return "" // the attempt is unknown, and no cap is ever reached
 		}

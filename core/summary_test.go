@@ -97,10 +97,12 @@ func TestCrashGuarantees(t *testing.T) {
 		{"persistent session", session, stored, false, core.PartyHost, "retry-waiting", "in-flight retry-sent dead-letter output", "Waiting retries are LOST without a journal."},
 		{"persistent session, journal", session, stored, true, core.PartyHost, "", all, "Waiting retries survive in the journal."},
 		{"persistent session, plugin crash", session, stored, false, core.PartySourcePlugin, "", "in-flight retry-sent dead-letter output", "Unacked messages are redelivered"},
-		{"persistent session, broker crash", session, stored, false, core.PartySourceBroker, "in-flight retry-sent", "", "duplicates are possible"},
+		{"persistent session, broker crash", session, stored, false, core.PartySourceBroker, "in-flight retry-sent", "retry-sent", "duplicates are possible"},
 		{"clean session, journal", clean, stored, true, core.PartyHost, "in-flight retry-sent", "retry-sent", "Retries already sent can be LOST."},
 		{"loopback", noAcks, memory, false, core.PartyHost, "in-flight retry-waiting retry-sent", "", "In-flight messages are LOST."},
 		{"loopback, journal", noAcks, memory, true, core.PartyHost, "in-flight", "retry-sent", "Retries can be duplicated."},
+		{"no acks, target crash", noAcks, stored, false, core.PartyTargetPlugin, "in-flight retry-sent dead-letter output", "", "In-flight messages are LOST."},
+		{"no acks, journal, target crash", noAcks, memory, true, core.PartyTargetPlugin, "in-flight output", "retry-sent dead-letter", "In-flight messages are LOST."},
 		{"native nacks", queue, stored, false, core.PartyHost, "", "in-flight dead-letter output", "Waiting retries survive."},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -140,7 +142,7 @@ func TestExplainSaysWhereRetriesWait(t *testing.T) {
 		{"no journal", core.Declared{}, core.RetainTransport, "publishes them early at the drain limit. Add one with journal: {path: FILE}", false},
 		{"no journal, loopback", core.Declared{}, core.RetainProcess, "Shutdown loses waiting retries", false},
 		{"no journal, broadcast", core.Declared{}, core.RetainNothing, "loses them at the drain limit", false},
-		{"plain journal", core.Declared{Journal: true}, core.RetainTransport, "parked and not tried again", false},
+		{"plain journal", core.Declared{Journal: true}, core.RetainTransport, "parked and not tried again", true},
 		{"batch journal", core.Declared{Journal: true, BatchJournal: true}, core.RetainTransport, "parked and tried again", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -99,12 +99,7 @@ func TestMalformedAttemptHeader(t *testing.T) {
 				warnings++
 			}
 			// One count, in whatever spelling, whatever came in.
-			count := max(first, 3)
-			if !copies(k.caps) {
-				if count = c.count; count != 1<<64-1 {
-					count++
-				}
-			}
+			count := max(c.count, c.count+1, 3)
 			var got []string
 			for _, h := range dead[c.name].Headers {
 				if strings.EqualFold(h.Name, countHeader) {
