@@ -35,7 +35,7 @@ func Compile(schema []byte) (*Schema, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the transport's schema: %w", err)
 	}
-	const name = "schema.json"
+	const name = "longshore:///schema.json" // absolute, so that it needs no working directory
 	c := jsonschema.NewCompiler()
 	c.UseLoader(jsonschema.SchemeURLLoader{}) // a schema of a plugin reads no files
 	if err := c.AddResource(name, doc); err != nil {

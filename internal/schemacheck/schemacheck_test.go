@@ -3,6 +3,7 @@
 package schemacheck
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -96,5 +97,16 @@ func TestCheckSchemaOfABrokenTransport(t *testing.T) {
 				t.Error("no error")
 			}
 		})
+	}
+}
+
+func TestCompileNeedsNoWorkingDirectory(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	if err := os.Remove(dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Compile([]byte(testSchema)); err != nil {
+		t.Error(err)
 	}
 }
