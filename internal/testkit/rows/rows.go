@@ -22,8 +22,8 @@ type Row struct {
 	Expected    string
 }
 
-// columns is the number of cells of a line; the last two are remarks.
-const columns = 9
+// columns is the number of cells of a line; the last is a remark.
+const columns = 8
 
 // Read returns the rows of the file at path.
 func Read(path string) ([]Row, error) {
