@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package crash
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+// A point is a place in the service where a kill can happen.
+type point int
+
+const (
+	beforeHandler point = iota
+	afterHandler        // before the result takes effect
+	anyTime             // on a timer, to reach code that has no hook
+	beforeStore
+	afterStore   // before the original is acked
+	afterClaim   // before the copy is published
+	beforeRemove // after the copy was published
+	afterRemove
+)
+
+var (
+	handlerPoints = []point{anyTime, afterHandler, beforeHandler, anyTime}
+	journalPoints = []point{afterStore, beforeRemove, afterClaim, beforeStore, afterRemove}
+)
+
+// killer runs in the service and kills the victim once at each of the service's points.
+type killer struct {
+	events   io.Writer
+	endpoint string // the victim's, or empty for the host
+
+	mu     sync.Mutex
+	random *rand.Rand
+	points []point
+	pid    int // 0 while the victim is down
+}
+
+func newKiller(s *service, events io.Writer) *killer {
+	k := &killer{events: events, points: s.Points, random: rand.New(rand.NewPCG(s.Seed, uint64(len(s.Points))))}
+	switch s.Victim {
+	case core.PartySourcePlugin:
+		k.endpoint = "source"
+	case core.PartyTargetPlugin:
+		k.endpoint = "dead"
+	default:
+		k.aim(os.Getpid())
+	}
+	return k
+}
+
+// report is unbuffered, so that a kill loses no events.
+func (k *killer) report(event string, value any) { fmt.Fprintln(k.events, event, value) }
+
+// Write receives the host's log, which is the only source of plugin process IDs.
+func (k *killer) Write(line []byte) (int, error) {
+	var record struct {
+		Msg, Endpoint, Code string
+		PID                 int
+	}
+	if json.Unmarshal(line, &record) == nil && record.Msg == "endpoint is up" && record.Endpoint == k.endpoint {
+		k.aim(record.PID)
+	}
+	if record.Code == "L-ERR" {
+		return len(line), nil // scripted failures would bury the rest
+	}
+	return os.Stderr.Write(line)
+}
+
+func (k *killer) aim(pid int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.pid = pid
+	k.report(eventUp, pid)
+}
+
+// reach may kill the victim if p is the next point.
+func (k *killer) reach(p point) {
+	odds := 100
+	if p >= beforeStore {
+		odds = 6 // journal calls carry many messages each
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.pid <= 0 || len(k.points) == 0 || k.points[0] != p || k.random.IntN(odds) != 0 {
+		return
+	}
+	pid := k.pid
+	k.pid, k.points = 0, k.points[1:]
+	kill := func() {
+		k.report(eventKill, p)
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+			panic(err)
+		}
+	}
+	if p == anyTime {
+		time.AfterFunc(time.Duration(k.random.Int64N(int64(5*time.Millisecond))), kill)
+	} else {
+		kill()
+	}
+}
+
+// killingJournal adds kill points to a journal and reports the messages that it stores.
+type killingJournal struct {
+	host.BatchJournal
+	*killer
+}
+
+func (j killingJournal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
+	j.reachIf(len(b.Add) > 0, beforeStore)
+	j.reachIf(len(b.Remove) > 0, beforeRemove)
+	ids, err := j.BatchJournal.Write(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range b.Add {
+		j.report(eventStored, string(e.Copy.Message.Payload))
+	}
+	j.reachIf(len(b.Add) > 0, afterStore)
+	j.reachIf(len(b.Remove) > 0, afterRemove)
+	return ids, nil
+}
+
+func (j killingJournal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
+	entries, err := j.BatchJournal.Claim(ctx, c)
+	j.reachIf(len(entries) > 0, afterClaim)
+	return entries, err
+}
+
+func (j killingJournal) reachIf(ok bool, p point) {
+	if ok {
+		j.reach(p)
+	}
+}
