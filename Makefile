@@ -107,6 +107,17 @@ soak-mqtt: needs ## send 100,000 messages over MQTT through disconnects, broker 
 soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts and plugin crashes
 	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^TestStormOverPulsar$$' ./test/e2e -soak
 
+KILLS      ?= 2000
+SEED       ?= 1
+TRANSPORTS ?= Pipe File ZeroMQ MQTT Pulsar
+UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ MQTT Pulsar,$(or $(TRANSPORTS),none))
+
+.PHONY: crash
+crash: $(if $(filter MQTT Pulsar,$(TRANSPORTS)),needs) ## kill hosts and plugins KILLS times across TRANSPORTS and check explain's guarantees
+	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use Pipe, File, ZeroMQ, MQTT or Pulsar))
+	set -o pipefail; $(NORACE) -tags integration -count=1 -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
+		-seed $(SEED) -kills $$(($(KILLS) / $(words $(TRANSPORTS)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
+
 BENCH  ?= .
 ROUNDS ?= 6
 SCALE  ?= 1

@@ -88,7 +88,7 @@ func testGuarantees(t *testing.T, newSource func(*testing.T) source) {
 	var mu sync.Mutex
 	var sum totals
 	t.Cleanup(func() {
-		t.Logf("seed %d: %v", *seed, sum)
+		t.Logf("%s, seed %d: %v", strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), *seed, sum)
 		if sum.safe == 0 {
 			t.Error("Explain calls no message safe, so the test proves nothing")
 		}
