@@ -4,7 +4,186 @@
 
 package zmq_test
 
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/settings"
+)
+
 // In the default tier the transport talks to itself.
 type farParty = own
 
 const farName = "longshore"
+
+// own opens endpoints of this transport, without a host.
+type own struct{}
+
+type ownEnd struct {
+	*bench
+	kind string
+	stop context.CancelFunc
+	done sync.WaitGroup
+
+	mu    sync.Mutex
+	texts []string // what has come and was not taken yet
+	link  pluginapi.LinkState
+	from  core.Message
+}
+
+var patterns = map[string]string{
+	"PUSH": settings.PatternQueue, "PULL": settings.PatternQueue, "PUB": settings.PatternFanOut, "SUB": settings.PatternFanOut,
+	"DEALER": settings.PatternRPC, "ROUTER": settings.PatternRPC,
+}
+
+func (own) open(t *testing.T, kind string, w where) end {
+	t.Helper()
+	name := w.prefix
+	if name == "" {
+		name = "any"
+	}
+	set := settings.Settings{Pattern: patterns[kind], Bind: w.bind, Connect: w.connect, PeerWait: longestWait}
+	reads := slices.Contains([]string{"PULL", "SUB", "ROUTER"}, kind)
+	var u pluginapi.Usage
+	if reads {
+		u = reading(name)
+	}
+	e := &ownEnd{bench: connect(t, set, u), kind: kind}
+	ctx, cancel := context.WithCancel(e.ctx)
+	e.stop = sync.OnceFunc(func() {
+		cancel()
+		e.end()
+		e.done.Wait()
+	})
+	t.Cleanup(e.stop)
+	e.conn.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.link = s
+	})
+	if reads {
+		s := e.subscribe(name)
+		e.done.Go(func() { e.collect(ctx, s) })
+	}
+	return e
+}
+
+// collect receives until the end.
+func (e *ownEnd) collect(ctx context.Context, s pluginapi.Subscription) {
+	for {
+		batch, err := s.Receive(ctx, servicetest.Plenty)
+		for _, d := range batch.Deliveries {
+			m := d.Message.Clone()
+			if e.kind == "ROUTER" { // its own header, which the test does not know
+				e.mu.Lock()
+				e.from = m
+				e.mu.Unlock()
+				m.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h core.Header) bool { return h.Name == "reply-to" })
+			}
+			e.came(servicetest.Text(m.Name, m.Payload, m.Headers))
+		}
+		if batch.Memory != nil {
+			batch.Memory.Release()
+		}
+		if err != nil {
+			if !errors.Is(err, context.Canceled) && !errors.Is(err, io.EOF) {
+				e.came(err.Error())
+			}
+			return
+		}
+	}
+}
+
+func (e *ownEnd) came(text string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.texts = append(e.texts, text)
+}
+
+// take takes at most n of what has come.
+func (e *ownEnd) take(n int) []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	n = min(n, len(e.texts))
+	texts := e.texts[:n:n]
+	e.texts = e.texts[n:]
+	return texts
+}
+
+func (e *ownEnd) put(name, payload string, headers ...string) {
+	e.t.Helper()
+	m := servicetest.Message(name, payload, headers...)
+	switch e.kind {
+	case "DEALER":
+		e.done.Go(func() {
+			reply, err := e.conn.(pluginapi.Requester).Request(e.ctx, m)
+			if err != nil {
+				e.came("failed: " + err.Error())
+				return
+			}
+			e.came(servicetest.Text(reply.Name, reply.Payload, reply.Headers))
+		})
+		return
+	case "ROUTER":
+		e.mu.Lock()
+		to, _ := e.from.Headers.Get("reply-to")
+		e.mu.Unlock()
+		m.Message.Name = string(to)
+	}
+	eventually(e.t, "somebody wants "+name, func() bool {
+		r := e.publish(m)[0]
+		if r.Status != pluginapi.ReceiptConfirmed {
+			e.t.Fatalf("published %s: %v", payload, r.Fault)
+		}
+		return !r.Unrouted
+	})
+}
+
+func (e *ownEnd) try(name, payload string) {
+	e.t.Helper()
+	e.publish(servicetest.Message(name, payload))
+}
+
+func (e *ownEnd) got(n int) []string {
+	e.t.Helper()
+	var texts []string
+	eventually(e.t, "messages have come", func() bool {
+		texts = append(texts, e.take(n-len(texts))...)
+		return len(texts) == n
+	})
+	return texts
+}
+
+// rest waits until nothing has come for as long as libzmq's sockets wait.
+func (e *ownEnd) rest() []string {
+	e.t.Helper()
+	const quiet = 150 * time.Millisecond
+	var texts []string
+	last := time.Now()
+	eventually(e.t, "nothing comes any more", func() bool {
+		if more := e.take(1 << 30); len(more) > 0 {
+			texts, last = append(texts, more...), time.Now()
+		}
+		return time.Since(last) >= quiet
+	})
+	return texts
+}
+
+func (e *ownEnd) loses() {
+	e.t.Helper()
+	eventually(e.t, "the peer is lost", func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return e.link.Reason != ""
+	})
+}
+
+func (e *ownEnd) close() { e.stop() }
