@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs the Debian packages that the integration tests need, builds the
-# SeaStreamer client and downloads Pulsar. Without apt-get it lists the missing
-# packages and fails.
+# SeaStreamer client and downloads Pulsar and HiveMQ. Without apt-get it lists the
+# missing packages and fails.
 set -euo pipefail
 # At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
 rust=1.85
@@ -20,6 +20,7 @@ has=$(cargo --version 2>/dev/null | cut -d' ' -f2) || has=0
 [ "$(printf '%s\n' "$rust" "$has" | sort -V | head -n1)" = "$rust" ] || missing+=(cargo)
 has=$(java -version 2>&1 | sed -n 's/.* version "\([0-9]*\).*/\1/p') || has=0
 [ "${has:-0}" -ge "$java" ] || missing+=(default-jre-headless)
+command -v javac >/dev/null || missing+=(default-jdk-headless) # for HiveMQ's launcher
 command -v mvn >/dev/null || missing+=(maven)
 if [ ${#missing[@]} -gt 0 ]; then
 	echo "the integration tests need these Debian packages: ${missing[*]}" >&2
@@ -48,6 +49,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 	candidate=$(apt-cache policy default-jre-headless | sed -n 's/^  Candidate: .*:1\.\([0-9]*\).*/\1/p')
 	if [ "${candidate:-0}" -lt "$java" ]; then
 		missing=("${missing[@]/#default-jre-headless/openjdk-$java-jre-headless}")
+		missing=("${missing[@]/#default-jdk-headless/openjdk-$java-jdk-headless}")
 	fi
 	echo "installing ${missing[*]}"
 	"${sudo[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
@@ -60,3 +62,4 @@ if [ ${#missing[@]} -gt 0 ]; then
 fi
 "$(dirname "$0")/seastreamer.sh" >/dev/null
 "$(dirname "$0")/pulsar.sh" >/dev/null
+"$(dirname "$0")/hivemq.sh" >/dev/null

@@ -303,7 +303,7 @@ func TestNobodySubscribed(t *testing.T) {
 // A message over the limit is none of ours, and the next one is.
 func TestPacketSize(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{})
+	s := newService(t, rowOptions{set: smallPackets})
 	s.Handle(s.reads("t", 1), servicetest.Always(nil))
 	s.Start()
 	s.put("t", strings.Repeat("x", 2<<20), 1)

@@ -23,18 +23,19 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
-		kept bool
+		set  func(*settings.Settings)
 		o    settings.SubscribeOptions
 		only string // cases; the others are as with the first one
 	}{
-		{"kept", true, settings.SubscribeOptions{}, ""},
-		{"not kept", false, settings.SubscribeOptions{}, ofSessions},
-		{"kept, QoS 2", true, settings.SubscribeOptions{QoS: new(2)}, ofDeliveries},
-		{"QoS 0", true, settings.SubscribeOptions{QoS: new(0)}, ofDeliveries},
+		{"kept", keptSession, settings.SubscribeOptions{}, ""},
+		{"not kept", func(*settings.Settings) {}, settings.SubscribeOptions{}, ofSessions},
+		{"kept, QoS 2", keptSession, settings.SubscribeOptions{QoS: new(2)}, ofDeliveries},
+		{"ordered acks", func(s *settings.Settings) { keptSession(s); s.OrderedAcks = true }, settings.SubscribeOptions{}, ofDeliveries},
+		{"QoS 0", keptSession, settings.SubscribeOptions{QoS: new(0)}, ofDeliveries},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			runConformance(t, mosquitto.Start(t, mosquitto.Config{Quiet: true}).Address(), tt.kept, tt.o, tt.only)
+			runConformance(t, mosquitto.Start(t, mosquitto.Config{Quiet: true}).Address(), tt.set, tt.o, tt.only)
 		})
 	}
 }

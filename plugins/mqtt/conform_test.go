@@ -25,14 +25,13 @@ func pluginPath(t *testing.T) string {
 
 // runConformance runs the conformance cases that match only against the broker at
 // address. A proxy cuts the connection, and Paho reads what the plugin publishes.
-func runConformance(t *testing.T, address string, persistent bool, o settings.SubscribeOptions, only string) {
+func runConformance(t *testing.T, address string, change func(*settings.Settings), o settings.SubscribeOptions, only string) {
 	t.Helper()
 	collect := outside.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
 	cut := proxy.Start(t, address)
 	set := settings.Settings{URL: settings.URL(cut.URL()), ClientID: plugintest.CaseWord}
-	if persistent {
-		set = kept(set)
-	}
+	smallPackets(&set) // make cards covers the default, which is slow
+	change(&set)
 	connectAs(t, "mqtt://"+address, "echo").responder("echo", echo)
 	plugintest.Run(t, plugintest.Subject{
 		Path: pluginPath(t), Settings: set, Options: o, Echo: "echo", Wait: servicetest.Limit,
@@ -48,5 +47,5 @@ func runConformance(t *testing.T, address string, persistent bool, o settings.Su
 
 func TestConformanceOnEmbeddedBroker(t *testing.T) {
 	t.Parallel()
-	runConformance(t, embed(t, false).address, true, settings.SubscribeOptions{}, "")
+	runConformance(t, embed(t, false).address, keptSession, settings.SubscribeOptions{}, "")
 }

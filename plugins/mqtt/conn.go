@@ -14,35 +14,34 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/session"
 )
 
-// conn is the connected endpoint.
+// conn is a connected endpoint.
 type conn struct {
 	endpoint *endpoint
-	main     *connection // what the endpoint publishes over
+	main     *connection // used for publishing
 	links    links
 	options  publishOptions
 	requests *requests
 
-	turn sync.Mutex // held while a connection is opened that was not inspected
+	turn sync.Mutex // serializes the opening of further connections
 
-	mu          sync.Mutex // of what follows
+	mu          sync.Mutex
 	connections map[string]*connection
 	closed      bool
 }
 
-// connection is one connection to the server, with its session.
+// connection is one MQTT session. Subscriptions choose it by name.
 type connection struct {
 	*session.Session
-	routes map[string]*route // by filter on the wire; under conn.mu
+	routes map[string]*route // by wire filter; guarded by conn.mu
 }
 
-// route is a filter with those that receive what comes for it.
+// route is a filter that one or more subscriptions share.
 type route struct {
 	*session.Route
 	reader  reader
-	members int // under conn.mu
+	members int // guarded by conn.mu
 }
 
-// route returns the route of a reader, which is made where there is none.
 func (o *connection) route(r *reader) *route {
 	rt := o.routes[r.wire]
 	if rt == nil {
@@ -52,7 +51,6 @@ func (o *connection) route(r *reader) *route {
 	return rt
 }
 
-// all are the connections.
 func (c *conn) all() []*connection {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,8 +61,7 @@ func (c *conn) all() []*connection {
 	return all
 }
 
-// Subscribe opens a subscription, and waits until the server has granted it. A
-// connection that was not inspected is opened for it first.
+// Subscribe waits until the broker has granted the subscription.
 func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (pluginapi.Subscription, error) {
 	doing := "subscribe to " + shown(g.Name)
 	r, found := readRegistration(&g)
@@ -79,7 +76,7 @@ func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (plugina
 	if f != nil {
 		return nil, f
 	}
-	receiver, qos, err := rt.Subscribe(ctx, g.Name)
+	receiver, qos, err := rt.Subscribe(ctx)
 	if err != nil {
 		c.leave(rt)
 		return nil, err
@@ -87,7 +84,7 @@ func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (plugina
 	return &subscription{Receiver: receiver, conn: c, connection: o, route: rt, reader: r, qos: int(qos)}, nil
 }
 
-// connection returns the connection with a name.
+// connection returns the named connection, opening it if necessary.
 func (c *conn) connection(ctx context.Context, name string) (*connection, error) {
 	c.turn.Lock()
 	defer c.turn.Unlock()
@@ -113,7 +110,7 @@ func (c *conn) connection(ctx context.Context, name string) (*connection, error)
 	return o, nil
 }
 
-// enter makes a reader one of those of its filter.
+// enter adds a subscription to its route.
 func (c *conn) enter(o *connection, r *reader) (*route, *core.Fault) {
 	doing := "subscribe to " + r.shown()
 	c.mu.Lock()
@@ -122,11 +119,11 @@ func (c *conn) enter(o *connection, r *reader) (*route, *core.Fault) {
 		return nil, fault.Closed(doing)
 	}
 	for wire, rt := range o.routes {
-		switch found := beside(&rt.reader, r); {
+		switch found := conflict(&rt.reader, r); {
 		case len(found) == 0:
 		case rt.members > 0:
 			return nil, refused(doing, found)
-		default: // nobody reads it any more
+		default: // the conflicting route is unused
 			rt.Forget()
 			delete(o.routes, wire)
 		}
@@ -136,8 +133,7 @@ func (c *conn) enter(o *connection, r *reader) (*route, *core.Fault) {
 	return rt, nil
 }
 
-// leave takes a reader out of those of its filter. The last one takes the filter
-// back, where the session is not kept.
+// leave removes a subscription from its route.
 func (c *conn) leave(rt *route) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,9 +145,8 @@ func (c *conn) leave(rt *route) {
 // ReportLink reports whether all connections are up.
 func (c *conn) ReportLink(report func(pluginapi.LinkState)) { c.links.report(report) }
 
-// Close ends what waits for a reply, waits until what was published has its
-// answer, and takes its leave of the server, within ctx. Where the host is gone
-// the server publishes the will.
+// Close fails pending requests, waits for unconfirmed publishes and disconnects. If
+// the host has died, the broker publishes the will.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
 	again := c.closed
@@ -178,7 +173,6 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	return nil, faultOf("close endpoint "+c.endpoint.name, err)
 }
 
-// refused is the fault of a registration that is refused.
 func refused(doing string, found []pluginapi.Finding) *core.Fault {
 	f := &core.Fault{Code: core.FaultInvalid, Message: doing}
 	for i := range found {

@@ -180,10 +180,10 @@ func TestSessionNotKept_S_MQT_37(t *testing.T) {
 		text string
 		told int
 	}{
-		{at(b.URL(), "shop"), core.UnsettledLost, "the session is not kept: ", 1},
-		{reconnects, core.UnsettledLost, "the session is not kept over restarts: ", 1},
-		{kept(at(b.URL(), "shop")), core.UnsettledOnResume, "the session is not kept", 0},
-		{kept(at("mqtt://"+short.address, "shop")), core.UnsettledLost, "the server does not keep the session", 1},
+		{at(b.URL(), "shop"), core.UnsettledLost, "the session is not persistent: ", 1},
+		{reconnects, core.UnsettledLost, "the session is not persistent across restarts: ", 1},
+		{kept(at(b.URL(), "shop")), core.UnsettledOnResume, "the session is not persistent", 0},
+		{kept(at("mqtt://"+short.address, "shop")), core.UnsettledLost, "shorter session expiry", 1},
 	} {
 		d := opened(t, tt.set, u)
 		if got := d.subscribe(u.Registrations[0]).Profiles()[0].Unsettled; got != tt.want {

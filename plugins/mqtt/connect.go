@@ -9,23 +9,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/eclipse/paho.golang/paho"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/outbox"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/session"
-	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// abandonLimit is how long the server is given to take leave of a connection that
-// is not needed.
+// abandonLimit is the timeout for closing an unused connection.
 const abandonLimit = 2 * time.Second
 
-// Connect opens the connections that the last Inspect asks for, and waits for all
-// of them. What may pass is tried again until ctx ends.
+// Connect opens the connections that the last Inspect found. It retries transient
+// failures until ctx ends.
 func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error) {
 	c := &conn{endpoint: e, connections: make(map[string]*connection)}
 	byName := map[string][]reader{"": nil}
@@ -38,28 +38,23 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 	}
 	c.main = c.connections[""]
 	c.requests = newRequests(c)
-	e.introduce(c.main.Kept())
+	e.logSessionAdvice()
 	return c, nil
 }
 
-// introduce says once what the settings, and a server that grants less, mean for
-// what is left unsettled.
-func (e *endpoint) introduce(granted bool) {
-	if e.kept() && !granted { // 3.2.2.3.2
-		e.log.Warn("the server does not keep the session, which session_expiry asks for: what is unsettled when the connection ends is lost",
-			"session_expiry", e.settings.SessionExpiry.String(), "fix", "let the server keep sessions")
-	}
-	if e.kept() || !slices.ContainsFunc(e.readers, func(r reader) bool { return *r.options.QoS > 0 }) {
+// logSessionAdvice points out that a session is not persistent.
+func (e *endpoint) logSessionAdvice() {
+	if e.persistent() || !slices.ContainsFunc(e.readers, func(r reader) bool { return *r.options.QoS > 0 }) {
 		return
 	}
-	text, fix := "the session is not kept: what is unsettled when the connection ends is lost", "set session_expiry, and clean_start: false to keep it over restarts as well"
+	text, fix := "the session is not persistent: unacked messages are lost when the connection ends", "set session_expiry, and clean_start: false to survive restarts too"
 	if e.settings.SessionExpiry > 0 {
-		text, fix = "the session is not kept over restarts: what is unsettled when the service or its plugin ends is lost", "set clean_start: false"
+		text, fix = "the session is not persistent across restarts: unacked messages are lost when the service or plugin exits", "set clean_start: false"
 	}
 	e.log.Info(text, "clean_start", *e.settings.CleanStart, "session_expiry", e.settings.SessionExpiry.String(), "fix", fix)
 }
 
-// openAll opens connections beside each other. Where one cannot be opened none is.
+// openAll opens all connections concurrently, or none.
 func (c *conn) openAll(ctx context.Context, byName map[string][]reader) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -90,8 +85,8 @@ func (c *conn) openAll(ctx context.Context, byName map[string][]reader) error {
 	return first
 }
 
-// open opens a connection. Its filters are made known before, so that nothing that
-// a kept session brings is taken for what nobody wants.
+// open registers the routes before connecting, because a resumed session delivers
+// messages immediately.
 func (c *conn) open(ctx context.Context, name string, readers []reader) (*connection, error) {
 	config, err := c.endpoint.session(name)
 	if err != nil {
@@ -109,45 +104,33 @@ func (c *conn) open(ctx context.Context, name string, readers []reader) (*connec
 	return o, nil
 }
 
-// drop closes a connection that nobody uses.
 func (c *conn) drop(name string, o *connection) {
 	ctx, cancel := context.WithTimeout(context.Background(), abandonLimit)
 	defer cancel()
-	_ = o.Close(ctx, false) // why it is dropped says more
+	_ = o.Close(ctx, false) // the caller has a more useful error
 	c.links.remove(name)
 }
 
-// session is what one of the endpoint's connections is like.
 func (e *endpoint) session(name string) (session.Config, error) {
 	s := &e.settings
 	c := session.Config{
-		Kept: e.kept(), Log: e.log,
+		Persistent: e.persistent(), Expiry: time.Duration(s.SessionExpiry), Log: e.log,
 		Client: client.Config{
-			Address: e.address, ConnectTimeout: time.Duration(s.ConnectTimeout), Log: e.log,
-			Connect: packet.ConnectParams{
-				ClientID: e.clientID(name), CleanStart: *s.CleanStart, KeepAlive: uint16(time.Duration(*s.KeepAlive) / time.Second),
-				Username: e.user.Username, SessionExpiry: uint32(time.Duration(s.SessionExpiry) / time.Second),
-				ReceiveMaximum: uint16(s.ReceiveMaximum), MaxPacket: uint32(s.MaxPacketSize),
-			},
+			Addresses: e.addresses, PasswordFile: s.PasswordFile, ConnectTimeout: time.Duration(s.ConnectTimeout), Log: e.log,
+			Connect: e.connectPacket(name),
 		},
 		Intake: intake.Config{
-			Log: e.log, ReceiveMaximum: s.ReceiveMaximum, QoS0Messages: s.QoS0Queue, QoS0Bytes: s.QoS0QueueBytes,
+			Log: e.log, ReceiveMaximum: s.ReceiveMaximum, OrderedAcks: s.OrderedAcks,
+			QoS0Messages: s.QoS0Queue, QoS0Bytes: s.QoS0QueueBytes,
 		},
 		Outbox: outbox.Config{
 			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log,
-			// The last ones that there are: a server begins with 1, and some take an
-			// identifier of ours for the same one of theirs, and forget their message.
+			// Brokers count up from 1, and some confuse our identifiers with their own.
 			FirstID: outbox.MaxID + 1 - s.PublishWindow,
 		},
 	}
-	if !e.user.Password.IsZero() {
-		c.Client.Connect.Password = []byte(e.user.Password.Reveal())
-	}
-	if name == "" {
-		c.Client.Connect.Will, c.Client.Connect.ResponseInformation = will(s.Will), true
-	}
-	if e.address.TLS {
-		files := client.TLSFiles{CA: s.TLSCA, Cert: s.TLSCert, Key: s.TLSKey, ServerName: s.TLSServerName}
+	if e.addresses[0].TLS {
+		files := client.TLSFiles{CA: s.TLSCA, Cert: s.TLSCert, Key: s.TLSKey, ServerName: s.TLSServerName, ALPN: e.alpn()}
 		var err error
 		if c.Client.TLS, err = files.Load(); err != nil {
 			return c, err
@@ -156,21 +139,39 @@ func (e *endpoint) session(name string) (session.Config, error) {
 	return c, nil
 }
 
-// will is what the server publishes when the endpoint's own connection is lost.
-func will(w *settings.Will) *packet.Will {
-	if w == nil {
-		return nil
+// connectPacket returns the CONNECT of a connection. Only the main one has the will.
+func (e *endpoint) connectPacket(name string) paho.Connect {
+	s := &e.settings
+	c := paho.Connect{
+		ClientID: e.clientID(name), CleanStart: *s.CleanStart, KeepAlive: uint16(time.Duration(*s.KeepAlive) / time.Second),
+		Username: e.user.Username, Password: []byte(e.user.Password.Reveal()),
+		Properties: &paho.ConnectProperties{
+			SessionExpiryInterval: seconds(s.SessionExpiry),
+			ReceiveMaximum:        new(uint16(s.ReceiveMaximum)),
+			MaximumPacketSize:     new(uint32(s.MaxPacketSize)),
+			RequestResponseInfo:   name == "",
+			RequestProblemInfo:    true, // MQTT's default, but not Paho's
+		},
 	}
-	return &packet.Will{
-		Topic: w.Topic, Payload: []byte(w.Payload), QoS: byte(*w.QoS), Retain: w.Retain, ContentType: w.ContentType,
-		Delay: seconds(w.Delay), Expiry: seconds(w.Expiry),
+	if w := s.Will; w != nil && name == "" {
+		c.WillMessage = &paho.WillMessage{Topic: w.Topic, Payload: []byte(w.Payload), QoS: byte(*w.QoS), Retain: w.Retain}
+		c.WillProperties = &paho.WillProperties{
+			WillDelayInterval: seconds(w.Delay), MessageExpiry: seconds(w.Expiry),
+			ContentType: w.ContentType, PayloadFormat: message.PayloadFormat(w.ContentType, c.WillMessage.Payload),
+		}
 	}
+	return c
 }
 
-func seconds(d core.Duration) uint32 { return uint32(time.Duration(d) / time.Second) }
+// seconds converts an optional interval.
+func seconds(d core.Duration) *uint32 {
+	if d == 0 {
+		return nil
+	}
+	return new(uint32(time.Duration(d) / time.Second))
+}
 
-// faultOf says what failed before an error. A server that is late may be in time
-// when it is asked again.
+// faultOf wraps err, and marks timeouts as transient.
 func faultOf(doing string, err error) *core.Fault {
 	f := fault.Of(doing, err)
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -92,6 +92,8 @@ func try(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, error
 	d.ctx = ctx
 	d.close = sync.OnceFunc(func() {
 		defer end()
+		ctx, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
+		defer cancel()
 		if _, err := c.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)
 		}
@@ -271,7 +273,7 @@ func (d *direct) responder(topic string, answer func(m core.Message) []string) {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(d.ctx)
+	ctx, stop := context.WithCancel(d.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {

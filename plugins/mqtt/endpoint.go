@@ -3,37 +3,54 @@
 package mqtt
 
 import (
+	"crypto/rand"
 	"log/slog"
+	"strings"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// endpoint is the configured transport.
+// endpoint is a configured transport.
 type endpoint struct {
-	name     string
-	settings settings.Settings
-	address  client.Address
-	user     client.Credentials
-	log      *slog.Logger
-	readers  []reader // of the last Inspect, those that nothing refuses
+	name      string
+	settings  settings.Settings
+	addresses []client.Address
+	user      client.Credentials
+	log       *slog.Logger
+	readers   []reader // the valid subscriptions of the last Inspect
 }
 
 func newEndpoint(name string, set settings.Settings, log *slog.Logger) *endpoint {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
+	if set.ClientID == "" && *set.CleanStart {
+		set.ClientID = "longshore" + rand.Text()[:14] // every broker must accept 23 letters and digits
+	}
 	return &endpoint{name: name, settings: set, log: log}
 }
 
-// kept reports whether the server keeps the session, as far as settings say it:
-// then what is unsettled comes again.
-func (e *endpoint) kept() bool { return !*e.settings.CleanStart && e.settings.SessionExpiry > 0 }
+// persistent reports whether the settings ask for a session that survives restarts.
+func (e *endpoint) persistent() bool { return !*e.settings.CleanStart && e.settings.SessionExpiry > 0 }
 
-// clientID is the client id of one of the endpoint's connections, "" is its own.
+// clientID returns the id of a named connection, or of the main one for "".
 func (e *endpoint) clientID(connection string) string {
 	if connection == "" {
 		return e.settings.ClientID
 	}
 	return e.settings.ClientID + "-" + connection
+}
+
+// ackMode is cumulative with ordered acks, because no message can be skipped.
+func (e *endpoint) ackMode() core.AckMode {
+	if e.settings.OrderedAcks {
+		return core.AckCumulative
+	}
+	return core.AckSingle
+}
+
+func (e *endpoint) alpn() []string {
+	return strings.Fields(strings.ReplaceAll(e.settings.TLSALPN, ",", " "))
 }

@@ -45,16 +45,16 @@ func TestConfigureRefuses(t *testing.T) {
 		name, json string
 		want       []string // path: what message and fix speak of, by semicolons
 	}{
-		{"nothing", `{}`, []string{"url: mqtt://; missing", "client_id: missing"}},
-		{"no client id", `{"url":"mqtt://broker","client_id":""}`, []string{"client_id: at least 1"}},
+		{"nothing", `{}`, []string{"url: mqtt://; missing"}},
+		{"persistent without an id", `{"url":"mqtt://broker","clean_start":false}`, []string{"client_id: missing; clean_start"}},
+		{"password and file", `{` + url + `"password":"x","password_file":"y"}`, []string{"password_file: only one"}},
+		{"ALPN without TLS", `{` + url + `"tls_alpn":"mqtt"}`, []string{"tls_alpn: mqtts"}},
 		{"no scheme", `{` + id + `"url":"broker:1883"}`, []string{"url: broker:1883; mqtt://"}},
 		{"another scheme", `{` + id + `"url":"amqp://broker"}`, []string{"url: amqp; mqtts"}},
-		{"tcp", `{` + id + `"url":"tcp://broker:1883"}`, []string{"url: tcp; mqtt"}},
-		{"WebSocket", `{` + id + `"url":"wss://broker/mqtt"}`, []string{"url: wss://broker/mqtt; WebSocket; mqtts"}},
 		{"no host", `{` + id + `"url":"mqtt://"}`, []string{"url: host is missing; mqtt://host:1883"}},
 		{"no host but a port", `{` + id + `"url":"mqtt://:1883"}`, []string{"url: host is missing"}},
 		{"a bad port", `{` + id + `"url":"mqtt://broker:http"}`, []string{"url: http; 65535"}},
-		{"port 0", `{` + id + `"url":"mqtt://broker:0"}`, []string{"url: no port; 65535"}},
+		{"port 0", `{` + id + `"url":"mqtt://broker:0"}`, []string{"url: invalid port; 65535"}},
 		{"a large port", `{` + id + `"url":"mqtt://broker:65536"}`, []string{"url: 65536; 65535"}},
 		{"bare IPv6", `{` + id + `"url":"mqtt://::1"}`, []string{"url: brackets"}},
 		{"a path", `{` + id + `"url":"mqtt://broker/orders"}`, []string{"url: mqtt://broker/orders; path"}},
@@ -78,7 +78,7 @@ func TestConfigureRefuses(t *testing.T) {
 		{"a bad will", `{` + url + `"will":{"topic":"a/+","delay":"1ms","expiry":"1500ms","content_type":"\u0001"}}`,
 			[]string{"will.topic: a/+", "will.content_type: U+0001", "will.delay: whole seconds", "will.expiry: whole seconds"}},
 		{"a will after the session", `{` + url + `"session_expiry":"1m","will":{"topic":"a","delay":"61s"}}`,
-			[]string{"will.delay: is 1m1s; over after 1m0s; raise session_expiry"}},
+			[]string{"will.delay: is 1m1s; expires after 1m0s; raise session_expiry"}},
 		{"a large will", `{` + url + `"will":{"topic":"a","payload":"` + strings.Repeat("x", 1<<16) + `"}}`, []string{"will.payload: 65536 bytes; 65535"}},
 		{"a will without a topic", `{` + url + `"will":{"qos":3}}`, []string{"will.topic: missing", "will.qos: at most 2"}},
 	} {
@@ -106,7 +106,7 @@ func TestConfigureRefuses(t *testing.T) {
 // No message about settings shows a password.
 func TestConfigureHidesPasswords(t *testing.T) {
 	for _, s := range []string{
-		`"url":"mqtt://ann:hunter2@broker:x"`, `"url":"mqtt://ann:hunter2%@broker"`, `"url":"ann:hunter2@broker"`, `"url":"ws://ann:hunter2@broker"`,
+		`"url":"mqtt://ann:hunter2@broker:x"`, `"url":"mqtt://ann:hunter2%@broker"`, `"url":"ann:hunter2@broker"`, `"url":"amqp://ann:hunter2@broker"`,
 		`"url":"mqtt://ann:hunter2@broker/x"`, `"url":"mqtt://ann:hunter2/3@broker"`, `"url":"mqtt://ann:hunter2@"`,
 		`"url":"mqtt://ann:hunter2@broker","username":"bob","tls_ca":"x"`,
 	} {

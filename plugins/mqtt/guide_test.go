@@ -45,7 +45,7 @@ func guideScripts(t *testing.T) map[string]string {
 // The texts of the guide's last table are those that people see.
 func TestGuideKnowsTheTexts(t *testing.T) {
 	ofTheSystem := []string{"certificate signed by unknown authority"}
-	codes := []string{"bad user name or password (0x86)", "not authorized (0x87)"} // packet.Word's
+	codes := []string{"bad user name or password (0x86)", "not authorized (0x87)"} // from packet.Describe
 	servicetest.GuideTexts(t, "../../docs/transports/mqtt.md", append(ofTheSystem, codes...), ".", "../internal/fault", "../../core", "../../host")
 }
 

@@ -30,3 +30,6 @@ func keptSession(s *settings.Settings) {
 
 // clientID is the service's name at the broker.
 const clientID = "svc"
+
+// smallPackets lowers the packet limit to 1 MiB.
+func smallPackets(s *settings.Settings) { s.MaxPacketSize = 1 << 20 }

@@ -3,7 +3,6 @@
 package mqtt_test
 
 import (
-	"bytes"
 	"encoding/binary"
 	"io"
 	"math/rand/v2"
@@ -15,9 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
@@ -38,9 +38,6 @@ type hostile struct {
 // guest is one connection of its.
 type guest struct {
 	net.Conn
-	t *testing.T
-	r *packet.Reader
-	n int
 }
 
 func newHostile(t *testing.T, times int, manner func(*guest)) *hostile {
@@ -74,8 +71,7 @@ func (h *hostile) accept() {
 		h.mu.Unlock()
 		h.ended.Go(func() {
 			defer nc.Close()
-			g := &guest{Conn: nc, t: h.t, r: packet.NewReader(nc, 0), n: n}
-			defer g.r.Close()
+			g := &guest{Conn: nc}
 			if g.next() == nil {
 				return
 			}
@@ -89,24 +85,15 @@ func (h *hostile) accept() {
 	}
 }
 
-// next returns the next packet, nil at the end.
-func (g *guest) next() *packet.Packet {
-	var p packet.Packet
-	for {
-		there, err := g.r.Next(&p)
-		if err != nil {
-			g.t.Errorf("the server gets %v", err)
-			return nil
-		}
-		if there {
-			p.Body = bytes.Clone(p.Body)
-			g.r.Spent()
-			return &p
-		}
-		if g.r.Fill() != nil {
-			return nil
-		}
-	}
+// next returns the next packet, or nil when the connection ends.
+func (g *guest) next() *packets.ControlPacket {
+	p, _ := packets.ReadPacket(g.Conn)
+	return p
+}
+
+// ackPacket encodes an ack whose packet identifier is followed by rest.
+func ackPacket(typ byte, id uint16, rest string) string {
+	return framed(typ<<4|packets.NewControlPacket(typ).Flags, string(binary.BigEndian.AppendUint16(nil, id))+rest)
 }
 
 func (g *guest) say(s string) error {
@@ -133,7 +120,7 @@ func publishOf(qos, flags byte, id uint16, payload, properties string) string {
 	body = append(body, sizeOf(len(properties))...)
 	body = append(body, properties...)
 	body = append(body, payload...)
-	return framed(packet.TypePublish<<4|qos<<1|flags, string(body))
+	return framed(packets.PUBLISH<<4|qos<<1|flags, string(body))
 }
 
 func framed(head byte, body string) string {
@@ -160,29 +147,25 @@ func (g *guest) honest(first bool) {
 			return
 		}
 		switch p.Type {
-		case packet.TypeSubscribe:
-			_ = g.say(framed(packet.TypeSuback<<4, string(p.Body[:2])+"\x00\x01"))
+		case packets.SUBSCRIBE:
+			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x01"))
 			if first {
 				return
 			}
 			_ = g.say(publishOf(1, 0, 7, "good", ""))
-		case packet.TypeUnsubscribe:
-			_ = g.say(framed(packet.TypeUnsuback<<4, string(p.Body[:2])+"\x00\x00"))
-		case packet.TypePublish:
-			var q packet.Publish
-			if err := packet.ParsePublish(p, &q); err != nil {
-				g.t.Error(err)
-				return
-			}
+		case packets.UNSUBSCRIBE:
+			_ = g.say(ackPacket(packets.UNSUBACK, p.PacketID(), "\x00\x00"))
+		case packets.PUBLISH:
+			q := p.Content.(*packets.Publish)
 			switch q.QoS {
 			case 1:
-				_ = g.say(string(packet.AppendAck(nil, packet.TypePuback, q.ID, 0)))
+				_ = g.say(ackPacket(packets.PUBACK, q.PacketID, ""))
 			case 2:
-				_ = g.say(string(packet.AppendAck(nil, packet.TypePubrec, q.ID, 0)))
+				_ = g.say(ackPacket(packets.PUBREC, q.PacketID, ""))
 			}
-		case packet.TypePubrel:
-			_ = g.say(framed(packet.TypePubcomp<<4, string(p.Body[:2])))
-		case packet.TypePingreq:
+		case packets.PUBREL:
+			_ = g.say(ackPacket(packets.PUBCOMP, p.PacketID(), ""))
+		case packets.PINGREQ:
 			_ = g.say("\xd0\x00")
 		}
 	}
@@ -199,36 +182,36 @@ func manners() map[string]func(*guest) {
 		"too few codes": func(g *guest) {
 			_ = g.say(accepted)
 			p := g.next()
-			_ = g.say(framed(packet.TypeSuback<<4, string(p.Body[:2])+"\x00"))
+			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00"))
 			g.hangs()
 		},
 		"too many codes": func(g *guest) {
 			_ = g.say(accepted)
 			p := g.next()
-			_ = g.say(framed(packet.TypeSuback<<4, string(p.Body[:2])+"\x00\x01\x01"))
+			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x01\x01"))
 			g.hangs()
 		},
 		"strange codes": func(g *guest) {
 			_ = g.say(accepted)
 			p := g.next()
-			_ = g.say(framed(packet.TypeSuback<<4, string(p.Body[:2])+"\x00\x55"))
+			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x55"))
 			g.lingers()
 		},
 		"answers to nothing": func(g *guest) {
 			_ = g.say(accepted)
 			for id := uint16(1); id < 500; id++ {
-				for _, typ := range []byte{packet.TypePuback, packet.TypePubrec, packet.TypePubcomp} {
-					_ = g.say(string(packet.AppendAck(nil, typ, id*100, 0)))
+				for _, typ := range []byte{packets.PUBACK, packets.PUBREC, packets.PUBCOMP} {
+					_ = g.say(ackPacket(typ, id*100, ""))
 				}
 			}
 			g.lingers()
 		},
 		"PUBREL without end": func(g *guest) {
-			g.floods(func(i int) string { return string(packet.AppendAck(nil, packet.TypePubrel, uint16(i)|1, 0)) })
+			g.floods(func(i int) string { return ackPacket(packets.PUBREL, uint16(i)|1, "") })
 		},
 		"DUP without end": func(g *guest) { g.floods(func(int) string { return publishOf(2, 8, 3, "dup", "") }) },
 		"PUBREC without end": func(g *guest) {
-			g.floods(func(i int) string { return string(packet.AppendAck(nil, packet.TypePubrec, uint16(i)|1, 0)) })
+			g.floods(func(i int) string { return ackPacket(packets.PUBREC, uint16(i)|1, "") })
 		},
 		"QoS 0 without end": func(g *guest) { g.floods(func(int) string { return publishOf(0, 0, 0, "flood", "") }) },
 		"QoS 1 without end": func(g *guest) { g.floods(func(i int) string { return publishOf(1, 0, uint16(i)|1, "flood", "") }) },
@@ -302,6 +285,7 @@ func TestHostileServers(t *testing.T) {
 			h := newHostile(t, 2, manner)
 			r := registration(t, "t", settings.SubscribeOptions{})
 			set := at("mqtt://"+h.ln.Addr().String(), "svc")
+			smallPackets(&set)
 			d := opened(t, set, usage(r))
 			s := d.subscribe(r)
 			var receipts []pluginapi.Receipt

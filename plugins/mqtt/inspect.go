@@ -13,9 +13,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// Inspect says what each subscription and destination can do, and refuses those
-// that cannot work. The registrations of the last call say what connections
-// Connect opens, and what arrives for them before they are subscribed is kept.
+// Inspect validates subscriptions and destinations and reports their capabilities.
+// Connect opens the connections that the last call found.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	e.readers = e.readers[:0:0]
 	var in pluginapi.Inspection
@@ -29,21 +28,19 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// inspectRegistration says what a subscription can do, and keeps it in mind where
-// nothing refuses it.
 func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.RegistrationReport {
 	r, found := readRegistration(g)
 	if len(found) == 0 {
-		found = e.besides(&r)
+		found = e.conflicts(&r)
 	}
 	if len(found) > 0 {
 		return pluginapi.RegistrationReport{Findings: found}
 	}
 	e.readers = append(e.readers, r)
-	return pluginapi.RegistrationReport{Profiles: r.profiles(*r.options.QoS, e.kept())}
+	return pluginapi.RegistrationReport{Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent())}
 }
 
-// readRegistration reads a registration, with what is wrong with it by itself.
+// readRegistration parses and validates one subscription.
 func readRegistration(g *pluginapi.Registration) (reader, []pluginapi.Finding) {
 	var o settings.SubscribeOptions
 	if err := g.Options.Bind(&o); err != nil {
@@ -61,9 +58,12 @@ func readRegistration(g *pluginapi.Registration) (reader, []pluginapi.Finding) {
 		message, fix = badGroup(o.Group)
 		add("group", message, fix)
 		if o.NoLocal {
-			add("no_local", fmt.Sprintf("is given for %s in the group %s, and a group leaves nothing out", shown(g.Name), shown(o.Group)),
-				"leave out no_local, or the group")
+			add("no_local", fmt.Sprintf("is not allowed for %s in the group %s", shown(g.Name), shown(o.Group)),
+				"remove no_local or group")
 		}
+	}
+	if o.LeaveGroup && o.Group == "" {
+		add("leave_group", "is set without a group", "set group, or remove leave_group")
 	}
 	if why := badText(o.Connection); why != "" {
 		add("connection", shown(o.Connection)+" "+why, "use letters and digits: it becomes a part of the client id")
@@ -71,12 +71,11 @@ func readRegistration(g *pluginapi.Registration) (reader, []pluginapi.Finding) {
 	return newReader(g, &o), found
 }
 
-// besides says what is wrong with a subscription beside those before it that
-// share its connection.
-func (e *endpoint) besides(r *reader) []pluginapi.Finding {
+// conflicts checks r against the earlier subscriptions on its connection.
+func (e *endpoint) conflicts(r *reader) []pluginapi.Finding {
 	for i := range e.readers {
 		if o := &e.readers[i]; o.options.Connection == r.options.Connection {
-			if found := beside(o, r); len(found) > 0 {
+			if found := conflict(o, r); len(found) > 0 {
 				return found
 			}
 		}
@@ -84,28 +83,27 @@ func (e *endpoint) besides(r *reader) []pluginapi.Finding {
 	return nil
 }
 
-// beside says why two subscriptions cannot share a connection.
-func beside(o, r *reader) []pluginapi.Finding {
+// conflict explains why two subscriptions cannot share a connection, if so.
+func conflict(o, r *reader) []pluginapi.Finding {
 	switch {
-	case o.wire == r.wire && !o.alike(r):
+	case o.wire == r.wire && !o.sameOptions(r):
 		return []pluginapi.Finding{{
 			Option: "name",
-			Message: fmt.Sprintf("subscriptions %s and %s have the same filter with different options, and a connection subscribes to it once",
+			Message: fmt.Sprintf("subscriptions %s and %s have the same filter with different options on one connection",
 				o.shown(), r.shown()),
-			Fix: "give both the same qos, retain_handling, no_local and retain_as_published, or one of them a connection of its own",
+			Fix: "give both the same qos, retain_handling, no_local and retain_as_published, or set the connection option on one",
 		}}
 	case o.wire != r.wire && topic.Identifier(o.wire) == topic.Identifier(r.wire):
 		return []pluginapi.Finding{{
 			Option:  "name",
-			Message: fmt.Sprintf("subscriptions %s and %s get the same subscription identifier, and what arrives could not be told apart", o.shown(), r.shown()),
-			Fix:     "give one of them a connection of its own with the option connection",
+			Message: fmt.Sprintf("subscriptions %s and %s hash to the same subscription identifier", o.shown(), r.shown()),
+			Fix:     "set the connection option on one of them",
 		}}
 	}
 	return nil
 }
 
-// share says of each subscription which others use its connection: they share
-// what it may have unsettled.
+// share records which subscriptions compete for one receive maximum.
 func (e *endpoint) share(reports []pluginapi.RegistrationReport) {
 	for i := range e.readers {
 		for k := range e.readers {
@@ -117,7 +115,7 @@ func (e *endpoint) share(reports []pluginapi.RegistrationReport) {
 	}
 }
 
-// inspectTarget says what a destination can do and who reads it.
+// inspectTarget reports a destination's capabilities and its local subscribers.
 func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	var report pluginapi.TargetReport
 	var o settings.PublishOptions
@@ -143,7 +141,7 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 		if !r.options.Filter {
 			report.Exactly = append(report.Exactly, r.id)
 		}
-		if !e.kept() || *r.options.QoS == 0 {
+		if !e.persistent() || *r.options.QoS == 0 {
 			lost++
 		}
 	}
@@ -156,9 +154,8 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	return report
 }
 
-// connections are those that messages to a destination leave over: the endpoint's
-// own, but for copies and dead letters, which leave over the connection of what
-// they stem from.
+// connections lists the connections that publish to t. Copies and dead letters use the
+// connection of their original.
 func (e *endpoint) connections(t *pluginapi.Target) []string {
 	if len(t.For) == 0 || t.Purpose != pluginapi.PurposeRetry && t.Purpose != pluginapi.PurposeDeadLetter {
 		return []string{""}
@@ -172,15 +169,13 @@ func (e *endpoint) connections(t *pluginapi.Target) []string {
 	return over
 }
 
-// badPublishOptions says what is wrong with the options of a message.
 func badPublishOptions(o *settings.PublishOptions) []core.Diagnostic {
-	var wrong diagnostics
-	wrong.seconds("expiry", o.Expiry)
-	wrong.text("content_type", o.ContentType)
-	return wrong
+	var problems diagnostics
+	problems.seconds("expiry", o.Expiry)
+	problems.text("content_type", o.ContentType)
+	return problems
 }
 
-// publishing is what every destination can do.
 func (e *endpoint) publishing(r core.Retention) core.Publishing {
 	return core.Publishing{
 		Confirms: core.ConfirmStored, Retains: r, Headers: core.HeadersNativeText, Repeats: true,
@@ -188,7 +183,6 @@ func (e *endpoint) publishing(r core.Retention) core.Publishing {
 	}
 }
 
-// findingsOf is why options cannot be read.
 func findingsOf(err error) []pluginapi.Finding {
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || len(f.Diagnostics) == 0 {
@@ -197,9 +191,9 @@ func findingsOf(err error) []pluginapi.Finding {
 	return findings(f.Diagnostics)
 }
 
-func findings(wrong []core.Diagnostic) []pluginapi.Finding {
+func findings(problems []core.Diagnostic) []pluginapi.Finding {
 	var found []pluginapi.Finding
-	for _, d := range wrong {
+	for _, d := range problems {
 		found = append(found, pluginapi.Finding{Option: d.Path, Message: d.Message, Fix: d.Fix})
 	}
 	return found

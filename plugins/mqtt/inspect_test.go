@@ -135,13 +135,13 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		{"a long name", strings.Repeat("n", 1<<16), settings.SubscribeOptions{}, "name; 65536 bytes; 65535"},
 		{"a control character", "a\x07", settings.SubscribeOptions{}, "name; U+0007"},
 		{"# before the end", "a/#/b", filter, "name; a/#/b; last level"},
-		{"a part of a level", "a/b+", filter, "name; a/b+; alone"},
+		{"a part of a level", "a/b+", filter, "name; a/b+; whole levels"},
 		{"a group in the name", "$share/g/a", settings.SubscribeOptions{}, "name; $share/g/a; option group"},
 		{"a group in the filter", "$share/g/a/+", filter, "name; $share/g/a/+; option group"},
 		{"S-MQT-22, /", "a", settings.SubscribeOptions{Group: "g/h"}, "group; g/h; without /"},
 		{"S-MQT-22, +", "a", settings.SubscribeOptions{Group: "g+"}, "group; g+; without /"},
 		{"S-MQT-22, #", "a/+", settings.SubscribeOptions{Filter: true, Group: "#"}, "group; #; without /"},
-		{"nothing local in a group", "a", settings.SubscribeOptions{Group: "g", NoLocal: true}, "no_local; a; g; leave out"},
+		{"nothing local in a group", "a", settings.SubscribeOptions{Group: "g", NoLocal: true}, "no_local; a; g; remove"},
 		{"a bad connection", "a", settings.SubscribeOptions{Connection: "x\x00"}, "connection; U+0000; client id"},
 		{"QoS 3", "a", settings.SubscribeOptions{QoS: new(3)}, "qos; at most 2"},
 		{"no such handling", "a", settings.SubscribeOptions{RetainHandling: "once"}, "retain_handling; once; always; never"},
@@ -175,7 +175,7 @@ func TestInspectSameFilter_S_MQT_28(t *testing.T) {
 	}{
 		{"alike", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(1), RetainHandling: "new"}), ""},
 		{"topic and filter", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{Filter: true}), ""},
-		{"another QoS", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(2)}), "a; different options; qos; connection of its own"},
+		{"another QoS", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(2)}), "a; different options; qos; connection option"},
 		{"another handling", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{RetainHandling: "never"}), "a; retain_handling"},
 		{"one as published", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{RetainAsPublished: true}), "a; retain_as_published"},
 		{"one in a group", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(2), Group: "g"}), ""},
@@ -266,10 +266,10 @@ func TestInspectPublishing(t *testing.T) {
 		qos  int // of who reads it, -1: nobody here
 		want core.Publishing
 	}{
-		{"elsewhere", nowhere(), settings.PublishOptions{}, -1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: 1<<20 - 512}},
-		{"elsewhere, QoS 0", nowhere(), settings.PublishOptions{QoS: new(0)}, -1, core.Publishing{Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, MaxBytes: 1<<20 - 512}},
-		{"here", nowhere(), settings.PublishOptions{}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainNothing, MaxBytes: 1<<20 - 512}},
-		{"here, retained", nowhere(), settings.PublishOptions{Retain: true}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: 1<<20 - 512}},
+		{"elsewhere", nowhere(), settings.PublishOptions{}, -1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
+		{"elsewhere, QoS 0", nowhere(), settings.PublishOptions{QoS: new(0)}, -1, core.Publishing{Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
+		{"here", nowhere(), settings.PublishOptions{}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainNothing, MaxBytes: mqtt.MaxMessage}},
+		{"here, retained", nowhere(), settings.PublishOptions{Retain: true}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
 		{"here, kept", kept, settings.PublishOptions{QoS: new(2)}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: 64<<10 - 512}},
 		{"here, kept, QoS 0", kept, settings.PublishOptions{}, 0, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainNothing, MaxBytes: 64<<10 - 512}},
 	} {
@@ -283,7 +283,7 @@ func TestInspectPublishing(t *testing.T) {
 				t.Fatal(err)
 			}
 			u.Destinations = []pluginapi.Target{{Name: "a", Purpose: pluginapi.PurposeApplication, Options: options}}
-			tt.want.Headers, tt.want.Repeats, tt.want.MaxHeaders = core.HeadersNativeText, true, int(tt.want.MaxBytes+512)/64
+			tt.want.Headers, tt.want.Repeats, tt.want.MaxHeaders = core.HeadersNativeText, true, min(int(tt.want.MaxBytes+512)/64, mqtt.MaxHeaders)
 			got := configure(t, tt.set).Inspect(u).Destinations[0]
 			if diff := cmp.Diff(tt.want, got.Publishing); diff != "" || len(got.Findings) > 0 {
 				t.Errorf("%s %+v", diff, got.Findings)

@@ -11,19 +11,17 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// links passes on whether all connections are up, under no lock and one state
-// after the other.
+// links combines the states of all connections into one.
 type links struct {
-	mu      sync.Mutex
-	each    map[string]pluginapi.LinkState // by connection
-	last    pluginapi.LinkState            // that was passed on
-	known   bool                           // there is one
-	to      func(pluginapi.LinkState)
-	telling bool
+	mu        sync.Mutex
+	each      map[string]pluginapi.LinkState // by connection name
+	last      pluginapi.LinkState
+	known     bool // last has been reported
+	to        func(pluginapi.LinkState)
+	notifying bool
 }
 
-// add makes a connection one of those that count, which is not up yet, and returns
-// what takes its states.
+// add registers a connection and returns the callback for its state.
 func (l *links) add(name string) func(up bool, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,27 +35,26 @@ func (l *links) add(name string) func(up bool, reason string) {
 			l.each[name] = pluginapi.LinkState{Up: up, Reason: line(reason)}
 		}
 		l.mu.Unlock()
-		l.tell()
+		l.notify()
 	}
 }
 
-// remove takes a connection out.
 func (l *links) remove(name string) {
 	l.mu.Lock()
 	delete(l.each, name)
 	l.mu.Unlock()
-	l.tell()
+	l.notify()
 }
 
-// report has states told from now on, the present one at once.
+// report sets the listener and reports the current state.
 func (l *links) report(to func(pluginapi.LinkState)) {
 	l.mu.Lock()
 	l.to, l.known = to, false
 	l.mu.Unlock()
-	l.tell()
+	l.notify()
 }
 
-// state is the state of all connections together; l.mu is held.
+// state returns the combined state. l.mu must be held.
 func (l *links) state() pluginapi.LinkState {
 	names := make([]string, 0, len(l.each))
 	for name := range l.each {
@@ -75,14 +72,14 @@ func (l *links) state() pluginapi.LinkState {
 	return pluginapi.LinkState{Up: true}
 }
 
-// tell reports until the latest state is known. One goroutine does so at a time.
-func (l *links) tell() {
+// notify reports changes in order, without holding the lock during the callback.
+func (l *links) notify() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.telling || l.to == nil {
+	if l.notifying || l.to == nil {
 		return
 	}
-	l.telling = true
+	l.notifying = true
 	for now := l.state(); !l.known || now != l.last; now = l.state() {
 		l.last, l.known = now, true
 		to := l.to
@@ -90,10 +87,9 @@ func (l *links) tell() {
 		to(now)
 		l.mu.Lock()
 	}
-	l.telling = false
+	l.notifying = false
 }
 
-// line is a reason on one line.
 func line(reason string) string {
 	return cmp.Or(strings.Join(strings.Fields(reason), " "), "the connection is lost")
 }

@@ -12,35 +12,32 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
-// badTopic says why nothing can be published to a topic, "" where it can.
+// badTopic returns an empty message if name is a valid topic.
 func badTopic(name string) (message, fix string) {
-	return said(topic.CheckTopic(name))
+	return messageAndFix(topic.CheckTopic(name))
 }
 
-// badName says why a subscription cannot have a name.
 func badName(name string, filter bool) (message, fix string) {
 	switch {
 	case filter:
-		return said(topic.CheckFilter(name))
+		return messageAndFix(topic.CheckFilter(name))
 	case topic.HasWildcard(name):
-		return shown(name) + " has a wildcard, and it is not said to be a filter", "set the option filter: true, or name a topic without + and #"
+		return shown(name) + " has a wildcard, but the filter option is not set", "set the option filter: true, or name a topic without + and #"
 	}
 	return badTopic(name)
 }
 
-// badGroup says why a share group cannot have a name.
-func badGroup(name string) (message, fix string) { return said(topic.CheckGroup(name)) }
+func badGroup(name string) (message, fix string) { return messageAndFix(topic.CheckGroup(name)) }
 
-// said is what is wrong, and what to do.
-func said(d *core.Diagnostic) (message, fix string) {
+func messageAndFix(d *core.Diagnostic) (message, fix string) {
 	if d == nil {
 		return "", ""
 	}
 	return d.Message, d.Fix
 }
 
-// badText says why a text cannot be sent to a server, "" where it can: one with
-// control characters may close the connection (1.5.4).
+// badText returns "" if text is safe to send. Brokers may disconnect over control
+// characters (1.5.4).
 func badText(text string) string {
 	switch {
 	case len(text) > packet.MaxString:
@@ -54,7 +51,7 @@ func badText(text string) string {
 	return ""
 }
 
-// shown is the subscription for people.
+// shown names the subscription in messages.
 func (r *reader) shown() string {
 	if r.options.Group != "" {
 		return shown(r.name) + " of the group " + shown(r.options.Group)
@@ -62,5 +59,4 @@ func (r *reader) shown() string {
 	return shown(r.name)
 }
 
-// shown is a foreign name for people.
 func shown(name string) string { return fault.Shown(name) }

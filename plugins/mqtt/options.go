@@ -7,21 +7,19 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// publishOptions are the options of messages: those of the last few kinds are read
-// once. One goroutine uses it at a time.
+// publishOptions caches recently parsed options. It is not safe for concurrent use.
 type publishOptions struct {
 	kinds [4]optionsRead
 	n     int
-	next  int // that is replaced
+	next  int // the entry to replace
 }
 
-// optionsRead are options and what they say.
 type optionsRead struct {
 	raw  pluginapi.Options
 	read settings.PublishOptions
 }
 
-// of reads options. What it returns is good until it is called again.
+// of parses options. The result is valid until the next call.
 func (p *publishOptions) of(o pluginapi.Options) (*settings.PublishOptions, error) {
 	for i := range p.kinds[:p.n] {
 		if p.kinds[i].raw.Equal(o) {

@@ -15,12 +15,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// Publish sends messages in order and waits for nobody. A receipt is confirmed at
-// QoS 1 and 2 when the server has the message (PUBACK, PUBCOMP), at QoS 0
-// when the operating system has it.
-//
-// Copies and dead letters leave with the QoS of their delivery, at least 1, over the
-// connection that it came on; copies with what is left of its expiry.
+// Publish sends messages in order without blocking. PUBACK or PUBCOMP confirms QoS 1
+// and 2, and the socket write confirms QoS 0.
 func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
 	var used *outbox.Outbox
 	for i := range msgs {
@@ -39,8 +35,7 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	}
 }
 
-// publish adds one message to the outbox that it returns. Unless it returns a
-// fault done is called.
+// publish queues one message. It calls done later, unless it returns a fault.
 func (c *conn) publish(m *pluginapi.Outgoing, i int, done func(int, pluginapi.Receipt)) (*outbox.Outbox, *core.Fault) {
 	o, err := c.options.of(m.Options)
 	if err != nil {
@@ -53,31 +48,32 @@ func (c *conn) publish(m *pluginapi.Outgoing, i int, done func(int, pluginapi.Re
 	out, check := c.main.Outbox(), message.Check
 	if origin := c.origin(m, &p); origin != nil {
 		out, check = origin.Outbox(), message.CheckCopy
-		stem(&p, m, o)
+		inherit(&p, m, o)
 	}
-	if f := check(&m.Message); f != nil {
+	if p.Copy {
+		p.Message.Headers = message.RestoreCorrelationID(p.Message.Headers)
+	}
+	if f := check(&p.Message); f != nil {
 		return nil, f
 	}
 	return out, out.Add(&p)
 }
 
-// fill sets what options say.
+// fill applies the publish options.
 func fill(p *outbox.Post, m *pluginapi.Outgoing, o *settings.PublishOptions) *core.Fault {
-	if wrong := badPublishOptions(o); len(wrong) > 0 {
-		return &core.Fault{Code: core.FaultInvalid, Message: fault.PublishTo(m.Message.Name), Diagnostics: wrong}
+	if problems := badPublishOptions(o); len(problems) > 0 {
+		return &core.Fault{Code: core.FaultInvalid, Message: fault.PublishTo(m.Message.Name), Diagnostics: problems}
 	}
 	p.Message, p.QoS, p.Retain = m.Message, byte(*o.QoS), o.Retain
-	if o.ContentType != "" {
-		p.ContentType = []byte(o.ContentType)
-	}
+	p.ContentType = o.ContentType
 	if o.Expiry != 0 {
 		p.Deadline = time.Now().Add(time.Duration(o.Expiry)).UnixMilli()
 	}
 	return nil
 }
 
-// origin is the connection of the delivery that a copy or dead letter stems from,
-// nil where it is none, or of another process.
+// origin returns the connection that delivered the original of a copy or dead letter,
+// or nil.
 func (c *conn) origin(m *pluginapi.Outgoing, p *outbox.Post) *connection {
 	if m.Purpose != pluginapi.PurposeRetry && m.Purpose != pluginapi.PurposeDeadLetter {
 		return nil
@@ -98,9 +94,8 @@ func (c *conn) origin(m *pluginapi.Outgoing, p *outbox.Post) *connection {
 	return nil
 }
 
-// stem sets what a copy has from its delivery, where no option says otherwise. A
-// dead letter waits for people, and does not expire.
-func stem(p *outbox.Post, m *pluginapi.Outgoing, o *settings.PublishOptions) {
+// inherit applies the original's QoS and expiry. Dead letters do not expire.
+func inherit(p *outbox.Post, m *pluginapi.Outgoing, o *settings.PublishOptions) {
 	if m.Options.IsEmpty() {
 		p.QoS = max(p.Carry.QoS, 1)
 	}

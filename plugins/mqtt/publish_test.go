@@ -50,7 +50,7 @@ func TestPublishOptions(t *testing.T) {
 func TestPublishRefuses(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{})
-	d := connectAs(t, b.URL(), "pub")
+	d := connectAs(t, b.URL(), "pub", smallPackets)
 	with := func(o settings.PublishOptions) pluginapi.Outgoing {
 		m := servicetest.Message("t", "x")
 		m.Options = options(t, o)
@@ -90,7 +90,7 @@ func TestPublishRefuses(t *testing.T) {
 	}
 }
 
-// The server's limit is kept to before any byte of a message is written.
+// The broker's limit is kept to before any byte of a message is written.
 func TestServersPacketSize(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Lines: []string{"max_packet_size 1048576", "max_qos 1", "retain_available false"}})
@@ -101,7 +101,7 @@ func TestServersPacketSize(t *testing.T) {
 	exact.Options = options(t, settings.PublishOptions{QoS: new(2)})
 	retained.Options = options(t, settings.PublishOptions{Retain: true})
 	rs := d.publish(big, exact, retained, servicetest.Message("t", "fits"))
-	for i, text := range []string{"the server's limit is 1048576", "the server takes 1 at most", "retains no messages"} {
+	for i, text := range []string{"the broker's limit is 1048576", "maximum of 1", "does not support retained messages"} {
 		if rs[i].Status != pluginapi.ReceiptRefused || !strings.Contains(rs[i].Fault.Message, text) {
 			t.Errorf("%d: %v, want %q", i, rs[i].Fault, text)
 		}

@@ -30,7 +30,7 @@ func TestUnreachable(t *testing.T) {
 		_, err := e.Connect(ctx, nil)
 		failed <- err
 	}()
-	eventually(t, "an attempt has failed", func() bool { return len(d.log.Lines("connection not made")) > 0 })
+	eventually(t, "an attempt has failed", func() bool { return len(d.log.Lines("connection failed")) > 0 })
 	end()
 	err := <-failed
 	if f := fault(t, err); !f.Transient || !strings.Contains(f.Message, "127.0.0.1:1") || !strings.Contains(f.Message, "refused") {

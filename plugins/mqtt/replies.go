@@ -20,35 +20,32 @@ import (
 )
 
 const (
-	// maxRequests is how many requests wait for their replies at a time, which is as
-	// many as a host has under way.
+	// maxRequests matches the host's limit on pending requests.
 	maxRequests = 1024
-	// replyRoot is what reply topics begin with where the server does not say.
-	replyRoot = "longshore/replies"
-	// repliesAtOnce and replyBytes are what is taken of replies at a time.
+	// replyRoot is the prefix of reply topics, unless the broker names one.
+	replyRoot     = "longshore/replies"
 	repliesAtOnce = 256
 	replyBytes    = 1 << 20
 )
 
-// requests are those that wait for a reply, and who reads the replies. Nothing is
-// subscribed to before the first.
+// requests matches replies to pending requests.
 type requests struct {
 	conn    *conn
-	closing context.Context //nolint:containedctx // ends with close
+	closing context.Context // canceled by close
 	cancel  context.CancelFunc
 
-	turn     chan struct{} // holds one while nobody opens or closes
+	turn     chan struct{} // a cancelable lock for open and close
 	route    *session.Route
-	topic    string // "" = not subscribed to yet
-	mint     string // what an id that is made begins with
+	topic    string // empty until the first request
+	idPrefix string
 	receiver *intake.Receiver
 	reading  sync.WaitGroup
 
-	minted atomic.Uint64
+	lastID atomic.Uint64
 
 	mu      sync.Mutex
 	waiting map[string]*waiter // by correlation id
-	over    *core.Fault        // why there are no more
+	over    *core.Fault        // set when no more requests are possible
 }
 
 func newRequests(c *conn) *requests {
@@ -58,12 +55,12 @@ func newRequests(c *conn) *requests {
 	return r
 }
 
-// open subscribes to the reply topic, once.
+// open subscribes to the reply topic on first use.
 func (r *requests) open(ctx context.Context) *core.Fault {
 	select {
 	case <-r.turn:
 	case <-ctx.Done():
-		return late(ctx)
+		return contextFault(ctx)
 	}
 	defer func() { r.turn <- struct{}{} }()
 	if f := r.ended(); f != nil || r.topic != "" {
@@ -72,7 +69,7 @@ func (r *requests) open(ctx context.Context) *core.Fault {
 	c := r.conn
 	name := replyTopic(c.main.ResponseInformation(), c.endpoint.settings.ClientID)
 	if c.reads(name) {
-		return fault.Refusal(core.FaultConflict, "%s, which replies come to, is subscribed to; end that subscription, or give it a connection of its own", shown(name))
+		return fault.Refusal(core.FaultConflict, "the reply topic %s already has a subscription; remove it, or set its connection option", shown(name))
 	}
 	if r.route == nil {
 		r.route = c.main.Route(session.Filter{Name: name, QoS: 1, RetainHandling: retainNever})
@@ -80,32 +77,28 @@ func (r *requests) open(ctx context.Context) *core.Fault {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.closing, cancel)()
-	receiver, _, err := r.route.Subscribe(ctx, "replies")
+	receiver, _, err := r.route.Subscribe(ctx)
 	if err != nil {
 		return faultOf("subscribe to the reply topic", err)
 	}
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails
-	r.topic, r.mint, r.receiver = name, hex.EncodeToString(random[:])+"-", receiver
+	r.topic, r.idPrefix, r.receiver = name, hex.EncodeToString(random[:])+"-", receiver
 	r.reading.Go(r.read)
 	return nil
 }
 
-// reads reports whether the endpoint's own connection has a subscription to a
-// topic.
 func (c *conn) reads(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.main.routes[name] != nil
 }
 
-// retainNever leaves out what is retained: a reply to nobody here (3.8.3.1).
+// retainNever is the retain handling that skips retained messages (3.8.3.1).
 const retainNever = 2
 
-// replyTopic is the topic that replies to a client come to, the same one over
-// restarts, so that a session that is kept has only one. It is the client's alone,
-// as its client id is. What a topic cannot hold is replaced, and told apart by a
-// number.
+// replyTopic derives the reply topic from the client id, so that a persistent session
+// does not accumulate subscriptions. A hash keeps sanitized ids distinct.
 func replyTopic(root, clientID string) string {
 	if root == "" || topic.CheckTopic(root) != nil {
 		root = replyRoot
@@ -122,13 +115,13 @@ func replyTopic(root, clientID string) string {
 	return strings.TrimSuffix(root, "/") + "/" + level
 }
 
-// enter makes a request one of those that wait, and its message one.
+// enter registers a request and adds its reply headers.
 func (r *requests) enter(m *core.Message) (*waiter, *core.Fault) {
 	w := &waiter{receipt: make(chan pluginapi.Receipt, 1), reply: make(chan core.Message, 1), ended: make(chan *core.Fault, 1)}
 	if id, ok := m.Headers.Get(headerCorrelation); ok && len(id) > 0 {
 		w.id = string(id)
 	} else {
-		w.id = fmt.Sprintf("%s%016x", r.mint, r.minted.Add(1))
+		w.id = fmt.Sprintf("%s%016x", r.idPrefix, r.lastID.Add(1))
 		m.Headers = append(m.Headers.Without(headerCorrelation), core.Header{Name: headerCorrelation, Value: []byte(w.id)})
 	}
 	m.Headers = append(m.Headers, core.Header{Name: headerReplyTo, Value: []byte(r.topic)})
@@ -138,15 +131,14 @@ func (r *requests) enter(m *core.Message) (*waiter, *core.Fault) {
 	case r.over != nil:
 		return nil, r.over
 	case len(r.waiting) >= maxRequests:
-		return nil, fault.Passing(core.FaultExhausted, "ask for less at a time", "%d requests wait for their replies", len(r.waiting))
+		return nil, fault.Passing(core.FaultExhausted, "send fewer requests at a time", "%d requests are pending", len(r.waiting))
 	case r.waiting[w.id] != nil:
-		return nil, fault.Refusal(core.FaultConflict, "a request with the %s %.80q waits for its reply already; use another one", headerCorrelation, w.id)
+		return nil, fault.Refusal(core.FaultConflict, "a request with the %s %.80q is already pending; use a unique id", headerCorrelation, w.id)
 	}
 	r.waiting[w.id] = w
 	return w, nil
 }
 
-// leave takes a request out of those that wait.
 func (r *requests) leave(w *waiter) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -155,14 +147,13 @@ func (r *requests) leave(w *waiter) {
 	}
 }
 
-// ended is why no request can be sent any more, nil = one can.
 func (r *requests) ended() *core.Fault {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.over
 }
 
-// end ends all requests, for a reason.
+// end fails all pending and future requests.
 func (r *requests) end(why *core.Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,7 +167,6 @@ func (r *requests) end(why *core.Fault) {
 	clear(r.waiting)
 }
 
-// close ends all requests and who reads their replies.
 func (r *requests) close() {
 	r.end(fault.Refusal(core.FaultClosed, "the endpoint is closed"))
 	r.cancel()
@@ -189,14 +179,10 @@ func (r *requests) close() {
 	}
 }
 
-// read hands out replies until the endpoint is closed, or ends.
 func (r *requests) read() {
 	for {
 		b, err := r.receiver.Receive(r.closing, pluginapi.Room{Messages: repliesAtOnce, Bytes: replyBytes})
 		r.take(b.Deliveries)
-		if b.Memory != nil {
-			b.Memory.Release()
-		}
 		if err != nil {
 			if r.closing.Err() == nil {
 				r.end(faultOf("receive replies", err))
@@ -206,14 +192,14 @@ func (r *requests) read() {
 	}
 }
 
-// take hands out replies and acks them.
+// take delivers and acks replies.
 func (r *requests) take(ds []pluginapi.Delivery) {
 	var verdicts []pluginapi.Verdict
 	var released []any
 	for i := range ds {
 		d := &ds[i]
-		if !r.hand(d) {
-			r.conn.endpoint.log.Debug("reply skipped: nobody waits for it", "topic", d.Message.Name)
+		if !r.deliver(d) {
+			r.conn.endpoint.log.Debug("reply skipped: no pending request", "topic", d.Message.Name)
 		}
 		if d.Profile == intake.ProfileAcks {
 			verdicts = append(verdicts, pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictAck})
@@ -222,16 +208,15 @@ func (r *requests) take(ds []pluginapi.Delivery) {
 		}
 	}
 	if len(verdicts) > 0 {
-		r.receiver.Settle(r.closing, verdicts) // one that is stale comes again, to nobody
+		r.receiver.Settle(r.closing, verdicts)
 	}
 	if len(released) > 0 {
 		r.receiver.Release(released)
 	}
 }
 
-// hand gives a reply to who waits for it. It reports false where nobody does: it
-// is too late, or not the first.
-func (r *requests) hand(d *pluginapi.Delivery) bool {
+// deliver reports false for a late or duplicate reply.
+func (r *requests) deliver(d *pluginapi.Delivery) bool {
 	id, _ := d.Message.Headers.Get(headerCorrelation)
 	r.mu.Lock()
 	w := r.waiting[string(id)]
@@ -241,7 +226,7 @@ func (r *requests) hand(d *pluginapi.Delivery) bool {
 		return false
 	}
 	if d.Undecodable != nil {
-		w.ended <- fault.Refusal(core.FaultInvalid, "its reply cannot be read: %s", d.Undecodable.Message)
+		w.ended <- fault.Refusal(core.FaultInvalid, "cannot decode the reply: %s", d.Undecodable.Message)
 		return true
 	}
 	w.reply <- d.Message.Clone()

@@ -15,18 +15,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// The headers that make a message a request (OASIS MQTT 5.0, 4.10).
 const (
 	headerReplyTo     = "reply-to"
 	headerCorrelation = "correlation-id"
 )
 
-// Request publishes a request and waits for its reply until ctx ends, over
-// reconnects too. reply-to is the endpoint's own topic, correlation-id is kept, or
-// made where there is none. The first reply counts. Where the server says that
-// nobody has subscribed it is FaultNotFound at once; the end of ctx is FaultTimeout
-// or FaultCanceled. It may be called from many goroutines; 1024 wait at a time at
-// most.
+// Request publishes m and waits for the first reply, across reconnects, until ctx
+// ends. It fails immediately if the broker reports no subscribers.
 func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message, error) {
 	reply, f := c.request(ctx, &m)
 	if f != nil {
@@ -35,7 +30,7 @@ func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message,
 	return reply, nil
 }
 
-// asRequest makes a fault one of a request.
+// asRequest rewords a publish fault for a request.
 func asRequest(name string, f *core.Fault) *core.Fault {
 	c := *f
 	doing := strings.TrimPrefix(fault.PublishTo(name), "publish to ")
@@ -64,8 +59,8 @@ func (c *conn) request(ctx context.Context, m *pluginapi.Outgoing) (core.Message
 	return w.wait(ctx)
 }
 
-// asPost checks a request and makes it ready to be published. It shares no memory
-// with the caller, who does not wait for its receipt.
+// asPost validates and clones a request, since the caller may return before it is
+// sent.
 func (c *conn) asPost(m *pluginapi.Outgoing) (*outbox.Post, *core.Fault) {
 	var o settings.PublishOptions
 	if err := m.Options.Bind(&o); err != nil {
@@ -83,16 +78,14 @@ func (c *conn) asPost(m *pluginapi.Outgoing) (*outbox.Post, *core.Fault) {
 	return p, nil
 }
 
-// waiter is a request that waits for its reply.
+// waiter is a pending request. Each channel buffers one value.
 type waiter struct {
 	id      string
-	receipt chan pluginapi.Receipt // has room for the only one
-	reply   chan core.Message      // has room for one
-	ended   chan *core.Fault       // has room for one: there will be none
+	receipt chan pluginapi.Receipt
+	reply   chan core.Message
+	ended   chan *core.Fault
 }
 
-// wait waits for the reply. A receipt says something only where nobody can have
-// got the request.
 func (w *waiter) wait(ctx context.Context) (core.Message, *core.Fault) {
 	var f *core.Fault
 	for f == nil {
@@ -100,35 +93,34 @@ func (w *waiter) wait(ctx context.Context) (core.Message, *core.Fault) {
 		case m := <-w.reply:
 			return m, nil
 		case r := <-w.receipt:
-			f = hopeless(r)
+			f = undeliverable(r)
 		case f = <-w.ended:
 		case <-ctx.Done():
-			f = late(ctx)
+			f = contextFault(ctx)
 		}
 	}
 	select {
-	case m := <-w.reply: // it came before the end
+	case m := <-w.reply:
 		return m, nil
 	default:
 		return core.Message{}, f
 	}
 }
 
-// hopeless is why no reply can come after a receipt, nil where one can.
-func hopeless(r pluginapi.Receipt) *core.Fault {
+// undeliverable returns a fault if the receipt rules out a reply.
+func undeliverable(r pluginapi.Receipt) *core.Fault {
 	switch {
 	case r.Status == pluginapi.ReceiptRefused:
 		return r.Fault
 	case r.Unrouted:
-		return fault.Passing(core.FaultNotFound, "start the responder, or correct the topic", "nobody has subscribed to it")
+		return fault.Passing(core.FaultNotFound, "start the responder, or correct the topic", "the topic has no subscribers")
 	}
 	return nil
 }
 
-// late is the fault of a request whose time is over.
-func late(ctx context.Context) *core.Fault {
+func contextFault(ctx context.Context) *core.Fault {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fault.Passing(core.FaultTimeout, "allow more time, or start more responders", "no reply came in time")
+		return fault.Passing(core.FaultTimeout, "allow more time, or start more responders", "timed out waiting for the reply")
 	}
 	return fault.Refusal(core.FaultCanceled, "canceled before the reply came")
 }

@@ -92,7 +92,7 @@ func TestRequestInTime(t *testing.T) {
 	go func() { _, err := d.ask(due, "rpc", "slow"); ended <- err }()
 	first := <-asked
 	pass()
-	if f := fault(t, <-ended); f.Code != core.FaultTimeout || !f.Transient || !strings.HasPrefix(f.Message, `request to "rpc": no reply`) {
+	if f := fault(t, <-ended); f.Code != core.FaultTimeout || !f.Transient || !strings.HasPrefix(f.Message, `request to "rpc": timed out`) {
 		t.Errorf("%v", f)
 	}
 	ctx, cancel := context.WithCancel(d.ctx)
@@ -132,7 +132,7 @@ func TestRequestToNobody(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{Lines: []string{"max_qos 1"}})
 	d := connectAs(t, b.URL(), "asker")
 	_, err := d.ask(d.ctx, "nobody", "x")
-	if f := fault(t, err); f.Code != core.FaultNotFound || !strings.Contains(f.Error(), `request to "nobody": nobody has subscribed to it; start the responder`) {
+	if f := fault(t, err); f.Code != core.FaultNotFound || !strings.Contains(f.Error(), `request to "nobody": the topic has no subscribers; start the responder`) {
 		t.Errorf("%v", f)
 	}
 	_, err = d.ask(d.ctx, "a/#", "x")
@@ -142,7 +142,7 @@ func TestRequestToNobody(t *testing.T) {
 	m := servicetest.Message("nobody", "x")
 	m.Options = options(t, settings.PublishOptions{QoS: new(2)})
 	_, err = d.conn.(pluginapi.Requester).Request(d.ctx, m)
-	if f := fault(t, err); f.Code != core.FaultUnsupported || !strings.Contains(f.Message, "takes 1 at most") {
+	if f := fault(t, err); f.Code != core.FaultUnsupported || !strings.Contains(f.Message, "maximum of 1") {
 		t.Errorf("%v", f)
 	}
 }

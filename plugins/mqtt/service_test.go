@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -64,5 +65,21 @@ func TestUnackedMessageIsRedeliveredAfterPluginCrash(t *testing.T) {
 	servicetest.Expect(t, "before the crash", s.Ran(1), "orders 1 x")
 	killPlugin(t, s.Log.Lines(" pid=")[0])
 	servicetest.Expect(t, "after the crash", s.Ran(1), "orders 1 x")
+	s.Stop()
+}
+
+func TestDeadLetterKeepsBinaryCorrelationData(t *testing.T) {
+	t.Parallel()
+	url := "mqtt://" + embed(t, false).address
+	s, in := persistentService(t, url)
+	s.Handle(in.Subscription("orders"), servicetest.Always(errors.New("no")), host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")))
+	peer := connectAs(t, url, "peer")
+	dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
+	s.Start()
+	peer.confirmed(servicetest.Message("orders", "x", "correlation-id", "\x00\x01\xff"))
+	s.Handled(2)
+	if h := peer.one(dead).Message.Headers; h.Value("correlation-id") != "\x00\x01\xff" || h.Has(core.EncodedHeader) {
+		t.Errorf("got headers %q", h)
+	}
 	s.Stop()
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -157,4 +158,17 @@ func TestUsers(t *testing.T) {
 			t.Errorf("the password is shown:\n%s", text)
 		}
 	}
+}
+
+func TestLeaveGroupStopsAssignmentsToAbsentMember(t *testing.T) {
+	t.Parallel()
+	s := newService(t, rowOptions{set: keptSession})
+	s.Handle(s.in.Subscription("jobs", host.Options(settings.SubscribeOptions{Group: "g", LeaveGroup: true})), servicetest.Always(nil))
+	s.Start()
+	d := connectAs(t, s.b.URL(), "remaining")
+	remaining := d.subscribe(registration(t, "jobs", settings.SubscribeOptions{Group: "g"}))
+	s.stop()
+	d.confirmed(outgoing(t, "jobs", 4, settings.PublishOptions{})...)
+	got, _ := d.receive(remaining, 4)
+	servicetest.Expect(t, "jobs", texts(got), "0", "1", "2", "3")
 }

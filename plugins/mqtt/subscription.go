@@ -9,8 +9,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// subscription is one who receives what comes for a filter. Receiving and settling
-// are its receiver's.
 type subscription struct {
 	*intake.Receiver
 	conn       *conn
@@ -20,15 +18,25 @@ type subscription struct {
 	qos        int // granted
 }
 
-// Profiles are the capabilities of its deliveries, by the QoS that the server has
-// granted and whether it keeps the session.
+// Profiles reflects the QoS and session expiry that the broker granted.
 func (s *subscription) Profiles() []core.Capabilities {
-	return s.reader.profiles(s.qos, s.conn.endpoint.kept() && s.connection.Kept())
+	return s.reader.profiles(s.conn.endpoint.ackMode(), s.qos, s.conn.endpoint.persistent() && s.connection.Persistent())
 }
 
-// Close ends it. What it has not settled stays as it is; the server is asked for
-// no more, unless the session is kept.
+// StopIntake also leaves the group if asked to, so that retry copies published during
+// shutdown go to the other members.
+func (s *subscription) StopIntake() {
+	s.Receiver.StopIntake()
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	if s.reader.options.LeaveGroup && s.route.members == 1 {
+		s.route.Unsubscribe()
+	}
+}
+
+// Close acks nothing. It unsubscribes unless the session is persistent.
 func (s *subscription) Close(context.Context) error {
+	s.StopIntake()
 	s.Receiver.Close()
 	s.conn.leave(s.route)
 	return nil

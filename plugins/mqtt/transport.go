@@ -1,22 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mqtt is the MQTT 5 transport: messages go over a server, which hands
-// each one to all that subscribe to a topic or a filter, and to one member of
-// each share group.
+// Package mqtt is the MQTT 5 transport, built on github.com/eclipse/paho.golang.
 //
-// A delivery of QoS 1 or 2 is acknowledged by its verdict: ack sends PUBACK or
-// PUBREC, in whatever order verdicts come, and nothing else is ever sent. What is
-// left without an ack comes again only when the session is resumed. Deliveries of
-// QoS 0 are gone when they are handed over.
+// Acking a QoS 1 or 2 delivery sends PUBACK or PUBREC. MQTT has no nack: an unacked
+// message is redelivered only when its session resumes.
 //
 // # Caveats
 //
-// A session is kept only with clean_start off and a session_expiry; by default
-// what is unsettled is lost with the connection. Each delivery that is left
-// unsettled keeps one place of receive_maximum until then, which all
-// subscriptions of a connection share. What is known of QoS 2 handshakes lies in
-// memory: a killed process may see such a message once more. Messages of QoS 0
-// that are not handled in time are dropped, counted and warned about.
+// The default session is not persistent, so unacked messages are lost with the
+// connection. An unacked message holds a receive_maximum slot, and can stall HiveMQ
+// entirely. QoS 2 state is in memory, so a crash can cause duplicates. QoS 0 messages
+// are dropped when their queue is full.
 package mqtt
 
 import (
@@ -28,20 +22,16 @@ import (
 // Name is the transport's name.
 const Name = "mqtt"
 
-// version is the plugin's own.
 const version = "0.1.0"
 
-// The limits of one message.
 const (
-	// MaxMessage is the most bytes of payload and headers, the limit of the
-	// contract with a host. An endpoint has a lower one, its max_packet_size.
+	// MaxMessage limits the bytes of payload and headers. max_packet_size can lower it.
 	MaxMessage = 64 << 20
-	// MaxHeaders is the most headers.
+	// MaxHeaders limits the number of headers.
 	MaxHeaders = 1 << 16
-	// packetRoom is what of a packet is kept for all but payload and headers: its
-	// topic, the lengths, and what each header takes beside its bytes.
+	// packetRoom is reserved in each packet for the topic and framing.
 	packetRoom = 512
-	// headerRoom is what of a packet a header takes where there are many.
+	// headerRoom is the assumed size of a header.
 	headerRoom = 64
 )
 
@@ -51,7 +41,7 @@ type Transport struct{}
 // New returns the transport.
 func New() *Transport { return &Transport{} }
 
-// Describe says what an endpoint can do at most.
+// Describe returns the transport's schemas and its widest capabilities.
 func (t *Transport) Describe() pluginapi.Spec {
 	const address = "the subscription's topic"
 	return pluginapi.Spec{
@@ -61,8 +51,10 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Subscription: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		Publish:      pluginapi.SchemaOf[settings.PublishOptions](),
 		Ceilings: []core.Capabilities{
-			acknowledged(address, true, core.OrderTotal), acknowledged(address, false, core.OrderTotal),
+			acknowledged(core.AckSingle, address, true, core.OrderTotal),
+			acknowledged(core.AckSingle, address, false, core.OrderTotal),
 			{Address: address, Order: core.OrderTotal},
+			acknowledged(core.AckCumulative, address, true, core.OrderTotal),
 		},
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Repeats: true,
@@ -73,25 +65,24 @@ func (t *Transport) Describe() pluginapi.Spec {
 	}
 }
 
-// acknowledged are the capabilities of deliveries of QoS 1 and 2. What has no ack
-// when the connection ends comes again where the session is kept.
-func acknowledged(address string, kept bool, order core.OrderMode) core.Capabilities {
-	c := core.Capabilities{Ack: core.AckSingle, Address: address, Order: order}
-	if kept {
+// acknowledged returns the capabilities of QoS 1 and 2 deliveries.
+func acknowledged(ack core.AckMode, address string, persistent bool, order core.OrderMode) core.Capabilities {
+	c := core.Capabilities{Ack: ack, Address: address, Order: order}
+	if persistent {
 		c.Unsettled = core.UnsettledOnResume
 	}
 	return c
 }
 
-// Configure binds the settings and refuses those that cannot work, all at once.
+// Configure validates the settings without any I/O.
 func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	var set settings.Settings
 	if err := s.Bind(&set); err != nil {
 		return nil, err
 	}
 	e := newEndpoint(s.Endpoint, set, s.Logger)
-	if wrong := e.check(); len(wrong) > 0 {
-		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure mqtt", Diagnostics: wrong}
+	if problems := e.check(); len(problems) > 0 {
+		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure mqtt", Diagnostics: problems}
 	}
 	return e, nil
 }

@@ -78,7 +78,6 @@ func TestRefusedStartupOverMQTT(t *testing.T) {
 // transport carries, the one message is refused; the next one passes.
 func TestLargeMessagesOverMQTT(t *testing.T) {
 	t.Parallel()
-	const largest = 65 << 20 // of a packet
 	fits := []core.Message{
 		large(3<<20, 0, 0), large(5<<20, 0, 0), large(10, 3000, 350-5), large(most-10*(5+95), 10, 95),
 	}
@@ -86,15 +85,14 @@ func TestLargeMessagesOverMQTT(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{})
 	s := newService(t)
 	set := keptAt(b.URL())
-	set.MaxPacketSize = largest
 	in := s.mqtt("in", set)
 	received := make(chan string, 100)
 	host.Handle(in.Subscription("t"), func(_ context.Context, m *host.Message[core.Message]) error {
 		received <- sum(m.Value)
 		return nil
-	})
+	}, host.MaxAttempts(1))
 	to := host.To[core.Message](s.Host, in.To("t"))
-	small := s.mqtt("small", mqtt.Settings{URL: set.URL, ClientID: "small"})
+	small := s.mqtt("small", mqtt.Settings{URL: set.URL, ClientID: "small", MaxPacketSize: 1 << 20})
 	toSmall := host.To[core.Message](s.Host, small.To("t"))
 	s.serve()
 	plugins := []int{s.pid("in"), s.pid("small")}

@@ -11,11 +11,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// URL is the address of a server. Printed or logged it shows no password;
-// string(u) has it.
+// URL is a broker address that hides its password when printed or logged. Convert it
+// to a string to get the full text.
 type URL string
 
-// String returns the URL with a mark in place of its password.
+// String returns the URL with its password redacted.
 func (u URL) String() string {
 	const scheme = "://"
 	if s := string(u); strings.Contains(s, scheme) {
@@ -24,11 +24,11 @@ func (u URL) String() string {
 	return core.RedactURL(scheme + string(u))[len(scheme):]
 }
 
-// GoString returns what String returns.
+// GoString is the same as String.
 func (u URL) GoString() string { return u.String() }
 
-// Format writes what String returns, whatever the verb.
+// Format writes the redacted URL for every verb.
 func (u URL) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, u.String()) }
 
-// LogValue returns what String returns.
+// LogValue returns the redacted URL.
 func (u URL) LogValue() slog.Value { return slog.StringValue(u.String()) }

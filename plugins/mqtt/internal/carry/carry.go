@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package carry is what travels with a delivery and comes back on the copies and
-// dead letters that stem from it.
+// Package carry encodes the data that travels with a delivery and returns with its
+// copies and dead letters.
 package carry
 
 import (
@@ -11,33 +11,28 @@ import (
 	"time"
 )
 
-// version is the first byte of what Append writes.
 const version = 1
 
-// Instance tells one connection of one endpoint in one process from all others,
-// over all the times that it is made anew.
+// Instance identifies one session in one process.
 type Instance [8]byte
 
-// NewInstance returns one that nobody else has.
+// NewInstance returns a random instance.
 func NewInstance() Instance {
 	var i Instance
 	_, _ = rand.Read(i[:]) // never fails
 	return i
 }
 
-// Carry says where a delivery came from. What another process has written, or
-// another connection, is told by the instance.
+// Carry describes the origin of a delivery.
 type Carry struct {
 	Instance Instance
-	Link     uint64 // the number, from 1, of the network connection that it came on
-	ID       uint16 // of the packet, 0 at QoS 0
-	QoS      byte   // of the packet: 0, 1 or 2
-	Deadline int64  // when the message expires, in milliseconds since 1970; 0 = never
+	Link     uint64 // the connection's number
+	ID       uint16 // packet identifier; 0 at QoS 0
+	QoS      byte
+	Deadline int64 // expiry in Unix milliseconds, or 0
 }
 
-// Expiry returns what is left of the message's life at a time, in whole seconds,
-// rounded up. ok is false where it does not expire; 0 seconds mean that it has
-// (OASIS MQTT 5.0, 3.3.2.3.3).
+// Expiry returns the remaining lifetime, rounded up. ok is false if it is unlimited.
 func (c *Carry) Expiry(now time.Time) (seconds uint32, ok bool) {
 	if c.Deadline == 0 {
 		return 0, false
@@ -49,7 +44,7 @@ func (c *Carry) Expiry(now time.Time) (seconds uint32, ok bool) {
 	return uint32(min((left-1)/1000+1, math.MaxUint32)), true
 }
 
-// Where things stand in what Append writes; link and deadline follow.
+// Field offsets in the encoding.
 const (
 	atInstance = 1
 	atQoS      = atInstance + len(Instance{})
@@ -57,10 +52,10 @@ const (
 	atLink     = atID + 2
 )
 
-// Size is the most that Append adds.
+// Size is the longest encoding.
 const Size = atLink + 2*binary.MaxVarintLen64
 
-// Append appends c, at most Size bytes.
+// Append appends the encoding of c.
 func Append(dst []byte, c *Carry) []byte {
 	dst = append(dst, version)
 	dst = append(dst, c.Instance[:]...)
@@ -70,8 +65,7 @@ func Append(dst []byte, c *Carry) []byte {
 	return binary.AppendUvarint(dst, uint64(max(c.Deadline, 0)))
 }
 
-// Parse reads what Append has written. Anything else is none, as is nothing: the
-// delivery came from another transport.
+// Parse decodes a carry. It reports false for another transport's data.
 func Parse(b []byte) (c Carry, ok bool) {
 	if len(b) < atLink || b[0] != version || b[atQoS] > 2 {
 		return Carry{}, false

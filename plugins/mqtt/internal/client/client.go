@@ -1,8 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
+// Package client keeps a connection to an MQTT broker. Each connection is a [Link]
+// with its own paho.Client. The [Handler] holds the session state.
+//
+// It does not use autopaho, because the session must finish with one connection
+// before the next starts, and must be restored before any packet is read.
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,75 +17,77 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/eclipse/paho.golang/paho"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// shortMost is how many links in a row may end soon and without a word until that is told.
-const shortMost = 5
+const (
+	defaultConnectTimeout = 30 * time.Second
+	// flapping is how many short-lived connections in a row suggest that another
+	// client has our id. Mosquitto 2.0 closes the old connection without saying why.
+	flapping = 5
+	// flappingFactor extends the longest delay while flapping. The result stays
+	// below the time that a publish waits for a connection.
+	flappingFactor = 3
+	// warnInterval spaces repeated warnings.
+	warnInterval = 30 * time.Second
+)
 
-// startReserve is the most that a start leaves of its time.
-const startReserve = time.Second
-
-// Client keeps one connection to a server, and makes the next one when it is lost.
-//
-// 1. Start connects, and returns when the first link is up, or why there is none.
-// 2. Links come and go; the Handler is told.
-// 3. Close takes leave of the server, and ends everything. A client is not
-// started again.
+// Client connects to a broker and reconnects until it is closed.
 type Client struct {
 	config Config
 	times  times
-	life   context.Context // ends with Close
+	life   context.Context // canceled by Close
 	stop   context.CancelFunc
 	up     chan struct{} // closed when the first link is up
-	done   chan struct{} // closed when run has returned
+	done   chan struct{} // closed when the client has stopped
 
-	mu      sync.Mutex
-	started bool
-	closing bool
-	code    byte        // of the DISCONNECT at the end
-	link    *Link       // nil = none is up
-	last    error       // why the last attempt failed
-	final   *core.Fault // why there are no further attempts
+	mu        sync.Mutex
+	started   bool
+	closeCode byte  // for the final DISCONNECT; set before life is canceled
+	link      *Link // the latest link
 
-	notice notice // run's own, as what follows
-	short  int    // links in a row that the server has closed soon and without a word
+	// Owned by run until done is closed.
+	address    Address
+	links      uint64 // successful connections
+	shortLived int    // consecutive connections that the broker dropped early
+	failures   int    // failed attempts since the last warning
+	lastErr    error
+	final      *core.Fault
+
+	warnedFailure, warnedFlapping time.Time
 }
 
-// New returns a client that does nothing yet.
+// New returns a client that is not yet connected.
 func New(config Config) *Client {
-	if config.ConnectTimeout <= 0 {
-		config.ConnectTimeout = DefaultConnectTimeout
-	}
-	if config.Log == nil {
-		config.Log = slog.New(slog.DiscardHandler)
-	}
-	config.Log = config.Log.With("server", config.Address.String())
-	c := &Client{config: config, times: defaultTimes(), up: make(chan struct{}), done: make(chan struct{})}
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, defaultConnectTimeout)
+	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	config.Connect.Properties = cmp.Or(config.Connect.Properties, &paho.ConnectProperties{})
+	c := &Client{config: config, times: defaultTimes(), address: config.Addresses[0], up: make(chan struct{}), done: make(chan struct{})}
 	c.life, c.stop = context.WithCancel(context.Background())
 	return c
 }
 
-// Start connects, and returns when the Handler's Up has returned for the first
-// link. What passes is tried again until shortly before ctx ends, so that there is
-// time to say why; that is also the end of the client. The error is a *core.Fault
-// with the reason, or ErrClosed where Close has been called. It is called once.
+// Start waits for the first connection. It gives up shortly before ctx's deadline,
+// so that the caller learns the cause. The error is a *core.Fault or [ErrClosed].
 func (c *Client) Start(ctx context.Context) error {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, end.Add(-min(time.Until(end)/10, startReserve)))
+		ctx, cancel = context.WithDeadline(ctx, end.Add(-min(time.Until(end)/10, time.Second)))
 		defer cancel()
 	}
 	c.mu.Lock()
-	if c.started || c.closing {
-		c.mu.Unlock()
-		return ErrClosed
-	}
+	again := c.started
 	c.started = true
 	c.mu.Unlock()
+	if again {
+		return ErrClosed
+	}
 	go c.run()
 	select {
 	case <-c.up:
@@ -88,197 +96,192 @@ func (c *Client) Start(ctx context.Context) error {
 	case <-ctx.Done():
 		_ = c.Close(context.WithoutCancel(ctx))
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	switch {
 	case c.final != nil:
 		return c.final
 	case ctx.Err() != nil:
-		return c.unreachable(c.last, context.Cause(ctx))
+		return c.unreachable(context.Cause(ctx))
 	}
 	return ErrClosed
 }
 
-// Close ends the client: what is to be written is written, a DISCONNECT behind it,
-// and the server's end is waited for, for at most 2 s. The server does not publish the
-// will, also where it has not accepted the connection yet. When ctx ends before, the connection is cut, and the error says so; all
-// goroutines have ended in any case. It must not be called by the Handler. Further
-// calls wait for the first.
-func (c *Client) Close(ctx context.Context) error { return c.leave(ctx, packet.CodeSuccess) }
+// Close flushes buffered packets and disconnects without triggering the will. If
+// ctx ends first, it cuts the connection. The Handler must not call it.
+func (c *Client) Close(ctx context.Context) error { return c.close(ctx, packet.CodeSuccess) }
 
-// CloseWithWill is Close, but the server publishes the will (3.14.2.1): for an end
-// that nobody has asked for.
-func (c *Client) CloseWithWill(ctx context.Context) error { return c.leave(ctx, packet.CodeWithWill) }
+// CloseWithWill is like Close, but asks the broker to publish the will.
+func (c *Client) CloseWithWill(ctx context.Context) error { return c.close(ctx, packet.CodeWithWill) }
 
-func (c *Client) leave(ctx context.Context, code byte) error {
+func (c *Client) close(ctx context.Context, code byte) error {
 	c.mu.Lock()
-	first := !c.closing
-	c.closing = true
-	if first {
-		c.code = code
+	if c.life.Err() == nil {
+		c.closeCode = code
+		c.stop()
 	}
-	started, l := c.started, c.link
+	if !c.started {
+		c.started = true
+		close(c.done)
+	}
+	l := c.link
 	c.mu.Unlock()
-	c.stop()
-	if !started {
-		if first {
-			close(c.done)
-		}
-		return nil
-	}
-	if l != nil {
-		l.finish(ErrClosed, code, 0)
-	}
 	select {
 	case <-c.done:
 		return nil
 	case <-ctx.Done():
 	}
-	if l == nil {
-		<-c.done // an attempt ends with life, but for its leave
-		return nil
+	unsent := 0
+	if l != nil {
+		unsent = l.Waiting()
+		l.cut(ErrClosed)
 	}
-	waiting := l.Waiting()
-	l.cut()
 	<-c.done
-	if waiting == 0 {
-		return nil
+	if unsent > 0 {
+		return fault.Refusal(core.FaultTimeout, "%s: disconnect timed out with %d unsent bytes", c.name(), unsent)
 	}
-	return &core.Fault{
-		Code: core.FaultTimeout, Message: fmt.Sprintf("%s: cut off with %d bytes that the server has not taken", c.name(), waiting),
-	}
+	return nil
 }
 
-// run connects, serves the link, and begins again.
 func (c *Client) run() {
 	defer close(c.done)
-	b := backoff.Sequence{First: c.times.backoffFirst, Limit: c.times.backoffLast, Jitter: 0.5, Stable: c.times.settled}
-	for number := uint64(1); ; {
-		s, err := c.connect(number)
+	addresses := c.config.Addresses
+	delays := backoff.Sequence{First: c.times.backoffFirst, Jitter: 0.5, Stable: c.times.stable}
+	refusals := 0 // consecutive addresses that failed permanently
+	for attempt := 0; ; attempt++ {
+		c.address = addresses[attempt%len(addresses)]
+		l, err := c.connect()
 		if err == nil {
-			var lived time.Duration
-			lived, err = c.serve(number, s)
-			b.ResetIfStable(lived)
-			c.judge(lived, err)
-			number++
+			began := time.Now()
+			refusals, err = 0, c.serve(l)
+			delays.ResetIfStable(time.Since(began))
+			c.detectFlapping(time.Since(began), err)
 		}
 		if c.life.Err() != nil {
 			return
 		}
-		if f := c.fatal(err); f != nil {
-			c.end(f)
+		// After a takeover, trying another node would evict the other client in turn.
+		if f := c.fatal(err); f == nil {
+			refusals = 0
+		} else if refusals++; refusals == len(addresses) || f.Code == core.FaultConflict {
+			if c.final = f; c.links > 0 {
+				c.config.Handler.Fatal(f)
+			}
 			return
 		}
-		c.mu.Lock()
-		c.last = err
-		c.mu.Unlock()
-		c.notice.failed(c.config.Log, err)
-		if !wait.For(c.life, b.Next()) {
+		c.lastErr = fmt.Errorf("%s: %w", c.name(), err)
+		if c.failures++; due(&c.warnedFailure) {
+			c.log(slog.LevelWarn, "MQTT connection failed, retrying", "reason", err, "attempts", c.failures)
+			c.failures = 0
+		}
+		delays.Limit = c.times.backoffLast
+		if l != nil && c.shortLived >= flapping {
+			delays.Limit *= flappingFactor
+		}
+		if !wait.For(c.life, delays.Next()) {
 			return
 		}
 	}
 }
 
-// serve runs a link from its beginning to its end.
-func (c *Client) serve(number uint64, s *shaken) (lived time.Duration, err error) {
-	l := newLink(number, s.nc, s.connack.SessionPresent, limitsOf(s.connack, &c.config.Connect), c.times)
+// connect makes one attempt.
+func (c *Client) connect() (*Link, error) {
+	request, err := c.config.connectPacket(c.links > 0)
+	if err != nil {
+		return nil, err
+	}
+	timeout := c.config.ConnectTimeout / time.Duration(len(c.config.Addresses))
+	ctx, cancel := context.WithTimeoutCause(c.life, timeout, fmt.Errorf("not connected within %v: %w", timeout, context.DeadlineExceeded))
+	defer cancel()
+	s, err := c.dial(ctx)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	l := newLink(c.links+1, s, request, c.config.Handler, c.times)
+	defer context.AfterFunc(ctx, func() {
+		if c.life.Err() == nil {
+			l.cut(context.Cause(ctx))
+			return
+		}
+		// The broker may have accepted the will already, so say goodbye.
+		l.disconnect(ErrClosed, c.closeCode)
+		l.cutAfter(c.times.abort, ErrClosed)
+	})()
+	if err := l.handshake(); err != nil {
+		return nil, err
+	}
+	c.links++
+	return l, nil
+}
+
+// serve runs l until it ends, and returns the reason.
+func (c *Client) serve(l *Link) error {
 	c.mu.Lock()
 	c.link = l
-	closing, code := c.closing, c.code
 	c.mu.Unlock()
-	if closing { // between the CONNACK and here
-		l.finish(ErrClosed, code, 0)
+	defer context.AfterFunc(c.life, func() { l.disconnect(ErrClosed, c.closeCode) })()
+
+	c.config.Handler.Up(l)
+	c.logConnected(l)
+	if l.number == 1 {
+		close(c.up)
 	}
-	h := c.config.Handler
-	h.Up(l)
-	c.isUp(l)
-	l.running.Go(l.writing)
-	if l.limits.KeepAlive > 0 {
-		l.running.Go(l.keeping)
-	}
-	l.reading(s.reader, h)
-	l.settle()
+	close(l.ready)
+	err := l.wait()
+
 	c.mu.Lock()
 	c.link = nil
 	c.mu.Unlock()
-	s.reader.Close()
-	err = l.reason()
 	if !errors.Is(err, ErrClosed) {
-		c.log(slog.LevelDebug, "MQTT connection lost", "reason", err) // the host warns of it
-		c.notice.reset()
+		// The host warns about the lost connection.
+		c.log(slog.LevelDebug, "MQTT connection lost", "reason", err)
+		c.warnedFailure, c.failures = time.Now(), 0
 	}
-	h.Down(l, err)
-	return time.Since(l.began), err
+	c.config.Handler.Down(l, err)
+	return err
 }
 
-// isUp tells of a link that is up.
-func (c *Client) isUp(l *Link) {
-	session := "session lost"
+func (c *Client) logConnected(l *Link) {
+	level, msg := slog.LevelInfo, "MQTT connected again: session lost"
 	switch {
-	case l.present:
-		session = "session resumed"
+	case l.number == 1 && l.present:
+		msg = "MQTT connected: session resumed"
 	case l.number == 1:
-		session = "new session"
+		msg = "MQTT connected: new session"
+	case l.present:
+		msg = "MQTT connected again: session resumed"
+	case l.limits.SessionExpiry > 0:
+		level, msg = slog.LevelWarn, "MQTT connected again: session lost, including its queued messages"
 	}
-	if l.number == 1 {
-		c.log(slog.LevelInfo, "MQTT connected: "+session, "client_id", c.config.Connect.ClientID)
-		close(c.up)
-		return
-	}
-	if !l.present && l.limits.SessionExpiry > 0 { // which it was to keep
-		c.log(slog.LevelWarn, "MQTT connected again: session lost, and with it what the server had kept for it")
-		return
-	}
-	c.log(slog.LevelInfo, "MQTT connected again: "+session)
-}
-
-// log logs a step of the connection's life, but while links come and go: then
-// judge tells.
-func (c *Client) log(level slog.Level, msg string, args ...any) {
-	if c.short >= shortMost {
+	if level == slog.LevelInfo && c.shortLived >= flapping {
 		level = slog.LevelDebug
 	}
-	c.config.Log.Log(context.Background(), level, msg, args...)
+	c.log(level, msg, "client_id", c.config.Connect.ClientID)
 }
 
-// judge looks at a link that has ended. Servers that close a connection without a
-// DISCONNECT when another client takes its session over, Mosquitto among them,
-// cannot be told from others: two clients of one identifier then end each other's
-// connections for ever, at the pace of their pauses. It is said, seldom.
-func (c *Client) judge(lived time.Duration, err error) {
-	silent := errors.Is(err, ErrLost) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-	if lived >= c.times.settled || !silent {
-		c.short = 0
+func (c *Client) detectFlapping(uptime time.Duration, err error) {
+	dropped := errors.Is(err, ErrLost) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	if uptime >= c.times.stable || !dropped {
+		c.shortLived = 0
 		return
 	}
-	if c.short++; c.short < shortMost {
-		return
-	}
-	c.notice.say(c.config.Log, "MQTT connections do not last: is another client connected under this client_id?",
-		"client_id", c.config.Connect.ClientID, "connections", c.short, "reason", err)
-}
-
-// end is the end for good.
-func (c *Client) end(f *core.Fault) {
-	c.mu.Lock()
-	c.final = f
-	c.mu.Unlock()
-	if c.wasUp() { // else Start returns it
-		c.config.Handler.Fatal(f)
+	if c.shortLived++; c.shortLived >= flapping && due(&c.warnedFlapping) {
+		c.log(slog.LevelWarn, "MQTT connections keep dropping: is another client connected under this client_id?",
+			"client_id", c.config.Connect.ClientID, "connections", c.shortLived, "reason", err)
 	}
 }
 
-// wasUp reports whether there was a link.
-func (c *Client) wasUp() bool {
-	select {
-	case <-c.up:
-		return true
-	default:
+// due reports whether a warning may be repeated, and records the time if so.
+func due(last *time.Time) bool {
+	if time.Since(*last) < warnInterval {
 		return false
 	}
+	*last = time.Now()
+	return true
 }
 
-// name is who connects where, for faults.
+func (c *Client) log(level slog.Level, msg string, args ...any) {
+	c.config.Log.With("server", c.address.String()).Log(context.Background(), level, msg, args...)
+}
+
 func (c *Client) name() string {
-	return fmt.Sprintf("MQTT client %q at %s", c.config.Connect.ClientID, c.config.Address)
+	return fmt.Sprintf("MQTT client %q at %s", c.config.Connect.ClientID, c.address)
 }

@@ -3,12 +3,13 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -19,21 +20,23 @@ import (
 func TestClose(t *testing.T) {
 	srv := serve(t)
 	s, l, p := up(t, srv, Config{}, func(c *Client) { c.times.linger = patience })
-	const n = 200_000
-	l.Write(func(b []byte) []byte { return append(b, bytes.Repeat([]byte{0xc0, 0}, n)...) })
+	const n = 20_000
+	for range n {
+		l.Ack(puback)
+	}
 	done := make(chan struct{})
 	go func() {
 		s.mustClose(t)
 		close(done)
 	}()
-	within(t, "the end of writing", closingOf(l))
-	if _, ok := l.Write(packet.AppendPing); ok {
+	eventually(t, "the link is closing", l.out.closing.Load)
+	if l.Ack(puback) {
 		t.Error("more is taken")
 	}
 	for range n {
-		p.expect(packet.TypePingreq)
+		p.expect(packets.PUBACK)
 	}
-	p.expect(packet.TypeDisconnect)
+	p.expect(packets.DISCONNECT)
 	p.raw(publish)
 	if _, ok := p.next(); ok {
 		t.Error("something comes behind the DISCONNECT")
@@ -60,24 +63,6 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// closingOf is closed when the link takes nothing more.
-func closingOf(l *Link) <-chan struct{} {
-	c := make(chan struct{})
-	go func() {
-		defer close(c)
-		for {
-			l.out.mu.Lock()
-			closing := l.out.closing
-			l.out.mu.Unlock()
-			if closing {
-				return
-			}
-			time.Sleep(time.Millisecond)
-		}
-	}()
-	return c
-}
-
 // Close ends in every state, whoever calls it, and leaves nothing running.
 func TestCloseInEveryState(t *testing.T) {
 	silent := func(srv *server, s *subject) { srv.accept() }
@@ -88,7 +73,7 @@ func TestCloseInEveryState(t *testing.T) {
 		"half a CONNACK":       func(srv *server, s *subject) { srv.accept().raw(connack[:2]) },
 		"in a pause": func(srv *server, s *subject) {
 			p := srv.accept()
-			p.expect(packet.TypeConnect)
+			p.expect(packets.CONNECT)
 			p.raw(refusal(packet.CodeBusy))
 			p.next()
 		},
@@ -98,7 +83,7 @@ func TestCloseInEveryState(t *testing.T) {
 		"link lost":           func(srv *server, s *subject) { srv.welcome().nc.Close(); <-s.downs },
 		"refused for good": func(srv *server, s *subject) {
 			p := srv.accept()
-			p.expect(packet.TypeConnect)
+			p.expect(packets.CONNECT)
 			p.raw(refusal(packet.CodeBanned))
 			<-s.done
 		},
@@ -106,12 +91,12 @@ func TestCloseInEveryState(t *testing.T) {
 		"ending": func(srv *server, s *subject) {
 			srv.welcome()
 			l := <-s.ups
-			l.End(errors.New("enough"), packet.CodeMalformed)
+			l.abort(errors.New("enough"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address()}, func(c *Client) {
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) {
 				c.times.linger = 20 * time.Millisecond
 				if name == "in a pause" {
 					c.times.backoffFirst, c.times.backoffLast = time.Hour, time.Hour
@@ -146,10 +131,10 @@ func TestCloseInEveryState(t *testing.T) {
 func TestCloseCutsOff(t *testing.T) {
 	srv := serve(t)
 	s, l, _ := up(t, srv, Config{})
-	l.Write(func(b []byte) []byte { return append(b, bytes.Repeat([]byte{0xc0, 0}, 8<<20)...) })
+	l.Publish(outgoing(make([]byte, 16<<20)))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 	defer cancel()
-	faultWith(t, s.Close(ctx), core.FaultTimeout, "subject", "bytes that the server has not taken")
+	faultWith(t, s.Close(ctx), core.FaultTimeout, "subject", "unsent bytes")
 	within(t, "its end", s.downs)
 }
 
@@ -169,16 +154,16 @@ func TestCloseBeforeConnack(t *testing.T) {
 	for name, code := range map[string]byte{"deaf": packet.CodeSuccess, "ends": packet.CodeWithWill} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address()}, func(c *Client) {
-				if c.times.parting = 20 * time.Millisecond; name == "ends" {
-					c.times.parting = patience
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) {
+				if c.times.abort = 20 * time.Millisecond; name == "ends" {
+					c.times.abort = patience
 				}
 			})
 			started := s.start(t)
 			p := srv.accept()
-			p.expect(packet.TypeConnect)
+			p.expect(packets.CONNECT)
 			done := make(chan error, 1)
-			go func() { done <- s.leave(context.WithoutCancel(t.Context()), code) }()
+			go func() { done <- s.close(context.WithoutCancel(t.Context()), code) }()
 			p.leaves(code)
 			if name == "ends" {
 				p.nc.Close()
@@ -200,10 +185,10 @@ func TestCloseBeforeConnack(t *testing.T) {
 func TestCloseBehindConnack(t *testing.T) {
 	for range 50 {
 		srv := serve(t)
-		s := subjectOf(t, Config{Address: srv.address()})
+		s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 		started := s.start(t)
 		p := srv.accept()
-		p.expect(packet.TypeConnect)
+		p.expect(packets.CONNECT)
 		go p.nc.Write([]byte(connack))
 		go s.mustClose(t)
 		for {
@@ -211,8 +196,8 @@ func TestCloseBehindConnack(t *testing.T) {
 			if !ok {
 				break
 			}
-			if q.Type != packet.TypeDisconnect {
-				t.Errorf("%s comes", packet.Name(q.Type))
+			if q.Type() != packets.DISCONNECT {
+				t.Errorf("%s comes", packet.Name(q.Type()))
 			}
 		}
 		p.nc.Close()

@@ -3,108 +3,139 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
+	"math"
 	"net"
-	"syscall"
+	"os"
 	"time"
+
+	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// DefaultConnectTimeout is the limit of an attempt where the Config has none.
-const DefaultConnectTimeout = 30 * time.Second
-
-// Config says whom a client connects to, and as whom.
+// Config configures a [Client].
 type Config struct {
-	Address Address
-	TLS     *tls.Config // of an address with TLS; nil = the system's roots, no client certificate
-
-	// Connect is the CONNECT, with user and password. Clean start counts for the
-	// first connection; later ones begin a session anew only where none is kept
-	// (session expiry 0). Packets of more than MaxPacket bytes end the connection.
-	Connect        packet.ConnectParams
-	ConnectTimeout time.Duration // of one attempt, from the dial to the CONNACK; 0 = DefaultConnectTimeout
-
-	Log     *slog.Logger // nil = nothing is logged
-	Handler Handler
-
-	// Dial replaces the TCP connection, for tests. TLS goes over it all the same.
+	Addresses []Address   // tried in turn
+	TLS       *tls.Config // nil means the system's roots
+	// Connect is the template for each CONNECT.
+	Connect paho.Connect
+	// PasswordFile, if set, is read before each attempt.
+	PasswordFile string
+	// ConnectTimeout is shared equally among the addresses. The default is 30s.
+	ConnectTimeout time.Duration
+	Log            *slog.Logger
+	Handler        Handler
+	// Dial replaces the TCP dialer in tests.
 	Dial func(ctx context.Context) (net.Conn, error)
 }
 
-// A Handler is told what happens to the connections of a client, in this order: Up,
-// then Packet and Handled any number of times, then Down, then Up of the next one.
-// All calls come from one goroutine. None may block, or wait for Close: while one
-// runs nothing is read.
+// A Handler receives the events of each connection, between Up and Down. Its
+// methods must not wait for the network. Message and Packet are called one at a
+// time, in arrival order, and an error from either ends the connection.
 type Handler interface {
-	// Up is called when the server has accepted a connection, before anything else
-	// of it is read. What is written to l here leaves first.
+	// Up is called after CONNACK, before anything else is read.
 	Up(l *Link)
-	// Packet is called for each PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBACK and
-	// UNSUBACK. p is good until Handled returns, and its body as long as r's
-	// memory is lent there.
-	Packet(l *Link, p *packet.Packet)
-	// Handled is called when all packets of one read have been passed to Packet. It
-	// calls Lend or Spent. What Packet and it have written leaves behind it.
-	Handled(l *Link, r *packet.Reader)
-	// Down is called when l has ended, because of err, which is never nil and
-	// ErrClosed after Close. Nothing is written any more: what Written does not
-	// cover by then never reached the server whole.
+	// Message receives a PUBLISH. It must not retain the subscription identifiers.
+	Message(l *Link, p *packets.Publish, identifiers []uint32) error
+	// Packet receives a PUBACK, PUBREC, PUBREL, PUBCOMP, SUBACK or UNSUBACK.
+	Packet(l *Link, p packets.Packet) error
+	// Progress is called, from any goroutine, after each batch of packets has been
+	// read or written.
+	Progress(l *Link)
+	// Down is called when l has ended and [Link.Written] is final.
 	Down(l *Link, err error)
-	// Fatal is called behind Down when there will be no other connection. It is not
-	// called for what Start returns, nor after Close.
+	// Fatal is called when a client that has been connected gives up.
 	Fatal(f *core.Fault)
 }
 
-// Limits are what a server's CONNACK allows (OASIS MQTT 5.0, 3.2.2.3), with the
-// standard's defaults for what it does not say.
+// Limits are the values that the broker granted in CONNACK (3.2.2.3).
 type Limits struct {
-	ReceiveMaximum      uint16 // PUBLISH packets of QoS 1 and 2 that the server takes at a time
-	MaximumQoS          byte   // that may be published
-	Retain              bool   // retained messages are there
-	MaxPacket           uint32 // bytes of a packet that the server takes, 0 = no limit
-	Wildcards           bool   // filters may have wildcards
-	Identifiers         bool   // subscriptions may have identifiers
-	Shared              bool   // there are shared subscriptions
-	SessionExpiry       uint32 // seconds the session is kept
-	KeepAlive           uint16 // seconds, 0 = off
-	ResponseInformation string // the beginning of reply topics, "" = not told
+	ReceiveMaximum      uint16
+	MaximumQoS          byte
+	Retain              bool
+	MaxPacket           uint32 // 0 means unlimited
+	Wildcards           bool
+	Identifiers         bool   // subscription identifiers
+	Shared              bool   // shared subscriptions
+	SessionExpiry       uint32 // seconds
+	ResponseInformation string // prefix for reply topics
 }
 
-func limitsOf(c *packet.Connack, asked *packet.ConnectParams) Limits {
-	l := Limits{
-		ReceiveMaximum: c.ReceiveMaximum, MaximumQoS: c.MaximumQoS, Retain: c.Retain, MaxPacket: c.MaxPacket,
-		Wildcards: c.Wildcards, Identifiers: c.Identifiers, Shared: c.Shared,
-		SessionExpiry: asked.SessionExpiry, KeepAlive: asked.KeepAlive, ResponseInformation: c.ResponseInformation,
+func limitsOf(p *paho.ConnackProperties, requestedExpiry uint32) Limits {
+	return Limits{
+		ReceiveMaximum:      valueOr(p.ReceiveMaximum, math.MaxUint16),
+		MaximumQoS:          min(valueOr(p.MaximumQoS, 2), 2),
+		Retain:              p.RetainAvailable,
+		MaxPacket:           valueOr(p.MaximumPacketSize, 0),
+		Wildcards:           p.WildcardSubAvailable,
+		Identifiers:         p.SubIDAvailable,
+		Shared:              p.SharedSubAvailable,
+		SessionExpiry:       valueOr(p.SessionExpiryInterval, requestedExpiry),
+		ResponseInformation: p.ResponseInfo,
 	}
-	if c.SetsSessionExpiry {
-		l.SessionExpiry = c.SessionExpiry
-	}
-	if c.SetsKeepAlive { // [MQTT-3.2.2-21]
-		l.KeepAlive = c.KeepAlive
-	}
-	return l
 }
 
-// times are the client's own limits, and what it asks of the system.
+func valueOr[T any](p *T, fallback T) T {
+	if p == nil {
+		return fallback
+	}
+	return *p
+}
+
+func (c *Config) sessionExpiry() uint32 {
+	return valueOr(c.Connect.Properties.SessionExpiryInterval, 0)
+}
+
+// connectPacket returns the CONNECT for one attempt.
+func (c *Config) connectPacket(reconnect bool) (*paho.Connect, error) {
+	p := c.Connect
+	// A clean start on reconnect would discard the session that the broker kept for us.
+	p.CleanStart = p.CleanStart && (!reconnect || c.sessionExpiry() == 0)
+	if c.PasswordFile != "" {
+		var err error
+		if p.Password, err = readPassword(c.PasswordFile); err != nil {
+			return nil, &passwordFileError{err}
+		}
+	}
+	p.UsernameFlag, p.PasswordFlag = p.Username != "", len(p.Password) > 0
+	return &p, nil
+}
+
+// readPassword reads a file without its byte order mark and final line break.
+func readPassword(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() > packet.MaxString {
+		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", path, packet.MaxString)
+	}
+	b, err := os.ReadFile(path)
+	if b = bytes.TrimRight(bytes.TrimPrefix(b, []byte("\uFEFF")), "\r\n"); err == nil && len(b) == 0 {
+		err = fmt.Errorf("%s is empty", path)
+	}
+	return b, err
+}
+
+// times holds the delays that tests shorten.
 type times struct {
-	acknowledge func(socket syscall.RawConn) // now what has been read
-
-	backoffFirst, backoffLast time.Duration // the first pause, and the longest
-	settled                   time.Duration // how long a connection lives before pauses begin from the first again
-	answer                    time.Duration // the least time for the answer to a ping
-	stall                     time.Duration // how long the server may take no byte of what is to be written
-	linger                    time.Duration // how long the last packets and the server's end may take where a connection ends by ours
-	parting                   time.Duration // likewise, where it has not begun
+	backoffFirst, backoffLast time.Duration
+	stable                    time.Duration // uptime after which the backoff resets
+	stall                     time.Duration // how long the broker may accept no data
+	linger                    time.Duration // wait for the broker to close after our DISCONNECT
+	abort                     time.Duration // the same during the handshake or after a write error
 }
 
 func defaultTimes() times {
 	return times{
-		acknowledge:  acknowledge,
-		backoffFirst: 100 * time.Millisecond, backoffLast: 5 * time.Second, settled: 10 * time.Second,
-		answer: 5 * time.Second, stall: 30 * time.Second, linger: 2 * time.Second, parting: 200 * time.Millisecond,
+		backoffFirst: 100 * time.Millisecond, backoffLast: 5 * time.Second, stable: 10 * time.Second,
+		stall: 30 * time.Second, linger: 2 * time.Second, abort: 200 * time.Millisecond,
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
@@ -22,10 +25,10 @@ import (
 )
 
 // read is a CONNECT as the library reads it.
-func read(t *testing.T, p packet.Packet) *packets.Connect {
+func read(t *testing.T, p packet.Frame) *packets.Connect {
 	t.Helper()
 	c := &packets.Connect{Properties: &packets.Properties{}}
-	if err := c.Unpack(bytes.NewBuffer(p.Body)); err != nil {
+	if err := c.Unpack(bytes.NewBuffer(p.Body())); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -46,18 +49,18 @@ func TestCleanStart(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("clean %v, expiry %d", c.clean, c.expiry), func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address(), Connect: packet.ConnectParams{CleanStart: c.clean, SessionExpiry: c.expiry, KeepAlive: 60}})
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{CleanStart: c.clean, Properties: &paho.ConnectProperties{SessionExpiryInterval: &c.expiry}, KeepAlive: 60}})
 			started := s.start(t)
 			for i, want := range c.want {
 				p := srv.accept()
-				got := read(t, p.expect(packet.TypeConnect))
+				got := read(t, p.expect(packets.CONNECT))
 				if got.CleanStart != want || got.ClientID != "subject" || got.KeepAlive != 60 {
 					t.Errorf("CONNECT %d: clean start %v, want %v, of %q, keep alive %d", i, got.CleanStart, want, got.ClientID, got.KeepAlive)
 				}
 				if i == 0 {
 					p.raw(refusal(packet.CodeBusy)) // not a first connection yet
 					p = srv.accept()
-					if got := read(t, p.expect(packet.TypeConnect)); got.CleanStart != want {
+					if got := read(t, p.expect(packets.CONNECT)); got.CleanStart != want {
 						t.Errorf("CONNECT behind a refusal: clean start %v", got.CleanStart)
 					}
 				}
@@ -73,21 +76,21 @@ func TestCleanStart(t *testing.T) {
 }
 
 // passing are the codes behind which a CONNECT is tried again.
-var passing = map[byte]bool{0x88: true, 0x89: true, 0x97: true, 0x9F: true}
+var passing = map[byte]bool{0x88: true, 0x89: true, 0x97: true, 0x9C: true, 0x9F: true}
 
 // A refusal that will not change ends the start with its reason in
 // words, and there are no further attempts. The others are tried again.
 func TestRefusals(t *testing.T) {
 	for code := 0x80; code <= 0xA2; code++ {
-		if strings.HasPrefix(packet.Word(packet.TypeConnack, byte(code)), "unknown") {
+		if strings.HasPrefix(packet.Describe(byte(code)), "unknown") {
 			continue
 		}
-		t.Run(packet.Word(packet.TypeConnack, byte(code)), func(t *testing.T) {
+		t.Run(packet.Describe(byte(code)), func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address()})
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 			started := s.start(t)
 			p := srv.accept()
-			p.expect(packet.TypeConnect)
+			p.expect(packets.CONNECT)
 			p.raw(refusal(byte(code)))
 			if passing[byte(code)] {
 				srv.welcome()
@@ -101,7 +104,7 @@ func TestRefusals(t *testing.T) {
 			if !ok || f.Transient || f.Code == core.FaultInternal || f.Code == core.FaultUnspecified {
 				t.Fatalf("the start says %v", err)
 			}
-			for _, want := range []string{packet.Word(packet.TypeConnack, byte(code)), "subject", srv.address().String()} {
+			for _, want := range []string{packet.Describe(byte(code)), "subject", srv.address().String()} {
 				if !strings.Contains(f.Message, want) {
 					t.Errorf("%q is missing in %s", want, f.Message)
 				}
@@ -124,8 +127,8 @@ func TestRefusals(t *testing.T) {
 // ended are the codes of a DISCONNECT behind which there is no further
 // connection.
 var ended = map[byte]core.FaultCode{
-	0x87: core.FaultDenied, 0x8A: core.FaultDenied, 0x8C: core.FaultDenied, 0x8E: core.FaultConflict,
-	0x9A: core.FaultUnsupported, 0x9B: core.FaultUnsupported, 0x9C: core.FaultUnavailable, 0x9D: core.FaultUnavailable,
+	0x8A: core.FaultDenied, 0x8C: core.FaultDenied, 0x8E: core.FaultConflict,
+	0x9D: core.FaultUnavailable,
 	0x9E: core.FaultUnsupported, 0xA1: core.FaultUnsupported, 0xA2: core.FaultUnsupported,
 }
 
@@ -133,12 +136,12 @@ var ended = map[byte]core.FaultCode{
 // other ends that a next connection would meet as well.
 func TestServersDisconnect(t *testing.T) {
 	for code := range 0xA3 {
-		if strings.HasPrefix(packet.Word(packet.TypeDisconnect, byte(code)), "unknown") || code > 0 && code < 0x80 {
+		if strings.HasPrefix(packet.Describe(byte(code)), "unknown") || code > 0 && code < 0x80 {
 			continue
 		}
-		t.Run(packet.Word(packet.TypeDisconnect, byte(code)), func(t *testing.T) {
+		t.Run(packet.Describe(byte(code)), func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address()})
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 			started := s.start(t)
 			p := srv.welcome()
 			if err := within(t, "the start", started); err != nil {
@@ -146,14 +149,14 @@ func TestServersDisconnect(t *testing.T) {
 			}
 			within(t, "the link", s.ups)
 			p.raw(publish + farewell(byte(code)))
-			if err := within(t, "its end", s.downs); !strings.Contains(err.Error(), packet.Word(packet.TypeDisconnect, byte(code))) {
+			if err := within(t, "its end", s.downs); !strings.Contains(err.Error(), packet.Describe(byte(code))) {
 				t.Errorf("the link ends by: %v", err)
 			}
-			if q := within(t, "the packet before it", s.packets); q.typ != packet.TypePublish {
+			if q := within(t, "the packet before it", s.packets); q.body != "hi" {
 				t.Errorf("%v", q)
 			}
 			if want, fatal := ended[byte(code)]; fatal {
-				faultWith(t, within(t, "the fault", s.fatals), want, packet.Word(packet.TypeDisconnect, byte(code)), "subject", srv.address().String())
+				faultWith(t, within(t, "the fault", s.fatals), want, packet.Describe(byte(code)), "subject", srv.address().String())
 				within(t, "its end", s.done)
 				srv.nobody()
 				return
@@ -168,12 +171,12 @@ func TestServersDisconnect(t *testing.T) {
 
 func TestTakenOverSaysWhatToDo(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Address: srv.address(), Connect: packet.ConnectParams{ClientID: "press-4"}})
+	s := subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{ClientID: "press-4"}})
 	started := s.start(t)
 	p := srv.welcome()
 	within(t, "the start", started)
 	p.raw("\xe0\x0e\x8e\x0c\x1f\x00\x09elsewhere")
-	faultWith(t, within(t, "the fault", s.fatals), core.FaultConflict, "press-4", "session taken over (0x8E)", "elsewhere", "client_id", "identifier of its own")
+	faultWith(t, within(t, "the fault", s.fatals), core.FaultConflict, "press-4", "session taken over (0x8E)", "elsewhere", "client_id", "each instance its own")
 }
 
 // What answers a CONNECT in another way is no MQTT 5 server, and will not be one
@@ -188,23 +191,24 @@ func TestForeignServers(t *testing.T) {
 		"a TLS alert":                      {"\x15\x03\x03\x00\x02\x02\x50", []string{"mqtts://"}},
 		"zeros":                            {strings.Repeat("\x00", 64), []string{"type 0"}},
 		"ones":                             {strings.Repeat("\xff", 64), []string{"flags"}},
-		"3.1.1, refused":                   {"\x20\x02\x00\x01", []string{"unsupported protocol version", "name a server that speaks MQTT 5"}},
+		"3.1.1, refused":                   {"\x20\x02\x00\x01", []string{"unsupported protocol version", "MQTT 5"}},
 		"3.1.1, accepted":                  {"\x20\x02\x00\x00", []string{"unsupported protocol version"}},
 		"PUBLISH first":                    {publish, []string{"PUBLISH"}},
+		"authentication method":            {"\x20\x07\x00\x00\x04\x15\x00\x01x", []string{"authentication method"}},
 		"AUTH":                             {"\xf0\x00", []string{"AUTH"}},
 		"CONNECT":                          {"\x10\x10\x00\x04MQTT\x05\x00\x00\x00\x00\x00\x03abc", []string{"CONNECT"}},
 		"an empty CONNACK":                 {"\x20\x00", []string{"CONNACK"}},
 		"a CONNACK with flags":             {"\x2f\x03\x00\x00\x00", []string{"CONNACK"}},
-		"properties beyond the end":        {"\x20\x03\x00\x00\x7f", []string{"CONNACK"}},
+		"a truncated property":             {"\x20\x04\x00\x00\x7f\x21", []string{"CONNACK"}},
 		"a session where a new one begins": {resumed, []string{"session"}},
 		"a packet beyond the limit":        {"\x20\xff\xff\xff\x7f", []string{"limit is 1048576"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address(), Connect: packet.ConnectParams{CleanStart: true, MaxPacket: 1 << 20}})
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{CleanStart: true, Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1 << 20))}}})
 			started := s.start(t)
 			p := srv.accept()
-			p.expect(packet.TypeConnect)
+			p.expect(packets.CONNECT)
 			p.raw(c.answer)
 			faultWith(t, within(t, "the start", started), core.FaultUnsupported, append(c.words, "subject", srv.address().String())...)
 			within(t, "its end", s.done)
@@ -216,7 +220,7 @@ func TestForeignServers(t *testing.T) {
 // Behind the first connection something else may answer for a while.
 func TestForeignServerLater(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Address: srv.address()})
+	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 	started := s.start(t)
 	p := srv.welcome()
 	if err := within(t, "the start", started); err != nil {
@@ -225,7 +229,7 @@ func TestForeignServerLater(t *testing.T) {
 	for _, answer := range []string{"HTTP/1.1 503 Service Unavailable\r\n\r\n", "\x20\x02\x00\x00"} {
 		p.nc.Close()
 		p = srv.accept()
-		p.expect(packet.TypeConnect)
+		p.expect(packets.CONNECT)
 		p.raw(answer)
 	}
 	p.nc.Close()
@@ -241,15 +245,15 @@ func TestForeignServerLater(t *testing.T) {
 func TestAttemptsThatPass(t *testing.T) {
 	for name, meet := range map[string]func(p *peer){
 		"hangs up at once":           func(p *peer) {},
-		"hangs up behind CONNECT":    func(p *peer) { p.expect(packet.TypeConnect) },
-		"hangs up within CONNACK":    func(p *peer) { p.expect(packet.TypeConnect); p.raw(connack[:3]) },
+		"hangs up behind CONNECT":    func(p *peer) { p.expect(packets.CONNECT) },
+		"hangs up within CONNACK":    func(p *peer) { p.expect(packets.CONNECT); p.raw(connack[:3]) },
 		"resets":                     func(p *peer) { p.nc.(*net.TCPConn).SetLinger(0) },
-		"shuts down instead":         func(p *peer) { p.expect(packet.TypeConnect); p.raw(farewell(packet.CodeShuttingDown)) },
-		"a word of its own: too bad": func(p *peer) { p.expect(packet.TypeConnect); p.raw("\x20\x08\x00\x89\x05\x1f\x00\x02no") },
+		"shuts down instead":         func(p *peer) { p.expect(packets.CONNECT); p.raw(farewell(packet.CodeShuttingDown)) },
+		"a word of its own: too bad": func(p *peer) { p.expect(packets.CONNECT); p.raw("\x20\x08\x00\x89\x05\x1f\x00\x02no") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address()})
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 			started := s.start(t)
 			for range 3 {
 				p := srv.accept()
@@ -260,7 +264,7 @@ func TestAttemptsThatPass(t *testing.T) {
 			if err := within(t, "the start", started); err != nil {
 				t.Error(err)
 			}
-			if n := strings.Count(s.log.String(), "connection not made"); n != 1 {
+			if n := strings.Count(s.log.String(), "connection failed"); n != 1 {
 				t.Errorf("%d lines about three attempts, want one:\n%s", n, s.log)
 			}
 		})
@@ -270,15 +274,16 @@ func TestAttemptsThatPass(t *testing.T) {
 // The start's time is over: it says why nothing came of it, and nothing is left.
 func TestStartGivesUp(t *testing.T) {
 	for name, c := range map[string]struct {
-		meet  func(p *peer)
-		words []string
+		timeout time.Duration
+		meet    func(p *peer)
+		words   []string
 	}{
-		"refused for now":   {func(p *peer) { p.expect(packet.TypeConnect); p.raw(refusal(packet.CodeUnavailable)) }, []string{"server unavailable (0x88)"}},
-		"silent, and again": {func(p *peer) { p.silent() }, []string{"not connected within 20ms"}},
+		"refused for now":   {patience, func(p *peer) { p.expect(packets.CONNECT); p.raw(refusal(packet.CodeUnavailable)) }, []string{"server unavailable (0x88)"}},
+		"silent, and again": {20 * time.Millisecond, func(p *peer) { p.silent() }, []string{"not connected within 20ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Address: srv.address(), ConnectTimeout: 20 * time.Millisecond})
+			s := subjectOf(t, Config{Addresses: []Address{srv.address()}, ConnectTimeout: c.timeout})
 			ctx, cancel := context.WithCancel(t.Context())
 			result := make(chan error, 1)
 			go func() { result <- s.Start(ctx) }()
@@ -293,13 +298,13 @@ func TestStartGivesUp(t *testing.T) {
 		})
 	}
 	t.Run("nobody listens", func(t *testing.T) {
-		s := subjectOf(t, Config{Address: Address{Host: "127.0.0.1", Port: uint16(freeport.Hold(t))}})
+		s := subjectOf(t, Config{Addresses: []Address{{Host: "127.0.0.1", Port: uint16(freeport.Hold(t))}}})
 		faultWith(t, s.fails(t), core.FaultUnavailable, "connection refused")
 	})
 	address := Address{Host: "broker", Port: 1883}
 	t.Run("says why in time", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			s := subjectOf(t, Config{Address: address, Dial: func(context.Context) (net.Conn, error) { return nil, syscall.ECONNREFUSED }})
+			s := subjectOf(t, Config{Addresses: []Address{address}, Dial: func(context.Context) (net.Conn, error) { return nil, syscall.ECONNREFUSED }})
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			defer cancel()
 			faultWith(t, s.Start(ctx), core.FaultUnavailable, "connection refused")
@@ -310,7 +315,7 @@ func TestStartGivesUp(t *testing.T) {
 	})
 	t.Run("silent at first", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			s := subjectOf(t, Config{Address: address, Dial: func(context.Context) (net.Conn, error) {
+			s := subjectOf(t, Config{Addresses: []Address{address}, Dial: func(context.Context) (net.Conn, error) {
 				a, b := net.Pipe()
 				peerOf(t, b)
 				return a, nil
@@ -330,7 +335,7 @@ func (s *subject) fails(t *testing.T) error {
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- s.Start(ctx) }()
-	eventually(t, "an attempt has failed", func() bool { return strings.Contains(s.log.String(), "connection not made") })
+	eventually(t, "an attempt has failed", func() bool { return strings.Contains(s.log.String(), "connection failed") })
 	cancel()
 	return within(t, "the start", result)
 }
@@ -346,11 +351,11 @@ func (p *peer) silent() {
 // A CONNACK that comes byte by byte, with packets right behind it.
 func TestSlowHandshake(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Address: srv.address()})
-	s.onUp = func(l *Link) { l.Write(packet.AppendPing) }
+	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+	s.onUp = func(l *Link) { l.Ack(puback); l.Flush() }
 	started := s.start(t)
 	p := srv.accept()
-	p.expect(packet.TypeConnect)
+	p.expect(packets.CONNECT)
 	all := "\x20\x13\x00\x00\x10\x21\x00\x07\x24\x01\x25\x00\x27\x00\x00\x10\x00\x28\x00\x29\x00" + publish + publish
 	for i := range len(all) {
 		p.raw(all[i : i+1])
@@ -363,9 +368,9 @@ func TestSlowHandshake(t *testing.T) {
 	if got := l.Server(); got != want {
 		t.Errorf("the limits are %+v, want %+v", got, want)
 	}
-	p.expect(packet.TypePingreq) // what Up has written
+	p.expect(packets.PUBACK) // what Up has written
 	for range 2 {
-		if q := within(t, "a packet", s.packets); q.typ != packet.TypePublish || q.body != publish[2:] {
+		if q := within(t, "a packet", s.packets); q.body != "hi" {
 			t.Errorf("%+v", q)
 		}
 	}
@@ -374,16 +379,16 @@ func TestSlowHandshake(t *testing.T) {
 // Packets that come in one piece with the CONNACK are not forgotten, nor waited for.
 func TestPacketsBehindConnack(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Address: srv.address()})
+	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 	s.start(t)
 	p := srv.accept()
-	p.expect(packet.TypeConnect)
+	p.expect(packets.CONNECT)
 	p.raw(connack + publish + publish[:3])
-	if q := within(t, "the packet", s.packets); q.body != publish[2:] {
+	if q := within(t, "the packet", s.packets); q.body != "hi" {
 		t.Errorf("%+v", q)
 	}
 	p.raw(publish[3:])
-	if q := within(t, "the packet in two pieces", s.packets); q.body != publish[2:] {
+	if q := within(t, "the packet in two pieces", s.packets); q.body != "hi" {
 		t.Errorf("%+v", q)
 	}
 }
@@ -397,11 +402,73 @@ func TestNoProxy(t *testing.T) {
 	}
 	t.Setenv("no_proxy", "")
 	srv := serve(t)
-	s := subjectOf(t, Config{Address: srv.address()})
+	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 	started := s.start(t)
 	srv.welcome()
 	if err := within(t, "the start", started); err != nil {
 		t.Fatal(err)
 	}
 	trap.nobody()
+}
+
+func TestReconnectSurvivesUnspecificRefusals(t *testing.T) {
+	srv := serve(t)
+	s, _, p := up(t, srv, Config{})
+	p.raw("\xe0\x00") // a DISCONNECT without a reason code
+	for _, code := range []byte{packet.CodeError, packet.CodeImplementation} {
+		srv.accept().admit(refusal(code))
+	}
+	srv.welcome()
+	within(t, "the next link", s.ups)
+}
+
+func TestFailover(t *testing.T) {
+	a, b := serve(t), serve(t)
+	s := subjectOf(t, Config{Addresses: []Address{a.address(), b.address()}})
+	s.start(t)
+	a.accept().admit(refusal(packet.CodeMoved))
+	b.welcome().raw(farewell(packet.CodeUseAnother))
+	a.welcome().nc.Close()
+
+	// The client gives up only when every broker refuses it.
+	b.accept().admit(refusal(packet.CodeBanned))
+	a.accept().admit(refusal(packet.CodeBanned))
+	faultWith(t, within(t, "the fault", s.fatals), core.FaultDenied, "banned", a.address().String())
+	if len(s.ups) != 2 {
+		t.Errorf("got %d connections, want 2", len(s.ups))
+	}
+}
+
+func TestPasswordFileIsReadAtEachConnect(t *testing.T) {
+	srv := serve(t)
+	config := Config{Addresses: []Address{srv.address()}, PasswordFile: filepath.Join(t.TempDir(), "password")}
+	faultWith(t, subjectOf(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "no such file")
+
+	os.WriteFile(config.PasswordFile, []byte("hunter0\n"), 0o600)
+	s := subjectOf(t, config)
+	s.start(t)
+	for i, response := range []string{connack + farewell(packet.CodeNotAuthorized), refusal(packet.CodeCredentials), connack} {
+		p := srv.accept()
+		if got, want := string(read(t, p.expect(packets.CONNECT)).Password), fmt.Sprint("hunter", i); got != want {
+			t.Errorf("got password %q, want %q", got, want)
+		}
+		os.WriteFile(config.PasswordFile, fmt.Appendf(nil, "\uFEFFhunter%d\r\n", i+1), 0o600)
+		p.raw(response)
+	}
+	if strings.Contains(s.log.String(), "hunter") {
+		t.Errorf("the log contains the password:\n%s", s.log)
+	}
+}
+
+func TestWillKeepsItsProperties(t *testing.T) {
+	srv := serve(t)
+	sent := paho.Connect{
+		Username: "ann", WillMessage: &paho.WillMessage{Topic: "gone", Payload: []byte("bye")},
+		WillProperties: &paho.WillProperties{WillDelayInterval: new(uint32(3)), MessageExpiry: new(uint32(7)), PayloadFormat: new(byte(1)), ContentType: strings.Repeat("x", 200)},
+	}
+	subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: sent}).start(t)
+	got := read(t, srv.accept().expect(packets.CONNECT))
+	if got.WillProperties.String() != sent.Packet().WillProperties.String() || string(got.WillMessage) != "bye" || got.Username != "ann" {
+		t.Errorf("got %v", got)
+	}
 }

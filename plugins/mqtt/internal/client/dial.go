@@ -3,189 +3,114 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"io"
 	"net"
+	"net/http"
+	"strings"
+	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
+	"github.com/coder/websocket"
 )
 
-// keepAlive finds a machine that has gone where MQTT's own keep alive is off or
-// long: within half a minute. Where bytes are on their way the system does not
-// probe, and limitUnanswered does it.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
-
-// errSelf is a connection whose two ends are one: a dial to a free port of this
-// machine may be given that very port as its own.
-var errSelf = errors.New("nobody listens there")
-
-// shaken is a connection behind its handshake.
-type shaken struct {
-	nc      net.Conn
-	reader  *packet.Reader
-	connack *packet.Connack
+// socket is an open connection to the broker.
+type socket struct {
+	stream net.Conn        // carries MQTT, possibly over TLS and WebSocket
+	tcp    net.Conn        // the bottom layer
+	raw    syscall.RawConn // of tcp; nil for in-memory connections
 }
 
-// connect makes one attempt, which ends within the limit, or with Close.
-func (c *Client) connect(number uint64) (*shaken, error) {
-	ctx, cancel := context.WithTimeoutCause(c.life, c.config.ConnectTimeout,
-		fmt.Errorf("not connected within %v: %w", c.config.ConnectTimeout, context.DeadlineExceeded))
-	defer cancel()
-	nc, err := c.dial(ctx)
+// close closes the bottom layer first, so that no closing handshake can block.
+func (s socket) close() {
+	_ = s.tcp.Close()
+	_ = s.stream.Close()
+}
+
+// dial connects to the current address. It ignores proxy environment variables,
+// which are usually meant for web clients.
+func (c *Client) dial(ctx context.Context) (socket, error) {
+	tcp, err := c.dialTCP(ctx)
 	if err != nil {
-		return nil, inTime(ctx, err)
+		return socket{}, err
 	}
-	interrupted := make(chan struct{})
-	interrupt := context.AfterFunc(ctx, func() {
-		defer close(interrupted)
-		_ = nc.SetDeadline(time.Unix(1, 0))
-	})
-	s, sent, err := c.shake(nc, number)
-	if !interrupt() {
-		<-interrupted
-		if err == nil {
-			s.reader.Close()
-			err = context.Cause(ctx)
-		}
-		if sent && c.life.Err() != nil {
-			c.part(nc)
-		}
+	s := socket{stream: tcp, tcp: tcp, raw: rawOf(tcp)}
+	if s.raw != nil {
+		setUserTimeout(s.raw, c.times.stall)
+	}
+	if c.address.TLS {
+		s.stream, err = startTLS(ctx, tcp, c.config.TLS, c.address.Host)
+	}
+	if err == nil && c.address.Path != "" {
+		s.stream, err = startWebSocket(ctx, s.stream, c.address)
 	}
 	if err != nil {
-		_ = nc.Close()
-		return nil, inTime(ctx, err)
+		_ = tcp.Close()
 	}
-	return s, nil
+	return s, err
 }
 
-// part takes leave of a server that may have read the CONNECT, and has not refused
-// it yet: from one that says nothing it would publish the will. A DISCONNECT may be
-// sent before the CONNACK comes (3.1.4). What comes is read until the
-// server's end, as closing with bytes unread may take the DISCONNECT away.
-func (c *Client) part(nc net.Conn) {
-	c.mu.Lock()
-	code := c.code
-	c.mu.Unlock()
-	if nc.SetDeadline(time.Now().Add(c.times.parting)) != nil {
-		return
+func (c *Client) dialTCP(ctx context.Context) (net.Conn, error) {
+	if c.config.Dial != nil {
+		return c.config.Dial(ctx)
 	}
-	if _, err := nc.Write(packet.AppendDisconnect(nil, code)); err != nil {
-		return
+	// Detects an unreachable machine within 30s, whatever keep_alive is.
+	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
+	conn, err := d.DialContext(ctx, "tcp", c.address.hostPort())
+	if err == nil && conn.LocalAddr().String() == conn.RemoteAddr().String() {
+		// Dialing an unused local port can connect the socket to itself.
+		_ = conn.Close()
+		return nil, syscall.ECONNREFUSED
 	}
-	if half, ok := nc.(interface{ CloseWrite() error }); ok {
-		_ = half.CloseWrite()
-	}
-	_, _ = io.Copy(io.Discard, nc)
+	return conn, err
 }
 
-// inTime is why an attempt failed: that its time was over, where it was.
-func inTime(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}
-
-// dial opens the connection itself: no proxy that a variable of the environment
-// names comes between. Package net sets TCP_NODELAY.
-func (c *Client) dial(ctx context.Context) (net.Conn, error) {
-	dial := c.config.Dial
-	if dial == nil {
-		dial = func(ctx context.Context) (net.Conn, error) {
-			return (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", c.config.Address.hostPort())
+func rawOf(conn net.Conn) syscall.RawConn {
+	if c, ok := conn.(syscall.Conn); ok {
+		if raw, err := c.SyscallConn(); err == nil {
+			return raw
 		}
 	}
-	nc, err := dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if tc, ok := nc.(*net.TCPConn); ok && tc.LocalAddr().String() == tc.RemoteAddr().String() {
-		_ = nc.Close()
-		return nil, errSelf
-	}
-	if raw := rawOf(nc); raw != nil {
-		limitUnanswered(raw, c.times.stall)
-	}
-	if !c.config.Address.TLS {
-		return nc, nil
-	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if c.config.TLS != nil {
-		config = c.config.TLS.Clone()
-	}
-	if config.ServerName == "" {
-		config.ServerName = c.config.Address.Host
-	}
-	secure := tls.Client(nc, config)
+	return nil
+}
+
+func startTLS(ctx context.Context, conn net.Conn, config *tls.Config, host string) (net.Conn, error) {
+	config = cmp.Or(config.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
+	config.ServerName = cmp.Or(config.ServerName, host)
+	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
-		_ = nc.Close()
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
 	return secure, nil
 }
 
-// shake sends the CONNECT and takes the CONNACK. sent says that the CONNECT was
-// written.
-func (c *Client) shake(nc net.Conn, number uint64) (s *shaken, sent bool, err error) {
-	params := c.config.Connect
-	// Once connected, clean start would throw away what the server keeps for a
-	// connection that was lost. Where it is to keep nothing, a connection that it
-	// has not missed yet must not be resumed either.
-	params.CleanStart = params.CleanStart && (number == 1 || params.SessionExpiry == 0)
-	b, err := packet.AppendConnect(nil, &params)
-	if err != nil {
-		return nil, false, &configError{err}
-	}
-	_, writeErr := nc.Write(b)
-	r := packet.NewReader(nc, params.MaxPacket)
-	connack, err := takeConnack(r)
+// startWebSocket upgrades conn, which already has TLS if the address needs it.
+func startWebSocket(ctx context.Context, conn net.Conn, a Address) (net.Conn, error) {
+	useConn := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	ws, response, err := websocket.Dial(ctx, a.String(), &websocket.DialOptions{ //nolint:bodyclose // Dial closes it
+		Subprotocols: []string{"mqtt"},
+		Host:         strings.TrimSuffix(a.hostPort(), fmt.Sprint(":", schemes[a.scheme()].Port)),
+		HTTPClient: &http.Client{
+			Transport:     &http.Transport{DialContext: useConn, DialTLSContext: useConn},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	})
 	switch {
-	case err == nil && connack.SessionPresent && params.CleanStart: // [MQTT-3.2.2-2]
-		err = &foreignError{errors.New("it resumes a session where a new one was to begin")}
 	case err == nil:
-		return &shaken{nc: nc, reader: r, connack: connack}, true, nil
-	case errors.Is(err, ErrLost) && writeErr != nil: // what was sent before its end tells more than a failed write
-		err = writeErr
+		return webSocket{websocket.NetConn(context.Background(), ws, websocket.MessageBinary)}, nil
+	case response != nil && response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests:
+		return nil, &handshakeError{err}
 	}
-	r.Close()
-	return nil, writeErr == nil, err
+	return nil, err
 }
 
-// takeConnack waits for the first packet, which is a CONNACK [MQTT-3.2.0-1].
-func takeConnack(r *packet.Reader) (*packet.Connack, error) {
-	var p packet.Packet
-	for {
-		there, err := r.Next(&p)
-		switch {
-		case err != nil:
-			return nil, &foreignError{err}
-		case there && p.Type == packet.TypeDisconnect: // [MQTT-3.14.0-1] forbids it, some do it
-			defer r.Spent()
-			return nil, disconnected(&p)
-		case there && p.Type != packet.TypeConnack:
-			return nil, &foreignError{fmt.Errorf("%s came in place of CONNACK", packet.Name(p.Type))}
-		case there:
-			defer r.Spent()
-			return accepted(&p)
-		}
-		if err := r.Fill(); err != nil {
-			return nil, lost(err)
-		}
-	}
-}
+type webSocket struct{ net.Conn }
 
-// accepted reads a CONNACK.
-func accepted(p *packet.Packet) (*packet.Connack, error) {
-	c, err := packet.ParseConnack(p)
-	switch {
-	case err != nil:
-		return nil, &foreignError{err}
-	case c.Code != packet.CodeSuccess:
-		return nil, &ReasonError{Packet: packet.TypeConnack, Code: c.Code, Reason: c.Reason, ServerReference: c.ServerReference}
-	}
-	return c, nil
+// Write counts a failed write as complete. The broker may have read part of the
+// WebSocket frame, so the packets in it must not be reported as unsent.
+func (w webSocket) Write(b []byte) (int, error) {
+	_, err := w.Conn.Write(b)
+	return len(b), err
 }

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -10,10 +11,14 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -46,21 +51,20 @@ func within[T any](t *testing.T, what string, c <-chan T) T {
 	}
 }
 
-// got is a packet that a handler was passed, out of the reader's memory.
+// got is a received message.
 type got struct {
-	link uint64
-	typ  byte
-	body string
+	body        string
+	identifiers []uint32
 }
 
 // recorder is a handler that notes what it is told.
 type recorder struct {
-	ups     chan *Link
-	packets chan got
-	downs   chan error
-	fatals  chan *core.Fault
-	onUp    func(l *Link)
-	onPack  func(l *Link, p *packet.Packet)
+	ups       chan *Link
+	packets   chan got
+	downs     chan error
+	fatals    chan *core.Fault
+	onUp      func(l *Link)
+	onMessage func(l *Link) error
 }
 
 func newRecorder() *recorder {
@@ -80,14 +84,17 @@ func (r *recorder) Up(l *Link) {
 	}
 }
 
-func (r *recorder) Packet(l *Link, p *packet.Packet) {
-	r.packets <- got{l.Number(), p.Type, string(p.Body)}
-	if r.onPack != nil {
-		r.onPack(l, p)
+func (r *recorder) Packet(*Link, packets.Packet) error { return nil }
+
+func (r *recorder) Message(l *Link, p *packets.Publish, identifiers []uint32) error {
+	r.packets <- got{string(p.Payload), slices.Clone(identifiers)}
+	if r.onMessage != nil {
+		return r.onMessage(l)
 	}
+	return nil
 }
 
-func (r *recorder) Handled(_ *Link, rd *packet.Reader) { rd.Spent() }
+func (r *recorder) Progress(*Link) {}
 func (r *recorder) Down(_ *Link, err error) {
 	select {
 	case r.downs <- err:
@@ -132,6 +139,9 @@ func subjectOf(t *testing.T, c Config, tune ...func(*Client)) *subject {
 		c.Handler = s.recorder
 	}
 	c.Log = slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	if c.Addresses == nil {
+		c.Addresses = []Address{{}} // c.Dial is set
+	}
 	s.Client = New(c)
 	s.times.backoffFirst, s.times.backoffLast = 5*time.Millisecond, 20*time.Millisecond
 	for _, f := range tune {
@@ -219,7 +229,7 @@ func (s *server) nobody() {
 func (s *server) welcome() *peer {
 	s.t.Helper()
 	p := s.accept()
-	p.expect(packet.TypeConnect)
+	p.expect(packets.CONNECT)
 	p.raw(connack)
 	return p
 }
@@ -228,12 +238,12 @@ func (s *server) welcome() *peer {
 type peer struct {
 	t  *testing.T
 	nc net.Conn
-	r  *packet.Reader
+	r  *bufio.Reader
 }
 
 func peerOf(t *testing.T, nc net.Conn) *peer {
 	t.Cleanup(func() { nc.Close() })
-	return &peer{t, nc, packet.NewReader(nc, 0)}
+	return &peer{t, nc, bufio.NewReader(nc)}
 }
 
 // Packets of a server.
@@ -256,35 +266,22 @@ func (p *peer) raw(s string) {
 }
 
 // next returns the next packet, or false where the connection has ended.
-func (p *peer) next() (packet.Packet, bool) {
+func (p *peer) next() (packet.Frame, bool) {
 	p.t.Helper()
 	_ = p.nc.SetReadDeadline(time.Now().Add(patience))
-	var q packet.Packet
-	for {
-		there, err := p.r.Next(&q)
-		if err != nil {
-			p.t.Fatalf("server: %v", err)
-		}
-		if there {
-			q.Body = bytes.Clone(q.Body)
-			p.r.Spent()
-			return q, true
-		}
-		if err := p.r.Fill(); err != nil {
-			if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
-				p.t.Fatalf("server: waited in vain: %v", err)
-			}
-			return q, false
-		}
+	q, err := packet.ReadFrame(p.r, packet.MaxSize)
+	if errors.Is(err, os.ErrDeadlineExceeded) || is[*packet.ProtocolError](err) {
+		p.t.Fatalf("server: %v", err)
 	}
+	return bytes.Clone(q), err == nil
 }
 
 // expect returns the next packet, which is of a type.
-func (p *peer) expect(typ byte) packet.Packet {
+func (p *peer) expect(typ byte) packet.Frame {
 	p.t.Helper()
 	q, ok := p.next()
-	if !ok || q.Type != typ {
-		p.t.Fatalf("server: %s came (%v), want %s", packet.Name(q.Type), ok, packet.Name(typ))
+	if !ok || q.Type() != typ {
+		p.t.Fatalf("server: got %x, want %s", q, packet.Name(typ))
 	}
 	return q
 }
@@ -292,12 +289,12 @@ func (p *peer) expect(typ byte) packet.Packet {
 // leaves expects a DISCONNECT of a code, and the end of the connection.
 func (p *peer) leaves(code byte) {
 	p.t.Helper()
-	q := p.expect(packet.TypeDisconnect)
-	if got := append(q.Body, 0)[0]; got != code {
-		p.t.Errorf("the client leaves with %s, want %s", packet.Word(q.Type, got), packet.Word(q.Type, code))
+	q := p.expect(packets.DISCONNECT)
+	if got := append(q.Body(), 0)[0]; got != code {
+		p.t.Errorf("the client leaves with %s, want %s", packet.Describe(got), packet.Describe(code))
 	}
 	if q, ok := p.next(); ok {
-		p.t.Errorf("behind the DISCONNECT comes %s", packet.Name(q.Type))
+		p.t.Errorf("behind the DISCONNECT comes %s", packet.Name(q.Type()))
 	}
 }
 
@@ -317,4 +314,11 @@ func faultWith(t *testing.T, err error, code core.FaultCode, words ...string) {
 			t.Errorf("%q is missing in: %s", w, text)
 		}
 	}
+}
+
+var puback = packet.Ack{Type: packets.PUBACK, ID: 1}
+
+// outgoing returns a QoS 0 message for the topic n.
+func outgoing(payload []byte) *packets.Publish {
+	return &packets.Publish{Topic: "n", Payload: payload, Properties: &packets.Properties{}}
 }

@@ -11,12 +11,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
+
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // piped is a client in a bubble of time of its own, with the server's ends of its
 // connections.
-func piped(t *testing.T, params packet.ConnectParams, tune ...func(*Client)) (*subject, <-chan *peer) {
+func piped(t *testing.T, params paho.Connect, tune ...func(*Client)) (*subject, <-chan *peer) {
 	peers := make(chan *peer, 100)
 	s := subjectOf(t, Config{Connect: params, Dial: func(context.Context) (net.Conn, error) {
 		a, b := net.Pipe()
@@ -34,19 +37,12 @@ func (p *peer) answers(pings bool) <-chan string {
 	go func() {
 		defer close(out)
 		for {
-			var q packet.Packet
-			there, err := p.r.Next(&q)
+			q, err := packet.ReadFrame(p.r, packet.MaxSize)
 			if err != nil {
 				return
 			}
-			if !there {
-				if p.r.Fill() != nil {
-					return
-				}
-				continue
-			}
-			out <- fmt.Sprintf("%v %s", time.Since(began), packet.Name(q.Type))
-			if q.Type == packet.TypePingreq && pings {
+			out <- fmt.Sprintf("%v %s", time.Since(began), packet.Name(q.Type()))
+			if q.Type() == packets.PINGREQ && pings {
 				p.nc.Write([]byte(pingresp))
 			}
 		}
@@ -56,7 +52,7 @@ func (p *peer) answers(pings bool) <-chan string {
 
 func (p *peer) admit(answer string) {
 	p.t.Helper()
-	p.expect(packet.TypeConnect)
+	p.expect(packets.CONNECT)
 	_ = p.nc.SetReadDeadline(time.Time{})
 	p.raw(answer)
 }
@@ -67,15 +63,15 @@ func TestKeepAlive(t *testing.T) {
 		answer string
 		want   string // within five minutes
 	}{
-		"ours":           {60, connack, "45s 1m30s 2m15s 3m0s 3m45s 4m30s"},
-		"the server's":   {60, "\x20\x06\x00\x00\x03\x13\x00\x78", "1m30s 3m0s 4m30s"},
+		"ours":           {60, connack, "1m0s 2m0s 3m0s 4m0s"},
+		"the server's":   {60, "\x20\x06\x00\x00\x03\x13\x00\x78", "2m0s 4m0s"},
 		"none":           {0, connack, ""},
 		"none, it says":  {60, "\x20\x06\x00\x00\x03\x13\x00\x00", ""},
-		"only it has it": {0, "\x20\x06\x00\x00\x03\x13\x00\xf0", "3m0s"},
+		"only it has it": {0, "\x20\x06\x00\x00\x03\x13\x00\xf0", "4m0s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, peers := piped(t, packet.ConnectParams{KeepAlive: c.ours})
+				s, peers := piped(t, paho.Connect{KeepAlive: c.ours})
 				started := s.start(t)
 				p := <-peers
 				p.admit(c.answer)
@@ -110,19 +106,20 @@ func TestKeepAliveOfBusyLinks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, peers := piped(t, packet.ConnectParams{KeepAlive: 60})
+				s, peers := piped(t, paho.Connect{KeepAlive: 60})
 				s.start(t)
 				p := <-peers
 				p.admit(connack)
 				got := p.answers(true)
 				l := <-s.ups
-				for range 300 {
+				for range 290 {
 					time.Sleep(time.Second)
 					if c.reads {
 						p.raw(publish)
 					}
 					if c.writes {
-						l.Write(func(b []byte) []byte { return append(b, publish...) })
+						l.Publish(outgoing(nil))
+						l.Flush()
 					}
 				}
 				s.mustClose(t)
@@ -132,7 +129,7 @@ func TestKeepAliveOfBusyLinks(t *testing.T) {
 						pings++
 					}
 				}
-				if want := 6; c.pings && pings != want || !c.pings && pings != 0 {
+				if want := 4; c.pings && pings != want || !c.pings && pings != 0 {
 					t.Errorf("%d pings", pings)
 				}
 				if c := len(s.downs); c != 1 {
@@ -152,15 +149,15 @@ func TestStalledServer(t *testing.T) {
 		sends     string
 		after     time.Duration // 0 = never
 	}{
-		"reads and says nothing":       {60, true, "", 75 * time.Second},
-		"does not even read":           {60, false, "", 75 * time.Second},
+		"reads and says nothing":       {60, true, "", 120 * time.Second},
+		"does not even read":           {60, false, "", 90200 * time.Millisecond},
 		"a short time":                 {4, true, "", 8 * time.Second},
 		"something comes all the time": {60, true, publish, 0},
-		"half a packet, for ever":      {60, true, "\x30\xff\xff\x3f\x00\x01t\x00", 75 * time.Second},
+		"half a packet, for ever":      {60, true, "\x30\xff\xff\x3f\x00\x01t\x00", 120 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, peers := piped(t, packet.ConnectParams{KeepAlive: c.keepAlive})
+				s, peers := piped(t, paho.Connect{KeepAlive: c.keepAlive})
 				s.start(t)
 				p := <-peers
 				p.admit(connack)
@@ -187,7 +184,7 @@ func TestStalledServer(t *testing.T) {
 				if d := time.Since(began); d != c.after {
 					t.Errorf("ended after %v, want %v: %v", d, c.after, err)
 				}
-				if !strings.Contains(err.Error(), "no answer to a ping") && (c.reads || !strings.Contains(err.Error(), "has read nothing")) {
+				if !strings.Contains(err.Error(), "no answer to a ping") && (c.reads || !strings.Contains(err.Error(), "i/o timeout")) {
 					t.Errorf("because: %v", err)
 				}
 				p = <-peers
@@ -204,7 +201,7 @@ func TestStalledServer(t *testing.T) {
 // lived for 10 s.
 func TestBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, peers := piped(t, packet.ConnectParams{})
+		s, peers := piped(t, paho.Connect{})
 		go s.Start(t.Context())
 		last := time.Now()
 		pause := func() time.Duration {
@@ -240,5 +237,23 @@ func TestBackoff(t *testing.T) {
 		}
 		p.nc.Close()
 		s.mustClose(t)
+	})
+}
+
+func TestBackoffKeepsGrowingWhileConnectionsAreShortLived(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, peers := piped(t, paho.Connect{})
+		s.start(t)
+		p := <-peers
+		for _, step := range []time.Duration{100, 200, 400, 800, 1600, 3200, 6400, 12800, 15000, 15000} {
+			p.admit(connack)
+			time.Sleep(time.Second)
+			p.nc.Close()
+			dropped := time.Now()
+			p = <-peers
+			if got, step := time.Since(dropped), step*time.Millisecond; got < step/2 || got > step {
+				t.Errorf("got a delay of %v, want %v to %v", got, step/2, step)
+			}
+		}
 	})
 }

@@ -3,148 +3,194 @@
 package client
 
 import (
+	"context"
 	"errors"
-	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// ErrClosed is why a link has ended that Close has ended.
-var ErrClosed = errors.New("the client is closed")
-
-// Link is one connection, from its CONNACK to its end. Its methods may be called
-// from any goroutine, but where they say otherwise.
+// Link is one connection. Its methods are safe for concurrent use and never wait
+// for the network. Those that send report false once the link is closing.
 type Link struct {
 	number  uint64
+	request *paho.Connect
+	handler Handler
+	times   times
 	present bool
 	limits  Limits
-	nc      net.Conn
-	raw     syscall.RawConn // nil = writes cannot be tried without waiting: TLS, or no connection of the system
-	socket  syscall.RawConn // what lies below, also of TLS; nil = no connection of the system
-	times   times
-	began   time.Time
 
-	out       outgoing
-	onWritten func()
-	lastWrite atomic.Int64 // since began, in nanoseconds
-	lastRead  atomic.Int64
+	socket socket
+	paho   *paho.Client
+	pinger paho.Pinger
+	in     *reader
+	out    *writer
 
-	ended   sync.Once
-	done    chan struct{} // closed when the connection is
-	deaf    atomic.Bool   // nothing that comes is passed on any more
-	failed  atomic.Pointer[error]
-	linger  *time.Timer    // under out.mu; nil = the link does not end by ours
-	running sync.WaitGroup // who writes, and who keeps it alive
+	ready   chan struct{} // closed when Handler.Up has returned
+	closed  chan struct{} // closed with the socket
+	once    sync.Once
+	cause   atomic.Pointer[error] // the first reason for ending
+	pahoErr chan error
+	aborted atomic.Bool // further input is ignored
+	writing sync.WaitGroup
 }
 
-func newLink(number uint64, nc net.Conn, present bool, limits Limits, t times) *Link {
-	l := &Link{number: number, present: present, limits: limits, nc: nc, times: t, began: time.Now(), done: make(chan struct{})}
-	l.out.corked = true
-	l.out.wake = make(chan struct{}, 1)
-	l.out.attempt = l.attempt
-	l.raw = rawOf(nc)
-	l.socket = l.raw
-	if below, ok := nc.(interface{ NetConn() net.Conn }); ok {
-		l.socket = rawOf(below.NetConn())
+func newLink(number uint64, s socket, request *paho.Connect, h Handler, t times) *Link {
+	l := &Link{
+		number: number, request: request, handler: h, times: t, socket: s, pinger: paho.NewDefaultPinger(),
+		ready: make(chan struct{}), closed: make(chan struct{}), pahoErr: make(chan error, 1),
 	}
+	l.in, l.out = newReader(l), newWriter(request.WillProperties)
+	l.paho = newPaho(l)
+	l.writing.Go(l.writeLoop)
 	return l
 }
 
-// rawOf returns the system's view of a connection, nil = it has none.
-func rawOf(nc net.Conn) syscall.RawConn {
-	sc, ok := nc.(syscall.Conn)
-	if !ok {
-		return nil
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return nil
-	}
-	return raw
-}
-
-// Number counts the links of a client, from 1.
+// Number counts a client's links from 1.
 func (l *Link) Number() uint64 { return l.number }
 
-// Present reports whether the server has resumed the session (3.2.2.1.1).
+// Present reports whether the broker resumed the session.
 func (l *Link) Present() bool { return l.present }
 
-// Server is what the server allows.
+// Server returns the broker's limits.
 func (l *Link) Server() Limits { return l.limits }
 
-// Done is closed when the link has ended, at the latest when Down is called.
-func (l *Link) Done() <-chan struct{} { return l.done }
-
-// End ends the link because of what the server has done: a DISCONNECT with the
-// code leaves behind what is to be written, and nothing that comes is passed on any
-// more. Only this link ends, Down is told err. It does not wait, and does nothing where
-// the link has ended.
-func (l *Link) End(err error, code byte) {
-	l.deaf.Store(true)
-	l.finish(err, code, l.times.linger)
+// Publish buffers p until the next Flush. The operating system has the whole
+// packet once Written reaches mark. Calls must not overlap.
+func (l *Link) Publish(p *packets.Publish) (mark uint64, ok bool) {
+	before := l.out.publishEnd.Load()
+	_, err := l.paho.PublishWithOptions(noWait, paho.PublishFromPacketPublish(p), paho.PublishOptions{Method: paho.PublishMethod_AsyncSend})
+	if err != nil {
+		l.abort(err)
+	}
+	mark = l.out.publishEnd.Load()
+	return mark, mark > before
 }
 
-// finish ends the link by a DISCONNECT, and by force after limit, or where limit is
-// 0 some time after the DISCONNECT was written.
-func (l *Link) finish(err error, code byte, limit time.Duration) {
-	l.out.mu.Lock()
-	defer l.out.mu.Unlock()
-	if l.out.closing {
+// Ack buffers a until the next Flush.
+func (l *Link) Ack(a packet.Ack) bool {
+	_, _ = a.Packet().WriteTo(l.out) // the writer never fails
+	return !l.out.closing.Load()
+}
+
+// Subscribe sends s with packet identifier id. The Handler receives the SUBACK.
+func (l *Link) Subscribe(id uint16, s *paho.Subscribe) bool {
+	_, err := l.paho.Subscribe(withPacketID(id), s)
+	return l.sent(err)
+}
+
+// Unsubscribe sends an UNSUBSCRIBE. The Handler receives the UNSUBACK.
+func (l *Link) Unsubscribe(id uint16, filter string) bool {
+	_, err := l.paho.Unsubscribe(withPacketID(id), &paho.Unsubscribe{Topics: []string{filter}})
+	return l.sent(err)
+}
+
+// sent interprets the result of a Paho call that was made with noWait.
+func (l *Link) sent(err error) bool {
+	if !errors.Is(err, context.Canceled) {
+		l.abort(err)
+	}
+	return !l.out.closing.Load()
+}
+
+// Flush starts writing the buffered packets.
+func (l *Link) Flush() { l.out.flush() }
+
+// Written returns how many bytes the operating system has accepted.
+func (l *Link) Written() uint64 { return l.out.written.Load() }
+
+// Waiting returns how many bytes are still buffered.
+func (l *Link) Waiting() int { return l.out.buffered() }
+
+// handshake sends CONNECT and waits for CONNACK, or until the link is cut.
+func (l *Link) handshake() error {
+	// Without this, Paho pings immediately after connecting.
+	l.pinger.PacketSent()
+	l.pinger.PacketReceived()
+	connack, err := l.paho.Connect(context.Background(), l.request)
+	if err != nil {
+		l.cut(err)
+		l.writing.Wait()
+		err = *l.cause.Load()
+		if _, ok := errors.AsType[*packet.ProtocolError](err); ok {
+			return &handshakeError{err}
+		}
+		return err
+	}
+	l.present = connack.SessionPresent
+	l.limits = limitsOf(connack.Properties, valueOr(l.request.Properties.SessionExpiryInterval, 0))
+	return nil
+}
+
+// wait blocks until the link has ended, and returns the reason.
+func (l *Link) wait() error {
+	l.setCause(<-l.pahoErr) // Paho reports it after its goroutines have stopped
+	l.writing.Wait()
+	return *l.cause.Load()
+}
+
+func (l *Link) writeLoop() {
+	err := l.out.run(l.socket, l.times.stall, l.closed, func() { l.handler.Progress(l) })
+	l.out.closing.Store(true)
+	if err != nil {
+		// The reader may still find a better reason, such as a DISCONNECT or a TLS alert.
+		l.cutAfter(l.times.abort, err)
 		return
 	}
-	l.fail(err)
-	l.out.append(func(dst []byte) []byte { return packet.AppendDisconnect(dst, code) })
-	l.out.closing, l.out.corked = true, false
-	if limit > 0 {
-		l.linger = time.AfterFunc(limit, l.cut)
+	// Let the broker close first. Closing with unread input resets the connection,
+	// which can discard our last acks and the DISCONNECT.
+	if c, ok := l.socket.stream.(interface{ CloseWrite() error }); ok {
+		_ = c.CloseWrite()
 	}
-	if !l.out.busy {
-		l.out.busy = true
-		l.out.wakeWriter()
+	l.cutAfter(l.times.linger, ErrClosed)
+}
+
+// disconnect sends DISCONNECT after the buffered packets. It avoids
+// paho.Client.Disconnect, which closes the socket without waiting for the broker.
+func (l *Link) disconnect(cause error, code byte) {
+	l.setCause(cause)
+	_, _ = (&packets.Disconnect{ReasonCode: code}).WriteTo(l.out) // the writer never fails
+}
+
+// abort disconnects because of a protocol violation.
+func (l *Link) abort(err error) {
+	code := packet.CodeProtocolError
+	if p, ok := errors.AsType[*packet.ProtocolError](err); ok {
+		code = p.Code
+	}
+	if !l.aborted.Swap(true) {
+		l.disconnect(err, code)
+		go l.cutAfter(l.times.linger, err)
 	}
 }
 
-// lose ends the link at once: the connection is of no use any more.
-func (l *Link) lose(err error) {
-	l.out.mu.Lock()
-	l.out.closing = true
-	l.out.mu.Unlock()
-	l.fail(err)
-	l.cut()
-}
-
-// fail notes why the link ends, if nothing is noted yet.
-func (l *Link) fail(err error) { l.failed.CompareAndSwap(nil, &err) }
-
-// reason is why the link has ended.
-func (l *Link) reason() error {
-	if err := l.failed.Load(); err != nil {
-		return *err
+// cutAfter waits up to d for the link to close, and then cuts it.
+func (l *Link) cutAfter(d time.Duration, cause error) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		l.cut(cause)
+	case <-l.closed:
 	}
-	return ErrLost
 }
 
-// cut closes the connection.
-func (l *Link) cut() {
-	l.ended.Do(func() {
-		_ = l.nc.Close()
-		close(l.done)
+func (l *Link) cut(cause error) {
+	l.setCause(cause)
+	l.close()
+}
+
+func (l *Link) close() {
+	l.once.Do(func() {
+		l.out.closing.Store(true)
+		close(l.closed)
+		l.socket.close()
 	})
 }
 
-func (l *Link) since() int64 { return int64(time.Since(l.began)) }
-
-// settle waits until nobody writes any more. It is called when the link has been
-// cut, and what Written says is final then.
-func (l *Link) settle() {
-	l.running.Wait()
-	l.out.mu.Lock()
-	defer l.out.mu.Unlock()
-	if l.linger != nil {
-		l.linger.Stop()
-	}
-}
+func (l *Link) setCause(err error) { l.cause.CompareAndSwap(nil, &err) }

@@ -3,14 +3,20 @@
 package client
 
 import (
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"runtime"
+	"slices"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -18,7 +24,7 @@ import (
 // up is a client whose first link is up, and the server's end of it.
 func up(t *testing.T, srv *server, c Config, tune ...func(*Client)) (*subject, *Link, *peer) {
 	t.Helper()
-	c.Address = srv.address()
+	c.Addresses = []Address{srv.address()}
 	s := subjectOf(t, c, tune...)
 	started := s.start(t)
 	p := srv.welcome()
@@ -37,7 +43,7 @@ func TestCuts(t *testing.T) {
 	for _, cut := range []int{0, 1, 2, 3, 6, 100, 2498} {
 		p.raw(publish + big[:cut])
 		p.nc.Close()
-		if q := within(t, "the whole packet", s.packets); q.body != publish[2:] {
+		if q := within(t, "the whole packet", s.packets); q.body != "hi" {
 			t.Errorf("cut at %d: %+v", cut, q)
 		}
 		err := within(t, "its end", s.downs)
@@ -69,14 +75,18 @@ func TestProtocolErrors(t *testing.T) {
 		"UNSUBSCRIBE":                {"\xa2\x00", packet.CodeProtocolError},
 		"PINGREQ":                    {"\xc0\x00", packet.CodeProtocolError},
 		"AUTH":                       {"\xf0\x00", packet.CodeProtocolError},
-		"PINGRESP with a body":       {"\xd0\x01x", packet.CodeMalformed},
+		"wildcard in a topic":        {"\x30\x04\x00\x01#\x00", packet.CodeMalformed},
+		"QoS 3":                      {"\x36\x00", packet.CodeMalformed},
+		"packet identifier 0":        {"\x32\x06\x00\x01t\x00\x00\x00", packet.CodeMalformed},
+		"truncated properties":       {"\x30\x06\x00\x01t\x09\x01\x01", packet.CodeMalformed},
+		"topic alias":                {"\x30\x07\x00\x01t\x03\x23\x00\x01", packet.CodeMalformed},
 		"DISCONNECT of broken shape": {"\xe0\x03\x8b\x7f\x00", packet.CodeMalformed},
 		"more than allowed":          {"\x30\xff\xff\xff\x7f", packet.CodeTooLarge},
 		"one byte too many":          {"\x30\xfc\x07" + strings.Repeat("x", 10), packet.CodeTooLarge}, // 3 + 1020 of 1022
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s, _, p := up(t, srv, Config{Connect: packet.ConnectParams{MaxPacket: 1022}})
+			s, _, p := up(t, srv, Config{Connect: paho.Connect{Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1022))}}})
 			p.raw(publish + c.sends + publish)
 			p.leaves(c.code)
 			p.nc.Close()
@@ -97,7 +107,7 @@ func TestProtocolErrors(t *testing.T) {
 // the limit.
 func TestMemoryIsFlat(t *testing.T) {
 	srv := serve(t)
-	s, _, p := up(t, srv, Config{Connect: packet.ConnectParams{MaxPacket: 1 << 20}})
+	s, _, p := up(t, srv, Config{Connect: paho.Connect{Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1 << 20))}}})
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -120,78 +130,91 @@ func TestMemoryIsFlat(t *testing.T) {
 // A handler ends a link: what it has written leaves, nothing is passed on behind it.
 func TestEnd(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Address: srv.address()})
-	cause := errors.New("a packet that was not due")
-	s.onPack = func(l *Link, p *packet.Packet) {
-		l.Write(func(b []byte) []byte { return append(b, "\x40\x02\x00\x01"...) })
-		l.End(cause, packet.CodeReceiveMaximum)
-		l.End(errors.New("again"), packet.CodeMalformed)
-		if _, ok := l.Write(packet.AppendPing); ok {
-			t.Error("more is taken")
-		}
+	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+	cause := &packet.ProtocolError{Code: packet.CodeReceiveMaximum}
+	s.onMessage = func(l *Link) error {
+		l.Ack(puback)
+		return cause
 	}
 	s.start(t)
 	p := srv.welcome()
 	l := within(t, "the link", s.ups)
-	p.raw(publish + publish + strings.Repeat("\x30", 100_000)) // the rest is not even looked at
-	p.expect(packet.TypePuback)
+	p.raw(incoming(1, "", "x") + publish + strings.Repeat("\x30", 100_000)) // the rest is not even looked at
+	p.expect(packets.PUBACK)
 	p.leaves(packet.CodeReceiveMaximum)
 	p.nc.Close()
 	if err := within(t, "its end", s.downs); !errors.Is(err, cause) {
 		t.Errorf("it ends by %v", err)
 	}
-	within(t, "done", l.Done())
+	within(t, "done", l.closed)
 	if n := len(s.packets); n != 1 {
 		t.Errorf("%d packets were passed on", n)
 	}
-	l.End(cause, 0) // of a link that has ended
 }
 
 // A server that does not close behind a DISCONNECT is left all the same.
 func TestEndOfADeafServer(t *testing.T) {
 	srv := serve(t)
 	s, l, p := up(t, srv, Config{}, func(c *Client) { c.times.linger = 30 * time.Millisecond })
-	l.End(errors.New("enough"), packet.CodeMalformed)
-	p.expect(packet.TypeDisconnect)
+	l.abort(errors.New("enough"))
+	p.expect(packets.DISCONNECT)
 	within(t, "its end", s.downs)
 	srv.welcome()
 }
 
-// What has been read in little is acknowledged at once, unless something is written
-// that takes it along: the server may hold the next packet back until then.
-func TestSmallReadsAreAcknowledged(t *testing.T) {
-	var asked atomic.Int32
-	srv := serve(t)
-	s := subjectOf(t, Config{Address: srv.address()}, func(c *Client) {
-		c.times.acknowledge = func(socket syscall.RawConn) {
-			asked.Add(1)
-			acknowledge(socket)
+// incoming encodes a PUBLISH with raw properties.
+func incoming(qos byte, properties, payload string) string {
+	sized := func(s string) string { return string(binary.AppendUvarint(nil, uint64(len(s)))) + s }
+	return string([]byte{0x30 | qos<<1}) + sized("\x00\x01t"+strings.Repeat("\x00\x01", int(min(qos, 1)))+sized(properties)+payload)
+}
+
+// Paho delivers QoS 0 on another goroutine, and keeps one identifier per message.
+func TestMessagesKeepOrderAndAllSubscriptionIdentifiers(t *testing.T) {
+	s, _, p := up(t, serve(t), Config{})
+	const n = 1000
+	var all strings.Builder
+	for i := range n {
+		all.WriteString(incoming(byte(i%7/5), "\x0b\x01\x0b\x02\x0b\x03"[:i%4*2], fmt.Sprint(i)))
+	}
+	p.raw(all.String())
+	for i := range n {
+		if m := within(t, "a message", s.packets); m.body != fmt.Sprint(i) || !slices.Equal(m.identifiers, []uint32{1, 2, 3}[:i%4]) {
+			t.Fatalf("message %d: got %+v", i, m)
+		}
+	}
+}
+
+func TestExcessUserPropertiesAreNotDecoded(t *testing.T) {
+	raw := incoming(0, strings.Repeat("\x26\x00\x00\x00\x00", 2*packet.MaxUserProperties)+"\x0b\x07", "hi")
+	f, ids, err := packet.ScanPublish(packet.Frame(raw), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := outgoing(nil)
+	if err := f.Unpack(p); err != nil || len(p.Properties.User) != packet.MaxUserProperties+1 || string(p.Payload) != "hi" || !slices.Equal(ids, []uint32{7}) {
+		t.Errorf("got %d properties, payload %q, identifiers %v, error %v", len(p.Properties.User), p.Payload, ids, err)
+	}
+}
+
+func TestStalledWriteReportsWhichPublishesWereSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, peers := piped(t, paho.Connect{})
+		s.start(t)
+		p := <-peers
+		p.admit(connack)
+		l := <-s.ups
+		first, _ := l.Publish(outgoing([]byte("first")))
+		second, _ := l.Publish(outgoing([]byte("second")))
+		l.Flush()
+		io.CopyN(io.Discard, p.nc, 12) // the first packet, and one byte of the second
+		if err := <-s.downs; !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("the link ended with %v", err)
+		}
+		if second != first+12 || l.Written() != first+1 {
+			t.Errorf("got marks %d and %d with %d bytes written", first, second, l.Written())
+		}
+		if _, ok := l.Publish(outgoing(nil)); ok {
+			t.Error("a closed link accepted a publish")
 		}
 	})
-	answer := false
-	s.onPack = func(l *Link, _ *packet.Packet) {
-		if answer {
-			l.Write(packet.AppendPing)
-		}
-	}
-	s.start(t)
-	p := srv.welcome()
-	l := within(t, "the link", s.ups)
-	for i := range int32(5) {
-		if i%2 == 0 { // what left before takes nothing along
-			l.Write(packet.AppendPing)
-			p.expect(packet.TypePingreq)
-		}
-		p.raw(publish)
-		within(t, "a packet", s.packets)
-		eventually(t, "it is acknowledged", func() bool { return asked.Load() == i+1 })
-	}
-	answer = true
-	for range 5 {
-		p.raw(publish)
-		p.expect(packet.TypePingreq)
-	}
-	if n := asked.Load(); n != 5 {
-		t.Errorf("asked %d times, want 5", n)
-	}
 }

@@ -9,12 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// acknowledge does nothing: this system does not offer it.
-func acknowledge(syscall.RawConn) {}
+// quickAck is not available on macOS.
+func quickAck(syscall.RawConn) {}
 
-// limitUnanswered has the system give a connection up whose other end has
-// acknowledged nothing for that long, while there is something to be acknowledged.
-func limitUnanswered(socket syscall.RawConn, limit time.Duration) {
+// setUserTimeout drops the connection if sent data stays unacknowledged for limit.
+func setUserTimeout(socket syscall.RawConn, limit time.Duration) {
 	_ = socket.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_RXT_CONNDROPTIME, int(limit/time.Second))
 	})

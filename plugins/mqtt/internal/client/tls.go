@@ -11,17 +11,17 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// TLSFiles name what TLS uses beyond the system's roots.
+// TLSFiles holds the TLS settings. All are optional.
 type TLSFiles struct {
-	CA         string // PEM file with the authorities that are trusted, "" = the system's
-	Cert, Key  string // PEM files of the client's certificate, both or none
-	ServerName string // that the server's certificate must have, "" = the address's host
+	ALPN       []string
+	CA         string
+	Cert, Key  string
+	ServerName string
 }
 
-// Load reads the files. Errors are *core.Fault with a diagnostic that names the
-// setting: tls_ca, tls_cert, tls_key.
+// Load reads the files. An error is a *core.Fault that names the setting.
 func (f TLSFiles) Load() (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.ServerName}
+	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.ServerName, NextProtos: f.ALPN}
 	if f.CA != "" {
 		pem, err := os.ReadFile(f.CA)
 		if err != nil {
@@ -43,14 +43,7 @@ func (f TLSFiles) Load() (*tls.Config, error) {
 	return c, nil
 }
 
-// pair reads the client's certificate.
 func (f TLSFiles) pair() (tls.Certificate, error) {
-	switch {
-	case f.Cert == "":
-		return tls.Certificate{}, tlsFault("tls_cert", fmt.Errorf("a key without a certificate"), "set tls_cert too, or neither")
-	case f.Key == "":
-		return tls.Certificate{}, tlsFault("tls_key", fmt.Errorf("a certificate without a key"), "set tls_key too, or neither")
-	}
 	cert, err := os.ReadFile(f.Cert)
 	if err != nil {
 		return tls.Certificate{}, tlsFault("tls_cert", err, "name a PEM file that this process may read")
@@ -68,7 +61,7 @@ func (f TLSFiles) pair() (tls.Certificate, error) {
 
 func tlsFault(field string, err error, fix string) *core.Fault {
 	return &core.Fault{
-		Code: core.FaultInvalid, Message: "read the files of TLS",
+		Code: core.FaultInvalid, Message: "load TLS files",
 		Diagnostics: []core.Diagnostic{{Path: field, Message: err.Error(), Fix: fix}},
 	}
 }

@@ -13,17 +13,18 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"math/big"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // authority signs certificates.
@@ -107,18 +108,10 @@ func secure(t *testing.T, config *tls.Config) Address {
 			}
 			nc = tls.Server(nc, config)
 			_ = nc.SetDeadline(time.Now().Add(patience))
-			r := packet.NewReader(nc, 0)
-			var p packet.Packet
-			for {
-				if there, err := r.Next(&p); err != nil || there && p.Type == packet.TypeDisconnect {
-					break
-				} else if there && p.Type == packet.TypeConnect {
-					nc.Write([]byte(connack + publish))
-				} else if !there && r.Fill() != nil {
-					break
-				}
+			if _, err := packets.ReadPacket(nc); err == nil {
+				nc.Write([]byte(connack + publish))
+				io.Copy(io.Discard, nc)
 			}
-			r.Close()
 			nc.Close()
 		}
 	}()
@@ -169,7 +162,7 @@ func TestTLS(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := subjectOf(t, Config{Address: secure(t, c.server), TLS: config})
+			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: config})
 			err = within(t, "the start", s.start(t))
 			if c.code != 0 {
 				faultWith(t, err, c.code, append(c.words, "mqtts://127.0.0.1")...)
@@ -180,7 +173,8 @@ func TestTLS(t *testing.T) {
 			}
 			l := within(t, "the link", s.ups)
 			within(t, "a packet", s.packets)
-			mark, _ := l.Write(func(b []byte) []byte { return append(b, strings.Repeat("\xc0\x00", 1<<20)...) })
+			mark, _ := l.Publish(outgoing(make([]byte, 2<<20)))
+			l.Flush()
 			eventually(t, "it is written", func() bool { return l.Written() == mark })
 			s.mustClose(t)
 		})
@@ -192,7 +186,7 @@ func TestTLSOfAPlainServer(t *testing.T) {
 	srv := serve(t)
 	a := srv.address()
 	a.TLS = true
-	s := subjectOf(t, Config{Address: a})
+	s := subjectOf(t, Config{Addresses: []Address{a}})
 	started := s.start(t)
 	p := srv.accept()
 	p.raw("\x20\x02\x00\x01 and more")
@@ -204,7 +198,7 @@ func TestTLSCut(t *testing.T) {
 	srv := serve(t)
 	a := srv.address()
 	a.TLS = true
-	s := subjectOf(t, Config{Address: a})
+	s := subjectOf(t, Config{Addresses: []Address{a}})
 	s.start(t)
 	for range 3 {
 		srv.accept().nc.Close()
@@ -247,15 +241,11 @@ const rootsVariable = "LONGSHORE_TEST_SYSTEM_ROOTS"
 
 // connectWithSystemRoots connects without a word about authorities.
 func connectWithSystemRoots() int {
-	a, _, err := ParseAddress(os.Getenv(rootsVariable))
-	if err == nil {
-		c := New(Config{Address: a, Handler: newRecorder(), Connect: packet.ConnectParams{ClientID: "roots"}})
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		if err = c.Start(ctx); err == nil {
-			err = c.Close(ctx)
-		}
-	}
+	a, _, _ := ParseURLs(os.Getenv(rootsVariable))
+	c := New(Config{Addresses: a, Handler: newRecorder()})
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	err := errors.Join(c.Start(ctx), c.Close(ctx))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

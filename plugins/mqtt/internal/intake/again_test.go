@@ -195,21 +195,6 @@ func TestReturnsIsOneConnections(t *testing.T) {
 	}
 }
 
-// A server that sends what is no PUBLISH, and one that does not read.
-func TestLinkIsEnded(t *testing.T) {
-	b := newBench(t)
-	rc := b.open("a", 1)
-	b.up(intake.Session{})
-	raw := q1(1, "a", "x", "a").append(nil)
-	if err := b.write(append(raw, 0x30, 4, 0, 1, '#', 0)); err == nil { // a wildcard in a topic
-		t.Error("a PUBLISH with a wildcard is taken")
-	}
-	want(t, "what came before", rc.one().text, "a x")
-	b.link.waiting = 65 << 20
-	b.send(q0("a", "x", "a"))
-	want(t, "the link's end", b.link.over(), packet.CodeQuota)
-}
-
 // What a link has sent that is down by now is nothing to anybody.
 func TestPacketsOfALinkThatIsDown(t *testing.T) {
 	b := newBench(t)

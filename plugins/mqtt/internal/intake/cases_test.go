@@ -105,7 +105,7 @@ func TestCutAnywhere(t *testing.T) {
 func TestPUBRELOfAFormerProcess(t *testing.T) {
 	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
 	rc := b.open("a", 2)
-	b.up(intake.Session{Present: true, Kept: true})
+	b.up(intake.Session{Present: true, Persistent: true})
 	b.send(pubrel(5))
 	want(t, "answers", b.answers(), []string{"PUBCOMP 5 0x92"})
 	for id := range uint16(5) {
@@ -122,10 +122,10 @@ func TestPUBRELOfAFormerProcess(t *testing.T) {
 func TestBeforeTheHandlerExists(t *testing.T) {
 	b := newBench(t)
 	rt := b.route("a", 1)
-	b.up(intake.Session{Present: true, Kept: true})
+	b.up(intake.Session{Present: true, Persistent: true})
 	b.send(q1(1, "a", "1", "a"), q0("a", "0", "a"), q1(2, "a", "2", "a"))
 	want(t, "answers", b.answers(), none)
-	rc := &receiver{t: t, Receiver: rt.Open("a")}
+	rc := &receiver{t: t, Receiver: rt.Open()}
 	list := rc.all()
 	want(t, "deliveries", texts(list), []string{"a 1", "a 0", "a 2"})
 	rc.done(list[0], list[2])
@@ -135,7 +135,7 @@ func TestBeforeTheHandlerExists(t *testing.T) {
 func TestLeftOverFilter(t *testing.T) {
 	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 5 })
 	rc := b.open("a", 2)
-	b.up(intake.Session{Present: true, Kept: true})
+	b.up(intake.Session{Present: true, Persistent: true})
 	for id := range uint16(50) {
 		b.send(q1(id+1, "gone/topic", "x", "gone/+"))
 	}

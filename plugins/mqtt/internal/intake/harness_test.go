@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -25,48 +24,33 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 // wide is room for anything.
 var wide = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 40}
 
-// link is one connection, which keeps what is written to it.
+// link records the acks that are sent on it.
 type link struct {
 	number uint64
 
-	mu      sync.Mutex
-	out     []byte
-	dead    bool // Write fails
-	ended   error
-	code    byte
-	waiting int
-	pieces  int // calls of Write
-
-	onWrite func() // is called once, in front of the next Write
+	mu     sync.Mutex
+	out    []packet.Ack
+	dead   bool
+	ended  error
+	code   byte
+	pieces int // calls of Flush
 }
 
 func (l *link) Number() uint64 { return l.number }
 
-func (l *link) Write(f func([]byte) []byte) (uint64, bool) {
-	if first := l.onWrite; first != nil {
-		l.onWrite = nil
-		first()
-	}
+func (l *link) Ack(a packet.Ack) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.dead {
-		return 0, false
+	if !l.dead {
+		l.out = append(l.out, a)
 	}
+	return !l.dead
+}
+
+func (l *link) Flush() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.pieces++
-	l.out = f(l.out)
-	return uint64(len(l.out)), true
-}
-
-func (l *link) End(err error, code byte) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.ended, l.code, l.dead = err, code, true
-}
-
-func (l *link) Waiting() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.waiting
 }
 
 // die makes what is written be lost.
@@ -85,13 +69,11 @@ func (l *link) over() byte {
 
 // bench is an intake whose server is the test.
 type bench struct {
-	t      testing.TB
-	in     *intake.Intake
-	links  uint64
-	link   *link // the last one
-	stream bytes.Buffer
-	reader *packet.Reader
-	log    *logged
+	t     testing.TB
+	in    *intake.Intake
+	links uint64
+	link  *link // the last one
+	log   *logged
 }
 
 // instance is that of all tests.
@@ -122,13 +104,12 @@ func (b *bench) route(wire string, qos byte) *intake.Route {
 
 // open is a route with one receiver.
 func (b *bench) open(wire string, qos byte) *receiver {
-	return &receiver{t: b.t, Receiver: b.route(wire, qos).Open(wire)}
+	return &receiver{t: b.t, Receiver: b.route(wire, qos).Open()}
 }
 
 func (b *bench) up(s intake.Session) *link {
 	b.links++
 	b.link = &link{number: b.links}
-	b.reader = packet.NewReader(&b.stream, 0)
 	b.in.Up(b.link, s)
 	return b.link
 }
@@ -136,99 +117,50 @@ func (b *bench) up(s intake.Session) *link {
 func (b *bench) down() {
 	b.link.die()
 	b.in.Down(b.link)
-	b.reader.Close()
-	b.stream.Reset()
 }
 
 // again is a new link to a server that has the session.
 func (b *bench) again() *link {
 	b.down()
-	return b.up(intake.Session{Present: true, Kept: true})
+	return b.up(intake.Session{Present: true, Persistent: true})
 }
 
 // lost is a new link to a server that has no session.
 func (b *bench) lost() *link {
 	b.down()
-	return b.up(intake.Session{Kept: true})
+	return b.up(intake.Session{Persistent: true})
 }
 
-// write passes bytes to the intake as a client's read loop does.
-func (b *bench) write(raw []byte) error {
-	b.stream.Write(raw)
-	var failed error
-	for b.stream.Len() > 0 && failed == nil {
-		if err := b.reader.Fill(); err != nil {
-			b.t.Fatalf("fill: %v", err)
-		}
-		var p packet.Packet
-		for {
-			ok, err := b.reader.Next(&p)
-			if err != nil {
-				b.t.Fatalf("next: %v", err)
-			}
-			if !ok {
-				break
-			}
-			if failed = b.in.Packet(b.link, &p); failed != nil {
-				break
-			}
-		}
-		b.in.Handled(b.link, b.reader)
-	}
-	return failed
-}
-
-// send sends packets in one read.
+// send passes packets to the intake. A protocol error ends the link.
 func (b *bench) send(list ...sent) {
-	b.t.Helper()
-	var raw []byte
 	for _, s := range list {
-		raw = s.append(raw)
-	}
-	if err := b.write(raw); err != nil {
-		b.t.Fatalf("packet: %v", err)
+		if s.release {
+			b.in.Pubrel(b.link, s.id)
+			continue
+		}
+		p, identifiers := s.publish()
+		if bad, ok := errors.AsType[*packet.ProtocolError](b.in.Message(b.link, p, identifiers)); ok {
+			b.link.ended, b.link.code = bad, bad.Code
+			b.link.die()
+			return
+		}
 	}
 }
 
 // answers takes what was written to a link, as "PUBACK 1".
-func (b *bench) answers() []string { return b.link.take(b.t) }
+func (b *bench) answers() []string { return b.link.take() }
 
-func (l *link) take(t testing.TB) []string {
-	t.Helper()
+func (l *link) take() (list []string) {
 	l.mu.Lock()
-	raw := l.out
-	l.out = nil
-	l.mu.Unlock()
-	var list []string
-	r := packet.NewReader(bytes.NewReader(raw), 0)
-	defer r.Close()
-	for len(raw) > 0 {
-		if err := r.Fill(); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			t.Fatalf("answers: %v", err)
+	defer l.mu.Unlock()
+	for _, a := range l.out {
+		s := fmt.Sprintf("%s %d", packet.Name(a.Type), a.ID)
+		if a.Code != 0 {
+			s += fmt.Sprintf(" 0x%02X", a.Code)
 		}
-		var p packet.Packet
-		for {
-			ok, err := r.Next(&p)
-			if err != nil {
-				t.Fatalf("answers: %v", err)
-			}
-			if !ok {
-				break
-			}
-			var a packet.Ack
-			if err := packet.ParseAck(&p, &a); err != nil {
-				t.Fatalf("answers: %v", err)
-			}
-			s := fmt.Sprintf("%s %d", packet.Name(p.Type), a.ID)
-			if a.Code != 0 {
-				s += fmt.Sprintf(" 0x%02X", a.Code)
-			}
-			list = append(list, s)
-			r.Spent()
-		}
+		list = append(list, s)
 	}
+	l.out = nil
 	return list
 }
 
@@ -263,9 +195,6 @@ func (r *receiver) receive(room pluginapi.Room) (list []got, voids []pluginapi.V
 			list = append(list, r.take(&b.Deliveries[i]))
 		}
 		voids = append(voids, b.Voids...)
-		if b.Memory != nil {
-			b.Memory.Release()
-		}
 		room.Messages -= len(b.Deliveries)
 	}
 	return list, voids

@@ -2,139 +2,110 @@
 
 package intake
 
-import "github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
+import (
+	"slices"
 
-// item is a message that waits for a receiver.
-type item struct {
-	publish  packet.Publish
-	memory   *memory // that it lies in
-	handle   *handle // nil = nobody can settle it
-	loose    bool    // it counts as such
-	excess   bool    // it came beyond the Receive Maximum
-	deadline int64   // in milliseconds since 1970, when it expires; 0 = never
-	link     uint64  // that it came on
-	size     int     // about what it takes
-}
-
-// sizeOf is what counts for the bounds of queues and batches: all that is copied
-// or sent on of a packet.
-func sizeOf(p *packet.Publish) int {
-	return len(p.Topic) + len(p.Properties) + len(p.Payload)
-}
-
-// inbox is a queue of items in the order in which they came. It is guarded by the
-// intake's lock.
-type inbox struct {
-	ring  []item // of a power of two
-	head  int
-	n     int
-	bytes int64 // of its items
-	loose int   // of them
-	fresh int   // items at its end whose memory is not taken over yet
-	owner *Receiver
-	chunk *memory // that is being filled with copies
-}
-
-// The least ring, and the most that an inbox keeps while it is empty.
-const (
-	leastRing = 16
-	idleRing  = 1024
+	"github.com/eclipse/paho.golang/packets"
 )
 
-func (b *inbox) at(i int) *item { return &b.ring[(b.head+i)&(len(b.ring)-1)] }
+// item is a queued message.
+type item struct {
+	publish  *packets.Publish
+	spilled  *spilled // holds the payload, if set
+	handle   *handle  // nil if the message has no ack
+	volatile bool     // counted in Intake.volatile
+	excess   bool     // counted in Intake.excess
+	deadline int64    // expiry in Unix milliseconds, or 0
+	link     uint64
+	size     int
+}
 
-// push puts an item behind the others.
+// inbox is a queue of messages in arrival order.
+type inbox struct {
+	items    []item
+	bytes    int64
+	volatile int
+}
+
 func (b *inbox) push(it item) {
-	*b.add() = it
+	b.items = append(b.items, it)
 	b.bytes += int64(it.size)
-	if it.loose {
-		b.loose++
+	if it.volatile {
+		b.volatile++
 	}
 }
 
-// add makes room for one more item and returns it.
-func (b *inbox) add() *item {
-	if b.n == len(b.ring) {
-		grown := make([]item, max(2*b.n, leastRing))
-		k := copy(grown, b.ring[b.head:])
-		copy(grown[k:], b.ring[:b.head])
-		b.ring, b.head = grown, 0
-	}
-	b.n++
-	return b.at(b.n - 1)
-}
-
-// pop takes the first item.
-func (b *inbox) pop() item {
-	at := b.at(0)
-	it := *at
-	*at = item{}
-	b.head = (b.head + 1) & (len(b.ring) - 1)
-	b.n--
+// remove takes out item i. It is cheap near the front.
+func (b *inbox) remove(i int) item {
+	it := b.items[i]
+	copy(b.items[1:], b.items[:i])
+	b.items[0] = item{}
+	b.items = b.items[1:]
 	b.bytes -= int64(it.size)
-	if it.loose {
-		b.loose--
-	}
-	if b.n == 0 {
-		b.idle()
+	if it.volatile {
+		b.volatile--
 	}
 	return it
 }
 
-// idle gives memory back that a quiet inbox does not need.
-func (b *inbox) idle() {
-	if len(b.ring) > idleRing {
-		b.ring, b.head = nil, 0
-	}
-	if b.chunk != nil && cap(b.chunk.copy) > smallChunk {
-		b.close()
-	}
+// drain empties the inbox and returns its items.
+func (b *inbox) drain() []item {
+	items := b.items
+	*b = inbox{}
+	return items
 }
 
-// remove takes item i, counted from the first.
-func (b *inbox) remove(i int) item {
-	it := *b.at(i)
-	for ; i > 0; i-- {
-		*b.at(i) = *b.at(i - 1)
-	}
-	*b.at(0) = it
-	return b.pop()
-}
-
-// filter keeps the items that keep says, which may change them.
-func (b *inbox) filter(keep func(*item) bool) {
-	for n := b.n; n > 0; n-- {
-		it := b.pop()
-		if keep(&it) {
-			b.push(it)
+// moveTo hands all items to another inbox and its receiver, if it has one.
+func (b *inbox) moveTo(to *inbox, owner *Receiver) {
+	for _, it := range b.drain() {
+		if it.handle != nil {
+			it.handle.receiver = owner
 		}
+		to.push(it)
 	}
 }
 
-// close gives the memory back that copies would go to.
-func (b *inbox) close() {
-	if b.chunk != nil {
-		b.chunk.drop(1)
-		b.chunk = nil
+// reserve makes room for a message without an ack, or counts it as dropped.
+func (in *Intake) reserve(it *item) bool {
+	next := usage{in.volatile.messages + 1, in.volatile.bytes + int64(it.size)}
+	tooMany := in.c.QoS0Messages > 0 && next.messages > in.c.QoS0Messages
+	tooLarge := in.c.QoS0Bytes > 0 && next.bytes > in.c.QoS0Bytes && next.messages > 1
+	if tooMany || tooLarge {
+		in.warnings.count(dropped, it.publish.Topic)
+		return false
 	}
+	in.volatile, it.volatile = next, true
+	return true
 }
 
-// uncount says that an item does not wait any more, or as another kind. in.mu is
-// held.
-func (in *Intake) uncount(it *item) {
-	if it.loose {
-		in.loose.remove(it.size)
+// unreserve removes an item from the intake's budgets.
+func (in *Intake) unreserve(it *item) {
+	if it.volatile {
+		in.volatile.messages--
+		in.volatile.bytes -= int64(it.size)
 	}
 	if it.excess {
 		in.excess -= int64(it.size)
 	}
-	it.loose, it.excess = false, false
+	it.volatile, it.excess = false, false
 }
 
-// drop lets go of an item that is not handed out. in.mu is held.
-func (in *Intake) drop(it item) {
-	in.uncount(&it)
-	if it.memory != nil { // nil = it came with the read in hand
-		it.memory.drop(1)
+// dropOldest drops the oldest message without an ack. There must be one.
+func (in *Intake) dropOldest(b *inbox) {
+	it := b.remove(slices.IndexFunc(b.items, func(it item) bool { return it.volatile }))
+	in.unreserve(&it)
+	in.warnings.count(dropped, it.publish.Topic)
+}
+
+// abandon empties an inbox without acking.
+func (in *Intake) abandon(b *inbox) {
+	for _, it := range b.drain() {
+		if it.handle == nil || it.handle.fate == fateOrphan || !in.persistent {
+			in.warnings.unread++
+		}
+		if it.handle.queued() {
+			it.handle.release()
+		}
+		in.unreserve(&it)
 	}
 }

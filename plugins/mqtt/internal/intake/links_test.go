@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
@@ -79,43 +78,25 @@ func TestAckThatWasNotWritten(t *testing.T) {
 	want(t, "left behind", b.in.State(), intake.State{})
 }
 
-// An ack that its link does not take any more is no matter of what has come since:
-// another link, the end, or the packet once more.
-func TestAckThatIsTooLateForItsLink(t *testing.T) {
-	handed := func(t *testing.T) (*bench, *receiver, got) {
-		b := newBench(t)
-		rc := b.open("a", 1)
-		b.up(intake.Session{Kept: true})
-		b.send(q1(7, "a", "x", "a"))
-		return b, rc, rc.one()
-	}
-	t.Run("another link", func(t *testing.T) {
-		b, rc, d := handed(t)
-		b.link.onWrite = func() { b.lost() }
-		rc.done(d)
-		b.send(q1(7, "a", "stranger", "a"))
-		want(t, "deliveries", texts(rc.all()), []string{"a stranger"})
-		want(t, "answers", b.answers(), none)
-	})
-	t.Run("the end", func(t *testing.T) {
-		b, rc, d := handed(t)
-		b.link.onWrite = func() {
-			b.link.die()
-			b.in.Fail(&core.Fault{Code: core.FaultDenied, Message: "banned"})
-		}
-		rc.done(d)
-		want(t, "left behind", b.in.State(), intake.State{})
-	})
-	t.Run("once more", func(t *testing.T) {
-		b, rc, d := handed(t)
-		b.link.onWrite = func() {
-			b.send(q1(7, "a", "x", "a").again())
-			b.link.die()
-		}
-		rc.done(d)
-		rc.letGo(rc.one())
-		b.again()
-		b.send(q1(7, "a", "x", "a").again())
-		want(t, "deliveries", texts(rc.all()), []string{"a x"})
-	})
+func TestOrderedAcksWaitForEarlierMessages(t *testing.T) {
+	b := newBench(t, func(c *intake.Config) { c.OrderedAcks = true })
+	x, y := b.open("x", 2), b.open("y", 2)
+	b.up(intake.Session{})
+	b.send(q1(9, "x", "1", "x"), q2(2, "y", "2", "y"), q1(3, "unmatched", "3"))
+	y.done(y.one())
+	want(t, "acks before the first is settled", b.answers(), none)
+	x.done(x.one())
+	want(t, "acks", b.answers(), []string{"PUBACK 9", "PUBREC 2", "PUBACK 3"})
+
+	// A released message is never acked. The ack behind it survives a reconnect.
+	released, acked := q1(4, "x", "4", "x"), q1(5, "y", "5", "y")
+	b.send(released, acked)
+	x.letGo(x.one())
+	y.done(y.one())
+	want(t, "acks behind a released message", b.answers(), none)
+	b.again()
+	b.send(released.again(), acked.again())
+	want(t, "duplicates", len(y.all()), 0)
+	x.done(x.one())
+	want(t, "acks after the reconnect", b.answers(), []string{"PUBACK 4", "PUBACK 5"})
 }

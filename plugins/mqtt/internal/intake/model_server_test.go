@@ -172,7 +172,7 @@ func (m *model) reconnect(present bool) {
 			m.ackSome()
 		}
 	}
-	m.up(intake.Session{Present: present, Kept: true})
+	m.up(intake.Session{Present: present, Persistent: true})
 	m.note("link %d is up, present %v", m.link.number, present)
 	if !present {
 		for _, x := range m.session {

@@ -99,10 +99,10 @@ func newModel(t *testing.T, seed uint64) *model {
 	for i, w := range m.wires {
 		rt := m.route(w, 2)
 		for range 1 + i%2 {
-			m.receivers[w] = append(m.receivers[w], &receiver{t: t, Receiver: rt.Open(w)})
+			m.receivers[w] = append(m.receivers[w], &receiver{t: t, Receiver: rt.Open()})
 		}
 	}
-	m.up(intake.Session{Kept: true})
+	m.up(intake.Session{Persistent: true})
 	m.note("seed %d, at most %d", seed, m.most)
 	return m
 }
@@ -194,13 +194,13 @@ func (m *model) receiveAt(w string, rc *receiver, room pluginapi.Room) bool {
 	for i := range b.Deliveries {
 		m.deliver(w, rc, &b.Deliveries[i])
 	}
-	if b.Memory != nil {
+	if len(b.Deliveries) > 0 {
 		m.memory = append(m.memory, m.keep(b))
 	}
 	return ok
 }
 
-// keep checks that a batch is what it was when its memory goes back.
+// keep returns a check that later batches have not overwritten b.
 func (m *model) keep(b pluginapi.Batch) func() {
 	var payloads [][]byte
 	var were []string
@@ -214,7 +214,6 @@ func (m *model) keep(b pluginapi.Batch) func() {
 				m.fail("payload %q has become %q", were[i], p)
 			}
 		}
-		b.Memory.Release()
 	}
 }
 
@@ -358,7 +357,7 @@ func (m *model) settleAll() {
 		}
 	}
 	m.giveBack()
-	if s := m.in.State(); s.Flight != 0 || s.Loose != 0 {
+	if s := m.in.State(); s.Flight != 0 || s.Volatile != 0 {
 		m.fail("left behind: %+v", s)
 	}
 }

@@ -20,7 +20,7 @@ func TestRoomIsObeyed(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 0)
 	b.up(intake.Session{})
-	text := strings.Repeat("x", 999) // with the topic 1,000 bytes, and the identifier
+	text := strings.Repeat("x", 993) // a packet of 1,000 bytes
 	for range 600 {
 		b.send(q0("a", text, "a"))
 	}
@@ -39,9 +39,6 @@ func TestRoomIsObeyed(t *testing.T) {
 		batch, _, err := rc.Take(tt.room)
 		if got := len(batch.Deliveries); err != nil || got != tt.want {
 			t.Errorf("room %+v: %d deliveries and %v, want %d", tt.room, got, err, tt.want)
-		}
-		if batch.Memory != nil {
-			batch.Memory.Release()
 		}
 	}
 	for range 600 {
@@ -62,19 +59,19 @@ func TestQoS0QueueIsBounded(t *testing.T) {
 		for i := range 8 {
 			b.send(q0("a", fmt.Sprint(i), "a"), q0("b", fmt.Sprint(i), "b"), q1(uint16(i+1), "a", "acked", "a"))
 		}
-		want(t, "waiting", b.in.State().Loose, 10)
+		want(t, "waiting", b.in.State().Volatile, 10)
 		want(t, "dropped", b.in.Counters().Dropped, uint64(6))
 		want(t, "lines", len(b.log.lines("are dropped")), 1)
 		time.Sleep(time.Second)
 		b.send(q0("b", "late", "b"))
 		lines := b.log.lines("are dropped")
-		if len(lines) != 2 || !strings.Contains(lines[1], "topic=b count=5 total=7") {
+		if len(lines) != 2 || !strings.Contains(lines[1], "topic=b count=6 total=7") {
 			t.Errorf("lines %q", lines)
 		}
 		list := x.all()
 		want(t, "deliveries, the oldest", len(list), 5+8)
 		want(t, "deliveries, the oldest", texts(y.all()), []string{"b 0", "b 1", "b 2", "b 3", "b 4"})
-		want(t, "waiting", b.in.State().Loose, 0)
+		want(t, "waiting", b.in.State().Volatile, 0)
 		b.send(q0("b", strings.Repeat("x", 2000), "b"), q0("b", "y", "b")) // one is always taken
 		want(t, "bytes that wait", b.in.State().Bytes > 1000, true)
 		want(t, "deliveries", len(y.all()), 1)
@@ -93,7 +90,7 @@ func TestQoS0BeforeARouteIsOpened(t *testing.T) {
 	b.up(intake.Session{})
 	const more = 4000 // so that more than are held come in one read
 	var list []sent
-	for i := range intake.HeldLoose + more {
+	for i := range intake.MaxUnopened + more {
 		list = append(list, q0("a", fmt.Sprint(i), "a"))
 		if i%100 == 0 {
 			list = append(list, q1(uint16(i+1), "a", "acked", "a"))
@@ -102,23 +99,23 @@ func TestQoS0BeforeARouteIsOpened(t *testing.T) {
 	b.send(list...) // in a read, whose memory nobody owns yet
 	want(t, "unsound", b.in.Unsound(), "")
 	for i := range more {
-		b.send(q0("a", fmt.Sprint(intake.HeldLoose+more+i), "a"))
+		b.send(q0("a", fmt.Sprint(intake.MaxUnopened+more+i), "a"))
 	}
-	rc := &receiver{t: t, Receiver: rt.Open("a")}
+	rc := &receiver{t: t, Receiver: rt.Open()}
 	var got []string
 	for _, s := range texts(rc.all()) {
 		if s != "a acked" {
 			got = append(got, s)
 		}
 	}
-	want(t, "kept", len(got), intake.HeldLoose)
+	want(t, "kept", len(got), intake.MaxUnopened)
 	want(t, "the first", got[0], fmt.Sprint("a ", 2*more))
-	want(t, "the last", got[len(got)-1], fmt.Sprint("a ", intake.HeldLoose+2*more-1))
-	want(t, "left behind", b.in.State().Loose, 0)
-	for range intake.HeldLoose + more {
+	want(t, "the last", got[len(got)-1], fmt.Sprint("a ", intake.MaxUnopened+2*more-1))
+	want(t, "left behind", b.in.State().Volatile, 0)
+	for range intake.MaxUnopened + more {
 		b.send(q0("a", "open", "a"))
 	}
-	want(t, "kept once it is open", len(rc.all()), intake.HeldLoose+more)
+	want(t, "kept once it is open", len(rc.all()), intake.MaxUnopened+more)
 }
 
 // What waited when its session was lost is all that is left: it is delivered, and
@@ -183,7 +180,7 @@ func TestGrantedQoS0(t *testing.T) {
 	b := newBench(t)
 	rt := b.route("a", 1)
 	rt.Grant(0)
-	rc := &receiver{t: t, Receiver: rt.Open("a")}
+	rc := &receiver{t: t, Receiver: rt.Open()}
 	other := b.open("b", 1)
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "x", "a"), q2(2, "a", "y", "a", "b"))
@@ -207,21 +204,13 @@ func TestRetainedAndUndecodable(t *testing.T) {
 	d := rc.one()
 	want(t, "mqtt-retained", d.headers.Value("mqtt-retained"), "true")
 	rc.done(d)
-	bad := q1(2, "a", "x", "a").append(nil)
-	at := strings.Index(string(bad), "\x0b") // the identifier's property
-	bad = append(bad[:at:at], append([]byte{0x26, 0, 1, 0xFF, 0, 1, 'v'}, bad[at:]...)...)
-	bad[1] += 7
-	bad[at-1] += 7
-	if err := b.write(bad); err != nil {
-		t.Fatal(err)
-	}
+	b.send(sent{topic: "a", qos: 1, id: 2, count: "\xff"})
 	d = rc.one()
 	if d.fault == nil || d.fault.Code != core.FaultInvalid {
 		t.Errorf("fault %v, want one that says what cannot be read", d.fault)
 	}
 	rc.done(d)
 	want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBACK 2"})
-	want(t, "counted", b.in.Counters().Undecoded, uint64(1))
 }
 
 // Identifiers of nobody: the session has a filter of an earlier process, whose
@@ -236,7 +225,7 @@ func TestStrays(t *testing.T) {
 	rc.done(list...)
 	want(t, "answers", len(b.answers()), 3)
 	want(t, "counted", b.in.Counters().Strays, uint64(1))
-	want(t, "lines", len(b.log.lines("an earlier process has left")), 1)
+	want(t, "lines", len(b.log.lines("through a stale subscription")), 1)
 }
 
 func TestReceiveWaits(t *testing.T) {

@@ -110,9 +110,6 @@ func host(ctx context.Context, rc *receiver, runs *[3000]atomic.Int32, odd int) 
 			runs[n].Add(1)
 			vs = append(vs, pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictAck})
 		}
-		if batch.Memory != nil {
-			batch.Memory.Release()
-		}
 		if len(vs) > 0 {
 			verdicts <- vs
 		}

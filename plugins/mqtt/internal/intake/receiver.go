@@ -5,69 +5,64 @@ package intake
 import (
 	"context"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 )
 
-// The profiles of a receiver's deliveries, as indexes; where the granted QoS is 0
-// there is one alone, which has no acks.
+// Profile indexes of a QoS 1 or 2 subscription. A QoS 0 subscription has only one.
 const (
 	ProfileAcks   = 0
 	ProfileNoAcks = 1
 )
 
-// Receiver is one subscription of a route.
+// A batch is about one frame of the plugin protocol.
+const (
+	maxBatch   = 256
+	frameBytes = 120 << 10
+	perMessage = 64 // framing and header names
+)
+
+// Receiver is the receiving and settling part of a [pluginapi.Subscription].
 type Receiver struct {
 	in    *Intake
 	route *Route
-	name  string
-	acks  bool // it has ProfileAcks
+	acks  bool // the granted QoS is above 0
 	wake  chan struct{}
 
-	// Of the goroutine that calls Receive.
-	batch batch
+	// Reused between calls of Receive and of Settle.
+	batch      []item
+	deliveries []pluginapi.Delivery
+	results    []pluginapi.Result
 
-	// Of the goroutine that calls Settle.
-	answers answers
-	results []pluginapi.Result
-
-	// Guarded by the intake's lock.
 	box     inbox
 	voids   []*handle
-	retired []*handle // settled by the last Settle or Release, which the host still knows
 	fault   *core.Fault
 	stopped bool
 }
 
-// rouse has Receive look again.
-func (rc *Receiver) rouse() {
+func (rc *Receiver) notify() {
 	select {
 	case rc.wake <- struct{}{}:
 	default:
 	}
 }
 
-// void tells the host of a delivery that has ended. in.mu is held.
 func (rc *Receiver) void(h *handle) {
 	if !rc.stopped {
 		rc.voids = append(rc.voids, h)
-		rc.rouse()
+		rc.notify()
 	}
 }
 
-// Receive waits until there is something and returns it, as far as there is room
-// and up to about a frame: voids first, which need no room. While there is no
-// link it hands out nothing that may come again over the next one. The error is
-// ctx's, that of Fail, or io.EOF behind StopIntake. The list of deliveries is
-// used again by the next call.
+// Receive waits for deliveries or voids. It returns io.EOF after StopIntake.
 func (rc *Receiver) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	for {
-		if ctx.Err() != nil {
-			return pluginapi.Batch{}, context.Cause(ctx)
-		}
-		b, ok, err := rc.take(room)
-		if ok || err != nil {
+	for ctx.Err() == nil {
+		if b, ok, err := rc.poll(room); ok || err != nil {
 			return b, err
 		}
 		select {
@@ -75,120 +70,147 @@ func (rc *Receiver) Receive(ctx context.Context, room pluginapi.Room) (pluginapi
 		case <-ctx.Done():
 		}
 	}
+	return pluginapi.Batch{}, context.Cause(ctx)
 }
 
-// take takes what there is, and reports whether that is anything.
-func (rc *Receiver) take(room pluginapi.Room) (b pluginapi.Batch, ok bool, err error) {
-	in := rc.in
-	in.mu.Lock()
-	voids := rc.voids
-	rc.voids = nil
-	over := rc.stopped || in.closed
-	if !over && room.Messages > 0 && room.Bytes > 0 {
-		rc.batch.fill(rc, room)
+// poll is Receive without waiting.
+func (rc *Receiver) poll(room pluginapi.Room) (b pluginapi.Batch, ok bool, err error) {
+	rc.in.mu.Lock()
+	b.Voids, rc.voids = groupVoids(rc.voids), nil
+	if rc.stopped || rc.in.closed {
+		err = io.EOF
+	} else if rc.fill(room); rc.fault != nil && len(rc.box.items) == 0 {
+		err = rc.fault
 	}
-	l, fault, due := in.live, rc.fault, in.lines.due(in.flight)
-	empty := rc.box.n == 0
-	in.mu.Unlock()
-	due.log(in)
-	rc.batch.answers.write(in, l)
-	b, ok = rc.batch.end(rc)
-	if len(voids) > 0 {
-		b.Voids, ok = voidsOf(voids), true
+	rc.in.unlock()
+
+	clear(rc.deliveries)
+	if len(rc.batch)+len(b.Voids) == 0 {
+		return b, false, err
 	}
-	switch {
-	case ok:
-	case over:
-		return b, false, io.EOF
-	case fault != nil && empty:
-		return b, false, fault
-	}
-	return b, ok, nil
+	b.Deliveries, err = rc.decode()
+	clear(rc.batch)
+	rc.batch = rc.batch[:0]
+	return b, true, err
 }
 
-// voidsOf sorts handles by what becomes of them.
-func voidsOf(handles []*handle) []pluginapi.Void {
-	var returns, gone []any
-	for _, h := range handles {
-		if h.fate == fateReturns {
-			returns = append(returns, h)
-		} else {
-			gone = append(gone, h)
+// fill moves messages from the inbox to rc.batch.
+func (rc *Receiver) fill(room pluginapi.Room) {
+	in, size := rc.in, 0
+	for len(rc.box.items) > 0 && len(rc.batch) < min(room.Messages, maxBatch) && int64(size) < room.Bytes {
+		if next := &rc.box.items[0]; in.undecided(next.handle) || size > 0 && size+next.size > frameBytes {
+			return
 		}
+		it := rc.box.remove(0)
+		in.unreserve(&it)
+		h := it.handle
+		late := it.deadline != 0 && time.Now().UnixMilli() >= it.deadline
+		switch {
+		case h != nil && h.fate == fateOver: // its redelivery is further back
+			continue
+		case !h.queued():
+			it.handle = nil
+		case late || !rc.acks: // the host will never ack it
+			in.settle(h)
+			it.handle = nil
+		default:
+			h.fate = fateHanded
+		}
+		if late {
+			in.warnings.count(expired, it.publish.Topic)
+			continue
+		}
+		rc.batch = append(rc.batch, it)
+		size += it.size + perMessage
 	}
-	var voids []pluginapi.Void
-	if len(returns) > 0 {
-		voids = append(voids, pluginapi.Void{Handles: returns, Returns: true})
+}
+
+// undecided reports whether only the next link can tell if h will be redelivered.
+func (in *Intake) undecided(h *handle) bool {
+	return h.queued() && h.entry.qos == 1 && (in.live == nil || h.entry.link != in.number)
+}
+
+// decode converts rc.batch. It runs without the mutex.
+func (rc *Receiver) decode() (_ []pluginapi.Delivery, err error) {
+	rc.deliveries = rc.deliveries[:0]
+	carries := make([]byte, 0, len(rc.batch)*carry.Size)
+	for _, it := range rc.batch {
+		var d pluginapi.Delivery
+		d.Message, d.Undecodable = message.Decode(it.publish)
+		if it.spilled != nil {
+			if d.Message.Payload, err = it.spilled.read(); err != nil {
+				break
+			}
+		}
+		if it.handle != nil {
+			d.Handle = it.handle
+		} else if rc.acks {
+			d.Profile = ProfileNoAcks
+		}
+		carries = carry.Append(carries[len(carries):], &carry.Carry{
+			Instance: rc.in.c.Instance, Link: it.link, ID: it.publish.PacketID, QoS: it.publish.QoS, Deadline: it.deadline,
+		})
+		d.Carry = slices.Clip(carries)
+		rc.deliveries = append(rc.deliveries, d)
 	}
-	if len(gone) > 0 {
-		voids = append(voids, pluginapi.Void{Handles: gone})
+	return rc.deliveries, err
+}
+
+func groupVoids(handles []*handle) (voids []pluginapi.Void) {
+	for _, returns := range []bool{true, false} {
+		v := pluginapi.Void{Returns: returns}
+		for _, h := range handles {
+			if (h.fate == fateReturns) == returns {
+				v.Handles = append(v.Handles, h)
+			}
+		}
+		if len(v.Handles) > 0 {
+			voids = append(voids, v)
+		}
 	}
 	return voids
 }
 
-// StopIntake ends receiving. What waits goes to the route's other receivers, or
-// waits for the next one. Verdicts are still carried out.
+// StopIntake returns the queued messages to the route. Settle keeps working.
 func (rc *Receiver) StopIntake() {
-	in := rc.in
+	rt, in := rc.route, rc.in
 	in.mu.Lock()
-	defer in.mu.Unlock()
-	rc.stop()
-}
-
-// stop is StopIntake. in.mu is held.
-func (rc *Receiver) stop() {
+	defer in.unlock()
 	if rc.stopped {
 		return
 	}
 	rc.stopped = true
-	rt, in := rc.route, rc.in
-	for i, other := range rt.members {
-		if other == rc {
-			rt.members = append(rt.members[:i:i], rt.members[i+1:]...)
-			break
-		}
-	}
-	next := rt.next()
-	switch {
-	case in.closed || rt.gone:
+	rt.members = slices.DeleteFunc(rt.members, func(other *Receiver) bool { return other == rc })
+	switch next := rt.next(); {
+	case in.closed || rt.removed:
 		in.abandon(&rc.box)
 	case next != nil:
-		in.pass(&rc.box, &next.box, next)
-		next.rouse()
+		rc.box.moveTo(&next.box, next)
+		next.notify()
 	default:
-		rc.box.filter(in.answerable)
-		in.pass(&rc.box, &rt.box, nil)
-	}
-	rc.rouse()
-}
-
-// answerable reports whether an item can still be settled by somebody. What cannot
-// is lost at the end of the last receiver. in.mu is held.
-func (in *Intake) answerable(it *item) bool {
-	if it.handle != nil && it.handle.fate == fateQueued {
-		return true
-	}
-	in.counters.Unread++
-	in.drop(*it)
-	return false
-}
-
-// Close ends the receiver, once Receive and Settle have returned. What it has not
-// settled stays unanswered: it holds its slot until the link ends, and comes
-// again where the session is resumed.
-func (rc *Receiver) Close() {
-	in := rc.in
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	rc.stop()
-	in.ids.each(func(e *entry) {
-		for h := e.first; h != nil; {
-			next := h.next
-			if h.receiver == rc && h.fate == fateHanded {
-				h.letGo()
+		for _, it := range rc.box.drain() {
+			if it.handle.queued() {
+				rt.box.push(it)
+			} else {
+				in.warnings.unread++
+				in.unreserve(&it)
 			}
-			h = next
 		}
-	})
-	rc.voids, rc.retired = nil, nil
+	}
+	rc.notify()
+}
+
+// Close stops the receiver and releases its deliveries without acking them.
+func (rc *Receiver) Close() {
+	rc.StopIntake()
+	rc.in.mu.Lock()
+	defer rc.in.unlock()
+	for _, e := range rc.in.ids {
+		for _, h := range slices.Clone(e.handles) {
+			if h.receiver == rc && h.fate == fateHanded {
+				h.release()
+			}
+		}
+	}
+	rc.voids = nil
 }

@@ -3,181 +3,139 @@
 package intake
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
 )
 
-// heldLoose is how many messages of QoS 0 a route keeps that nobody has opened yet.
-const heldLoose = 1024
+const (
+	// maxUnopened is how many QoS 0 messages a route keeps before its first Open.
+	maxUnopened = 1024
+	// maxLag is how far a receiver may fall behind its peers before it loses its turn.
+	maxLag = 64
+)
 
-// behind is how much more than for another one may wait for a receiver that has
-// its turn: one that stands still must not get its share of the server's window.
-const behind = 64
-
-// Filter is a subscription as the server knows it.
+// Filter is a subscription at the broker.
 type Filter struct {
-	Wire       string // with $share/group/ where it is shared; no two routes have the same
-	Filter     string // without
+	Wire       string // as sent in SUBSCRIBE, including any $share prefix
+	Filter     string // without the prefix
 	Identifier uint32
-	QoS        byte // that is asked for
+	QoS        byte
 }
 
-// Route is one filter. What comes for it goes to its open receivers in turns, and
-// waits while there is none: of QoS 1 and 2 all of it, unanswered, of QoS 0 the
-// newest 1,024 messages before the first is opened, and nothing after that.
+// Route distributes one filter's messages among its receivers, round-robin. QoS 1
+// and 2 messages wait unacked while it has none.
 type Route struct {
 	in      *Intake
 	filter  Filter
 	qos     byte // granted
 	members []*Receiver
 	turn    int
-	box     inbox // of what waits for a receiver
+	box     inbox // messages that wait for a receiver
 	opened  bool
 	fault   *core.Fault
-	gone    bool
+	removed bool
 }
 
-// Route returns the route of a filter, which is made the first time that it is
-// asked for. The filters that may be in a kept session need theirs before the
-// first Up: what comes for one that has none is answered and dropped.
+// Route returns the route for f, creating it if necessary. Create the routes of a
+// persistent session before Up, because unmatched messages are acked and dropped.
 func (in *Intake) Route(f Filter) *Route {
 	in.mu.Lock()
-	defer in.mu.Unlock()
+	defer in.unlock()
 	if rt := in.routes[f.Wire]; rt != nil {
 		return rt
 	}
 	rt := &Route{in: in, filter: f, qos: f.QoS}
-	in.routes[f.Wire] = rt
-	in.byID[f.Identifier] = rt
+	in.routes[f.Wire], in.byID[f.Identifier] = rt, rt
 	in.byTopic.Add(f.Filter, rt)
 	return rt
 }
 
-// Grant says which QoS the server has granted. It counts for receivers that are
-// opened later.
+// Grant sets the QoS for receivers that are opened later.
 func (rt *Route) Grant(qos byte) {
 	rt.in.mu.Lock()
-	defer rt.in.mu.Unlock()
+	defer rt.in.unlock()
 	rt.qos = qos
 }
 
-// Open returns a receiver of the route, under the name of its subscription.
-func (rt *Route) Open(name string) *Receiver {
+// Open adds a receiver.
+func (rt *Route) Open() *Receiver {
 	in := rt.in
-	rc := &Receiver{in: in, route: rt, name: name, wake: make(chan struct{}, 1)}
-	rc.answers.init()
-	rc.batch.answers.init()
-	rc.box.owner = rc
 	in.mu.Lock()
-	defer in.mu.Unlock()
-	rc.acks, rc.fault = rt.qos > 0, rt.fault
-	if in.fault != nil {
-		rc.fault = in.fault
-	}
-	if !rt.gone {
+	defer in.unlock()
+	rc := &Receiver{in: in, route: rt, acks: rt.qos > 0, fault: cmp.Or(in.fault, rt.fault), wake: make(chan struct{}, 1)}
+	if !rt.removed {
 		rt.opened = true
 		rt.members = append(rt.members, rc)
-		in.pass(&rt.box, &rc.box, rc)
+		rt.box.moveTo(&rc.box, rc)
 	}
-	rc.rouse()
 	return rc
 }
 
-// Fail ends the route's receivers with f once they have handed out what waits.
+// Fail makes the receivers return f once their queues are empty.
 func (rt *Route) Fail(f *core.Fault) {
-	in := rt.in
-	in.mu.Lock()
-	defer in.mu.Unlock()
+	rt.in.mu.Lock()
+	defer rt.in.unlock()
 	rt.fault = f
 	for _, rc := range rt.members {
 		rc.fault = f
-		rc.rouse()
+		rc.notify()
 	}
 }
 
-// Remove takes the route out: what waits for it is answered, and what comes for
-// it still is left over. Receivers are closed before.
+// Remove deletes a route whose receivers are closed, and acks its queued messages.
 func (rt *Route) Remove() {
 	in := rt.in
-	var acks answers
-	acks.init()
 	in.mu.Lock()
-	if rt.gone {
-		in.mu.Unlock()
+	defer in.unlock()
+	if rt.removed {
 		return
 	}
-	rt.gone = true
+	rt.removed = true
 	delete(in.routes, rt.filter.Wire)
 	if in.byID[rt.filter.Identifier] == rt {
 		delete(in.byID, rt.filter.Identifier)
 	}
 	in.byTopic.Remove(rt.filter.Filter, func(other *Route) bool { return other == rt })
-	for rt.box.n > 0 {
-		it := rt.box.pop()
-		if it.handle != nil && it.handle.fate == fateQueued {
-			in.settle(it.handle, &acks)
+	for _, it := range rt.box.drain() {
+		if it.handle.queued() {
+			in.settle(it.handle)
 		}
-		in.drop(it)
-		in.counters.LeftOver++
+		in.unreserve(&it)
+		in.warnings.events[unmatched].total++
 	}
-	rt.box.close()
-	l := in.live
-	in.mu.Unlock()
-	acks.write(in, l)
 }
 
-// next is who gets the next message, nil = nobody is there. in.mu is held.
+// next returns the receiver for the next message, or nil.
 func (rt *Route) next() *Receiver {
 	if len(rt.members) == 0 {
 		return nil
 	}
 	rt.turn++
 	rc := rt.members[rt.turn%len(rt.members)]
-	least := rc
-	for _, other := range rt.members {
-		if other.box.n < least.box.n {
-			least = other
-		}
-	}
-	if rc.box.n > least.box.n+behind {
-		return least
+	lag := func(a, b *Receiver) int { return len(a.box.items) - len(b.box.items) }
+	if idlest := slices.MinFunc(rt.members, lag); lag(rc, idlest) > maxLag {
+		return idlest
 	}
 	return rc
 }
 
-// match returns the routes that a packet is for: those whose identifiers it
-// carries; where it has none, or those of nobody, the ones that match its topic.
-// A filter that an earlier process has left in the session may be what still
-// brings the messages of one that has taken its place. in.mu is held.
-func (in *Intake) match(a *arrival) []*Route {
+// match finds a message's routes by subscription identifier. It falls back to the
+// topic, because a stale subscription may carry the messages of its replacement.
+func (in *Intake) match(name string, identifiers []uint32) []*Route {
 	routes := in.matched[:0]
-	in.identifiers = a.publish.Identifiers(in.identifiers[:0])
-	for _, id := range in.identifiers {
+	for _, id := range identifiers {
 		if rt := in.byID[id]; rt != nil && !slices.Contains(routes, rt) {
 			routes = append(routes, rt)
 		}
 	}
 	if len(routes) == 0 {
-		routes = in.byTopic.Match(routes, a.publish.Topic)
-		if len(routes) > 0 && len(in.identifiers) > 0 {
-			in.counters.Strays++
-			in.lines.hit(lineStray, a.publish.Topic, in.clock.now())
+		routes = in.byTopic.Match(routes, []byte(name))
+		if len(routes) > 0 && len(identifiers) > 0 {
+			in.warnings.count(stray, name)
 		}
 	}
 	in.matched = routes
 	return routes
-}
-
-// pass moves what waits from one inbox to another, and to its owner. in.mu is
-// held.
-func (in *Intake) pass(from, to *inbox, owner *Receiver) {
-	for from.n > 0 {
-		it := from.pop()
-		if it.handle != nil {
-			it.handle.receiver = owner
-		}
-		to.push(it)
-	}
-	from.close()
 }

@@ -122,13 +122,13 @@ func TestS_MQT_06_WindowIsUsedUp(t *testing.T) {
 	want(t, "lines", len(b.log.lines("receive_maximum")), 0)
 	b.send(q1(4, "a", "x", "a"), q1(5, "a", "x", "a"))
 	b.send(q1(6, "a", "x", "a"))
+	want(t, "counted", b.in.State().Flight, 6)
 	rc.done(rc.all()...)
 	want(t, "the link's end", b.link.over(), byte(0))
 	lines := b.log.lines("receive_maximum")
-	if len(lines) != 1 || !strings.Contains(lines[0], "unanswered=5 receive_maximum=3") {
+	if len(lines) != 1 || !strings.Contains(lines[0], "unanswered=4 receive_maximum=3") {
 		t.Errorf("lines %q", lines)
 	}
-	want(t, "counted", b.in.Counters().Unanswered, uint64(6))
 	b.again()
 	for id := range uint16(6) {
 		b.send(q1(id+1, "a", "x", "a").again())

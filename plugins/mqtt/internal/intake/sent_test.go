@@ -3,8 +3,9 @@
 package intake_test
 
 import (
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet/packettest"
+	"github.com/eclipse/paho.golang/packets"
+
+	"github.com/longshore-go/longshore/core"
 )
 
 // number is the identifier of a filter in tests.
@@ -47,34 +48,16 @@ func pubrel(id uint16) sent { return sent{id: id, release: true} }
 // dup is the packet as it comes again.
 func (s sent) again() sent { s.dup = true; return s }
 
-func (s sent) append(dst []byte) []byte {
-	if s.release {
-		return packet.AppendAck(dst, packet.TypePubrel, s.id, 0)
-	}
-	return packettest.Append(dst, &packet.Publish{
-		QoS: s.qos, ID: s.id, Dup: s.dup, Retain: s.retain, Topic: []byte(s.topic), Properties: s.properties(), Payload: []byte(s.payload),
-	})
-}
-
-// properties is the block without its length.
-func (s sent) properties() []byte {
-	var properties []byte
+func (s sent) publish() (p *packets.Publish, identifiers []uint32) {
+	p = &packets.Publish{QoS: s.qos, PacketID: s.id, Duplicate: s.dup, Retain: s.retain, Topic: s.topic, Payload: []byte(s.payload), Properties: &packets.Properties{}}
 	if s.expiry > 0 {
-		properties = append(properties, packet.PropExpiry, byte(s.expiry>>24), byte(s.expiry>>16), byte(s.expiry>>8), byte(s.expiry))
+		p.Properties.MessageExpiry = &s.expiry
 	}
 	if s.count != "" {
-		properties = append(properties, packet.PropUser)
-		properties = packet.AppendString(properties, "x-ruststream-retry-count")
-		properties = packet.AppendString(properties, s.count)
+		p.Properties.User = []packets.User{{Key: core.CountHeader, Value: s.count}}
 	}
 	for _, wire := range s.for_ {
-		properties = append(properties, packet.PropIdentifier)
-		n := number(wire)
-		for n >= 128 {
-			properties = append(properties, byte(n)|128)
-			n >>= 7
-		}
-		properties = append(properties, byte(n))
+		identifiers = append(identifiers, number(wire))
 	}
-	return properties
+	return p, identifiers
 }

@@ -5,34 +5,26 @@ package intake
 import (
 	"context"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// Settle carries out acks. Each is answered at once, by DONE where the delivery
-// is there: its answer leaves with this call, or, while there is no link, once
-// the server sends the packet again; behind a session that is gone there is
-// nothing left to answer. What comes again is STALE.
-//
-// Acks leave in the order of the verdicts, not in that of the packets as the
-// standard asks for [MQTT-4.6.0-2]: one delivery that is not settled would keep
-// all others from being answered. Servers take them in any order.
-func (rc *Receiver) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
-	in := rc.in
+// Settle acks deliveries. An ack made while disconnected counts as done, and is
+// sent when the broker redelivers the packet.
+func (rc *Receiver) Settle(_ context.Context, verdicts []pluginapi.Verdict) []pluginapi.Result {
+	rc.in.mu.Lock()
+	defer rc.in.unlock()
 	rc.results = rc.results[:0]
-	in.mu.Lock()
-	rc.retire()
-	for i := range vs {
-		rc.results = append(rc.results, pluginapi.Result{Status: rc.carryOut(&vs[i])})
+	for i := range verdicts {
+		rc.results = append(rc.results, pluginapi.Result{Status: rc.apply(&verdicts[i])})
 	}
-	l := in.live
-	in.mu.Unlock()
-	rc.answers.write(in, l)
 	return rc.results
 }
 
-// carryOut carries out one verdict. in.mu is held.
-func (rc *Receiver) carryOut(v *pluginapi.Verdict) pluginapi.ResultStatus {
+func (rc *Receiver) apply(v *pluginapi.Verdict) pluginapi.ResultStatus {
 	h, ok := v.Handle.(*handle)
 	switch {
 	case !ok || v.Kind != core.VerdictAck:
@@ -40,39 +32,72 @@ func (rc *Receiver) carryOut(v *pluginapi.Verdict) pluginapi.ResultStatus {
 	case h.receiver != rc:
 		return pluginapi.ResultStale
 	case h.fate == fateHanded:
-		rc.in.settle(h, &rc.answers)
-		rc.retired = append(rc.retired, h)
+		rc.in.settle(h)
 		return pluginapi.ResultDone
 	case h.fate == fateGone:
-		// Its void is on the way. The host would take STALE for "it comes again", and
-		// leave out what is to follow its ack.
+		// Stale would make the host expect a redelivery and skip the retry copy.
 		return pluginapi.ResultDone
 	default:
 		return pluginapi.ResultStale
 	}
 }
 
-// Release lets deliveries go: they are not answered, and no verdict follows.
+// Release gives up deliveries without acking them.
 func (rc *Receiver) Release(handles []any) {
-	in := rc.in
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	rc.retire()
+	rc.in.mu.Lock()
+	defer rc.in.unlock()
 	for _, x := range handles {
 		if h, ok := x.(*handle); ok && h.receiver == rc && h.fate == fateHanded {
-			h.letGo()
-			rc.retired = append(rc.retired, h)
+			h.release()
 		}
 	}
 }
 
-// retire takes back the handles that were settled by the call before: only now
-// the host does not know them any more, in whose ledger they stand until it has
-// the answer. Those of voids are left to the garbage collector. in.mu is held.
-func (rc *Receiver) retire() {
-	for i, h := range rc.retired {
-		rc.in.reuse(h)
-		rc.retired[i] = nil
+// settle acks one delivery, and its packet if that was the last one.
+func (in *Intake) settle(h *handle) {
+	e := h.entry
+	h.detach(fateOver)
+	if len(e.handles) == 0 && !e.released {
+		in.ack(e)
 	}
-	rc.retired = rc.retired[:0]
+}
+
+// ack acks a packet as soon as that is allowed. By default it ignores the order
+// that section 4.6 requires, so that one slow message does not block the others.
+func (in *Intake) ack(e *entry) {
+	e.state = stateSettled
+	// On a new link the identifier may belong to another message, so wait until the
+	// broker has sent this one again.
+	if in.live == nil || e.link != in.number {
+		return
+	}
+	if !in.c.OrderedAcks {
+		in.sendAck(e)
+		return
+	}
+	for ; len(in.order) > 0; in.order = in.order[1:] {
+		switch oldest := in.order[0]; {
+		case in.ids[oldest.id] != oldest: // void
+		case oldest.state == stateHeld:
+			return
+		case oldest.state == stateSettled:
+			in.sendAck(oldest)
+		}
+	}
+}
+
+// sendAck sends PUBACK or PUBREC. If the link has ended, e waits for its redelivery.
+func (in *Intake) sendAck(e *entry) {
+	if e.qos == 2 {
+		e.state = stateReceived
+		in.send(packet.Ack{Type: packets.PUBREC, ID: e.id})
+	} else if in.send(packet.Ack{Type: packets.PUBACK, ID: e.id}) {
+		in.flight--
+		delete(in.ids, e.id)
+	}
+}
+
+func (in *Intake) send(a packet.Ack) bool {
+	in.unflushed = true
+	return in.live.Ack(a)
 }

@@ -93,7 +93,7 @@ func TestMemberThatStandsStill(t *testing.T) {
 	want(t, "handled by the other", n > 900, true)
 	x.done(x.all()...)
 	want(t, "left behind", b.in.State(), intake.State{})
-	want(t, "unanswered", b.in.Counters().Unanswered < 100, true)
+	want(t, "unanswered", b.in.State().Flight < 100, true)
 }
 
 // What is in hand when a receiver is closed stays unanswered, and comes again.
@@ -125,7 +125,7 @@ func TestCloseLetsGo(t *testing.T) {
 func TestRemove(t *testing.T) {
 	b := newBench(t)
 	rt := b.route("a", 1)
-	rc := &receiver{t: t, Receiver: rt.Open("a")}
+	rc := &receiver{t: t, Receiver: rt.Open()}
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "1", "a"), q0("a", "0", "a"))
 	rc.StopIntake()
@@ -151,7 +151,7 @@ func TestFail(t *testing.T) {
 		t.Run(fmt.Sprint("kept ", kept), func(t *testing.T) {
 			b := newBench(t)
 			rc := b.open("a", 2)
-			b.up(intake.Session{Kept: kept})
+			b.up(intake.Session{Persistent: kept})
 			b.send(q1(1, "a", "1", "a"), q2(2, "a", "2", "a"))
 			held := rc.all()
 			b.send(q1(3, "a", "3", "a"), q2(4, "a", "4", "a"), q0("a", "0", "a"))
@@ -204,7 +204,7 @@ func TestFailOfARoute(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: "no"}
 	b := newBench(t)
 	rt := b.route("a", 1)
-	x, y := &receiver{t: t, Receiver: rt.Open("a")}, b.open("b", 1)
+	x, y := &receiver{t: t, Receiver: rt.Open()}, b.open("b", 1)
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "1", "a"), q1(2, "b", "2", "b"))
 	rt.Fail(fault)
@@ -214,7 +214,7 @@ func TestFailOfARoute(t *testing.T) {
 	want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBACK 2"})
 	x.StopIntake()
 	x.Close()
-	x = &receiver{t: t, Receiver: rt.Open("a")}
+	x = &receiver{t: t, Receiver: rt.Open()}
 	x.ended(fault)
 }
 
@@ -229,7 +229,7 @@ func TestFailRousesWhoWaits(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				rt := b.route("a", 1)
-				rc := rt.Open("a")
+				rc := rt.Open()
 				b.up(intake.Session{})
 				ended := make(chan error, 1)
 				go func() {
@@ -261,7 +261,7 @@ func TestCloseTellsWhatWasLost(t *testing.T) {
 func closeTells(t *testing.T, kept bool, lost string) {
 	b := newBench(t)
 	rc, rt := b.open("a", 1), b.route("b", 0)
-	b.up(intake.Session{Kept: kept})
+	b.up(intake.Session{Persistent: kept})
 	b.send(q0("a", "1", "a"), q1(1, "a", "2", "a"), q0("b", "3", "b"))
 	b.down()
 	b.in.Close()
@@ -269,10 +269,10 @@ func closeTells(t *testing.T, kept bool, lost string) {
 	rc.ended(io.EOF)
 	rc.StopIntake()
 	rc.Close()
-	(&receiver{t: t, Receiver: rt.Open("b")}).ended(io.EOF)
+	(&receiver{t: t, Receiver: rt.Open()}).ended(io.EOF)
 	lines := b.log.lines("messages were lost")
 	if len(lines) != 1 || !strings.Contains(lines[0], lost) {
 		t.Errorf("lines %q", lines)
 	}
-	want(t, "waiting", b.in.State().Loose, 0)
+	want(t, "waiting", b.in.State().Volatile, 0)
 }

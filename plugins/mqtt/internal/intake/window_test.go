@@ -3,8 +3,8 @@
 package intake_test
 
 import (
-	"bytes"
-	"encoding/binary"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -17,15 +17,12 @@ func TestBeyondTheWindow(t *testing.T) {
 	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 2 })
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
-	large := q1(0, "a", strings.Repeat("x", 4<<20-100), "a").append(nil)
-	at := bytes.IndexByte(large, 'a') + 1 // of the identifier
+	large := q1(0, "a", strings.Repeat("x", 4<<20-100), "a")
 	id := uint16(0)
 	next := func() {
 		id++
-		binary.BigEndian.PutUint16(large[at:], id)
-		if err := b.write(large); err != nil {
-			t.Fatal(err)
-		}
+		large.id = id
+		b.send(large)
 	}
 	for range 2 + 16 { // within the window, and beyond it
 		next()
@@ -38,7 +35,7 @@ func TestBeyondTheWindow(t *testing.T) {
 	next()
 	want(t, "the link's end", b.link.over(), packet.CodeReceiveMaximum)
 	b.again()
-	large[0] |= 8 // DUP
+	large.dup = true
 	id = 0
 	for range 2 + 16 {
 		next()
@@ -77,4 +74,32 @@ func TestBeyondTheWindowOfALostSession(t *testing.T) {
 	b.lost()
 	want(t, "unsound", b.in.Unsound(), "")
 	want(t, "deliveries", texts(rc.all()), []string{"a 1", "a 2", "a 3"})
+}
+
+func TestLargeBacklogWaitsOnDisk(t *testing.T) {
+	for name, writable := range map[string]bool{"writable": true, "no temporary directory": false} {
+		t.Run(name, func(t *testing.T) {
+			dir, wantOnDisk, wantWarning := t.TempDir(), 4, false
+			if !writable {
+				dir, wantOnDisk, wantWarning = filepath.Join(dir, "missing"), 0, true
+			}
+			t.Setenv("TMPDIR", dir)
+			b := newBench(t)
+			rc := b.open("a", 1)
+			b.up(intake.Session{})
+			payload := func(i int) string { return strings.Repeat(string(rune('a'+i)), 4<<20) }
+			for i := range 20 {
+				b.send(q1(uint16(i+1), "a", payload(i), "a"))
+			}
+			want(t, "payloads on disk", rc.OnDisk(), wantOnDisk)
+			want(t, "warning", len(b.log.lines("TMPDIR")) > 0, wantWarning)
+			files, _ := os.ReadDir(dir)
+			want(t, "visible files", len(files), 0)
+			all := rc.all()
+			want(t, "deliveries", len(all), 20)
+			for i, d := range all {
+				want(t, "payload is intact", d.text == "a "+payload(i), true)
+			}
+		})
+	}
 }

@@ -3,17 +3,16 @@
 package message_test
 
 import (
-	"bytes"
+	"encoding/binary"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
+	"github.com/eclipse/paho.golang/packets"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet/packettest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
@@ -24,29 +23,16 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("a"), []byte(prop(user, "Content-Type", "a")+prop(user, "content-type", "b")+prop(user, "mqtt-retained", "x")), byte(8))
 	f.Add([]byte("a"), []byte(prop(user, "a\t", "\xff")+prop(user, "reply-to", "#")), byte(9))
 	f.Fuzz(func(t *testing.T, name, properties []byte, flags byte) {
-		b := packettest.Append(nil, &packet.Publish{
-			QoS: 1, ID: 1, Dup: flags&8 != 0, Retain: flags&1 != 0, Topic: name[:min(len(name), packet.MaxString)],
-			Properties: properties, Payload: []byte("p"),
-		})
-		var p packet.Packet
-		var in packet.Publish
-		r := packet.NewReader(bytes.NewReader(b), 0)
-		for {
-			if ok, err := r.Next(&p); err != nil {
-				t.Fatal(err)
-			} else if ok {
-				break
-			}
-			if err := r.Fill(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if packet.ParsePublish(&p, &in) != nil {
+		body := str(string(name)) + string(binary.AppendUvarint(nil, uint64(len(properties)))) + string(properties) + "p"
+		frame, _, err := packet.ScanPublish(append(binary.AppendUvarint([]byte{0x30}, uint64(len(body))), body...), nil)
+		if err != nil || len(name) > packet.MaxString {
 			return
 		}
-		var d message.Decoder
-		var first, second core.Message
-		fault := d.Decode(&in, &first)
+		in := &packets.Publish{Duplicate: flags&8 != 0, Retain: flags&1 != 0, Properties: &packets.Properties{}}
+		if err := frame.Unpack(in); err != nil {
+			t.Fatalf("Paho rejects a packet that passed the scan: %v", err)
+		}
+		first, fault := message.Decode(in)
 		if fault != nil && fault.Message == "" || string(first.Payload) != "p" {
 			t.Errorf("payload %q, fault %v", first.Payload, fault)
 		}
@@ -61,18 +47,14 @@ func FuzzDecode(f *testing.F) {
 		if f := message.CheckCopy(&first); f != nil {
 			t.Fatalf("%v cannot be published: %v", first.Headers, f)
 		}
-		again := message.Append(nil, &first, &message.Params{QoS: 1, ID: 1})
-		if n := message.Size(&first, &message.Params{QoS: 1, ID: 1}); n != len(again) {
-			t.Fatalf("%d bytes, and said were %d", len(again), n)
-		}
-		if f := d.Decode(publish(t, again), &second); f != nil {
-			t.Fatal(f)
-		}
+		second := roundTrip(t, message.Encode(&first, ""))
 		first.Headers = first.Headers.Without(message.Retained, message.Redelivered)
 		for i, h := range first.Headers {
 			switch name := strings.ToLower(h.Name); name {
 			case "content-type", "reply-to", "correlation-id": // a property has no case
-				first.Headers[i].Name = name
+				if len(h.Value) > 0 {
+					first.Headers[i].Name = name
+				}
 			}
 		}
 		if diff := cmp.Diff(first, second, alike); diff != "" {

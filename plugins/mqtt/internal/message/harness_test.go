@@ -4,8 +4,7 @@ package message_test
 
 import (
 	"bytes"
-	"errors"
-	"io"
+	"encoding/binary"
 	"testing"
 
 	"github.com/eclipse/paho.golang/packets"
@@ -15,8 +14,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet/packettest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -37,41 +34,19 @@ func headers(pairs ...string) core.Headers {
 	return h
 }
 
-// publish reads the one PUBLISH that stands in b.
-func publish(t testing.TB, b []byte) *packet.Publish {
+// received returns a PUBLISH with the given raw properties.
+func received(t testing.TB, properties string) *packets.Publish {
 	t.Helper()
-	var p packet.Packet
-	r := packet.NewReader(bytes.NewReader(b), 0)
-	for {
-		ok, err := r.Next(&p)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if ok {
-			break
-		}
-		if err := r.Fill(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := r.Fill(); r.Buffered() > 0 || !errors.Is(err, io.EOF) {
-		t.Fatalf("%d bytes behind the packet, %v", r.Buffered(), err)
-	}
-	out := &packet.Publish{}
-	if err := packet.ParsePublish(&p, out); err != nil {
+	p := &packets.Publish{Topic: "a", Payload: []byte("p"), Properties: &packets.Properties{}}
+	raw := append(binary.AppendUvarint(nil, uint64(len(properties))), properties...)
+	if err := p.Properties.Unpack(bytes.NewBuffer(raw), packets.PUBLISH); err != nil {
 		t.Fatal(err)
 	}
-	return out
-}
-
-// received is a PUBLISH with any properties.
-func received(t testing.TB, properties string) *packet.Publish {
-	t.Helper()
-	return publish(t, packettest.Append(nil, &packet.Publish{Topic: []byte("a"), Properties: []byte(properties), Payload: []byte("p")}))
+	return p
 }
 
 // str is a string as it stands in a packet, and prop a property that is one.
-func str(s string) string { return string(packet.AppendString(nil, s)) }
+func str(s string) string { return string(binary.BigEndian.AppendUint16(nil, uint16(len(s)))) + s }
 
 func prop(id byte, s ...string) string {
 	b := string([]byte{id})
@@ -81,22 +56,19 @@ func prop(id byte, s ...string) string {
 	return b
 }
 
-// byLibrary is what the library reads in a PUBLISH.
-func byLibrary(t testing.TB, b []byte) *packets.Publish {
+// roundTrip passes p through the wire format, and checks its predicted size.
+func roundTrip(t testing.TB, p *packets.Publish) core.Message {
 	t.Helper()
-	p, err := packets.ReadPacket(bytes.NewReader(b))
+	var wire bytes.Buffer
+	if n, err := p.WriteTo(&wire); err != nil || int(n) != message.Size(p) {
+		t.Fatalf("wrote %d bytes, want %d: %v", n, message.Size(p), err)
+	}
+	read, err := packets.ReadPacket(&wire)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return p.Content.(*packets.Publish)
-}
-
-// again decodes what Append wrote.
-func again(t testing.TB, b []byte) core.Message {
-	t.Helper()
-	var d message.Decoder
-	var m core.Message
-	if f := d.Decode(publish(t, b), &m); f != nil {
+	m, f := message.Decode(read.Content.(*packets.Publish))
+	if f != nil {
 		t.Fatal(f)
 	}
 	return m

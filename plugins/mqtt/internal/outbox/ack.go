@@ -5,15 +5,15 @@ package outbox
 import (
 	"fmt"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// Ack takes a PUBACK, PUBREC or PUBCOMP of the link. What follows from it is sent
-// and told by the next Flush. An error is a *packet.ProtocolError, for which the
-// connection ends. An identifier that nothing is waiting under is left alone: its
-// message was answered before.
-func (o *Outbox) Ack(l Link, typ byte, a *packet.Ack) error {
+// Ack handles a PUBACK, PUBREC or PUBCOMP. Flush must follow. An error means that l
+// must end.
+func (o *Outbox) Ack(l Link, a *packet.Ack) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.link != l {
@@ -21,59 +21,57 @@ func (o *Outbox) Ack(l Link, typ byte, a *packet.Ack) error {
 	}
 	e := o.ids.of(a.ID)
 	switch {
-	case typ == packet.TypePubcomp && o.ids.scrubbed(a.ID):
+	case a.Type == packets.PUBCOMP && o.ids.clearStale(a.ID):
 		return nil
 	case e == nil:
-		return o.stray(typ, a)
+		return o.stray(a)
 	case !e.given && !e.sent && !e.rel:
-		return breach(typ, a.ID, "was not sent")
+		return violation(a.Type, a.ID, "was not sent")
 	}
-	switch typ {
-	case packet.TypePuback:
+	switch a.Type {
+	case packets.PUBACK:
 		return o.puback(e, a)
-	case packet.TypePubrec:
+	case packets.PUBREC:
 		return o.pubrec(e, a)
 	default:
 		return o.pubcomp(e, a)
 	}
 }
 
-// maxStrays is how many PUBRECs that nothing waits for are answered over one
-// connection: one for each identifier of a process that is gone. A server that sends
-// more and does not read would have the answers pile up.
+// maxStrays limits unexpected PUBRECs per connection to one per identifier.
 const maxStrays = 1 << 16
 
-// stray takes an answer that nothing waits for: its message has its receipt, or is
-// of a process that is gone, and then the server waits for PUBREL (4.3.3).
-func (o *Outbox) stray(typ byte, a *packet.Ack) error {
-	if typ != packet.TypePubrec || a.Code >= packet.CodeError {
+// stray handles an ack for an unknown message. A PUBREC may be meant for an earlier
+// process, and still needs its PUBREL (4.3.3).
+func (o *Outbox) stray(a *packet.Ack) error {
+	if a.Type != packets.PUBREC || a.Code >= packet.CodeError {
 		return nil
 	}
 	if o.strays++; o.strays > maxStrays {
-		return breach(typ, a.ID, "is not there, and neither were those of too many before")
+		return violation(a.Type, a.ID, "is one of too many unknown messages")
 	}
-	o.control = packet.AppendAck(o.control, packet.TypePubrel, a.ID, packet.CodeIDNotFound)
+	o.pubrel(a.ID, packet.CodeIDNotFound)
 	return nil
 }
 
 func (o *Outbox) puback(e *entry, a *packet.Ack) error {
 	if e.post.QoS != 1 {
-		return breach(packet.TypePuback, a.ID, "is of QoS 2")
+		return violation(packets.PUBACK, a.ID, "has QoS 2")
 	}
-	o.finish(e, e.answered(packet.TypePuback, a))
+	o.finish(e, e.receipt(a))
 	return nil
 }
 
 func (o *Outbox) pubrec(e *entry, a *packet.Ack) error {
 	switch {
 	case e.post.QoS != 2:
-		return breach(packet.TypePubrec, a.ID, "is of QoS 1")
-	case e.rel: // again, as an answer to DUP
+		return violation(packets.PUBREC, a.ID, "has QoS 1")
+	case e.rel: // repeated
 		if o.strays++; o.strays > maxStrays {
-			return breach(packet.TypePubrec, a.ID, "has its PUBREC already, as too many before had")
+			return violation(packets.PUBREC, a.ID, "has too many PUBRECs")
 		}
 	case a.Code >= packet.CodeError:
-		o.finish(e, e.answered(packet.TypePubrec, a)) // no PUBREL follows (4.3.3)
+		o.finish(e, e.receipt(a))
 		return nil
 	default:
 		if !e.given {
@@ -82,39 +80,37 @@ func (o *Outbox) pubrec(e *entry, a *packet.Ack) error {
 		o.detach(e)
 		o.released.push(e)
 		e.rel, e.unrouted = true, a.Code == packet.CodeNoSubscribers
-		o.suspect.acquit(e)
+		o.suspect.answered(e)
 	}
-	o.control = packet.AppendAck(o.control, packet.TypePubrel, a.ID, packet.CodeSuccess)
+	o.pubrel(a.ID, packet.CodeSuccess)
 	return nil
 }
 
 func (o *Outbox) pubcomp(e *entry, a *packet.Ack) error {
 	switch {
 	case !e.rel:
-		return breach(packet.TypePubcomp, a.ID, "has no PUBREC yet")
+		return violation(packets.PUBCOMP, a.ID, "has no PUBREC yet")
+		// After a reconnect, "not found" means that the exchange had completed (3.7.2.1).
 	case a.Code < packet.CodeError, a.Code == packet.CodeIDNotFound && e.recovered:
-		// After a reconnect a server that does not know it any more has completed it
-		// (3.7.2.1).
 		r := pluginapi.Confirmed()
 		r.Unrouted = e.unrouted
 		o.finish(e, r)
 	default:
-		o.finish(e, pluginapi.Unknown(refusal(e, packet.TypePubcomp, a)))
+		o.finish(e, pluginapi.Unknown(refusal(e, a)))
 	}
 	return nil
 }
 
-// answered is the receipt of an entry that a PUBACK or a PUBREC ends.
-func (e *entry) answered(typ byte, a *packet.Ack) pluginapi.Receipt {
+func (e *entry) receipt(a *packet.Ack) pluginapi.Receipt {
 	if a.Code >= packet.CodeError {
-		return pluginapi.Refused(refusal(e, typ, a))
+		return pluginapi.Refused(refusal(e, a))
 	}
 	r := pluginapi.Confirmed()
 	r.Unrouted = a.Code == packet.CodeNoSubscribers
 	return r
 }
 
-func breach(typ byte, id uint16, what string) error {
+func violation(typ byte, id uint16, what string) error {
 	return &packet.ProtocolError{
 		Code: packet.CodeProtocolError, Type: typ,
 		Reason: fmt.Sprintf("the message with packet identifier %d %s", id, what),

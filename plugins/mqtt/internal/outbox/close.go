@@ -11,35 +11,33 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// Close takes nothing more and waits until every message has its receipt: open
-// handshakes of QoS 2 are completed, over a reconnect too. Where ctx ends first
-// what was never written is refused, and the rest is unknown; the error is ctx's.
-// When it returns every receipt has been given.
+// Close waits until every message has its receipt, even across a reconnect. If ctx
+// ends first, unsent messages are refused and the rest are reported as unknown.
 func (o *Outbox) Close(ctx context.Context) error {
 	o.mu.Lock()
 	o.closed = true
 	idle := o.await()
 	o.pump()
-	o.leave()
+	o.unlock()
 	var err error
 	select {
 	case <-idle:
 	case <-ctx.Done():
 		err = ctx.Err()
-		o.end(fault.Passing(core.FaultUnavailable, "allow more time for the stop", "the endpoint was closed before the server answered"))
+		o.end(fault.Passing(core.FaultUnavailable, "raise the shutdown timeout", "the endpoint was closed before the broker answered"))
 		<-idle
 	}
 	o.mu.Lock()
 	o.stopTimer()
-	o.suspect.relax(o)
+	o.suspect.endIsolation(o)
 	expired := o.expired.take(true)
 	o.mu.Unlock()
 	o.timers.Wait()
-	o.tellExpired(expired)
+	o.logExpired(expired)
 	return err
 }
 
-// await returns what is closed once every receipt is given; o.mu is held.
+// await returns a channel that is closed once all receipts are delivered.
 func (o *Outbox) await() <-chan struct{} {
 	if o.idle == nil {
 		o.idle = make(chan struct{})
@@ -47,8 +45,7 @@ func (o *Outbox) await() <-chan struct{} {
 	return o.idle
 }
 
-// Fail ends all that is there and refuses what comes, for a reason that will not
-// pass: the endpoint connects no more.
+// Fail ends all pending and future messages with f.
 func (o *Outbox) Fail(f *core.Fault) {
 	o.mu.Lock()
 	o.failed = f
@@ -56,7 +53,7 @@ func (o *Outbox) Fail(f *core.Fault) {
 	o.end(f)
 }
 
-// end answers every message. What a living connection was given it may write yet.
+// end gives every message a receipt. Those in a live link's buffer may still be sent.
 func (o *Outbox) end(why *core.Fault) {
 	o.mu.Lock()
 	for e := o.queue.first; e != nil && o.link != nil; e = e.next {
@@ -69,14 +66,13 @@ func (o *Outbox) end(why *core.Fault) {
 	for e := o.queue.first; e != nil; e = o.queue.first {
 		o.finish(e, unsent(e, why))
 	}
-	o.leave()
+	o.unlock()
 }
 
-// arm sets the timer for messages that wait for a connection, unless it rings
-// before; o.mu is held.
+// arm schedules ring, unless an earlier deadline is already scheduled.
 func (o *Outbox) arm(at time.Time) {
 	if o.timer != nil {
-		return // it rings before: at least as long ago was added what it is for
+		return
 	}
 	o.timers.Add(1)
 	o.alarm++
@@ -87,7 +83,6 @@ func (o *Outbox) arm(at time.Time) {
 	})
 }
 
-// stopTimer ends the timer; o.mu is held.
 func (o *Outbox) stopTimer() {
 	if o.timer != nil && o.timer.Stop() {
 		o.timers.Done()
@@ -95,16 +90,16 @@ func (o *Outbox) stopTimer() {
 	o.timer = nil
 }
 
-// ring refuses what has waited long enough for a connection.
+// ring refuses the unsent messages that have waited too long for a connection.
 func (o *Outbox) ring(alarm uint64) {
 	o.mu.Lock()
 	now := time.Now()
-	if o.timer == nil || o.alarm != alarm { // stopped when it had rung
+	if o.timer == nil || o.alarm != alarm {
 		o.mu.Unlock()
 		return
 	}
 	o.timer = nil
-	why := fault.Passing(core.FaultUnavailable, "see why the server cannot be reached", "there has been no connection for %s", shown(o.c.Wait))
+	why := fault.Passing(core.FaultUnavailable, "check that the broker is reachable", "there has been no connection for %s", shown(o.c.Wait))
 	var next time.Time
 	for e := o.queue.first; e != nil; {
 		following := e.next
@@ -126,7 +121,7 @@ func (o *Outbox) ring(alarm uint64) {
 	if !next.IsZero() {
 		o.arm(next)
 	}
-	o.leave()
+	o.unlock()
 }
 
 func shown(d time.Duration) string { return fmt.Sprint(d.Round(time.Millisecond)) }

@@ -11,9 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // Close waits for the last answers, over a reconnect too.
@@ -28,8 +29,8 @@ func TestClose(t *testing.T) {
 		if f := r.want(r.add(1), pluginapi.ReceiptRefused).Fault; f.Code != core.FaultClosed {
 			t.Errorf("after Close: %v", f)
 		}
-		r.ack(packet.TypePubrec, 2, 0)
-		r.ack(packet.TypePuback, 1, 0)
+		r.ack(packets.PUBREC, 2, 0)
+		r.ack(packets.PUBACK, 1, 0)
 		r.want(q1, pluginapi.ReceiptConfirmed)
 		r.down()
 		time.Sleep(5 * time.Second)
@@ -40,7 +41,7 @@ func TestClose(t *testing.T) {
 			t.Fatalf("closed before PUBCOMP: %v", err)
 		default:
 		}
-		r.ack(packet.TypePubcomp, 2, 0)
+		r.ack(packets.PUBCOMP, 2, 0)
 		if err := <-closed; err != nil {
 			t.Error(err)
 		}
@@ -55,7 +56,7 @@ func TestCloseWaitsForReceipts(t *testing.T) {
 		r.up(Server{})
 		taking := make(chan struct{})
 		r.add(1, func(p *Post) { p.Done = func(int, pluginapi.Receipt) { <-taking } })
-		go r.ack(packet.TypePuback, 1, 0)
+		go r.ack(packets.PUBACK, 1, 0)
 		synctest.Wait()
 		closed := make(chan error, 1)
 		go func() { closed <- r.o.Close(t.Context()) }()
@@ -80,7 +81,7 @@ func TestCloseInTime(t *testing.T) {
 		r.add(1)
 		r.add(2)
 		r.add(2)
-		r.ack(packet.TypePubrec, 3, 0)
+		r.ack(packets.PUBREC, 3, 0)
 		r.w.stuck = true
 		r.add(0)
 		r.add(1) // no room for it
@@ -156,8 +157,8 @@ func TestWait(t *testing.T) {
 		time.Sleep(time.Hour)
 		r.want(third, 0)
 		r.wantSent("PUBLISH q1 #1 dup t/0\nPUBLISH q1 #2 t/3\n")
-		r.ack(packet.TypePuback, 1, 0)
-		r.ack(packet.TypePuback, 2, 0)
+		r.ack(packets.PUBACK, 1, 0)
+		r.ack(packets.PUBACK, 2, 0)
 		if err := r.o.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -180,7 +181,7 @@ func TestWaitOfWhatWasThereBefore(t *testing.T) {
 		r.want(never, pluginapi.ReceiptRefused)
 		r.want(sent, 0)
 		r.up(Server{Present: true})
-		r.ack(packet.TypePuback, 1, 0)
+		r.ack(packets.PUBACK, 1, 0)
 		r.want(sent, pluginapi.ReceiptConfirmed)
 	})
 }
@@ -240,20 +241,7 @@ func (r *rig) expiry() uint32 {
 	r.Helper()
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
-	reader := packet.NewReader(bytes.NewReader(r.w.all[r.read:]), 0)
-	defer reader.Close()
-	var p packet.Packet
-	var pub packet.Publish
-	if err := reader.Fill(); err != nil {
-		r.Fatal(err)
-	}
-	if _, err := reader.Next(&p); err != nil {
-		r.Fatal(err)
-	}
-	if err := packet.ParsePublish(&p, &pub); err != nil {
-		r.Fatal(err)
-	}
-	r.read = len(r.w.all)
-	seconds, _ := pub.Expiry()
-	return seconds
+	all, n := frames(r.w.all[r.read:])
+	r.read += n
+	return *all[0].pub.Properties.MessageExpiry
 }

@@ -5,33 +5,33 @@ package outbox
 import (
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// entry is one message without a receipt. Its memory is used again.
+// entry is a message without a receipt.
 type entry struct {
-	post  Post
-	size  int
-	since time.Time // it was added while the link was down; zero = while it was up
+	post   Post
+	packet *packets.Publish
+	size   int
+	since  time.Time // when it was added, if that was while disconnected
 
-	id   uint16 // 0 = none yet
-	end  int    // of its packet, from the beginning of its batch
-	mark uint64 // the link has it once so many bytes are written
+	id   uint16 // 0 until assigned
+	mark uint64 // its end in the link's output
 
-	given     bool // to the link
-	sent      bool // whole, in this session: it is sent again with DUP
-	maybe     bool // whole, at some time: the server may have it
-	rel       bool // its PUBREC is here
-	recovered bool // its PUBREL went out over a later link
-	tried     bool // a link that has ended had begun with it
-	unrouted  bool // nobody has subscribed to its topic
+	given     bool // passed to the current link
+	sent      bool // fully written in this session, so a resend has DUP
+	maybe     bool // fully written at some time, so the broker may have it
+	rel       bool // PUBREC has arrived
+	recovered bool // PUBREL was resent on a later link
+	tried     bool // passed to an earlier link
+	unrouted  bool // the broker reported no subscribers
 
-	in         *list // queue or released
+	in         *list
 	prev, next *entry
-	follows    *entry // in unproved
 }
 
-// list is a list of entries.
 type list struct{ first, last *entry }
 
 func (l *list) push(e *entry) {
@@ -58,17 +58,7 @@ func (l *list) remove(e *entry) {
 	e.in, e.prev, e.next = nil, nil, nil
 }
 
-// take returns an empty entry; o.mu is held.
-func (o *Outbox) take() *entry {
-	e := o.free
-	if e == nil {
-		return &entry{}
-	}
-	o.free, e.next = e.next, nil
-	return e
-}
-
-// answer is a receipt with who takes it.
+// answer is a receipt that awaits delivery.
 type answer struct {
 	done    func(int, pluginapi.Receipt)
 	i       int
@@ -77,10 +67,10 @@ type answer struct {
 
 func (a *answer) give() { a.done(a.i, a.receipt) }
 
-// finish ends an entry, whose receipt is given once o.mu is free; o.mu is held.
+// finish removes e and queues its receipt.
 func (o *Outbox) finish(e *entry, r pluginapi.Receipt) {
 	o.detach(e)
-	o.suspect.acquit(e)
+	o.suspect.answered(e)
 	if e.id != 0 {
 		if e.given || e.rel {
 			o.inflight--
@@ -90,14 +80,12 @@ func (o *Outbox) finish(e *entry, r pluginapi.Receipt) {
 	o.count--
 	o.bytes -= int64(e.size)
 	o.answers = append(o.answers, answer{done: e.post.Done, i: e.post.I, receipt: r})
-	*e = entry{next: o.free}
-	o.free = e
+	*e = entry{}
 	if o.count == 0 {
 		o.stopTimer()
 	}
 }
 
-// detach takes an entry off its list; o.mu is held.
 func (o *Outbox) detach(e *entry) {
 	if o.next == e {
 		o.next = e.next
@@ -105,27 +93,26 @@ func (o *Outbox) detach(e *entry) {
 	e.in.remove(e)
 }
 
-// ids are as many packet identifiers as the window has room for, each with its
-// entry. The one that was free longest is given first.
+// ids allocates packet identifiers, least recently used first.
 type ids struct {
-	base    int      // the first is the one behind it
-	entries []*entry // by id less base
-	dirty   []bool   // likewise: a former process may have a message under it at the server
-	ring    []uint16
+	base    int
+	entries []*entry // indexed by id minus base
+	stale   []bool   // an earlier process may have left an exchange open
+	ring    []uint16 // the free identifiers
 	first   int
 	n       int
 }
 
 func (s *ids) init(n, first int) {
 	s.base = first - 1
-	s.entries, s.dirty = make([]*entry, n+1), make([]bool, n+1)
+	s.entries, s.stale = make([]*entry, n+1), make([]bool, n+1)
 	s.ring, s.n = make([]uint16, n), n
 	for i := range s.ring {
 		s.ring[i] = uint16(first + i)
 	}
 }
 
-// get gives e an id; one is free wherever there is room in the window.
+// get assigns an identifier. One is free whenever the window has room.
 func (s *ids) get(e *entry) {
 	e.id = s.ring[s.first]
 	s.entries[int(e.id)-s.base] = e
@@ -133,14 +120,12 @@ func (s *ids) get(e *entry) {
 	s.n--
 }
 
-// put takes an id back.
 func (s *ids) put(id uint16) {
 	s.entries[int(id)-s.base] = nil
 	s.ring[(s.first+s.n)%len(s.ring)] = id
 	s.n++
 }
 
-// of returns the entry with an id, nil = none.
 func (s *ids) of(id uint16) *entry {
 	if i := int(id) - s.base; i > 0 && i < len(s.entries) {
 		return s.entries[i]
@@ -148,23 +133,20 @@ func (s *ids) of(id uint16) *entry {
 	return nil
 }
 
-// soiled reports whether the id that is given next is dirty.
-func (s *ids) soiled() bool { return s.dirty[int(s.ring[s.first])-s.base] }
+func (s *ids) nextIsStale() bool { return s.stale[int(s.ring[s.first])-s.base] }
 
-// scrubbed notes that an id is not dirty any more. It reports false where it was
-// not.
-func (s *ids) scrubbed(id uint16) bool {
+// clearStale reports whether id was stale.
+func (s *ids) clearStale(id uint16) bool {
 	i := int(id) - s.base
-	if i <= 0 || i >= len(s.dirty) || !s.dirty[i] {
+	if i <= 0 || i >= len(s.stale) || !s.stale[i] {
 		return false
 	}
-	s.dirty[i] = false
+	s.stale[i] = false
 	return true
 }
 
-// soil says of all ids whether a former process may have used them.
-func (s *ids) soil(dirty bool) {
-	for i := range s.dirty[1:] {
-		s.dirty[i+1] = dirty
+func (s *ids) setStale(stale bool) {
+	for i := range s.stale[1:] {
+		s.stale[i+1] = stale
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/eclipse/paho.golang/packets"
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
@@ -28,13 +29,22 @@ type wire struct {
 	stuck   bool // Flush writes nothing
 }
 
-func (w *wire) Append(f func([]byte) []byte) (uint64, bool) {
+func (w *wire) Publish(p *packets.Publish) (uint64, bool) { return w.send(p) }
+
+func (w *wire) Ack(a packet.Ack) bool {
+	_, ok := w.send(a.Packet())
+	return ok
+}
+
+func (w *wire) send(p packets.Packet) (uint64, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.dead {
 		return 0, false
 	}
-	w.all = f(w.all)
+	b := bytes.NewBuffer(w.all)
+	p.WriteTo(b)
+	w.all = b.Bytes()
 	return uint64(len(w.all)), true
 }
 
@@ -66,56 +76,29 @@ func (w *wire) write(n int) {
 // frame is one packet that a server has read.
 type frame struct {
 	typ   byte
-	pub   packet.Publish
+	pub   *packets.Publish
 	ack   packet.Ack
 	topic string
 }
 
-// frames reads the whole packets in b, and returns how many bytes they take.
-func frames(tb rapid.TB, b []byte) (all []frame, n int) {
-	tb.Helper()
-	r := packet.NewReader(bytes.NewReader(b), 0)
-	defer r.Close()
-	for r.Fill() == nil {
-		var p packet.Packet
-		for {
-			ok, err := r.Next(&p)
-			if err != nil {
-				tb.Fatal(err)
-			}
-			if !ok {
-				break
-			}
-			all = append(all, asFrame(tb, &p))
-			n += 2 + len(p.Body)
-			for k := len(p.Body); k > 127; k >>= 7 {
-				n++
-			}
+// frames decodes the complete packets in b, and returns their total size.
+func frames(b []byte) (all []frame, n int) {
+	for r := bytes.NewReader(b); ; n = len(b) - r.Len() {
+		p, err := packets.ReadPacket(r)
+		if err != nil {
+			return all, n
 		}
+		f := frame{typ: p.Type, ack: packet.AckOf(p.Content)}
+		if pub, ok := p.Content.(*packets.Publish); ok {
+			f.pub, f.topic = pub, pub.Topic
+		}
+		all = append(all, f)
 	}
-	return all, n
-}
-
-func asFrame(tb rapid.TB, p *packet.Packet) frame {
-	tb.Helper()
-	f := frame{typ: p.Type}
-	var err error
-	if p.Type == packet.TypePublish {
-		err = packet.ParsePublish(p, &f.pub)
-		f.topic = string(f.pub.Topic)
-		f.pub.Payload, f.pub.Topic, f.pub.Properties = bytes.Clone(f.pub.Payload), nil, nil
-	} else {
-		err = packet.ParseAck(p, &f.ack)
-	}
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return f
 }
 
 // String is a packet as tests expect it: "PUBLISH q1 #3 dup jobs/0".
 func (f frame) String() string {
-	if f.typ != packet.TypePublish {
+	if f.typ != packets.PUBLISH {
 		s := fmt.Sprintf("%s #%d", packet.Name(f.typ), f.ack.ID)
 		if f.ack.Code != 0 {
 			s += fmt.Sprintf(" 0x%02X", f.ack.Code)
@@ -124,9 +107,9 @@ func (f frame) String() string {
 	}
 	s := fmt.Sprintf("PUBLISH q%d", f.pub.QoS)
 	if f.pub.QoS > 0 {
-		s += fmt.Sprintf(" #%d", f.pub.ID)
+		s += fmt.Sprintf(" #%d", f.pub.PacketID)
 	}
-	if f.pub.Dup {
+	if f.pub.Duplicate {
 		s += " dup"
 	}
 	return s + " " + f.topic
@@ -193,7 +176,7 @@ func (r *rig) sent() string {
 	r.w.mu.Lock()
 	b := r.w.all[r.read:r.w.written]
 	r.w.mu.Unlock()
-	all, n := frames(r.TB, b)
+	all, n := frames(b)
 	r.read += n
 	s := ""
 	for _, f := range all {
@@ -204,7 +187,7 @@ func (r *rig) sent() string {
 
 func (r *rig) ack(typ byte, id uint16, code byte) {
 	r.Helper()
-	if err := r.o.Ack(r.w, typ, &packet.Ack{ID: id, Code: code}); err != nil {
+	if err := r.o.Ack(r.w, &packet.Ack{Type: typ, ID: id, Code: code}); err != nil {
 		r.Fatal(err)
 	}
 	r.o.Flush()

@@ -9,14 +9,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// maxReceive is the Receive Maximum of a server that names none (3.2.2.3.3).
 const maxReceive = 1<<16 - 1
 
-// Up begins with a connection. What has no answer goes first. In a session that
-// is resumed that is PUBREL, then PUBLISH with DUP, in the order of old
-// [MQTT-4.4.0-1], [MQTT-4.6.0-1]. In a new one QoS 1 is published anew; of QoS 2
-// what was written may have arrived, so that sending it again could double it, and
-// its receipt is unknown.
+// Up starts a link and resends unconfirmed packets in their original order (4.4).
 func (o *Outbox) Up(l Link, s Server) {
 	if s.ReceiveMaximum <= 0 {
 		s.ReceiveMaximum = maxReceive
@@ -28,10 +23,10 @@ func (o *Outbox) Up(l Link, s Server) {
 	o.stopTimer()
 	switch {
 	case !s.Present:
-		o.ids.soil(false)
+		o.ids.setStale(false)
 		o.renew()
 	case !o.begun:
-		o.ids.soil(true)
+		o.ids.setStale(true)
 	}
 	o.begun = true
 	o.withdraw()
@@ -39,15 +34,16 @@ func (o *Outbox) Up(l Link, s Server) {
 	for e := o.released.first; e != nil; e = e.next {
 		e.recovered = true
 		o.inflight++
-		o.control = packet.AppendAck(o.control, packet.TypePubrel, e.id, packet.CodeSuccess)
+		o.pubrel(e.id, packet.CodeSuccess)
 	}
 	o.next = o.queue.first
-	o.tread()
+	o.startIsolation()
 	o.pump()
-	o.leave()
+	o.unlock()
 }
 
-// renew makes what is there fit for a new session; o.mu is held.
+// renew prepares for a new session. QoS 2 messages that may have arrived are not
+// resent, because that could duplicate them.
 func (o *Outbox) renew() {
 	for e := o.released.first; e != nil; e = o.released.first {
 		o.finish(e, pluginapi.Unknown(sessionLost(e)))
@@ -62,8 +58,7 @@ func (o *Outbox) renew() {
 	}
 }
 
-// withdraw refuses the copies of deliveries that come back by themselves and were
-// not written yet; o.mu is held.
+// withdraw refuses unsent copies whose originals the broker redelivers.
 func (o *Outbox) withdraw() {
 	for e := o.queue.first; e != nil; {
 		following := e.next
@@ -74,8 +69,7 @@ func (o *Outbox) withdraw() {
 	}
 }
 
-// Down ends with a connection, of which nothing more is written. end is what is known
-// of why.
+// Down ends a link.
 func (o *Outbox) Down(l Link, end End) {
 	o.mu.Lock()
 	if o.link != l {
@@ -83,36 +77,34 @@ func (o *Outbox) Down(l Link, end End) {
 		return
 	}
 	o.unlink(end)
-	o.condemn()
+	o.giveUp()
 	if o.count > 0 {
 		o.arm(o.since.Add(o.c.Wait))
 	}
-	o.leave()
+	o.unlock()
 }
 
-// unlink lets go of the connection and notes what of each message the operating
-// system has taken. A packet that was written in part no server can read. o.mu is
-// held.
+// unlink records which messages were fully written. A broker cannot have read a
+// partial packet.
 func (o *Outbox) unlink(end End) {
 	if o.link == nil {
 		return
 	}
 	written := o.link.Written()
-	o.proved(written)
-	o.unproved = list{}
-	o.accuse(written, end)
-	o.suspect.relax(o)
+	o.confirmWritten(written)
+	o.unwritten = nil
+	o.blame(written, end)
+	o.suspect.endIsolation(o)
 	for e := o.queue.first; e != nil && e != o.next; e = e.next {
 		if e.given && e.mark <= written {
 			e.sent, e.maybe = true, true
 		}
 		e.tried = e.tried || e.given
-		e.given, e.follows = false, nil
+		e.given = false
 	}
 	for e := o.released.first; e != nil; e = e.next {
 		e.given = false
 	}
-	o.link, o.gave, o.scrubbing, o.inflight, o.strays = nil, false, false, 0, 0
-	o.control = o.control[:0]
+	o.link, o.unflushed, o.releasing, o.inflight, o.strays = nil, false, false, 0, 0
 	o.next, o.since = o.queue.first, time.Now()
 }

@@ -5,6 +5,8 @@ package outbox
 import (
 	"testing"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
@@ -20,9 +22,9 @@ func TestResume(t *testing.T) {
 		r.add(q)
 	}
 	r.sent()
-	r.ack(packet.TypePubrec, 5, 0)
-	r.ack(packet.TypePubrec, 3, 0)
-	r.ack(packet.TypePuback, 2, 0)
+	r.ack(packets.PUBREC, 5, 0)
+	r.ack(packets.PUBREC, 3, 0)
+	r.ack(packets.PUBACK, 2, 0)
 	r.down()
 	r.add(1)
 	r.up(Server{Present: true})
@@ -35,7 +37,7 @@ func TestNewSession(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
 	q1, rec, pub := r.add(1), r.add(2), r.add(2)
-	r.ack(packet.TypePubrec, 2, 0)
+	r.ack(packets.PUBREC, 2, 0)
 	r.down()
 	never := r.add(2)
 	r.up(Server{})
@@ -45,7 +47,7 @@ func TestNewSession(t *testing.T) {
 			t.Errorf("%v", f)
 		}
 	}
-	r.ack(packet.TypePuback, 1, 0)
+	r.ack(packets.PUBACK, 1, 0)
 	r.want(q1, pluginapi.ReceiptConfirmed)
 	r.want(never, 0)
 }
@@ -98,8 +100,8 @@ func TestCopiesOfVoidDeliveries(t *testing.T) {
 	again := r.add(1, stems(7))
 	r.up(Server{})
 	r.wantSent("PUBLISH q1 #2 t/2\nPUBLISH q1 #3 t/4\n")
-	r.ack(packet.TypePuback, 2, 0)
-	r.ack(packet.TypePuback, 3, 0)
+	r.ack(packets.PUBACK, 2, 0)
+	r.ack(packets.PUBACK, 3, 0)
 	r.want(other, pluginapi.ReceiptConfirmed)
 	r.want(again, pluginapi.ReceiptConfirmed)
 }
@@ -115,7 +117,7 @@ func TestCopyThatWasWritten(t *testing.T) {
 	returns = true
 	r.up(Server{Present: true})
 	r.wantSent("PUBLISH q1 #1 dup t/0\n")
-	r.ack(packet.TypePuback, 1, 0)
+	r.ack(packets.PUBACK, 1, 0)
 	r.want(written, pluginapi.ReceiptConfirmed)
 }
 
@@ -127,16 +129,16 @@ func TestFormerProcess(t *testing.T) {
 	r.add(1)
 	r.add(2)
 	r.wantSent("PUBLISH q1 #1 t/0\nPUBREL #1 0x92\nPUBREL #2 0x92\n")
-	r.ack(packet.TypePubcomp, 1, packet.CodeIDNotFound)
+	r.ack(packets.PUBCOMP, 1, packet.CodeIDNotFound)
 	r.wantSent("")
 	r.down()
 	r.up(Server{Present: true})
-	r.wantSent("PUBREL #2 0x92\nPUBLISH q1 #1 dup t/0\n")
-	r.ack(packet.TypePubcomp, 2, 0)
+	r.wantSent("PUBLISH q1 #1 dup t/0\nPUBREL #2 0x92\n")
+	r.ack(packets.PUBCOMP, 2, 0)
 	r.wantSent("PUBLISH q2 #2 t/1\n")
-	r.ack(packet.TypePubrec, 2, 0)
+	r.ack(packets.PUBREC, 2, 0)
 	r.wantSent("PUBREL #2\n")
-	r.ack(packet.TypePubcomp, 2, 0)
+	r.ack(packets.PUBCOMP, 2, 0)
 	r.want(1, pluginapi.ReceiptConfirmed)
 }
 
@@ -147,13 +149,13 @@ func TestFirstID(t *testing.T) {
 	r.up(Server{Present: true})
 	first, second := r.add(1), r.add(2)
 	r.wantSent("PUBLISH q1 #65278 t/0\nPUBREL #65278 0x92\nPUBREL #65279 0x92\n")
-	r.ack(packet.TypePuback, 1, 0)
-	r.ack(packet.TypePubcomp, 2, 0)
-	r.ack(packet.TypePubcomp, MaxID, packet.CodeIDNotFound)
+	r.ack(packets.PUBACK, 1, 0)
+	r.ack(packets.PUBCOMP, 2, 0)
+	r.ack(packets.PUBCOMP, MaxID, packet.CodeIDNotFound)
 	r.wantSent("PUBLISH q2 #65279 t/1\n")
-	r.ack(packet.TypePubrec, MaxID, 0)
-	r.ack(packet.TypePubcomp, MaxID, 0)
-	r.ack(packet.TypePuback, MaxID-1, 0)
+	r.ack(packets.PUBREC, MaxID, 0)
+	r.ack(packets.PUBCOMP, MaxID, 0)
+	r.ack(packets.PUBACK, MaxID-1, 0)
 	r.want(first, pluginapi.ReceiptConfirmed)
 	r.want(second, pluginapi.ReceiptConfirmed)
 	o := New(Config{Window: 9, FirstID: MaxID})
@@ -173,11 +175,11 @@ func TestDeadLink(t *testing.T) {
 	r.want(i, 0)
 	r.down()
 	r.o.Down(r.w, EndByServer) // again
-	r.o.Wrote(r.w)
+	r.o.Flush()
 	dead := r.w
 	late := func() {
 		t.Helper()
-		if err := r.o.Ack(dead, packet.TypePuback, &packet.Ack{ID: 1}); err != nil {
+		if err := r.o.Ack(dead, &packet.Ack{Type: packets.PUBACK, ID: 1}); err != nil {
 			t.Errorf("an ack of a link that is down: %v", err)
 		}
 		r.o.Flush()
@@ -188,7 +190,7 @@ func TestDeadLink(t *testing.T) {
 	r.want(i, pluginapi.ReceiptConfirmed)
 	late()
 	r.want(1, 0)
-	r.ack(packet.TypePuback, 1, 0)
+	r.ack(packets.PUBACK, 1, 0)
 	r.want(1, pluginapi.ReceiptConfirmed)
 }
 
@@ -201,14 +203,14 @@ func TestAnsweredBeforeItIsSentAgain(t *testing.T) {
 	r.down()
 	r.up(Server{Present: true, ReceiveMaximum: 1})
 	r.wantSent("PUBLISH q2 #1 dup t/0\n")
-	r.ack(packet.TypePubrec, 2, 0)
+	r.ack(packets.PUBREC, 2, 0)
 	r.wantSent("PUBREL #2\n")
-	r.ack(packet.TypePubcomp, 2, 0)
+	r.ack(packets.PUBCOMP, 2, 0)
 	r.want(second, pluginapi.ReceiptConfirmed)
 	third := r.add(2)
 	r.wantSent("")
-	r.ack(packet.TypePubrec, 1, 0)
-	r.ack(packet.TypePubcomp, 1, 0)
+	r.ack(packets.PUBREC, 1, 0)
+	r.ack(packets.PUBCOMP, 1, 0)
 	r.want(first, pluginapi.ReceiptConfirmed)
 	r.wantSent("PUBREL #1\nPUBLISH q2 #3 t/2\n")
 	r.want(third, 0)

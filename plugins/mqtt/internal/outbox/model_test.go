@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/pluginapi"
@@ -71,14 +72,14 @@ func (m *model) connect(present bool) {
 
 // take reads up to n packets of what was written.
 func (m *model) take(n int) {
-	all, _ := frames(m.rig, m.w.all[m.read:m.w.written])
+	all, _ := frames(m.w.all[m.read:m.w.written])
 	for i := range min(n, len(all)) {
 		if m.dead {
 			return
 		}
 		f := all[i]
 		m.read += m.length()
-		if f.typ == packet.TypePublish {
+		if f.typ == packets.PUBLISH {
 			m.publish(f)
 		} else {
 			m.pubrel(f)
@@ -110,15 +111,15 @@ func (m *model) publish(f frame) {
 	}
 	if i > m.last {
 		m.last = i
-	} else if !f.pub.Dup && m.arrived[i] == 0 && !m.refused[i] && m.qos[i] == 2 {
+	} else if !f.pub.Duplicate && m.arrived[i] == 0 && !m.refused[i] && m.qos[i] == 2 {
 		m.t.Fatalf("message %d comes behind message %d", i, m.last)
 	}
 	if f.pub.QoS == 0 {
 		m.arrived[i]++
 		return
 	}
-	id := f.pub.ID
-	if other, ok := m.used[id]; ok && (other != i || !f.pub.Dup) {
+	id := f.pub.PacketID
+	if other, ok := m.used[id]; ok && (other != i || !f.pub.Duplicate) {
 		m.t.Fatalf("%v uses the id of message %d, which has no answer", f, other)
 	}
 	m.used[id], m.owed[id] = i, true
@@ -128,7 +129,7 @@ func (m *model) publish(f frame) {
 	code := rapid.SampledFrom([]byte{0, 0, 0, 0x10, 0x97, 0x87}).Draw(m.t, "code")
 	if f.pub.QoS == 1 {
 		m.accept(i, code)
-		m.pending = append(m.pending, frame{typ: packet.TypePuback, ack: packet.Ack{ID: id, Code: code}})
+		m.pending = append(m.pending, frame{typ: packets.PUBACK, ack: packet.Ack{ID: id, Code: code}})
 		return
 	}
 	if of, ok := m.known[id]; ok {
@@ -139,7 +140,7 @@ func (m *model) publish(f frame) {
 	} else if m.accept(i, code); code < packet.CodeError {
 		m.known[id] = i
 	}
-	m.pending = append(m.pending, frame{typ: packet.TypePubrec, ack: packet.Ack{ID: id, Code: code}})
+	m.pending = append(m.pending, frame{typ: packets.PUBREC, ack: packet.Ack{ID: id, Code: code}})
 }
 
 func (m *model) accept(i int, code byte) {
@@ -151,7 +152,7 @@ func (m *model) accept(i int, code byte) {
 }
 
 func (m *model) pubrel(f frame) {
-	if f.typ != packet.TypePubrel {
+	if f.typ != packets.PUBREL {
 		m.t.Fatalf("the server gets %v", f)
 	}
 	code := packet.CodeIDNotFound
@@ -162,15 +163,15 @@ func (m *model) pubrel(f frame) {
 		}
 		delete(m.known, f.ack.ID)
 	}
-	m.pending = append(m.pending, frame{typ: packet.TypePubcomp, ack: packet.Ack{ID: f.ack.ID, Code: code}})
+	m.pending = append(m.pending, frame{typ: packets.PUBCOMP, ack: packet.Ack{ID: f.ack.ID, Code: code}})
 }
 
 // answer sends the i-th ack.
 func (m *model) answer(i int) {
 	f := m.pending[i]
 	m.pending = append(m.pending[:i], m.pending[i+1:]...)
-	if f.typ != packet.TypePubrec || f.ack.Code >= packet.CodeError {
-		if f.typ != packet.TypePubcomp || m.known[f.ack.ID] == 0 { // of the former process's id
+	if f.typ != packets.PUBREC || f.ack.Code >= packet.CodeError {
+		if f.typ != packets.PUBCOMP || m.known[f.ack.ID] == 0 { // of the former process's id
 			delete(m.used, f.ack.ID)
 			delete(m.owed, f.ack.ID)
 		}
@@ -195,7 +196,7 @@ func (m *model) step() {
 	case "write":
 		if m.up {
 			m.w.write(rapid.IntRange(1, 60).Draw(m.t, "bytes"))
-			m.o.Wrote(m.w)
+			m.o.Flush()
 		}
 	case "read":
 		if m.up {
@@ -230,7 +231,7 @@ func (m *model) drain() {
 			m.connect(rapid.Bool().Draw(m.t, "present at last"))
 		}
 		m.w.write(1 << 20)
-		m.o.Wrote(m.w)
+		m.o.Flush()
 		m.take(1 << 20)
 		if m.dead {
 			m.endDead()

@@ -1,21 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package outbox sends what is published over one MQTT connection and tells what
-// became of it, over reconnects too. It keeps the order in which
-// messages were added, the packet identifiers of those that the server has not
-// answered yet, and the state of QoS 2 handshakes.
+// Package outbox is the publishing half of an MQTT session. It sends messages in
+// order, resends them after a reconnect, and gives each exactly one receipt.
 //
-// # Caveats
-//
-// All of it is in memory: a process that is killed leaves handshakes of QoS 2
-// open at the server. In a session that a former process has left, an identifier
-// is released before it is used for the first time (OASIS MQTT 5.0, 4.3.3).
+// Unexported methods expect the mutex to be held, unless they lock it themselves.
 package outbox
 
 import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -25,137 +21,111 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// The bounds of what may be without a receipt. They lie far above the host's
-// window of 1024 messages and 8 MiB, so that they only meet who has none.
+// Limits on unconfirmed messages, well above the host's own window.
 const (
 	maxMessages = 1 << 14
 	maxBytes    = 128 << 20
 )
 
-// The defaults of a Config. defaultWait is long enough for a server's restart, and
-// ends well within the 60 s for which a copy is tried: who tries again finds
-// that the copy before has not left, and never will.
 const (
 	defaultWindow = 1024
-	defaultWait   = 20 * time.Second
+	// defaultWait outlasts a broker restart, but ends before the host stops retrying a
+	// copy.
+	defaultWait = 20 * time.Second
 )
 
-// MaxID is the largest packet identifier that an outbox uses; those above it are
-// for other packets of the client [MQTT-2.2.1-3].
+// MaxID is the highest packet identifier for publishes.
 const MaxID = 0xFEFF
 
-// Config is what an outbox needs. The zero value of a field is its default.
+// Config configures an [Outbox]. All fields are optional.
 type Config struct {
-	// Window is how many messages of QoS 1 and 2 may wait for the server's answer,
-	// at most MaxID; the server may allow less. Default 1024.
+	// Window limits the unconfirmed QoS 1 and 2 messages.
 	Window int
-	// FirstID is the smallest packet identifier that is used: as many as Window
-	// from there on. Default 1; never so large that MaxID is exceeded.
+	// FirstID is the lowest packet identifier to use.
 	FirstID int
-	// MaxPacket is the most bytes of a packet; the server may allow less. Default:
-	// what the protocol allows.
+	// MaxPacket limits the packet size.
 	MaxPacket int
-	// Wait is how long a message that was never written waits for a connection to
-	// come back before it is refused. Default 20 s.
+	// Wait is how long an unsent message waits for a connection.
 	Wait time.Duration
-	// Returns reports whether a delivery comes back by itself: it was unsettled
-	// when its connection ended, and its session was resumed. A copy of it is not
-	// sent. It is called with the outbox's lock held. Default: none does.
+	// Returns reports whether the broker redelivers a message, in which case its copy is
+	// refused. It is called with the mutex held.
 	Returns func(*carry.Carry) bool
-	// Log takes warnings. Default: nobody reads them.
-	Log *slog.Logger
+	Log     *slog.Logger
 }
 
-// Link is one connection. No method waits. Outbox.Wrote is to be called when
-// Written has changed.
+// Link is one connection, as client.Link documents. Call [Outbox.Flush] whenever
+// Written changes.
 type Link interface {
-	// Append has whole packets appended to what is to be written, and does not call
-	// back. mark is how many bytes were appended since the connection's beginning.
-	// ok is false where it has ended, and nothing is appended.
-	Append(f func(dst []byte) []byte) (mark uint64, ok bool)
-	// Flush has written what was appended. It is called without a lock.
+	Publish(p *packets.Publish) (mark uint64, ok bool)
+	Ack(packet.Ack) bool
 	Flush()
-	// Written is how many bytes the operating system has taken. Once the
-	// connection is down it does not change.
 	Written() uint64
-	// Waiting is how many bytes it has not taken yet.
 	Waiting() int
 }
 
-// Server is what the server has said when a connection began.
+// Server holds the relevant parts of CONNACK.
 type Server struct {
-	Present        bool // the session is resumed
-	ReceiveMaximum int  // messages of QoS 1 and 2 it takes at a time; 0 = 65535
+	Present        bool // the session was resumed
+	ReceiveMaximum int  // 0 means 65535
 	MaximumQoS     byte
 	NoRetain       bool
-	MaxPacket      int // bytes; 0 = no limit
+	MaxPacket      int // 0 means unlimited
 }
 
-// Post is one message to publish.
+// Post is a message to publish.
 type Post struct {
-	// Message has passed message.Check. Its bytes stay as they are until Done.
-	Message core.Message
-	QoS     byte
-	Retain  bool
-	// ContentType beats the message's header, nil = the header's.
-	ContentType []byte
-	// Deadline is when the message expires, in milliseconds since 1970; 0 = never.
-	Deadline int64
-	// Copy says that it is a copy or a dead letter.
-	Copy bool
-	// Carry is the delivery that a copy stems from, where Carried.
-	Carry   carry.Carry
-	Carried bool
-	// Done takes the receipt, once, with I. No lock is held.
+	// Message must have passed message.Check, and must not change until Done.
+	Message     core.Message
+	QoS         byte
+	Retain      bool
+	ContentType string      // overrides the header
+	Deadline    int64       // expiry in Unix milliseconds, or 0
+	Copy        bool        // a retry copy or dead letter
+	Carry       carry.Carry // the original delivery, if Carried
+	Carried     bool
+	// Done is called once with I and the receipt, without the mutex.
 	Done func(i int, r pluginapi.Receipt)
 	I    int
 }
 
-// Outbox sends messages in the order they are added. It may be used from any
-// goroutine.
+// Outbox holds the unconfirmed messages. It is safe for concurrent use.
 type Outbox struct {
-	c      Config
-	append func(dst []byte) []byte // batch, as a value
+	c Config
 
 	mu        sync.Mutex
-	link      Link // nil = down
-	broken    bool // link has ended, and Down is to come
-	gave      bool // it was given something, and is to be flushed
+	link      Link // nil while disconnected
+	broken    bool // link has ended, and Down will follow
+	unflushed bool
 	server    Server
-	quota     int  // messages of QoS 1 and 2 that may wait for an answer
-	inflight  int  // of the link
-	begun     bool // there was a connection
-	strays    int  // PUBRECs of the link that nothing waited for
-	scrubbing bool // of ids, over this link
+	quota     int  // limit on inflight
+	inflight  int  // unconfirmed QoS 1 and 2 messages on link
+	begun     bool // there has been a connection
+	strays    int  // unexpected PUBRECs on link
+	releasing bool // releaseStale has run on link
 
-	queue    list   // before the answer to PUBLISH, in order
-	next     *entry // the first that the link was not given
-	released list   // between PUBREC and PUBCOMP, in the order of PUBREC [MQTT-4.6.0-4]
-	unproved list   // of QoS 0 that the link was given, by how far it has written
-	count    int    // entries in use
-	bytes    int64  // of their packets
-	ids      ids
-	free     *entry
+	queue     list     // until PUBACK or PUBREC
+	next      *entry   // first in queue that link does not have
+	released  list     // between PUBREC and PUBCOMP
+	unwritten []*entry // QoS 0 messages in link's buffer
+	count     int
+	bytes     int64
+	ids       ids
 
-	control []byte // acks to be written before anything else
-	batch   []*entry
+	answers []answer // receipts to deliver after unlocking
+	giving  int      // goroutines that are delivering receipts
 
-	answers []answer // to be given once mu is free
-	spares  [][]answer
-	giving  int // goroutines that give receipts
-
-	since   time.Time // the link is down
+	since   time.Time // when the last link ended
 	timer   *time.Timer
-	alarm   uint64         // the timer's number
-	timers  sync.WaitGroup // timers that are set or run
+	alarm   uint64 // generation of timer
+	timers  sync.WaitGroup
 	closed  bool
-	failed  *core.Fault // the endpoint has ended
+	failed  *core.Fault
 	suspect suspect
 	idle    chan struct{}
 	expired notice
 }
 
-// New returns an outbox without a connection.
+// New returns a disconnected outbox.
 func New(c Config) *Outbox {
 	if c.Window <= 0 {
 		c.Window = defaultWindow
@@ -174,16 +144,18 @@ func New(c Config) *Outbox {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	o := &Outbox{c: c, since: time.Now()}
-	o.append = o.appendBatch
 	o.ids.init(c.Window, min(max(c.FirstID, 1), MaxID+1-c.Window))
 	return o
 }
 
-// Add takes a message, which the next Flush sends. It does not block. Where it
-// returns a fault the message is refused and Done is not called.
+// Add queues a message for the next Flush. If it returns a fault, Done is not called.
 func (o *Outbox) Add(p *Post) *core.Fault {
-	params := message.Params{QoS: p.QoS, HasExpiry: p.Deadline != 0, ContentType: p.ContentType, Retain: p.Retain}
-	size := message.Size(&p.Message, &params)
+	publish := message.Encode(&p.Message, p.ContentType)
+	publish.QoS, publish.Retain = p.QoS, p.Retain
+	if p.Deadline != 0 {
+		publish.Properties.MessageExpiry = new(uint32) // set when sending
+	}
+	size := message.Size(publish)
 	if size > o.c.MaxPacket {
 		return tooLarge(p.Message.Name, size, o.c.MaxPacket, "max_packet_size")
 	}
@@ -192,8 +164,7 @@ func (o *Outbox) Add(p *Post) *core.Fault {
 	if f := o.refuses(p, size); f != nil {
 		return f
 	}
-	e := o.take()
-	e.post, e.size = *p, size
+	e := &entry{post: *p, packet: publish, size: size}
 	if o.link == nil {
 		e.since = time.Now()
 		o.arm(e.since.Add(o.c.Wait))
@@ -207,7 +178,6 @@ func (o *Outbox) Add(p *Post) *core.Fault {
 	return nil
 }
 
-// refuses says why nothing is taken now; o.mu is held.
 func (o *Outbox) refuses(p *Post, size int) *core.Fault {
 	name := p.Message.Name
 	switch {
@@ -220,31 +190,32 @@ func (o *Outbox) refuses(p *Post, size int) *core.Fault {
 	case o.link != nil && p.Carried && o.c.Returns(&p.Carry):
 		return returning(name)
 	}
-	if until := o.suspect.outlaw(p); !until.IsZero() {
-		return spurned(name, until)
+	if until := o.suspect.blockedUntil(p); !until.IsZero() {
+		return disconnectFault(name, until)
 	}
 	return nil
 }
 
-// Flush sends what was added, as much as there is room for, and gives the
-// receipts that are due.
+// Flush sends as many messages as fit, and delivers the receipts that are due.
 func (o *Outbox) Flush() {
 	o.mu.Lock()
+	if o.link != nil {
+		o.confirmWritten(o.link.Written())
+	}
 	o.pump()
-	o.leave()
+	o.unlock()
 }
 
-// leave has written what the link was given, lets go of o.mu, and gives the
-// receipts that are due.
-func (o *Outbox) leave() {
-	for o.gave {
-		o.gave = false
+// unlock flushes the link, releases the mutex and delivers receipts.
+func (o *Outbox) unlock() {
+	for o.unflushed {
+		o.unflushed = false
 		l := o.link
 		o.mu.Unlock()
 		l.Flush()
 		o.mu.Lock()
 		if o.link == l {
-			o.proved(l.Written())
+			o.confirmWritten(l.Written())
 			o.pump()
 		}
 	}
@@ -256,34 +227,24 @@ func (o *Outbox) leave() {
 	o.give()
 }
 
-// give gives the receipts that are due, and lets go of o.mu for it.
+// give delivers receipts and releases the mutex.
 func (o *Outbox) give() {
 	answers := o.answers
 	o.answers = nil
-	if n := len(o.spares); n > 0 {
-		o.answers, o.spares = o.spares[n-1], o.spares[:n-1]
-	}
 	expired := o.expired.take(false)
 	o.giving++
 	o.mu.Unlock()
 	for i := range answers {
 		answers[i].give()
 	}
-	o.tellExpired(expired)
-	clear(answers)
+	o.logExpired(expired)
 	o.mu.Lock()
 	o.giving--
-	if len(o.spares) < maxSpares {
-		o.spares = append(o.spares, answers[:0])
-	}
 	o.rest()
 	o.mu.Unlock()
 }
 
-// maxSpares is how many lists of receipts are kept for the next ones.
-const maxSpares = 4
-
-// rest tells who waits for it that every receipt is given; o.mu is held.
+// rest wakes Close once all receipts are delivered.
 func (o *Outbox) rest() {
 	if o.idle != nil && o.count == 0 && o.giving == 0 && len(o.answers) == 0 {
 		close(o.idle)

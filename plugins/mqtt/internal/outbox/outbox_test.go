@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -19,20 +21,20 @@ func TestAnswers(t *testing.T) {
 	r.wantSent("PUBLISH q0 t/0\nPUBLISH q1 #1 t/1\nPUBLISH q2 #2 t/2\n")
 	r.want(q0, pluginapi.ReceiptConfirmed)
 	r.want(q1, 0)
-	r.ack(packet.TypePuback, 1, 0)
+	r.ack(packets.PUBACK, 1, 0)
 	r.want(q1, pluginapi.ReceiptConfirmed)
-	r.ack(packet.TypePubrec, 2, 0)
+	r.ack(packets.PUBREC, 2, 0)
 	r.wantSent("PUBREL #2\n")
-	r.ack(packet.TypePubrec, 2, 0) // again
+	r.ack(packets.PUBREC, 2, 0) // again
 	r.wantSent("PUBREL #2\n")
 	r.want(q2, 0)
-	r.ack(packet.TypePubcomp, 2, 0)
+	r.ack(packets.PUBCOMP, 2, 0)
 	if x := r.want(q2, pluginapi.ReceiptConfirmed); x.Unrouted {
 		t.Error("somebody reads it")
 	}
-	r.ack(packet.TypePuback, 1, 0)  // late: nobody waits
-	r.ack(packet.TypePubcomp, 2, 0) // likewise
-	r.ack(packet.TypePubrec, 9, 0)  // of a process that is gone
+	r.ack(packets.PUBACK, 1, 0)  // late: nobody waits
+	r.ack(packets.PUBCOMP, 2, 0) // likewise
+	r.ack(packets.PUBREC, 9, 0)  // of a process that is gone
 	r.wantSent("PUBREL #9 0x92\n")
 	if n := r.o.count; n != 0 {
 		t.Errorf("%d messages are left", n)
@@ -44,9 +46,9 @@ func TestUnrouted(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
 	a, b := r.add(1), r.add(2)
-	r.ack(packet.TypePuback, 1, packet.CodeNoSubscribers)
-	r.ack(packet.TypePubrec, 2, packet.CodeNoSubscribers)
-	r.ack(packet.TypePubcomp, 2, 0)
+	r.ack(packets.PUBACK, 1, packet.CodeNoSubscribers)
+	r.ack(packets.PUBREC, 2, packet.CodeNoSubscribers)
+	r.ack(packets.PUBCOMP, 2, 0)
 	for _, i := range []int{a, b} {
 		if x := r.want(i, pluginapi.ReceiptConfirmed); !x.Unrouted {
 			t.Errorf("message %d: %+v, want that nobody reads it", i, x)
@@ -70,12 +72,12 @@ func TestRefusals(t *testing.T) {
 		packet.CodePayloadFormat:  {core.FaultInvalid, false, "payload format invalid (0x99)"},
 		0xF0:                      {core.FaultInternal, false, "unknown reason (0xF0)"},
 	} {
-		for qos, typ := range map[byte]byte{1: packet.TypePuback, 2: packet.TypePubrec} {
+		for qos, typ := range map[byte]byte{1: packets.PUBACK, 2: packets.PUBREC} {
 			r := newRig(t, Config{})
 			r.up(Server{})
 			i := r.add(qos)
 			r.sent()
-			if err := r.o.Ack(r.w, typ, &packet.Ack{ID: 1, Code: code, Reason: "because"}); err != nil {
+			if err := r.o.Ack(r.w, &packet.Ack{Type: typ, ID: 1, Code: code, Reason: "because"}); err != nil {
 				t.Fatal(err)
 			}
 			r.o.Flush()
@@ -98,9 +100,9 @@ func TestServerLimits(t *testing.T) {
 		code core.FaultCode
 		text string
 	}{
-		r.add(2): {core.FaultUnsupported, "QoS 2, and the server takes 1 at most; publish with qos 1"},
-		r.add(1, func(p *Post) { p.Retain = true }): {core.FaultUnsupported, "the server retains no messages; publish without retain"},
-		r.add(1, large(1200)):                       {core.FaultTooLarge, "a packet of 1211 bytes, the server's limit is 1000"},
+		r.add(2): {core.FaultUnsupported, "QoS 2 exceeds the broker's maximum of 1; publish with qos 1"},
+		r.add(1, func(p *Post) { p.Retain = true }): {core.FaultUnsupported, "the broker does not support retained messages; publish without retain"},
+		r.add(1, large(1200)):                       {core.FaultTooLarge, "a packet of 1211 bytes, the broker's limit is 1000"},
 		r.add(0, large(3000)):                       {core.FaultTooLarge, "a packet of 3009 bytes, the limit (max_packet_size) is 2000"},
 	} {
 		f := r.want(i, pluginapi.ReceiptRefused).Fault
@@ -111,7 +113,7 @@ func TestServerLimits(t *testing.T) {
 	r.wantSent("")
 	i := r.add(2, func(p *Post) { p.Copy = true }) // with what the server takes
 	r.wantSent("PUBLISH q1 #1 t/4\n")
-	r.ack(packet.TypePuback, 1, 0)
+	r.ack(packets.PUBACK, 1, 0)
 	r.want(i, pluginapi.ReceiptConfirmed)
 	r.add(1, large(989)) // a packet of 1000 bytes
 	r.wantSent("PUBLISH q1 #2 t/5\n")
@@ -139,12 +141,12 @@ func TestSlowLink(t *testing.T) {
 	for range 10 {
 		r.add(0, func(p *Post) { p.Message.Payload = make([]byte, size) })
 	}
-	if n := r.w.Waiting(); n < size || n > maxAhead+2*size {
+	if n := r.w.Waiting(); n < size || n > maxBuffered+2*size {
 		t.Errorf("%d bytes wait in the link", n)
 	}
 	for i := range 10 {
 		r.w.write(size + 100)
-		r.o.Wrote(r.w)
+		r.o.Flush()
 		r.want(i, pluginapi.ReceiptConfirmed)
 	}
 }
@@ -157,26 +159,26 @@ func TestReceiveMaximum(t *testing.T) {
 		r.add(q)
 	}
 	r.wantSent("PUBLISH q1 #1 t/0\nPUBLISH q2 #2 t/1\nPUBLISH q0 t/2\n")
-	r.ack(packet.TypePubrec, 2, 0) // it counts until PUBCOMP
+	r.ack(packets.PUBREC, 2, 0) // it counts until PUBCOMP
 	r.wantSent("PUBREL #2\n")
-	r.ack(packet.TypePubcomp, 2, 0)
+	r.ack(packets.PUBCOMP, 2, 0)
 	r.wantSent("PUBLISH q1 #3 t/3\nPUBLISH q0 t/4\n")
-	r.ack(packet.TypePuback, 3, packet.CodeQuota) // out of order, and refused
+	r.ack(packets.PUBACK, 3, packet.CodeQuota) // out of order, and refused
 	r.add(1)
 	r.wantSent("PUBLISH q1 #4 t/5\n")
 	r.down()
 	r.up(Server{Present: true, ReceiveMaximum: 1})
 	r.wantSent("PUBLISH q1 #1 dup t/0\n")
-	r.ack(packet.TypePuback, 1, 0)
+	r.ack(packets.PUBACK, 1, 0)
 	r.wantSent("PUBLISH q1 #4 dup t/5\n")
 }
 
 // A server that answers what was not asked loses its connection.
 func TestBreaches(t *testing.T) {
 	for name, do := range map[string]func(r *rig) error{
-		"PUBACK of QoS 2":  func(r *rig) error { r.add(2); return r.o.Ack(r.w, packet.TypePuback, &packet.Ack{ID: 1}) },
-		"PUBREC of QoS 1":  func(r *rig) error { r.add(1); return r.o.Ack(r.w, packet.TypePubrec, &packet.Ack{ID: 1}) },
-		"PUBCOMP too soon": func(r *rig) error { r.add(2); return r.o.Ack(r.w, packet.TypePubcomp, &packet.Ack{ID: 1}) },
+		"PUBACK of QoS 2":  func(r *rig) error { r.add(2); return r.o.Ack(r.w, &packet.Ack{Type: packets.PUBACK, ID: 1}) },
+		"PUBREC of QoS 1":  func(r *rig) error { r.add(1); return r.o.Ack(r.w, &packet.Ack{Type: packets.PUBREC, ID: 1}) },
+		"PUBCOMP too soon": func(r *rig) error { r.add(2); return r.o.Ack(r.w, &packet.Ack{Type: packets.PUBCOMP, ID: 1}) },
 		"not sent": func(r *rig) error {
 			r.w.stuck = true
 			r.add(1)
@@ -186,13 +188,13 @@ func TestBreaches(t *testing.T) {
 			r.o.mu.Lock()
 			r.o.queue.first.given = false
 			r.o.mu.Unlock()
-			return r.o.Ack(r.w, packet.TypePuback, &packet.Ack{ID: 1})
+			return r.o.Ack(r.w, &packet.Ack{Type: packets.PUBACK, ID: 1})
 		},
 	} {
 		r := newRig(t, Config{})
 		r.up(Server{})
-		var breach *packet.ProtocolError
-		if err := do(r); !errors.As(err, &breach) || breach.Code != packet.CodeProtocolError {
+		var violation *packet.ProtocolError
+		if err := do(r); !errors.As(err, &violation) || violation.Code != packet.CodeProtocolError {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -207,7 +209,7 @@ func TestStrays(t *testing.T) {
 	var err error
 	n := 0
 	for ; err == nil && n < 10*maxStrays; n++ {
-		err = r.o.Ack(r.w, packet.TypePubrec, &packet.Ack{ID: uint16(n%2*7 + 1)})
+		err = r.o.Ack(r.w, &packet.Ack{Type: packets.PUBREC, ID: uint16(n%2*7 + 1)})
 		r.o.Flush()
 	}
 	if err == nil || n > maxStrays+2 {
@@ -215,7 +217,7 @@ func TestStrays(t *testing.T) {
 	}
 	r.down()
 	r.up(Server{Present: true})
-	r.ack(packet.TypePubrec, 9, 0)
+	r.ack(packets.PUBREC, 9, 0)
 	r.wantSent("PUBREL #1\nPUBREL #9 0x92\n")
 }
 
@@ -226,13 +228,13 @@ func TestPubcompNotFound(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
 		i := r.add(2)
-		r.ack(packet.TypePubrec, 1, 0)
+		r.ack(packets.PUBREC, 1, 0)
 		if recovered {
 			r.down()
 			r.up(Server{Present: true})
 			r.wantSent("PUBREL #1\n")
 		}
-		r.ack(packet.TypePubcomp, 1, packet.CodeIDNotFound)
+		r.ack(packets.PUBCOMP, 1, packet.CodeIDNotFound)
 		r.want(i, want)
 	}
 }

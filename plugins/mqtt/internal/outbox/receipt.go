@@ -12,48 +12,45 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// refusals are the reasons that say more than their words: what class they are of
-// and what to do. A server that gives no reason, or one of its own, may take the
-// message later, as one whose quota is used up does.
+// refusals classifies PUBACK and PUBREC reason codes.
 var refusals = map[byte]struct {
-	code    core.FaultCode
-	passing bool
-	fix     string
+	code      core.FaultCode
+	transient bool
+	fix       string
 }{
-	packet.CodeError:          {core.FaultUnavailable, true, "look into the server's log"},
-	packet.CodeImplementation: {core.FaultUnavailable, true, "look into the server's log"},
+	packet.CodeError:          {core.FaultUnavailable, true, "check the broker's log"},
+	packet.CodeImplementation: {core.FaultUnavailable, true, "check the broker's log"},
 	packet.CodeNotAuthorized:  {core.FaultDenied, false, "allow the user or the client id to publish to it"},
-	packet.CodeTopicInvalid:   {core.FaultInvalid, false, "use a topic that the server takes"},
-	packet.CodeIDInUse:        {core.FaultConflict, true, "give each connection a client id of its own"},
-	packet.CodeTooLarge:       {core.FaultTooLarge, false, "shorten it, or raise the server's limit"},
-	packet.CodeQuota:          {core.FaultExhausted, true, "raise the server's quota, or publish less"},
+	packet.CodeTopicInvalid:   {core.FaultInvalid, false, "use a topic that the broker accepts"},
+	packet.CodeIDInUse:        {core.FaultConflict, true, "give each instance its own client_id"},
+	packet.CodeTooLarge:       {core.FaultTooLarge, false, "shorten it, or raise the broker's limit"},
+	packet.CodeQuota:          {core.FaultExhausted, true, "raise the broker's quota, or publish less"},
 	packet.CodePayloadFormat:  {core.FaultInvalid, false, "send text as UTF-8, or another content-type"},
 }
 
-// refusal is the fault of what the server has refused.
-func refusal(e *entry, typ byte, a *packet.Ack) *core.Fault {
+func refusal(e *entry, a *packet.Ack) *core.Fault {
 	f := &core.Fault{Code: core.FaultInternal}
 	if r, ok := refusals[a.Code]; ok {
-		f.Code, f.Transient = r.code, r.passing
+		f.Code, f.Transient = r.code, r.transient
 		f.Diagnostics = []core.Diagnostic{{Fix: r.fix}}
 	}
-	f.Message = fmt.Sprintf("%s: the server refuses it: %s", fault.PublishTo(e.post.Message.Name), packet.Word(typ, a.Code))
+	f.Message = fmt.Sprintf("%s: the broker refused it: %s", fault.PublishTo(e.post.Message.Name), packet.Describe(a.Code))
 	if a.Reason != "" {
 		f.Message += fmt.Sprintf(", %.200q", a.Reason)
 	}
 	return f
 }
 
-// unfit says why the server does not take a message, nil = it does; o.mu is held.
-func (o *Outbox) unfit(e *entry) *core.Fault {
+// checkLimits returns a fault if e exceeds the limits from CONNACK.
+func (o *Outbox) checkLimits(e *entry) *core.Fault {
 	s, p := &o.server, &e.post
 	var what, fix string
 	switch {
-	case p.QoS > s.MaximumQoS: // [MQTT-3.2.2-11]
-		what, fix = fmt.Sprintf("QoS %d, and the server takes %d at most", p.QoS, s.MaximumQoS), fmt.Sprintf("publish with qos %d", s.MaximumQoS)
-	case p.Retain && s.NoRetain: // [MQTT-3.2.2-14]
-		what, fix = "the server retains no messages", "publish without retain"
-	case s.MaxPacket > 0 && e.size > s.MaxPacket: // [MQTT-3.2.2-15]
+	case p.QoS > s.MaximumQoS:
+		what, fix = fmt.Sprintf("QoS %d exceeds the broker's maximum of %d", p.QoS, s.MaximumQoS), fmt.Sprintf("publish with qos %d", s.MaximumQoS)
+	case p.Retain && s.NoRetain:
+		what, fix = "the broker does not support retained messages", "publish without retain"
+	case s.MaxPacket > 0 && e.size > s.MaxPacket:
 		return tooLarge(p.Message.Name, e.size, s.MaxPacket, "")
 	default:
 		return nil
@@ -63,9 +60,8 @@ func (o *Outbox) unfit(e *entry) *core.Fault {
 	return f
 }
 
-// tooLarge is the fault of a packet above a limit: a setting's, or the server's.
 func tooLarge(name string, size, limit int, setting string) *core.Fault {
-	whose, fix := "the server's limit", "shorten the message, or raise the limit of the server"
+	whose, fix := "the broker's limit", "shorten the message, or raise the limit of the broker"
 	if setting != "" {
 		whose, fix = "the limit ("+setting+")", "shorten the message, or raise "+setting
 	}
@@ -74,33 +70,29 @@ func tooLarge(name string, size, limit int, setting string) *core.Fault {
 	return f
 }
 
-// sessionLost is why nobody knows what became of a message of QoS 2.
 func sessionLost(e *entry) *core.Fault {
 	return &core.Fault{
 		Code: core.FaultUnavailable,
-		Message: fault.PublishTo(e.post.Message.Name) + ": the server has forgotten the session before it had confirmed the message," +
-			" which may have arrived; it is not sent again, as QoS 2 is never doubled",
-		Diagnostics: []core.Diagnostic{{Fix: "set session_expiry, so that the server keeps the session over a reconnect"}},
+		Message: fault.PublishTo(e.post.Message.Name) + ": the session was lost before the broker confirmed the message," +
+			" which may have arrived; it is not resent, because QoS 2 forbids duplicates",
+		Diagnostics: []core.Diagnostic{{Fix: "set session_expiry, so that the broker keeps the session over a reconnect"}},
 	}
 }
 
-// returning is the fault of a copy whose delivery comes back by itself.
 func returning(name string) *core.Fault {
-	return fault.Passing(core.FaultConflict, "wait for it",
-		"%s: the session was resumed, and the delivery that it is a copy of comes again; the copy was not sent", fault.PublishTo(name))
+	return fault.Passing(core.FaultConflict, "wait for the redelivery",
+		"%s: the session was resumed, so the original is redelivered; the copy was not sent", fault.PublishTo(name))
 }
 
-// because is the fault of a message for a reason of the whole endpoint.
 func because(doing string, why *core.Fault) *core.Fault {
 	f := *why
 	f.Message = doing + ": " + why.Message
 	return &f
 }
 
-// late is the receipt of an entry that has expired before it could be sent. A copy
-// is done with, as it is at a server: trying it again could not help, and keeping
-// its delivery for it would be for ever. o.mu is held.
-func (o *Outbox) late(e *entry) pluginapi.Receipt {
+// expire returns the receipt of an expired message. A copy is confirmed, since the
+// broker would have dropped it too and retrying cannot help.
+func (o *Outbox) expire(e *entry) pluginapi.Receipt {
 	name := e.post.Message.Name
 	switch {
 	case e.post.Copy:
@@ -108,7 +100,7 @@ func (o *Outbox) late(e *entry) pluginapi.Receipt {
 		return pluginapi.Confirmed()
 	case e.maybe:
 		return pluginapi.Unknown(fault.Refusal(core.FaultTimeout,
-			"%s: the server has forgotten the session before it had confirmed the message, which has expired since", fault.PublishTo(name)))
+			"%s: the session was lost before the broker confirmed the message, which has expired since", fault.PublishTo(name)))
 	default:
 		f := fault.Refusal(core.FaultTimeout, "%s: it expired before it could be sent", fault.PublishTo(name))
 		f.Diagnostics = []core.Diagnostic{{Fix: "allow a longer expiry"}}
@@ -116,44 +108,42 @@ func (o *Outbox) late(e *entry) pluginapi.Receipt {
 	}
 }
 
-// unsent is the receipt of an entry that nothing more becomes of, for a reason: it
-// is refused where the server cannot have it.
+// unsent returns "refused" if the broker cannot have the message, and "unknown"
+// otherwise.
 func unsent(e *entry, why *core.Fault) pluginapi.Receipt {
 	f := because(fault.PublishTo(e.post.Message.Name), why)
 	if e.maybe || e.rel {
-		f.Message += "; the server had not confirmed the message, which may have arrived"
+		f.Message += "; the broker had not confirmed the message, which may have arrived"
 		return pluginapi.Unknown(f)
 	}
 	f.Message += "; the message was not sent"
 	return pluginapi.Refused(f)
 }
 
-// noticeEvery is how often copies that have expired are told of at most.
 const noticeEvery = time.Second
 
-// notice counts copies that have expired and have not been told of.
+// notice counts expired copies for a rate-limited warning.
 type notice struct {
-	count int
-	name  string // of the last one
-	told  time.Time
+	count  int
+	name   string
+	logged time.Time
 }
 
 func (n *notice) note(name string) { n.count, n.name = n.count+1, name }
 
-func (n *notice) due() bool { return n.count > 0 && time.Since(n.told) >= noticeEvery }
+func (n *notice) due() bool { return n.count > 0 && time.Since(n.logged) >= noticeEvery }
 
-// take returns what is to be told now.
 func (n *notice) take(all bool) notice {
 	if !n.due() && !all {
 		return notice{}
 	}
-	told := *n
-	n.count, n.told = 0, time.Now()
-	return told
+	logged := *n
+	n.count, n.logged = 0, time.Now()
+	return logged
 }
 
-func (o *Outbox) tellExpired(n notice) {
+func (o *Outbox) logExpired(n notice) {
 	if n.count > 0 {
-		o.c.Log.Warn("copies were not sent, their messages have expired", "count", n.count, "topic", n.name)
+		o.c.Log.Warn("expired retry copies were not sent", "count", n.count, "topic", n.name)
 	}
 }

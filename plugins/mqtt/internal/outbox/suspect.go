@@ -11,222 +11,212 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// A server that does not take a message may end the connection without an answer:
-// Mosquitto does so at a topic of more than 200 levels. Sent again over every
-// connection such a message would keep all others from the server for ever.
+// A broker may reject a message by disconnecting, as Mosquitto does for a topic with
+// over 200 levels. Resending it forever would block all others. So after repeated
+// disconnects we resend one message at a time, and score each further disconnect
+// against the message that was alone on the connection.
 const (
-	// carefulAfter is how many connections in a row end with the same oldest message
-	// until what was sent before goes out one by one: who is alone on a connection
-	// that ends was the reason.
-	carefulAfter = 3
-	// enough is the weight of evidence for which a message is given up. Five times the
-	// server has ended the connection soon behind the whole message, with nothing else
-	// to answer, and named no other reason: no bad line does that. What a bad line may
-	// do too weighs less.
-	enough   = 5 * evident
-	evident  = 4
-	doubtful = 1
-	// soon is how long behind a message the end still points at it.
-	soon = 2 * time.Second
-	// trial is how long one that goes out alone keeps the others waiting for its
-	// answer.
-	trial = 5 * time.Second
-	// How long a message that was given up is refused at once: a host may try a copy for
-	// as long as it runs, an application has changed something before it tries again.
-	outlawed       = time.Minute
-	outlawedCopies = 10 * time.Minute
-	outlawsMost    = 64
+	// isolateAfter is the number of disconnects with the same oldest message.
+	isolateAfter = 3
+	giveUpScore  = 5 * strongScore
+	strongScore  = 4 // the broker closed right after the message
+	weakScore    = 1 // a bad network could explain it too
+	// blameWindow defines "right after".
+	blameWindow = 2 * time.Second
+	// isolationTimeout is how long an unanswered message holds up the others.
+	isolationTimeout = 5 * time.Second
+	// blockTime is how long identical messages are refused afterwards. It is longer for
+	// copies, which the host keeps retrying.
+	blockTime     = time.Minute
+	copyBlockTime = 10 * time.Minute
+	maxBlocked    = 64
 )
 
-// End is what is known of a connection's end.
+// End classifies a disconnect.
 type End uint8
 
-// The ends of a connection.
+// The kinds of disconnect.
 const (
-	EndOther    End = iota // this side's, a time-out, or the server has named a reason that no message has to do with
-	EndReset               // cut off: by the server, or by what lies between
-	EndByServer            // closed by the server in order, or by its DISCONNECT
+	EndOther    End = iota // unrelated to any message
+	EndReset               // TCP reset
+	EndByServer            // closed by the broker, without a specific reason
+	EndRejected            // DISCONNECT with a reason that describes a publish
 )
 
-// suspect is the oldest message without an answer, while connections end.
+// suspect tracks the oldest unconfirmed message across disconnects.
 type suspect struct {
-	e      *entry // nil = there is none
-	links  int    // that have ended in a row since it is
-	weight int    // of the evidence against it
+	e     *entry
+	links int // consecutive disconnects
+	score int
 
-	careful bool      // over this connection what was sent before goes out one by one
-	gave    time.Time // the last message to it, where it is careful
-	answers int       // of this connection
-	timer   *time.Timer
-	outlaws map[uint64]time.Time // when they were given up
-	seed    maphash.Seed
+	isolating bool // resending one message at a time
+	sentAt    time.Time
+	answers   int // acks on this link
+	timer     *time.Timer
+	blocked   map[uint64]time.Time // by message hash: when it was given up
+	seed      maphash.Seed
 }
 
-// accuse looks for who may have ended the connection, which has written so many
-// bytes: the message that a server comes to first. o.mu is held.
-func (o *Outbox) accuse(written uint64, end End) {
+// blame scores a disconnect against the oldest message, if the broker saw any of it.
+func (o *Outbox) blame(written uint64, end End) {
 	e := o.released.first
 	if e == nil {
 		e = o.queue.first
 		if e == nil || !e.given || e.mark-min(uint64(e.size), e.mark) >= written {
-			return // the server has not seen it
+			return
 		}
 	}
 	s := &o.suspect
 	if s.e != e {
-		s.e, s.links, s.weight = e, 0, 0
-		if s.careful { // it was alone
-			s.links = carefulAfter
+		s.e, s.links, s.score = e, 0, 0
+		if s.isolating {
+			s.links = isolateAfter
 		}
 	}
 	s.links++
-	s.weight += o.weigh(e, written, end)
+	if end == EndRejected {
+		s.links = max(s.links, isolateAfter)
+	}
+	s.score += o.scoreOf(e, written, end)
 }
 
-// weigh is how much a connection's end says against a message. o.mu is held.
-func (o *Outbox) weigh(e *entry, written uint64, end End) int {
+func (o *Outbox) scoreOf(e *entry, written uint64, end End) int {
 	s := &o.suspect
 	switch {
-	case end == EndOther || !s.careful:
+	case end == EndOther || !s.isolating:
 		return 0
-	case e.rel: // the server has taken the message, so that PUBREL would be the reason
+	case e.rel: // only the PUBREL can be the cause
 		if s.answers > 0 {
 			return 0
 		}
-		return doubtful
+		return weakScore
 	case o.released.first != nil || o.next != e.next: // not alone
 		return 0
-	case end == EndByServer && e.mark <= written && time.Since(s.gave) <= soon:
-		return evident
+	case end == EndRejected && time.Since(s.sentAt) <= blameWindow:
+		return giveUpScore
+	case end == EndByServer && e.mark <= written && time.Since(s.sentAt) <= blameWindow:
+		return strongScore
 	}
-	return doubtful
+	return weakScore
 }
 
-// condemn gives the suspect up where there is enough against it. o.mu is held.
-func (o *Outbox) condemn() {
+// giveUp fails the suspect if its score is high enough.
+func (o *Outbox) giveUp() {
 	s := &o.suspect
 	e := s.e
-	if e == nil || s.weight < enough {
+	if e == nil || s.score < giveUpScore {
 		return
 	}
-	if s.outlaws == nil {
-		s.outlaws, s.seed = make(map[uint64]time.Time), maphash.MakeSeed()
+	if s.blocked == nil {
+		s.blocked, s.seed = make(map[uint64]time.Time), maphash.MakeSeed()
 	}
-	if len(s.outlaws) >= outlawsMost {
-		clear(s.outlaws) // they are tried once more
+	if len(s.blocked) >= maxBlocked {
+		clear(s.blocked)
 	}
 	now := time.Now()
-	s.outlaws[s.print(&e.post.Message)] = now
-	f := spurned(e.post.Message.Name, now.Add(sentence(&e.post)))
+	s.blocked[s.hash(&e.post.Message)] = now
+	f := disconnectFault(e.post.Message.Name, now.Add(blockTimeOf(&e.post)))
 	if e.maybe || e.rel {
 		o.finish(e, pluginapi.Unknown(f))
 		return
 	}
-	f.Message += "; it was never sent whole"
+	f.Message += "; it was never fully sent"
 	o.finish(e, pluginapi.Refused(f))
 }
 
-// acquit notes an answer about a message.
-func (s *suspect) acquit(e *entry) {
+func (s *suspect) answered(e *entry) {
 	s.answers++
 	if s.e == e {
-		s.e, s.links, s.weight = nil, 0, 0
+		s.e, s.links, s.score = nil, 0, 0
 	}
 }
 
-// print tells messages apart.
-func (s *suspect) print(m *core.Message) uint64 {
+func (s *suspect) hash(m *core.Message) uint64 {
 	return maphash.String(s.seed, m.Name) ^ maphash.Bytes(s.seed, m.Payload)<<1
 }
 
-// outlaw returns until when a message is refused that was given up lately, zero = it
-// is not. o.mu is held.
-func (s *suspect) outlaw(p *Post) time.Time {
-	if len(s.outlaws) == 0 {
+// blockedUntil returns the zero time unless an identical message was recently given
+// up.
+func (s *suspect) blockedUntil(p *Post) time.Time {
+	if len(s.blocked) == 0 {
 		return time.Time{}
 	}
-	key := s.print(&p.Message)
-	since, ok := s.outlaws[key]
+	key := s.hash(&p.Message)
+	since, ok := s.blocked[key]
 	now := time.Now()
-	if !ok || now.Sub(since) >= outlawedCopies {
-		delete(s.outlaws, key)
+	if !ok || now.Sub(since) >= copyBlockTime {
+		delete(s.blocked, key)
 		return time.Time{}
 	}
-	if until := since.Add(sentence(p)); until.After(now) {
+	if until := since.Add(blockTimeOf(p)); until.After(now) {
 		return until
 	}
 	return time.Time{}
 }
 
-// sentence is how long a message is refused.
-func sentence(p *Post) time.Duration {
+func blockTimeOf(p *Post) time.Duration {
 	if p.Copy {
-		return outlawedCopies
+		return copyBlockTime
 	}
-	return outlawed
+	return blockTime
 }
 
-// tread decides how a connection begins: carefully, where there is a suspect, and
-// until it shows that the server answers nothing. o.mu is held.
-func (o *Outbox) tread() {
+func (o *Outbox) startIsolation() {
 	s := &o.suspect
-	s.careful, s.answers = s.e != nil && s.links >= carefulAfter, 0
-	if s.careful {
+	s.isolating, s.answers = s.e != nil && s.links >= isolateAfter, 0
+	if s.isolating {
 		s.watch(o)
 	}
 }
 
-// watch sets the timer of a careful connection. o.mu is held.
+// watch ends the isolation if the broker neither answers nor disconnects.
 func (s *suspect) watch(o *Outbox) {
 	link, answers := o.link, s.answers
 	o.timers.Add(1)
-	s.timer = time.AfterFunc(trial, func() {
+	s.timer = time.AfterFunc(isolationTimeout, func() {
 		defer o.timers.Done()
 		o.mu.Lock()
-		if o.link != link || !s.careful {
+		if o.link != link || !s.isolating {
 			o.mu.Unlock()
 			return
 		}
 		if s.answers != answers {
 			s.watch(o)
 		} else {
-			s.careful = false
+			s.isolating = false
 			o.pump()
 		}
-		o.leave()
+		o.unlock()
 	})
 }
 
-// relax ends a careful connection. o.mu is held.
-func (s *suspect) relax(o *Outbox) {
-	s.careful = false
+func (s *suspect) endIsolation(o *Outbox) {
+	s.isolating = false
 	if s.timer != nil && s.timer.Stop() {
 		o.timers.Done()
 	}
 	s.timer = nil
 }
 
-// waits reports whether a message that would be the next one is to wait until the
-// server has answered those before. o.mu is held.
-func (o *Outbox) waits(e *entry, inflight int) bool {
+// mustWait reports whether isolation holds e back.
+func (o *Outbox) mustWait(e *entry) bool {
 	s := &o.suspect
 	switch {
-	case !s.careful:
+	case !s.isolating:
 		return false
-	case inflight > 0 || len(o.batch) > 0 || o.unproved.first != nil:
+	case o.inflight > 0 || len(o.unwritten) > 0:
 		return true
 	}
-	if !e.tried { // nor any behind it
-		s.relax(o)
+	if !e.tried { // all suspects have been resent
+		s.endIsolation(o)
 	}
 	return false
 }
 
-// spurned is the fault of a message behind which the server has ended connections.
-func spurned(name string, until time.Time) *core.Fault {
+func disconnectFault(name string, until time.Time) *core.Fault {
 	f := fault.Refusal(core.FaultUnavailable,
-		"%s: the server has ended connection after connection over which it was sent the message, and never answered it; it is not sent again, and until %s neither is one that equals it",
+		"%s: the broker disconnects whenever it receives this message; identical messages are refused until %s",
 		fault.PublishTo(name), until.Format(time.TimeOnly))
-	f.Diagnostics = []core.Diagnostic{{Fix: "look into the server's log for why it ends the connection: it may not allow the topic, the size, or the header; then publish it anew"}}
+	f.Diagnostics = []core.Diagnostic{{Fix: "check the broker's log: it may forbid the topic, the size or a header"}}
 	return f
 }

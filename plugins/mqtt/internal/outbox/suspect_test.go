@@ -9,9 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // Behind the third connection that ends without an answer what was sent goes out
@@ -34,7 +35,7 @@ func suspected(t *testing.T, qos byte) {
 	bad := r.add(qos)
 	r.add(1)
 	r.wantSent(fmt.Sprintf(all, ""))
-	for range carefulAfter - 1 {
+	for range isolateAfter - 1 {
 		r.down()
 		r.up(Server{Present: true})
 		r.wantSent(fmt.Sprintf(all, " dup"))
@@ -43,11 +44,11 @@ func suspected(t *testing.T, qos byte) {
 	late := r.add(1)
 	r.up(Server{Present: true})
 	r.wantSent("PUBLISH q1 #1 dup t/0\n")
-	r.ack(packet.TypePuback, 1, 0)
+	r.ack(packets.PUBACK, 1, 0)
 	r.want(0, pluginapi.ReceiptConfirmed)
 	alone := fmt.Sprintf("PUBLISH q%d #2 dup t/1\n", qos)
 	r.wantSent(alone)
-	for range enough/evident - 1 {
+	for range giveUpScore/strongScore - 1 {
 		r.down()
 		r.up(Server{Present: true})
 		r.wantSent(alone)
@@ -55,13 +56,13 @@ func suspected(t *testing.T, qos byte) {
 	}
 	r.down()
 	if f := r.want(bad, pluginapi.ReceiptUnknown).Fault; f.Code != core.FaultUnavailable || f.Transient || len(f.Diagnostics) != 1 ||
-		!strings.Contains(f.Message, "until "+time.Now().Add(outlawed).Format(time.TimeOnly)) {
+		!strings.Contains(f.Message, "until "+time.Now().Add(blockTime).Format(time.TimeOnly)) {
 		t.Errorf("%v", f)
 	}
 	r.up(Server{Present: true})
 	r.wantSent("PUBLISH q1 #3 dup t/2\nPUBLISH q1 #4 t/3\n")
-	r.ack(packet.TypePuback, 3, 0)
-	r.ack(packet.TypePuback, 4, 0)
+	r.ack(packets.PUBACK, 3, 0)
+	r.ack(packets.PUBACK, 4, 0)
 	r.want(late, pluginapi.ReceiptConfirmed)
 	again := r.add(1, func(p *Post) { p.Message.Name = "t/1" })
 	other := r.add(1, func(p *Post) { p.Message.Name, p.Message.Payload = "t/1", []byte("y") })
@@ -76,7 +77,7 @@ func TestSuspectInPart(t *testing.T) {
 		for qos := range byte(3) {
 			r := newRig(t, Config{})
 			bad := r.add(qos)
-			for range carefulAfter + enough/doubtful {
+			for range isolateAfter + giveUpScore/weakScore {
 				r.want(bad, 0)
 				r.w = &wire{stuck: true}
 				r.o.Up(r.w, Server{MaximumQoS: 2})
@@ -101,15 +102,15 @@ func TestAcquittal(t *testing.T) {
 				r.up(Server{Present: true})
 			}
 		}
-		end(carefulAfter + enough/evident - 1)
-		r.ack(packet.TypePubrec, 1, 0)
-		end(enough / doubtful) // careful still, and the first behind the answer
+		end(isolateAfter + giveUpScore/strongScore - 1)
+		r.ack(packets.PUBREC, 1, 0)
+		end(giveUpScore / weakScore) // careful still, and the first behind the answer
 		r.want(i, 0)
-		r.ack(packet.TypePubcomp, 1, 0)
+		r.ack(packets.PUBCOMP, 1, 0)
 		r.want(i, pluginapi.ReceiptConfirmed)
 		r.w.stuck = true
 		unseen := r.add(1)
-		for range carefulAfter + enough {
+		for range isolateAfter + giveUpScore {
 			r.down()
 			r.w = &wire{stuck: true}
 			r.o.Up(r.w, Server{Present: true, MaximumQoS: 2})
@@ -125,8 +126,8 @@ func TestSuspectReleased(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
 		i := r.add(2)
-		r.ack(packet.TypePubrec, 1, 0)
-		for range carefulAfter + enough/doubtful {
+		r.ack(packets.PUBREC, 1, 0)
+		for range isolateAfter + giveUpScore/weakScore {
 			r.want(i, 0)
 			r.down()
 			r.up(Server{Present: true})
@@ -143,25 +144,25 @@ func TestBadLine(t *testing.T) {
 		n    int
 		late bool
 	}{
-		"time-outs":        {end: EndOther, n: 10 * enough},
-		"resets":           {end: EndReset, n: enough/doubtful - 1},
-		"ends while quiet": {end: EndByServer, n: enough/doubtful - 1, late: true},
+		"time-outs":        {end: EndOther, n: 10 * giveUpScore},
+		"resets":           {end: EndReset, n: giveUpScore/weakScore - 1},
+		"ends while quiet": {end: EndByServer, n: giveUpScore/weakScore - 1, late: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, Config{})
 				r.up(Server{})
 				i := r.add(2)
-				for range carefulAfter + row.n {
+				for range isolateAfter + row.n {
 					if row.late {
-						time.Sleep(soon + 1)
+						time.Sleep(blameWindow + 1)
 					}
 					r.endAs(row.end)
 					r.up(Server{Present: true})
 				}
 				r.want(i, 0)
-				r.ack(packet.TypePubrec, 1, 0)
-				r.ack(packet.TypePubcomp, 1, 0)
+				r.ack(packets.PUBREC, 1, 0)
+				r.ack(packets.PUBCOMP, 1, 0)
 				r.want(i, pluginapi.ReceiptConfirmed)
 			})
 		})
@@ -172,15 +173,15 @@ func TestBadLine(t *testing.T) {
 // suspected.
 func TestSlowRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const n = enough + carefulAfter
+		const n = giveUpScore + isolateAfter
 		r := newRig(t, Config{})
 		r.up(Server{})
 		for id := range uint16(n + 1) {
 			r.add(2)
-			r.ack(packet.TypePubrec, id+1, 0)
+			r.ack(packets.PUBREC, id+1, 0)
 		}
 		for id := range uint16(n) {
-			r.ack(packet.TypePubcomp, id+2, 0)
+			r.ack(packets.PUBCOMP, id+2, 0)
 			r.down()
 			r.up(Server{Present: true})
 		}
@@ -196,7 +197,7 @@ func TestOutlaws(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
 		bad := r.add(1)
-		for range carefulAfter + enough/evident {
+		for range isolateAfter + giveUpScore/strongScore {
 			r.down()
 			r.up(Server{Present: true})
 		}
@@ -205,10 +206,10 @@ func TestOutlaws(t *testing.T) {
 			return r.add(1, func(p *Post) { p.Message.Name, p.Copy = "t/0", isCopy })
 		}
 		r.want(again(false), pluginapi.ReceiptRefused)
-		time.Sleep(outlawed)
+		time.Sleep(blockTime)
 		r.want(again(false), 0)
 		r.want(again(true), pluginapi.ReceiptRefused)
-		time.Sleep(outlawedCopies - outlawed)
+		time.Sleep(copyBlockTime - blockTime)
 		r.want(again(true), 0)
 		r.down()
 		r.o.Fail(&core.Fault{Code: core.FaultUnavailable})
@@ -222,19 +223,39 @@ func TestSuspectThatIsNotAnswered(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
 		silent, next := r.add(1), r.add(1)
-		for range carefulAfter {
+		for range isolateAfter {
 			r.down()
 			r.up(Server{Present: true})
 		}
 		r.wantSent("PUBLISH q1 #1 dup t/0\n")
-		time.Sleep(trial - time.Nanosecond)
+		time.Sleep(isolationTimeout - time.Nanosecond)
 		r.wantSent("")
 		time.Sleep(time.Nanosecond)
 		synctest.Wait()
 		r.wantSent("PUBLISH q1 #2 dup t/1\n")
-		r.ack(packet.TypePuback, 2, 0)
+		r.ack(packets.PUBACK, 2, 0)
 		r.want(next, pluginapi.ReceiptConfirmed)
 		r.want(silent, 0)
 		r.down()
+	})
+}
+
+func TestRejectedMessageDoesNotBlockOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{})
+		r.up(Server{})
+		before, bad, after := r.add(1), r.add(1), r.add(1)
+		r.endAs(EndRejected)
+		r.up(Server{})
+		r.wantSent("PUBLISH q1 #1 t/0\n")
+		r.ack(packets.PUBACK, 1, 0)
+		r.wantSent("PUBLISH q1 #2 t/1\n")
+		r.endAs(EndRejected)
+		r.up(Server{})
+		r.wantSent("PUBLISH q1 #3 t/2\n")
+		r.ack(packets.PUBACK, 3, 0)
+		r.want(before, pluginapi.ReceiptConfirmed)
+		r.want(bad, pluginapi.ReceiptUnknown)
+		r.want(after, pluginapi.ReceiptConfirmed)
 	})
 }

@@ -4,13 +4,12 @@ package packet
 
 import "fmt"
 
-// The reason codes (2.4). Those below CodeError tell of success.
+// Reason codes (2.4). CodeError and above are failures.
 const (
-	CodeSuccess                byte = 0x00 // granted QoS 0, normal disconnection
+	CodeSuccess                byte = 0x00
 	CodeWithWill               byte = 0x04
 	CodeNoSubscribers          byte = 0x10
-	CodeNoSubscription         byte = 0x11
-	CodeError                  byte = 0x80 // unspecified, and the first that tells of a failure
+	CodeError                  byte = 0x80
 	CodeMalformed              byte = 0x81
 	CodeProtocolError          byte = 0x82
 	CodeImplementation         byte = 0x83
@@ -30,7 +29,6 @@ const (
 	CodeIDInUse                byte = 0x91
 	CodeIDNotFound             byte = 0x92
 	CodeReceiveMaximum         byte = 0x93
-	CodeTopicAlias             byte = 0x94
 	CodeTooLarge               byte = 0x95
 	CodeRateTooHigh            byte = 0x96
 	CodeQuota                  byte = 0x97
@@ -47,47 +45,18 @@ const (
 	CodeWildcardsUnsupported   byte = 0xA2
 )
 
-// Word is a reason code of a packet type in words, with its number: "not
-// authorized (0x87)". A code that the standard does not have is "unknown reason".
-func Word(typ, code byte) string {
-	return fmt.Sprintf("%s (0x%02X)", word(typ, code), code)
-}
-
-func word(typ, code byte) string {
-	switch code {
-	case CodeSuccess:
-		return successWord(typ)
-	case 0x01, 0x02:
-		return fmt.Sprintf("granted QoS %d", code)
-	case CodeWithWill:
-		return "disconnected with will message"
-	case CodeNoSubscribers:
-		return "no matching subscribers"
-	case CodeNoSubscription:
-		return "no subscription existed"
-	case 0x18:
-		return "continue authentication"
-	case 0x19:
-		return "re-authenticate"
-	}
+// Describe returns a reason code's name and number, as in "not authorized (0x87)".
+func Describe(code byte) string {
+	name := "unknown reason"
 	if i := int(code) - int(CodeError); i >= 0 && i < len(failures) {
-		return failures[i]
+		name = failures[i]
+	} else if code == CodeSuccess {
+		name = "normal disconnection"
 	}
-	return "unknown reason"
+	return fmt.Sprintf("%s (0x%02X)", name, code)
 }
 
-func successWord(typ byte) string {
-	switch typ {
-	case TypeSuback:
-		return "granted QoS 0"
-	case TypeDisconnect:
-		return "normal disconnection"
-	default:
-		return "success"
-	}
-}
-
-// failures are the words of the codes from CodeError on.
+// failures names the codes from CodeError on.
 var failures = [...]string{
 	"unspecified error", "malformed packet", "protocol error", "implementation specific error",
 	"unsupported protocol version", "client identifier not valid", "bad user name or password", "not authorized",

@@ -1,87 +1,84 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package packet reads and writes MQTT 5 packets. PUBLISH and its acks are read
-// where they lie, in the pooled memory of a [Reader], and written by this package;
-// the control packets of a session are left to github.com/eclipse/paho.golang
-// behind a guard, which checks their size and structure first.
-//
-// # Caveats
-//
-// What a [Reader] hands out lies in its own memory: it is good until
-// [Reader.Spent], or until the [Loan] that [Reader.Lend] filled is released.
+// Package packet supplements Paho's packet codec. It names reason codes, checks
+// incoming packets before Paho decodes them, and preserves the properties that
+// Paho drops. Section numbers in this plugin refer to the MQTT 5.0 standard.
 package packet
 
 import (
+	"cmp"
 	"fmt"
+
+	"github.com/eclipse/paho.golang/packets"
 )
 
-// The types of packets (OASIS MQTT 5.0, 2.1.2).
 const (
-	TypeConnect byte = 1 + iota
-	TypeConnack
-	TypePublish
-	TypePuback
-	TypePubrec
-	TypePubrel
-	TypePubcomp
-	TypeSubscribe
-	TypeSuback
-	TypeUnsubscribe
-	TypeUnsuback
-	TypePingreq
-	TypePingresp
-	TypeDisconnect
-	TypeAuth
+	// MaxSize is the size of the largest MQTT packet.
+	MaxSize = 1<<28 + 4
+	// MaxString is the longest string or binary property. Paho truncates longer ones.
+	MaxString = 1<<16 - 1
+	// MaxUserProperties limits the user properties of one message, because each
+	// takes far more space in memory than on the wire.
+	MaxUserProperties = 1 << 16
 )
 
-// MaxRemaining is the largest Remaining Length (1.5.5), and MaxSize the largest
-// packet.
-const (
-	MaxRemaining = 1<<28 - 1
-	MaxSize      = MaxRemaining + 5
-)
-
-// MaxString is the most bytes of a string or of binary data (1.5.4, 1.5.6).
-const MaxString = 1<<16 - 1
-
-// Packet is one packet as it came. Body lies in its reader's memory.
-type Packet struct {
-	Type  byte
-	Flags byte // the four bits beside the type
-	Body  []byte
+// Ack is a PUBACK, PUBREC, PUBREL or PUBCOMP.
+type Ack struct {
+	Type   byte
+	ID     uint16
+	Code   byte
+	Reason string // the broker's reason string, if any
 }
 
-// Name is the standard's name of a type, such as PUBLISH.
+// Packet converts the ack for sending.
+func (a Ack) Packet() packets.Packet {
+	switch a.Type {
+	case packets.PUBACK:
+		return &packets.Puback{PacketID: a.ID, ReasonCode: a.Code}
+	case packets.PUBREC:
+		return &packets.Pubrec{PacketID: a.ID, ReasonCode: a.Code}
+	case packets.PUBREL:
+		return &packets.Pubrel{PacketID: a.ID, ReasonCode: a.Code}
+	default:
+		return &packets.Pubcomp{PacketID: a.ID, ReasonCode: a.Code}
+	}
+}
+
+// AckOf converts a received ack. It returns the zero Ack for other packets.
+func AckOf(p packets.Packet) Ack {
+	switch p := p.(type) {
+	case *packets.Puback:
+		return Ack{packets.PUBACK, p.PacketID, p.ReasonCode, p.Properties.ReasonString}
+	case *packets.Pubrec:
+		return Ack{packets.PUBREC, p.PacketID, p.ReasonCode, p.Properties.ReasonString}
+	case *packets.Pubrel:
+		return Ack{packets.PUBREL, p.PacketID, p.ReasonCode, p.Properties.ReasonString}
+	case *packets.Pubcomp:
+		return Ack{packets.PUBCOMP, p.PacketID, p.ReasonCode, p.Properties.ReasonString}
+	}
+	return Ack{}
+}
+
+// Suback is a SUBACK or UNSUBACK.
+type Suback struct {
+	ID     uint16
+	Codes  []byte // one per filter
+	Reason string
+}
+
+// Name returns the name of a packet type, such as PUBLISH.
 func Name(typ byte) string {
-	names := [...]string{"reserved type 0", "CONNECT", "CONNACK", "PUBLISH", "PUBACK", "PUBREC", "PUBREL", "PUBCOMP",
-		"SUBSCRIBE", "SUBACK", "UNSUBSCRIBE", "UNSUBACK", "PINGREQ", "PINGRESP", "DISCONNECT", "AUTH"}
-	if int(typ) < len(names) {
-		return names[typ]
-	}
-	return fmt.Sprintf("type %d", typ)
+	p := packets.ControlPacket{FixedHeader: packets.FixedHeader{Type: typ}}
+	return cmp.Or(p.PacketType(), "packet type 0")
 }
 
-// A ProtocolError says that the peer sent what is not MQTT 5, or what it must not
-// send. Nothing more is read from the connection: it ends with a DISCONNECT of
-// the code (4.13.1).
+// A ProtocolError reports that the broker violated MQTT 5. It ends the connection.
 type ProtocolError struct {
-	Code   byte   // for the DISCONNECT
-	Type   byte   // of the packet, 0 = not known
-	Reason string // what is wrong
+	Code   byte // reason code for our DISCONNECT
+	Type   byte // of the offending packet
+	Reason string
 }
 
-// Error names the packet, what is wrong with it, and the code in words.
 func (e *ProtocolError) Error() string {
-	if e.Type == 0 {
-		return fmt.Sprintf("MQTT: %s: %s", e.Reason, Word(TypeDisconnect, e.Code))
-	}
-	return fmt.Sprintf("MQTT: %s: %s: %s", Name(e.Type), e.Reason, Word(TypeDisconnect, e.Code))
-}
-
-func malformed(typ byte, format string, args ...any) *ProtocolError {
-	return &ProtocolError{Code: CodeMalformed, Type: typ, Reason: fmt.Sprintf(format, args...)}
-}
-
-func violation(typ byte, format string, args ...any) *ProtocolError {
-	return &ProtocolError{Code: CodeProtocolError, Type: typ, Reason: fmt.Sprintf(format, args...)}
+	return fmt.Sprintf("invalid %s: %s: %s", Name(e.Type), e.Reason, Describe(e.Code))
 }

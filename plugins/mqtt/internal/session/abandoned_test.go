@@ -7,13 +7,14 @@ package session
 import (
 	"testing"
 
+	"github.com/eclipse/paho.golang/paho"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/outbox"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // A session that is abandoned does not wait for the answers to what it has
@@ -26,12 +27,12 @@ func TestAbandoned(t *testing.T) {
 		status      pluginapi.ReceiptStatus
 	}{true: {1, pluginapi.ReceiptUnknown}, false: {2, pluginapi.ReceiptConfirmed}} {
 		p := proxy.Start(t, b.Address())
-		address, _, err := client.ParseAddress(p.URL())
+		address, _, err := client.ParseURLs(p.URL())
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := New(Config{Kept: true, Client: client.Config{
-			Address: address, Connect: packet.ConnectParams{ClientID: "shop", SessionExpiry: 3600, KeepAlive: 60},
+		s := New(Config{Persistent: true, Client: client.Config{
+			Addresses: address, Connect: paho.Connect{ClientID: "shop", Properties: &paho.ConnectProperties{SessionExpiryInterval: new(uint32(3600))}, KeepAlive: 60},
 		}})
 		if err := s.Start(t.Context()); err != nil {
 			t.Fatal(err)

@@ -12,16 +12,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// endOf tells what the end of a connection says about what was sent over it.
+// endOf estimates whether one of our publishes caused a disconnect.
 func endOf(err error) outbox.End {
 	if r, ok := errors.AsType[*client.ReasonError](err); ok {
-		if aside(r.Code) {
-			return outbox.EndOther
-		}
-		return outbox.EndByServer
+		return endOfCode(r.Code)
 	}
 	switch {
-	case errors.Is(err, client.ErrLost), errors.Is(err, io.ErrUnexpectedEOF): // the latter is TLS without its farewell
+	case errors.Is(err, client.ErrLost), errors.Is(err, io.ErrUnexpectedEOF):
 		return outbox.EndByServer
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return outbox.EndReset
@@ -29,14 +26,15 @@ func endOf(err error) outbox.End {
 	return outbox.EndOther
 }
 
-// aside reports whether a DISCONNECT names a reason that has nothing to do with what
-// one packet holds (3.14.2.1).
-func aside(code byte) bool {
+func endOfCode(code byte) outbox.End {
 	switch code {
 	case packet.CodeBusy, packet.CodeShuttingDown, packet.CodeKeepAlive, packet.CodeTakenOver, packet.CodeRateTooHigh,
 		packet.CodeQuota, packet.CodeAdministrative, packet.CodeUseAnother, packet.CodeMoved, packet.CodeConnectionRate,
 		packet.CodeConnectTime:
-		return true
+		return outbox.EndOther
+	case packet.CodeNotAuthorized, packet.CodeTopicInvalid, packet.CodeTooLarge, packet.CodePayloadFormat,
+		packet.CodeRetainUnsupported, packet.CodeQoSUnsupported:
+		return outbox.EndRejected
 	}
-	return false
+	return outbox.EndByServer
 }

@@ -3,27 +3,31 @@
 package session
 
 import (
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
+	"github.com/eclipse/paho.golang/paho"
+
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
-// Filter is what a connection subscribes to.
+// Filter is a topic filter with its subscription options.
 type Filter struct {
-	Name  string // a topic, or a filter with wildcards
-	Group string // the share group, "" = none
-	QoS   byte   // the most that is asked for
+	Name  string
+	Group string
+	QoS   byte
 
 	NoLocal           bool
 	RetainAsPublished bool
-	RetainHandling    byte // 0 = always, 1 = for a new subscription, 2 = never
+	RetainHandling    byte // 0 always, 1 if new, 2 never
 }
 
-// Wire is the filter as it stands in SUBSCRIBE.
+// Wire returns the filter as sent in SUBSCRIBE.
 func (f *Filter) Wire() string { return topic.Wire(f.Name, f.Group) }
 
-// subscription is the filter as it is subscribed to with a QoS.
-func (f *Filter) subscription(qos byte) packet.Subscription {
-	return packet.Subscription{
-		Filter: f.Wire(), QoS: qos, NoLocal: f.NoLocal, RetainAsPublished: f.RetainAsPublished, RetainHandling: f.RetainHandling,
+func (f *Filter) request(qos byte, withIdentifier bool) *paho.Subscribe {
+	s := &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{
+		Topic: f.Wire(), QoS: qos, NoLocal: f.NoLocal, RetainAsPublished: f.RetainAsPublished, RetainHandling: f.RetainHandling,
+	}}}
+	if withIdentifier {
+		s.Properties = &paho.SubscribeProperties{SubscriptionIdentifier: new(int(topic.Identifier(f.Wire())))}
 	}
+	return s
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
@@ -27,31 +28,28 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 type wire struct {
 	mu      sync.Mutex
 	written bytes.Buffer
-	waiting []byte
-	over    bool
 }
 
-func (w *wire) Append(f func([]byte) []byte) (uint64, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.over {
-		return 0, false
-	}
-	w.waiting = f(w.waiting)
-	return 0, true
+func (w *wire) Subscribe(id uint16, s *paho.Subscribe) bool {
+	p := s.Packet()
+	p.PacketID = id
+	return w.send(p)
 }
 
-func (w *wire) Flush() {
+func (w *wire) Unsubscribe(id uint16, filter string) bool {
+	return w.send(&packets.Unsubscribe{PacketID: id, Topics: []string{filter}})
+}
+
+func (w *wire) send(p packets.Packet) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.written.Write(w.waiting)
-	w.waiting = nil
+	_, err := p.WriteTo(&w.written)
+	return err == nil
 }
 
 // said are the packets since the last call, in words.
 func (w *wire) said(t *testing.T) []string {
 	t.Helper()
-	w.Flush()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var out []string
@@ -99,7 +97,7 @@ func (r *target) Fail(f *core.Fault) {
 }
 
 // all is a server that can do everything.
-var all = client.Limits{Wildcards: true, Shared: true, Identifiers: true}
+var all = client.Limits{MaximumQoS: 2, Wildcards: true, Shared: true, Identifiers: true}
 
 // desk is subscriptions with a log.
 type desk struct {
@@ -126,7 +124,7 @@ func (d *desk) begin(u *sub) chan *core.Fault {
 // reply answers what was asked under an identifier.
 func (d *desk) reply(id uint16, code byte) {
 	d.t.Helper()
-	if err := d.acked(packet.TypeSuback, &packet.Suback{ID: id, Codes: []byte{code}}); err != nil {
+	if err := d.acked(packets.SUBACK, &packet.Suback{ID: id, Codes: []byte{code}}); err != nil {
 		d.t.Error(err)
 	}
 	synctest.Wait()

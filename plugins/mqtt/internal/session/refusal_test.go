@@ -42,17 +42,18 @@ func TestSubscribeRefused(t *testing.T) {
 		d.down()
 		d.up(w, false, all)
 		for range 8 {
+			w.said(t)
 			d.reply(a.id, packet.CodeQuota)
-			asked := a.id
 			began := time.Now()
-			for len(w.said(t)) == 0 || a.id == asked {
+			for len(w.said(t)) == 0 {
 				time.Sleep(time.Millisecond)
+				synctest.Wait()
 			}
 			if pause := time.Since(began); pause > lastPause+2*time.Millisecond {
 				t.Errorf("asked again after %v", pause)
 			}
 		}
-		if n := strings.Count(d.log.String(), "asked again"); n != 1 {
+		if n := strings.Count(d.log.String(), "retrying"); n != 1 {
 			t.Errorf("told %d times: %s", n, &d.log)
 		}
 		if r.failed != nil {
@@ -95,7 +96,7 @@ func TestPauseEndsWithItsConnection(t *testing.T) {
 		time.Sleep(firstPause)
 		synctest.Wait()
 		expect(t, w.said(t), "65284: "+askJobs)
-		if n := strings.Count(d.log.String(), "asked again"); n != 2 {
+		if n := strings.Count(d.log.String(), "retrying"); n != 2 {
 			t.Errorf("told %d times: %s", n, &d.log)
 		}
 		d.reply(65284, packet.CodeQuota)
@@ -200,5 +201,15 @@ func TestSubscribeLosesIdentifiers_S_MQT_27(t *testing.T) {
 		if r.failed == nil || r.failed.Code != core.FaultUnsupported {
 			t.Errorf("%+v", r.failed)
 		}
+	})
+}
+
+func TestSubscribeStaysWithinMaximumQoS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, w, limits := newDesk(t), &wire{}, all
+		limits.MaximumQoS = 1
+		d.up(w, false, limits)
+		d.begin(d.declare(group(), &target{}))
+		expect(t, w.said(t), "65280: "+strings.Replace(askGroup, "QoS 2", "QoS 1", 1))
 	})
 }

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package session joins the parts of one MQTT session: the connections of a
-// client, what is published over them, what is received, and the filters that are
-// subscribed to.
+// Package session combines the parts of an MQTT session: the client, the
+// subscriptions, and the incoming and outgoing messages.
 package session
 
 import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -20,22 +23,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
-// Config is what a session needs.
+// Config configures a [Session]. New connects the parts to each other.
 type Config struct {
-	Client client.Config // its Handler is the session
-	Intake intake.Config // its Instance is the session's
-	Outbox outbox.Config // its Returns is the session's intake's
+	Client client.Config
+	Intake intake.Config
+	Outbox outbox.Config
 
-	// Kept says that the session outlives this process, as far as the server allows
-	// it: clean start is off, and there is a session expiry.
-	Kept bool
-	// State is told of each connection that is up, and why one is lost. It does not
-	// block. Default: nobody is.
+	Persistent bool          // the session should outlive this process
+	Expiry     time.Duration // as requested
+	// State receives connection changes. It must not block.
 	State func(up bool, reason string)
-	Log   *slog.Logger // nil = nothing is logged
+	Log   *slog.Logger
 }
 
-// Session is one session with a server, over all its connections.
+// Session is one MQTT session, across reconnects.
 type Session struct {
 	c        Config
 	instance carry.Instance
@@ -43,10 +44,10 @@ type Session struct {
 	in       *intake.Intake
 	out      *outbox.Outbox
 	subs     *subscriptions
-	limits   limits
+	limits   atomic.Pointer[client.Limits] // of the latest connection
 }
 
-// New returns a session that is not connected.
+// New returns a session that is not yet connected.
 func New(c Config) *Session {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -64,71 +65,68 @@ func New(c Config) *Session {
 	return s
 }
 
-// Instance is what carries of its deliveries are marked with.
+// Instance identifies the session in the carries of its deliveries.
 func (s *Session) Instance() carry.Instance { return s.instance }
 
-// Outbox is where it publishes.
+// Outbox returns the publishing half.
 func (s *Session) Outbox() *outbox.Outbox { return s.out }
 
-// Start connects. What passes is tried again until ctx ends; the error is a
-// *core.Fault.
+// Start connects, retrying transient failures until ctx ends.
 func (s *Session) Start(ctx context.Context) error { return s.client.Start(ctx) }
 
-// Route is a filter of a session. What comes for it is kept from here on.
+// Route is a registered filter.
 type Route struct {
 	session *Session
 	route   *intake.Route
 	sub     *sub
 }
 
-// Route makes a filter known. All that may be in a session that was kept are made
-// known before Start; no two have the same filter on the wire.
+// Route registers a filter and starts queueing its messages. Register the filters of a
+// persistent session before Start.
 func (s *Session) Route(f Filter) *Route {
 	wire := f.Wire()
 	rt := s.in.Route(intake.Filter{Wire: wire, Filter: f.Name, Identifier: topic.Identifier(wire), QoS: f.QoS})
 	return &Route{session: s, route: rt, sub: s.subs.declare(f, rt)}
 }
 
-// Subscribe waits until the server has granted the filter, and returns who receives
-// what comes for it from here on, under a name for people, with the QoS that was
-// granted. It may be called again: those that are open take turns. Where the
-// server refuses it, or ctx ends, the error is a *core.Fault.
-func (r *Route) Subscribe(ctx context.Context, name string) (*intake.Receiver, byte, error) {
+// Subscribe waits for the broker's grant and returns a new receiver and its QoS.
+func (r *Route) Subscribe(ctx context.Context) (*intake.Receiver, byte, error) {
 	if f := r.session.subs.subscribe(ctx, r.sub); f != nil {
 		return nil, 0, f
 	}
-	return r.route.Open(name), r.session.subs.qos(r.sub), nil
+	return r.route.Open(), r.session.subs.qos(r.sub), nil
 }
 
-// Leave takes the filter back, unless the session is kept: then the server goes on
-// collecting for it, and one that it has never granted is not asked for any more. It is called when the last who received for it is closed.
+// Leave is called after the last receiver closes. It unsubscribes unless the session
+// is persistent.
 func (r *Route) Leave() {
-	if r.session.c.Kept {
+	if r.session.c.Persistent {
 		r.session.subs.abandon(r.sub)
 	} else {
 		r.session.subs.unsubscribe(r.sub)
 	}
 }
 
-// Forget ends the route for good.
+// Unsubscribe removes the filter at the broker, even from a persistent session.
+func (r *Route) Unsubscribe() { r.session.subs.unsubscribe(r.sub) }
+
+// Forget unsubscribes and deletes the route.
 func (r *Route) Forget() {
 	r.session.subs.unsubscribe(r.sub)
 	r.session.subs.remove(r.sub)
 	r.route.Remove()
 }
 
-// Kept reports whether the session outlives this process, as the server of the last
-// connection said.
-func (s *Session) Kept() bool { return s.c.Kept && s.limits.get().SessionExpiry > 0 }
+// Persistent reports whether the broker granted a persistent session. Call it after
+// Start.
+func (s *Session) Persistent() bool { return s.c.Persistent && s.limits.Load().SessionExpiry > 0 }
 
-// ResponseInformation is how reply topics begin, as the server wants it; "" where
-// it does not say.
-func (s *Session) ResponseInformation() string { return s.limits.get().ResponseInformation }
+// ResponseInformation returns the broker's prefix for reply topics, if any. Call it
+// after Start.
+func (s *Session) ResponseInformation() string { return s.limits.Load().ResponseInformation }
 
-// Close ends the intake, waits until what was published has its answer, and takes
-// its leave, within ctx. Where abandoned says that nobody asks for answers any more,
-// it does not wait for them: on another connection it would take the session from
-// the next who begins with it. Then the server publishes the will.
+// Close waits for unconfirmed publishes and disconnects. An abandoned session does not
+// wait, because reconnecting would evict its successor, and it triggers the will.
 func (s *Session) Close(ctx context.Context, abandoned bool) error {
 	s.subs.end(fault.Closed("subscribe"))
 	var err error
@@ -144,17 +142,17 @@ func (s *Session) Close(ctx context.Context, abandoned bool) error {
 	return err
 }
 
-// handler is the session as its client sees it.
+// handler implements [client.Handler].
 type handler Session
 
-// Up tells what became of deliveries first, then subscribes, then sends what has
-// no answer, and only then is the session said to be up. A copy that was to go to
-// what this session reads itself, and to nobody else, would find nobody before.
+// Up subscribes before it resends publishes, so that retry copies find their
+// subscriber.
 func (h *handler) Up(l *client.Link) {
 	server := l.Server()
-	h.limits.set(server)
-	l.OnWritten(func() { h.out.Wrote(l) })
-	h.in.Up(l, intake.Session{Present: l.Present(), Kept: h.c.Kept && server.SessionExpiry > 0})
+	if last := h.limits.Swap(&server); last == nil || last.SessionExpiry != server.SessionExpiry {
+		h.checkExpiry(time.Duration(server.SessionExpiry) * time.Second)
+	}
+	h.in.Up(l, intake.Session{Present: l.Present(), Persistent: h.c.Persistent && server.SessionExpiry > 0})
 	h.subs.up(l, l.Present(), server)
 	h.out.Up(l, outbox.Server{
 		Present: l.Present(), ReceiveMaximum: int(server.ReceiveMaximum), MaximumQoS: server.MaximumQoS,
@@ -163,43 +161,26 @@ func (h *handler) Up(l *client.Link) {
 	h.c.State(true, "")
 }
 
-// Packet takes one packet. What the server must not send ends the connection.
-func (h *handler) Packet(l *client.Link, p *packet.Packet) {
-	var err error
-	switch p.Type {
-	case packet.TypePuback, packet.TypePubrec, packet.TypePubcomp:
-		var a packet.Ack
-		if err = packet.ParseAck(p, &a); err == nil {
-			err = h.out.Ack(l, p.Type, &a)
-		}
-	case packet.TypeSuback, packet.TypeUnsuback:
-		var a *packet.Suback
-		if a, err = packet.ParseSuback(p); err == nil {
-			err = h.subs.acked(p.Type, a)
-		}
+func (h *handler) Message(l *client.Link, p *packets.Publish, identifiers []uint32) error {
+	return h.in.Message(l, p, identifiers)
+}
+
+func (h *handler) Packet(l *client.Link, p packets.Packet) error {
+	switch p := p.(type) {
+	case *packets.Suback:
+		return h.subs.acked(packets.SUBACK, &packet.Suback{ID: p.PacketID, Codes: p.Reasons, Reason: p.Properties.ReasonString})
+	case *packets.Unsuback:
+		return h.subs.acked(packets.UNSUBACK, &packet.Suback{ID: p.PacketID, Codes: p.Reasons})
+	case *packets.Pubrel:
+		h.in.Pubrel(l, p.PacketID)
+		return nil
 	default:
-		err = h.in.Packet(l, p)
-	}
-	if err != nil {
-		l.End(err, codeOf(err))
+		return h.out.Ack(l, new(packet.AckOf(p)))
 	}
 }
 
-// codeOf is what a server is told that an error is about.
-func codeOf(err error) byte {
-	if p, ok := errors.AsType[*packet.ProtocolError](err); ok {
-		return p.Code
-	}
-	return packet.CodeProtocolError
-}
+func (h *handler) Progress(*client.Link) { h.out.Flush() }
 
-// Handled wakes who waits for what was read.
-func (h *handler) Handled(l *client.Link, r *packet.Reader) {
-	h.in.Handled(l, r)
-	h.out.Flush()
-}
-
-// Down says that the session has no connection.
 func (h *handler) Down(l *client.Link, err error) {
 	h.subs.down()
 	h.out.Down(l, endOf(err))
@@ -209,10 +190,16 @@ func (h *handler) Down(l *client.Link, err error) {
 	}
 }
 
-// Fatal ends everything with the reason.
 func (h *handler) Fatal(f *core.Fault) {
 	h.c.State(false, f.Error())
 	h.subs.end(f)
 	h.out.Fail(f)
 	h.in.Fail(f)
+}
+
+func (h *handler) checkExpiry(granted time.Duration) {
+	if granted < h.c.Expiry {
+		h.c.Log.Warn("the broker granted a shorter session expiry than requested; messages are lost after a longer outage",
+			"session_expiry", h.c.Expiry.String(), "granted", granted.String(), "fix", "raise the broker's limit, or lower session_expiry")
+	}
 }

@@ -8,6 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -16,78 +19,71 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
-// The packet identifiers of SUBSCRIBE and UNSUBSCRIBE. Those below belong to
-// messages: a client has one set of them [MQTT-2.2.1-3].
+// Packet identifiers for SUBSCRIBE and UNSUBSCRIBE. The outbox uses the lower ones.
 const (
 	firstID = 0xff00
 	lastID  = 0xffff
 )
 
-// A refusal that may pass is tried again after the first pause, then after twice as
-// long each time up to the last.
+// Backoff after a transient refusal.
 const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 5 * time.Second
 )
 
-// link is what a connection is to subscriptions.
 type link interface {
-	Append(f func(dst []byte) []byte) (mark uint64, ok bool)
-	Flush()
+	Subscribe(id uint16, s *paho.Subscribe) bool
+	Unsubscribe(id uint16, filter string) bool
 }
 
-// route is where the messages of a filter go.
 type route interface {
-	Grant(qos byte)     // what the server has granted
-	Fail(f *core.Fault) // nothing more comes
+	Grant(qos byte)
+	Fail(f *core.Fault)
 }
 
-// stage is how far a subscription has come.
 type stage uint8
 
 const (
 	off     stage = iota // not wanted, or refused
-	wanted               // to be asked for
-	asked                // SUBSCRIBE is written
-	granted              // SUBACK is here
+	wanted               // SUBSCRIBE is due
+	asked                // SUBSCRIBE is sent
+	granted              // SUBACK has arrived
 )
 
-// sub is one filter.
+// sub is the state of one filter.
 type sub struct {
 	filter  Filter
 	route   route
 	stage   stage
-	level   byte // the QoS asked for; once granted what was granted, since what is less cannot become more
+	level   byte // QoS; it never rises after a grant
 	id      uint16
-	proven  bool          // it was granted in this process
-	again   time.Time     // not before
-	retries int           // consecutive transient refusals
-	done    chan struct{} // closed when the first answer is here
-	fault   *core.Fault   // that answer, where it is a refusal
+	proven  bool      // granted at least once
+	again   time.Time // earliest retry
+	retries int
+	done    chan struct{} // closed at the first response
+	fault   *core.Fault
 }
 
-// subscriptions keeps the filters of a session subscribed to: it asks for them,
-// again after each loss of the session, and again where a refusal may pass.
+// subscriptions keeps filters subscribed across lost sessions and transient refusals.
 type subscriptions struct {
 	log *slog.Logger
 
 	mu     sync.Mutex
-	link   link // nil = down
+	link   link // nil while disconnected
 	limits client.Limits
-	subs   []*sub          // in the order they were declared
-	asks   map[uint16]*sub // nil value: an UNSUBSCRIBE
+	subs   []*sub
+	asks   map[uint16]*sub // pending requests; nil for an UNSUBSCRIBE
 	next   uint16
 	timer  *time.Timer
 	timers sync.WaitGroup
-	ended  *core.Fault // nothing is subscribed to any more
+	ended  *core.Fault
 }
 
 func newSubscriptions(log *slog.Logger) *subscriptions {
 	return &subscriptions{log: log, asks: make(map[uint16]*sub), next: firstID}
 }
 
-// declare makes a filter known before it is subscribed to: filters that overlap are
-// found among all.
+// declare registers a filter, so that overlaps are found before subscribing.
 func (s *subscriptions) declare(f Filter, r route) *sub {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +92,6 @@ func (s *subscriptions) declare(f Filter, r route) *sub {
 	return u
 }
 
-// remove forgets a filter.
 func (s *subscriptions) remove(u *sub) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,8 +103,7 @@ func (s *subscriptions) remove(u *sub) {
 	}
 }
 
-// subscribe waits until the server has granted a filter, or refused it, or ctx
-// ends. Where it is granted already it returns at once.
+// subscribe waits until the broker grants or refuses the filter.
 func (s *subscriptions) subscribe(ctx context.Context, u *sub) *core.Fault {
 	s.mu.Lock()
 	if s.ended != nil {
@@ -124,27 +118,25 @@ func (s *subscriptions) subscribe(ctx context.Context, u *sub) *core.Fault {
 		u.stage, u.done, u.fault, u.again, u.retries = wanted, make(chan struct{}), nil, time.Time{}, 0
 	}
 	done := u.done
-	l := s.ask()
+	s.ask()
 	s.mu.Unlock()
-	flush(l)
 	select {
 	case <-done:
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return u.fault
 	case <-ctx.Done():
-		return fault.Passing(core.FaultTimeout, "see why the server does not answer", "subscribe to %q: no answer came in time", u.filter.Wire())
+		return fault.Passing(core.FaultTimeout, "check the broker's log", "subscribe to %q: timed out waiting for the broker", u.filter.Wire())
 	}
 }
 
-// qos is what a filter was granted.
 func (s *subscriptions) qos(u *sub) byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return u.level
 }
 
-// unsubscribe takes a filter back. It does not wait for the answer.
+// unsubscribe does not wait for the UNSUBACK.
 func (s *subscriptions) unsubscribe(u *sub) {
 	s.mu.Lock()
 	if u.stage == off {
@@ -153,7 +145,7 @@ func (s *subscriptions) unsubscribe(u *sub) {
 	}
 	u.proven = false
 	was := u.stage
-	s.answer(u, off, fault.Refusal(core.FaultCanceled, "subscribe to %q: it was taken back", u.filter.Wire()))
+	s.answer(u, off, fault.Refusal(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
 	l := s.link
 	if l == nil || was == wanted {
 		s.mu.Unlock()
@@ -161,27 +153,22 @@ func (s *subscriptions) unsubscribe(u *sub) {
 	}
 	if id := s.free(); id != 0 {
 		s.asks[id] = nil
-		l.Append(func(dst []byte) []byte {
-			dst, _ = packet.AppendUnsubscribe(dst, id, []string{u.filter.Wire()})
-			return dst
-		})
+		l.Unsubscribe(id, u.filter.Wire())
 	}
 	s.mu.Unlock()
-	flush(l)
 }
 
-// abandon asks no more for a filter that the server has never granted: it may end
-// each connection at it.
+// abandon stops requesting a filter that was never granted. It may be the reason that
+// the broker disconnects.
 func (s *subscriptions) abandon(u *sub) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !u.proven {
-		s.answer(u, off, fault.Refusal(core.FaultCanceled, "subscribe to %q: it was given up", u.filter.Wire()))
+		s.answer(u, off, fault.Refusal(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
 	}
 }
 
-// up begins with a connection. Unless its session was resumed nothing is
-// subscribed to any more.
+// up resubscribes as needed on a new connection.
 func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 	s.mu.Lock()
 	s.link, s.limits = l, limits
@@ -198,14 +185,13 @@ func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 	s.mu.Unlock()
 }
 
-// down ends with a connection.
 func (s *subscriptions) down() {
 	s.mu.Lock()
 	s.link = nil
 	s.mu.Unlock()
 }
 
-// end is the end of it all, for a reason.
+// end fails all pending and future requests.
 func (s *subscriptions) end(why *core.Fault) {
 	s.mu.Lock()
 	s.link, s.ended = nil, why
@@ -220,7 +206,7 @@ func (s *subscriptions) end(why *core.Fault) {
 	s.timers.Wait()
 }
 
-// answer notes what became of a filter and tells who waits for it; s.mu is held.
+// answer sets the stage and wakes the waiters. s.mu must be held.
 func (s *subscriptions) answer(u *sub, to stage, why *core.Fault) {
 	u.stage = to
 	if u.done != nil {
@@ -230,14 +216,12 @@ func (s *subscriptions) answer(u *sub, to stage, why *core.Fault) {
 	}
 }
 
-// ask writes a SUBSCRIBE for each filter that is wanted and due, and returns the
-// link where it has written any; s.mu is held. Each has a packet of its own, since
-// the identifier is the packet's (3.8.2.1.2); they leave in one write.
-func (s *subscriptions) ask() link {
+// ask sends the SUBSCRIBE packets that are due, one per filter, because a packet has
+// only one subscription identifier. s.mu must be held.
+func (s *subscriptions) ask() {
 	if s.link == nil {
-		return nil
+		return
 	}
-	var wrote link
 	now := time.Now()
 	var next time.Time
 	for _, u := range s.subs {
@@ -255,50 +239,35 @@ func (s *subscriptions) ask() link {
 			continue
 		}
 		id := s.free()
-		if id == 0 { // an answer makes room
+		if id == 0 {
 			break
 		}
-		if !s.write(u, id) {
-			break // the link has ended, and Up follows
+		if !s.link.Subscribe(id, u.filter.request(min(u.level, s.limits.MaximumQoS), s.limits.Identifiers)) {
+			break
 		}
-		u.stage, u.id, s.asks[id], wrote = asked, id, u, s.link
+		u.stage, u.id, s.asks[id] = asked, id, u
 	}
 	s.arm(next)
-	return wrote
 }
 
-// write writes a filter's SUBSCRIBE; s.mu is held.
-func (s *subscriptions) write(u *sub, id uint16) bool {
-	identifier := uint32(0)
-	if s.limits.Identifiers {
-		identifier = topic.Identifier(u.filter.Wire())
-	}
-	_, ok := s.link.Append(func(dst []byte) []byte {
-		dst, _ = packet.AppendSubscribe(dst, id, identifier, []packet.Subscription{u.filter.subscription(u.level)}) // its filter was checked
-		return dst
-	})
-	return ok
-}
-
-// refuses says why a filter is not asked for on this server; s.mu is held.
+// refuses returns a fault if this broker cannot serve u. s.mu must be held.
 func (s *subscriptions) refuses(u *sub) *core.Fault {
-	if f := unable(&u.filter, &s.limits); f != nil || s.limits.Identifiers {
+	if f := unsupported(&u.filter, &s.limits); f != nil || s.limits.Identifiers {
 		return f
 	}
 	for _, o := range s.subs {
 		if o != u && topic.Overlap(o.filter.Name, u.filter.Name) {
-			return confused(&u.filter, &o.filter)
+			return overlapFault(&u.filter, &o.filter)
 		}
 	}
 	return nil
 }
 
-// free returns a packet identifier that no answer is awaited under, 0 = there is
-// none; s.mu is held.
+// free returns an unused packet identifier, or 0. s.mu must be held.
 func (s *subscriptions) free() uint16 {
 	for range lastID - firstID + 1 {
 		id := s.next
-		if s.next++; s.next < firstID { // it has run over
+		if s.next++; s.next < firstID {
 			s.next = firstID
 		}
 		if _, taken := s.asks[id]; !taken {
@@ -308,81 +277,70 @@ func (s *subscriptions) free() uint16 {
 	return 0
 }
 
-// acked takes a SUBACK or UNSUBACK.
+// acked handles a SUBACK or UNSUBACK.
 func (s *subscriptions) acked(typ byte, a *packet.Suback) error {
 	s.mu.Lock()
 	u, known := s.asks[a.ID]
-	if !known || (u == nil) != (typ == packet.TypeUnsuback) || len(a.Codes) != 1 {
+	if !known || (u == nil) != (typ == packets.UNSUBACK) || len(a.Codes) != 1 {
 		s.mu.Unlock()
-		return &packet.ProtocolError{Code: packet.CodeProtocolError, Type: typ, Reason: "it answers nothing that was asked"}
+		return &packet.ProtocolError{Code: packet.CodeProtocolError, Type: typ, Reason: "it matches no request"}
 	}
 	delete(s.asks, a.ID)
 	switch {
-	case u == nil || u.stage != asked || u.id != a.ID: // taken back meanwhile
+	case u == nil || u.stage != asked || u.id != a.ID: // unsubscribed in the meantime
 	case a.Codes[0] >= packet.CodeError:
 		s.refused(u, refusal(&u.filter, a.Codes[0], a.Reason))
 	default:
 		s.granted(u, a.Codes[0])
 	}
-	l := s.ask()
+	s.ask()
 	s.mu.Unlock()
-	flush(l)
 	return nil
 }
 
-// granted notes that the server has granted a filter; s.mu is held.
 func (s *subscriptions) granted(u *sub, qos byte) {
 	if qos < u.level {
-		s.log.Warn("the server grants a lower QoS than was asked for", "filter", u.filter.Wire(), "asked", u.level, "granted", qos)
+		s.log.Warn("the broker granted a lower QoS than requested", "filter", u.filter.Wire(), "asked", u.level, "granted", qos)
 	}
 	u.level, u.proven = min(qos, u.level), true
 	u.route.Grant(u.level)
 	s.answer(u, granted, nil)
 }
 
-// refused notes that the server has refused a filter; s.mu is held. Who waits for
-// it is told. Later on a refusal that may pass is tried again, any other ends what
-// the filter is for.
+// refused fails a first request. For a resubscribe, it retries transient refusals.
+// s.mu must be held.
 func (s *subscriptions) refused(u *sub, f *core.Fault) {
 	switch {
 	case !u.proven:
 		s.answer(u, off, f)
 	case f.Transient:
 		if u.retries == 0 {
-			s.log.Warn("the server refuses a subscription that it had granted; it is asked again", "filter", u.filter.Wire(), "error", f.Error())
+			s.log.Warn("the broker refused to resubscribe; retrying", "filter", u.filter.Wire(), "error", f.Error())
 		}
 		delay := backoff.Jitter(backoff.Delay(firstPause, lastPause, u.retries), 0.5)
 		u.retries++
 		u.stage, u.again = wanted, time.Now().Add(delay)
 	default:
-		s.log.Error("the server refuses a subscription that it had granted", "filter", u.filter.Wire(), "error", f.Error())
+		s.log.Error("the broker refused to resubscribe", "filter", u.filter.Wire(), "error", f.Error())
 		u.proven = false
 		s.answer(u, off, nil)
 		u.route.Fail(f)
 	}
 }
 
-// arm sets the timer for what is due later; s.mu is held.
+// arm schedules a retry, unless one is scheduled. s.mu must be held.
 func (s *subscriptions) arm(at time.Time) {
 	if at.IsZero() || s.timer != nil || s.ended != nil {
-		return // one that is set rings and sets the next
+		return
 	}
 	s.timers.Add(1)
 	s.timer = time.AfterFunc(time.Until(at), func() {
 		defer s.timers.Done()
 		s.mu.Lock()
-		var l link
 		if s.timer != nil {
 			s.timer = nil
-			l = s.ask()
+			s.ask()
 		}
 		s.mu.Unlock()
-		flush(l)
 	})
-}
-
-func flush(l link) {
-	if l != nil {
-		l.Flush()
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -55,7 +57,7 @@ func TestSubscribeAgain(t *testing.T) {
 		d.down() // before the answer
 		d.up(w, true, all)
 		expect(t, w.said(t), "65282: "+askGroup)
-		if err := d.acked(packet.TypeSuback, &packet.Suback{ID: 65281, Codes: []byte{2}}); err == nil {
+		if err := d.acked(packets.SUBACK, &packet.Suback{ID: 65281, Codes: []byte{2}}); err == nil {
 			t.Error("an answer to what another connection was asked is taken")
 		}
 		d.reply(65282, 2)
@@ -123,7 +125,7 @@ func TestUnsubscribe(t *testing.T) {
 		}
 		expect(t, w.said(t), "65280: "+askJobs, "65281: unsubscribe jobs")
 		d.reply(65280, 1) // of what is not wanted any more
-		if err := d.acked(packet.TypeUnsuback, &packet.Suback{ID: 65281, Codes: []byte{0}}); err != nil {
+		if err := d.acked(packets.UNSUBACK, &packet.Suback{ID: 65281, Codes: []byte{0}}); err != nil {
 			t.Error(err)
 		}
 		got = d.begin(a)
@@ -152,10 +154,10 @@ func TestStrangeAnswers(t *testing.T) {
 			typ byte
 			a   packet.Suback
 		}{
-			{packet.TypeSuback, packet.Suback{ID: 1, Codes: []byte{0}}},
-			{packet.TypeSuback, packet.Suback{ID: a.id, Codes: []byte{0, 0}}},
-			{packet.TypeSuback, packet.Suback{ID: a.id}},
-			{packet.TypeUnsuback, packet.Suback{ID: a.id, Codes: []byte{0}}},
+			{packets.SUBACK, packet.Suback{ID: 1, Codes: []byte{0}}},
+			{packets.SUBACK, packet.Suback{ID: a.id, Codes: []byte{0, 0}}},
+			{packets.SUBACK, packet.Suback{ID: a.id}},
+			{packets.UNSUBACK, packet.Suback{ID: a.id, Codes: []byte{0}}},
 		} {
 			if _, ok := errors.AsType[*packet.ProtocolError](d.acked(s.typ, &s.a)); !ok {
 				t.Errorf("%s %+v was taken", packet.Name(s.typ), s.a)

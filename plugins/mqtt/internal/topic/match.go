@@ -2,9 +2,8 @@
 
 package topic
 
-// Matches reports whether a filter, without a share group, matches a topic (4.7).
-// Wildcards at the beginning do not match topics that begin with $
-// [MQTT-4.7.2-1]. It takes no memory.
+// Matches reports whether a filter matches a topic. A leading wildcard does not match
+// topics that start with $ (4.7.2).
 func Matches[T ~string | ~[]byte](filter string, topic T) bool {
 	if len(topic) > 0 && topic[0] == '$' && filter != "" && (filter[0] == '+' || filter[0] == '#') {
 		return false
@@ -21,8 +20,7 @@ func Matches[T ~string | ~[]byte](filter string, topic T) bool {
 		}
 		switch {
 		case te == len(topic):
-			// a/# matches a as well (4.7.1.2)
-			return fe == len(filter) || filter[fe:] == "/#"
+			return fe == len(filter) || filter[fe:] == "/#" // a/# also matches a
 		case fe == len(filter):
 			return false
 		}
@@ -30,7 +28,7 @@ func Matches[T ~string | ~[]byte](filter string, topic T) bool {
 	}
 }
 
-// end is where the level that begins at from ends.
+// end returns the end of the level that starts at from.
 func end[T ~string | ~[]byte](s T, from int) int {
 	for from < len(s) && s[from] != '/' {
 		from++
@@ -38,8 +36,7 @@ func end[T ~string | ~[]byte](s T, from int) int {
 	return from
 }
 
-// Overlap reports whether there is a topic that both filters match. Share groups
-// are not part of them.
+// Overlap reports whether some topic matches both filters.
 func Overlap(a, b string) bool {
 	if special(a) != special(b) && (leadingWildcard(a) || leadingWildcard(b)) {
 		return false
@@ -58,14 +55,13 @@ func Overlap(a, b string) bool {
 		case ie == len(a) && je == len(b):
 			return true
 		case ie == len(a), je == len(b):
-			empty := i == 0 && (x == "" || y == "") // what both match is no topic
+			empty := i == 0 && (x == "" || y == "") // the empty string is not a topic
 			return a[ie:]+b[je:] == "/#" && !empty
 		}
 		i, j = ie+1, je+1
 	}
 }
 
-// special reports whether a filter matches topics that begin with $.
 func special(f string) bool { return f != "" && f[0] == '$' }
 
 func leadingWildcard(f string) bool { return f != "" && (f[0] == '+' || f[0] == '#') }

@@ -4,11 +4,10 @@ package topic
 
 import "slices"
 
-// Table finds what belongs to the filters that match a topic. The zero value is
-// empty. It may be read by several goroutines while nobody changes it.
+// Table maps filters to values. The zero value is empty.
 type Table[V any] struct {
-	topics  map[string][]V // of filters without wildcards
-	filters []entry[V]     // of the others
+	topics  map[string][]V // filters without wildcards
+	filters []entry[V]
 }
 
 type entry[V any] struct {
@@ -16,8 +15,7 @@ type entry[V any] struct {
 	value  V
 }
 
-// Add enters a value under a filter, without its share group. Several may stand
-// under one.
+// Add adds a value. A filter can have several.
 func (t *Table[V]) Add(filter string, v V) {
 	if HasWildcard(filter) {
 		t.filters = append(t.filters, entry[V]{filter, v})
@@ -29,7 +27,7 @@ func (t *Table[V]) Add(filter string, v V) {
 	t.topics[filter] = append(t.topics[filter], v)
 }
 
-// Remove takes the values of a filter out that gone reports true for.
+// Remove deletes the values of a filter for which gone returns true.
 func (t *Table[V]) Remove(filter string, gone func(V) bool) {
 	if HasWildcard(filter) {
 		t.filters = slices.DeleteFunc(t.filters, func(e entry[V]) bool { return e.filter == filter && gone(e.value) })
@@ -42,8 +40,7 @@ func (t *Table[V]) Remove(filter string, gone func(V) bool) {
 	}
 }
 
-// Match appends the values of all filters that match a topic, in no order that is
-// promised. It takes no memory but dst's.
+// Match appends the values of all filters that match topic, in no particular order.
 func (t *Table[V]) Match(dst []V, topic []byte) []V {
 	dst = append(dst, t.topics[string(topic)]...)
 	for i := range t.filters {

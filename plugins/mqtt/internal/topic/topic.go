@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topic has the rules of MQTT topics, filters and share groups (OASIS MQTT
-// 5.0, 4.7 and 4.8.2).
+// Package topic validates and matches MQTT topics, filters and groups (4.7, 4.8.2).
 package topic
 
 import (
@@ -14,15 +13,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Max is the most bytes of a topic or a filter on the wire [MQTT-4.7.3-3].
+// Max is the longest topic or filter, in bytes.
 const Max = 1<<16 - 1
 
-// share begins a shared subscription's filter (4.8.2).
 const share = "$share/"
 
-// CheckTopic says why a name is no topic, nil = it is one: it is empty or too
-// long, not UTF-8, has a wildcard, a control or a non-character, or begins as
-// shared subscriptions do. Path is left to the caller.
+// CheckTopic returns nil if name is a valid topic. The caller sets the path.
 func CheckTopic(name string) *core.Diagnostic {
 	if d := CheckDelivered(name); d != nil {
 		return d
@@ -30,8 +26,7 @@ func CheckTopic(name string) *core.Diagnostic {
 	return checkText("topic", name)
 }
 
-// CheckDelivered is CheckTopic for a topic that a server has delivered: control
-// and non-characters are left to that server.
+// CheckDelivered is like CheckTopic, but allows control characters and non-characters.
 func CheckDelivered(name string) *core.Diagnostic {
 	if d := check("topic", name); d != nil {
 		return d
@@ -39,14 +34,13 @@ func CheckDelivered(name string) *core.Diagnostic {
 	if i := strings.IndexAny(name, "+#"); i >= 0 {
 		return &core.Diagnostic{
 			Message: fmt.Sprintf("the topic %s has the wildcard %q", quote(name), name[i]),
-			Fix:     "name one topic; wildcards belong into the filter of a subscription",
+			Fix:     "name one topic; only subscription filters can have wildcards",
 		}
 	}
 	return nil
 }
 
-// CheckFilter says why a name is no filter, nil = it is one: as CheckTopic, but
-// that `+` may be a whole level, and `#` the last one [MQTT-4.7.1-1, 4.7.1-2].
+// CheckFilter is like CheckTopic, but allows wildcards.
 func CheckFilter(name string) *core.Diagnostic {
 	if d := cmp.Or(check("filter", name), checkText("filter", name)); d != nil {
 		return d
@@ -54,9 +48,9 @@ func CheckFilter(name string) *core.Diagnostic {
 	for level, rest, more := strings.Cut(name, "/"); ; level, rest, more = strings.Cut(rest, "/") {
 		switch {
 		case level == "#" && more:
-			return &core.Diagnostic{Message: fmt.Sprintf("the filter %s has # before its end", quote(name)), Fix: "let # be the last level"}
+			return &core.Diagnostic{Message: fmt.Sprintf("the filter %s has # before its end", quote(name)), Fix: "make # the last level"}
 		case level != "#" && strings.Contains(level, "#"), level != "+" && strings.Contains(level, "+"):
-			return &core.Diagnostic{Message: fmt.Sprintf("the filter %s has a wildcard that is only a part of a level", quote(name)), Fix: "let + or # stand alone between slashes"}
+			return &core.Diagnostic{Message: fmt.Sprintf("the filter %s has a wildcard that is only a part of a level", quote(name)), Fix: "use + and # only as whole levels"}
 		}
 		if !more {
 			return nil
@@ -64,7 +58,7 @@ func CheckFilter(name string) *core.Diagnostic {
 	}
 }
 
-// CheckGroup says why a name is no share group, nil = it is one (4.8.2).
+// CheckGroup returns nil if name is a valid shared subscription group.
 func CheckGroup(name string) *core.Diagnostic {
 	if d := cmp.Or(check("share group", name), checkText("share group", name)); d != nil {
 		return d
@@ -78,10 +72,9 @@ func CheckGroup(name string) *core.Diagnostic {
 	return nil
 }
 
-// check is what topics, filters and groups have in common.
 func check(what, name string) *core.Diagnostic {
 	var reason string
-	fix := "give it a name of text"
+	fix := "use a non-empty UTF-8 name"
 	switch {
 	case name == "":
 		reason = "is empty"
@@ -92,23 +85,21 @@ func check(what, name string) *core.Diagnostic {
 	case strings.IndexByte(name, 0) >= 0:
 		reason = "has a null character"
 	case strings.HasPrefix(name, share):
-		reason, fix = "begins with $share/, which shared subscriptions do", "give the share group in the option group, and the name without it"
+		reason, fix = "begins with $share/, which is reserved", "remove the prefix and set the option group"
 	default:
 		return nil
 	}
 	return &core.Diagnostic{Message: fmt.Sprintf("the %s %s %s", what, quote(name), reason), Fix: fix}
 }
 
-// checkText refuses control and non-characters.
 func checkText(what, name string) *core.Diagnostic {
 	unfit := Unfit(name)
 	if unfit == "" {
 		return nil
 	}
-	return &core.Diagnostic{Message: fmt.Sprintf("the %s %s has %s", what, quote(name), unfit), Fix: "leave it out"}
+	return &core.Diagnostic{Message: fmt.Sprintf("the %s %s has %s", what, quote(name), unfit), Fix: "remove it"}
 }
 
-// maxQuoted is how many bytes of a name a text holds.
 const maxQuoted = 80
 
 func quote(name string) string {
@@ -118,9 +109,8 @@ func quote(name string) string {
 	return fmt.Sprintf("%q", name)
 }
 
-// Unfit says what a text has that a string of MQTT should not have, "" = nothing:
-// control characters and non-characters (1.5.4). Servers end the connection that
-// sends them.
+// Unfit describes the first control character or non-character in text, or returns "".
+// Brokers may disconnect over these (1.5.4).
 func Unfit[T ~string | ~[]byte](text T) string {
 	for _, r := range string(text) {
 		switch {
@@ -133,7 +123,7 @@ func Unfit[T ~string | ~[]byte](text T) string {
 	return ""
 }
 
-// Wire is a filter as it stands in SUBSCRIBE: `$share/group/filter` for a group.
+// Wire returns the filter as sent in SUBSCRIBE.
 func Wire(filter, group string) string {
 	if group == "" {
 		return filter
@@ -141,15 +131,13 @@ func Wire(filter, group string) string {
 	return share + group + "/" + filter
 }
 
-// HasWildcard reports whether a filter matches more than one topic.
+// HasWildcard reports whether filter contains + or #.
 func HasWildcard(filter string) bool { return strings.ContainsAny(filter, "+#") }
 
-// identifiers is how many subscription identifiers there are (3.8.2.1.2).
 const identifiers = 268_435_455
 
-// Identifier is the subscription identifier of a filter as it stands in SUBSCRIBE:
-// FNV-1a of 64 bits, mod 268435455, plus 1. It is the same in every run, so that a
-// session that was kept brings the identifiers that are known.
+// Identifier derives a subscription identifier from a wire filter. It must stay
+// stable, because persistent sessions store it.
 func Identifier(wire string) uint32 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(wire))

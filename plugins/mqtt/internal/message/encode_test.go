@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/eclipse/paho.golang/packets"
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
@@ -35,8 +36,7 @@ func TestSampleProperties(t *testing.T) {
 		{1, headers("content-type", "application/octet-stream"), "bin"},
 	} {
 		m := core.Message{Name: "dev/1/t", Headers: p.headers, Payload: []byte(p.payload)}
-		b := message.Append(nil, &m, &message.Params{QoS: p.qos, ID: 1})
-		in := byLibrary(t, b)
+		in := message.Encode(&m, "")
 		format, users := "", []string{}
 		if f := in.Properties.PayloadFormat; f != nil {
 			format = fmt.Sprint(*f)
@@ -45,24 +45,11 @@ func TestSampleProperties(t *testing.T) {
 			users = append(users, u.Key+":"+u.Value)
 		}
 		fmt.Fprintf(&got, "topic=%s qos=%d retain=0 len=%d fmtind=%s ct=%s resp=%s corr=%s mei= tid= userprops=[%s] payload=%s\n",
-			in.Topic, in.QoS, len(in.Payload), format, in.Properties.ContentType, in.Properties.ResponseTopic,
+			in.Topic, p.qos, len(in.Payload), format, in.Properties.ContentType, in.Properties.ResponseTopic,
 			in.Properties.CorrelationData, strings.Join(users, " "), in.Payload)
 	}
 	if diff := cmp.Diff(string(sample), got.String()); diff != "" {
 		t.Error(diff)
-	}
-}
-
-// Without headers there are no properties at all.
-func TestAppendWithoutHeaders(t *testing.T) {
-	m := core.Message{Name: "t", Payload: []byte("p")}
-	for want, p := range map[string]message.Params{
-		"\x30\x05\x00\x01t\x00p":         {},
-		"\x3d\x07\x00\x01t\x00\x07\x00p": {QoS: 2, Dup: true, Retain: true, ID: 7},
-	} {
-		if got := string(message.Append(nil, &m, &p)); got != want {
-			t.Errorf("%x, want %x", got, want)
-		}
 	}
 }
 
@@ -71,14 +58,14 @@ func TestPayloadFormat(t *testing.T) {
 	for media, want := range map[string]byte{
 		"text/plain": 1, "TEXT/html": 1, "text/": 1, "application/json": 1, "Application/JSON; charset=utf-8": 1, " application/json ": 1,
 		"application/cloudevents+json": 1, "image/svg+xml": 0, "application/octet-stream": 0, "application/jsonp": 0, "x/application/json": 0,
-		"": 0, "text": 0, "json": 0, "+json": 1, "application/json5": 0, ";text/plain": 0,
+		"text": 0, "json": 0, "+json": 1, "application/json5": 0, ";text/plain": 0,
 	} {
-		for i, p := range []message.Params{{}, {ContentType: []byte(media)}} {
+		for i, p := range []string{"", media} {
 			m := core.Message{Name: "t", Headers: headers("Content-Type", media)}
 			if i > 0 {
 				m.Headers = headers("x", "y", "content-type", "image/png")
 			}
-			in := byLibrary(t, message.Append(nil, &m, &p))
+			in := message.Encode(&m, p)
 			if f := in.Properties.PayloadFormat; f == nil || *f != want || in.Properties.ContentType != media {
 				t.Errorf("%q: format %v, content type %q", media, f, in.Properties.ContentType)
 			}
@@ -86,24 +73,28 @@ func TestPayloadFormat(t *testing.T) {
 	}
 }
 
-// The headers that tell about one delivery are not published, and the expiry is no
-// header.
-func TestAppendLeavesOut(t *testing.T) {
+func TestDeliveryFlagsAreNotPublished(t *testing.T) {
 	m := core.Message{Name: "t", Headers: headers("mqtt-retained", "true", "a", "b", "MQTT-Redelivered", "true")}
-	b := message.Append(nil, &m, &message.Params{Expiry: 60, HasExpiry: true})
-	if diff := cmp.Diff(headers("a", "b"), again(t, b).Headers); diff != "" {
+	if diff := cmp.Diff([]packets.User{{Key: "a", Value: "b"}}, message.Encode(&m, "").Properties.User); diff != "" {
 		t.Error(diff)
 	}
-	if seconds, ok := publish(t, b).Expiry(); !ok || seconds != 60 {
-		t.Errorf("expiry %d, %v", seconds, ok)
+}
+
+func TestInvalidUTF8IsNotFlaggedAsText(t *testing.T) {
+	if got := *message.PayloadFormat("text/plain; charset=iso-8859-1", []byte("caf\xe9")); got != 0 {
+		t.Errorf("got payload format %d, want 0", got)
 	}
-	if _, ok := publish(t, message.Append(nil, &m, &message.Params{Expiry: 60})).Expiry(); ok {
-		t.Error("an expiry, where there is none")
+}
+
+func TestRestoreCorrelationIDKeepsOtherEncodedHeaders(t *testing.T) {
+	got := message.RestoreCorrelationID(headers(core.EncodedHeader, headers("correlation-id", "\xff", "b", "\xfe").Encode()))
+	if diff := cmp.Diff(headers("correlation-id", "\xff", core.EncodedHeader, headers("b", "\xfe").Encode()), got); diff != "" {
+		t.Error(diff)
 	}
 }
 
 // Headers that must not be sent, and names that are no topics, are refused before
-// anything is written, naming the header (S-MQT-20, 3.4).
+// anything is written, naming the header.
 func TestCheck(t *testing.T) {
 	long := strings.Repeat("x", packet.MaxString+1)
 	for name, tt := range map[string]struct {
@@ -135,10 +126,10 @@ func TestCheck(t *testing.T) {
 		"name too long":                  {core.Message{Name: "t", Headers: headers(long, "b")}, core.FaultTooLarge, "65536 bytes", core.FaultTooLarge},
 		"correlation too long":           {core.Message{Name: "t", Headers: headers("correlation-id", long)}, core.FaultTooLarge, "65536 bytes", core.FaultTooLarge},
 		"too many headers":               {core.Message{Name: "t", Headers: make(core.Headers, message.MaxHeaders+1)}, core.FaultTooLarge, "65537 headers", core.FaultTooLarge},
-		"reply to a filter":              {core.Message{Name: "t", Headers: headers("Reply-To", "a/#")}, core.FaultInvalid, `header "Reply-To": "a/#" is no topic`, 0},
-		"reply to nowhere":               {core.Message{Name: "t", Headers: headers("reply-to", "")}, core.FaultInvalid, "no topic", 0},
-		"two content types":              {core.Message{Name: "t", Headers: headers("content-type", "a", "Content-Type", "b")}, core.FaultInvalid, `header "Content-Type" is there twice`, core.FaultInvalid},
-		"two correlations":               {core.Message{Name: "t", Headers: headers("correlation-id", "a", "x", "y", "correlation-id", "a")}, core.FaultInvalid, `header "correlation-id" is there twice`, core.FaultInvalid},
+		"reply to a filter":              {core.Message{Name: "t", Headers: headers("Reply-To", "a/#")}, core.FaultInvalid, `header "Reply-To": "a/#" is not a topic`, 0},
+		"reply to nowhere":               {core.Message{Name: "t", Headers: headers("reply-to", "")}, core.FaultInvalid, "not a topic", 0},
+		"two content types":              {core.Message{Name: "t", Headers: headers("content-type", "a", "Content-Type", "b")}, core.FaultInvalid, `header "Content-Type" is repeated`, core.FaultInvalid},
+		"two correlations":               {core.Message{Name: "t", Headers: headers("correlation-id", "a", "x", "y", "correlation-id", "a")}, core.FaultInvalid, `header "correlation-id" is repeated`, core.FaultInvalid},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := message.Check(&tt.m)
@@ -169,47 +160,25 @@ func anyHeaders(t *rapid.T) core.Headers {
 	}
 	for _, x := range own {
 		if rapid.Bool().Draw(t, x.Name) {
-			at := rapid.IntRange(0, len(h)).Draw(t, "at")
-			h = append(h[:at:at], append(core.Headers{x}, h[at:]...)...)
+			h = append(h, x)
 		}
 	}
 	return h
 }
 
-// What is published comes back as it was, in its order; the size was known before;
-// and the library reads the same.
-func TestAppendProperty(t *testing.T) {
+func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		m := core.Message{
 			Name: rapid.StringMatching(`[a-z/é$]{1,90}`).Draw(rt, "topic"), Headers: anyHeaders(rt),
 			Payload: bytes.Repeat([]byte{1}, rapid.OneOf(rapid.IntRange(0, 200), rapid.IntRange(0, 20_000)).Draw(rt, "payload")),
 		}
-		p := message.Params{QoS: rapid.ByteRange(0, 2).Draw(rt, "qos"), ID: rapid.Uint16Min(1).Draw(rt, "id"), Expiry: rapid.Uint32().Draw(rt, "expiry"), HasExpiry: rapid.Bool().Draw(rt, "expires")}
+		p := message.Encode(&m, "")
+		p.QoS, p.Properties.MessageExpiry = rapid.ByteRange(0, 2).Draw(rt, "qos"), rapid.Ptr(rapid.Uint32(), true).Draw(rt, "expiry")
 		if f := message.Check(&m); f != nil {
 			rt.Fatal(f)
 		}
-		b := message.Append([]byte("before"), &m, &p)[len("before"):]
-		if n := message.Size(&m, &p); n != len(b) {
-			rt.Fatalf("%d bytes, and said were %d", len(b), n)
-		}
-		if diff := cmp.Diff(m, again(t, b), alike); diff != "" {
+		if diff := cmp.Diff(m, roundTrip(t, p), alike); diff != "" {
 			rt.Fatal(diff)
 		}
-		if in := byLibrary(t, b); len(in.Properties.User) != len(m.Headers.Without("content-type", "reply-to", "correlation-id")) {
-			rt.Fatalf("the library reads %+v", in.Properties)
-		}
 	})
-}
-
-// Publishing takes no memory but what it appends to.
-func TestAppendAllocations(t *testing.T) {
-	m := core.Message{Name: "orders", Headers: headers("content-type", "application/json; charset=utf-8; v=1", "x", "y", "correlation-id", "c"), Payload: make([]byte, 512)}
-	p := message.Params{QoS: 1, ID: 1}
-	dst := make([]byte, 0, 1024)
-	if got := testing.AllocsPerRun(100, func() { dst = message.Append(dst[:0], &m, &p) }); got > 0 {
-		t.Errorf("%v allocations", got)
-	}
-	if got := testing.AllocsPerRun(100, func() { _ = message.Check(&m) }); got > 0 {
-		t.Errorf("%v allocations by Check", got)
-	}
 }

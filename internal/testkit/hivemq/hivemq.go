@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+// Package hivemq runs HiveMQ Community Edition for tests.
+package hivemq
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+)
+
+// startTimeout allows for a busy machine.
+const startTimeout = 5 * time.Minute
+
+// By default, HiveMQ listens on all interfaces and sends usage statistics.
+const config = `<?xml version="1.0"?>
+<hivemq>
+  <listeners>
+    <tcp-listener><port>%d</port><bind-address>127.0.0.1</bind-address></tcp-listener>
+    <websocket-listener>
+      <port>%d</port><bind-address>127.0.0.1</bind-address><path>/mqtt</path>
+      <subprotocols><subprotocol>mqtt</subprotocol></subprotocols>
+    </websocket-listener>
+  </listeners>
+  <anonymous-usage-statistics><enabled>false</enabled></anonymous-usage-statistics>
+  <persistence><mode>in-memory</mode></persistence>
+  <mqtt><queued-messages><max-queue-size>1000000</max-queue-size></queued-messages></mqtt>
+  <security><payload-format-validation><enabled>true</enabled></payload-format-validation></security>
+</hivemq>
+`
+
+// Broker is a running broker that admits anonymous clients.
+type Broker struct {
+	Address      string // host and port
+	WebSocketURL string
+}
+
+// Start starts a broker on loopback and stops it when the test ends.
+func Start(tb testing.TB) Broker {
+	tb.Helper()
+	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
+	if err != nil {
+		tb.Fatalf("find the module: %v", err)
+	}
+	root := strings.TrimSpace(string(out))
+	fetch := exec.Command(filepath.Join(root, "tools", "hivemq.sh"))
+	fetch.Stderr = tb.Output()
+	jars, err := fetch.Output()
+	if err != nil {
+		tb.Fatalf("fetch HiveMQ: %v; run make needs", err)
+	}
+	dir, tcp, ws := tb.TempDir(), freeport.Hold(tb), freeport.Hold(tb)
+	if err := os.WriteFile(filepath.Join(dir, "config.xml"), fmt.Appendf(nil, config, tcp, ws), 0o600); err != nil {
+		tb.Fatal(err)
+	}
+	cmd := exec.Command("java", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.io.tmpdir="+dir,
+		"-cp", strings.TrimSpace(string(jars))+"/*", filepath.Join(root, "internal/testkit/hivemq/Launcher.java"), dir)
+	cmd.Dir = dir
+	run(tb, cmd)
+	return Broker{fmt.Sprintf("127.0.0.1:%d", tcp), fmt.Sprintf("ws://127.0.0.1:%d/mqtt", ws)}
+}
+
+// run starts the launcher and waits until it is ready.
+func run(tb testing.TB, cmd *exec.Cmd) {
+	tb.Helper()
+	_, inErr := cmd.StdinPipe() // the launcher exits when this closes
+	stdout, outErr := cmd.StdoutPipe()
+	cmd.Stderr = cmd.Stdout
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		tb.Fatalf("start HiveMQ: %v; run make needs", err)
+	}
+	var output strings.Builder
+	ready, exited := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(exited)
+		for lines := bufio.NewScanner(stdout); lines.Scan(); {
+			if output.WriteString(lines.Text() + "\n"); lines.Text() == "ready" {
+				close(ready)
+			}
+		}
+		_ = cmd.Wait() // it is killed
+	}()
+	tb.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		if <-exited; tb.Failed() {
+			tb.Logf("HiveMQ's output:\n%s", &output)
+		}
+	})
+	timeout := time.NewTimer(startTimeout)
+	defer timeout.Stop()
+	select {
+	case <-ready:
+	case <-exited:
+		tb.Fatal("HiveMQ exited at startup; run make needs")
+	case <-timeout.C:
+		tb.Fatalf("HiveMQ did not start within %v", startTimeout)
+	}
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package mqtt_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/hivemq"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+func TestHiveMQ(t *testing.T) {
+	t.Parallel()
+	broker := hivemq.Start(t)
+	url := "mqtt://" + broker.Address
+
+	// Most consumer cases hold a message while they wait for more, which stalls HiveMQ.
+	t.Run("conformance", func(t *testing.T) {
+		runConformance(t, broker.Address, keptSession, settings.SubscribeOptions{},
+			"^(inspect/|request/|publish/(receipts|order|confirms|flush|half-close|headers|payload))")
+	})
+
+	t.Run("WebSocket", func(t *testing.T) { connectAs(t, broker.WebSocketURL, "").roundTrip("websocket") })
+
+	t.Run("overlapping filters", func(t *testing.T) {
+		d := connectAs(t, url, "")
+		exact := d.subscribe(registration(t, "overlap/a", settings.SubscribeOptions{}))
+		wildcard := d.subscribe(registration(t, "overlap/#", settings.SubscribeOptions{Filter: true}))
+		d.confirmed(servicetest.Message("overlap/a", "x"))
+		servicetest.Expect(t, "deliveries", texts([]pluginapi.Delivery{d.one(exact), d.one(wildcard)}), "x", "x")
+	})
+
+	t.Run("Latin-1 text is retried and dead-lettered", func(t *testing.T) {
+		s, in := persistentService(t, url)
+		s.Handle(in.Subscription("latin"), servicetest.Always(errors.New("no")), host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")))
+		peer := connectAs(t, url, "")
+		dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
+		s.Start()
+		peer.confirmed(servicetest.Message("latin", "caf\xe9", "content-type", "text/plain; charset=iso-8859-1"))
+		s.Handled(2)
+		servicetest.Expect(t, "dead letter", []string{string(peer.one(dead).Message.Payload)}, "caf\xe9")
+		s.Stop()
+	})
+
+	t.Run("a resumed session redelivers only unacked messages", func(t *testing.T) {
+		for qos := 1; qos <= 2; qos++ {
+			name := fmt.Sprint("resume", qos)
+			r := registration(t, name, settings.SubscribeOptions{QoS: &qos})
+			d := opened(t, kept(at(url, name)), usage(r))
+			s := d.subscribe(r)
+			d.confirmed(servicetest.Message(name, "acked"))
+			d.ack(s, d.one(s))
+			d.confirmed(outgoing(t, name, 1, settings.PublishOptions{QoS: &qos})...)
+			d.one(s)
+			d.close()
+
+			d = opened(t, kept(at(url, name)), usage(r))
+			got, _ := d.receive(d.subscribe(r), 1)
+			servicetest.Expect(t, "redelivered", texts(got), "0")
+		}
+	})
+
+	t.Run("one unacked message stalls delivery", func(t *testing.T) {
+		d := connectAs(t, url, "")
+		s := d.subscribe(registration(t, "stall", settings.SubscribeOptions{}))
+		d.confirmed(servicetest.Message("stall", "first"))
+		first := d.one(s)
+		d.confirmed(outgoing(t, "stall", 59, settings.PublishOptions{})...)
+		ctx, cancel := context.WithTimeout(d.ctx, time.Second)
+		defer cancel()
+		if b, _ := s.Receive(ctx, servicetest.Plenty); len(b.Deliveries) > 0 {
+			t.Fatalf("got %d messages behind an unacked one; update the manual", len(b.Deliveries))
+		}
+		d.ack(s, first)
+		for range 59 {
+			d.ack(s, d.one(s))
+		}
+	})
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/eclipse/paho.golang/packets"
+
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
+)
+
+const (
+	readBuffer = 64 << 10
+	// maxControl limits packets other than PUBLISH.
+	maxControl = 64 << 10
+	// maxUnsent stops a broker that provokes acks without reading them. It exceeds
+	// the largest message that we publish.
+	maxUnsent = 80 << 20
+	// smallRead is less than a full TCP segment on any network.
+	smallRead = 1200
+)
+
+// reader passes packets to Paho after checking them.
+type reader struct {
+	link      *Link
+	buffer    *bufio.Reader
+	limit     int
+	unread    []byte // the rest of the current packet
+	connected bool   // CONNACK has been read
+
+	// routing counts the QoS 0 messages that are queued in Paho's router.
+	routing sync.WaitGroup
+	// identifiers is set if the current PUBLISH has subscription identifiers that
+	// Paho drops. It changes only while the router is idle.
+	identifiers []uint32
+}
+
+func newReader(l *Link) *reader {
+	limit := valueOr(l.request.Properties.MaximumPacketSize, packet.MaxSize)
+	return &reader{link: l, limit: int(limit), buffer: bufio.NewReaderSize(&source{link: l}, readBuffer)}
+}
+
+func (r *reader) Read(b []byte) (int, error) {
+	if len(r.unread) == 0 {
+		r.unread = nil // do not pin a large packet while idle
+		f, err := r.next()
+		if err != nil {
+			return 0, r.fail(err)
+		}
+		r.unread = f
+	}
+	n := copy(b, r.unread)
+	r.unread = r.unread[n:]
+	return n, nil
+}
+
+func (r *reader) next() (packet.Frame, error) {
+	l := r.link
+	if r.connected {
+		<-l.ready
+	}
+	if l.aborted.Load() {
+		return nil, *l.cause.Load()
+	}
+	f, err := packet.ReadFrame(r.buffer, r.limit)
+	if err != nil {
+		return nil, err
+	}
+	switch typ := f.Type(); {
+	case l.Waiting() > maxUnsent:
+		return nil, &packet.ProtocolError{Code: packet.CodeQuota, Type: typ, Reason: "the broker keeps sending but does not read"}
+	case r.connected && typ >= packets.PUBACK && typ <= packets.PUBCOMP && len(f) > maxControl:
+		// mochi echoes a message's user properties in its ack. Keep only the packet
+		// identifier and the reason code.
+		return append(packet.Frame{f[0], 3}, f.Body()[:3]...), nil
+	case typ != packets.PUBLISH && len(f) > maxControl:
+		return nil, &packet.ProtocolError{Code: packet.CodeTooLarge, Type: typ, Reason: fmt.Sprintf("%d bytes", len(f))}
+	case typ == packets.DISCONNECT:
+		return nil, disconnectError(f)
+	case typ == packets.CONNACK && !r.connected:
+		err := checkConnack(f, l.request.CleanStart)
+		r.connected = err == nil
+		return f, err
+	case !r.connected || !expected(typ):
+		return nil, &packet.ProtocolError{Code: packet.CodeProtocolError, Type: typ, Reason: "unexpected packet"}
+	case typ == packets.PUBLISH:
+		return r.scan(f)
+	}
+	return f, nil
+}
+
+func expected(typ byte) bool {
+	return typ >= packets.PUBLISH && typ <= packets.PUBCOMP || typ == packets.SUBACK || typ == packets.UNSUBACK || typ == packets.PINGRESP
+}
+
+func (r *reader) scan(f packet.Frame) (packet.Frame, error) {
+	checked, ids, err := packet.ScanPublish(f, make([]uint32, 0, 1))
+	if err != nil {
+		return nil, err
+	}
+	dropped := len(ids) > 1 || len(checked) < len(f)
+	// Waiting before a large message also bounds the bytes in the router's queue.
+	if dropped || r.identifiers != nil || len(f) > readBuffer {
+		r.routing.Wait()
+		if r.identifiers = nil; dropped {
+			r.identifiers = append(r.identifiers, ids...)
+		}
+	}
+	if f.QoS() == 0 {
+		r.routing.Add(1)
+	}
+	return checked, nil
+}
+
+// identifiersOf returns all subscription identifiers of the message being dispatched.
+func (r *reader) identifiersOf(p *packets.Publish) []uint32 {
+	if id := p.Properties.SubscriptionIdentifier; id != nil && r.identifiers == nil {
+		return []uint32{uint32(*id)}
+	}
+	return r.identifiers
+}
+
+// fail records why reading stopped.
+func (r *reader) fail(err error) error {
+	l := r.link
+	_, violation := errors.AsType[*packet.ProtocolError](err)
+	switch {
+	case r.connected && (violation || l.aborted.Load()):
+		l.abort(err)
+		_, _ = io.Copy(io.Discard, l.socket.stream) // until the broker has read our DISCONNECT
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		err = fmt.Errorf("the broker closed the connection within a packet: %w", err)
+	case errors.Is(err, io.EOF):
+		err = ErrLost
+	}
+	select {
+	case <-l.closed:
+		// Nobody has set a cause only if Paho closed the socket during a read, which
+		// it does when a ping times out.
+		err = errPingTimeout
+	default:
+	}
+	l.setCause(err)
+	return err
+}
+
+// checkConnack returns an error for a refusal, and for values that Paho mishandles.
+func checkConnack(f packet.Frame, cleanStart bool) error {
+	if len(f.Body()) == 2 {
+		return &packet.ProtocolError{Code: packet.CodeVersion, Type: packets.CONNACK, Reason: "MQTT 3.1.1 or older"}
+	}
+	props := new(packets.Properties)
+	c := packets.Connack{Properties: props}
+	if err := f.Unpack(&c); err != nil {
+		return err
+	}
+	var reason string
+	switch {
+	case c.ReasonCode != packet.CodeSuccess:
+		return &ReasonError{packets.CONNACK, c.ReasonCode, props.ReasonString, props.ServerReference}
+	case c.SessionPresent && cleanStart:
+		reason = "session resumed after a clean start"
+	case valueOr(props.ReceiveMaximum, 1) == 0:
+		reason = "receive maximum 0"
+	case props.AuthMethod != "": // Paho would panic
+		reason = "unrequested authentication method"
+	default:
+		return nil
+	}
+	return &packet.ProtocolError{Code: packet.CodeProtocolError, Type: packets.CONNACK, Reason: reason}
+}
+
+// disconnectError decodes a DISCONNECT. Paho rejects the valid empty form, and one
+// that arrives in place of CONNACK.
+func disconnectError(f packet.Frame) error {
+	d := packets.Disconnect{Properties: new(packets.Properties)}
+	if len(f.Body()) > 0 {
+		if err := f.Unpack(&d); err != nil {
+			return err
+		}
+	}
+	return &ReasonError{packets.DISCONNECT, d.ReasonCode, d.Properties.ReasonString, d.Properties.ServerReference}
+}
+
+// source fills the read buffer, and does the work that is due once per batch.
+type source struct {
+	link *Link
+	last int // size of the previous read
+}
+
+func (s *source) Read(b []byte) (n int, err error) {
+	l := s.link
+	l.handler.Progress(l)
+	// A broker that uses Nagle's algorithm, as Mosquitto does, holds its next small
+	// packet until our TCP ack arrives. That takes 40ms unless we write something.
+	if s.last < smallRead && l.socket.raw != nil && l.Waiting() == 0 {
+		quickAck(l.socket.raw)
+	}
+	if s.last, err = l.socket.stream.Read(b); s.last > 0 {
+		// Any data shows that the broker is alive. PINGRESP may be behind a backlog.
+		l.pinger.PingResp()
+	}
+	return s.last, err
+}

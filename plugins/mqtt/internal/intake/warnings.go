@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package intake
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// event is something that can happen to many messages in a row.
+type event int
+
+const (
+	dropped event = iota
+	unmatched
+	stray
+	expired
+	notSpilled
+	events
+)
+
+var eventText = [events]string{
+	dropped:    "the QoS 0 queue is full, so messages are dropped; add workers, or raise qos0_queue and qos0_queue_bytes",
+	unmatched:  "messages match no subscription of this endpoint and are dropped; start once with clean_start to remove the stale subscription",
+	stray:      "messages arrive through a stale subscription and may be duplicated; start once with clean_start to remove it",
+	expired:    "messages expired while queued and were not delivered",
+	notSpilled: "cannot write large messages to a temporary file, so they stay in memory; check TMPDIR, or lower receive_maximum",
+}
+
+// warnings counts events and collects log records, which are written after the
+// intake's mutex is released. Each event is logged at most once a second.
+type warnings struct {
+	events [events]struct {
+		total, logged uint64
+		at            time.Time // of the last record
+		topic         string    // set while a record is due
+	}
+	unread  uint64 // messages that were queued at shutdown and will not be redelivered
+	pending []record
+}
+
+type record struct {
+	level slog.Level
+	msg   string
+	args  []any
+}
+
+func (w *warnings) count(kind event, topic string) {
+	e := &w.events[kind]
+	if e.total++; time.Since(e.at) >= time.Second {
+		e.at, e.topic = time.Now(), fmt.Sprintf("%.200s", topic)
+	}
+}
+
+func (w *warnings) add(level slog.Level, msg string, args ...any) {
+	w.pending = append(w.pending, record{level, msg, args})
+}
+
+// take returns the records that are due.
+func (w *warnings) take() []record {
+	for kind := range events {
+		e := &w.events[kind]
+		if e.topic == "" {
+			continue
+		}
+		var args []any
+		if kind == unmatched {
+			args = []any{"code", core.LogHeld.String()}
+		}
+		w.add(slog.LevelWarn, eventText[kind], append(args, "topic", e.topic, "count", e.total-e.logged, "total", e.total)...)
+		e.topic, e.logged = "", e.total
+	}
+	records := w.pending
+	w.pending = nil
+	return records
+}
+
+func (w *warnings) summarize() {
+	e := &w.events
+	if e[dropped].total+w.unread > 0 {
+		w.add(slog.LevelWarn, "messages were lost, and the broker will not redeliver them", "dropped", e[dropped].total, "unread", w.unread)
+	}
+	if e[unmatched].total+e[stray].total+e[expired].total > 0 {
+		w.add(slog.LevelInfo, "messages expired or came from stale subscriptions",
+			"left_over", e[unmatched].total, "strays", e[stray].total, "expired", e[expired].total)
+	}
+}
