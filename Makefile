@@ -105,7 +105,7 @@ soak-mqtt: needs ## send 100,000 messages over MQTT through disconnects, broker 
 
 .PHONY: soak-pulsar
 soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts and plugin crashes
-	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^TestStormOverPulsar$$' ./test/e2e -soak
+	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^(TestStormOverPulsar|TestPulsarClusterFailover)$$' ./test/e2e -soak
 
 KILLS      ?= 2000
 SEED       ?= 1

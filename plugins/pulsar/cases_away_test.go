@@ -26,8 +26,9 @@ func TestBrokerIsAway(t *testing.T) {
 	t.Run("publish", func(t *testing.T) { publishWithTheBrokerGone(t, b) })
 	t.Run("partitions added", func(t *testing.T) {
 		grows(t, b, func(p *proxy.Proxy, grow func()) {
+			before := p.Count(proxy.ToServer, proxy.Subscribe)
 			grow()
-			p.Await(proxy.ToServer, proxy.Subscribe, 3) // it has found them
+			p.Await(proxy.ToServer, proxy.Subscribe, before+1) // it has found them
 			b.Kill()
 			b.Start()
 		})

@@ -6,6 +6,7 @@ package pulsar_test
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -82,8 +83,9 @@ func TestTopicMadeAgain(t *testing.T) {
 	for name, wait := range map[string]bool{"at once": false, "after a while": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newService(t, rowOptions{set: looking})
-			full := "public/default/" + s.topic("t")
+			s := isolated(t, rowOptions{set: looking})
+			s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
+			full := s.topic("t")
 			s.b.CreateTopic(full)
 			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 			s.Start()

@@ -5,6 +5,8 @@ package pulsar
 import (
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/url"
 	"strings"
 	"time"
 	"unicode"
@@ -13,11 +15,25 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// check reads the address, and says what is wrong with settings beyond their
-// schema. Files are read when it connects.
+// endpoint is a configured transport.
+type endpoint struct {
+	name     string
+	settings settings.Settings
+	address  client.Address
+	log      *slog.Logger
+
+	// Results of the last Inspect.
+	readers []reader
+	dead    []topic.Name // dead-letter topics that need a subscription
+	schemas []*settings.Schema
+}
+
+// check parses the URL and finds the errors that the settings' schema cannot express. It
+// reads no files.
 func (e *endpoint) check() []core.Diagnostic {
 	var wrong diagnostics
 	s := &e.settings
@@ -27,14 +43,7 @@ func (e *endpoint) check() []core.Diagnostic {
 	} else {
 		wrong.tls(e.address, s)
 	}
-	if !s.Token.IsZero() {
-		if s.TokenFile != "" {
-			wrong.add("token_file", "is given beside token", "leave one of them out")
-		}
-		if why := badName(s.Token.Reveal()); why != "" || strings.ContainsAny(s.Token.Reveal(), " ") {
-			wrong.add("token", "has characters that no token has", "give it as it was issued, without blanks or line ends")
-		}
-	}
+	wrong.auth(s)
 	for _, f := range []struct{ path, value string }{
 		{"default_subscription", s.DefaultSubscription}, {"producer_name", s.ProducerName},
 		{"dead_letter_subscription", *s.DeadLetterSubscription}, {"listener_name", s.ListenerName},
@@ -43,8 +52,11 @@ func (e *endpoint) check() []core.Diagnostic {
 			wrong.add(f.path, why, nameFix)
 		}
 	}
+	if s.Batching && s.Chunking {
+		wrong.add("chunking", "cannot be combined with batching", "disable one of them")
+	}
 	if !s.Batching {
-		const message, fix = "is given, and batching is off", "set batching: true, or leave it out"
+		const message, fix = "needs batching", "set batching: true, or remove it"
 		if s.BatchDelay != 0 {
 			wrong.add("batch_delay", message, fix)
 		}
@@ -53,20 +65,20 @@ func (e *endpoint) check() []core.Diagnostic {
 		}
 	}
 	if s.BatchDelay >= s.PublishTimeout {
-		wrong.add("batch_delay", fmt.Sprintf("is %v, and a publish may take %v", time.Duration(s.BatchDelay), time.Duration(s.PublishTimeout)),
+		wrong.add("batch_delay", fmt.Sprintf("is %v, but publish_timeout is %v", time.Duration(s.BatchDelay), time.Duration(s.PublishTimeout)),
 			"use less than publish_timeout")
 	}
 	return wrong
 }
 
-// diagnostics are what is wrong with settings.
+// diagnostics collects errors in settings.
 type diagnostics []core.Diagnostic
 
 func (w *diagnostics) add(path, message, fix string) {
 	*w = append(*w, core.Diagnostic{Path: path, Message: message, Fix: fix})
 }
 
-// url says what is wrong with the address.
+// url adds an error from parsing the URL.
 func (w *diagnostics) url(err error) {
 	bad, ok := errors.AsType[*client.AddressError](err)
 	if !ok {
@@ -76,7 +88,7 @@ func (w *diagnostics) url(err error) {
 	w.add("url", fault.Shown(bad.Text)+": "+bad.Reason, bad.Fix)
 }
 
-// tls checks the settings of TLS.
+// tls checks the TLS settings.
 func (w *diagnostics) tls(cluster client.Address, s *settings.Settings) {
 	if !cluster.TLS {
 		for _, f := range []struct {
@@ -87,23 +99,23 @@ func (w *diagnostics) tls(cluster client.Address, s *settings.Settings) {
 			{"tls_verify_hostname", !*s.TLSVerifyHostname},
 		} {
 			if f.given {
-				w.add(f.path, "is given, and "+cluster.String()+" is not over TLS", "use pulsar+ssl:// in url, or leave it out")
+				w.add(f.path, "is set, but "+cluster.String()+" does not use TLS", "use pulsar+ssl:// in url, or remove it")
 			}
 		}
 		return
 	}
 	switch {
 	case s.TLSCert != "" && s.TLSKey == "":
-		w.add("tls_key", "is missing beside tls_cert", "give the file with the key of the certificate")
+		w.add("tls_key", "is required with tls_cert", "set it to the certificate's key file")
 	case s.TLSKey != "" && s.TLSCert == "":
-		w.add("tls_cert", "is missing beside tls_key", "give the file with the certificate of the key")
+		w.add("tls_cert", "is required with tls_key", "set it to the certificate file")
 	}
 }
 
 // nameFix is what to do about a bad name.
 const nameFix = "use text without control characters"
 
-// badName says why a text cannot be a name at the broker, "" where it can.
+// badName returns why a string is not a valid name, or "".
 func badName(name string) string {
 	if !utf8.ValidString(name) {
 		return "is not UTF-8"
@@ -114,4 +126,44 @@ func badName(name string) string {
 		}
 	}
 	return ""
+}
+
+// credentials returns the names of the authentication settings in use.
+func credentials(s *settings.Settings) (names []string) {
+	add := func(name string, set bool) {
+		if set {
+			names = append(names, name)
+		}
+	}
+	add("token", !s.Token.IsZero())
+	add("token_file", s.TokenFile != "")
+	add("username", s.Username != "")
+	add("oauth2", s.OAuth2 != nil)
+	return names
+}
+
+// auth checks the authentication settings.
+func (w *diagnostics) auth(s *settings.Settings) {
+	if names := credentials(s); len(names) > 1 {
+		w.add(names[1], "cannot be combined with "+names[0], "remove one of them")
+	}
+	if token := s.Token.Reveal(); badName(token) != "" || strings.Contains(token, " ") {
+		w.add("token", "contains invalid characters", "use it as it was issued, without spaces or line breaks")
+	}
+	if (s.Username == "") != s.Password.IsZero() {
+		w.add("password", "must be set together with username", "set both or neither")
+	}
+	if strings.Contains(s.Username, ":") {
+		w.add("username", "contains a colon", "use a name without one")
+	}
+	o := s.OAuth2
+	if o == nil {
+		return
+	}
+	if u, err := url.Parse(string(o.IssuerURL)); err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
+		w.add("oauth2.issuer_url", "is not an HTTP URL without credentials", "use a URL such as https://auth.example.com")
+	}
+	if inline := o.KeyFile == ""; inline != (o.ClientID != "") || inline == o.ClientSecret.IsZero() {
+		w.add("oauth2", "needs exactly one set of credentials", "set either client_id and client_secret, or key_file")
+	}
 }

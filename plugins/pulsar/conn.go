@@ -3,92 +3,152 @@
 package pulsar
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/feed"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
-// conn is the connected endpoint.
+const (
+	// deadLetterTimeout bounds creating the dead-letter subscriptions at startup.
+	deadLetterTimeout = 10 * time.Second
+	// batchWait is how long a retry waits for the rest of its batch to be settled.
+	batchWait = time.Second
+)
+
+// conn is a connected endpoint.
 type conn struct {
-	endpoint  *endpoint
-	client    *client.Client
-	publisher *publisher
+	*publisher
+	endpoint *endpoint
 
-	watching sync.WaitGroup
-	stop     chan struct{} // closed by Close
-
-	mu     sync.Mutex // of what follows
-	closed bool
-	open   map[*subscription]struct{}
+	mu   sync.Mutex
+	open map[*subscription]struct{} // nil after Close
 }
 
-func newConn(e *endpoint, cl *client.Client) *conn {
-	c := &conn{
-		endpoint: e, client: cl, publisher: newPublisher(e, cl),
-		stop: make(chan struct{}), open: make(map[*subscription]struct{}),
+// Connect connects to the cluster, retrying until connect_timeout.
+func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error) {
+	doing, s := "connect endpoint "+e.name, &e.settings
+	schemas := schemaCache{}
+	for _, schema := range e.schemas {
+		if _, err := schemas.load(schema); err != nil {
+			return nil, fault.Of(doing, err)
+		}
 	}
-	c.watching.Go(c.watch)
-	return c
-}
-
-// watch answers what waits to be published when the brokers have refused the
-// endpoint for good. Subscriptions end by themselves then.
-func (c *conn) watch() {
-	select {
-	case <-c.client.Fatal():
-		c.publisher.out.Fail(c.client.Err())
-	case <-c.stop:
+	c, err := client.Connect(ctx, e.address, s, e.log)
+	if err != nil {
+		return nil, fault.Of(doing, err)
 	}
+	if !e.address.TLS && len(credentials(s)) > 0 {
+		e.log.Warn("credentials are sent unencrypted", "url", e.address.String(), "fix", "use pulsar+ssl:// in url")
+	}
+	e.retainDeadLetters(ctx, c)
+	return &conn{publisher: newPublisher(c, schemas), endpoint: e, open: map[*subscription]struct{}{}}, nil
 }
 
-// ReportLink reports whether a broker can be reached.
-func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
-	c.client.WatchLink(func(up bool, reason string) { report(pluginapi.LinkState{Up: up, Reason: reason}) })
+// retainDeadLetters gives each dead-letter topic a subscription, without which it
+// keeps nothing. A failure is only a warning, since an operator can create one.
+func (e *endpoint) retainDeadLetters(ctx context.Context, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, deadLetterTimeout)
+	defer cancel()
+	name := *e.settings.DeadLetterSubscription
+	check := func(n topic.Name, err error) {
+		if err != nil {
+			e.log.Warn(fmt.Sprintf("dead-letter topic %s keeps nothing until it has a subscription", n),
+				"error", client.Explain("create subscription", err), "fix", "create the topic and the subscription "+name)
+		}
+	}
+	var all sync.WaitGroup
+	for _, n := range e.dead {
+		all.Go(func() {
+			partitions, err := c.Partitions(ctx, n)
+			check(n, err)
+			for _, p := range partitions {
+				all.Go(func() { check(p, c.CreateSubscription(ctx, p, name, lib.Shared, lib.SubscriptionPositionEarliest)) })
+			}
+		})
+	}
+	all.Wait()
 }
 
-// Close flushes what was published, and the acks of subscriptions that are open
-// still, and takes its leave of the brokers, all within ctx.
+// ReportLink reports whether any broker is connected.
+func (c *conn) ReportLink(report func(pluginapi.LinkState)) { c.client.Link.Watch(report) }
+
+// Subscribe returns once every partition has a consumer.
+func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (pluginapi.Subscription, error) {
+	doing := "subscribe to " + shown(g.Name)
+	r, found := c.endpoint.readRegistration(&g)
+	if len(found) > 0 {
+		f := &core.Fault{Code: core.FaultInvalid, Message: doing}
+		for _, x := range found {
+			f.Diagnostics = append(f.Diagnostics, core.Diagnostic{Path: x.Option, Message: x.Message, Fix: x.Fix})
+		}
+		return nil, f
+	}
+	f, err := feed.Open(ctx, r.feed(c.client))
+	if err != nil {
+		return nil, err
+	}
+	s := &subscription{f, c}
+	c.mu.Lock()
+	closed := c.open == nil
+	if !closed {
+		c.open[s] = struct{}{}
+	}
+	c.mu.Unlock()
+	switch {
+	case closed:
+		return nil, errors.Join(fault.Closed(doing), f.Close(ctx))
+	case r.nonPersistent():
+		return s, nil
+	}
+	return pluginapi.Held(s, 0), nil
+}
+
+// Close flushes publishes and acks, then disconnects.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
-	again := c.closed
-	c.closed = true
-	open := slices.Collect(maps.Keys(c.open))
+	open := c.open
+	c.open = nil
 	c.mu.Unlock()
-	if again {
+	if open == nil {
 		return nil, nil
 	}
-	close(c.stop)
-	c.watching.Wait()
-	errs := make([]error, len(open)+1)
-	var closing sync.WaitGroup
-	for i, s := range open {
-		closing.Go(func() { errs[i] = s.Close(ctx) })
+	results := make(chan error, len(open))
+	for s := range open {
+		go func() { results <- s.Close(ctx) }()
 	}
-	closing.Go(func() { errs[len(open)] = c.publisher.out.Close(ctx) })
-	closing.Wait()
-	err := errors.Join(append(errs, c.client.Close(ctx))...)
-	switch {
-	case err == nil:
-		return nil, nil
-	case ctx.Err() != nil:
-		return nil, fmt.Errorf("close endpoint %s: %w: %w", c.endpoint.name, ctx.Err(), err)
+	err := c.outbox.Close(ctx)
+	for range open {
+		err = cmp.Or(err, <-results)
 	}
-	return nil, fault.Of("close endpoint "+c.endpoint.name, err)
+	c.client.Shutdown(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("close endpoint %s: %w", c.endpoint.name, err)
+	}
+	return nil, nil
 }
 
-// refused is the fault of a registration that is refused.
-func refused(doing string, found []pluginapi.Finding) *core.Fault {
-	f := &core.Fault{Code: core.FaultInvalid, Message: doing}
-	for i := range found {
-		f.Diagnostics = append(f.Diagnostics, core.Diagnostic{Path: found[i].Option, Message: found[i].Message, Fix: found[i].Fix})
-	}
-	return f
+// subscription is a feed that its conn closes if the host does not.
+type subscription struct {
+	*feed.Feed
+	conn *conn
+}
+
+func (s *subscription) Close(ctx context.Context) error {
+	err := s.Feed.Close(ctx)
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	delete(s.conn.open, s)
+	return err
 }

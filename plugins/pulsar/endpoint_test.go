@@ -54,9 +54,9 @@ func TestConfigureRefuses(t *testing.T) {
 		{"a bad port", `{"url":"pulsar://broker:web"}`, []string{"url: web; 65535"}},
 		{"a bad second port", `{"url":"pulsar://a:6650,b:0"}`, []string{"url: 0; 65535"}},
 		{"bare IPv6", `{"url":"pulsar://::1"}`, []string{"url: brackets"}},
-		{"a path", `{"url":"pulsar://broker/public"}`, []string{"url: path; leave it out"}},
+		{"a path", `{"url":"pulsar://broker/public"}`, []string{"url: path; remove it"}},
 		{"a user", `{"url":"pulsar://ann:x@broker"}`, []string{"url: user; token"}},
-		{"two tokens", `{` + url + `,"token":"x","token_file":"y"}`, []string{"token_file: beside token"}},
+		{"two tokens", `{` + url + `,"token":"x","token_file":"y"}`, []string{"token_file: combined with token"}},
 		{"a token with its line end", `{` + url + `,"token":"x\n"}`, []string{"token: as it was issued"}},
 		{"control characters", `{` + url + `,"default_subscription":"\u0007","producer_name":"a\u0000","dead_letter_subscription":"\n","listener_name":"\u0001"}`,
 			[]string{"default_subscription: control", "producer_name: control", "dead_letter_subscription: control", "listener_name: control"}},
@@ -74,8 +74,12 @@ func TestConfigureRefuses(t *testing.T) {
 			[]string{"tls_ca: pulsar+ssl", "tls_cert: pulsar+ssl", "tls_key: pulsar+ssl", "tls_verify_hostname: pulsar+ssl"}},
 		{"half a certificate", `{"url":"pulsar+ssl://broker","tls_cert":"b"}`, []string{"tls_key: tls_cert"}},
 		{"the other half", `{"url":"pulsar+ssl://broker","tls_key":"b"}`, []string{"tls_cert: tls_key"}},
-		{"what there is not", `{` + url + `,"oauth2":{"issuer_url":"x"},"chunking":true,"encryption":{},"schema":"avro"}`,
-			[]string{"chunking: not supported; max_message_size", "encryption: not supported", "oauth2: not supported; token_file", "schema: not supported; content-type"}},
+		{"unsupported", `{` + url + `,"encryption":{},"schema":"avro"}`, []string{"encryption: not supported", "schema: publish option"}},
+		{"chunked batches", `{` + url + `,"chunking":true,"batching":true}`, []string{"chunking: batching"}},
+		{"no password", `{` + url + `,"username":"ann"}`, []string{"password: username"}},
+		{"token and password", `{` + url + `,"token":"x","username":"ann","password":"y"}`, []string{"username: token"}},
+		{"incomplete OAuth2", `{` + url + `,"oauth2":{"issuer_url":"x","client_id":"a"}}`, []string{"oauth2.issuer_url: https://", "oauth2: client_secret; key_file"}},
+		{"key hashing", `{` + url + `,"key_hashing":"md5"}`, []string{"key_hashing: java; murmur3"}},
 		{"a misspelling", `{` + url + `,"tokn":"x"}`, []string{"tokn: did you mean token"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -105,6 +109,7 @@ func TestConfigureHidesSecrets(t *testing.T) {
 		`"url":"pulsar://ann:hunter2@broker"`, `"url":"pulsar://hunter2@broker"`, `"url":"ann:hunter2@broker"`, `"url":"http://hunter2@broker"`,
 		`"url":"pulsar://ann:hunter2/3@broker/x"`, `"url":"pulsar://a,ann:hunter2@"`, `"url":"hunter2@pulsar://broker"`,
 		`"url":"pulsar://broker","token":"hunter2\n","tls_ca":"x"`, `"url":"pulsar://broker","token":["hunter2"]`,
+		`"url":"pulsar://broker","password":"hunter2","oauth2":{"issuer_url":"https://a:hunter2@x","client_secret":"hunter2"}`,
 	} {
 		_, err := pulsar.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(`{` + s + `}`))})
 		if text := fmt.Sprintf("%+v", err); err == nil || strings.Contains(text, "hunter2") {

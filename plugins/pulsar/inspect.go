@@ -13,11 +13,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// Inspect says what each subscription and destination can do, and refuses those
-// that cannot work. The dead letters of the last call get their subscription when
-// the endpoint connects.
+// Inspect reports the capabilities of subscriptions and destinations, and rejects those
+// that cannot work.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
-	e.readers, e.dead = e.readers[:0:0], e.dead[:0:0]
+	e.readers, e.dead, e.schemas = nil, nil, nil
 	var in pluginapi.Inspection
 	for i := range u.Registrations {
 		in.Registrations = append(in.Registrations, e.inspectRegistration(&u.Registrations[i]))
@@ -29,56 +28,57 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// inspectRegistration says what a subscription can do, and keeps it in mind where
-// nothing refuses it.
+// inspectRegistration checks a subscription and records it if it is valid.
 func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.RegistrationReport {
 	r, found := e.readRegistration(g)
-	if len(found) == 0 {
-		found = r.declared(g)
+	if len(found) == 0 && !r.nonPersistent() {
+		found = r.checkPolicy(g)
 	}
 	if len(found) == 0 {
-		found = e.beside(&r)
+		found = e.checkConflicts(&r)
 	}
 	if len(found) > 0 {
 		return pluginapi.RegistrationReport{Findings: found}
 	}
 	e.readers = append(e.readers, r)
-	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{pluginapi.HeldCapabilities(r.source())}}
+	profile := r.source()
+	if !r.nonPersistent() {
+		profile = pluginapi.HeldCapabilities(profile)
+	}
+	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{profile}}
 }
 
-// declared says what of a policy cannot work. A cap, of attempts or
-// of time, and a dead letter are declared together, where the broker counts; nothing
-// is handled again by copies.
-func (r *reader) declared(g *pluginapi.Registration) []pluginapi.Finding {
+// checkPolicy checks the retry policy. An attempt limit needs a dead letter and a
+// subscription type that counts deliveries.
+func (r *reader) checkPolicy(g *pluginapi.Registration) []pluginapi.Finding {
 	var found findings
 	about := fmt.Sprintf("the subscription %s to %s", shown(r.subscription), shown(r.name))
 	capped := g.Attempts > 0 || g.Elapsed > 0
 	if g.RetryTo != "" {
-		found.add("RetryTo", about+" gets its own messages again from the broker, so that no copy is made below the cap",
-			"leave RetryTo out, and declare MaxAttempts and DeadLetterTo")
+		found.add("RetryTo", about+" is retried by the broker, so it publishes no retry copies",
+			"remove RetryTo, and set MaxAttempts and DeadLetterTo")
 	}
 	switch {
 	case !counts(r.options.Type) && (capped || g.DeadLetter != ""):
-		found.add("type", fmt.Sprintf("%s is %s, and the broker counts no deliveries of that type: MaxAttempts, MaxElapsed and DeadLetterTo cannot be applied", about, r.options.Type),
-			"use the type shared or key_shared, or leave MaxAttempts, MaxElapsed and DeadLetterTo out")
+		found.add("type", fmt.Sprintf("%s is %s, so the broker does not count its deliveries", about, r.options.Type),
+			"use the type shared or key_shared, or remove MaxAttempts, MaxElapsed and DeadLetterTo")
 	case capped && g.DeadLetter == "":
-		found.add("DeadLetterTo", about+" has a cap and no dead letter, so that a message would be dropped at the cap",
-			"declare DeadLetterTo beside it, or leave the cap out")
+		found.add("DeadLetterTo", about+" has a retry limit but no dead letter, so failed messages would be dropped",
+			"set DeadLetterTo, or remove the limit")
 	case g.DeadLetter != "" && !capped:
-		found.add("MaxAttempts", about+" has a dead letter and no cap, so that the first failure would be dead",
-			"declare MaxAttempts or MaxElapsed beside DeadLetterTo")
+		found.add("MaxAttempts", about+" has a dead letter but no retry limit, so it would never retry",
+			"set MaxAttempts or MaxElapsed")
 	}
 	if limit := time.Duration(r.options.AckTimeout); limit > 0 && g.Backoff >= limit {
-		found.add("ack_timeout", fmt.Sprintf("%s has a Backoff of up to %v, and after %v the message comes again by itself", about, g.Backoff, limit),
+		found.add("ack_timeout", fmt.Sprintf("%s has a Backoff of up to %v, but the ack timeout redelivers after %v", about, g.Backoff, limit),
 			"raise ack_timeout above the longest delay of Backoff, or shorten Backoff")
 	}
 	return found
 }
 
-// beside says why a subscription cannot be opened beside those before it: the
-// broker takes a consumer of the same subscription with another type for an error,
-// and one more of an exclusive subscription waits for ever.
-func (e *endpoint) beside(r *reader) []pluginapi.Finding {
+// checkConflicts checks r against earlier subscriptions of the same name. The broker rejects a
+// second type, and a second exclusive consumer would wait forever.
+func (e *endpoint) checkConflicts(r *reader) []pluginapi.Finding {
 	var found findings
 	for i := range e.readers {
 		o := &e.readers[i]
@@ -90,7 +90,7 @@ func (e *endpoint) beside(r *reader) []pluginapi.Finding {
 			found.add("type", fmt.Sprintf("%s, one %s, one %s", both, o.options.Type, r.options.Type),
 				"give both the same type, or one of them another subscription")
 		case r.options.Type == settings.TypeExclusive:
-			found.add("type", both+", which has one consumer, since it is exclusive", "give one of them another subscription, or another type to both")
+			found.add("type", both+", which is exclusive", "give one of them another subscription, or another type to both")
 		default:
 			continue
 		}
@@ -110,8 +110,7 @@ func (r *reader) meets(o *reader) bool {
 	return slices.ContainsFunc(r.topics, o.reads)
 }
 
-// share says of each subscription which others of this endpoint have a part of its
-// messages.
+// share records which subscriptions compete for the same messages.
 func (e *endpoint) share(reports []pluginapi.RegistrationReport) {
 	for i := range e.readers {
 		for k := range e.readers {
@@ -124,22 +123,35 @@ func (e *endpoint) share(reports []pluginapi.RegistrationReport) {
 	}
 }
 
-// inspectTarget says what a destination can do and who reads it.
+// inspectTarget reports a destination's capabilities and its subscribers.
 func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	var found findings
 	var o settings.PublishOptions
+	n, err := topic.Parse(t.Name)
 	if err := t.Options.Bind(&o); err != nil {
 		found = findingsOf(err)
 	} else {
-		found = refusals(checkPublish(&o, &e.settings))
+		found = refusals(checkPublish(n, &o, &e.settings))
 	}
-	n, err := topic.Parse(t.Name)
 	if err != nil {
 		found.fault("name", err)
+	}
+	if n.NonPersistent && t.Purpose == pluginapi.PurposeDeadLetter {
+		found.add("name", shown(t.Name)+" cannot store dead letters", "use a persistent topic")
+	}
+	if s := o.Schema; s != nil && len(found) == 0 {
+		if s.File != "" {
+			e.schemas = append(e.schemas, s) // Connect reads it
+		} else if _, err := parseSchema(s.Type, s.Definition); err != nil {
+			found.fault("schema.definition", err)
+		}
 	}
 	report := pluginapi.TargetReport{Publishing: publishing(e.settings.MaxMessageSize), Findings: found}
 	if len(found) > 0 {
 		return report
+	}
+	if p := &report.Publishing; n.NonPersistent {
+		p.Confirms, p.Retains, p.MaxDelay = core.ConfirmHandedOver, core.RetainNothing, 0
 	}
 	for i := range e.readers {
 		r := &e.readers[i]
@@ -160,10 +172,10 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	return report
 }
 
-// inspectDead keeps a dead letter in mind, and warns of one that nobody keeps.
+// inspectDead records a dead-letter topic, or warns that it will keep nothing.
 func (e *endpoint) inspectDead(n topic.Name, report *pluginapi.TargetReport) {
 	switch {
-	case len(report.Exactly) > 0: // they are read here, by a subscription that there is before anything is dead
+	case len(report.Exactly) > 0: // this service subscribes to it
 	case *e.settings.DeadLetterSubscription != "":
 		if !slices.Contains(e.dead, n) {
 			e.dead = append(e.dead, n)
@@ -172,7 +184,7 @@ func (e *endpoint) inspectDead(n topic.Name, report *pluginapi.TargetReport) {
 		report.Findings = append(report.Findings, pluginapi.Finding{
 			Warning: true, Option: "name",
 			Message: fmt.Sprintf("the dead letter %s keeps nothing while it has no subscription, and dead_letter_subscription is empty", n),
-			Fix:     "set dead_letter_subscription, or see to it that the topic has a subscription",
+			Fix:     "set dead_letter_subscription, or create a subscription on the topic",
 		})
 	}
 }

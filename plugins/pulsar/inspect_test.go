@@ -35,6 +35,7 @@ func TestInspectProfiles(t *testing.T) {
 		o    settings.SubscribeOptions
 		want core.Capabilities
 	}{
+		{"non-persistent", "non-persistent://a/b/c", settings.SubscribeOptions{}, core.Capabilities{}},
 		{"by default", "jobs", settings.SubscribeOptions{}, counting},
 		{"S-PUL-06, shared with a timeout", "jobs", settings.SubscribeOptions{AckTimeout: core.Duration(timeout)}, timed(counting)},
 		{"key_shared", "jobs", settings.SubscribeOptions{Type: "key_shared"}, keyed},
@@ -76,7 +77,8 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	}{
 		{"no name", "", settings.SubscribeOptions{}, "name; empty; letters"},
 		{"a pattern that is not said to be one", "orders-.*", settings.SubscribeOptions{}, "name; orders-.*; pattern: true"},
-		{"non-persistent", "non-persistent://public/default/jobs", settings.SubscribeOptions{}, "name; non-persistent; persistent topic"},
+		{"non-persistent", "non-persistent://public/default/jobs", settings.SubscribeOptions{InitialPosition: "earliest"}, "initial_position; non-persistent"},
+		{"mixed persistence", "non-persistent://a/b/c", settings.SubscribeOptions{Topics: []string{"d"}}, "topics; non-persistent"},
 		{"another kind", "mqtt://public/default/jobs", settings.SubscribeOptions{}, "name; mqtt; persistent://"},
 		{"no namespace", "acme/jobs", settings.SubscribeOptions{}, "name; acme/jobs; tenant/namespace/name"},
 		{"a bad character", "jobs/*", settings.SubscribeOptions{}, "name; jobs/*; tenant/namespace/name"},
@@ -89,7 +91,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		{"a bad pattern", "public/default/jobs-(", pattern, "name; jobs-(; RE2"},
 		{"a pattern of namespaces", "public/.*/jobs", pattern, "name; public/.*/jobs; namespace; letters"},
 		{"a non-persistent pattern", "non-persistent://public/default/.*", pattern, "name; non-persistent"},
-		{"pattern and topics", "public/default/.*", settings.SubscribeOptions{Pattern: true, Topics: []string{"a"}}, "topics; beside pattern; leave one"},
+		{"pattern and topics", "public/default/.*", settings.SubscribeOptions{Pattern: true, Topics: []string{"a"}}, "topics; with pattern; remove one"},
 		{"no such type", "jobs", settings.SubscribeOptions{Type: "queue"}, "type; queue; shared; key_shared"},
 		{"the type in capitals", "jobs", settings.SubscribeOptions{Type: "Exclusive"}, "type; exclusive"},
 		{"no such position", "jobs", settings.SubscribeOptions{InitialPosition: "first"}, "initial_position; first; earliest"},
@@ -108,10 +110,10 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	}
 	for options, words := range map[string]string{
 		`{"subscription":""}`:      "subscription; at least 1",
-		`{"read_compacted":true}`:  "read_compacted; not supported; whole",
-		`{"chunking":{}}`:          "chunking; not supported; max_message_size",
+		`{"read_compacted":true}`:  "read_compacted; shared; exclusive",
+		`{"chunking":{}}`:          "chunking; trust_chunks",
 		`{"encryption":{}}`:        "encryption; not supported",
-		`{"schema":"json"}`:        "schema; not supported; content-type",
+		`{"schema":"json"}`:        "schema; publish option",
 		`{"subscription_type":""}`: "subscription_type; not known",
 	} {
 		got := configure(t, nowhere()).Inspect(usage(pluginapi.Registration{Name: "a", Options: pluginapi.NewOptions([]byte(options))})).Registrations
@@ -281,7 +283,9 @@ func TestInspectRefusesDestinations_S_PUL_16(t *testing.T) {
 		{"a b", `{}`, "name; a b; letters"},
 		{"orders-.*", `{}`, "name; orders-.*; letters"},
 		{"acme/orders", `{}`, "name; acme/orders; tenant/namespace/name"},
-		{"non-persistent://public/default/a", `{}`, "name; non-persistent"},
+		{"non-persistent://public/default/a b", `{}`, "name; non-persistent; letters"},
+		{"a", `{"schema":{"type":"avro"}}`, "schema; definition; file"},
+		{"a", `{"schema":{"type":"avro","definition":"{"}}`, "schema.definition; invalid avro"},
 		{"a", `{"ttl":"1s"}`, "ttl; not known"},
 		{"a", `{"chunking":true}`, "chunking; not supported"},
 		{"a", `{"deliver_after":"-1s"}`, "deliver_after; at least 0s"},

@@ -3,11 +3,9 @@
 package pulsar
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -17,162 +15,137 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/outbox"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// The defaults of batching.
 const (
-	defaultBatchDelay    = time.Millisecond
-	defaultBatchMessages = 1000
+	// maxCached bounds the caches of topic names and schemas.
+	maxCached = 1024
+	// brokerTick is how early a broker may deliver a delayed message: the default
+	// delayedDeliveryTickTimeMillis.
+	brokerTick = time.Second
 )
 
-// maxNames is how many names of destinations are read once.
-const maxNames = 1024
-
-// keepLimit is how long the dead letters' subscriptions may take at a start.
-const keepLimit = 10 * time.Second
-
-// publisher publishes for a conn. Publish is called by one goroutine at a time.
+// publisher validates and converts outgoing messages. Calls to Publish never overlap.
 type publisher struct {
-	settings *settings.Settings
-	client   *client.Client
-	out      *outbox.Outbox
-	options  publishOptions
-	names    map[string]topic.Name
+	client  *client.Client
+	outbox  *outbox.Outbox
+	topics  map[string]topic.Name
+	schemas schemaCache
+	options []parsedOptions // the most recent ones
 }
 
-func newPublisher(e *endpoint, c *client.Client) *publisher {
-	s := &e.settings
-	config := outbox.Config{
-		Client: c, Timeout: time.Duration(s.PublishTimeout), Window: s.PublishWindow, Producers: s.MaxProducers,
-		Name: s.ProducerName, Discovery: time.Duration(s.DiscoveryInterval), Compression: compressions[s.Compression],
-		Log: e.log,
-	}
-	if s.Batching {
-		config.Batch = cmp.Or(time.Duration(s.BatchDelay), defaultBatchDelay)
-		config.BatchMessages = cmp.Or(s.BatchMessages, defaultBatchMessages)
-	}
-	return &publisher{settings: s, client: c, out: outbox.New(config), names: make(map[string]topic.Name)}
+type parsedOptions struct {
+	raw    pluginapi.Options
+	parsed *settings.PublishOptions
 }
 
-// compressions are the protocol's values of the setting; never written to.
-var compressions = map[string]wire.Compression{
-	settings.CompressionNone: wire.NoCompression,
-	settings.CompressionLZ4:  wire.LZ4,
-	settings.CompressionZLib: wire.ZLib,
-	settings.CompressionZSTD: wire.ZSTD,
+func newPublisher(c *client.Client, schemas schemaCache) *publisher {
+	p := &publisher{client: c, outbox: outbox.New(c), topics: map[string]topic.Name{}, schemas: schemas}
+	context.AfterFunc(c.Context(), func() { p.outbox.Fail(context.Cause(c.Context())) })
+	return p
 }
 
-// Publish sends messages in order and waits for nobody. A receipt is confirmed when
-// the broker has stored the message.
-func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
-	now := time.Now()
+// Publish queues messages in order, without blocking.
+func (p *publisher) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	for i := range msgs {
-		if f := c.publisher.publish(&msgs[i], i, now, done); f != nil {
-			done(i, pluginapi.Refused(f))
+		name := msgs[i].Message.Name
+		err := p.publish(&msgs[i], func(r pluginapi.Receipt) {
+			if r.Fault != nil {
+				r.Fault = fault.Of(fault.PublishTo(name), r.Fault)
+			}
+			done(i, r)
+		})
+		if err != nil {
+			done(i, pluginapi.Refused(fault.Of(fault.PublishTo(name), err)))
 		}
 	}
 }
 
-// publish has one message sent. Unless it returns a fault done is called.
-func (p *publisher) publish(m *pluginapi.Outgoing, i int, at time.Time, done func(int, pluginapi.Receipt)) *core.Fault {
-	name := m.Message.Name
-	to, err := p.topic(name)
+func (p *publisher) publish(m *pluginapi.Outgoing, done func(pluginapi.Receipt)) error {
+	s := p.client.Settings
+	to, err := p.parseTopic(m.Message.Name)
 	if err != nil {
-		return fault.Of(fault.PublishTo(name), err)
+		return err
 	}
-	o, err := p.options.of(m.Options)
+	o, err := p.parseOptions(m.Options)
 	if err != nil {
-		return fault.Of(fault.PublishTo(name), err)
+		return err
 	}
-	if wrong := checkPublish(o, p.settings); len(wrong) > 0 {
-		return &core.Fault{Code: core.FaultInvalid, Message: fault.PublishTo(name), Diagnostics: wrong}
+	if wrong := checkPublish(to, o, s); len(wrong) > 0 {
+		return &core.Fault{Code: core.FaultInvalid, Message: "invalid options", Diagnostics: wrong}
 	}
-	if f := message.Check(&m.Message); f != nil {
-		return f
+	schema, err := p.schemas.load(o.Schema)
+	if err != nil {
+		return err
 	}
-	out := p.message(m, o, at)
-	if f := message.CheckSize(name, &out, p.limit()); f != nil {
-		return f
+	out, err := message.Encode(m, o, s)
+	if err != nil {
+		return err
 	}
-	return p.out.Add(&outbox.Post{Topic: to, Name: name, Message: out, At: at, Done: done, I: i})
+	if o.DeliverAfter > 0 {
+		out.DeliverAt = time.Now().Add(time.Duration(o.DeliverAfter))
+	} else if m.DeliverAfter > 0 { // the host's delays must never end early
+		out.DeliverAt = time.Now().Add(m.DeliverAfter + brokerTick)
+	}
+	limit := int(s.MaxMessageSize)
+	if !s.Chunking || to.NonPersistent {
+		limit = min(limit, p.client.MaxMessageSize())
+	}
+	if err := message.CheckSize(out, limit); err != nil {
+		return err
+	}
+	return p.outbox.Add(outbox.Destination{Topic: to, Schema: schema}, out, done)
 }
 
-// topic reads the name of a destination.
-func (p *publisher) topic(name string) (topic.Name, error) {
-	if n, ok := p.names[name]; ok {
+func (p *publisher) parseTopic(name string) (topic.Name, error) {
+	if n, ok := p.topics[name]; ok {
 		return n, nil
 	}
+	if len(p.topics) >= maxCached {
+		clear(p.topics)
+	}
 	n, err := topic.Parse(name)
-	if err != nil {
-		return topic.Name{}, err
+	if err == nil {
+		p.topics[name] = n
 	}
-	if len(p.names) >= maxNames {
-		clear(p.names)
-	}
-	p.names[name] = n
-	return n, nil
+	return n, err
 }
 
-// brokerTick is how much earlier than asked the broker may deliver: its
-// delayedDeliveryTickTimeMillis, as it is by default. A shorter delay is none to it.
-const brokerTick = time.Second
-
-// message is what is published of a message. What the host asks for is not to come
-// before its time, so the broker's tick is added. The option DeliverAfter beats it, and
-// is as exact as the broker is.
-func (p *publisher) message(m *pluginapi.Outgoing, o *settings.PublishOptions, at time.Time) wire.Outgoing {
-	said := message.Options{Key: o.Key, OrderingKey: o.OrderingKey, EventTime: o.EventTime}
-	var out wire.Outgoing
-	if m.Carry == nil {
-		out = message.For(&m.Message, said)
-	} else {
-		out = message.DeadLetter(&m.Message, said, m.Carry)
+func (p *publisher) parseOptions(raw pluginapi.Options) (*settings.PublishOptions, error) {
+	const keep = 4
+	for _, o := range p.options {
+		if o.raw.Equal(raw) {
+			return o.parsed, nil
+		}
 	}
-	out.Sequence = o.SequenceID
-	after := time.Duration(o.DeliverAfter)
-	if after <= 0 && m.DeliverAfter > 0 {
-		after = m.DeliverAfter + brokerTick
+	o := new(settings.PublishOptions)
+	if err := raw.Bind(o); err != nil {
+		return nil, err
 	}
-	if after > 0 {
-		out.DeliverAt = at.Add(after).UnixMilli()
-	}
-	return out
+	p.options = slices.Insert(p.options[:min(len(p.options), keep-1)], 0, parsedOptions{raw.Clone(), o})
+	return o, nil
 }
 
-// limit is the most bytes of a payload: the setting's, or the broker's where that is
-// lower.
-func (p *publisher) limit() int {
-	return min(int(p.settings.MaxMessageSize), p.client.MaxMessageSize())
-}
-
-// keepFix says what helps a dead letter that got no subscription: where the topic
-// cannot be, a subscription of it cannot either, and the reason says what to do.
-func keepFix(err error, subscription string) string {
-	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultNotFound {
-		return "create the topic, its tenant and its namespace, or the dead letters cannot be written"
+// checkPublish finds the errors in publish options that their JSON Schema cannot express.
+func checkPublish(to topic.Name, o *settings.PublishOptions, s *settings.Settings) []core.Diagnostic {
+	var wrong diagnostics
+	if o.SequenceID != nil && s.ProducerName == "" {
+		wrong.add("sequence_id", "needs a stable producer name", "set producer_name, or remove it")
 	}
-	return "make the subscription " + subscription + " of it, or another one"
-}
-
-// keep gives dead letters their subscription, all at once. What fails is a warning:
-// the broker may know the topic only later, or let somebody else make it.
-func (p *publisher) keep(ctx context.Context, e *endpoint) {
-	subscription := *p.settings.DeadLetterSubscription
-	if subscription == "" || len(e.dead) == 0 {
-		return
+	if o.SequenceID != nil && s.Batching {
+		wrong.add("sequence_id", "cannot be combined with batching", "set batching: false, or remove it")
 	}
-	ctx, cancel := context.WithTimeout(ctx, keepLimit)
-	defer cancel()
-	var all sync.WaitGroup
-	for _, n := range e.dead {
-		all.Go(func() {
-			if err := p.out.Keep(ctx, n, subscription); err != nil {
-				e.log.Warn(fmt.Sprintf("the dead letter %s keeps nothing until it has a subscription", n), "error", err,
-					"fix", keepFix(err, subscription))
-			}
-		})
+	if d := time.Duration(o.DeliverAfter); d >= MaxDelay {
+		wrong.add("deliver_after", fmt.Sprintf("is %v", d), fmt.Sprintf("use less than %v", MaxDelay))
+	} else if d > 0 && to.NonPersistent {
+		wrong.add("deliver_after", needsPersistence, fixPersistence)
 	}
-	all.Wait()
+	if !o.EventTime.IsZero() && o.EventTime.UnixMilli() <= 0 {
+		wrong.add("event_time", "is "+o.EventTime.Format(time.RFC3339), "use a time after 1970")
+	}
+	if o.Schema != nil && (o.Schema.Definition == "") == (o.Schema.File == "") {
+		wrong.add("schema", "needs either definition or file", "set exactly one of them")
+	}
+	return wrong
 }

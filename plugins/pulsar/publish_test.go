@@ -5,6 +5,7 @@
 package pulsar_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -21,7 +22,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -29,7 +29,7 @@ import (
 // ends.
 func connection(t *testing.T, b *pulsarbroker.Broker, set settings.Settings, u pluginapi.Usage) pluginapi.Conn {
 	t.Helper()
-	set.URL = settings.URL(b.URL())
+	set.URL = cmp.Or(set.URL, settings.URL(b.URL()))
 	e := configure(t, set)
 	for i, d := range e.Inspect(u).Destinations {
 		if len(d.Findings) > 0 {
@@ -136,7 +136,7 @@ func TestPublishRefused(t *testing.T) {
 		{"S-PUL-32", "text", to("text", "x", "x-bin", "\x00\xff"), core.FaultInvalid, []string{"x-bin", "UTF-8"}},
 		{"S-PUL-39", "twice", to("twice", "x", "X-Tenant", "a", "x-tenant", "b"), core.FaultInvalid, []string{"x-tenant", "twice"}},
 		{"no topic", "", to("a/b", "x"), core.FaultInvalid, []string{"a/b"}},
-		{"not persistent", "", to("non-persistent://a/b/c", "x"), core.FaultInvalid, []string{"persistent"}},
+		{"delay without storage", "", with(t, to("non-persistent://a/b/c", "x"), settings.PublishOptions{DeliverAfter: core.Duration(time.Second)}), core.FaultInvalid, []string{"deliver_after", "non-persistent"}},
 		{"sequence_id alone", "numbers", with(t, to("numbers", "x"), settings.PublishOptions{SequenceID: new(int64(1))}), core.FaultInvalid, []string{"sequence_id", "producer_name"}},
 		{"deliver_after too long", "late", with(t, to("late", "x"), settings.PublishOptions{DeliverAfter: core.Duration(400 * 24 * time.Hour)}), core.FaultInvalid, []string{"deliver_after"}},
 	} {
@@ -189,8 +189,7 @@ func TestDeadLetterContent(t *testing.T) {
 	}
 	source := message.NewSource(topic.Name{Tenant: topic.DefaultTenant, Namespace: topic.DefaultNamespace, Local: origin, Partition: topic.NoPartition}, origin)
 	original := kept(t, b, origin, "s", 1)[0]
-	var decoder message.Decoder
-	d := decoder.Decode(source, delivered(original))
+	d := source.Decode(original)
 	letter := d.Message.Clone()
 	letter.Name = dead
 	letter.Headers = append(letter.Headers, core.Header{Name: core.CountHeader, Value: []byte("2")})
@@ -200,7 +199,7 @@ func TestDeadLetterContent(t *testing.T) {
 	got := kept(t, b, dead, "s", 1)[0]
 	want := maps.Clone(properties)
 	want[message.RealTopic] = origin
-	want[message.OriginMessageID] = d.ID.String()
+	want[message.OriginMessageID] = fmt.Sprintf("%d:%d:-1", original.ID().LedgerID(), original.ID().EntryID())
 	switch {
 	case string(got.Payload()) != payload:
 		t.Errorf("payload %q", got.Payload())
@@ -209,18 +208,6 @@ func TestDeadLetterContent(t *testing.T) {
 	case !maps.Equal(got.Properties(), want):
 		t.Errorf("properties %q, want %q", got.Properties(), want)
 	}
-}
-
-// delivered is a message that the library has read as the plugin would have it.
-func delivered(m client.Message) *wire.Message {
-	out := &wire.Message{
-		ID:  wire.MessageID{Ledger: m.ID().LedgerID(), Entry: m.ID().EntryID(), Batch: wire.NoBatch},
-		Key: []byte(m.Key()), OrderingKey: []byte(m.OrderingKey()), EventTime: m.EventTime().UnixMilli(), Payload: m.Payload(),
-	}
-	for name, value := range m.Properties() {
-		out.Properties = append(out.Properties, wire.Property{Name: []byte(name), Value: []byte(value)})
-	}
-	return out
 }
 
 // A dead letter that nobody has ever read is kept: its topic has a subscription from

@@ -15,12 +15,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/feed"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// reader is a registration as the broker sees it.
+// reader is a parsed registration.
 type reader struct {
 	id           uint32
 	name         string // as registered
@@ -30,8 +30,7 @@ type reader struct {
 	pattern      *topic.Pattern // in place of topics
 }
 
-// readRegistration reads a registration, with what is wrong with its name and its
-// options.
+// readRegistration parses and checks a registration's name and options.
 func (e *endpoint) readRegistration(g *pluginapi.Registration) (reader, []pluginapi.Finding) {
 	r := reader{id: g.ID, name: g.Name}
 	if err := g.Options.Bind(&r.options); err != nil {
@@ -42,7 +41,7 @@ func (e *endpoint) readRegistration(g *pluginapi.Registration) (reader, []plugin
 	r.subscription = cmp.Or(o.Subscription, e.settings.DefaultSubscription)
 	if r.subscription == "" {
 		found.add("subscription", fmt.Sprintf("the topic %s has no subscription, and there is no default_subscription", shown(g.Name)),
-			"name one with the option subscription, or set default_subscription: all that read under one name share the messages")
+			"set the option subscription or the setting default_subscription")
 	}
 	if why := badName(o.Subscription); why != "" {
 		found.add("subscription", shown(o.Subscription)+" "+why, nameFix)
@@ -55,10 +54,11 @@ func (e *endpoint) readRegistration(g *pluginapi.Registration) (reader, []plugin
 	} else {
 		r.readTopics(&found)
 	}
+	r.checkStorage(&found)
 	return r, found
 }
 
-// readPattern reads a name that is a pattern.
+// readPattern parses the name as a pattern.
 func (r *reader) readPattern(found *findings) {
 	p, err := topic.ParsePattern(r.name)
 	if err != nil {
@@ -67,11 +67,11 @@ func (r *reader) readPattern(found *findings) {
 		r.pattern = &p
 	}
 	if len(r.options.Topics) > 0 {
-		found.add("topics", "is given beside pattern", "leave one of them out: a pattern finds its topics")
+		found.add("topics", "cannot be combined with pattern", "remove one of them")
 	}
 }
 
-// readTopics reads a name that is a topic, and those beside it.
+// readTopics parses the name and the additional topics.
 func (r *reader) readTopics(found *findings) {
 	for i, name := range append([]string{r.name}, r.options.Topics...) {
 		path := "name"
@@ -86,20 +86,19 @@ func (r *reader) readTopics(found *findings) {
 				(*found)[len(*found)-1].Fix += "; if it is a pattern, set pattern: true"
 			}
 		case slices.ContainsFunc(r.topics, func(o topic.Name) bool { return overlap(o, n) }):
-			found.add(path, shown(name)+" is read already by this subscription", "name each topic once")
+			found.add(path, shown(name)+" is already part of this subscription", "name each topic once")
 		default:
 			r.topics = append(r.topics, n)
 		}
 	}
 }
 
-// overlap reports whether what is published to one of two topics can be in the
-// other: one is a partition of the other, or both are the same.
+// overlap reports whether two topics are equal, or one is a partition of the other.
 func overlap(a, b topic.Name) bool {
 	return a.Base() == b.Base() && (a.Partition == b.Partition || a.Partition == topic.NoPartition || b.Partition == topic.NoPartition)
 }
 
-// reads reports whether it gets what is published to a topic.
+// reads reports whether r receives messages published to n.
 func (r *reader) reads(n topic.Name) bool {
 	if r.pattern != nil {
 		return r.pattern.Matches(n)
@@ -107,45 +106,60 @@ func (r *reader) reads(n topic.Name) bool {
 	return slices.ContainsFunc(r.topics, func(o topic.Name) bool { return overlap(o, n) })
 }
 
-// source are the capabilities of its deliveries without the plugin's own delays.
-func (r *reader) source() core.Capabilities {
-	return source(r.options.Type, time.Duration(r.options.AckTimeout))
+func (r *reader) nonPersistent() bool { return len(r.topics) > 0 && r.topics[0].NonPersistent }
+
+const (
+	needsPersistence = "does not work on a non-persistent topic"
+	fixPersistence   = "use a persistent topic, or remove it"
+)
+
+// checkStorage rejects options that the topics or the subscription type cannot support.
+func (r *reader) checkStorage(found *findings) {
+	switch o := &r.options; {
+	case slices.ContainsFunc(r.topics, func(n topic.Name) bool { return n.NonPersistent != r.nonPersistent() }):
+		found.add("topics", "mixes persistent and non-persistent topics", "use a separate subscription for each kind")
+	case o.ReadCompacted && counts(o.Type):
+		found.add("read_compacted", "does not work with type "+o.Type, "use the type exclusive or failover")
+	case !r.nonPersistent():
+	case o.ReadCompacted:
+		found.add("read_compacted", needsPersistence, fixPersistence)
+	case o.AckTimeout > 0:
+		found.add("ack_timeout", needsPersistence, fixPersistence)
+	case o.InitialPosition == settings.PositionEarliest:
+		found.add("initial_position", needsPersistence, fixPersistence)
+	}
 }
 
-// feed is what is read, and how.
-func (r *reader) feed(e *endpoint, c *client.Client) feed.Config {
-	o, s := &r.options, &e.settings
+// source returns the subscription's capabilities, before [pluginapi.Held] adds delays.
+func (r *reader) source() core.Capabilities {
+	c := source(r.options.Type, time.Duration(r.options.AckTimeout))
+	if r.nonPersistent() {
+		return core.Capabilities{Order: c.Order}
+	}
+	return c
+}
+
+func (r *reader) feed(c *client.Client) feed.Config {
 	config := feed.Config{
-		Client: c, Subscription: r.subscription, Type: types[o.Type], Pattern: r.pattern,
-		Earliest: o.InitialPosition == settings.PositionEarliest, ReceiverQueue: o.ReceiverQueue, ReceiverBytes: int(o.ReceiverBytes), ConsumerName: o.ConsumerName,
-		Discovery: time.Duration(s.DiscoveryInterval), RetryDelay: time.Duration(s.OperationRetryDelay), Log: e.log,
+		Client: c, Options: r.options, Pattern: r.pattern, Topics: map[topic.Name]string{},
+		Intake: intake.Config{Profile: r.source(), Prefetch: r.options.ReceiverQueue, BatchWait: batchWait},
 	}
-	if s.OperationRetries != nil {
-		config.Attempts = *s.OperationRetries
-	}
-	names := append([]string{r.name}, o.Topics...)
+	config.Options.Subscription = r.subscription
+	names := append([]string{r.name}, r.options.Topics...)
 	for i, n := range r.topics {
-		config.Topics = append(config.Topics, feed.Topic{Name: n, As: names[i]})
+		config.Topics[n] = names[i]
 	}
 	return config
 }
 
-// types are the protocol's values of the option type; never written to.
-var types = map[string]wire.SubscriptionType{
-	settings.TypeShared:    wire.Shared,
-	settings.TypeExclusive: wire.Exclusive,
-	settings.TypeFailover:  wire.Failover,
-	settings.TypeKeyShared: wire.KeyShared,
-}
-
-// findings are what is wrong with a registration or a destination.
+// findings collects errors in a registration or destination.
 type findings []pluginapi.Finding
 
 func (f *findings) add(option, message, fix string) {
 	*f = append(*f, pluginapi.Finding{Option: option, Message: message, Fix: fix})
 }
 
-// fault adds what a fault says of an option.
+// fault adds err as a finding about an option.
 func (f *findings) fault(option string, err error) {
 	bad, ok := errors.AsType[*core.Fault](err)
 	if !ok {
@@ -159,7 +173,7 @@ func (f *findings) fault(option string, err error) {
 	f.add(option, bad.Message, fix)
 }
 
-// findingsOf is why options cannot be read.
+// findingsOf converts an error from binding options.
 func findingsOf(err error) []pluginapi.Finding {
 	bad, ok := errors.AsType[*core.Fault](err)
 	if !ok || len(bad.Diagnostics) == 0 {
@@ -168,7 +182,7 @@ func findingsOf(err error) []pluginapi.Finding {
 	return refusals(bad.Diagnostics)
 }
 
-// refusals are diagnostics as findings.
+// refusals converts diagnostics to findings.
 func refusals(wrong []core.Diagnostic) findings {
 	var found findings
 	for _, d := range wrong {
@@ -177,5 +191,5 @@ func refusals(wrong []core.Diagnostic) findings {
 	return found
 }
 
-// shown is a foreign name for people.
+// shown quotes and shortens a name if needed.
 func shown(name string) string { return fault.Shown(name) }

@@ -7,6 +7,7 @@ package pulsar_test
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -175,7 +176,14 @@ func nth(o settings.SubscribeOptions, n int) int {
 // a time, and returns their ids as the broker has them.
 func (s *service) put(short string, ms ...*lib.ProducerMessage) []lib.MessageID {
 	s.t.Helper()
-	p, err := s.raw.CreateProducer(lib.ProducerOptions{Topic: s.topic(short), DisableBatching: true, SendTimeout: -1})
+	return s.putWith(lib.ProducerOptions{DisableBatching: true}, short, ms...)
+}
+
+// putWith is put with producer options.
+func (s *service) putWith(o lib.ProducerOptions, short string, ms ...*lib.ProducerMessage) []lib.MessageID {
+	s.t.Helper()
+	o.Topic, o.SendTimeout, o.BatchingMaxPublishDelay = s.topic(short), -1, time.Hour
+	p, err := s.raw.CreateProducer(o)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -188,6 +196,9 @@ func (s *service) put(short string, ms ...*lib.ProducerMessage) []lib.MessageID 
 			ids[i] = id
 			answers <- err
 		})
+	}
+	if err := p.FlushWithCtx(ctx); err != nil {
+		s.t.Fatal(err)
 	}
 	for range ms {
 		if err := <-answers; err != nil {
@@ -314,4 +325,21 @@ func (s *service) deadOf(l letter, payload string, attempts int, id lib.MessageI
 	}
 	delete(rest, "x-longshore-time")
 	return rest
+}
+
+// isolated returns a service whose topics are in a new namespace.
+func isolated(t *testing.T, o rowOptions) *service {
+	t.Helper()
+	o.base = "public/" + rand.Text() + "/x"
+	s := newService(t, o)
+	s.b.CreateNamespace(s.namespace())
+	return s
+}
+
+func (s *service) namespace() string { return strings.TrimSuffix(s.base, "/x") }
+
+// logs waits for a log line that contains all words.
+func (s *service) logs(words ...string) {
+	s.t.Helper()
+	s.Eventually(fmt.Sprintf("%q is logged", words), func() bool { return len(s.Log.Lines(words...)) > 0 })
 }

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
@@ -42,7 +43,7 @@ func TestSecurityIsChecked(t *testing.T) {
 		{"another host", settings.Settings{TLSCA: ca}, core.FaultDenied, "url"},
 		{"another host, unchecked", settings.Settings{TLSCA: ca, TLSVerifyHostname: new(false)}, core.FaultUnsupported, "url"}, // no broker
 	} {
-		tt.set.URL = address
+		tt.set.URL, tt.set.OperationTimeout = address, core.Duration(100*time.Millisecond)
 		_, err := configure(t, tt.set).Connect(t.Context(), nil)
 		f, ok := errors.AsType[*core.Fault](err)
 		if !ok || f.Code != tt.code || f.Transient || len(f.Diagnostics) == 0 || f.Diagnostics[0].Path != tt.path {

@@ -1,25 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pulsar is the Apache Pulsar transport: messages are kept by topics, and
-// each durable subscription of a topic hands every one of them to one of its
-// consumers.
+// Package pulsar is the Apache Pulsar transport, built on pulsar-client-go.
 //
-// Ack and drop acknowledge one message. A requeue asks the broker for the message
-// again, at once or after its delay, which the plugin waits with the message
-// unacknowledged. On the types shared and key_shared the broker counts deliveries;
-// the host applies caps and dead letters by that count.
+// A retry asks the broker to redeliver the message. During a delay, the message waits
+// unacked in the plugin. On shared and key_shared subscriptions the broker counts
+// deliveries, and the host applies attempt limits to that count.
 //
 // # Caveats
 //
-// The count lies in the broker's memory: it begins anew when the broker restarts,
-// unloads the topic, or loses the subscription's last consumer. On the types
-// exclusive and failover a requeue takes the partition back to its oldest message
-// that is not acknowledged. A requeue of one message of a batch that others have
-// published brings back all of the batch that is not acknowledged. A topic without
-// any subscription keeps nothing.
+// The count resets when the broker restarts, the topic moves or the last consumer
+// leaves. On exclusive and failover subscriptions, a retry also redelivers later
+// messages. A topic without subscriptions keeps nothing. The library discards corrupt
+// messages, and empty ones without properties. See docs/transports/pulsar.md.
 package pulsar
 
 import (
+	"cmp"
+	"log/slog"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -36,13 +33,12 @@ const version = "0.1.0"
 
 // The limits of one message.
 const (
-	// MaxMessage is the most bytes of payload and headers, the limit of the contract
-	// with a host. An endpoint has a lower one, its max_message_size.
+	// MaxMessage is the largest payload plus headers, in bytes. The setting max_message_size
+	// lowers it.
 	MaxMessage = 64 << 20
-	// MaxHeaders is the most headers.
+	// MaxHeaders is the maximum number of headers.
 	MaxHeaders = 4096
-	// MaxDelay bounds deliver_after and the delays of copies, exclusively. The broker
-	// has no limit of its own; it keeps an index of what waits in its memory.
+	// MaxDelay is the exclusive limit on deliver_after and on the delay of a copy.
 	MaxDelay = 365 * 24 * time.Hour
 	// maxAckTimeout is the longest ack_timeout.
 	maxAckTimeout = 24 * time.Hour
@@ -54,7 +50,7 @@ type Transport struct{}
 // New returns the transport.
 func New() *Transport { return &Transport{} }
 
-// Describe says what an endpoint can do at most.
+// Describe returns the transport's schemas and widest capabilities.
 func (t *Transport) Describe() pluginapi.Spec {
 	spec := pluginapi.Spec{
 		Name:         Name,
@@ -62,21 +58,21 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Settings:     pluginapi.SchemaOf[settings.Settings](),
 		Subscription: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		Publish:      pluginapi.SchemaOf[settings.PublishOptions](),
-		Publishing:   publishing(MaxMessage + message.Room),
+		Publishing:   publishing(MaxMessage + message.Overhead),
 		Seeks:        true,
 		LinkStates:   true,
 	}
-	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // those of the other types lie within
+	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // these cover the other types
 		for _, timeout := range []time.Duration{0, maxAckTimeout} {
 			spec.Ceilings = append(spec.Ceilings, pluginapi.HeldCapabilities(source(kind, timeout)))
 		}
 	}
+	spec.Ceilings = append(spec.Ceilings, core.Capabilities{Order: core.OrderPerScope}) // non-persistent topics
 	return spec
 }
 
-// source is what the broker and an ack timeout make of the deliveries of a
-// subscription's type. Delays are the plugin's own, see
-// [pluginapi.Held].
+// source returns a persistent subscription's capabilities, before [pluginapi.Held] adds
+// delays.
 func source(kind string, timeout time.Duration) core.Capabilities {
 	c := core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueNow, MaxHold: timeout,
@@ -99,21 +95,21 @@ func source(kind string, timeout time.Duration) core.Capabilities {
 // counts reports whether the broker counts deliveries of a subscription's type.
 func counts(kind string) bool { return kind == settings.TypeShared || kind == settings.TypeKeyShared }
 
-// publishing is what a destination can do with messages of a size.
+// publishing returns a persistent topic's capabilities under a message size limit.
 func publishing(size int64) core.Publishing {
 	return core.Publishing{
 		Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxDelay: MaxDelay,
-		Headers: core.HeadersNativeText, MaxBytes: size - message.Room, MaxHeaders: MaxHeaders,
+		Headers: core.HeadersNativeText, MaxBytes: size - message.Overhead, MaxHeaders: MaxHeaders,
 	}
 }
 
-// Configure binds the settings and refuses those that cannot work, all at once.
+// Configure validates the settings and reports all errors at once.
 func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	var set settings.Settings
 	if err := s.Bind(&set); err != nil {
 		return nil, err
 	}
-	e := newEndpoint(s.Endpoint, set, s.Logger)
+	e := &endpoint{name: s.Endpoint, settings: set, log: cmp.Or(s.Logger, slog.New(slog.DiscardHandler))}
 	if wrong := e.check(); len(wrong) > 0 {
 		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure pulsar", Diagnostics: wrong}
 	}

@@ -5,6 +5,7 @@
 package e2e
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -52,6 +53,7 @@ type pulsarStorm struct {
 	w      pulsarWeather
 	rand   *rand.Rand
 	b      *pulsarbroker.Broker
+	url    string // for the hosts; b's if empty
 	peer   *pulsarPeer
 	hosts  []*process
 	script func(i int) string // of a message
@@ -94,8 +96,10 @@ func newPulsarStorm(t *testing.T, w pulsarWeather, kind string, script func(i in
 // host starts one more host and notes what it runs.
 func (x *pulsarStorm) host(kind string) {
 	x.t.Helper()
+	endpoint := pulsarEndpoint(x.t, x.b)
+	endpoint.Settings = map[string]any{"url": cmp.Or(x.url, x.b.URL()), "default_subscription": pulsarSub}
 	p := startChild(x.t, childConfig{
-		Endpoints: []childEndpoint{pulsarEndpoint(x.t, x.b)}, Crashes: 1000,
+		Endpoints: []childEndpoint{endpoint}, Crashes: 1000,
 		Subscriptions: []childSubscription{{
 			From: "in", Name: stormTopic, Cap: stormCap, Dead: stormDead, Options: fromEarliest(kind),
 			Workers: 16, ByKey: kind == settings.TypeKeyShared, Takes: 10 * time.Millisecond,
@@ -251,7 +255,6 @@ func (x *pulsarStorm) account() {
 		}
 	}
 	x.readers.Wait()
-	x.b.AwaitBacklog(stormTopic, pulsarSub, 0)
 	dead := x.peer.read(stormDead)
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -329,6 +332,7 @@ func TestStormOverPulsar(t *testing.T) {
 			x := newPulsarStorm(t, w, tt.kind, tt.script)
 			x.storms()
 			x.account()
+			x.b.AwaitBacklog(stormTopic, pulsarSub, 0)
 		})
 	}
 }

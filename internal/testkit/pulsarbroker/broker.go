@@ -31,6 +31,16 @@ type Broker struct {
 // what to run.
 func Start(tb testing.TB, c Config) *Broker {
 	tb.Helper()
+	s := testServer(tb, c)
+	if err := s.start(); err != nil {
+		tb.Fatal(err)
+	}
+	return &Broker{tb, s}
+}
+
+// testServer returns an unstarted server that ends with the test.
+func testServer(tb testing.TB, c Config) *server {
+	tb.Helper()
 	s, err := newServer(c, tb.TempDir())
 	if err != nil {
 		tb.Fatal(err)
@@ -43,10 +53,7 @@ func Start(tb testing.TB, c Config) *Broker {
 			tb.Logf("the broker's log:\n%s", s.log())
 		}
 	})
-	if err := s.start(); err != nil {
-		tb.Fatal(err)
-	}
-	return &Broker{tb, s}
+	return s
 }
 
 // Shared is one broker for the tests of a package, started when the first of them

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 )
 
 //go:embed pom.xml
@@ -81,3 +82,16 @@ var flags = []string{
 
 // light are those of a broker that starts fast and whose load is small.
 var light = []string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:ActiveProcessorCount=2"}
+
+// RunJava runs a Java source file with Pulsar's jars on the class path.
+func RunJava(tb testing.TB, source string, args ...string) {
+	tb.Helper()
+	cmd, err := java(Config{}, testServer(tb, Config{}).folder)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	cmd.Args = append(append(cmd.Args, source), args...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		tb.Fatalf("run %s: %v\n%s", source, err, out)
+	}
+}

@@ -67,6 +67,8 @@ type server struct {
 	cmd     *exec.Cmd
 	ended   chan struct{} // closed when the process is gone
 	client  *http.Client
+
+	brokerOnly bool // it uses another server's bookie
 }
 
 // newServer makes a broker in a folder that there is; it is not started.
@@ -81,6 +83,13 @@ func newServer(c Config, folder string) (*server, error) {
 
 // start starts it for the first time, on ports that are its own until end.
 func (s *server) start() error {
+	if err := s.reservePorts(); err != nil {
+		return err
+	}
+	return s.again()
+}
+
+func (s *server) reservePorts() error {
 	for _, port := range []*int{&s.service, &s.tlsPort, &s.web, &s.bookie} {
 		held, release, err := freeport.Reserve()
 		if err != nil {
@@ -88,7 +97,7 @@ func (s *server) start() error {
 		}
 		*port, s.held = held, append(s.held, release)
 	}
-	return s.again()
+	return nil
 }
 
 // end kills it for good, and gives its ports back.
@@ -112,6 +121,18 @@ func (s *server) again() error {
 	if err != nil {
 		return err
 	}
+	if err := s.launch(cmd); err != nil {
+		return err
+	}
+	if err := s.serves(); err != nil {
+		s.kill()
+		return err
+	}
+	return nil
+}
+
+// launch starts cmd as the server's process.
+func (s *server) launch(cmd *exec.Cmd) error {
 	out, err := os.Create(s.path("log"))
 	if err != nil {
 		return err
@@ -132,10 +153,6 @@ func (s *server) again() error {
 		return fmt.Errorf("start the broker: %w", err)
 	}
 	s.cmd, s.ended = cmd, ended
-	if err := s.serves(); err != nil {
-		s.kill()
-		return err
-	}
 	return nil
 }
 
@@ -150,6 +167,10 @@ func (s *server) command() (*exec.Cmd, error) {
 		return nil, err
 	}
 	cmd.Dir = s.folder
+	if s.brokerOnly {
+		cmd.Args = append(cmd.Args, "org.apache.pulsar.PulsarBrokerStarter", "--broker-conf", path)
+		return cmd, nil
+	}
 	cmd.Args = append(cmd.Args, "org.apache.pulsar.PulsarStandaloneStarter", "--config", path, "--no-functions-worker", "--no-stream-storage",
 		"--metadata-dir", s.path("metadata"), "--bookkeeper-dir", s.path("bookkeeper"), "--bookkeeper-port", strconv.Itoa(s.bookie))
 	return cmd, nil
@@ -175,6 +196,8 @@ func (s *server) serves() error {
 		err := s.admin(ctx, http.MethodGet, "namespaces/public/default", nil, nil)
 		if err == nil {
 			err = s.stores(ctx)
+		} else if s.brokerOnly {
+			s.createDefaults(ctx)
 		}
 		if err == nil {
 			return nil

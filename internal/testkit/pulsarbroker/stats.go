@@ -10,6 +10,7 @@ import (
 
 // Stats are those of a topic.
 type Stats struct {
+	Owner         string                  `json:"ownerBroker"`
 	MsgInCounter  int64                   `json:"msgInCounter"`
 	BytesIn       int64                   `json:"bytesInCounter"`
 	BacklogSize   int64                   `json:"backlogSize"`

@@ -11,11 +11,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// URL is the address of a cluster. Printed or logged it does not show what stands
-// before an @, where a secret may have been put by mistake; string(u) has it.
+// URL is a server address. Printing or logging it hides any user information; string(u) is
+// the full value.
 type URL string
 
-// String returns the URL with a mark in place of what stands before its last @.
+// String returns the URL with everything between the scheme and the last @ masked.
 func (u URL) String() string {
 	text := string(u)
 	at := strings.LastIndexByte(text, '@')

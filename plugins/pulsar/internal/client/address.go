@@ -22,11 +22,10 @@ const (
 // maxHosts is how many hosts a service URL may name.
 const maxHosts = 64
 
-// Address is a service URL: where brokers, or proxies of them, listen. The zero value
-// is none.
+// Address is a parsed service URL.
 type Address struct {
 	TLS   bool
-	Hosts []string // host:port each, as package net takes it; a try goes to the next one
+	Hosts []string // host:port
 }
 
 // AddressError says why a service URL cannot be used. It shows no user information.
@@ -53,7 +52,7 @@ func ParseURL(text string) (Address, error) {
 	}
 	scheme, rest, found := strings.Cut(text, "://")
 	if !found {
-		return refuse("it names no scheme", example)
+		return refuse("it has no scheme", example)
 	}
 	a := Address{TLS: strings.EqualFold(scheme, schemeTLS)}
 	if !a.TLS && !strings.EqualFold(scheme, schemePlain) {
@@ -62,9 +61,9 @@ func ParseURL(text string) (Address, error) {
 	rest = strings.TrimSuffix(rest, "/")
 	switch {
 	case strings.Contains(rest, "@"):
-		return refuse("Pulsar knows no user in a URL", "leave user and password out, and set token or token_file")
+		return refuse("it contains user information", "remove it, and set token, or username and password")
 	case strings.ContainsAny(rest, "/?#"):
-		return refuse("a path, a query or a fragment has no meaning", "leave it out: pulsar://host:6650")
+		return refuse("it has a path, query or fragment", "remove it: pulsar://host:6650")
 	}
 	for _, part := range strings.Split(rest, ",") {
 		host, reason, fix := a.parseHost(part)
@@ -74,13 +73,12 @@ func ParseURL(text string) (Address, error) {
 		a.Hosts = append(a.Hosts, host)
 	}
 	if len(a.Hosts) > maxHosts {
-		return refuse(fmt.Sprintf("it names %d hosts, over the limit of %d", len(a.Hosts), maxHosts), "name a few, or one that stands for all")
+		return refuse(fmt.Sprintf("it names %d hosts, over the limit of %d", len(a.Hosts), maxHosts), "list fewer, or use a load balancer")
 	}
 	return a, nil
 }
 
-// shown is a service URL without what stands before its last @, where secrets may have
-// been put.
+// shown removes user information from a URL.
 func shown(text string) string {
 	i := strings.LastIndexByte(text, '@')
 	if i < 0 {
@@ -93,18 +91,18 @@ func shown(text string) string {
 	return scheme + "://" + text[i+1:]
 }
 
-// schemeReason says why a scheme is not taken.
+// schemeReason explains an unsupported scheme.
 func schemeReason(scheme string) string {
 	switch strings.ToLower(scheme) {
 	case "http", "https":
-		return scheme + " is the administration's address; connections use the binary protocol"
+		return scheme + " is for the admin API; connections use the binary protocol"
 	case "":
 		return "its scheme is empty"
 	}
 	if strings.Contains(scheme, "@") { // the cut was within a password
-		return "it names no scheme"
+		return "it has no scheme"
 	}
-	return fmt.Sprintf("the scheme %q is not offered", scheme)
+	return fmt.Sprintf("the scheme %q is not supported", scheme)
 }
 
 // parseHost reads one host with its port. It returns why it cannot be used.
@@ -116,7 +114,7 @@ func (a *Address) parseHost(text string) (hostPort, reason, fix string) {
 	}
 	if i := strings.LastIndexByte(text, ':'); i >= 0 && (!bracketed || text[i-1] == ']') {
 		if host, port = text[:i], text[i+1:]; port == "" {
-			return "", "the port is missing behind a colon", example
+			return "", "the port is missing after the colon", example
 		}
 	}
 	if bracketed {
@@ -129,9 +127,9 @@ func (a *Address) parseHost(text string) (hostPort, reason, fix string) {
 	case host == "":
 		return "", "a host is missing", example
 	case bracketed != (err == nil && ip.Is6()):
-		return "", fmt.Sprintf("%q is no host", host), "write a name or an IP, an IPv6 address in brackets: pulsar://[::1]:6650"
+		return "", fmt.Sprintf("%q is not a host", host), "write a name or an IP, an IPv6 address in brackets: pulsar://[::1]:6650"
 	case err != nil && (strings.ContainsAny(host, " \t\r\n\\<>^`{|}*%\":;[]") || !utf8.ValidString(host)):
-		return "", fmt.Sprintf("%q is no host", host), example
+		return "", fmt.Sprintf("%q is not a host", host), example
 	}
 	n := uint64(portPlain)
 	if a.TLS {
@@ -140,7 +138,7 @@ func (a *Address) parseHost(text string) (hostPort, reason, fix string) {
 	if port != "" {
 		var err error
 		if n, err = strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-			return "", fmt.Sprintf("%q is no port", port), "write a number from 1 to 65535, as in pulsar://host:6650"
+			return "", fmt.Sprintf("%q is not a port", port), "write a number from 1 to 65535, as in pulsar://host:6650"
 		}
 	}
 	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), "", ""

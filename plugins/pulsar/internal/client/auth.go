@@ -3,114 +3,152 @@
 package client
 
 import (
-	"encoding/base64"
+	"bytes"
+	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/apache/pulsar-client-go/pulsar/auth"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// The authentication methods, as brokers name them.
-const (
-	methodToken = "token"
-	methodTLS   = "tls"
-)
+// credentials wraps a provider so that a closed client cannot connect. The library
+// keeps dialing for unfinished requests after Close.
+type credentials struct {
+	auth.Provider
+	ctx context.Context
+}
 
-// maxToken is the most that is read of a token's file, in bytes.
-const maxToken = 64 << 10
-
-// method is how a connection says who it is.
-func (c *Config) method() string {
+func newCredentials(ctx context.Context, s *settings.Settings) (credentials, error) {
+	c := credentials{auth.NewAuthDisabled(), ctx}
+	var err error
 	switch {
-	case !c.Token.IsZero() || c.TokenFile != "":
-		return methodToken
-	case c.TLS.Cert != "" && c.Address.TLS:
-		return methodTLS
+	case !s.Token.IsZero():
+		c.Provider = auth.NewAuthenticationToken(s.Token.Reveal())
+	case s.TokenFile != "":
+		c.Provider = auth.NewAuthenticationTokenFromSupplier(func() (string, error) {
+			token, err := ReadFile("token_file", s.TokenFile)
+			return string(token), err
+		})
+		_, err = c.GetData()
+	case s.OAuth2 != nil:
+		source := &tokenSource{ctx: ctx, settings: s.OAuth2, timeout: time.Duration(s.OperationTimeout)}
+		c.Provider = auth.NewAuthenticationTokenFromSupplier(source.token)
+	case s.Username != "":
+		c.Provider, err = auth.NewAuthenticationBasic(s.Username, s.Password.Reveal())
+	case s.TLSCert != "":
+		c.Provider = auth.NewAuthenticationTLS(s.TLSCert, s.TLSKey)
 	}
-	return ""
+	return c, err
 }
 
-// renewed reports whether what says who the client is may be another one at the
-// next try.
-func (c *Config) renewed() bool {
-	return c.TokenFile != "" || c.method() == methodTLS
+// Init leaves fetching a token to the connection attempt, which is retried.
+func (credentials) Init() error { return nil }
+
+func (c credentials) GetData() ([]byte, error) {
+	if c.ctx.Err() != nil {
+		return nil, context.Cause(c.ctx)
+	}
+	return c.Provider.GetData()
 }
 
-// auth is what a connection says of itself now.
-func (c *Config) auth() (wire.Auth, error) {
-	a := wire.Auth{Method: c.method()}
-	if a.Method == methodToken {
-		token, err := c.token()
-		if err != nil {
-			return wire.Auth{}, err
+// credentialSetting names the setting to correct when authentication fails.
+func credentialSetting(s *settings.Settings) string {
+	switch {
+	case s.TokenFile != "":
+		return "token_file"
+	case s.OAuth2 != nil:
+		return "oauth2"
+	case s.Username != "":
+		return "password"
+	case s.TLSCert != "" && s.Token.IsZero():
+		return "tls_cert"
+	}
+	return "token"
+}
+
+// tokenSource adds a timeout and redaction to the library's OAuth2 provider, which
+// caches and renews the token.
+type tokenSource struct {
+	ctx      context.Context
+	settings *settings.OAuth2
+	timeout  time.Duration
+	current  atomic.Pointer[oauth2Provider]
+}
+
+type oauth2Provider struct {
+	auth.Provider
+	secret string
+}
+
+func (t *tokenSource) token() (string, error) {
+	p := t.current.Load()
+	if p == nil {
+		var err error
+		if p, err = newOAuth2Provider(t.settings); err != nil {
+			return "", err
 		}
-		a.Data = []byte(token)
+		t.current.Store(p)
 	}
-	return a, nil
+	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
+	defer cancel()
+	token, err := Call(ctx, p.GetData)
+	if err == nil {
+		return string(token), nil
+	}
+	t.current.Store(nil) // it may be stuck, or its key file may have changed
+	text := oneLine(redact(err.Error(), p.secret))
+	f := settingFault(core.FaultDenied, "get an OAuth2 token: "+text, "oauth2", "check the issuer, the client credentials and the audience")
+	rejections := []string{"invalid_", "unauthorized_client", "access_denied"} // RFC 6749 error codes
+	if !slices.ContainsFunc(rejections, func(code string) bool { return strings.Contains(text, code) }) {
+		f.Code, f.Transient = core.FaultUnavailable, true
+	}
+	return "", f
 }
 
-// token is the token as it is now.
-func (c *Config) token() (string, error) {
-	if c.TokenFile == "" {
-		return c.Token.Reveal(), nil
+func newOAuth2Provider(s *settings.OAuth2) (*oauth2Provider, error) {
+	key := struct {
+		ID     string `json:"client_id"`
+		Secret string `json:"client_secret"`
+	}{s.ClientID, s.ClientSecret.Reveal()}
+	data, err := json.Marshal(key)
+	if s.KeyFile != "" {
+		data, err = ReadFile("oauth2.key_file", s.KeyFile)
 	}
-	b, err := os.ReadFile(c.TokenFile)
 	if err != nil {
-		return "", &fileError{"token_file", err, "name a file with a token that this process may read"}
+		return nil, err
 	}
-	token := strings.TrimSpace(string(b))
-	switch {
-	case token == "":
-		err = errors.New("it is empty")
-	case len(b) > maxToken:
-		err = fmt.Errorf("it has %d bytes, over the limit of %d", len(b), maxToken)
-	default:
-		return token, nil
+	if json.Unmarshal(data, &key) != nil || key.ID == "" || key.Secret == "" {
+		return nil, settingFault(core.FaultInvalid, "the key file has no credentials", "oauth2.key_file", "use a JSON file with client_id and client_secret")
 	}
-	return "", &fileError{"token_file", fmt.Errorf("%s: %w", c.TokenFile, err), "write a token into the file"}
-}
-
-// tokenEnded says when the token's time was over, "" = it is not, or the token does
-// not say (RFC 7519, the claim exp). Brokers refuse an ended token like any other.
-func (c *Config) tokenEnded() string {
-	token, err := c.token()
-	if c.method() != methodToken || err != nil {
-		return ""
-	}
-	_, rest, _ := strings.Cut(token, ".")
-	body, _, _ := strings.Cut(rest, ".")
-	text, err := base64.RawURLEncoding.DecodeString(body)
+	p, err := auth.NewAuthenticationOAuth2WithParams(map[string]string{
+		auth.ConfigParamType:      auth.ConfigParamTypeClientCredentials,
+		auth.ConfigParamIssuerURL: string(s.IssuerURL),
+		auth.ConfigParamAudience:  s.Audience,
+		auth.ConfigParamScope:     s.Scope,
+		auth.ConfigParamKeyFile:   "data://" + string(data),
+	})
 	if err != nil {
-		return ""
+		return nil, err
 	}
-	var claims struct {
-		Ends float64 `json:"exp"`
-	}
-	if json.Unmarshal(text, &claims) != nil || claims.Ends <= 0 || claims.Ends > float64(time.Now().Unix()) {
-		return ""
-	}
-	return time.Unix(int64(claims.Ends), 0).UTC().Format(time.RFC3339)
+	return &oauth2Provider{p, key.Secret}, p.Init()
 }
 
-// A fileError is a file that cannot be used, with the setting that names it.
-type fileError struct {
-	field string
-	err   error
-	fix   string
-}
-
-func (e *fileError) Error() string { return e.field + ": " + e.err.Error() }
-func (e *fileError) Unwrap() error { return e.err }
-
-// fault is the error as a fault of the settings.
-func (e *fileError) fault() *core.Fault {
-	return &core.Fault{
-		Code: core.FaultInvalid, Message: "read the files of Pulsar's security",
-		Diagnostics: []core.Diagnostic{{Path: e.field, Message: e.err.Error(), Fix: e.fix}},
+// ReadFile returns the trimmed content of the file that a setting names.
+func ReadFile(setting, path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
+	if data = bytes.TrimSpace(data); err == nil && len(data) == 0 {
+		err = fmt.Errorf("%s is empty", path)
 	}
+	if err != nil {
+		return nil, settingFault(core.FaultInvalid, err.Error(), setting, "use a readable, non-empty file")
+	}
+	return data, nil
 }

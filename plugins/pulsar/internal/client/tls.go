@@ -5,87 +5,84 @@ package client
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
-	"fmt"
-	"os"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// load reads the files for a connection.
-func (f TLSFiles) load() (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	var err error
-	if c.RootCAs, err = f.roots(); err != nil {
-		return nil, err
+// configureTLS checks the TLS files and sets the options. The files are read again
+// for each connection.
+func configureTLS(o *lib.ClientOptions, s *settings.Settings) error {
+	if _, err := loadRoots(s); err != nil {
+		return err
 	}
-	if f.Cert != "" || f.Key != "" {
-		pair, err := f.pair()
-		if err != nil {
-			return nil, err
+	if _, err := loadCertificate(s); err != nil {
+		return err
+	}
+	// TLSValidateHostname stays off: it would check every broker against the URL's first
+	// host. Without it, crypto/tls checks the host that was dialed.
+	o.TLSTrustCertsFilePath, o.TLSCertificateFile, o.TLSKeyFilePath = s.TLSCA, s.TLSCert, s.TLSKey
+	o.TLSMinVersion = tls.VersionTLS12
+	if !*s.TLSVerifyHostname {
+		o.TLSConfig = &tls.Config{
+			MinVersion:           tls.VersionTLS12,
+			InsecureSkipVerify:   true, // VerifyConnection checks everything but the name
+			VerifyConnection:     func(c tls.ConnectionState) error { return verifyChain(c.PeerCertificates, s) },
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return loadCertificate(s) },
 		}
-		c.Certificates = []tls.Certificate{*pair}
 	}
-	if f.AnyHost {
-		f.forAnyHost(c)
-	}
-	return c, nil
+	return nil
 }
 
-// roots are the authorities that are trusted, nil = the system's.
-func (f TLSFiles) roots() (*x509.CertPool, error) {
-	if f.CA == "" {
+func verifyChain(chain []*x509.Certificate, s *settings.Settings) error {
+	roots, err := loadRoots(s)
+	if err != nil {
+		return err
+	}
+	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, c := range chain[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	if _, err := chain[0].Verify(o); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
+}
+
+// loadRoots returns the trusted authorities, or nil for the system's.
+func loadRoots(s *settings.Settings) (*x509.CertPool, error) {
+	if s.TLSCA == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(f.CA)
+	data, err := ReadFile("tls_ca", s.TLSCA)
 	if err != nil {
-		return nil, &fileError{"tls_ca", err, "name a PEM file that this process may read"}
+		return nil, err
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, &fileError{"tls_ca", fmt.Errorf("%s has no certificate in PEM form", f.CA), "name a file with BEGIN CERTIFICATE in it"}
+	if !pool.AppendCertsFromPEM(data) {
+		return nil, settingFault(core.FaultInvalid, s.TLSCA+" contains no certificate", "tls_ca", "use a PEM file")
 	}
 	return pool, nil
 }
 
-// pair reads the client's certificate.
-func (f TLSFiles) pair() (*tls.Certificate, error) {
-	switch {
-	case f.Cert == "":
-		return nil, &fileError{"tls_cert", errors.New("a key without a certificate"), "set tls_cert too, or neither"}
-	case f.Key == "":
-		return nil, &fileError{"tls_key", errors.New("a certificate without a key"), "set tls_key too, or neither"}
+// loadCertificate returns the client certificate, which is empty if none is set.
+func loadCertificate(s *settings.Settings) (*tls.Certificate, error) {
+	if s.TLSCert == "" {
+		return &tls.Certificate{}, nil
 	}
-	cert, err := os.ReadFile(f.Cert)
+	cert, err := ReadFile("tls_cert", s.TLSCert)
 	if err != nil {
-		return nil, &fileError{"tls_cert", err, "name a PEM file that this process may read"}
+		return nil, err
 	}
-	key, err := os.ReadFile(f.Key)
+	key, err := ReadFile("tls_key", s.TLSKey)
 	if err != nil {
-		return nil, &fileError{"tls_key", err, "name a PEM file that this process may read"}
+		return nil, err
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return nil, &fileError{"tls_cert", fmt.Errorf("%s and %s: %w", f.Cert, f.Key, err), "name a certificate and its key, both as PEM"}
+		return nil, settingFault(core.FaultInvalid, err.Error(), "tls_cert", "use a PEM certificate and its matching key")
 	}
 	return &pair, nil
-}
-
-// forAnyHost makes a configuration check a broker's certificate but for its name.
-// Package tls has no such choice but to check nothing, so all of it is done here,
-// with the authorities as they are then.
-func (f TLSFiles) forAnyHost(c *tls.Config) {
-	c.InsecureSkipVerify = true //nolint:gosec // VerifyConnection checks all but the name, as the setting asks
-	c.VerifyConnection = func(s tls.ConnectionState) error {
-		roots, err := f.roots()
-		if err != nil {
-			return err
-		}
-		o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, c := range s.PeerCertificates[1:] {
-			o.Intermediates.AddCert(c)
-		}
-		if _, err := s.PeerCertificates[0].Verify(o); err != nil {
-			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
-		}
-		return nil
-	}
 }

@@ -4,133 +4,186 @@ package feed
 
 import (
 	"context"
-	"sync"
+	"errors"
+	"log/slog"
+	"slices"
 	"sync/atomic"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/internal/fault"
+	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// Partition is one partition that a feed reads, or a topic that has none.
-type Partition struct {
+// maxRejections is how many permanent errors in a row end the subscription. A broker
+// that is starting can deny a request by mistake.
+const maxRejections = 3
+
+// partition keeps one partition subscribed. The library reconnects its consumer. The
+// partition replaces it if the library gives up, after a seek, or to resize its queue.
+type partition struct {
 	*message.Source
+	feed     *Feed
+	client   *client.Client
+	lane     *intake.Lane
+	log      *slog.Logger
+	ctx      context.Context
+	cancel   context.CancelFunc
+	seeks    chan seekRequest
+	consumer atomic.Pointer[consumer] // nil between consumers
 
-	feed   *Feed
-	named  bool            // the subscription names its topic: it is waited for where it is gone
-	ctx    context.Context // ends with the feed, or when the partition is to be read no more
-	cancel context.CancelFunc
-	done   chan struct{} // closed when its keeper has ended
-	said   bool          // the keeper's: that it cannot be read
-	pace   *pace         // of the last consumer; who joins the next has it
-	seeks  chan *seek
-	unread unread
-
-	epoch atomic.Uint64 // counts its consumers, from 1
-	valid atomic.Uint64 // batches of smaller epochs are stale
-
-	mu       sync.RWMutex
-	member   *member       // nil while there is none
-	there    chan struct{} // closed while there is one
-	earliest bool          // where a subscription begins that is not there yet
+	// Owned by run.
+	queueSize  int
+	unreadable int
+	warnedAt   time.Time
 }
 
-// Ack acks entries, whole or in part, and returns when the broker has answered, or at
-// once where there is no consumer or it is lost meanwhile. An error says that any of them
-// may not be acked; they may be acked again, at once, for whichever consumer there is.
-// Any goroutine may call it.
-func (p *Partition) Ack(acks []wire.Acked) error {
-	m := p.current()
-	if m == nil || !m.enter() {
-		return p.gone()
+func newPartition(f *Feed, s *message.Source) *partition {
+	p := &partition{
+		Source: s, feed: f, client: f.config.Client, log: f.log.With("topic", s.Scope),
+		seeks: make(chan seekRequest), queueSize: f.config.Options.ReceiverQueue,
 	}
-	defer m.exit()
-	return m.ack(acks)
+	p.ctx, p.cancel = context.WithCancel(f.ctx)
+	p.lane = f.NewLane(p.ctx, p)
+	return p
 }
 
-// gone is why acks do not count as taken.
-func (p *Partition) gone() *core.Fault {
-	return fault.Passing(core.FaultUnavailable, "let it come again", "ack messages of %s: its consumer is gone", p.Scope)
-}
-
-// Nack asks for the entries of messages again, on the types where the broker counts
-// that: on the others it would send everything again. Where the consumer is gone nothing
-// is needed, for everything comes again. It does not wait. Any goroutine may call it.
-func (p *Partition) Nack(ids []wire.MessageID) {
-	if m := p.current(); m != nil {
-		m.nack(ids)
+// open subscribes at startup. Consumers always ask for the earliest position, so that
+// they miss nothing on a recreated topic. Starting at the latest takes a separate step.
+func (p *partition) open(ctx context.Context) error {
+	if o := &p.feed.config.Options; o.InitialPosition != settings.PositionEarliest && !p.Topic.NonPersistent {
+		if err := p.client.CreateSubscription(ctx, p.Topic, o.Subscription, types[o.Type], lib.SubscriptionPositionLatest); err != nil {
+			return client.Explain(p.Scope, err)
+		}
 	}
+	if err := p.subscribe(ctx); err != nil {
+		return client.Explain(p.Scope, err)
+	}
+	return nil
 }
 
-// Await waits until the partition has a consumer. It returns ctx's error when that ends
-// before, and a fault when the partition is read no more.
-func (p *Partition) Await(ctx context.Context) error {
-	p.mu.RLock()
-	there := p.there
-	p.mu.RUnlock()
-	select {
-	case <-there:
-		return nil
-	case <-p.ctx.Done():
-		return fault.Refusal(core.FaultClosed, "%s is read no more", p.Scope)
-	case <-ctx.Done():
-		return context.Cause(ctx)
+func (p *partition) run() {
+	for p.consumer.Load() != nil || p.resubscribe() {
+		c := p.consumer.Load()
+		p.consume(c)
+		p.consumer.Store(nil)
+		p.lane.Disconnect()
+		if why := context.Cause(c.ctx); p.ctx.Err() == nil && !errors.Is(why, errSeek) {
+			p.log.Info("Pulsar consumer is being recreated", "error", client.Explain("consume", why))
+		}
+		p.client.Dispose(context.Background(), c)
+	}
+	if p.feed.ctx.Err() == nil {
+		p.lane.Remove()
 	}
 }
 
-// Epoch is that of the consumer there is, or of the next one while there is none.
-func (p *Partition) Epoch() uint64 { return p.epoch.Load() }
-
-func (p *Partition) current() *member {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.member
-}
-
-func (p *Partition) beginsEarliest() bool {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.earliest
-}
-
-// beginEarliest makes later consumers begin at the earliest message where their
-// subscription is not there: so nothing is missed in a topic that is made again.
-func (p *Partition) beginEarliest() {
-	p.mu.Lock()
-	p.earliest = true
-	p.mu.Unlock()
-}
-
-// join makes a new consumer the partition's. Where there was one before, all that it
-// read comes again. The broker sends nothing before.
-func (p *Partition) join(m *member) {
-	p.mu.Lock()
-	epoch := p.epoch.Add(1)
-	p.valid.Store(epoch)
-	m.epoch = epoch
-	p.member = m
-	close(p.there)
-	p.mu.Unlock()
-	if epoch > 1 {
-		m.pass(p.mark(epoch, true))
+// resubscribe reports false if the partition or the subscription has ended.
+func (p *partition) resubscribe() bool {
+	delays, rejections, warned := client.Backoff(), 0, false
+	for p.client.Link.Await(p.ctx, true) {
+		err := p.subscribe(p.ctx)
+		if err == nil {
+			p.lane.Reset()
+			return true
+		}
+		why := client.Explain("subscribe to "+p.Scope, err)
+		if why.Transient || why.Code == core.FaultNotFound {
+			rejections = 0
+		} else if rejections++; rejections == maxRejections {
+			p.feed.Fail(why)
+			<-p.ctx.Done()
+		}
+		if !warned && p.ctx.Err() == nil {
+			warned = true
+			p.log.Warn("Pulsar topic cannot be read for now", "error", why)
+		}
+		wait.For(p.ctx, delays.Next())
 	}
-	m.flow(m.pace.begin(p.feed.ReceiverQueue, m.conn.MaxMessageSize(), p.feed.share(), p.pace))
-	p.pace = &m.pace
+	return false
 }
 
-// part ends that m is the partition's consumer: nothing of it is passed on any more.
-func (p *Partition) part(m *member) {
-	p.mu.Lock()
-	p.member = nil
-	p.there = make(chan struct{})
-	p.mu.Unlock()
-	m.halt()
+// consume passes messages to the lane until c ends.
+func (p *partition) consume(c *consumer) {
+	var entry []intake.Message
+	var next lib.MessageID // the message that continues entry
+	for {
+		messages, blocked := c.Chan(), p.lane.Blocked()
+		if blocked != nil {
+			messages = nil
+		}
+		select {
+		case m := <-messages:
+			if m.ID() != next { // the library dropped the rest, which will be redelivered
+				entry = entry[:0]
+			}
+			next = c.prefetch.take(m.Message)
+			if entry = p.appendMessage(entry, m.Message); next == nil && len(entry) > 0 {
+				p.lane.Add(entry)
+				entry = slices.Delete(entry, 0, len(entry))
+			}
+		case <-blocked:
+		case <-c.reconnect:
+			// Reading pauses until the library has cleared its queue and subscribed again.
+			p.lane.Disconnect()
+			select {
+			case <-c.reconnect:
+				p.lane.Reset()
+			case <-c.ctx.Done():
+				return
+			}
+		case request := <-p.seeks:
+			request.done <- p.move(c, request)
+			return
+		case <-c.ctx.Done():
+			if resize, ok := errors.AsType[resizeError](context.Cause(c.ctx)); ok {
+				p.queueSize = int(resize)
+			}
+			return
+		}
+	}
 }
 
-// mark is a batch without messages: the partition is back, or lost.
-func (p *Partition) mark(epoch uint64, back bool) *Batch {
-	b := p.feed.spare.take()
-	b.Partition, b.Epoch, b.Back, b.Lost = p, epoch, back, !back
-	return b
+// appendMessage decodes m, or leaves it unacked if it is unreadable.
+func (p *partition) appendMessage(entry []intake.Message, m lib.Message) []intake.Message {
+	o := &p.feed.config.Options
+	if reason := message.Unreadable(m, p.client.MaxMessageSize(), o.TrustChunks); reason != "" {
+		if p.unreadable++; time.Since(p.warnedAt) >= time.Minute {
+			p.warnedAt = time.Now()
+			p.log.Warn("Pulsar message cannot be read and stays unacked", "position", message.ID(m.ID(), p.Topic.Partition).String(),
+				"error", reason, "messages", p.unreadable)
+		}
+		return entry
+	}
+	// Compaction leaves blanks in a batch, which the library does not filter out.
+	blank := o.ReadCompacted && m.ID().BatchSize() > 1 && len(m.Payload())+len(m.Key())+len(m.Properties()) == 0
+	return append(entry, intake.Message{ID: m.ID(), Redeliveries: m.RedeliveryCount(), Content: p.Decode(m), Skip: blank})
+}
+
+// Ack implements [intake.Broker].
+func (p *partition) Ack(ids []lib.MessageID) error {
+	c := p.consumer.Load()
+	if c == nil {
+		return errors.New("not subscribed")
+	}
+	err := client.Do(c.ctx, func() error { return c.AckIDList(ids) })
+	if failures, ok := errors.AsType[lib.AckError](err); ok && failures[ids[0]] != nil {
+		// A broker that has forgotten a consumer ignores its acks.
+		if why := client.Explain("ack", failures[ids[0]]); why.Code == core.FaultTimeout {
+			c.cancel(why)
+		}
+	}
+	return err
+}
+
+// Nack implements [intake.Broker]. Without a consumer, the broker redelivers anyway.
+func (p *partition) Nack(id lib.MessageID) {
+	if c := p.consumer.Load(); c != nil {
+		c.NackID(id)
+	}
 }

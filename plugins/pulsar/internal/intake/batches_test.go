@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // Batches of a foreign producer, on brokers that keep acks of single messages of a
@@ -25,7 +25,7 @@ func TestBatches(t *testing.T) {
 				b = pulsarbroker.Start(t, pulsarbroker.Config{Lines: []string{"acknowledgmentAtBatchIndexLevelEnabled=true"}})
 			}
 			for name, kind := range types {
-				if kind == wire.Failover {
+				if kind == settings.TypeFailover {
 					continue // as exclusive, and slow to begin
 				}
 				t.Run(name, func(t *testing.T) {
@@ -64,7 +64,7 @@ func texts(ds []delivery) string {
 	return strings.Join(out, " ")
 }
 
-func batchAnyOrder(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionType) {
+func batchAnyOrder(t *testing.T, b *pulsarbroker.Broker, kind string) {
 	k := open(t, b, options{kind: kind})
 	ds := k.entry(5)
 	for _, i := range []int{3, 0, 4, 1} {
@@ -80,7 +80,7 @@ func batchAnyOrder(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionT
 }
 
 // A nack brings the whole batch; only what is to come again is delivered.
-func batchRetryOne(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionType) {
+func batchRetryOne(t *testing.T, b *pulsarbroker.Broker, kind string) {
 	k := open(t, b, options{kind: kind})
 	ds := k.entry(5)
 	k.ack(ds[0], ds[1], ds[2], ds[4])
@@ -97,7 +97,7 @@ func batchRetryOne(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionT
 	k.backlog(0)
 }
 
-func batchRetryFirst(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionType) {
+func batchRetryFirst(t *testing.T, b *pulsarbroker.Broker, kind string) {
 	k := open(t, b, options{kind: kind})
 	ds := k.entry(5)
 	k.ack(ds[0])
@@ -126,7 +126,7 @@ func batchRetryFirst(t *testing.T, b *pulsarbroker.Broker, kind wire.Subscriptio
 }
 
 // Acks of the others do not take the count back.
-func batchCount(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionType) {
+func batchCount(t *testing.T, b *pulsarbroker.Broker, kind string) {
 	k := open(t, b, options{kind: kind})
 	ds := k.entry(5)
 	d := ds[0]
@@ -144,7 +144,7 @@ func batchCount(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionType
 
 // Messages of a batch that fail one after the other come again together, each at its
 // second attempt: they do not use up each other's.
-func batchRetriesOfAll(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionType) {
+func batchRetriesOfAll(t *testing.T, b *pulsarbroker.Broker, kind string) {
 	k := open(t, b, options{kind: kind, batchWait: time.Minute})
 	ds := k.entry(5)
 	for n := uint32(2); n <= 3; n++ {
@@ -168,7 +168,7 @@ func batchRetriesOfAll(t *testing.T, b *pulsarbroker.Broker, kind wire.Subscript
 
 // What is acked of a batch outlives the process where the broker keeps it; what is not
 // comes again everywhere.
-func batchRestart(t *testing.T, b *pulsarbroker.Broker, kind wire.SubscriptionType, indexes bool) {
+func batchRestart(t *testing.T, b *pulsarbroker.Broker, kind string, indexes bool) {
 	k := open(t, b, options{kind: kind})
 	ds := k.entry(5)
 	k.ack(ds[0], ds[2], ds[4])

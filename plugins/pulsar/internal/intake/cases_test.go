@@ -12,14 +12,14 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // 20 messages, each retried once, come again at once: a library's own delay is a
 // minute.
 func TestRetryAtOnce(t *testing.T) {
 	t.Parallel()
-	k := open(t, broker.Broker(t), options{kind: wire.Shared})
+	k := open(t, broker.Broker(t), options{kind: settings.TypeShared})
 	k.publish(0, 20, false)
 	ds := k.take(20)
 	at := time.Now()
@@ -39,7 +39,7 @@ func TestAcksAtEnd(t *testing.T) {
 	b := broker.Broker(t)
 	topic := name(t)
 	for round := range 5 {
-		k := open(t, b, options{kind: wire.Shared, topic: topic})
+		k := open(t, b, options{kind: settings.TypeShared, topic: topic})
 		k.publish(0, 500, false)
 		for i, d := range k.take(500) {
 			if d.attempt != 1 {
@@ -57,7 +57,7 @@ func TestAcksAtEnd(t *testing.T) {
 // Acks that are given while the broker is away count when it is back.
 func TestAcksWhileTheBrokerIsAway(t *testing.T) {
 	b := pulsarbroker.Start(t, pulsarbroker.Config{})
-	for name, kind := range map[string]wire.SubscriptionType{"shared": wire.Shared, "exclusive": wire.Exclusive} {
+	for name, kind := range map[string]string{"shared": settings.TypeShared, "exclusive": settings.TypeExclusive} {
 		t.Run(name, func(t *testing.T) {
 			k := open(t, b, options{kind: kind})
 			k.publish(0, 30, false)
@@ -161,13 +161,13 @@ func TestFailoverTurns(t *testing.T) {
 	topic := name(t)
 	b.CreatePartitioned(topic, 2) // the second of two consumers by name is to have partition 1
 	topic += "-partition-1"
-	a := open(t, b, options{kind: wire.Failover, topic: topic, name: "a"})
+	a := open(t, b, options{kind: settings.TypeFailover, topic: topic, name: "a"})
 	a.publish(0, 4, false)
 	ds := a.take(4)
 	a.ack(ds[0])
 	a.requeue(time.Hour, ds[3])
 	a.backlog(3)
-	next := open(t, b, options{kind: wire.Failover, topic: topic, name: "b"})
+	next := open(t, b, options{kind: settings.TypeFailover, topic: topic, name: "b"})
 	awaitVoid(t, a, ds[1])
 	a.ackLate(ds[1])
 	came := next.rest()
@@ -237,7 +237,7 @@ func TestSeekForgetsAcks(t *testing.T) {
 // 1,000 deliveries on hold do not keep their messages where the broker brings them
 // back, nor grow with time.
 func TestHoldsKeepMemoryFlat(t *testing.T) {
-	k := open(t, broker.Broker(t), options{kind: wire.Shared})
+	k := open(t, broker.Broker(t), options{kind: settings.TypeShared})
 	const size = 16 << 10
 	k.publishSized(1000, size)
 	alive := func() uint64 {

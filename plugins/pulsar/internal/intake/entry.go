@@ -3,88 +3,95 @@
 package intake
 
 import (
+	"container/list"
+	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	lib "github.com/apache/pulsar-client-go/pulsar"
 )
 
-// state is where a message is.
-type state uint8
+type entryID struct{ ledger, entry int64 }
 
-const (
-	stateHanded   state = iota // the host has it
-	stateHeld                  // the host has handed it back for later: pluginapi.Held has it
-	stateReleased              // the host has let go of it; the ack timeout brings it back
-	stateQueued                // it waits here to be handed out once more
-	stateAcking                // settled: its ack waits, or is on the way
-	stateAcked                 // the broker has taken its ack; it may still come once more
-	stateOver                  // none of these: void, given back or forgotten
-)
-
-// entry is one delivery of a message: the handle that the host gives back with its
-// verdict. Each delivery has one of its own and none is used again, so a late verdict
-// never meets another delivery.
+// entry is what the broker stores, redelivers and counts as a unit: a message or a batch.
 type entry struct {
-	lane     *lane
-	msg      *wire.Message // where the intake itself delivers again; nil elsewhere
-	batch    *batch        // of the entry that the message lies in; nil = it is one by itself
-	at       position
-	epoch    uint64 // of the consumer that read it
-	since    time.Time
-	prev     *entry // of Intake.hands
-	next     *entry
-	size     int
-	state    state
-	spent    bool // the broker has its ack, or another entry stands for it: there is no late one
-	late     bool // the ack of an earlier delivery was late and counts: it comes no more
-	inHands  bool // it stands in Intake.hands
-	inBatch  bool // it counts in batch.hand
-	returns  bool // a rewind has made it void, and it comes again
-	retained bool // its size counts in Intake.retained
+	lane  *Lane
+	id    entryID
+	slots []slot
+	live  int // deliveries that are not finished
+	busy  int // deliveries that are queued or being handled
+
+	retried   bool        // it has a redelivery count
+	nacked    bool        // a nack was sent, and the entry has not returned yet
+	nackTimer *time.Timer // set while a nack waits for busy deliveries
+
+	scheduled bool // it is in Lane.acks
+	sending   bool // its acks await confirmation
+	deferred  bool // its acks wait for the rest of the batch
+
+	remembered *list.Element // in Lane.remembered
+	expires    time.Time
 }
 
-// block is how many entries are allocated at once. One that stays keeps its whole
-// block, so it is small.
-const block = 16
-
-// blocks hands out entries.
-type blocks struct{ free []entry }
-
-func (b *blocks) take() *entry {
-	if len(b.free) == 0 {
-		b.free = make([]entry, block)
-	}
-	e := &b.free[0]
-	b.free = b.free[1:]
-	return e
+// slot is one message of an entry.
+type slot struct {
+	id      lib.MessageID // from the latest arrival; nil if the broker omitted it as acked
+	current *delivery
+	acked   bool
 }
 
-// list is entries in the order in which they were handed out, oldest first.
-type list struct{ first, last *entry }
+func (e *entry) slot(id lib.MessageID) *slot { return &e.slots[max(id.BatchIdx(), 0)] }
 
-func (l *list) push(e *entry) {
-	e.prev, e.next, e.inHands = l.last, nil, true
-	if l.last == nil {
-		l.first = e
-	} else {
-		l.last.next = e
+// scheduleNack asks for a redelivery once the rest of the batch is settled. Each nack
+// raises the whole batch's count, so separate nacks would use up its attempts.
+func (e *entry) scheduleNack(id lib.MessageID) {
+	in := e.lane.in
+	if e.busy == 0 {
+		e.nack(id)
+	} else if e.nackTimer == nil {
+		e.nackTimer = time.AfterFunc(in.config.BatchWait, func() {
+			in.mu.Lock()
+			defer in.mu.Unlock()
+			if e.nackTimer != nil {
+				e.nack(id)
+			}
+		})
 	}
-	l.last = e
 }
 
-func (l *list) remove(e *entry) {
-	if !e.inHands {
-		return
+func (e *entry) nack(id lib.MessageID) {
+	e.cancelNack()
+	if !e.nacked {
+		e.nacked = true
+		e.lane.broker.Nack(id)
 	}
-	if e.prev == nil {
-		l.first = e.next
-	} else {
-		e.prev.next = e.next
+}
+
+func (e *entry) cancelNack() {
+	if e.nackTimer != nil {
+		e.nackTimer.Stop()
+		e.nackTimer = nil
 	}
-	if e.next == nil {
-		l.last = e.prev
-	} else {
-		e.next.prev = e.prev
+}
+
+// complete reports whether every message that arrived is acked.
+func (e *entry) complete() bool {
+	return !slices.ContainsFunc(e.slots, func(s slot) bool { return s.id != nil && !s.acked })
+}
+
+// appendAcks appends the ids to send for the entry's acked messages.
+func (e *entry) appendAcks(ids []lib.MessageID) []lib.MessageID {
+	// A partial ack resets the broker's count, so a failing message would get extra attempts.
+	if e.deferred = e.retried && !e.complete(); e.deferred {
+		return ids
 	}
-	e.prev, e.next, e.inHands = nil, nil, false
+	if len(e.slots) > 1 && !slices.ContainsFunc(e.slots, func(s slot) bool { return !s.acked }) {
+		// The library does not add up acks across redeliveries, so ack the whole entry.
+		return append(ids, lib.NewMessageID(e.id.ledger, e.id.entry, -1, 0))
+	}
+	for _, s := range e.slots {
+		if s.acked && s.id != nil {
+			ids = append(ids, s.id)
+		}
+	}
+	return ids
 }

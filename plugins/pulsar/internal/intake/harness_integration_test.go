@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -25,22 +26,22 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/feed"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // types are the subscription types, by their names.
-var types = map[string]wire.SubscriptionType{
-	"shared": wire.Shared, "key_shared": wire.KeyShared, "exclusive": wire.Exclusive, "failover": wire.Failover,
+var types = map[string]string{
+	"shared": settings.TypeShared, "key_shared": settings.TypeKeyShared, "exclusive": settings.TypeExclusive, "failover": settings.TypeFailover,
 }
 
-func counts(t wire.SubscriptionType) bool { return t == wire.Shared || t == wire.KeyShared }
+func counts(t string) bool { return t == settings.TypeShared || t == settings.TypeKeyShared }
 
 // kit is an intake with a reader of its own.
 type kit struct {
 	tb    testing.TB
 	b     *pulsarbroker.Broker
 	topic string
-	inner *intake.Intake
+	inner *feed.Feed
 	sub   pluginapi.Subscription // held or the intake itself
 	got   chan delivery
 	stop  context.CancelFunc
@@ -67,20 +68,14 @@ func connect(tb testing.TB, url string) *client.Client {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	c, err := client.New(client.Config{Address: address, OperationTimeout: patience})
+	c, err := client.Connect(tb.Context(), address, &settings.Settings{
+		ConnectTimeout: core.Duration(patience), OperationTimeout: core.Duration(20 * time.Second), TLSVerifyHostname: new(true),
+		DiscoveryInterval: core.Duration(time.Minute), OperationRetryDelay: core.Duration(time.Second),
+	}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if err := c.Connect(tb.Context()); err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(tb.Context()), patience)
-		defer cancel()
-		if err := c.Close(ctx); err != nil {
-			tb.Logf("close the client: %v", err)
-		}
-	})
+	tb.Cleanup(func() { c.Shutdown(context.Background()) })
 	return c
 }
 
@@ -90,7 +85,7 @@ func name(tb testing.TB) string {
 }
 
 type options struct {
-	kind       wire.SubscriptionType
+	kind       string
 	timeout    time.Duration
 	queue      int
 	bare       bool // without Held
@@ -125,13 +120,16 @@ func open(tb testing.TB, b *pulsarbroker.Broker, o options) *kit {
 	}
 	if counts(o.kind) {
 		profile.Counts = core.CountNative
+	} else {
+		profile.Rewinds, profile.Order = true, core.OrderPerScope
 	}
-	k.inner, err = intake.Open(tb.Context(), intake.Config{
-		Feed: feed.Config{
-			Client: connect(tb, o.url), Subscription: "s", Type: o.kind, ConsumerName: o.name, Topics: []feed.Topic{{Name: n, As: o.topic}},
-			Earliest: true, ReceiverQueue: o.queue, Discovery: time.Second, RetryDelay: time.Second,
+	k.inner, err = feed.Open(tb.Context(), feed.Config{
+		Client: connect(tb, o.url), Topics: map[topic.Name]string{n: o.topic},
+		Options: settings.SubscribeOptions{
+			Subscription: "s", Type: o.kind, ConsumerName: o.name, InitialPosition: settings.PositionEarliest,
+			ReceiverQueue: o.queue, ReceiverBytes: 32 << 20,
 		},
-		Profile: profile, AckTimeout: o.timeout, BatchWait: cmp.Or(o.batchWait, 20*time.Millisecond),
+		Intake: intake.Config{Profile: profile, Prefetch: o.queue, BatchWait: cmp.Or(o.batchWait, 20*time.Millisecond)},
 	})
 	if err != nil {
 		tb.Fatal(err)

@@ -1,178 +1,207 @@
 // SPDX-License-Identifier: Apache-2.0
 
+// Package intake tracks a subscription's messages from their arrival until the broker
+// confirms their acks. It adds what the client library lacks: an ack timeout, ordered
+// retries, a verdict for each message of a batch, and acks that survive a reconnect.
+//
+// An [Intake] has a [Lane] for each partition. A lane has an entry for each stored
+// message or batch, and an entry has at most one current delivery for each message.
+// The intake's mutex guards all of them.
 package intake
 
 import (
 	"cmp"
+	"container/list"
 	"context"
-	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/feed"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
-// source is what an intake reads: a feed.
-type source interface {
-	Batches() <-chan *feed.Batch
-	Release(b *feed.Batch)
-	Seek(ctx context.Context, to pluginapi.Position) error
-	Close(ctx context.Context) error
-}
+// Lanes stop accepting messages at these limits.
+const (
+	maxQueued      = 256      // messages waiting for Receive
+	maxQueuedBytes = 1 << 20  // their size
+	maxRetained    = 64 << 20 // bytes kept for ordered retries
+	maxUnconfirmed = 1 << 16  // entries with unconfirmed acks
+)
 
-// Config is what an intake receives, and how.
+// flushTimeout bounds the wait for ack confirmations at a seek or shutdown.
+const flushTimeout = 2 * time.Second
+
+// Config configures an [Intake].
 type Config struct {
-	Feed    feed.Config       // all but Turn and Ended
-	Profile core.Capabilities // of its deliveries; they can be handed back at once
-	// AckTimeout is how long the host may have a delivery: then it comes again. 0 = for
-	// ever.
-	AckTimeout time.Duration
-	// BatchWait is how long a retry of one message of a batch waits at most for the others
-	// that the host has: they come again together. Default 1 s.
-	BatchWait time.Duration
-	Log       *slog.Logger
+	Profile   core.Capabilities // MaxHold is the ack timeout
+	Prefetch  int               // lowers maxQueued
+	BatchWait time.Duration     // how long a nack waits for the rest of its batch
 }
 
-// Intake is what one subscription receives: a [pluginapi.Subscription] that hands back
-// at once, takes late acks and moves, to be used in [pluginapi.Held].
+// Intake implements the receiving and settling methods of [pluginapi.Subscription].
 type Intake struct {
-	profile   core.Capabilities
-	timeout   time.Duration
-	batchWait time.Duration
-	counts    bool // the broker counts redeliveries, and brings back single messages
-	log       *slog.Logger
-	feed      source
-	calls     calls
-
-	// Of the goroutine that calls Receive.
-	cur   *feed.Batch // taken, and its messages from at on are not handed out yet
-	at    int
-	used  []*feed.Batch // handed out, and to be released when they are read
-	batch builder
-	timer *time.Timer
-
-	changed chan struct{} // capacity 1: there is something for Receive
-	flushed chan struct{} // capacity 1: a lane has got an answer
-	closing chan struct{} // closed by Close
-	done    chan struct{} // closed when no acks are sent any more
+	config  Config
+	wake    chan struct{} // wakes Receive
 	senders sync.WaitGroup
 
-	mu       sync.Mutex
-	lanes    map[*feed.Partition]*lane
-	again    map[*lane]struct{} // that have something in lane.again
-	hands    list               // what the ack timeout counts for
-	returns  []*entry           // void since the last Receive, and come again
-	gone     []*entry           // void, and do not
-	nacks    []nack             // to be sent behind the lock
-	patient  []patience         // nacks that wait, the earliest first
-	retained int64              // bytes of messages that are kept to be delivered again
-	acks     int                // that have no answer yet
-	blocks   blocks
-	fault    *core.Fault // why there is no more
-	closed   bool
+	mu                                 sync.Mutex
+	lanes                              map[*Lane]struct{}
+	queue                              []*delivery // waiting for Receive; may include finished ones
+	unsorted                           bool        // a rewind has added to queue
+	inFlight                           list.List   // of *delivery, in order of ack deadline
+	voids                              []*delivery // not reported yet
+	arrivals                           uint64
+	queuedBytes, retained, unconfirmed int
+	progress                           chan struct{} // if not nil, closed when the counts above fall
+	err                                error
 }
 
-// nack is an entry that the broker is asked for again.
-type nack struct {
-	partition *feed.Partition
-	id        wire.MessageID
+// New returns an intake without lanes.
+func New(c Config) *Intake {
+	return &Intake{config: c, wake: make(chan struct{}, 1), lanes: map[*Lane]struct{}{}}
 }
 
-// calls are what is asked of a partition; tests have their own. Neither keeps what it
-// is given.
-type calls struct {
-	ack  func(*feed.Partition, []wire.Acked) error
-	nack func(*feed.Partition, []wire.MessageID)
-	// epoch is that of the consumer there is.
-	epoch func(*feed.Partition) uint64
-}
+// Profiles returns the subscription's only profile.
+func (in *Intake) Profiles() []core.Capabilities { return []core.Capabilities{in.config.Profile} }
 
-// Open subscribes. It returns when all partitions are subscribed to; errors are
-// *core.Fault.
-func Open(ctx context.Context, c Config) (*Intake, error) {
-	in := newIntake(c, calls{(*feed.Partition).Ack, (*feed.Partition).Nack, (*feed.Partition).Epoch})
-	c.Feed.Turn, c.Feed.Ended = in.turn, in.end
-	f, err := feed.Open(ctx, c.Feed)
-	if err != nil {
-		return nil, err
-	}
-	in.feed = f
-	return in, nil
-}
-
-func newIntake(c Config, calls calls) *Intake {
-	log := c.Log
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
-	return &Intake{
-		profile: c.Profile, timeout: c.AckTimeout, batchWait: cmp.Or(c.BatchWait, time.Second), log: log.With("subscription", c.Feed.Subscription), calls: calls,
-		counts:  c.Feed.Type.Counts(),
-		changed: make(chan struct{}, 1), flushed: make(chan struct{}, 1),
-		closing: make(chan struct{}), done: make(chan struct{}),
-		lanes: make(map[*feed.Partition]*lane), again: make(map[*lane]struct{}),
-	}
-}
-
-// Profiles are those of its deliveries: one.
-func (in *Intake) Profiles() []core.Capabilities { return []core.Capabilities{in.profile} }
-
-// end ends the subscription with a reason.
-func (in *Intake) end(f *core.Fault) {
+// Fail makes Receive return err.
+func (in *Intake) Fail(err error) {
 	in.mu.Lock()
-	in.fault = f
-	in.mu.Unlock()
-	wake(in.changed)
+	defer in.unlock()
+	in.err = cmp.Or(in.err, err)
 }
 
-// turn hears of whose turn a partition is on Failover. Another consumer's makes void
-// what the host has of it; acks count all the same, and what is on the way is delivered
-// still. A turn of its own needs nothing: what is not acked comes from the lowest
-// message on. It does not block.
-func (in *Intake) turn(p *feed.Partition, active bool) {
-	if active {
-		return
-	}
-	in.mu.Lock()
-	if l := in.lanes[p]; l != nil {
-		l.away(time.Now())
-	}
-	in.mu.Unlock()
-	wake(in.changed)
-}
-
-// Close sends the acks that wait, and returns when the broker has answered them and
-// the consumers are closed; both within ctx. What is unsettled comes again.
-func (in *Intake) Close(ctx context.Context) error {
-	in.mu.Lock()
-	again := in.closed
-	in.closed = true
-	for _, l := range in.lanes {
-		for _, b := range l.batches {
-			l.sendBack(b)
+// Receive waits for deliveries or voids.
+func (in *Intake) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
+	for {
+		b, idle, err := in.poll(room)
+		if err != nil || len(b.Deliveries)+len(b.Voids) > 0 {
+			return b, err
+		}
+		timer := time.NewTimer(idle)
+		select {
+		case <-in.wake:
+		case <-timer.C:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		timer.Stop()
+		if err != nil {
+			return b, err
 		}
 	}
-	in.mu.Unlock()
-	if again {
-		return nil
-	}
-	close(in.closing)
-	if left := in.flush(ctx); left > 0 {
-		in.log.Warn("acks were not answered; these messages come again", "messages", left)
-	}
-	close(in.done)
-	err := in.feed.Close(ctx)
-	if err == nil {
-		in.senders.Wait()
-	}
-	return err
 }
 
-// wake signals a goroutine that looks at the state itself.
-func wake(c chan struct{}) {
+// poll returns what is ready, and the time until the next ack timeout.
+func (in *Intake) poll(room pluginapi.Room) (b pluginapi.Batch, idle time.Duration, err error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	defer in.announceProgress()
+	now := time.Now()
+	idle = in.expire(now)
+	for _, d := range in.voids {
+		if returns := !d.entry.lane.removed; len(b.Voids) == 0 || b.Voids[len(b.Voids)-1].Returns != returns {
+			b.Voids = append(b.Voids, pluginapi.Void{Returns: returns})
+		}
+		last := &b.Voids[len(b.Voids)-1]
+		last.Handles = append(last.Handles, d)
+	}
+	in.voids = nil
+	if in.err != nil {
+		return b, 0, in.err
+	}
+	if in.unsorted {
+		slices.SortFunc(in.queue, func(a, b *delivery) int { return cmp.Compare(a.arrival, b.arrival) })
+		in.unsorted = false
+	}
+	b.Deliveries = make([]pluginapi.Delivery, 0, min(len(in.queue), room.Messages))
+	n := 0
+	for ; n < len(in.queue) && len(b.Deliveries) < room.Messages && room.Bytes > 0; n++ {
+		if d := in.queue[n]; d.state == queued {
+			room.Bytes -= int64(d.size)
+			b.Deliveries = append(b.Deliveries, in.deliver(d, now))
+		}
+	}
+	in.queue = slices.Delete(in.queue, 0, n)
+	return b, idle, nil
+}
+
+// expire retries the deliveries whose ack timeout has passed, and returns the time until the next.
+func (in *Intake) expire(now time.Time) time.Duration {
+	for in.config.Profile.MaxHold > 0 && in.inFlight.Len() > 0 {
+		d, _ := in.inFlight.Front().Value.(*delivery)
+		if now.Before(d.deadline) {
+			return d.deadline.Sub(now)
+		}
+		if d.state == delivered {
+			in.voids = append(in.voids, d)
+		}
+		d.entry.lane.expectDuplicates()
+		in.retry(d)
+	}
+	return time.Hour
+}
+
+// Flush waits briefly for the broker to confirm all acks. It returns the number of
+// entries that remain unconfirmed.
+func (in *Intake) Flush(ctx context.Context) int {
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for l := range in.lanes {
+		for _, e := range l.entries {
+			if e.deferred {
+				e.retried = false
+				l.scheduleAck(e)
+			}
+		}
+	}
+	for in.unconfirmed > 0 && ctx.Err() == nil {
+		progress := in.nextProgress()
+		in.mu.Unlock()
+		select {
+		case <-progress:
+		case <-ctx.Done():
+		}
+		in.mu.Lock()
+	}
+	return in.unconfirmed
+}
+
+// Wait waits for the lanes' goroutines, which end with their contexts.
+func (in *Intake) Wait() { in.senders.Wait() }
+
+func (in *Intake) full() bool {
+	return len(in.queue) >= min(in.config.Prefetch, maxQueued) || in.queuedBytes >= maxQueuedBytes ||
+		in.retained >= maxRetained || in.unconfirmed >= maxUnconfirmed
+}
+
+func (in *Intake) nextProgress() <-chan struct{} {
+	if in.progress == nil {
+		in.progress = make(chan struct{})
+	}
+	return in.progress
+}
+
+func (in *Intake) announceProgress() {
+	if in.progress != nil {
+		close(in.progress)
+		in.progress = nil
+	}
+}
+
+// unlock releases the mutex and wakes whoever can continue.
+func (in *Intake) unlock() {
+	if len(in.queue)+len(in.voids) > 0 || in.err != nil {
+		signal(in.wake)
+	}
+	in.announceProgress()
+	in.mu.Unlock()
+}
+
+func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

@@ -3,191 +3,307 @@
 package intake
 
 import (
-	"math"
+	"container/list"
+	"context"
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/feed"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
 
-// How long, and how many, ids of acked messages are remembered where the broker may
-// have sent them once more before it took the ack.
+// A lane remembers acks for a while, to filter out redeliveries.
 const (
-	waryFor  = 10 * time.Second
-	waryMost = 16 << 10
+	duplicateWindow = 10 * time.Second // for redeliveries that crossed their ack
+	batchMemory     = 10 * time.Minute // for partly acked batches
+	maxRemembered   = 1 << 16          // messages
 )
 
-// lane is one partition.
-type lane struct {
-	in        *Intake
-	partition *feed.Partition
+// maxAckList is the most entries in one ack request.
+const maxAckList = 4096
 
-	// Of Intake.mu.
-	table   map[position]*entry // all but stateOver; one of a position
-	batches map[place]*batch    // whose messages are in hand, or that may come again
-	kept    []*batch            // of them, those of which nothing is in hand, oldest first
-	again   []*entry            // stateQueued, in their order; and what has left that state since
-	partly  *batch              // of which a part is handed out, and there is no room for the rest
-	epoch   uint64              // of the latest consumer that has been heard of
-	waryTo  time.Time           // acked messages may come once more until then
-	acked   []*entry            // remembered for that, oldest first
-	waiting []*entry            // stateAcking, that nobody has sent yet
-	sending int                 // of the list that is out
-	lost    bool                // it is read no more
-
-	// Of the goroutine that sends acks.
-	wake  chan struct{} // capacity 1: there are acks, or the consumer is back
-	out   []*entry
-	acks  []wire.Acked
-	words []uint64 // that Left of them lies in
-	round uint64   // counts their lists
+// Broker settles the messages of one partition.
+type Broker interface {
+	// Ack returns once the broker has confirmed the acks.
+	Ack(ids []lib.MessageID) error
+	// Nack requests a redelivery. It must not block or call the intake.
+	Nack(id lib.MessageID)
 }
 
-// lane finds or makes the lane of a partition. in.mu is held.
-func (in *Intake) lane(p *feed.Partition) *lane {
-	l := in.lanes[p]
-	if l == nil {
-		l = &lane{in: in, partition: p, table: make(map[position]*entry), wake: make(chan struct{}, 1)}
-		in.lanes[p] = l
-		in.senders.Go(l.send)
-	}
+// Message is a received message.
+type Message struct {
+	ID           lib.MessageID
+	Redeliveries uint32
+	Content      pluginapi.Delivery
+	Skip         bool // ack it without delivering it
+}
+
+// Lane tracks the messages of one partition.
+type Lane struct {
+	in     *Intake
+	broker Broker
+	wake   chan struct{} // wakes sendAcks
+
+	entries               map[entryID]*entry
+	acks                  []*entry  // with acks to send
+	remembered            list.List // of idle entries, oldest first
+	rememberedSlots       int
+	duplicatesUntil       time.Time
+	disconnected, removed bool
+}
+
+// NewLane adds a partition. Its acks are sent until ctx is done.
+func (in *Intake) NewLane(ctx context.Context, b Broker) *Lane {
+	l := &Lane{in: in, broker: b, wake: make(chan struct{}, 1), entries: map[entryID]*entry{}}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.lanes[l] = struct{}{}
+	in.senders.Go(func() { l.sendAcks(ctx) })
 	return l
 }
 
-// wary reports whether acked messages may come once more: so do those whose acks are
-// answered by a consumer that has been sent them before. in.mu is held.
-func (l *lane) wary(now time.Time) bool {
-	return !l.waryTo.IsZero() && now.Before(l.waryTo) || l.in.calls.epoch(l.partition) > l.epoch
+// Blocked returns nil if there is room for Add. Otherwise it returns a channel that is
+// closed when it is worth asking again.
+func (l *Lane) Blocked() <-chan struct{} {
+	l.in.mu.Lock()
+	defer l.in.mu.Unlock()
+	if !l.in.full() {
+		return nil
+	}
+	return l.in.nextProgress()
 }
 
-// alert makes the lane wary: what it has may come again. in.mu is held.
-func (l *lane) alert(now time.Time) { l.waryTo = now.Add(waryFor) }
-
-// drop takes an entry out of the table. in.mu is held.
-func (l *lane) drop(e *entry, now time.Time) {
-	l.in.hands.remove(e)
-	if e.retained {
-		e.retained = false
-		l.in.retained -= int64(e.size)
-	}
-	e.msg = nil
-	if l.table[e.at] == e {
-		delete(l.table, e.at)
-		if e.batch != nil {
-			l.leave(e.batch, now)
+// Add queues the messages of one entry, except those that are in flight or acked.
+func (l *Lane) Add(messages []Message) {
+	in := l.in
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	defer signal(in.wake)
+	var e *entry
+	if in.config.Profile.Ack != core.AckNone {
+		e = l.entry(messages[0].ID)
+		e.cancelNack()
+		e.nacked, e.retried = false, e.retried || messages[0].Redeliveries > 0
+		for i := range e.slots {
+			e.slots[i].id = nil
 		}
 	}
-	e.leave(stateOver)
-}
-
-// enter puts an entry into the table. in.mu is held.
-func (l *lane) enter(e *entry) {
-	l.table[e.at] = e
-	if e.batch != nil {
-		e.batch.open++
+	for i := range messages {
+		m := &messages[i]
+		if e != nil && !l.admit(e, m) {
+			continue
+		}
+		in.arrivals++
+		d := &delivery{entry: e, id: m.ID, content: m.Content, arrival: in.arrivals}
+		d.size = m.Content.Message.Size() + len(m.Content.Carry) + len(m.Content.Position)
+		if in.config.Profile.Counts == core.CountNative {
+			d.content.Attempt = max(m.Redeliveries+1, 1)
+		}
+		in.enqueue(d)
 	}
 }
 
-// void ends a delivery that the host has. in.mu is held.
-func (l *lane) void(e *entry, returns bool, now time.Time) {
-	if e.state == stateHanded || e.state == stateHeld {
-		if returns {
-			l.in.returns = append(l.in.returns, e)
-		} else {
-			l.in.gone = append(l.in.gone, e)
+// admit records m's arrival and reports whether to deliver it.
+func (l *Lane) admit(e *entry, m *Message) bool {
+	s := e.slot(m.ID)
+	s.id, s.acked = m.ID, s.acked || m.Skip
+	if s.acked {
+		l.scheduleAck(e)
+	}
+	return !s.acked && s.current == nil
+}
+
+// Disconnect drops the queued messages, which the broker will redeliver.
+func (l *Lane) Disconnect() {
+	l.in.mu.Lock()
+	defer l.in.unlock()
+	l.disconnected = true
+	for _, e := range l.entries {
+		// Its acks are confirmed, so it returns only if another consumer seeks.
+		if e.remembered != nil && e.complete() {
+			l.forget(e)
 		}
 	}
-	l.drop(e, now)
-	if e.late {
-		l.remember(e, now)
-	}
-}
-
-// remember makes it known that a message is acked whose delivery is over. in.mu is held.
-func (l *lane) remember(e *entry, now time.Time) {
-	n := l.in.blocks.take()
-	*n = entry{lane: l, at: e.at, epoch: e.epoch, state: stateAcked, since: now}
-	if e.batch != nil {
-		n.batch = l.join(e.at, e.batch.size)
-	}
-	l.enter(n)
-	l.acked = append(l.acked, n)
-}
-
-// back is a consumer that is there again: all that was read before it comes again.
-// Acks that wait are sent all the same, for the broker takes them by id. in.mu is held.
-func (l *lane) back(epoch uint64, now time.Time) {
-	l.alert(now)
-	l.epoch = max(l.epoch, epoch)
-	l.yield(epoch, now)
-	wake(l.wake)
-}
-
-// away is another consumer whose turn it is. in.mu is held.
-func (l *lane) away(now time.Time) {
-	l.alert(now)
-	l.yield(math.MaxUint64, now)
-}
-
-// yield ends what was read in epochs below one and is not settled. in.mu is held.
-func (l *lane) yield(below uint64, now time.Time) {
-	l.calm()
-	for _, e := range l.table {
-		if e.epoch < below && e.state != stateAcking && e.state != stateAcked {
-			l.void(e, true, now)
+	l.each(func(d *delivery) {
+		if d.state == queued {
+			l.in.setState(d, finished)
 		}
-	}
-	l.again = slices.DeleteFunc(l.again, func(e *entry) bool { return e.state != stateQueued })
+	})
 }
 
-// end is a partition that is read no more. in.mu is held.
-func (l *lane) end(now time.Time) {
-	l.lost = true
-	l.calm()
-	for _, e := range l.table {
-		l.void(e, false, now)
+// Reset voids all deliveries, after a reconnect or when another failover consumer
+// takes over. Pending acks are still sent.
+func (l *Lane) Reset() {
+	l.in.mu.Lock()
+	defer l.in.unlock()
+	if len(l.entries) > 0 {
+		l.expectDuplicates()
 	}
-	l.in.acks -= len(l.waiting)
-	l.again, l.waiting = nil, nil
-	delete(l.in.lanes, l.partition)
-	wake(l.wake)
+	l.disconnected = false
+	l.voidAll()
+	signal(l.wake)
 }
 
-// rewind queues a delivery, and all that the host has from behind it, to be handed out
-// once more: the order goes back to it. Those behind it are void, but for those that
-// are held: they come when their own waits are over. in.mu is held.
-func (l *lane) rewind(e *entry, now time.Time) {
-	for _, x := range l.table {
-		if x != e && x.at.compare(e.at) > 0 && x.state == stateHanded {
-			l.in.returns = append(l.in.returns, x)
-			x.returns = true
-			if x.late {
-				l.drop(x, now)
-				l.remember(x, now)
-			} else {
-				l.queue(x, now)
+// Clear voids all deliveries and forgets all acks, after a seek.
+func (l *Lane) Clear() {
+	l.in.mu.Lock()
+	defer l.in.unlock()
+	l.clear()
+}
+
+// Remove ends the lane. Its deliveries are void and will not return.
+func (l *Lane) Remove() {
+	l.in.mu.Lock()
+	defer l.in.unlock()
+	l.removed = true
+	l.clear()
+	delete(l.in.lanes, l)
+}
+
+func (l *Lane) clear() {
+	l.voidAll()
+	for _, e := range l.entries {
+		l.forget(e)
+	}
+	l.in.unconfirmed -= len(l.acks)
+	l.acks, l.duplicatesUntil = nil, time.Time{}
+}
+
+func (l *Lane) voidAll() {
+	l.each(func(d *delivery) {
+		if d.outstanding() {
+			l.in.voids = append(l.in.voids, d)
+		}
+		d.entry.cancelNack()
+		l.in.setState(d, finished)
+	})
+}
+
+func (l *Lane) each(f func(*delivery)) {
+	for _, e := range l.entries {
+		for i := range e.slots {
+			if d := e.slots[i].current; d != nil {
+				f(d)
 			}
 		}
 	}
-	l.queue(e, now)
-	slices.SortFunc(l.again, func(a, b *entry) int { return a.at.compare(b.at) })
-	l.in.again[l] = struct{}{}
 }
 
-// queue makes a new entry of a message that is to be handed out once more. in.mu is
-// held.
-func (l *lane) queue(e *entry, now time.Time) {
-	n := l.in.blocks.take()
-	*n = entry{
-		lane: l, msg: e.msg, batch: e.batch, at: e.at, epoch: e.epoch, size: e.size,
-		state: stateQueued, retained: true,
+func (l *Lane) expectDuplicates() { l.duplicatesUntil = time.Now().Add(duplicateWindow) }
+
+// entry finds or creates the entry of a message.
+func (l *Lane) entry(id lib.MessageID) *entry {
+	key, size := entryID{id.LedgerID(), id.EntryID()}, int(max(id.BatchSize(), 1))
+	e := l.entries[key]
+	// The size can differ if a cluster was wiped and reuses ids.
+	if e != nil && (len(e.slots) != size || e.remembered != nil && time.Now().After(e.expires)) {
+		l.forget(e)
+		e = nil
 	}
-	if n.batch != nil {
-		n.batch.open++ // before drop, which would forget it
+	if e == nil {
+		e = &entry{lane: l, id: key, slots: make([]slot, size)}
+		l.entries[key] = e
 	}
-	l.in.retained += int64(n.size)
-	l.drop(e, now)
-	l.table[n.at] = n
-	l.again = append(l.again, n)
+	l.activate(e)
+	return e
+}
+
+// retire forgets an idle entry, unless its acked messages may arrive again.
+func (l *Lane) retire(e *entry) {
+	if e.live > 0 || e.scheduled || e.sending || e.remembered != nil || l.entries[e.id] != e {
+		return
+	}
+	switch batch, complete := len(e.slots) > 1, e.complete(); {
+	case batch && !complete:
+		e.expires = time.Now().Add(batchMemory)
+	case complete && (e.retried || l.disconnected || !l.duplicatesUntil.IsZero() && time.Now().Before(l.duplicatesUntil)):
+		e.expires = time.Now().Add(duplicateWindow)
+	default:
+		l.forget(e)
+		return
+	}
+	for l.remembered.Len() > 0 {
+		oldest, _ := l.remembered.Front().Value.(*entry)
+		if l.rememberedSlots < maxRemembered && time.Now().Before(oldest.expires) {
+			break
+		}
+		l.forget(oldest)
+	}
+	e.remembered = l.remembered.PushBack(e)
+	l.rememberedSlots += len(e.slots)
+}
+
+// activate takes e off the list of idle entries.
+func (l *Lane) activate(e *entry) {
+	if e.remembered != nil {
+		l.remembered.Remove(e.remembered)
+		l.rememberedSlots -= len(e.slots)
+		e.remembered = nil
+	}
+}
+
+func (l *Lane) forget(e *entry) {
+	l.activate(e)
+	delete(l.entries, e.id)
+}
+
+func (l *Lane) scheduleAck(e *entry) {
+	if e.scheduled {
+		return
+	}
+	l.activate(e)
+	e.scheduled = true
+	l.in.unconfirmed++
+	if l.acks = append(l.acks, e); len(l.acks) == 1 {
+		signal(l.wake)
+	}
+}
+
+// sendAcks sends one list of acks at a time, until the broker confirms it.
+func (l *Lane) sendAcks(ctx context.Context) {
+	const retryDelay = 100 * time.Millisecond
+	for ctx.Err() == nil {
+		entries, ids := l.takeAcks()
+		if len(entries) == 0 {
+			select {
+			case <-l.wake:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		confirmed := len(ids) == 0 || l.broker.Ack(ids) == nil
+		l.finishAcks(entries, confirmed)
+		if !confirmed {
+			wait.For(ctx, retryDelay)
+		}
+	}
+}
+
+func (l *Lane) takeAcks() ([]*entry, []lib.MessageID) {
+	l.in.mu.Lock()
+	defer l.in.mu.Unlock()
+	entries := slices.Clone(l.acks[:min(len(l.acks), maxAckList)])
+	l.acks = slices.Delete(l.acks, 0, len(entries))
+	ids := make([]lib.MessageID, 0, len(entries))
+	for _, e := range entries {
+		e.scheduled, e.sending = false, true
+		ids = e.appendAcks(ids)
+	}
+	return entries, ids
+}
+
+func (l *Lane) finishAcks(entries []*entry, confirmed bool) {
+	l.in.mu.Lock()
+	defer l.in.unlock()
+	l.in.unconfirmed -= len(entries)
+	for _, e := range entries {
+		e.sending = false
+		if !confirmed && l.entries[e.id] == e {
+			l.scheduleAck(e)
+		}
+		l.retire(e)
+	}
 }

@@ -3,193 +3,170 @@
 package intake_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
+	"testing"
+	"testing/synctest"
 
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/feed"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 )
 
-// modelID is a message of the model.
 type modelID struct {
 	entry int64
 	batch int32
-	size  int32
 }
 
 func (i modelID) String() string { return fmt.Sprintf("7:%d:%d", i.entry, i.batch) }
 
-// message is it on the wire. An entry of one message is a batch of one, or none.
-func (i modelID) message(count uint32) wire.Message {
-	id := wire.MessageID{Ledger: 7, Entry: i.entry, Batch: i.batch, Size: i.size}
-	if i.size == 1 && i.entry%2 == 0 {
-		id.Batch, id.Size = wire.NoBatch, 0
-	}
-	return wire.Message{ID: id, Redelivered: count, Payload: []byte(i.String())}
-}
-
-// modelEntry is one that the server keeps.
 type modelEntry struct {
-	size  int32
 	acked []bool // by message
-	whole bool
-	sent  bool   // and not asked for again
+	sent  bool
 	count uint32 // of redeliveries
 }
 
-// modelServer is a partition of a broker, as the real one was seen to act.
+// modelServer is a broker with one partition.
 type modelServer struct {
-	counts  bool       // Shared: brings back single entries, and counts
-	indexes bool       // keeps acks of single messages
-	r       *rand.Rand // behind mu
-	p       *feed.Partition
-	ch      chan *feed.Batch
+	counts  bool // a shared subscription
+	indexes bool // it stores acks for parts of a batch
+	lane    *intake.Lane
 
 	mu      sync.Mutex
+	r       *rand.Rand
 	entries []*modelEntry
-	epoch   uint64
+	transit [][]intake.Message // sent, and not yet added to the lane
 	down    bool
+	nacks   int
 }
 
 func newModelServer(r *rand.Rand, counts, indexes bool) *modelServer {
-	n, _ := topic.Parse("model")
-	return &modelServer{
-		counts: counts, indexes: indexes, r: r, epoch: 1, ch: make(chan *feed.Batch, 1<<12),
-		p: &feed.Partition{Source: message.NewSource(n, "model")},
-	}
+	return &modelServer{counts: counts, indexes: indexes, r: r}
 }
 
-func (s *modelServer) Batches() <-chan *feed.Batch                    { return s.ch }
-func (s *modelServer) Release(*feed.Batch)                            {}
-func (s *modelServer) Seek(context.Context, pluginapi.Position) error { return nil }
-func (s *modelServer) Close(context.Context) error                    { return nil }
-func (s *modelServer) locked(f func())                                { s.mu.Lock(); defer s.mu.Unlock(); f() }
-func (s *modelServer) publish(size int32)                             { s.locked(func() { s.add(size) }) }
-func (s *modelServer) add(size int32) {
-	s.entries = append(s.entries, &modelEntry{size: size, acked: make([]bool, size)})
-}
-func (s *modelServer) taken(e *modelEntry, i int32) bool { return e.whole || s.indexes && e.acked[i] }
-func (s *modelServer) done() (all bool)                  { s.locked(func() { all = s.doneLocked() }); return all }
-func (s *modelServer) nack(_ *feed.Partition, ids []wire.MessageID) {
-	s.locked(func() {
-		for _, id := range ids {
-			s.again(id.Entry)
-		}
-	})
-}
-func (s *modelServer) ack(_ *feed.Partition, l []wire.Acked) error { return s.take(l) }
+func (s *modelServer) locked(f func()) { s.mu.Lock(); defer s.mu.Unlock(); f() }
 
-// current is the epoch of the consumer there is.
-func (s *modelServer) current(*feed.Partition) (n uint64) {
-	s.locked(func() {
-		if n = s.epoch; s.down {
-			n++
-		}
-	})
-	return n
+func (s *modelServer) publish(size int32) {
+	s.locked(func() { s.entries = append(s.entries, &modelEntry{acked: make([]bool, size)}) })
 }
 
-func (s *modelServer) doneLocked() bool {
-	for _, e := range s.entries {
-		if !e.whole {
-			return false
-		}
-	}
-	return true
+func (s *modelServer) done() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !slices.ContainsFunc(s.entries, func(e *modelEntry) bool { return slices.Contains(e.acked, false) })
 }
 
-// again is a nack.
-func (s *modelServer) again(entry int64) {
+func (s *modelServer) Nack(id lib.MessageID) {
 	if !s.counts {
-		panic("a nack where the broker does not bring back single messages")
+		panic("nack on an ordered subscription")
 	}
-	if e := s.entries[entry]; !s.down && e.sent && !e.whole {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nacks++
+	if e := s.entries[id.EntryID()]; !s.down && e.sent {
 		e.sent = false
 		e.count++
 	}
 }
 
-// take is a command of acks. Where the link is down it may have come all the same.
-func (s *modelServer) take(acks []wire.Acked) error {
+func (s *modelServer) Ack(ids []lib.MessageID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.down && s.r.IntN(3) > 0 {
-		return errors.New("the connection is gone")
+		return errors.New("the acks were lost")
 	}
-	for _, a := range acks {
-		e := s.entries[a.Entry]
-		if a.Left == nil {
-			e.whole = true
-			continue
+	for _, id := range ids {
+		e := s.entries[id.EntryID()]
+		if e.count = 0; id.BatchSize() <= 1 {
+			e.acked = slices.Repeat([]bool{true}, len(e.acked))
+		} else if s.indexes {
+			e.acked[id.BatchIdx()] = true
 		}
-		if a.Size != e.size || len(a.Left) != 1 || a.Left[0] == 0 || a.Left[0]>>e.size != 0 {
-			panic(fmt.Sprintf("%d messages, ack %+v", e.size, a))
-		}
-		all := true
-		for i := range e.acked {
-			e.acked[i] = e.acked[i] || a.Left[0]&(1<<i) == 0
-			all = all && e.acked[i]
-		}
-		e.count = 0 // it forgets it with any ack
-		e.whole = e.whole || all && s.indexes
 	}
 	if s.down {
-		return errors.New("the connection is gone")
+		return errors.New("the confirmation was lost")
 	}
 	return nil
 }
 
-// send sends at most n entries.
+// send dispatches up to n entries. They can cross acks until arrive is called.
 func (s *modelServer) send(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	b := &feed.Batch{Partition: s.p, Epoch: s.epoch}
 	for i, e := range s.entries {
-		if s.down || n == 0 || e.sent || e.whole {
+		if s.down || n == 0 || e.sent || !slices.Contains(e.acked, false) {
 			continue
 		}
 		e.sent = true
 		n--
-		for k := range e.size {
-			if !s.taken(e, k) {
-				b.Messages = append(b.Messages, modelID{int64(i), k, e.size}.message(e.count))
+		var messages []intake.Message
+		for k, acked := range e.acked {
+			if !acked {
+				m := intake.Message{ID: batchID{lib.NewMessageID(7, int64(i), int32(k), 0), int32(len(e.acked))}, Redeliveries: e.count}
+				m.Content.Message.Payload = []byte(modelID{int64(i), int32(k)}.String())
+				messages = append(messages, m)
 			}
 		}
-	}
-	if len(b.Messages) > 0 {
-		s.ch <- b
+		s.transit = append(s.transit, messages)
 	}
 }
 
-// lose loses the connection. What is on the way is lost with it, or not.
+func (s *modelServer) arrive() {
+	for _, messages := range s.transit {
+		s.lane.Add(messages)
+	}
+	s.transit = nil
+}
+
 func (s *modelServer) lose() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.down = true
-	if s.r.IntN(2) == 0 {
-		for len(s.ch) > 0 {
-			<-s.ch
-		}
-	}
+	s.lane.Disconnect()
+	s.locked(func() { s.down, s.transit = true, nil })
 }
 
-// join is a new consumer: everything that is not acked comes again.
 func (s *modelServer) join() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if !s.down {
 		return
 	}
-	s.down = false
-	s.epoch++
-	for _, e := range s.entries {
-		e.sent = false
-	}
-	s.ch <- &feed.Batch{Partition: s.p, Back: true, Epoch: s.epoch}
+	s.locked(func() {
+		s.down = false
+		for _, e := range s.entries {
+			e.sent = false
+		}
+	})
+	s.lane.Reset()
+}
+
+type batchID struct {
+	lib.MessageID
+	size int32
+}
+
+func (b batchID) BatchSize() int32 { return b.size }
+
+func TestRetriedBatchThatOthersPartlyAcked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, s := intake.New(intake.Config{Profile: core.Capabilities{Ack: core.AckSingle}}), newModelServer(nil, true, true)
+		s.entries = []*modelEntry{{acked: []bool{true, false, false, true}}}
+		s.lane = in.NewLane(t.Context(), s)
+		for _, kind := range []core.VerdictKind{core.VerdictRequeue, core.VerdictAck} {
+			s.send(1)
+			s.arrive()
+			b, err := in.Receive(t.Context(), pluginapi.Room{Messages: 9, Bytes: 999})
+			if err != nil || len(b.Deliveries) != 2 {
+				t.Fatalf("got %d deliveries, %v; want 2", len(b.Deliveries), err)
+			}
+			handles := []any{b.Deliveries[0].Handle, b.Deliveries[1].Handle}
+			in.Hold(handles)
+			in.Settle(t.Context(), []pluginapi.Verdict{{Handle: handles[0], Kind: kind}, {Handle: handles[1], Kind: kind}})
+			synctest.Wait()
+		}
+		if !s.done() || s.nacks != 1 {
+			t.Errorf("got acks %v after %d nacks, want all after 1", s.entries[0].acked, s.nacks)
+		}
+	})
 }

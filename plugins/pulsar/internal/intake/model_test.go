@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/feed"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
 const (
@@ -42,7 +41,7 @@ func TestModel(t *testing.T) {
 		for _, indexes := range []bool{true, false} {
 			t.Run(fmt.Sprintf("counts %v, indexes %v", counts, indexes), func(t *testing.T) {
 				for seed := range uint64(modelSeeds) {
-					runModel(t, seed, counts, indexes)
+					synctest.Test(t, func(t *testing.T) { runModel(t, seed, counts, indexes) })
 					if t.Failed() {
 						return
 					}
@@ -58,20 +57,22 @@ func runModel(t *testing.T, seed uint64, counts, indexes bool) {
 		t: t, r: r, s: newModelServer(own, counts, indexes),
 		of: map[any]modelID{}, live: map[modelID]any{}, acked: map[modelID]bool{},
 	}
-	kind := wire.Exclusive
+	profile := core.Capabilities{Ack: core.AckSingle, Rewinds: !counts}
 	if counts {
-		kind = wire.Shared
+		profile.Counts = core.CountNative
 	}
-	m.in = intake.Over(intake.Config{Feed: feed.Config{Type: kind}}, m.s, m.s.ack, m.s.nack, m.s.current)
+	m.in = intake.New(intake.Config{Profile: profile, BatchWait: time.Second})
+	ctx, cancel := context.WithCancel(t.Context())
+	m.s.lane = m.in.NewLane(ctx, m.s)
 	for range modelSteps {
 		m.step()
+		if r.IntN(3) == 0 {
+			synctest.Wait() // lets acks reach the server
+		}
 	}
 	m.drain()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := m.in.Close(ctx); err != nil {
-		t.Error(err)
-	}
+	cancel()
+	m.in.Wait()
 	if t.Failed() {
 		t.Logf("seed %d: %q", seed, m.steps)
 	}
@@ -108,6 +109,7 @@ func (m *model) step() {
 
 // receive takes what there is.
 func (m *model) receive(room int) {
+	m.s.arrive()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	b, err := m.in.Receive(ctx, pluginapi.Room{Messages: room, Bytes: 1 << 20})
@@ -239,6 +241,7 @@ func (m *model) drain() {
 		}
 		ctx, cancel := context.WithTimeout(m.t.Context(), time.Second)
 		m.in.Flush(ctx)
+		<-ctx.Done() // advances the fake clock
 		cancel()
 		if time.Now().After(limit) || m.t.Failed() {
 			m.t.Errorf("the server has %d entries that are not acked", len(m.s.entries))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // S-PUL-01, S-PUL-30: acks are single.
@@ -118,7 +118,7 @@ func TestPUL04OrderRewinds(t *testing.T) {
 func TestPUL04RewindBesideWaits(t *testing.T) {
 	t.Parallel()
 	const wait = 3 * time.Second
-	k := open(t, broker.Broker(t), options{kind: wire.Exclusive})
+	k := open(t, broker.Broker(t), options{kind: settings.TypeExclusive})
 	k.publish(0, 4, false)
 	ds := k.take(4)
 	at := time.Now()
@@ -170,7 +170,7 @@ func TestPUL05RetryLater(t *testing.T) {
 func TestPUL06WaitBesideAckTimeout(t *testing.T) {
 	t.Parallel()
 	const runs, wait, timeout = 2 * time.Second, 5 * time.Second, 6 * time.Second
-	k := open(t, broker.Broker(t), options{kind: wire.Shared, timeout: timeout})
+	k := open(t, broker.Broker(t), options{kind: settings.TypeShared, timeout: timeout})
 	k.publish(0, 1, false)
 	d := k.next()
 	time.Sleep(runs) // the handler's

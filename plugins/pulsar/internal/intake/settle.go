@@ -3,192 +3,141 @@
 package intake
 
 import (
+	"bytes"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/wire"
 )
 
-// Settle carries out acks and requeues. Each is answered at once, by DONE where the
-// delivery is there: an ack leaves with the next ones of its partition, is sent again
-// while the broker cannot take it, and is waited for by Close; a requeue leaves with
-// this call. An ack of a delivery that is void counts as well, for the broker takes
-// acks by id.
-func (in *Intake) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
-	now := time.Now()
-	out := make([]pluginapi.Result, len(vs)) // Held may settle more before these are read
+// Settle applies acks and requeues without waiting for the broker.
+func (in *Intake) Settle(_ context.Context, verdicts []pluginapi.Verdict) []pluginapi.Result {
+	results := make([]pluginapi.Result, len(verdicts))
 	in.mu.Lock()
-	full, patient := in.full(), len(in.patient)
-	for i := range vs {
-		out[i].Status = in.carryOut(&vs[i], now)
+	defer in.unlock()
+	for i, v := range verdicts {
+		status := pluginapi.ResultDone
+		switch d, ok := v.Handle.(*delivery); {
+		case !ok || d.entry == nil || v.Kind != core.VerdictAck && v.Kind != core.VerdictRequeue:
+			status = pluginapi.ResultUnsupported
+		case v.Kind == core.VerdictAck:
+			status = in.ack(d)
+		case d.outstanding():
+			in.retry(d)
+		case d.rewound: // already queued again
+			in.voids = slices.DeleteFunc(in.voids, func(void *delivery) bool { return void == d })
+		default:
+			status = pluginapi.ResultStale
+		}
+		results[i].Status = status
 	}
-	nacks := in.takeNacks()
-	news := len(in.again) > 0 || len(in.returns) > 0 || len(in.patient) > patient || full && !in.full()
-	in.mu.Unlock()
-	in.nack(nacks)
-	if news {
-		wake(in.changed)
-	}
-	return out
+	return results
 }
 
-// carryOut carries out one verdict. in.mu is held.
-func (in *Intake) carryOut(v *pluginapi.Verdict, now time.Time) pluginapi.ResultStatus {
-	e, ok := v.Handle.(*entry)
-	if !ok {
-		return pluginapi.ResultUnsupported
+// AckLate acks void deliveries. That works because the broker takes acks by message id.
+func (in *Intake) AckLate(ctx context.Context, handles []any) []pluginapi.Result {
+	verdicts := make([]pluginapi.Verdict, len(handles))
+	for i, h := range handles {
+		verdicts[i] = pluginapi.Verdict{Handle: h, Kind: core.VerdictAck}
 	}
-	there := e.state == stateHanded || e.state == stateHeld
-	switch {
-	case v.Kind == core.VerdictAck && there:
-		e.lane.settle(e)
-	case v.Kind == core.VerdictAck:
-		return in.ackLate(e, now)
-	case v.Kind != core.VerdictRequeue:
-		return pluginapi.ResultUnsupported
-	case !there && e.returns: // as the host wants it to
-		in.returns = slices.DeleteFunc(in.returns, func(x *entry) bool { return x == e })
-	case !there:
+	return in.Settle(ctx, verdicts)
+}
+
+func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
+	e, l := d.entry, d.entry.lane
+	if d.acked || l.removed {
 		return pluginapi.ResultStale
-	default:
-		in.giveBack(e, now)
+	}
+	if !d.outstanding() {
+		e = l.entry(d.id) // its own may have been forgotten
+		l.expectDuplicates()
+	}
+	s := e.slot(d.id)
+	d.acked, s.acked = true, true
+	if s.id == nil {
+		s.id = d.id
+	}
+	l.scheduleAck(e)
+	// A redelivery that the host already has gets its own verdict.
+	if c := s.current; c != nil && (c == d || !c.outstanding()) {
+		in.setState(c, finished)
 	}
 	return pluginapi.ResultDone
 }
 
-// giveBack makes a delivery come again: from the broker where that can bring back
-// single messages, else from here. in.mu is held.
-func (in *Intake) giveBack(e *entry, now time.Time) {
+// retry ends d and has its message delivered again.
+func (in *Intake) retry(d *delivery) {
 	switch {
-	case e.lane.lost:
-		e.lane.drop(e, now)
-	case e.late:
-		e.lane.drop(e, now)
-		e.lane.remember(e, now)
-	case in.counts:
-		if e.batch != nil {
-			e.batch.again = true
-		}
-		in.askAgain(e, now)
-		e.lane.drop(e, now)
+	case d.slot().acked:
+		in.setState(d, finished)
+	case in.config.Profile.Rewinds:
+		in.rewind(d)
 	default:
-		e.lane.rewind(e, now)
+		d.entry.retried = true
+		in.setState(d, finished)
+		d.entry.scheduleNack(d.id)
 	}
 }
 
-func (in *Intake) takeNacks() []nack {
-	n := in.nacks
-	in.nacks = nil
-	return n
-}
-
-// nack asks the broker for messages again. in.mu is not held.
-func (in *Intake) nack(ns []nack) {
-	var ids []wire.MessageID
-	for len(ns) > 0 {
-		p, others := ns[0].partition, ns[:0]
-		ids = ids[:0]
-		for _, n := range ns {
-			if n.partition == p {
-				ids = append(ids, n.id)
-			} else {
-				others = append(others, n)
-			}
+// rewind queues d again, with the partition's later deliveries. On exclusive and
+// failover subscriptions, a nack can make the broker reorder messages or stall.
+func (in *Intake) rewind(d *delivery) {
+	again := []*delivery{d}
+	for e := in.inFlight.Front(); e != nil; e = e.Next() {
+		if later, _ := e.Value.(*delivery); later.entry.lane == d.entry.lane && later.arrival > d.arrival && later.state == delivered {
+			later.rewound = true
+			again = append(again, later)
 		}
-		in.calls.nack(p, ids)
-		ns = others
 	}
+	in.voids = append(in.voids, again[1:]...)
+	for _, old := range again {
+		if !old.slot().acked {
+			in.enqueue(&delivery{entry: old.entry, id: old.id, content: old.content, size: old.size, arrival: old.arrival})
+		}
+		in.setState(old, finished)
+	}
+	in.unsorted = true
 }
 
-// Release lets deliveries go: nothing is said to the broker. They come again by the
-// ack timeout, or when the consumer is gone.
+// Release leaves deliveries unacked until the ack timeout or a disconnect.
 func (in *Intake) Release(handles []any) {
-	now := time.Now()
 	in.mu.Lock()
-	defer in.mu.Unlock()
-	full := in.full()
+	defer in.unlock()
 	for _, h := range handles {
-		e, ok := h.(*entry)
-		switch {
-		case !ok || e.state != stateHanded && e.state != stateHeld:
-		case e.late:
-			e.lane.drop(e, now)
-			e.lane.remember(e, now)
-		case in.timeout > 0:
-			e.leave(stateReleased)
+		switch d, ok := h.(*delivery); {
+		case !ok || !d.outstanding():
+		case in.config.Profile.MaxHold > 0 && d.state == delivered:
+			in.setState(d, released)
 		default:
-			e.lane.drop(e, now)
+			in.setState(d, finished)
 		}
-	}
-	if full && !in.full() || len(in.nacks) > 0 {
-		wake(in.changed)
 	}
 }
 
-// Hold is told of deliveries that are handed back when their wait is over: no ack
-// timeout counts for them until then.
+// Hold suspends the ack timeout of deliveries that wait for a delayed retry.
 func (in *Intake) Hold(handles []any) {
 	in.mu.Lock()
-	defer in.mu.Unlock()
+	defer in.unlock()
 	for _, h := range handles {
-		if e, ok := h.(*entry); ok && e.state == stateHanded {
-			e.leave(stateHeld)
-			in.hands.remove(e)
-			e.part()
+		if d, ok := h.(*delivery); ok && d.state == delivered {
+			in.setState(d, held)
+			d.content.Message.Payload = bytes.Clone(d.content.Message.Payload) // frees its batch's buffer
 		}
-	}
-	if len(in.nacks) > 0 {
-		wake(in.changed)
 	}
 }
 
-// AckLate acks deliveries that are void, by their ids: what has come again since runs
-// once more, and that is all.
-func (in *Intake) AckLate(_ context.Context, handles []any) []pluginapi.Result {
-	now := time.Now()
-	out := make([]pluginapi.Result, len(handles))
+// RetryAll retries every outstanding delivery, without reporting voids. A seek voids
+// all deliveries, even those of partitions that did not move.
+func (in *Intake) RetryAll() {
 	in.mu.Lock()
-	defer in.mu.Unlock()
-	for i, h := range handles {
-		out[i].Status = pluginapi.ResultStale
-		if e, ok := h.(*entry); ok {
-			out[i].Status = in.ackLate(e, now)
-		}
+	defer in.unlock()
+	for l := range in.lanes {
+		l.each(func(d *delivery) {
+			if d.outstanding() {
+				in.retry(d)
+			}
+		})
 	}
-	return out
-}
-
-// ackLate acks a message by the id of a delivery that is over. One that waits to be
-// handed out again is not; one that the host has again stays, with a verdict of its
-// own. in.mu is held.
-func (in *Intake) ackLate(e *entry, now time.Time) pluginapi.ResultStatus {
-	l := e.lane
-	if e.state != stateOver || e.spent || l.lost {
-		return pluginapi.ResultStale
-	}
-	l.alert(now)
-	n := in.blocks.take()
-	*n = entry{lane: l, at: e.at, epoch: e.epoch, batch: e.batch}
-	e.spent = true
-	switch other := l.table[e.at]; {
-	case other == nil:
-		n.batch = nil
-		if e.batch != nil {
-			n.batch = l.join(e.at, e.batch.size)
-		}
-		l.enter(n)
-	case other.state == stateQueued || other.state == stateReleased:
-		if n.batch != nil {
-			n.batch.open++
-		}
-		l.drop(other, now)
-		l.table[n.at] = n
-	default:
-		other.late = true
-	}
-	l.ack(n)
-	return pluginapi.ResultDone
+	in.voids = nil
 }

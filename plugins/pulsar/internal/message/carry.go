@@ -3,76 +3,75 @@
 package message
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
+	"strings"
+	"time"
 
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
-// carry is what a dead letter needs of the delivery that it stems from.
-type carry struct {
-	own
-	as []byte // the topic as subscribed
-	id topic.ID
-}
-
-// The layout of a carry: mark, version, id, event time, and three texts with their
-// lengths. Bytes that are not of it are none of ours: a dead letter of another
-// endpoint has that endpoint's carry.
+// A carry holds what a dead letter needs from the original message. Journals store
+// it, so the layout is fixed: carryPrefix, the id, the event time as a uvarint, and
+// the length-prefixed topic, key and ordering key.
 const (
-	carryMark    = 'P'
-	carryVersion = 1
+	carryPrefix   = "P\x01"
+	maxCarriedKey = 64 << 10 // a longer key travels only as a header
 )
 
-// maxCarried is the most bytes of a key and of an ordering key in a carry, which has
-// a limit beside its message. A longer one is a header alone.
-const maxCarried = 64 << 10
-
-// carrySize is how much a carry takes at most.
-func carrySize(o *own, as string) int {
-	return 2 + topic.MaxPosition + 4*binary.MaxVarintLen64 + len(as) + len(short(o.key)) + len(short(o.orderingKey))
-}
-
-// appendCarry appends the carry of a delivery.
-func appendCarry(dst []byte, o *own, as string, id topic.ID) []byte {
-	dst = topic.AppendID(append(dst, carryMark, carryVersion), id)
-	dst = binary.AppendUvarint(dst, uint64(o.eventTime))
-	dst = append(binary.AppendUvarint(dst, uint64(len(as))), as...)
-	for _, key := range [...][]byte{short(o.key), short(o.orderingKey)} {
-		dst = append(binary.AppendUvarint(dst, uint64(len(key))), key...)
+func appendCarry(dst []byte, m lib.Message, name string, id topic.ID) []byte {
+	dst = topic.AppendID(append(dst, carryPrefix...), id)
+	dst = binary.AppendUvarint(dst, uint64(max(m.EventTime().UnixMilli(), 0)))
+	for _, s := range [...]string{name, m.Key(), m.OrderingKey()} {
+		if len(s) > maxCarriedKey {
+			s = ""
+		}
+		dst = append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 	}
 	return dst
 }
 
-func short(key []byte) []byte {
-	if len(key) > maxCarried {
-		return nil
-	}
-	return key
-}
-
-// parseCarry reads a carry, and reports whether it is one of ours. Its texts lie in b.
-func parseCarry(b []byte) (c carry, ok bool) {
-	if len(b) < 2 || b[0] != carryMark || b[1] != carryVersion {
-		return carry{}, false
-	}
-	id, b, ok := topic.CutID(b[2:])
+// restoreCarry gives a dead letter its original's keys, event time and origin. It
+// ignores the carries of other transports.
+func restoreCarry(out *lib.ProducerMessage, carry []byte) {
+	b, ok := bytes.CutPrefix(carry, []byte(carryPrefix))
 	if !ok {
-		return carry{}, false
+		return
 	}
-	at, n := binary.Uvarint(b)
-	if n <= 0 || at > math.MaxInt64 {
-		return carry{}, false
+	id, b, ok := topic.CutID(b)
+	eventTime, n := binary.Uvarint(b)
+	if !ok || n <= 0 || eventTime > math.MaxInt64 {
+		return
 	}
 	b = b[n:]
-	c.id, c.eventTime = id, int64(at)
-	for _, text := range []*[]byte{&c.as, &c.key, &c.orderingKey} {
+	var name, key, orderingKey string
+	for _, s := range []*string{&name, &key, &orderingKey} {
 		size, n := binary.Uvarint(b)
 		if n <= 0 || size > uint64(len(b)-n) {
-			return carry{}, false
+			return
 		}
-		*text = b[n : n+int(size) : n+int(size)]
-		b = b[n+int(size):]
+		*s, b = string(b[n:][:size]), b[n:][size:]
 	}
-	return c, len(b) == 0
+	if len(b) > 0 {
+		return
+	}
+	out.Key, out.OrderingKey = cmp.Or(key, out.Key), cmp.Or(orderingKey, out.OrderingKey)
+	if eventTime > 0 {
+		out.EventTime = time.UnixMilli(int64(eventTime))
+	}
+	if strings.HasPrefix(name, "non-persistent://") {
+		return // there is no id, and retry copies need their count header
+	}
+	maps.DeleteFunc(out.Properties, func(name, _ string) bool { return is(name, core.CountHeader) })
+	for property, value := range map[string]string{RealTopic: name, OriginMessageID: id.String()} {
+		if _, ok := out.Properties[property]; !ok {
+			setProperty(out, property, value)
+		}
+	}
 }

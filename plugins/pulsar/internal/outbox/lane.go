@@ -3,181 +3,219 @@
 package outbox
 
 import (
-	"math/rand/v2"
-	"sync"
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
 	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 )
 
-// stage is how far a lane is.
-type stage int
+// post is a message that awaits its receipt.
+type post struct {
+	message  *lib.ProducerMessage
+	done     func(pluginapi.Receipt) // nil once it has a receipt
+	deadline time.Time
+	producer *producer // set once the library has it
+}
 
-const (
-	idle    stage = iota // it has no place
-	waiting              // for a place
-	finding              // its partitions are looked up
-	open
-	closing // its producers close
-)
-
-// lane is one topic. All of it is under the outbox's mu.
+// lane publishes to one destination, in order. It applies publish_timeout itself,
+// because the library's timeout leaves out creating a producer and can fire late.
 type lane struct {
-	o     *Outbox
-	topic topic.Name
-	base  string // the topic's name in full, without a partition
+	outbox  *Outbox
+	to      Destination
+	timeout time.Duration
+	ctx     context.Context
+	cancel  context.CancelFunc
+	wake    chan struct{}
 
-	stage stage
-	queue list    // of messages that have no partition yet, in order
-	parts []*part // of a lane that is open: one, or as many as the topic has partitions
-	turn  uint32  // whose messages without a key are
-	taken int64   // bytes that it has got for a batch, and
-	count int     // messages
-	busy  int     // messages of parts that have no receipt
-	work  int     // goroutines for it and its parts
-
-	partitioned bool
-	looking     bool          // somebody looks for new partitions
-	looked      time.Duration // when somebody did
-
-	draining   bool          // nothing more goes to parts: another topic needs the place, or this one has changed
-	made, used time.Duration // when it was opened, and last had nothing to do
-	// why says what keeps it from being opened, nil = nothing that is known.
-	why *core.Fault
+	// Guarded by Outbox.mu.
+	posts    []*post     // oldest first; the first has no receipt yet
+	sent     int         // how many of posts run has taken
+	timer    *time.Timer // set while a timeout check is due
+	obstacle *core.Fault // why there is no producer
+	usedAt   time.Time
 }
 
-// add takes a message; o.mu is held.
-func (l *lane) add(e *entry) {
-	l.queue.push(e)
-	l.pump()
+func newLane(o *Outbox, to Destination) *lane {
+	l := &lane{outbox: o, to: to, timeout: time.Duration(o.client.Settings.PublishTimeout), wake: make(chan struct{}, 1)}
+	l.obstacle = fault.Passing(core.FaultExhausted, "raise max_producers", "all %d producers are busy with other topics", cap(o.slots))
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
 }
 
-// pump passes on to its parts what waits, or has the lane opened; o.mu is held.
-func (l *lane) pump() {
-	if l.queue.first == nil {
+// add is called with Outbox.mu held.
+func (l *lane) add(p *post) {
+	l.usedAt = time.Now()
+	p.deadline = l.usedAt.Add(l.timeout)
+	l.posts = append(l.posts, p)
+	if l.timer == nil {
+		l.timer = time.AfterFunc(l.timeout, l.expire)
+	}
+	l.signal()
+}
+
+func (l *lane) signal() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run opens a producer whenever there are messages and no working producer.
+func (l *lane) run() {
+	o := l.outbox
+	select {
+	case o.slots <- struct{}{}:
+		defer func() { <-o.slots }()
+	case <-l.ctx.Done():
 		return
 	}
-	if l.stage == idle {
-		l.need()
-	}
-	if l.stage != open || l.draining {
-		return
-	}
-	l.discover()
-	for e := l.queue.first; e != nil; e = l.queue.first {
-		e.leave()
-		at, keyed := route(&e.message, len(l.parts), l.turn)
-		e.part = l.parts[at]
-		if !keyed {
-			l.count, l.taken = l.count+1, l.taken+e.room
-			if l.count >= l.o.c.BatchMessages || l.taken >= maxBatch {
-				l.turns(e.part)
-			}
+	l.setObstacle(nil)
+	delays := client.Backoff()
+	for l.await(l.ctx, nil) {
+		p, err := newProducer(l.ctx, o.client, l.to)
+		if err == nil {
+			delays.Reset()
+			l.setObstacle(nil)
+			l.publish(p)
+			continue
 		}
-		l.busy++
-		e.part.add(e)
+		why := client.Explain("create producer", err)
+		l.setObstacle(why)
+		// This quota policy asks for an error. The other one asks producers to wait.
+		if l.ctx.Err() == nil && (!why.Transient || strings.Contains(why.Message, "ProducerBlockedQuotaExceededException")) {
+			l.fail(why, func(*post) bool { return true })
+			continue
+		}
+		wait.For(l.ctx, delays.Next())
 	}
 }
 
-// turns gives the next partition its turn, where a part has had it: with batches once
-// one is whole. o.mu is held.
-func (l *lane) turns(p *part) {
-	if n := uint32(len(l.parts)); n > 1 && l.parts[l.turn%n] == p { //nolint:gosec // few, see client
-		l.turn++
+// publish sends messages until the producer fails or the lane ends.
+func (l *lane) publish(p *producer) {
+	for l.await(p.ctx, p) {
+		if next, m := l.take(p); next != nil {
+			p.send(m, func(id lib.MessageID, _ *lib.ProducerMessage, err error) { l.finish(next, p.receipt(id, err)) })
+		}
 	}
-	l.count, l.taken = 0, 0
+	l.outbox.client.Dispose(context.Background(), p)
+	// A closing producer does not call back for every message.
+	l.fail(client.Explain("send", lib.ErrProducerClosed), func(x *post) bool { return x.producer == p })
 }
 
-// opened gives the lane its parts; o.mu is held.
-func (l *lane) opened(partitions int) {
-	if l.topic.Partition != topic.NoPartition {
-		partitions = 0
+// await waits for an unsent message and a connection. At shutdown it flushes p.
+func (l *lane) await(ctx context.Context, p *producer) bool {
+	for ctx.Err() == nil {
+		l.outbox.mu.Lock()
+		ready, closing := l.sent < len(l.posts), l.outbox.err != nil
+		l.outbox.mu.Unlock()
+		if ready {
+			return l.outbox.client.Link.Await(ctx, true)
+		}
+		if closing && p != nil {
+			p.flush()
+		}
+		select {
+		case <-l.wake:
+		case <-ctx.Done():
+		}
 	}
-	now := l.o.clock()
-	l.stage, l.why, l.draining = open, nil, false
-	l.partitioned, l.looked = partitions > 0, now
-	l.made, l.used = now, now
-	l.turn = rand.Uint32()
-	if l.partitioned {
-		l.grow(partitions)
+	return false
+}
+
+// take assigns the next unsent message to p. It returns nil if that has just failed.
+func (l *lane) take(p *producer) (*post, *lib.ProducerMessage) {
+	l.outbox.mu.Lock()
+	defer l.outbox.mu.Unlock()
+	for l.sent < len(l.posts) {
+		next := l.posts[l.sent]
+		if l.sent++; next.done != nil {
+			next.producer = p
+			return next, next.message
+		}
+	}
+	return nil, nil
+}
+
+func (l *lane) setObstacle(f *core.Fault) {
+	l.outbox.mu.Lock()
+	defer l.outbox.mu.Unlock()
+	l.obstacle = f
+}
+
+// expire fails the messages whose deadline has passed.
+func (l *lane) expire() {
+	o, now := l.outbox, time.Now()
+	o.mu.Lock()
+	why := cmp.Or(l.obstacle, fault.Passing(core.FaultTimeout, "check the broker and the topic's backlog quota, or raise publish_timeout", "the broker did not respond"))
+	o.mu.Unlock()
+	if !o.client.Link.Up() {
+		why = o.client.Link.Fault()
+	}
+	why = fault.Of(fmt.Sprintf("timed out after %v", l.timeout), why)
+	why.Transient = true
+	l.fail(why, func(p *post) bool { return !p.deadline.After(now) })
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(l.posts) > 0 {
+		l.timer.Reset(time.Until(l.posts[0].deadline))
 	} else {
-		l.parts = []*part{{lane: l, index: int32(l.topic.Partition), name: l.topic.String()}} //nolint:gosec // at most client's limit
-	}
-	l.pump()
-	l.rest()
-	if len(l.o.waiting) > 0 {
-		l.o.evict()
+		l.timer = nil
 	}
 }
 
-// grow gives the lane as many parts as its topic has partitions. A topic does not
-// lose any, unless it is made anew: then the broker refuses those that are gone.
-func (l *lane) grow(partitions int) {
-	for i := len(l.parts); i < partitions; i++ {
-		l.parts = append(l.parts, &part{lane: l, index: int32(i), name: l.topic.At(i).String()}) //nolint:gosec // as above
-	}
-}
-
-// rest closes the lane where it has nothing to do and somebody waits for its place,
-// and has it forgotten where it has none; o.mu is held.
-func (l *lane) rest() {
-	o := l.o
-	if l.stage == open && l.busy == 0 {
-		l.used = o.clock()
-		wanted := l.draining || l.queue.first == nil && len(o.waiting) > o.leaving
-		if wanted && l.work == 0 {
-			l.close()
-		}
-	}
-	if l.stage == idle && l.queue.first == nil && o.lanes[l.topic] == l {
-		delete(o.lanes, l.topic)
-		if o.last == l {
-			o.last = nil
-		}
-	}
-}
-
-// close closes the producers of a lane whose messages have their receipts; o.mu is
-// held.
-func (l *lane) close() {
-	o := l.o
-	var sessions []*session
-	for _, p := range l.parts {
-		if s := p.session; s != nil {
-			p.session = nil
-			sessions = append(sessions, s)
-		}
-		p.gathering.reset()
-	}
-	l.stage, l.parts = closing, nil
-	o.leaving++
-	o.work.Go(func() {
-		var all sync.WaitGroup
-		for _, s := range sessions {
-			all.Go(s.close)
-		}
-		all.Wait()
+// fail gives up on the oldest messages, as long as they match. Their producer is
+// closed: it may be stuck, and it must not send them later.
+func (l *lane) fail(why *core.Fault, match func(*post) bool) {
+	o := l.outbox
+	for {
 		o.mu.Lock()
-		o.leaving--
-		l.vacate()
-		o.leave()
-	})
-}
-
-// vacate gives the lane's place to who waits for one; o.mu is held.
-func (l *lane) vacate() {
-	l.stage = idle
-	l.o.slots--
-	l.o.serve()
-	l.pump()
-	l.rest()
-}
-
-// refuse answers what no part has; o.mu is held.
-func (l *lane) refuse(why *core.Fault) {
-	for e := l.queue.first; e != nil; e = l.queue.first {
-		e.finish(pluginapi.Refused(because(e.name, why)))
+		if len(l.posts) == 0 || !match(l.posts[0]) {
+			o.mu.Unlock()
+			return
+		}
+		p, r := l.posts[0], pluginapi.Refused(why)
+		if p.producer != nil {
+			p.producer.cancel()
+			r = unknown(why)
+		}
+		done := l.remove(p)
+		o.mu.Unlock()
+		done(r)
+		o.unconfirmed.Done()
 	}
+}
+
+// finish delivers p's receipt, unless it already has one.
+func (l *lane) finish(p *post, r pluginapi.Receipt) {
+	l.outbox.mu.Lock()
+	done := l.remove(p)
+	l.outbox.mu.Unlock()
+	if done != nil {
+		done(r)
+		l.outbox.unconfirmed.Done()
+	}
+}
+
+// remove takes p's callback. It is called with Outbox.mu held.
+func (l *lane) remove(p *post) func(pluginapi.Receipt) {
+	done := p.done
+	p.done, p.message = nil, nil
+	for len(l.posts) > 0 && l.posts[0].done == nil {
+		l.posts[0] = nil
+		l.posts, l.sent = l.posts[1:], max(l.sent-1, 0)
+	}
+	if len(l.posts) == 0 {
+		l.outbox.evict()
+	}
+	return done
 }

@@ -3,7 +3,6 @@
 package topic
 
 import (
-	"cmp"
 	"encoding/binary"
 	"math"
 	"strconv"
@@ -13,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// NoBatch is the index of a message that is no part of a batch.
+// NoBatch is the batch index of an unbatched message.
 const NoBatch = -1
 
 // ID is the id of a message within its topic.
@@ -21,11 +20,10 @@ type ID struct {
 	Ledger    int64
 	Entry     int64
 	Partition int32 // NoPartition where the topic has none
-	Batch     int32 // index in a batch, NoBatch = it is no part of one
+	Batch     int32 // index in a batch, NoBatch = not batched
 }
 
-// String returns "ledger:entry:partition", of a message in a batch with ":index"
-// behind it: the form of ORIGIN_MESSAGE_ID.
+// String returns "ledger:entry:partition", plus ":index" for a batched message.
 func (id ID) String() string { return string(id.AppendText(nil)) }
 
 // AppendText appends what String returns.
@@ -37,11 +35,6 @@ func (id ID) AppendText(dst []byte) []byte {
 		dst = strconv.AppendInt(append(dst, ':'), int64(id.Batch), 10)
 	}
 	return dst
-}
-
-// Compare orders ids of one partition as they were stored.
-func (id ID) Compare(other ID) int {
-	return cmp.Or(cmp.Compare(id.Ledger, other.Ledger), cmp.Compare(id.Entry, other.Entry), cmp.Compare(id.Batch, other.Batch))
 }
 
 // ParseID reads what String returns.
@@ -73,31 +66,28 @@ func makeID(n [4]int64) (ID, bool) {
 }
 
 func noID(s string) *core.Fault {
-	f := fault.Refusal(core.FaultInvalid, "%s is no id of a message", fault.Shown(s))
-	f.Diagnostics = []core.Diagnostic{{Fix: "write ledger:entry:partition, and :index behind it for a message of a batch"}}
+	f := fault.Refusal(core.FaultInvalid, "%s is not a message id", fault.Shown(s))
+	f.Diagnostics = []core.Diagnostic{{Fix: "write ledger:entry:partition, followed by :index for a batched message"}}
 	return f
 }
 
 // positionVersion begins a position; another layout has another number.
 const positionVersion = 1
 
-// MaxPosition is the most bytes of a position before its topic.
+// MaxPosition is the maximum size of a position without its topic name.
 const MaxPosition = 1 + 4*binary.MaxVarintLen64
 
-// AppendPosition appends the bytes that stand for one message among all topics, the
-// Position and the Identity of a delivery. Base is the topic's name in full, without
-// a partition: the id has that.
+// AppendPosition appends a message's position, which is unique across topics. base is the
+// full topic name without a partition suffix.
 func AppendPosition(dst []byte, base string, id ID) []byte {
 	dst = AppendID(append(dst, positionVersion), id)
 	return append(dst, base...)
 }
 
-// DecodePosition reads what AppendPosition has appended: the topic, or its partition
-// where the id names one, and the id. The error is a fault that says that these
-// bytes are no position.
+// DecodePosition returns the partition and id in a position.
 func DecodePosition(position []byte) (Name, ID, error) {
 	refuse := func(reason string) (Name, ID, error) {
-		f := fault.Refusal(core.FaultInvalid, "this is no position of a Pulsar topic: %s", reason)
+		f := fault.Refusal(core.FaultInvalid, "invalid Pulsar position: %s", reason)
 		f.Diagnostics = []core.Diagnostic{{Fix: "use the position of a delivery of this subscription"}}
 		return Name{}, ID{}, f
 	}

@@ -31,14 +31,6 @@ func TestID(t *testing.T) {
 			t.Errorf("%q is taken for %+v", s, id)
 		}
 	}
-	order := []topic.ID{{1, 9, 0, -1}, {2, 0, 0, -1}, {2, 1, 0, 0}, {2, 1, 0, 1}, {2, 2, 0, -1}}
-	for i := range order {
-		for j := range order {
-			if got := order[i].Compare(order[j]); got < 0 != (i < j) || got > 0 != (i > j) {
-				t.Errorf("%v against %v: %d", order[i], order[j], got)
-			}
-		}
-	}
 }
 
 func TestPosition(t *testing.T) {
@@ -71,7 +63,7 @@ func TestPosition(t *testing.T) {
 		"out of range":    topic.AppendPosition(nil, n.String(), topic.ID{Ledger: -1}),
 	} {
 		_, _, err := topic.DecodePosition(position)
-		if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultInvalid || !strings.Contains(f.Message, "no position of a Pulsar topic") {
+		if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultInvalid || !strings.Contains(f.Message, "invalid Pulsar position") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

@@ -2,7 +2,10 @@
 
 package topic
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 // Pattern matches topics of one namespace by their whole names: "orders-.*" does
 // not match "old-orders-1".
@@ -13,16 +16,18 @@ type Pattern struct {
 	whole     *regexp.Regexp
 }
 
-// ParsePattern reads the pattern of a subscription in the forms of Parse. Tenant and
-// namespace are literal; what follows is an expression of RE2 for the whole name of
-// a topic behind them, without its partition. The fault names the pattern.
+// ParsePattern parses a pattern. The tenant and namespace are literal. The rest is an RE2
+// expression for the whole topic name, without its partition suffix.
 func ParsePattern(s string) (Pattern, error) {
 	tenant, namespace, text, err := split("pattern", s)
 	if err != nil {
 		return Pattern{}, err
 	}
 	refuse := func(reason string) (Pattern, error) {
-		return Pattern{}, invalid("pattern", s, reason, "write an expression of RE2 behind tenant and namespace, \"orders-.*\" for instance")
+		return Pattern{}, invalid("pattern", s, reason, "use an RE2 expression after the namespace, such as \"orders-.*\"")
+	}
+	if strings.HasPrefix(s, nonPersistent+scheme) {
+		return Pattern{}, invalid("pattern", s, "patterns match only persistent topics", "list non-persistent topics by name")
 	}
 	if text == "" {
 		return refuse("it has no expression")
@@ -39,7 +44,7 @@ func ParsePattern(s string) (Pattern, error) {
 
 // Matches reports whether n is a topic of the pattern, or a partition of one.
 func (p Pattern) Matches(n Name) bool {
-	return p.whole != nil && n.Tenant == p.tenant && n.Namespace == p.namespace && p.whole.MatchString(n.Local)
+	return p.whole != nil && !n.NonPersistent && n.Tenant == p.tenant && n.Namespace == p.namespace && p.whole.MatchString(n.Local)
 }
 
 // NamespacePath returns "tenant/namespace".
@@ -48,4 +53,10 @@ func (p Pattern) NamespacePath() string { return p.tenant + "/" + p.namespace }
 // String returns the pattern in full.
 func (p Pattern) String() string {
 	return persistent + scheme + p.tenant + "/" + p.namespace + "/" + p.text
+}
+
+// MatchesListed is like Matches, for a full name that cannot be parsed.
+func (p Pattern) MatchesListed(name string) bool {
+	local, ok := strings.CutPrefix(name, persistent+scheme+p.NamespacePath()+"/")
+	return ok && p.whole.MatchString(local)
 }

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topic has the names of Pulsar: topics, their partitions, the patterns that
-// subscriptions match them with, and the ids of messages within them.
+// Package topic parses topic names, patterns, message ids and positions.
 package topic
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,14 +13,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// Max is the most bytes of a topic's name in full. The server has no limit of its
-// own, but a name travels with each delivery.
+// Max is the longest topic name in bytes. It bounds the overhead of each delivery.
 const Max = 1024
 
-// NoPartition is the partition of a name that names none.
+// NoPartition marks a name that refers to a whole topic.
 const NoPartition = -1
 
-// Where a bare name lies.
+// The tenant and namespace of a short name.
 const (
 	DefaultTenant    = "public"
 	DefaultNamespace = "default"
@@ -35,22 +32,22 @@ const (
 	partitionSuffix = "-partition-"
 )
 
-// Name is the name of a persistent topic, or of one of its partitions.
+// Name identifies a topic or one of its partitions.
 type Name struct {
 	Tenant    string
 	Namespace string
 	Local     string
 	Partition int // from 0, NoPartition = the topic itself
+
+	NonPersistent bool
 }
 
-// Parse reads the name of a topic: "orders" (of public/default), "tenant/ns/orders"
-// or "persistent://tenant/ns/orders", where "-partition-N" at the end names one
-// partition. The parts have letters, digits, '-', '_' and '.', as in RustStream. The
-// fault names the topic and says what to write instead.
+// Parse parses "orders", "tenant/ns/orders" or a full name with its scheme. The suffix
+// "-partition-N" selects one partition. Parts may contain letters, digits, '-', '_' and
+// '.'.
 func Parse(s string) (Name, error) { return parse(s, plain) }
 
-// ParseListed is Parse for a name that a server has listed: its topic may have other
-// characters than Parse takes.
+// ParseListed is like Parse, but accepts every character that a broker does.
 func ParseListed(s string) (Name, error) { return parse(s, listed) }
 
 func parse(s string, check func(string) string) (Name, error) {
@@ -58,14 +55,14 @@ func parse(s string, check func(string) string) (Name, error) {
 	if err != nil {
 		return Name{}, err
 	}
-	n := Name{Tenant: tenant, Namespace: namespace, Local: local, Partition: NoPartition}
+	n := Name{Tenant: tenant, Namespace: namespace, Local: local, Partition: NoPartition, NonPersistent: strings.HasPrefix(s, nonPersistent+scheme)}
 	if reason := check(local); reason != "" {
 		return Name{}, invalid("topic", s, "its name "+reason, "use letters, digits, '-', '_' and '.'")
 	}
 	if !strings.Contains(local, partitionSuffix) {
 		return n, nil
 	}
-	// Pulsar's clients read a number behind the last '-' of such a name, whatever it is.
+	// Pulsar's clients expect such a name to end in a number.
 	base, digits, _ := strings.Cut(local, partitionSuffix)
 	n.Local = base
 	if n.Partition, err = strconv.Atoi(digits); err != nil || base == "" || n.Partition < 0 || strconv.Itoa(n.Partition) != digits {
@@ -74,8 +71,7 @@ func parse(s string, check func(string) string) (Name, error) {
 	return n, nil
 }
 
-// split takes a name apart, or what kind says. Tenant and namespace are checked, what
-// is behind them is not.
+// split splits a topic or pattern, and checks its tenant and namespace.
 func split(kind, s string) (tenant, namespace, local string, err error) {
 	const forms = `write "name", "tenant/namespace/name" or "persistent://tenant/namespace/name"`
 	if len(s) > Max {
@@ -87,11 +83,9 @@ func split(kind, s string) (tenant, namespace, local string, err error) {
 	rest := s
 	if domain, behind, ok := strings.Cut(s, scheme); ok {
 		switch domain {
-		case persistent:
-		case nonPersistent:
-			return "", "", "", invalid(kind, s, "non-persistent topics keep nothing that could be settled or come again", "name a persistent topic")
+		case persistent, nonPersistent:
 		default:
-			return "", "", "", invalid(kind, s, fmt.Sprintf("%q is no kind of topic", domain), forms)
+			return "", "", "", invalid(kind, s, fmt.Sprintf("the scheme %q is unknown", domain), forms)
 		}
 		rest = behind
 	} else if !strings.Contains(s, "/") {
@@ -109,7 +103,7 @@ func split(kind, s string) (tenant, namespace, local string, err error) {
 	return parts[0], parts[1], parts[2], nil
 }
 
-// plain says what a part of a name has that it may not, "" = nothing.
+// plain returns why part of a name is invalid, or "".
 func plain(part string) string {
 	if part == "" {
 		return "is empty"
@@ -124,7 +118,7 @@ func plain(part string) string {
 	return ""
 }
 
-// listed is plain for what a server takes.
+// listed is like plain, with the broker's rules.
 func listed(part string) string {
 	switch {
 	case part == "":
@@ -138,7 +132,11 @@ func listed(part string) string {
 
 // String returns the name in full, "persistent://tenant/namespace/name".
 func (n Name) String() string {
-	s := persistent + scheme + n.Tenant + "/" + n.Namespace + "/" + n.Local
+	domain := persistent
+	if n.NonPersistent {
+		domain = nonPersistent
+	}
+	s := domain + scheme + n.Tenant + "/" + n.Namespace + "/" + n.Local
 	if n.Partition >= 0 {
 		s += partitionSuffix + strconv.Itoa(n.Partition)
 	}
@@ -156,12 +154,6 @@ func (n Name) At(partition int) Name {
 
 // NamespacePath returns "tenant/namespace".
 func (n Name) NamespacePath() string { return n.Tenant + "/" + n.Namespace }
-
-// Compare orders names by tenant, namespace, topic and partition.
-func (n Name) Compare(m Name) int {
-	return cmp.Or(cmp.Compare(n.Tenant, m.Tenant), cmp.Compare(n.Namespace, m.Namespace),
-		cmp.Compare(n.Local, m.Local), cmp.Compare(n.Partition, m.Partition))
-}
 
 func invalid(kind, s, reason, fix string) *core.Fault {
 	f := fault.Refusal(core.FaultInvalid, "the %s %s: %s", kind, fault.Shown(s), reason)

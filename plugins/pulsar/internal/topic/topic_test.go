@@ -16,12 +16,12 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestParse(t *testing.T) {
 	for s, want := range map[string]topic.Name{
-		"orders":                          {"public", "default", "orders", topic.NoPartition},
-		"acme/eu-west.1/Orders_2":         {"acme", "eu-west.1", "Orders_2", topic.NoPartition},
-		"persistent://acme/eu/orders":     {"acme", "eu", "orders", topic.NoPartition},
-		"orders-partition-0":              {"public", "default", "orders", 0},
-		"persistent://a/b/c-partition-17": {"a", "b", "c", 17},
-		"orders-partition":                {"public", "default", "orders-partition", topic.NoPartition},
+		"orders":                          {"public", "default", "orders", topic.NoPartition, false},
+		"acme/eu-west.1/Orders_2":         {"acme", "eu-west.1", "Orders_2", topic.NoPartition, false},
+		"persistent://acme/eu/orders":     {"acme", "eu", "orders", topic.NoPartition, false},
+		"orders-partition-0":              {"public", "default", "orders", 0, false},
+		"persistent://a/b/c-partition-17": {"a", "b", "c", 17, false},
+		"orders-partition":                {"public", "default", "orders-partition", topic.NoPartition, false},
 	} {
 		got, err := topic.Parse(s)
 		if err != nil || got != want {
@@ -45,8 +45,7 @@ func TestParseRefuses(t *testing.T) {
 		"/b/c":                             "the tenant is empty",
 		"persistent://a/b":                 "no tenant, namespace and name",
 		"persistent://a/b/":                "its name is empty",
-		"non-persistent://a/b/c":           "keep nothing",
-		"kafka://a/b/c":                    `"kafka" is no kind of topic`,
+		"kafka://a/b/c":                    `"kafka" is unknown`,
 		"or ders":                          `the character ' '`,
 		"überweisungen":                    `the character 'ü'`,
 		"a*/b/c":                           "the tenant has the character '*'",
@@ -84,7 +83,7 @@ func TestParseListed(t *testing.T) {
 		"persistent://a/b/c-partition-3":     true,
 		"persistent://a/b/c-partition-x":     false, // the client takes x for a number
 		"persistent://a/cluster/b/c":         false, // a name of Pulsar 1
-		"non-persistent://a/b/c":             false,
+		"non-persistent://a/b/c":             true,
 		"persistent://a/b/":                  false,
 		"persistent://a/b/" + "c\x00":        false,
 		"persistent://te nant/b/c":           false,
@@ -116,9 +115,6 @@ func TestPartitions(t *testing.T) {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-	}
-	if n.Compare(n.At(0)) >= 0 || n.At(2).Compare(n.At(10)) >= 0 || n.At(2).Compare(n.At(2)) != 0 {
-		t.Error("partitions are not in the order of their numbers")
 	}
 }
 
@@ -170,7 +166,7 @@ func TestPatternRefuses(t *testing.T) {
 		"(?<=a)b":                  "invalid",
 		"a.*/eu/x":                 "the tenant has the character '*'",
 		"acme/e.*u/x":              "the namespace has the character '*'",
-		"non-persistent://a/b/c.*": "keep nothing",
+		"non-persistent://a/b/c.*": "only persistent",
 		"(a{1000}){1000}":          "invalid repeat count",
 	} {
 		_, err := topic.ParsePattern(s)

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pulsarbroker
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"testing"
+	"time"
+)
+
+// StartCluster starts ZooKeeper, a bookie and two brokers.
+func StartCluster(tb testing.TB) (first, second *Broker) {
+	tb.Helper()
+	check := func(err error) {
+		if err != nil {
+			tb.Fatal(err)
+		}
+	}
+	zk := testServer(tb, Config{})
+	check(zk.reservePorts())
+	port := zk.service
+	config := fmt.Appendf(nil, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\nadmin.enableServer=false\nforceSync=no\n", zk.path("data"), port)
+	check(os.WriteFile(zk.path("zoo.cfg"), config, 0o600))
+	cmd, err := java(Config{}, zk.folder)
+	check(err)
+	cmd.Args = append(cmd.Args, "org.apache.zookeeper.server.ZooKeeperServerMain", zk.path("zoo.cfg"))
+	check(zk.launch(cmd))
+
+	metadata := fmt.Sprintf("zk:127.0.0.1:%d", port)
+	c := Config{Lines: []string{"metadataStoreUrl=" + metadata, "configurationMetadataStoreUrl=" + metadata}}
+	bookie := testServer(tb, c)
+	check(bookie.reservePorts())
+	cmd, err = bookie.command()
+	check(err)
+	cmd.Args = append(cmd.Args, "--no-broker", "--metadata-url", metadata)
+	check(bookie.launch(cmd))
+	for deadline := time.Now().Add(Limit); ; time.Sleep(100 * time.Millisecond) {
+		if conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", bookie.bookie)); err == nil {
+			check(conn.Close())
+			break
+		} else if time.Now().After(deadline) {
+			tb.Fatalf("start the bookie: %v", err)
+		}
+	}
+	start := func() *Broker {
+		s := testServer(tb, c)
+		s.brokerOnly = true
+		check(s.start())
+		return &Broker{tb, s}
+	}
+	return start(), start()
+}
+
+// createDefaults creates what a standalone broker creates by itself. It ignores errors,
+// because the caller repeats it until the namespace exists.
+func (s *server) createDefaults(ctx context.Context) {
+	_ = s.admin(ctx, http.MethodPut, "clusters/standalone", map[string]any{"serviceUrl": fmt.Sprintf("http://127.0.0.1:%d", s.web), "brokerServiceUrl": fmt.Sprintf("pulsar://127.0.0.1:%d", s.service)}, nil)
+	_ = s.admin(ctx, http.MethodPut, "tenants/public", map[string]any{"allowedClusters": []string{"standalone"}}, nil)
+	_ = s.admin(ctx, http.MethodPut, "namespaces/public/default", nil, nil)
+}
+
+// ID returns the broker's name in [Stats].Owner.
+func (b *Broker) ID() string { return fmt.Sprintf("127.0.0.1:%d", b.s.web) }

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+func tempFile(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// issuer starts an OAuth2 server that exchanges the secret "hunter2" for token.
+func issuer(t *testing.T, token string) settings.URL {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch secret := r.FormValue("client_secret"); {
+		case r.Method == http.MethodGet:
+			fmt.Fprintf(w, `{"token_endpoint":"http://%s/token"}`, r.Host)
+		case secret == "hunter2" && r.FormValue("client_id") == "shop" && r.FormValue("audience") == "cluster":
+			fmt.Fprintf(w, `{"access_token":%q,"expires_in":3600}`, token)
+		default:
+			w.WriteHeader(http.StatusUnauthorized)
+			fmt.Fprintf(w, `{"error":"invalid_client","error_description":%q}`, secret)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return settings.URL(server.URL)
+}
+
+func TestAuthentication(t *testing.T) {
+	t.Parallel()
+	const provider = "org.apache.pulsar.broker.authentication.AuthenticationProvider"
+	b := pulsarbroker.Start(t, pulsarbroker.Config{Tokens: true, Authorize: true, TLS: true, Lines: []string{
+		"authenticationProviders=" + provider + "Token," + provider + "Tls," + provider + "Basic",
+		"basicAuthConf=" + tempFile(t, "shop:$apr1$testsalt$IMMCK6jfAiYFEkTxR7Kl4/"), // hunter2
+	}})
+	b.Grant("public/default", "shop", "produce", "consume")
+	b.Grant("public/default", "client", "produce", "consume")
+	cert, key := b.Certificate()
+	right, wrong, at := core.NewSecret("hunter2"), core.NewSecret("hunter3"), issuer(t, b.Token("shop"))
+	keyFile := tempFile(t, `{"client_id":"shop","client_secret":"hunter2"}`)
+	for name, tt := range map[string]struct {
+		set      settings.Settings
+		rejected string // the setting that the error names
+	}{
+		"token":           {set: settings.Settings{Token: core.NewSecret(b.Token("shop"))}},
+		"basic":           {set: settings.Settings{Username: "shop", Password: right}},
+		"certificate":     {set: settings.Settings{TLSCert: cert, TLSKey: key}},
+		"any host name":   {set: settings.Settings{TLSCert: cert, TLSKey: key, TLSVerifyHostname: new(false)}},
+		"oauth2":          {set: settings.Settings{OAuth2: &settings.OAuth2{IssuerURL: at, Audience: "cluster", ClientID: "shop", ClientSecret: right}}},
+		"oauth2 key file": {set: settings.Settings{OAuth2: &settings.OAuth2{IssuerURL: at, Audience: "cluster", KeyFile: keyFile}}},
+		"none":            {settings.Settings{}, "token"},
+		"wrong token":     {settings.Settings{Token: wrong}, "token"},
+		"wrong password":  {settings.Settings{Username: "shop", Password: wrong}, "password"},
+		"wrong secret":    {settings.Settings{OAuth2: &settings.OAuth2{IssuerURL: at, ClientID: "shop", ClientSecret: wrong}}, "oauth2"},
+		"wrong authority": {settings.Settings{TLSCA: cert, TLSVerifyHostname: new(false)}, "tls_ca"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tt.set.URL, tt.set.TLSCA = settings.URL(b.URL()), cmp.Or(tt.set.TLSCA, b.CA())
+			s := newService(t, rowOptions{broker: b, set: func(set *settings.Settings) { *set = tt.set }})
+			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+			var err error
+			if tt.rejected == "" {
+				s.Start()
+				s.put("t", texts("x")...)
+				s.handled(1, 1, "x")
+				s.stop(0)
+			} else {
+				s.Launch()
+				err = s.Wait()
+				if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultDenied || f.Diagnostics[0].Path != tt.rejected {
+					t.Errorf("got %v, want a denial that names %s", err, tt.rejected)
+				}
+			}
+			if text := fmt.Sprint(err, s.Log); strings.Contains(text, "hunter") || strings.Contains(text, b.Token("shop")) {
+				t.Errorf("a secret appears in %s", text)
+			}
+		})
+	}
+	t.Run("renewed token then revoked permission", func(t *testing.T) {
+		p, file := proxy.Start(t, b.Address()), tempFile(t, b.Token("shop"))
+		s := newService(t, rowOptions{broker: b, url: p.URL(), set: func(set *settings.Settings) { set.TokenFile = file }})
+		s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+		s.Start()
+		os.WriteFile(file, []byte("expired"), 0o600)
+		p.Cut()
+		p.Await(proxy.ToClient, proxy.Error, 1)
+		os.WriteFile(file, []byte(b.Token("shop")), 0o600)
+		s.put("t", texts("x")...)
+		s.handled(1, 1, "x")
+		b.Revoke("public/default", "shop")
+		if f, ok := errors.AsType[*core.Fault](s.Wait()); !ok || f.Code != core.FaultDenied {
+			t.Errorf("got %v, want a denial", s.Wait())
+		}
+	})
+}

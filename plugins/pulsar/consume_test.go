@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/binary"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+	"github.com/apache/pulsar-client-go/pulsar/crypto"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
+	t.Parallel()
+	s := newService(t, rowOptions{set: func(set *settings.Settings) { set.Chunking, set.MaxMessageSize, set.PublishWindow = true, 8<<20, 1 }})
+	payload := bytes.Repeat([]byte("abc"), 2<<20)
+	var runs atomic.Int32
+	host.Handle(s.reads("t", settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[[]byte]) error {
+		if runs.Add(1); len(m.Value) < 5<<20 || !bytes.HasPrefix(payload, m.Value) {
+			t.Errorf("got %d wrong bytes", len(m.Value))
+		}
+		if m.Attempt() == 1 {
+			return host.Retry(nil)
+		}
+		return nil
+	})
+	out := host.To[[]byte](s.Host, s.in.To(s.topic("t")))
+	s.Start()
+	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true}, "t", &lib.ProducerMessage{Payload: payload})
+	// This size alone does not prove that the message is complete.
+	if _, err := out.Publish(t.Context(), payload[:5<<20+1]); err != nil {
+		t.Fatal(err)
+	}
+	s.left(0)
+	s.stop(0)
+	if n := runs.Load(); n != 4 {
+		t.Errorf("got %d runs, want 4", n)
+	}
+}
+
+func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
+	t.Parallel()
+	const size = 3000
+	// Renumbering uncompressed_size removes it, as in the Python client's messages.
+	p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
+		if kind == proxy.Message {
+			entry := frame[8+binary.BigEndian.Uint32(frame[4:]):]
+			if i := bytes.LastIndex(entry, binary.AppendUvarint([]byte{9 << 3}, size)); i >= 0 {
+				entry[i] = 10 << 3
+				binary.BigEndian.PutUint32(entry[2:], crc32.Checksum(entry[6:], crc32.MakeTable(crc32.Castagnoli)))
+			}
+		}
+	})
+	s := newService(t, rowOptions{url: p.URL()})
+	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Start()
+	payload := strings.Repeat("x", size)
+	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: size / 3}, "t",
+		&lib.ProducerMessage{Payload: []byte(payload), Properties: map[string]string{"x-longshore-size": strconv.Itoa(size)}}, texts(payload)[0], texts("next")[0])
+	s.handled(1, 1, "next")
+	s.logs("WARN", "may be truncated", s.topic("t"))
+	s.stop(6)
+
+	trusting := row(t, settings.SubscribeOptions{TrustChunks: true}, servicetest.Always(nil), nil) // without the proxy
+	trusting.handled(2, 1, payload, 1, payload)
+	trusting.stop(0)
+}
+
+func TestDiscardedMessagesAreLoggedAsLost(t *testing.T) {
+	t.Parallel()
+	p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
+		if kind == proxy.Message && bytes.HasSuffix(frame, []byte("corrupt")) {
+			frame[len(frame)-1]++
+		}
+	})
+	s := newService(t, rowOptions{url: p.URL()})
+	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Start()
+	ids := s.put("t", texts("", "corrupt", "next")...)
+	s.handled(1, 1, "next")
+	for i, id := range ids[:2] {
+		s.logs("ERROR", "L-LOST", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()), fmt.Sprint("lost=", i+1))
+	}
+	s.stop(0)
+}
+
+func TestEncryptedMessageStaysUnacked(t *testing.T) {
+	t.Parallel()
+	key, err := rsa.GenerateKey(rand.Reader, 1024)
+	if err != nil {
+		t.Fatal(err)
+	}
+	der, _ := x509.MarshalPKIXPublicKey(&key.PublicKey)
+	file := tempFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
+	s := row(t, settings.SubscribeOptions{ReceiverQueue: 1}, servicetest.Always(nil), nil)
+	encryption := &lib.ProducerEncryptionInfo{Keys: []string{"k"}, KeyReader: crypto.NewFileKeyReader(file, "")}
+	s.putWith(lib.ProducerOptions{DisableBatching: true, Encryption: encryption}, "t", texts("a", "b")...)
+	s.put("t", texts("next")...)
+	s.handled(1, 1, "next")
+	s.logs("WARN", "encrypted", s.topic("t"))
+	s.stop(2)
+}
+
+func TestForwardKeepsNullValuesAndBinaryOrderingKeys(t *testing.T) {
+	t.Parallel()
+	s := newService(t, rowOptions{})
+	host.Handle[[]byte](s.reads("t", settings.SubscribeOptions{}), nil, host.Forward(s.in.To(s.topic("out"))))
+	s.Start()
+	s.put("t", &lib.ProducerMessage{Key: "k", OrderingKey: "\x00\x01\xff"})
+	if m := kept(t, s.b, s.topic("out"), sub, 1)[0]; !m.IsNullValue() || m.Key() != "k" || m.OrderingKey() != "\x00\x01\xff" || len(m.Properties()) > 0 {
+		t.Errorf("got null %v, keys %q and %q, properties %q", m.IsNullValue(), m.Key(), m.OrderingKey(), m.Properties())
+	}
+	s.stop(0)
+}
+
+func TestReadCompacted(t *testing.T) {
+	t.Parallel()
+	s := newService(t, rowOptions{})
+	s.putWith(lib.ProducerOptions{}, "t", &lib.ProducerMessage{Key: "a", Payload: []byte("old")}, &lib.ProducerMessage{Key: "b", Payload: []byte("only")})
+	s.put("t", &lib.ProducerMessage{Key: "a", Payload: []byte("new")})
+	path := "persistent/public/default/" + s.topic("t") + "/compaction"
+	s.b.Admin(http.MethodPut, path, nil, nil)
+	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeExclusive, ReadCompacted: true, InitialPosition: settings.PositionEarliest}), servicetest.Always(nil))
+	s.b.Await(s.topic("t"), "compaction ends", func(pulsarbroker.Stats) bool {
+		var got struct{ Status string }
+		s.b.Admin(http.MethodGet, path, nil, &got)
+		return got.Status == "SUCCESS"
+	})
+	s.Start()
+	s.handled(2, 0, "only", 0, "new")
+	s.stop(0)
+}
+
+func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
+	t.Parallel()
+	s := newService(t, rowOptions{})
+	name := "non-persistent://public/default/" + s.topic("t")
+	s.Handle(s.in.Subscription(name, host.Options(settings.SubscribeOptions{Subscription: sub})), servicetest.Always(host.Retry(nil)),
+		s.dead(host.MaxAttempts(3), host.RetryTo(s.in.To(name)))...)
+	out := host.To[[]byte](s.Host, s.in.To(name))
+	s.Start()
+	s.Eventually("the broker can dispatch", func() bool {
+		var stats pulsarbroker.Stats
+		s.b.Admin(http.MethodGet, "non-persistent/public/default/"+s.topic("t")+"/stats", nil, &stats)
+		return stats.Subscriptions[sub].Consumers[0].Permits > 0
+	})
+	if _, err := out.Publish(t.Context(), []byte("x")); err != nil {
+		t.Fatal(err)
+	}
+	servicetest.Expect(t, "runs", s.Handled(3), name+" 1 x", name+" 2 x", name+" 3 x")
+	s.letters(1)
+	s.Stop()
+}
+
+func TestPatternFollowsTopics(t *testing.T) {
+	t.Parallel()
+	s := isolated(t, rowOptions{set: looking})
+	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
+	s.Handle(s.reads(".*", settings.SubscribeOptions{Pattern: true}), servicetest.Always(nil))
+	s.Start()
+	s.b.CreatePartitioned(s.topic("parts"), 2)
+	s.b.CreateTopic(s.topic("plain"))
+	for _, name := range []string{"parts", "plain"} {
+		s.put(name, texts("x", "x")...)
+		run := "persistent://" + s.run(name, 1, "x")
+		servicetest.Expect(t, "runs", s.Handled(2), run, run)
+	}
+	s.b.Delete(s.topic("plain"))
+	s.logs("topic is gone", s.topic("plain"))
+	s.b.Admin(http.MethodDelete, "namespaces/"+s.namespace()+"/autoTopicCreation", nil, nil)
+	s.b.CreateSubscription(s.topic("partition-y"), "other")
+	s.logs("WARN", "skipped", s.topic("partition-y"))
+	s.Stop()
+}
+
+func TestReceiverBytesBoundsPrefetch(t *testing.T) {
+	t.Parallel()
+	const n, size = 200, 64 << 10
+	s := newService(t, rowOptions{})
+	release := make(chan struct{})
+	host.Handle(s.reads("t", settings.SubscribeOptions{ReceiverBytes: 2 * size}, host.Window(1, size)), func(context.Context, *host.Message[[]byte]) error {
+		<-release
+		return nil
+	})
+	s.Start()
+	s.put("t", texts(slices.Repeat([]string{strings.Repeat("x", size)}, n)...)...)
+	s.b.Await(s.topic("t"), "the consumer stops asking for messages", func(stats pulsarbroker.Stats) bool {
+		c := stats.Subscriptions[sub].Consumers
+		return len(c) == 1 && c[0].Permits <= 0 && c[0].Unacked > 0 && c[0].Unacked < n/4
+	})
+	close(release)
+	s.left(0)
+	s.stop(0)
+}
+
+func TestUnansweredAckIsSentAgain(t *testing.T) {
+	t.Parallel()
+	p := proxy.Start(t, broker.Broker(t).Address())
+	s := newService(t, rowOptions{url: p.URL(), set: func(set *settings.Settings) { set.OperationTimeout = core.Duration(5 * time.Second) }})
+	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Start()
+	p.Drop(proxy.ToServer, proxy.Ack, 1)
+	s.put("t", texts("x")...)
+	s.handled(1, 1, "x")
+	s.left(0)
+	s.stop(0)
+}
+
+func TestInterruptedSeekMayHaveMoved(t *testing.T) {
+	t.Parallel()
+	p := proxy.Start(t, broker.Broker(t).Address())
+	s := newService(t, rowOptions{url: p.URL()})
+	s.b.CreatePartitioned(s.topic("t"), 2)
+	orders := s.reads("t", settings.SubscribeOptions{})
+	s.Handle(orders, servicetest.Always(nil))
+	s.Start()
+	p.CutAt(proxy.ToServer, proxy.Seek, 2, proxy.Before)
+	err := orders.Seek(t.Context(), host.Earliest())
+	if e, ok := errors.AsType[*host.SeekError](err); !ok || !e.MaybeMoved {
+		t.Errorf("got %v, want MaybeMoved", err)
+	}
+	s.put("t", texts("x", "x")...)
+	s.handled(2, 1, "x", 1, "x")
+	s.Stop()
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+)
+
+// rejectionGrace is how long rejected credentials are retried after they have
+// worked once. They may be in the middle of a renewal.
+const rejectionGrace = time.Minute
+
+// Link tracks whether the client has a connection to any broker.
+type Link struct {
+	log  *slog.Logger
+	fail func(error) // ends the client
+
+	mu                 sync.Mutex
+	open               int // connections, including failed ones that the library has yet to close
+	up, wasUp, stopped bool
+	changed            chan struct{} // closed and replaced when up changes
+	failure            *core.Fault   // of the last attempt
+	attempts           int
+	rejectedAt         time.Time
+	report             func(pluginapi.LinkState)
+}
+
+func newLink(log *slog.Logger, fail func(error)) *Link {
+	return &Link{log: log, fail: fail, changed: make(chan struct{})}
+}
+
+// Up reports whether there is a connection.
+func (l *Link) Up() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.up
+}
+
+// Await waits until Up equals up. It returns false if ctx is done first.
+func (l *Link) Await(ctx context.Context, up bool) bool {
+	for ctx.Err() == nil {
+		l.mu.Lock()
+		reached, changed := l.up == up, l.changed
+		l.mu.Unlock()
+		if reached {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// Fault describes why there is no connection.
+func (l *Link) Fault() *core.Fault {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failure == nil {
+		return fault.Passing(core.FaultTimeout, fixUnreachable, "no broker has answered")
+	}
+	f := *l.failure
+	f.Message += fmt.Sprintf(" (tries: %d)", l.attempts)
+	return &f
+}
+
+// Watch calls report with the current state and every change. It must not block.
+func (l *Link) Watch(report func(pluginapi.LinkState)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.report = report
+	l.notify()
+}
+
+func (l *Link) stop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stopped = true
+}
+
+func (l *Link) connected(host string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open++
+	l.wasUp, l.failure, l.attempts, l.rejectedAt = true, nil, 0, time.Time{}
+	if !l.up {
+		l.log.Info("Pulsar connected", "host", host)
+		l.set(true)
+	}
+}
+
+func (l *Link) failed(f *core.Fault) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open++
+	if l.up {
+		return
+	}
+	first := l.failure == nil || l.failure.Code != f.Code
+	l.failure = f
+	l.attempts++
+	if first && !l.stopped {
+		l.log.Warn("Pulsar connection attempt failed", "reason", f.Message, "tries", l.attempts)
+		l.notify()
+	}
+	switch {
+	case f.Transient, l.wasUp && f.Code == core.FaultUnsupported: // a load balancer may answer during an outage
+	case !l.wasUp:
+		l.fail(f)
+	case l.rejectedAt.IsZero():
+		l.rejectedAt = time.Now()
+	case time.Since(l.rejectedAt) >= rejectionGrace:
+		l.fail(f)
+	}
+}
+
+func (l *Link) closed() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open--; l.open <= 0 && l.up {
+		l.set(false)
+	}
+}
+
+func (l *Link) set(up bool) {
+	l.up = up
+	close(l.changed)
+	l.changed = make(chan struct{})
+	l.notify()
+}
+
+// notify runs under the lock, which keeps reports in order.
+func (l *Link) notify() {
+	switch {
+	case l.report == nil || l.stopped:
+	case l.up:
+		l.report(pluginapi.LinkState{Up: true})
+	case l.failure != nil:
+		l.report(pluginapi.LinkState{Reason: l.failure.Message})
+	default:
+		l.report(pluginapi.LinkState{Reason: "the connection to the broker was lost"})
+	}
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestLinkIsUpWhileAnyBrokerIsConnected(t *testing.T) {
+	l := newLink(slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
+	var got []bool
+	l.Watch(func(s pluginapi.LinkState) { got = append(got, s.Up) })
+	l.connected("broker:6650")
+	l.connected("broker:6650")
+	l.closed()
+	l.failed(&core.Fault{Transient: true})
+	l.closed()
+	if !l.Up() {
+		t.Error("the link is down with one connection left")
+	}
+	l.closed()
+	if want := []bool{false, true, false}; !slices.Equal(got, want) {
+		t.Errorf("got states %v, want %v", got, want)
+	}
+}
+
+func TestRejectedCredentialsGetTimeToBeRenewed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ended error
+		l := newLink(slog.New(slog.DiscardHandler), func(err error) { ended = err })
+		l.connected("broker:6650")
+		for _, want := range []bool{false, false, true} {
+			l.closed()
+			if l.failed(&core.Fault{Code: core.FaultDenied}); (ended != nil) != want {
+				t.Fatalf("got %v, want ended = %v", ended, want)
+			}
+			time.Sleep(rejectionGrace / 2)
+		}
+	})
+}
+
+func TestBrokerErrorsAreClassifiedAndPrintable(t *testing.T) {
+	f := Explain("x", errors.New("server error: TopicNotFound: ConsumerBusy\n\x1b[2J"))
+	if want := "x: server error: TopicNotFound: ConsumerBusy [2J"; f.Code != core.FaultNotFound || f.Transient || f.Message != want {
+		t.Errorf("got %#v, want a permanent %q", f, want)
+	}
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	liblog "github.com/apache/pulsar-client-go/pulsar/log"
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+// observer handles the events that the library reveals only to its logger. It
+// depends on the library's wording, so run the integration tests after an upgrade.
+type observer struct {
+	settings *settings.Settings
+	log      *slog.Logger
+	link     *Link
+
+	maxMessageSize atomic.Int32
+	listing        atomic.Pointer[listing]
+	lost           atomic.Int64
+}
+
+func (o *observer) observe(text string, fields liblog.Fields) {
+	chunk, expired := strings.CutPrefix(text, "Removing chunk message-id")
+	switch {
+	case text == "Connection is ready":
+		_, host, _ := strings.Cut(fmt.Sprint(fields["remote_addr"]), "://")
+		o.link.connected(host)
+	case hasPrefix(text, "Failed to connect to broker", "Failed to configure TLS", "Failed to load auth credentials",
+		"Failed to perform initial handshake", "Failed to establish connection"):
+		err, ok := fields["error"].(error)
+		if !ok {
+			err = errors.New(text)
+		}
+		o.link.failed(connectFault(err, o.settings))
+	case text == "Discarding corrupted message":
+		id := fields["msgID"]
+		if m, ok := id.(interface {
+			GetLedgerId() uint64
+			GetEntryId() uint64
+		}); ok {
+			id = fmt.Sprintf("%d:%d", m.GetLedgerId(), m.GetEntryId())
+		}
+		o.discarded(fields, id, fmt.Sprintf("it is corrupt, or empty without properties (%v)", fields["validationError"]),
+			"make the producer add a property to empty messages, or enable its batching")
+	case expired:
+		o.discarded(fields, chunk, "it is a chunk of an incomplete message", "check whether the producer sent the message again")
+	case hasPrefix(text, "Received send error from server"):
+		o.log.Warn("Pulsar broker rejected a message", "error", oneLine(text))
+	case o.log.Enabled(context.Background(), slog.LevelDebug):
+		o.log.Debug("pulsar-client-go: "+oneLine(text), "topic", fields["topic"], "error", fields["error"])
+	}
+}
+
+func (o *observer) discarded(fields liblog.Fields, id any, reason, fix string) {
+	o.log.Error("Pulsar message was discarded by the client library", "code", core.LogLost.String(),
+		"topic", fields["topic"], "subscription", fields["subscription"], "position", id,
+		"lost", o.lost.Add(1), "error", reason, "fix", fix)
+}
+
+func hasPrefix(s string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(s, p) })
+}
+
+// logger implements the library's logger. Debug lines contain payloads, so they are never logged.
+type logger struct {
+	*observer
+	fields liblog.Fields
+}
+
+func (l *logger) SubLogger(fields liblog.Fields) liblog.Logger {
+	all := liblog.Fields{}
+	maps.Copy(all, l.fields)
+	maps.Copy(all, fields)
+	return &logger{l.observer, all}
+}
+
+func (l *logger) Debug(args ...any) {
+	if len(args) != 2 {
+		return
+	}
+	switch args[0] {
+	case "Got MaxMessageSize from handshake response:", "No MaxMessageSize from handshake response, use default: ":
+		if size, err := strconv.ParseInt(fmt.Sprint(args[1]), 10, 32); err == nil {
+			l.maxMessageSize.Store(max(int32(size), l.maxMessageSize.Load()))
+		}
+	}
+}
+
+func (l *logger) Debugf(format string, args ...any) {
+	if listing := l.listing.Load(); listing != nil && strings.HasPrefix(format, "Received command: %") {
+		if command, ok := args[0].(proto.Message); ok {
+			listing.observe(command)
+		}
+	}
+}
+
+func (l *logger) WithFields(f liblog.Fields) liblog.Entry { return l.SubLogger(f) }
+func (l *logger) WithField(k string, v any) liblog.Entry  { return l.SubLogger(liblog.Fields{k: v}) }
+func (l *logger) WithError(err error) liblog.Entry        { return l.WithField("error", err) }
+func (l *logger) Info(args ...any)                        { l.observe(fmt.Sprint(args...), l.fields) }
+func (l *logger) Warn(args ...any)                        { l.Info(args...) }
+func (l *logger) Error(args ...any)                       { l.Info(args...) }
+func (l *logger) Infof(format string, args ...any)        { l.Info(fmt.Sprintf(format, args...)) }
+func (l *logger) Warnf(format string, args ...any)        { l.Infof(format, args...) }
+func (l *logger) Errorf(format string, args ...any)       { l.Infof(format, args...) }
+
+// closeHook is a metrics registry that substitutes itself for the counter of closed
+// connections, which is the library's only sign of a disconnect.
+type closeHook struct {
+	prometheus.Counter
+	closed func()
+}
+
+func (h closeHook) Register(c prometheus.Collector) error {
+	if counter, ok := c.(prometheus.Counter); ok && strings.Contains(counter.Desc().String(), `"pulsar_client_connections_closed"`) {
+		return prometheus.AlreadyRegisteredError{ExistingCollector: closeHook{counter, h.closed}}
+	}
+	return nil
+}
+
+func (h closeHook) Inc()                               { h.closed() }
+func (closeHook) MustRegister(...prometheus.Collector) {}
+func (closeHook) Unregister(prometheus.Collector) bool { return false }

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"math"
+	"strings"
+	"sync/atomic"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
+)
+
+// Partitions returns a topic's partitions, or n itself if it has none.
+func (c *Client) Partitions(ctx context.Context, n topic.Name) ([]topic.Name, error) {
+	if n.Partition != topic.NoPartition {
+		return []topic.Name{n}, nil
+	}
+	names, err := Call(ctx, func() ([]string, error) { return c.TopicPartitions(n.String()) })
+	if err != nil {
+		return nil, err
+	}
+	if names[0] == n.String() {
+		return []topic.Name{n}, nil
+	}
+	partitions := make([]topic.Name, len(names))
+	for i := range partitions {
+		partitions[i] = n.At(i)
+	}
+	return partitions, nil
+}
+
+// Topics lists the persistent topics and partitions of a namespace.
+//
+// The library lists topics only for its pattern consumer, which cannot seek, skips
+// the first messages of new topics, and deletes the subscription of a topic that is
+// missing from one listing. So Topics opens a pattern that matches nothing, and
+// takes the broker's answer from the logger.
+func (c *Client) Topics(ctx context.Context, namespace string) ([]string, error) {
+	select {
+	case c.listing <- struct{}{}:
+		defer func() { <-c.listing }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	l := &listing{prefix: "persistent://" + namespace + "/"}
+	c.events.listing.Store(l)
+	defer c.events.listing.Store(nil)
+	consumer, err := Call(ctx, func() (lib.Consumer, error) {
+		return c.Subscribe(lib.ConsumerOptions{TopicsPattern: l.prefix + "$.", SubscriptionName: "unused"})
+	})
+	if err != nil {
+		return nil, err
+	}
+	consumer.Close()
+	if names := l.names.Load(); names != nil {
+		return *names, nil
+	}
+	return nil, fault.Refusal(core.FaultUnsupported, "this version of pulsar-client-go does not log topic listings; build the plugin with the version in longshore's go.mod")
+}
+
+// listing collects the answer to one Topics call.
+type listing struct {
+	prefix string
+	names  atomic.Pointer[[]string]
+}
+
+func (l *listing) observe(command proto.Message) {
+	m := command.ProtoReflect()
+	field := m.Descriptor().Fields().ByName("getTopicsOfNamespaceResponse")
+	if field == nil || !m.Has(field) {
+		return
+	}
+	answer, ok := m.Get(field).Message().Interface().(interface{ GetTopics() []string })
+	if !ok {
+		return
+	}
+	// A late answer to a canceled call must not replace this call's.
+	if names := answer.GetTopics(); len(names) == 0 {
+		l.names.CompareAndSwap(nil, &names)
+	} else if strings.HasPrefix(names[0], l.prefix) {
+		l.names.Store(&names)
+	}
+}
+
+// CreateSubscription creates a subscription on one partition unless it exists. It
+// receives no messages.
+func (c *Client) CreateSubscription(ctx context.Context, n topic.Name, name string, kind lib.SubscriptionType, at lib.SubscriptionInitialPosition) error {
+	consumer, err := Call(ctx, func() (lib.Consumer, error) {
+		return c.Subscribe(lib.ConsumerOptions{
+			Topic: n.String(), SubscriptionName: name, Type: kind, SubscriptionInitialPosition: at,
+			EnableZeroQueueConsumer: true,
+			PriorityLevel:           math.MaxInt32, // the lowest, so that no failover consumer is displaced
+		})
+	})
+	if err == nil {
+		c.Dispose(ctx, consumer)
+	} else if Explain("subscribe", err).Code != core.FaultConflict { // a busy subscription exists
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package feed
+
+import (
+	"context"
+	"math"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+	libbackoff "github.com/apache/pulsar-client-go/pulsar/backoff"
+	"github.com/apache/pulsar-client-go/pulsar/crypto"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+const (
+	// The library sends due nacks every nackDelay/3. It rounds their due times down to
+	// 2^nackPrecision ms, so a coarse precision sends them all at the next tick.
+	nackDelay     = 30 * time.Millisecond
+	nackPrecision = 16
+	// chunkExpiry is when the library acks the chunks of an incomplete message. It
+	// keeps a goroutine that long for every chunked message.
+	chunkExpiry = 10 * time.Minute
+)
+
+var types = map[string]lib.SubscriptionType{
+	settings.TypeShared:    lib.Shared,
+	settings.TypeKeyShared: lib.KeyShared,
+	settings.TypeExclusive: lib.Exclusive,
+	settings.TypeFailover:  lib.Failover,
+}
+
+// consumer is a library consumer and the receiver of its callbacks.
+type consumer struct {
+	lib.Consumer
+	partition *partition
+	ctx       context.Context
+	cancel    context.CancelCauseFunc // has the consumer replaced
+	reconnect chan struct{}           // signals the start of a reconnect, then its success
+	prefetch  prefetch
+}
+
+func (p *partition) subscribe(ctx context.Context) error {
+	o := &p.feed.config.Options
+	c := &consumer{partition: p, reconnect: make(chan struct{})}
+	c.prefetch.size, c.prefetch.maxSize = p.queueSize, o.ReceiverQueue
+	c.ctx, c.cancel = context.WithCancelCause(p.ctx)
+	options := lib.ConsumerOptions{
+		Topic: p.Scope, SubscriptionName: o.Subscription, Type: types[o.Type], Name: o.ConsumerName,
+		SubscriptionInitialPosition:    lib.SubscriptionPositionEarliest,
+		ReadCompacted:                  o.ReadCompacted,
+		ReceiverQueueSize:              p.queueSize,
+		MessageChannel:                 make(chan lib.ConsumerMessage), // a buffer would keep stale messages across a reconnect
+		AckWithResponse:                true,
+		AckGroupingOptions:             &lib.AckGroupingOptions{},
+		EnableBatchIndexAcknowledgment: true,
+		StartMessageIDInclusive:        true,          // or a seek acks its target
+		AutoDiscoveryPeriod:            math.MaxInt64, // the feed does this
+		ExpireTimeOfIncompleteChunk:    chunkExpiry,
+		// The default action nacks an encrypted message until the consumer stalls.
+		Decryption:        &lib.MessageDecryptionInfo{ConsumerCryptoFailureAction: crypto.ConsumerCryptoFailureActionConsume},
+		BackOffPolicyFunc: c.reconnecting,
+		EventListener:     c,
+		Interceptors:      lib.ConsumerInterceptors{c},
+	}
+	if p.feed.config.Intake.Profile.Counts == core.CountNative { // the others never nack
+		options.NackRedeliveryDelay, options.NackPrecisionBit = nackDelay, new(int64(nackPrecision))
+	}
+	var err error
+	if c.Consumer, err = client.Call(ctx, func() (lib.Consumer, error) { return p.client.Subscribe(options) }); err != nil {
+		c.cancel(err)
+		return err
+	}
+	p.consumer.Store(c)
+	return nil
+}
+
+// reconnecting is called when the library starts to reconnect. It resets the policy on success.
+func (c *consumer) reconnecting() libbackoff.Policy {
+	c.signalReconnect()
+	c.prefetch.clear()
+	return reconnectPolicy{client.Backoff(), c}
+}
+
+type reconnectPolicy struct {
+	libbackoff.Policy
+	consumer *consumer
+}
+
+func (r reconnectPolicy) Reset() { r.consumer.signalReconnect() }
+
+func (c *consumer) signalReconnect() {
+	select {
+	case c.reconnect <- struct{}{}:
+	case <-c.ctx.Done():
+	}
+}
+
+// BeforeConsume is called as a message enters the library's queue.
+func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
+	f := c.partition.feed
+	if err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1)); err != nil {
+		c.cancel(err)
+	}
+}
+
+func (c *consumer) OnConsumerClose(_ lib.Consumer, err error)      { c.cancel(err) }
+func (c *consumer) BecameInactive(lib.Consumer, string, int32)     { c.partition.lane.Reset() }
+func (*consumer) BecameActive(lib.Consumer, string, int32)         {}
+func (*consumer) OnAcknowledge(lib.Consumer, lib.MessageID)        {}
+func (*consumer) OnNegativeAcksSend(lib.Consumer, []lib.MessageID) {}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package feed
+
+import (
+	"fmt"
+	"sync"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+)
+
+// Resizing the library's queue takes a new consumer, which causes redeliveries. These
+// margins keep it rare.
+const (
+	shrinkFactor = 4      // shrink when the queue holds this many times its byte budget
+	growFactor   = 8      // grow when this many times more messages would fit
+	growSample   = 10_000 // messages between checks for growth
+)
+
+// resizeError asks for a consumer with another queue size.
+type resizeError int
+
+func (e resizeError) Error() string {
+	return fmt.Sprintf("changing the receiver queue to %d messages to match receiver_bytes", int(e))
+}
+
+// prefetch mirrors the library's receiver queue. It applies receiver_bytes, since the
+// library counts only messages, and it records which messages arrived as one batch.
+type prefetch struct {
+	size, maxSize int // the queue's capacity, and receiver_queue
+
+	mu                    sync.Mutex
+	messages, bytes       int64 // in the queue
+	sampled, sampledBytes int64
+	last                  lib.MessageID
+	next                  map[lib.MessageID]lib.MessageID
+}
+
+// add records an arrival. It returns a resizeError if the queue does not suit budget.
+func (p *prefetch) add(m lib.Message, budget int64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	id, size := m.ID(), sizeOf(m)
+	if last := p.last; last != nil && id.BatchIdx() > last.BatchIdx() && id.EntryID() == last.EntryID() && id.LedgerID() == last.LedgerID() {
+		if p.next == nil {
+			p.next = map[lib.MessageID]lib.MessageID{}
+		}
+		p.next[last] = id
+	}
+	p.last = id
+	p.messages++
+	p.bytes += size
+	if p.bytes > shrinkFactor*budget {
+		if fit := max(int(budget*p.messages/p.bytes), 1); fit < p.size {
+			return resizeError(fit)
+		}
+	}
+	p.sampledBytes += size
+	if p.sampled++; p.sampled == growSample {
+		fit := budget * p.sampled / max(p.sampledBytes, 1)
+		p.sampled, p.sampledBytes = 0, 0
+		if p.size < p.maxSize && fit >= growFactor*int64(p.size) {
+			return resizeError(min(fit, int64(p.maxSize)))
+		}
+	}
+	return nil
+}
+
+// take records that m left the queue. It returns the next message of its batch, or nil.
+func (p *prefetch) take(m lib.Message) lib.MessageID {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.messages, p.bytes = max(p.messages-1, 0), max(p.bytes-sizeOf(m), 0)
+	next := p.next[m.ID()]
+	delete(p.next, m.ID())
+	return next
+}
+
+func (p *prefetch) clear() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.messages, p.bytes, p.last, p.next = 0, 0, nil, nil
+}
+
+func sizeOf(m lib.Message) int64 {
+	n := len(m.Payload()) + len(m.Key()) + len(m.OrderingKey())
+	for name, value := range m.Properties() {
+		n += len(name) + len(value)
+	}
+	return int64(n)
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+const (
+	defaultBatchDelay    = time.Millisecond
+	defaultBatchMessages = 1000
+)
+
+var compressions = map[string]lib.CompressionType{
+	settings.CompressionNone: lib.NoCompression,
+	settings.CompressionLZ4:  lib.LZ4,
+	settings.CompressionZLib: lib.ZLib,
+	settings.CompressionZSTD: lib.ZSTD,
+}
+
+// producer guards a library producer, which can close itself at any time and then
+// panics on calls that are in progress.
+type producer struct {
+	inner       lib.Producer
+	ctx         context.Context
+	cancel      context.CancelFunc // has the producer replaced
+	topic       topic.Name
+	base        string // the topic's full name
+	partitioned bool
+	batching    bool
+	unflushed   bool // a batch may be open
+}
+
+func newProducer(ctx context.Context, c *client.Client, to Destination) (*producer, error) {
+	partitions, err := c.Partitions(ctx, to.Topic)
+	if err != nil {
+		return nil, err
+	}
+	o := producerOptions(c, to)
+	inner, err := client.Call(ctx, func() (lib.Producer, error) { return c.CreateProducer(o) })
+	if err != nil {
+		return nil, err
+	}
+	p := &producer{inner: inner, topic: to.Topic, base: to.Topic.Base().String(), partitioned: partitions[0] != to.Topic, batching: !o.DisableBatching}
+	p.ctx, p.cancel = context.WithCancel(ctx)
+	return p, nil
+}
+
+func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
+	s := c.Settings
+	o := lib.ProducerOptions{
+		Topic: to.Topic.String(), Schema: to.Schema, Name: s.ProducerName,
+		SendTimeout:                     -1, // the lane does this
+		MaxPendingMessages:              s.PublishWindow,
+		CompressionType:                 compressions[s.Compression],
+		DisableBatching:                 !s.Batching,
+		BatchingMaxPublishDelay:         cmp.Or(time.Duration(s.BatchDelay), defaultBatchDelay),
+		BatchingMaxMessages:             uint(cmp.Or(s.BatchMessages, defaultBatchMessages)),
+		BatchingMaxSize:                 uint(min(128<<10, c.MaxMessageSize()/2)), // the library's default, with room for metadata
+		EnableChunking:                  s.Chunking && !to.Topic.NonPersistent,
+		PartitionsAutoDiscoveryInterval: time.Duration(s.DiscoveryInterval),
+		BackOffPolicyFunc:               client.Backoff,
+	}
+	o.MessageRouter = router(s.KeyHashing, &o)
+	switch {
+	case o.EnableChunking:
+		// All chunks of a message must fit in the window. Half is allowed for metadata.
+		o.MaxPendingMessages = max(s.PublishWindow, 2*(int(s.MaxMessageSize)/max(c.MaxMessageSize(), 1)+1))
+	case to.Schema != nil && !s.Batching:
+		// The library records the schema version only on batches.
+		o.DisableBatching, o.BatchingMaxMessages = false, 1
+	}
+	return o
+}
+
+// send blocks while the publish window is full.
+func (p *producer) send(m *lib.ProducerMessage, done func(lib.MessageID, *lib.ProducerMessage, error)) {
+	defer p.recoverClosed()
+	if p.batching && (m.OrderingKey != "" || !m.DeliverAt.IsZero()) {
+		// The library's batches carry neither field. This message must not overtake the
+		// open batch, which a deduplicating broker would then drop.
+		m.ReplicationClusters = []string{} // non-nil bypasses batching
+		p.flush()
+	} else {
+		p.unflushed = p.batching
+	}
+	p.inner.SendAsync(p.ctx, m, done)
+}
+
+func (p *producer) flush() {
+	defer p.recoverClosed()
+	if p.unflushed {
+		p.unflushed = false
+		_ = p.inner.FlushWithCtx(p.ctx) // each message gets its own error
+	}
+}
+
+func (p *producer) Close() {
+	defer p.recoverClosed()
+	p.inner.Close()
+}
+
+func (p *producer) recoverClosed() {
+	if r := recover(); r != nil {
+		if fmt.Sprint(r) != "send on closed channel" {
+			panic(r)
+		}
+		p.cancel()
+	}
+}
+
+// receipt converts the result of a send. Most errors also end the producer.
+func (p *producer) receipt(id lib.MessageID, err error) pluginapi.Receipt {
+	if err != nil {
+		why := client.Explain("send", err)
+		if why.Code == core.FaultTooLarge {
+			return pluginapi.Refused(why)
+		}
+		p.cancel()
+		why.Transient = why.Transient || why.Code == core.FaultCanceled
+		return unknown(why)
+	}
+	r := pluginapi.Confirmed()
+	switch stored := id.LedgerID() >= 0 && id.EntryID() >= 0; {
+	case p.topic.NonPersistent && !stored:
+		return pluginapi.Refused(fault.Passing(core.FaultExhausted, "lower publish_window", "the broker is overloaded and dropped the message"))
+	case !p.topic.NonPersistent && stored: // a duplicate has no position
+		partition := p.topic.Partition
+		if p.partitioned {
+			partition = int(id.PartitionIdx())
+		}
+		r.Position = topic.AppendPosition(make([]byte, 0, topic.MaxPosition+len(p.base)), p.base, message.ID(id, partition))
+	}
+	return r
+}
+
+func unknown(why *core.Fault) pluginapi.Receipt {
+	f := *why
+	f.Message += "; the message may have been stored"
+	return pluginapi.Unknown(&f)
+}
