@@ -5,6 +5,7 @@ package host_test
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -392,6 +393,21 @@ func TestInconclusiveForwardIsRetriedWithAJournal(t *testing.T) {
 		s.run(t)
 		if time.Sleep(time.Second); len(far.took("done")) != 1 {
 			t.Errorf("forwarded %v, want the message once", far.took("done"))
+		}
+	})
+}
+
+func TestShutdownWithAFailingJournalAcksNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, j := newQueues(), &failingJournal{BatchJournal: openSQLite(t), until: time.Now().Add(time.Hour)}
+		q.source = core.Capabilities{Ack: core.AckCumulative, Unsettled: core.UnsettledOnResume, Address: "own"}
+		q.published = refuseFor("orders")
+		q.put("orders", "one")
+		s := serveOrders(t, q, retryOnceAfter(0), host.WithJournal(j), host.WithPublishLimit(time.Second))
+		time.Sleep(5 * time.Second)
+		s.stop()
+		if err := s.result(t); err != nil || slices.Contains(q.verdicts("orders"), "ack one") {
+			t.Errorf("Run = %v with verdicts %v", err, q.verdicts("orders"))
 		}
 	})
 }

@@ -181,6 +181,8 @@ func (s *Settlement) writeJournal() {
 		case !s.claim(token):
 		case errors.Is(err, retry.ErrWithdrawn):
 			s.resume(core.ResultStaleReturns)
+		case err != nil && action == core.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
+			s.resume(core.ResultCut) // the plan's last resort may be an ack, which shutdown must not cause
 		case err != nil:
 			s.run.fault = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
 			s.resume(core.ResultFailed)
