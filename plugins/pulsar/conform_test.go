@@ -26,8 +26,10 @@ import (
 // Subscriptions of each type, with connections that are cut, a broker that is
 // stopped and started again, and a topic that takes nothing: what is published is
 // read by the library itself.
+//
+// The suites run alone, one after the other: on a starved broker the short ack
+// timeout expires in the middle of a case.
 func TestConformance(t *testing.T) {
-	t.Parallel()
 	collect := outside.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/pulsarbroker/longshore-pulsar-outside"), "collect"})
 	const timeout = core.Duration(3 * time.Second)
 	for _, o := range []settings.SubscribeOptions{
@@ -36,7 +38,6 @@ func TestConformance(t *testing.T) {
 		{Type: settings.TypeFailover, AckTimeout: timeout},
 	} {
 		t.Run(o.Type, func(t *testing.T) {
-			t.Parallel()
 			var b *pulsarbroker.Broker
 			if o.Type == settings.TypeShared { // this run restarts its broker
 				b = pulsarbroker.Start(t, pulsarbroker.Config{})
