@@ -47,7 +47,13 @@ func newWorkload(t *testing.T, caps core.Capabilities) *workload {
 	set.Session = "kept"
 	w.door = newDoor(t)
 	in := w.Endpoint("mem", host.Plugin{Name: "memory", Path: w.door.before(w.b.Path)}, set)
-	host.Handle(in.Subscription("orders"), w.handle,
+	var window []host.SubscriptionOption
+	if caps.MaxHold > 0 {
+		// A window must be handled within the lease. Otherwise acks come too late, and each
+		// retry leaves both a copy and a redelivery.
+		window = append(window, host.Window(32, 1<<20))
+	}
+	host.Handle(in.Subscription("orders", window...), w.handle,
 		append(backTo(in, "orders", caps), host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))...)
 	return w
 }
