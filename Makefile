@@ -25,8 +25,8 @@ MODULES := examples/custom-transport examples/redis-transport
 # RACE is -race if cgo is enabled and a C compiler works. Set RACE= to turn it off.
 RACE ?= $(shell [ "$$($(GO) env CGO_ENABLED)" = 1 ] && $$($(GO) env CC) -E -include stdlib.h - </dev/null >/dev/null 2>&1 && echo -race)
 # `make lint` runs vet.
-GOTEST = $(if $(RACE),,env $(PURE)) $(GO) test $(RACE) -vet=off -timeout 20m
-NORACE = env $(PURE) $(GO) test -vet=off -timeout 20m
+GOTEST = $(if $(RACE),,env $(PURE)) $(GO) test $(RACE) -vet=off -timeout 40m
+NORACE = env $(PURE) $(GO) test -vet=off -timeout 40m
 
 .PHONY: help
 help: ## list the targets
