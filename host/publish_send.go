@@ -25,7 +25,7 @@ type publisher struct {
 	middleware  []func(PublishNext) PublishNext // its own
 	first       PublishNext                     // of all middleware; nil = there is none
 	room        inFlight
-	ordered     *receiptQueue // nil = receipts are told as they come
+	ordered     *receiptQueue // nil if receipts are reported as they arrive
 	bound       atomic.Pointer[boundDestination]
 	calls       sync.Pool // of *call; the publisher's own, since a channel belongs to a testing/synctest bubble
 }

@@ -96,7 +96,7 @@ func (t *table) place(k *key) {
 }
 
 // know takes over what a file says of a key, where that is newer. Like
-// RustStream, it begins the running checksum anew with the last record's.
+// RustStream, it restarts the running checksum with the last record's.
 func (t *table) know(name string, sequence uint64, time int64, last uint16, here bool) {
 	k := t.keys[name]
 	if k == nil {
