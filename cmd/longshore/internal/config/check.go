@@ -67,9 +67,6 @@ func (c *checker) endpoints() {
 // subscription checks one subscription.
 func (c *checker) subscription(path string, s *Subscription) {
 	c.endpoint(path+".from", s.From)
-	if (s.From != "" || s.Name != "") && !c.has(path+".forward") && !c.has(path+".exec") {
-		c.fail(path, "add forward, exec or both", "has no handler")
-	}
 	if s.Forward != nil {
 		c.endpoint(path+".forward.to", s.Forward.To)
 	}
@@ -77,18 +74,7 @@ func (c *checker) subscription(path string, s *Subscription) {
 		c.endpoint(path+".retry_to.to", s.RetryTo.To)
 	}
 	c.policy(path, &s.Policy)
-	c.exec(path, s)
-}
-
-// exec checks a subscription's command.
-func (c *checker) exec(path string, s *Subscription) {
-	if s.Exec == nil {
-		return
-	}
-	if s.Exec.TrimNewline && s.Forward == nil && !c.has(path+".forward") {
-		c.fail(path+".exec.trim_newline", "add forward, or remove it", "has no effect without forward")
-	}
-	c.snoozes(path, s)
+	c.handler(path, s)
 }
 
 // endpoint checks a reference to an endpoint.

@@ -19,8 +19,6 @@
 package config
 
 import (
-	"time"
-
 	"github.com/longshore-go/longshore/core"
 )
 
@@ -58,8 +56,9 @@ type Subscription struct {
 	Name    string         `json:"name" required:"true" env:"true" doc:"The topic, key, queue or filter to subscribe to."`
 	Options map[string]any `json:"options" env:"true" doc:"Transport-specific subscription options."`
 
-	Forward *Destination `json:"forward" doc:"Publish each message here. With exec, publish the command's standard output instead."`
+	Forward *Destination `json:"forward" doc:"Publish each message here. With exec or http, publish the handler's output instead."`
 	Exec    *Exec        `json:"exec" doc:"Run a command for each message."`
+	HTTP    *HTTP        `json:"http" doc:"POST each message to a URL."`
 
 	RetryTo *Destination `json:"retry_to" doc:"Destination for retry copies. Required if the transport can neither requeue nor publish to the subscription."`
 
@@ -80,19 +79,6 @@ type DeadLetter struct {
 	Name   string `json:"name" required:"true" env:"true" doc:"The topic, key or queue to publish to."`
 	Causes bool   `json:"causes" doc:"Add x-longshore-* failure headers even if the transport encodes headers in the payload."`
 }
-
-// Exec is a command that is run for each message.
-type Exec struct {
-	Command     []string `json:"command" required:"true" doc:"The program and its arguments, run without a shell."`
-	Timeout     Duration `json:"timeout" doc:"Kill the command and its children after this long and retry the message. Default: 30s." min:"1ms"`
-	TrimNewline bool     `json:"trim_newline" doc:"Remove one trailing newline from the command's output. Requires forward."`
-
-	OnExit map[string]string `json:"on_exit" doc:"Outcomes by exit status, overriding the built-in mapping." like:"^([1-9]|[1-9][0-9]|1[0-9][0-9]|2[0-4][0-9]|25[0-5])$" as:"an exit status from 1 to 255" enum:"retry,drop,dead_letter,give_up,snooze,fail_fast"`
-}
-
-// DefaultExecTimeout is how long a command may run unless the form says
-// otherwise: long for a filter, short for something that hangs.
-const DefaultExecTimeout = 30 * time.Second
 
 // Duration is written as text such as 250ms, 1.5s or 2m.
 type Duration = core.Duration

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import "time"
+
+// DefaultExecTimeout is how long a command or an HTTP request may take by default.
+const DefaultExecTimeout = 30 * time.Second
+
+// Exec is a command that handles messages.
+type Exec struct {
+	Command     []string `json:"command" required:"true" doc:"The program and its arguments, run without a shell."`
+	Persistent  bool     `json:"persistent" doc:"Keep the command running, and exchange one line of JSON in each direction per message."`
+	Timeout     Duration `json:"timeout" doc:"Kill the command and its children after this long and retry the message. Default: 30s." min:"1ms"`
+	TrimNewline bool     `json:"trim_newline" doc:"Remove one trailing newline from the command's output. Requires forward."`
+	SplitLines  bool     `json:"split_lines" doc:"Forward each non-empty line of the command's output as its own message. Requires forward."`
+
+	OnExit map[string]string `json:"on_exit" doc:"Outcomes by exit status, overriding the built-in mapping." like:"^([1-9]|[1-9][0-9]|1[0-9][0-9]|2[0-4][0-9]|25[0-5])$" as:"an exit status from 1 to 255" enum:"retry,drop,dead_letter,give_up,snooze,fail_fast"`
+}
+
+// HTTP is a web server that handles messages.
+type HTTP struct {
+	URL     string   `json:"url" required:"true" env:"true" doc:"The http or https URL to POST each message to."`
+	Timeout Duration `json:"timeout" doc:"Cancel the request after this long and retry the message. Default: 30s." min:"1ms"`
+
+	Headers  map[string]string `json:"headers" env:"true" doc:"Headers for every request, such as Authorization or Content-Type." like:"^[A-Za-z0-9][A-Za-z0-9_.-]*$" as:"an HTTP header name"`
+	OnStatus map[string]string `json:"on_status" doc:"Outcomes by response status, overriding the built-in mapping." like:"^[2-5]([0-9][0-9]|xx)$" as:"a status from 200 to 599, or a class such as 4xx" enum:"ack,retry,drop,dead_letter,give_up,snooze,fail_fast"`
+}
+
+// handler checks a subscription's handler.
+func (c *checker) handler(path string, s *Subscription) {
+	if (s.From != "" || s.Name != "") && !c.has(path+".forward") && !c.has(path+".exec") {
+		c.fail(path, "add forward, exec or both", "has no handler")
+	}
+	if s.Exec == nil {
+		return
+	}
+	if s.Exec.TrimNewline && !c.has(path+".forward") {
+		c.fail(path+".exec.trim_newline", "add forward, or remove it", "has no effect without forward")
+	}
+	c.snoozes(path, s)
+}
