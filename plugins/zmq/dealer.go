@@ -122,6 +122,9 @@ func (d *dealer) hand(p *peering.Peer, id string, m *core.Message) bool {
 	case r.early == nil:
 		r.early = map[*peering.Peer]core.Message{p: m.Clone()}
 	default:
+		if _, duplicate := r.early[p]; duplicate {
+			return false
+		}
 		r.early[p] = m.Clone()
 	}
 	return true

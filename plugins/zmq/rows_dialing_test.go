@@ -161,7 +161,7 @@ func TestS_ZMQ_44(t *testing.T) {
 		s.put("x")
 		servicetest.Expect(t, "runs", s.Ran(1), s.run(1, "x"))
 		servicetest.Expect(t, "elsewhere", shape(t, s.q.got(1)), copied("t", "x"+s.asked(), 1))
-		delayed(t, time.Since(ran.run(0)), d)
+		delayed(t, time.Since(ran.run(t, 0)), d)
 		s.Stop()
 		s.codes(nil)
 	})

@@ -51,7 +51,7 @@ func TestS_ZMQ_21(t *testing.T) {
 		s.put("x")
 		servicetest.Expect(t, "first run", s.Ran(1), "events 1 x")
 		servicetest.Expect(t, "the copy", s.Ran(1), "events 2 x")
-		delayed(t, ran.run(1).Sub(ran.run(0)), d)
+		delayed(t, ran.run(t, 1).Sub(ran.run(t, 0)), d)
 		s.Stop()
 		s.codes(nil)
 	})

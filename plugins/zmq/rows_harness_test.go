@@ -123,11 +123,19 @@ func (c *clock) noting(f func(*host.Message[[]byte]) error) func(*host.Message[[
 	}
 }
 
-// run is when the handler ran the nth time, from 0.
-func (c *clock) run(n int) time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.at[n]
+// run waits for the handler's nth run, from 0, and returns its time. Service.Ran
+// is not enough: it returns before the handler is called.
+func (c *clock) run(t *testing.T, n int) (at time.Time) {
+	t.Helper()
+	eventually(t, "the handler has run", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if n < len(c.at) {
+			at = c.at[n]
+		}
+		return !at.IsZero()
+	})
+	return at
 }
 
 // delayed checks that a copy did not come before it was due.

@@ -74,7 +74,7 @@ func TestS_ZMQ_04(t *testing.T) {
 		s.put(`{"id":7}`)
 		servicetest.Expect(t, "first run", s.Ran(1), `jobs 1 {"id":7}`)
 		servicetest.Expect(t, "the copy", s.Ran(1), `jobs 2 {"id":7}`)
-		delayed(t, ran.run(1).Sub(ran.run(0)), d)
+		delayed(t, ran.run(t, 1).Sub(ran.run(t, 0)), d)
 		s.Stop()
 		servicetest.Expect(t, "deliveries", seen, `jobs {"id":7}`, copied("jobs", `{"id":7}`, 1))
 		s.codes(nil)

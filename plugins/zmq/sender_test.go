@@ -166,6 +166,7 @@ func TestSlowSubscriber(t *testing.T) {
 	sender := connect(t, set, pluginapi.Usage{})
 	slow := meet(t, sender.address(), zmq4.Sub, "")
 	slow.say("\x01jobs")
+	eventually(t, "the slow one has subscribed", func() bool { return !sender.publish(servicetest.Message("jobs", ""))[0].Unrouted })
 	reader := connect(t, dials(settings.PatternFanOut, sender.address()), reading("jobs"))
 	got := reader.deliveries(reader.subscribe("jobs"))
 	eventually(t, "the reader has subscribed", func() bool {
@@ -184,10 +185,9 @@ func TestSlowSubscriber(t *testing.T) {
 	if missing != 0 {
 		t.Errorf("%d of %d messages did not reach the one that reads", missing, n)
 	}
-	lines := sender.log.Lines("WARN", "does not read as fast", "peer=tcp://"+slow.nc.LocalAddr().String(), "dropped=")
-	if len(lines) == 0 {
-		t.Errorf("logged %s", sender.log)
-	}
+	eventually(t, "the drops are logged", func() bool {
+		return len(sender.log.Lines("WARN", "does not read as fast", "peer=tcp://"+slow.nc.LocalAddr().String(), "dropped=")) > 0
+	})
 }
 
 // Endpoints that are closed leave nothing running.

@@ -74,9 +74,10 @@ func TestGarbageDoesNotDisturbOtherPeers(t *testing.T) {
 	first, _ := runs.total()
 	eventually(t, "the publisher goes on", func() bool { n, _ := runs.total(); return n > first })
 	steady(t, runs, stop())
+	eventually(t, "they are logged", func() bool { return len(s.log.having("WARN", "no peer came of it")) > 0 })
 	lines := s.log.having("WARN", "no peer came of it")
 	took := time.Since(began)
-	if n := len(lines); n == 0 || n > 2+int(took/time.Second) {
+	if n := len(lines); n > 2+int(took/time.Second) {
 		t.Errorf("%d lines in %v", n, took)
 	}
 	s.stops()

@@ -61,9 +61,7 @@ subscriptions:
 			}
 			return err == nil
 		})
-		if left := filesIn(dir); len(left) > 0 {
-			t.Errorf("left behind: %v", left)
-		}
+		eventually(t, "no file is left behind", func() bool { return len(filesIn(dir)) == 0 })
 	}
 }
 
@@ -84,6 +82,7 @@ func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 		push.Sees("HANDSHAKE_SUCCEEDED")
 		push.Send("jobs", "", "x")
 		p.next("run")
+		eventually(t, "the plugin's pid is logged", func() bool { return p.plugins()["in"] > 0 })
 		if err := syscall.Kill(p.plugins()["in"], syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}

@@ -51,6 +51,7 @@ func TestKillsUnderRetries(t *testing.T) {
 			}
 			eventually(t, "the last one has run three times", func() bool { return runs.runs(fmt.Sprintf("m%04d", n-1)) == 3 })
 			eventually(t, "nothing is in work", func() bool { return s.counters("jobs").InWork == 0 })
+			eventually(t, "the plugin is back", s.Ready)
 			if got := s.at(in); got != address {
 				t.Errorf("it listens at %s now, and did at %s", got, address)
 			}
@@ -121,7 +122,7 @@ func TestHostIsKilledWithCopies(t *testing.T) {
 		push.Close()
 	}
 	came := map[string]int{}
-	for _, m := range frames(pull.Rest()) {
+	for _, m := range frames(append(pull.Receive(rounds*each/4), pull.Rest()...)) {
 		came[m[2]]++
 		if m[1] != "x-ruststream-retry-count: 1" {
 			t.Errorf("a copy has the headers %q", m[1])
@@ -175,8 +176,9 @@ func TestPeersThatComeLate(t *testing.T) {
 	o.serves()
 	libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{o.at(other)}}).Send("jobs", "", "x")
 	eventually(t, "the other endpoint serves", func() bool { return more.runs("x") == 1 })
-	if e := o.Health().Endpoints[0]; o.Ready() || !strings.Contains(e.Reason, taken.at(first)) {
-		t.Errorf("ready %v, %q", o.Ready(), e.Reason)
+	eventually(t, "health names the address in use", func() bool { return strings.Contains(o.Health().Endpoints[0].Reason, taken.at(first)) })
+	if o.Ready() {
+		t.Error("it is ready")
 	}
 	taken.stops()
 	eventually(t, "the address is free and taken", o.Ready)

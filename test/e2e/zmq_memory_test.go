@@ -27,6 +27,7 @@ func TestFanOutMemoryIsBounded(t *testing.T) { // alone, since it takes all ther
 	stalled := libzmq.Start(t)
 	sub := stalled.Open("SUB", libzmq.Options{Connect: []string{s.at(out)}, Subscribe: []string{"events"}})
 	pull := libzmq.Start(t).Open("PULL", libzmq.Options{Connect: []string{s.at(jobs)}})
+	pull.Sees("HANDSHAKE_SUCCEEDED")
 	eventually(t, "it has subscribed", func() bool {
 		r, err := events.Publish(t.Context(), []byte("x"))
 		return err == nil && !r.Unrouted

@@ -37,6 +37,7 @@ func TestQueueWithoutPeer(t *testing.T) {
 		t.Errorf("it took %v", took)
 	}
 	pull := libzmq.Start(t).Open("PULL", libzmq.Options{Bind: []string{address}})
+	eventually(t, "it has reconnected", s.Ready)
 	s.sends(t.Context(), jobs, "y")
 	if diff := cmp.Diff([][]string{{"jobs", "", "y"}}, frames(pull.Receive(1))); diff != "" {
 		t.Errorf("received (-want +got):\n%s", diff)

@@ -107,6 +107,7 @@ func TestDialingSideReconnects(t *testing.T) {
 	in := s.zmq("in", dialing(settings.PatternFanOut, address))
 	runs := s.notes(in.Subscription("events"), acks, s.elsewhere())
 	s.serves()
+	eventually(t, "the first dial has failed", func() bool { return len(s.log.having("WARN", "no connection")) == 1 })
 	for r := range rounds {
 		p := startChild(t, childConfig{
 			Endpoints: []childEndpoint{{Name: "out", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternFanOut, address)}},

@@ -196,6 +196,12 @@ func TestSeveralAddresses(t *testing.T) {
 	two := serve(t, zmq4.Pull, bound(t, second))
 	s := serve(t, zmq4.Push, connected(t, first, second))
 	s.peers(t, 2)
+	zmqtest.Until(t, "both links are up", func() bool {
+		l := s.Peering.links
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.up == 2 && !l.telling && l.told.up
+	})
 	dialed := map[int]string{}
 	for _, p := range s.Peers() {
 		dialed[p.Dialed] = p.Remote
@@ -215,7 +221,7 @@ func TestSeveralAddresses(t *testing.T) {
 	zmqtest.Until(t, "a line", func() bool { return len(s.log.with("level=INFO", "back", "peer="+first)) == 1 })
 	one.end(t)
 	two.end(t)
-	zmqtest.Until(t, "the link is down", func() bool { return len(s.links()) == 2 })
+	zmqtest.Until(t, "the link is down", func() bool { return len(s.links()) == 2 && len(s.log.with("level=")) >= 4 })
 	if got := s.log.with("level="); len(got) != 4 {
 		t.Errorf("%d lines, want 4:\n%s", len(got), strings.Join(got, "\n"))
 	}
@@ -238,7 +244,7 @@ func TestPeersThatRefuse(t *testing.T) {
 func TestPathsThatAppear(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	s := serve(t, zmq4.Push, connected(t, "ipc://"+path))
-	zmqtest.Until(t, "a dial", func() bool { return s.Counters().DialErrors >= 1 })
+	zmqtest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], syscall.ENOENT.Error()) {
 		t.Errorf("links: %q", got)
 	}
