@@ -47,7 +47,7 @@
 //     and package middleware.
 //   - Publishing: [Publisher.Publish], [Publisher.PublishAsync],
 //     [Publisher.PublishWith], [Request], [Forward].
-//   - Operations: [RunUntilSignal], [Host.Ready], [Host.Health], [Host.Explain],
+//   - Operations: [RunUntilSignal], [Host.WaitReady], [Host.Health], [Host.Explain],
 //     [WithMeter], [WithTracer].
 //   - Testing: package hosttest.
 //

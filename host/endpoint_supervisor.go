@@ -144,6 +144,7 @@ func (a *attached) link(g process.Generation, up bool, reason string) {
 	case !changed:
 	case up:
 		a.log.Info("connection is up", "generation", g.Generation())
+		a.run.nudge()
 	default:
 		a.log.Warn("no connection", "generation", g.Generation(), "reason", reason)
 	}

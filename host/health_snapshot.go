@@ -63,8 +63,9 @@ func (h *Host) enter(s State, cause error) {
 		h.stop = h.since
 	}
 	if cause != nil {
-		h.reason = cause.Error()
+		h.reason, h.cause = cause.Error(), cause
 	}
+	h.changed.notify()
 }
 
 // stopped returns when shutdown began.

@@ -34,8 +34,11 @@ type Host struct {
 	state  State // as Health tells it
 	since  time.Time
 	reason string
+	cause  error     // the error behind reason
 	stop   time.Time // when the stop began
 	shown  *run      // what Health looks at; nil = nothing was opened
+
+	changed broadcast // readiness may have changed
 }
 
 // New returns a host without endpoints.
@@ -75,12 +78,4 @@ func (h *Host) report(f Finding) { h.found = append(h.found, f) }
 func (h *Host) Abort() {
 	h.made("Abort")
 	h.abort()
-}
-
-// Ready reports whether every endpoint is connected, every subscription is open,
-// and shutdown has not begun.
-func (h *Host) Ready() bool {
-	h.made("Ready")
-	r := h.run.Load()
-	return r != nil && r.ready()
 }

@@ -170,8 +170,9 @@ func (r *run) fail(err error) {
 	}
 }
 
-// nudge makes the main loop look at the consumers again.
+// nudge makes the main loop and WaitReady look at the consumers again.
 func (r *run) nudge() {
+	r.host.changed.notify()
 	select {
 	case r.changed <- struct{}{}:
 	default:

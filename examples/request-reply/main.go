@@ -117,15 +117,10 @@ func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- h.Run(ctx) }()
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
-	for !h.Ready() {
-		select {
-		case err := <-ended:
-			cancel()
-			return nil, err
-		case <-look.C:
-		}
+	if err := h.WaitReady(ctx); err != nil {
+		cancel()
+		<-ended
+		return nil, err
 	}
 	return func() {
 		cancel()

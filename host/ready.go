@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+// ErrStopped means the host failed to start or has begun to shut down.
+var ErrStopped = errors.New("host stopped")
+
+// journalRecheck is how often WaitReady looks at a failing journal, which does not
+// announce its recovery.
+const journalRecheck = 100 * time.Millisecond
+
+// Ready reports whether every endpoint is connected, every subscription is open,
+// and shutdown has not begun.
+func (h *Host) Ready() bool {
+	h.made("Ready")
+	r := h.run.Load()
+	return r != nil && r.ready()
+}
+
+// WaitReady blocks until [Host.Ready] is true. It may be called before [Host.Run], and
+// again later to wait for a reconnect.
+//
+// If startup fails or shutdown has begun, the error wraps [ErrStopped] and the cause, such
+// as a [*StartError]. If ctx is done first, WaitReady returns ctx.Err().
+func (h *Host) WaitReady(ctx context.Context) error {
+	h.made("WaitReady")
+	recheck := time.NewTicker(journalRecheck)
+	defer recheck.Stop()
+	for {
+		changed := h.changed.next()
+		h.mu.Lock()
+		state, cause, r := h.state, h.cause, h.shown
+		h.mu.Unlock()
+		var again <-chan time.Time
+		switch state {
+		case StateStopping, StateStopped:
+			if cause == nil {
+				return ErrStopped
+			}
+			return fmt.Errorf("%w: %w", ErrStopped, cause)
+		case StateServing:
+			if r.ready() {
+				return nil
+			}
+			if r.opts.journal != nil {
+				again = recheck.C
+			}
+		}
+		select {
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// broadcast wakes any number of waiters. Without waiters, notify costs one atomic load.
+type broadcast struct{ waiting atomic.Pointer[chan struct{}] }
+
+// next returns a channel that the next notify closes.
+func (b *broadcast) next() <-chan struct{} {
+	for {
+		if c := b.waiting.Load(); c != nil {
+			return *c
+		}
+		b.waiting.CompareAndSwap(nil, new(make(chan struct{})))
+	}
+}
+
+func (b *broadcast) notify() {
+	if c := b.waiting.Load(); c != nil && b.waiting.CompareAndSwap(c, nil) {
+		close(*c)
+	}
+}

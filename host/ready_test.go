@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/memory/settings"
+)
+
+// blockedWaitReady starts a WaitReady call and checks that it blocks.
+func blockedWaitReady(t *testing.T, s *service) <-chan error {
+	t.Helper()
+	result := make(chan error, 1)
+	go func() { result <- s.WaitReady(t.Context()) }()
+	if synctest.Wait(); len(result) > 0 {
+		t.Fatalf("WaitReady returned %v before the host was ready", <-result)
+	}
+	return result
+}
+
+func TestWaitReadyFollowsStartupReconnectAndShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, settings.Settings{})
+		host.To[[]byte](x.Host, x.mem.To("out"))
+		ready := blockedWaitReady(t, x.service)
+		x.run(t)
+		if err := receive(t, ready); err != nil || !x.Health().Ready {
+			t.Fatalf("after startup: got %v, %+v", err, x.Health())
+		}
+		x.Down()
+		eventually(t, "disconnected", func() bool { return !x.Host.Ready() })
+		ready = blockedWaitReady(t, x.service)
+		x.Up()
+		if err := receive(t, ready); err != nil {
+			t.Fatalf("after a reconnect: %v", err)
+		}
+		x.stop()
+		_ = x.result(t)
+		if err := x.WaitReady(t.Context()); !errors.Is(err, host.ErrStopped) {
+			t.Errorf("after shutdown: got %v, want ErrStopped", err)
+		}
+	})
+}
+
+func TestWaitReadyReturnsTheStartupOrContextError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService()
+		host.To[[]byte](s.Host, core.Destination{Endpoint: "missing", Name: "out"})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := s.WaitReady(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("before Run: got %v, want the deadline", err)
+		}
+		ready := blockedWaitReady(t, s)
+		want := startError(t, s)
+		if err := receive(t, ready); !errors.Is(err, want) || !errors.Is(err, host.ErrStopped) {
+			t.Errorf("got %v, want ErrStopped and %v", err, want)
+		}
+	})
+}
+
+func TestWaitReadyWaitsForTheJournalToRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newBreakableJournal(t)
+		s, p := serveDelaying(t, newQueues(), nil, host.WithJournal(j))
+		j.broken.Store(true)
+		async(t, p, "one", host.WithDelay(time.Hour))
+		eventually(t, "not ready", func() bool { return !s.Ready() })
+		ready := blockedWaitReady(t, s)
+		j.broken.Store(false)
+		if err := receive(t, ready); err != nil {
+			t.Error(err)
+		}
+	})
+}
