@@ -53,7 +53,9 @@ func (c *pair) packets(d Direction, from *bufio.Reader) {
 		if err != nil {
 			return
 		}
-		c.p.waits(d, c.gone)
+		if !c.p.waits(d, c.gone) {
+			return
+		}
 		at, ends := c.p.passing(d, kind)
 		switch {
 		case ends && at == nowhere:

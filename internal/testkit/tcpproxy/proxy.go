@@ -296,20 +296,20 @@ func (p *Proxy) passing(d Direction, kind int) (at Place, ends bool) {
 // passed counts a packet that has passed.
 func (p *Proxy) passed(d Direction, kind int) { p.change(func() { p.counts[d][kind]++ }) }
 
-// waits waits for as long as a direction is stalled, or until the connection is
-// gone.
-func (p *Proxy) waits(d Direction, gone <-chan struct{}) {
+// waits blocks while a direction is stalled. It returns false if the connection ends
+// first, in which case the stalled packet must not pass.
+func (p *Proxy) waits(d Direction, gone <-chan struct{}) bool {
 	for {
 		p.mu.Lock()
 		stalled, changed := p.stalled[d], p.changed
 		p.mu.Unlock()
 		if !stalled {
-			return
+			return true
 		}
 		select {
 		case <-changed:
 		case <-gone:
-			return
+			return false
 		}
 	}
 }
