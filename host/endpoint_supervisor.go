@@ -37,7 +37,7 @@ func (a *attached) supervise(ctx, ending context.Context) {
 		Crashes: o.crashes, Within: o.crashesWithin, Optional: a.endpoint.plugin.Optional,
 	}
 	supervisor := process.NewSupervisor(a.start, policy, process.Hooks{
-		Up: a.up, Down: a.down, State: a.breaker, Link: a.link,
+		Up: a.up, Down: a.down, State: a.breaker, Link: a.link, Lost: a.countLost,
 		Resume: func(_ process.Generation, resume []byte) { a.keepResume(resume) },
 	})
 	supervisor.Ending = ending

@@ -61,6 +61,9 @@ type EndpointHealth struct {
 	Generation uint64 `json:"generation"`
 	// Restarts counts attempts to restart the plugin, including failed ones.
 	Restarts uint64 `json:"restarts"`
+	// Lost counts messages that the plugin itself discarded, for example because a queue
+	// was full. They are not part of any subscription's Counters.
+	Lost uint64 `json:"lost,omitempty"`
 	// Stderr holds the last 20 lines that the latest plugin process wrote to
 	// standard error, oldest first, preceded by the first 20 lines of any panic. It
 	// is empty for in-process transports.

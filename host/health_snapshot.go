@@ -107,6 +107,7 @@ type endpointStatus struct {
 	generation uint64             // that is up, or was last
 	tries      uint64             // starts so far
 	last       process.Generation // the one that was started last, for what it printed
+	losses     pluginLosses
 }
 
 // set changes the condition; cause is why it is not up.
@@ -181,7 +182,7 @@ func (a *attached) health(host Health) EndpointHealth {
 	out := EndpointHealth{
 		Name: a.endpoint.name, Transport: a.plugin(), Optional: a.endpoint.plugin.Optional,
 		State: c.state, Since: c.since, Reason: c.reason,
-		Generation: c.generation, Restarts: max(c.tries, 1) - 1,
+		Generation: c.generation, Restarts: max(c.tries, 1) - 1, Lost: c.losses.total(),
 		Published:     Published{Confirmed: p.Confirmed, Refused: p.Refused, Unknown: p.Unknown, Missing: p.Missing},
 		Subscriptions: []SubscriptionHealth{},
 	}

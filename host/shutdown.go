@@ -189,8 +189,9 @@ func (a *attached) flush(drain context.Context, g *generation) bool {
 	limit := closeTimeout(drain, closeLimitLate)
 	ctx, cancel := context.WithTimeout(a.run.host.alive, limit+answerGrace)
 	defer cancel()
-	_, err := g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)})
+	closed, err := g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)})
 	if err == nil {
+		a.countLost(g.Generation, closed.GetLost())
 		return true
 	}
 	a.log.Warn("endpoint did not close cleanly", "error", err)

@@ -45,7 +45,7 @@ func (s *server) Close(ctx context.Context, r *transportpb.CloseRequest) (*trans
 	if len(resume) > maxResume {
 		return nil, newFault(core.FaultTooLarge, "close: %d resume bytes, the limit is %d", len(resume), maxResume)
 	}
-	return &transportpb.CloseResponse{Resume: resume}, nil
+	return &transportpb.CloseResponse{Resume: resume, Lost: s.supervise.lost.Total()}, nil
 }
 
 // beginShut returns the end of the endpoint, and whether the caller is the one

@@ -154,7 +154,7 @@ func (s *server) configure(d *description, r *transportpb.ConfigureRequest) *cor
 		}
 	}
 	settings := Settings{
-		Options: options, Endpoint: r.GetEndpoint(), Generation: r.GetGeneration(), Logger: s.log,
+		Options: options, Endpoint: r.GetEndpoint(), Generation: r.GetGeneration(), Logger: s.log, Lost: &s.supervise.lost,
 	}
 	if r.GetStdio() {
 		if s.options.Stdio == nil {

@@ -26,6 +26,7 @@ type Settings struct {
 	Generation uint64       // starts at 1 and increases with each plugin restart
 	Logger     *slog.Logger // writes to the host's log; the SDK never passes nil
 	Stdio      *Stdio       // the host's stdin and stdout, if the endpoint is attached with them
+	Lost       *LossCounter // counts the messages that the transport discards
 }
 
 // NewOptions wraps the JSON object raw, for use in a transport's tests. It is not

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -21,12 +22,17 @@ const maxSignals = 64
 // change.
 const maxResume = 1 << 20
 
+// lossInterval is the minimum time between loss reports, since an overloaded transport
+// may discard every message.
+const lossInterval = 100 * time.Millisecond
+
 // supervision holds what is to be told to the host beside its heartbeats. Only
 // its own goroutines answer, so a transport that hangs still beats as long as
 // the process runs.
 type supervision struct {
 	log  *slog.Logger
 	wake chan struct{}
+	lost LossCounter
 
 	mu     sync.Mutex
 	open   bool
@@ -40,6 +46,7 @@ type supervision struct {
 
 func (v *supervision) init(log *slog.Logger) {
 	v.wake, v.log = make(chan struct{}, 1), log
+	v.lost.changed = make(chan struct{}, 1)
 }
 
 // signal wakes the writer.
@@ -156,6 +163,8 @@ func (s *server) hear(stream link.ServerSuperviseStream) error {
 
 // write sends what there is until stop.
 func (v *supervision) write(stream link.ServerSuperviseStream, stop <-chan struct{}) error {
+	lost := v.lost.changed
+	var pause <-chan time.Time
 	for {
 		for m := v.next(); m != nil; m = v.next() {
 			if err := stream.Send(m); err != nil {
@@ -164,6 +173,13 @@ func (v *supervision) write(stream link.ServerSuperviseStream, stop <-chan struc
 		}
 		select {
 		case <-v.wake:
+		case <-lost:
+			if err := stream.Send(&transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Lost{Lost: v.lost.Total()}}); err != nil {
+				return err
+			}
+			lost, pause = nil, time.NewTimer(lossInterval).C
+		case <-pause:
+			lost = v.lost.changed
 		case <-stop:
 			return nil
 		case <-stream.Context().Done():

@@ -47,6 +47,8 @@ type Hooks struct {
 	// Of several reports that came meanwhile the last one counts.
 	Link   func(g Generation, up bool, reason string)
 	Resume func(g Generation, resume []byte)
+	// Lost passes on how many messages the generation has discarded in total.
+	Lost func(g Generation, total uint64)
 }
 
 // Supervisor keeps one endpoint's plugin alive. It runs once.
@@ -226,6 +228,9 @@ func (s *Supervisor) state(open bool, cause error) {
 func (s *Supervisor) report(g Generation, w *watch) {
 	if state := w.takeLink(); state != nil && s.hooks.Link != nil {
 		s.hooks.Link(g, state.GetUp(), state.GetReason())
+	}
+	if total := w.discarded.Load(); total > 0 && s.hooks.Lost != nil {
+		s.hooks.Lost(g, total)
 	}
 	s.resume(g, w)
 }

@@ -21,7 +21,8 @@ type watch struct {
 	err    error         // why; valid once lost is closed
 	news   chan struct{} // holds one when there is something to take
 
-	answered atomic.Uint64
+	answered  atomic.Uint64
+	discarded atomic.Uint64 // messages that the plugin has lost
 
 	mu     sync.Mutex
 	link   *transportpb.LinkState
@@ -66,6 +67,9 @@ func (w *watch) receive(stream link.SuperviseStream) {
 			w.mu.Lock()
 			w.link = part.Link
 			w.mu.Unlock()
+			w.tell()
+		case *transportpb.SuperviseResponse_Lost:
+			w.discarded.Store(part.Lost)
 			w.tell()
 		case *transportpb.SuperviseResponse_Resume:
 			w.mu.Lock()

@@ -4182,7 +4182,9 @@ func (x *CloseRequest) GetLimit() int64 {
 type CloseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Resume state for the next generation.
-	Resume        []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
+	// The final value of SuperviseResponse.lost.
+	Lost          uint64 `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4222,6 +4224,13 @@ func (x *CloseResponse) GetResume() []byte {
 		return x.Resume
 	}
 	return nil
+}
+
+func (x *CloseResponse) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
 }
 
 // SuperviseRequest is a host message on the Supervise stream.
@@ -4376,6 +4385,7 @@ type SuperviseResponse struct {
 	//	*SuperviseResponse_Beat
 	//	*SuperviseResponse_Link
 	//	*SuperviseResponse_Resume
+	//	*SuperviseResponse_Lost
 	Part          isSuperviseResponse_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4445,6 +4455,15 @@ func (x *SuperviseResponse) GetResume() []byte {
 	return nil
 }
 
+func (x *SuperviseResponse) GetLost() uint64 {
+	if x != nil {
+		if x, ok := x.Part.(*SuperviseResponse_Lost); ok {
+			return x.Lost
+		}
+	}
+	return 0
+}
+
 type isSuperviseResponse_Part interface {
 	isSuperviseResponse_Part()
 }
@@ -4464,11 +4483,18 @@ type SuperviseResponse_Resume struct {
 	Resume []byte `protobuf:"bytes,3,opt,name=resume,proto3,oneof"`
 }
 
+type SuperviseResponse_Lost struct {
+	// How many messages this process has discarded since it started.
+	Lost uint64 `protobuf:"varint,4,opt,name=lost,proto3,oneof"`
+}
+
 func (*SuperviseResponse_Beat) isSuperviseResponse_Part() {}
 
 func (*SuperviseResponse_Link) isSuperviseResponse_Part() {}
 
 func (*SuperviseResponse_Resume) isSuperviseResponse_Part() {}
+
+func (*SuperviseResponse_Lost) isSuperviseResponse_Part() {}
 
 var File_longshore_transport_v1_transport_proto protoreflect.FileDescriptor
 
@@ -4705,20 +4731,22 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0fRequestResponse\x125\n" +
 	"\x05reply\x18\x01 \x01(\v2\x1f.longshore.transport.v1.MessageR\x05reply\"$\n" +
 	"\fCloseRequest\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x03R\x05limit\"'\n" +
+	"\x05limit\x18\x01 \x01(\x03R\x05limit\";\n" +
 	"\rCloseResponse\x12\x16\n" +
-	"\x06resume\x18\x01 \x01(\fR\x06resume\"O\n" +
+	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x12\n" +
+	"\x04lost\x18\x02 \x01(\x04R\x04lost\"O\n" +
 	"\x10SuperviseRequest\x12\x14\n" +
 	"\x04beat\x18\x01 \x01(\x04H\x00R\x04beat\x12\x1d\n" +
 	"\tlog_level\x18\x02 \x01(\tH\x00R\blogLevelB\x06\n" +
 	"\x04part\"3\n" +
 	"\tLinkState\x12\x0e\n" +
 	"\x02up\x18\x01 \x01(\bR\x02up\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x84\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9a\x01\n" +
 	"\x11SuperviseResponse\x12\x14\n" +
 	"\x04beat\x18\x01 \x01(\x04H\x00R\x04beat\x127\n" +
 	"\x04link\x18\x02 \x01(\v2!.longshore.transport.v1.LinkStateH\x00R\x04link\x12\x18\n" +
-	"\x06resume\x18\x03 \x01(\fH\x00R\x06resumeB\x06\n" +
+	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
+	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lostB\x06\n" +
 	"\x04part*Q\n" +
 	"\aAckMode\x12\x18\n" +
 	"\x14ACK_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
@@ -5017,6 +5045,7 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SuperviseResponse_Beat)(nil),
 		(*SuperviseResponse_Link)(nil),
 		(*SuperviseResponse_Resume)(nil),
+		(*SuperviseResponse_Lost)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

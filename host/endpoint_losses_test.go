@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestPluginLossesAddUpAcrossRestartsAndShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lost atomic.Pointer[pluginapi.LossCounter]
+		q := newQueues()
+		q.configured = func(s pluginapi.Settings) error { lost.Store(s.Lost); return nil }
+		s := newService()
+		host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
+		s.serve(t)
+		check := func(when string, want uint64) {
+			t.Helper()
+			synctest.Wait()
+			if got := s.Health().Endpoints[0].Lost; got != want {
+				t.Errorf("%s: Lost = %d, want %d", when, got, want)
+			}
+		}
+		lost.Load().Add(3)
+		check("after the first loss", 3)
+		lost.Load().Add(4)
+		check("within the report interval", 3)
+		time.Sleep(time.Second)
+		check("after the interval", 7)
+
+		s.Crash("in")
+		time.Sleep(time.Minute)
+		lost.Load().Add(1)
+		check("after a restart", 8)
+
+		lost.Load().Add(2)
+		s.stop()
+		if err := s.result(t); err != nil {
+			t.Fatal(err)
+		}
+		check("after shutdown", 10)
+	})
+}
