@@ -5,6 +5,8 @@ package host
 import (
 	"context"
 	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
 )
 
 // BatchJournal is a [Journal] that the host reads while it runs, so that waiting
@@ -52,6 +54,9 @@ type JournalBatch struct {
 	Reschedule []JournalEntry
 	// Remove deletes entries by ID.
 	Remove []string
+	// DeadLetters inserts dead letters, except those whose non-empty Key is already stored.
+	// It is empty unless the journal is a [dlq.Store].
+	DeadLetters []dlq.Letter
 }
 
 // JournalClaim selects the entries for [BatchJournal.Claim].

@@ -20,8 +20,7 @@ const (
 )
 
 // Admin inspects and changes a journal, whether or not a host has it open. A running host
-// notices changes within a second. Only RunNow and Cancel modify the journal. Admin is
-// safe for concurrent use.
+// notices changes within a second. Admin is safe for concurrent use.
 type Admin struct{ db *database }
 
 // Result counts the entries that matched in [Admin.RunNow] or [Admin.Cancel].
@@ -60,6 +59,12 @@ func openExisting(path string) (*database, error) {
 // Close closes the file. Closing twice is harmless.
 func (a *Admin) Close() error { return describe(a.db.path, a.db.close()) }
 
+// HostRunning reports whether a host has the journal open.
+func (a *Admin) HostRunning() (bool, error) {
+	running, err := hostRunning(a.db.path)
+	return running, describe(a.db.path, err)
+}
+
 // Stats returns the totals for each destination endpoint, sorted by endpoint.
 func (a *Admin) Stats(ctx context.Context) ([]host.JournalStats, error) { return a.db.stats(ctx) }
 
@@ -67,11 +72,8 @@ func (a *Admin) Stats(ctx context.Context) ([]host.JournalStats, error) { return
 // last ID of the previous page, or empty for the first page. A page ends early at 16 MiB
 // of messages, so only an empty page marks the end.
 func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) ([]Entry, error) {
-	if limit < 1 {
-		return nil, fmt.Errorf("list %d entries: use a limit of at least 1", limit)
-	}
-	if after != "" && parseID(after) == 0 {
-		return nil, fmt.Errorf("list entries after %q: use the ID of an entry", after)
+	if err := checkPage(after, limit); err != nil {
+		return nil, err
 	}
 	var page []Entry
 	err := a.db.read(ctx, func() error {
@@ -92,6 +94,16 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) ([]
 		})
 	})
 	return page, err
+}
+
+func checkPage(after string, limit int) error {
+	if limit < 1 {
+		return fmt.Errorf("list %d entries: use a limit of at least 1", limit)
+	}
+	if after != "" && parseID(after) == 0 {
+		return fmt.Errorf("list entries after %q: use the ID of an entry", after)
+	}
+	return nil
 }
 
 // Get returns one entry, or an error that matches [ErrNotFound].

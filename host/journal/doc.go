@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package journal stores a host's delayed retries in a SQLite file, so that they survive
-// a crash. It does not need cgo.
+// Package journal stores a host's delayed retries and dead letters in a SQLite file, so
+// that they survive a crash. It does not need cgo.
 //
-// Pass the result of [Open] to [host.WithJournal]. Use [OpenAdmin] to list, run or cancel
-// stored retries, whether or not the host is running.
+// Pass the result of [Open] to [host.WithJournal]. Use [OpenAdmin] to inspect and change
+// the contents, whether or not the host is running.
 //
 // # Files
 //

@@ -9,10 +9,11 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
 )
 
-// Journal is a [host.BatchJournal] in a SQLite file. It serves one host at a time and is
-// safe for concurrent use.
+// Journal is a [host.BatchJournal] and a [dlq.Store] in a SQLite file. It serves one host
+// at a time and is safe for concurrent use.
 type Journal struct {
 	db     *database
 	unlock func() error
@@ -22,7 +23,10 @@ type Journal struct {
 	returned, inherited int64
 }
 
-var _ host.BatchJournal = (*Journal)(nil)
+var (
+	_ host.BatchJournal = (*Journal)(nil)
+	_ dlq.Store         = (*Journal)(nil)
+)
 
 // Open opens the journal at path, or creates it. The directory must exist. Entries that a
 // previous host had claimed can be claimed again at once.
@@ -104,9 +108,11 @@ func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, err
 			}
 		}
 		if len(b.Remove) > 0 {
-			_, err = j.db.exec("DELETE FROM entries WHERE "+inList, idList(b.Remove))
+			if _, err := j.db.exec("DELETE FROM entries WHERE "+inList, idList(b.Remove)); err != nil {
+				return err
+			}
 		}
-		return err
+		return j.db.addLetters(b.DeadLetters)
 	})
 	if err != nil {
 		return nil, err

@@ -40,7 +40,70 @@ END;
 CREATE TRIGGER count_delete AFTER DELETE ON entries BEGIN
 	UPDATE counts SET total = total - 1, parked = parked - (old.failures > 0) WHERE endpoint = old.endpoint;
 END;
+`, `
+CREATE TABLE letters (
+	id         INTEGER PRIMARY KEY AUTOINCREMENT,
+	group_id   INTEGER NOT NULL,
+	time       INTEGER NOT NULL, -- Unix nanoseconds
+	key        BLOB,
+	message_id TEXT NOT NULL,
+	error      TEXT NOT NULL,
+	details    TEXT NOT NULL,    -- dlq.Details as JSON
+	message    BLOB NOT NULL
+) STRICT;
+CREATE INDEX letters_group ON letters (group_id);
+CREATE INDEX letters_time ON letters (time);
+CREATE UNIQUE INDEX letters_key ON letters (key) WHERE key IS NOT NULL;
+
+CREATE TABLE letter_groups (
+	id           INTEGER PRIMARY KEY AUTOINCREMENT,
+	endpoint     TEXT NOT NULL,
+	subscription TEXT NOT NULL,
+	pattern      TEXT NOT NULL,
+	size         INTEGER NOT NULL DEFAULT 0, -- the writer counts inserts, triggers the rest
+	UNIQUE (endpoint, subscription, pattern)
+) STRICT;
+
+CREATE TABLE replays (
+	id           INTEGER PRIMARY KEY AUTOINCREMENT,
+	endpoint     TEXT NOT NULL,
+	subscription TEXT NOT NULL,
+	requested    INTEGER NOT NULL,
+	rate         REAL NOT NULL,
+	trial        INTEGER NOT NULL,
+	keep_going   INTEGER NOT NULL,
+	total        INTEGER NOT NULL DEFAULT 0,
+	succeeded    INTEGER NOT NULL DEFAULT 0,
+	failed       INTEGER NOT NULL DEFAULT 0,
+	pending      INTEGER NOT NULL DEFAULT 0,
+	ended        TEXT, -- 'stopped' or 'cancelled'
+	reason       TEXT NOT NULL DEFAULT '',
+	state        TEXT AS (coalesce(ended, iif(pending > 0, 'running', 'done')))
+) STRICT;
+CREATE INDEX replays_state ON replays (state);
+
+-- The rows of an ended replay stay until another replay takes them, so ending one is cheap.
+CREATE TABLE replay_queue (letter INTEGER PRIMARY KEY, replay INTEGER NOT NULL) STRICT;
+CREATE INDEX replay_queue_replay ON replay_queue (replay);
+
+CREATE TRIGGER letter_move AFTER UPDATE OF group_id ON letters BEGIN
+	UPDATE letter_groups SET size = size + 1 WHERE id = new.group_id;
+	UPDATE letter_groups SET size = size - 1 WHERE id = old.group_id;
+END;
+CREATE TRIGGER letter_delete AFTER DELETE ON letters BEGIN
+	UPDATE letter_groups SET size = size - 1 WHERE id = old.group_id;
+	DELETE FROM replay_queue WHERE letter = old.id;
+END;
+CREATE TRIGGER group_empty AFTER UPDATE OF size ON letter_groups WHEN new.size = 0 BEGIN
+	DELETE FROM letter_groups WHERE id = new.id;
+END;
+CREATE TRIGGER replay_dequeue AFTER DELETE ON replay_queue BEGIN
+	UPDATE replays SET pending = pending - 1 WHERE id = old.replay;
+END;
 `}
+
+// deadLetterVersion is the first version with a dead-letter store.
+const deadLetterVersion = 2
 
 // version returns the schema version, which is 0 for an empty database. It refuses other
 // applications' databases and newer journals.

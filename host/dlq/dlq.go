@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package dlq defines the contents of the dead-letter store, and what a journal must
+// implement to be one. Package journal implements it on SQLite, and its Admin type lists,
+// replays and deletes dead letters.
+package dlq
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// Letter is a message that failed permanently.
+type Letter struct {
+	ID        string // assigned by the store
+	MessageID string // as in logs and spans
+	// Endpoint and Subscription say where the message failed, and so where a replay goes.
+	Endpoint     string
+	Subscription string
+	Message      core.Message // without the headers that count retries
+	Time         time.Time    // when it was stored
+	Error        string       // of the latest failure
+	// Key, if not empty, is the same for all redeliveries of the message.
+	Key   string
+	Carry []byte // opaque transport data, to be returned unchanged
+	Details
+}
+
+// Details are the parts of a [Letter] that a store need not search.
+type Details struct {
+	ErrorType string    `json:"error_type,omitempty"` // the Go type of the error
+	Stack     string    `json:"stack,omitempty"`      // of a panic
+	Attempts  uint64    `json:"attempts"`             // made before it was stored; 0 if unknown
+	Replays   int       `json:"replays"`              // failed replays
+	History   []Attempt `json:"history,omitempty"`    // the known attempts, oldest first
+	// Unreadable means that the transport could not decode the message. No handler gets it.
+	Unreadable bool `json:"unreadable,omitempty"`
+}
+
+// Attempt is one failed handler call.
+type Attempt struct {
+	Number uint64    `json:"number"` // from 1, and from 1 again in each replay; 0 if unknown
+	Time   time.Time `json:"time"`
+	Error  string    `json:"error"`
+	Replay string    `json:"replay,omitempty"` // the ID of the replay that it was part of
+}
+
+// DefaultTrial is the default of [ReplayOptions].Trial.
+const DefaultTrial = 5
+
+// ReplayOptions control a replay.
+type ReplayOptions struct {
+	// Rate limits the messages started per second. Zero means no limit.
+	Rate float64 `json:"rate"`
+	// Trial is how many messages must finish before the others start. The replay stops when
+	// that many fail in a row, then or later. Zero means [DefaultTrial].
+	Trial int `json:"trial"`
+	// KeepGoing tries every message, however many fail.
+	KeepGoing bool `json:"keep_going"`
+}
+
+// ReplayState says whether a replay is over, and why.
+type ReplayState string
+
+// The states of a replay.
+const (
+	ReplayRunning   ReplayState = "running"   // or waiting for a host to run it
+	ReplayDone      ReplayState = "done"      // every message was tried
+	ReplayStopped   ReplayState = "stopped"   // by the host; see Replay.Reason
+	ReplayCancelled ReplayState = "cancelled" // by an operator
+)
+
+// Replay is a request to hand dead letters to their subscription again, with its progress.
+type Replay struct {
+	ID           string      `json:"id"`
+	Endpoint     string      `json:"endpoint"`
+	Subscription string      `json:"subscription"`
+	Requested    time.Time   `json:"requested"`
+	State        ReplayState `json:"state"`
+	Reason       string      `json:"reason,omitempty"`
+	// Total is the sum of the next three, plus the letters that were deleted meanwhile.
+	Total     int `json:"total"`
+	Succeeded int `json:"succeeded"`
+	Failed    int `json:"failed"`
+	Pending   int `json:"pending"`
+	ReplayOptions
+}
+
+// Progress is what has happened in a replay since the last [Store.RecordReplay].
+type Progress struct {
+	Succeeded []string // IDs of the letters to delete
+	Failed    []Letter // letters that leave the replay and stay stored, with a new Error and Details
+	Stop      string   // if not empty, the reason to stop the replay
+}
+
+// Store is the optional interface of a host.BatchJournal that keeps dead letters. New
+// letters arrive in the journal's Write. A store must be safe for concurrent use, and must
+// offer each replay to only one host.
+type Store interface {
+	// RunningReplays returns the running replays, oldest first. The host polls it.
+	RunningReplays(ctx context.Context) ([]Replay, error)
+	// ReadReplay returns a replay's pending letters in the order they were stored, starting
+	// after the given letter ID, or at the first if that is empty. It stops after n letters, or
+	// after the one whose message reaches a total of size bytes. The host keeps the memory.
+	ReadReplay(ctx context.Context, id, after string, n, size int) ([]Letter, error)
+	// RecordReplay applies p atomically and durably. It ignores letters that no longer exist.
+	RecordReplay(ctx context.Context, id string, p Progress) error
+	// ExpireDeadLetters deletes some of the letters that were stored before t and are in no
+	// running replay, and returns how many. The host calls it until that is zero.
+	ExpireDeadLetters(ctx context.Context, t time.Time) (int, error)
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+// runningReplay is the ID of the running replay that the letter l is in, or NULL.
+const runningReplay = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.id = q.replay WHERE q.letter = l.id AND r.ended IS NULL)`
+
+// DeadLetter is a stored dead letter, as [Admin] reports it.
+type DeadLetter struct {
+	dlq.Letter
+	Group  string // the ID of its [DeadLetterGroup]
+	Replay string // the ID of the running replay that it is in, if any
+	Err    error  // set if the stored message is damaged
+}
+
+// ExpireDeadLetters implements [dlq.Store].
+func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
+	var n int64
+	err := j.db.write(ctx, synced, func() (err error) {
+		n, err = j.db.exec("DELETE FROM letters WHERE id IN (SELECT id FROM letters l WHERE time < ? AND "+runningReplay+" IS NULL LIMIT ?)",
+			nanos(t), pageEntries)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return int(n), nil
+}
+
+func (d *database) addLetters(letters []dlq.Letter) error {
+	groups, added := make(map[groupKey]int64), make(map[int64]int64)
+	for i := range letters {
+		l := &letters[i]
+		details, err := json.Marshal(l.Details)
+		k := groupKeyOf(l)
+		if err == nil && groups[k] == 0 {
+			groups[k], err = d.groupID(k)
+		}
+		if err != nil {
+			return err
+		}
+		n, err := d.exec(`INSERT OR IGNORE INTO letters (group_id, time, key, message_id, error, details, message)
+			VALUES (?, ?, CAST(nullif(?, '') AS BLOB), ?, ?, ?, ?)`,
+			groups[k], nanos(l.Time), l.Key, l.MessageID, l.Error, string(details), appendCopy(nil, &host.Copy{Message: l.Message, Carry: l.Carry}))
+		if err != nil {
+			return err
+		}
+		added[groups[k]] += n
+	}
+	for id, n := range added { // adding zero removes a group that was made for a duplicate
+		if _, err := d.exec("UPDATE letter_groups SET size = size + ? WHERE id = ?", n, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// letters reads the letters whose IDs a query selects, up to a total size. Selecting IDs
+// first keeps payloads out of SQLite's sorter. order is ASC or DESC.
+func (d *database) letters(query string, args []any, order string, size int) (page []DeadLetter, err error) {
+	var (
+		row              DeadLetter
+		stored           int64
+		details, message []byte
+	)
+	err = d.each(`SELECT l.id, group_id, coalesce(`+runningReplay+`, ''), endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message
+		FROM letters l CROSS JOIN letter_groups g ON g.id = group_id WHERE l.id IN (`+query+`) ORDER BY l.id `+order, args,
+		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &stored, &row.Key, &row.MessageID, &row.Error, &details, &message},
+		func() bool {
+			l := row
+			c, err := decodeCopy(message)
+			if json.Unmarshal(details, &l.Details) != nil || err != nil {
+				l.Err = errDamagedLetter
+			}
+			l.Time, l.Message, l.Carry = time.Unix(0, stored), c.Message, c.Carry
+			page, size = append(page, l), size-l.Message.Size()
+			return size > 0
+		})
+	return page, err
+}

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Page selects a part of a list.
+type Page struct {
+	After       string // the last ID of the previous page; empty for the first page
+	Limit       int
+	NewestFirst bool
+}
+
+// DeadLetters returns a page of matching dead letters, by default in the order they were
+// stored. A page ends early at 16 MiB of messages, so only an empty page marks the end.
+func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (letters []DeadLetter, err error) {
+	if err := checkPage(p.After, p.Limit); err != nil {
+		return nil, err
+	}
+	where, order, after := f.where(), "ASC", "id > ?"
+	if p.NewestFirst {
+		order, after = "DESC", "id < ?"
+	}
+	where.andIf(p.After != "", after, parseID(p.After))
+	err = a.readLetters(ctx, func() (err error) {
+		letters, err = a.db.letters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, pageBytes)
+		return err
+	})
+	return letters, err
+}
+
+// DeadLetter returns one dead letter, or an error that matches [ErrNotFound].
+func (a *Admin) DeadLetter(ctx context.Context, id string) (DeadLetter, error) {
+	page, err := a.DeadLetters(ctx, DeadLetterFilter{IDs: []string{id}}, Page{Limit: 1})
+	if err != nil {
+		return DeadLetter{}, err
+	}
+	if len(page) == 0 {
+		return DeadLetter{}, describe(a.db.path, fmt.Errorf("%w %q: it may have been replayed or deleted", ErrNotFound, id))
+	}
+	return page[0], nil
+}
+
+// DeleteDeadLetters permanently deletes the matching dead letters, except those stored
+// after the call began. One that a replay has already read may still reach its handler.
+// After an error, the result counts the letters deleted so far.
+func (a *Admin) DeleteDeadLetters(ctx context.Context, f DeadLetterFilter) (int, error) {
+	return a.changeLetters(ctx, f, func(w *database, ids string) (int64, error) {
+		return w.exec("DELETE FROM letters WHERE "+inList, ids)
+	})
+}
+
+// readLetters calls f unless the journal predates the dead-letter store. Only a host may
+// upgrade the file, because an older one may still be using it.
+func (a *Admin) readLetters(ctx context.Context, f func() error) error {
+	return a.db.read(ctx, func() error {
+		if version, err := a.db.version(); err != nil || version < deadLetterVersion {
+			return err
+		}
+		return f()
+	})
+}
+
+// changeLetters calls change with each page of matching IDs, in a transaction, and adds up
+// the results. It searches between the transactions, which leaves the host time to write.
+func (a *Admin) changeLetters(ctx context.Context, f DeadLetterFilter, change func(w *database, ids string) (int64, error)) (total int, err error) {
+	var after, last int64
+	if err := a.readLetters(ctx, func() error { return a.db.get("SELECT coalesce(max(id), 0) FROM letters", nil, &last) }); err != nil || last == 0 {
+		return 0, err
+	}
+	where := f.where()
+	query := "SELECT json_group_array(id), coalesce(max(id), 0) FROM (SELECT id FROM letters WHERE " + where.String() + " AND id > ? AND id <= ? ORDER BY id LIMIT ?)"
+	err = a.withWriter(func(w *database) error {
+		for {
+			var ids string
+			err := a.db.read(ctx, func() error { return a.db.get(query, append(where.args, after, last, pageEntries), &ids, &after) })
+			if err != nil || after == 0 {
+				return err
+			}
+			var n int64
+			if err := w.write(ctx, synced, func() (err error) { n, err = change(w, ids); return err }); err != nil {
+				return err
+			}
+			total += int(n)
+		}
+	})
+	return total, err
+}
+
+func (a *Admin) withWriter(f func(*database) error) error {
+	w, err := connect(a.db.path, readWrite)
+	if err != nil {
+		return describe(a.db.path, err)
+	}
+	return errors.Join(f(w), describe(w.path, w.close()))
+}

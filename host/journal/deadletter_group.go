@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"regexp"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+const (
+	// maxGroups bounds the groups of one subscription, for errors that contain free text.
+	// Further patterns share the group otherErrors.
+	maxGroups   = 200
+	otherErrors = "(other errors)"
+	// numbered is a word that contains a digit.
+	numbered = `[\pL_+-]*\d[\pL\w+-]*`
+)
+
+// variablePart matches an email address, a number, time or ID, or a hash without digits.
+var variablePart = regexp.MustCompile(`[\w.+-]+@[\w-]+(?:\.[\w-]+)+|` + numbered + `(?:[.,:]` + numbered + `)*|\b[a-fA-F]{8,}\b`)
+
+// DeadLetterGroup counts the dead letters of one subscription whose errors differ only in
+// numbers and IDs.
+type DeadLetterGroup struct {
+	ID           string    `json:"id"`
+	Endpoint     string    `json:"endpoint"`
+	Subscription string    `json:"subscription"`
+	Pattern      string    `json:"pattern"` // the error, with * for each number or ID
+	Example      string    `json:"example"` // the error of the newest letter
+	Count        int       `json:"count"`
+	First        time.Time `json:"first"`
+	Last         time.Time `json:"last"`
+}
+
+// DeadLetterGroups groups the matching dead letters, largest group first. A subscription
+// has at most 200 groups, and one more for all other errors. If f uses only Group, Endpoint
+// and Subscription, the cost does not depend on the number of letters.
+func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (groups []DeadLetterGroup, err error) {
+	where := f.ofGroups()
+	counts := `SELECT id, size, (SELECT min(id) FROM letters WHERE group_id = g.id), (SELECT max(id) FROM letters WHERE group_id = g.id)
+		FROM letter_groups g WHERE ` + where.String()
+	if len(f.ofLetters().terms) > 0 {
+		where = f.where()
+		counts = "SELECT group_id, count(*), min(id), max(id) FROM letters WHERE " + where.String() + " GROUP BY group_id"
+	}
+	var g DeadLetterGroup
+	var first, last int64
+	err = a.readLetters(ctx, func() error {
+		return a.db.each(`WITH c (id, size, oldest, newest) AS MATERIALIZED (`+counts+`)
+			SELECT g.id, endpoint, subscription, pattern, n.error, c.size, o.time, n.time FROM c CROSS JOIN letter_groups g ON g.id = c.id
+			CROSS JOIN letters o ON o.id = oldest CROSS JOIN letters n ON n.id = newest ORDER BY c.size DESC, g.id`, where.args,
+			[]any{&g.ID, &g.Endpoint, &g.Subscription, &g.Pattern, &g.Example, &g.Count, &first, &last},
+			func() bool {
+				g.First, g.Last = time.Unix(0, first).UTC(), time.Unix(0, last).UTC()
+				groups = append(groups, g)
+				return true
+			})
+	})
+	return groups, err
+}
+
+type groupKey struct{ endpoint, subscription, pattern string }
+
+func groupKeyOf(l *dlq.Letter) groupKey {
+	return groupKey{l.Endpoint, l.Subscription, variablePart.ReplaceAllLiteralString(l.Error, "*")}
+}
+
+// groupID finds or creates a group.
+func (d *database) groupID(k groupKey) (id int64, err error) {
+	args := []any{k.endpoint, k.subscription, k.pattern}
+	err = d.get("SELECT id FROM letter_groups WHERE endpoint = ? AND subscription = ? AND pattern = ?", args, &id)
+	if !errors.Is(err, sql.ErrNoRows) {
+		return id, err
+	}
+	var n int
+	if err := d.get("SELECT count(*) FROM letter_groups WHERE endpoint = ? AND subscription = ?", args[:2], &n); err != nil {
+		return 0, err
+	}
+	if n >= maxGroups && k.pattern != otherErrors {
+		return d.groupID(groupKey{k.endpoint, k.subscription, otherErrors})
+	}
+	err = d.get("INSERT INTO letter_groups (endpoint, subscription, pattern) VALUES (?, ?, ?) RETURNING id", args, &id)
+	return id, err
+}

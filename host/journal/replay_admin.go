@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+// RequestReplay asks the host to hand the matching dead letters to their subscriptions
+// again. A running host begins within a second, a stopped one at its next start.
+//
+// It returns one replay for each subscription, and skips letters that are already in a
+// running replay. After an error, the letters queued so far are still replayed. Invalid
+// options return an error that matches [fs.ErrInvalid].
+func (a *Admin) RequestReplay(ctx context.Context, f DeadLetterFilter, o dlq.ReplayOptions) ([]dlq.Replay, error) {
+	if o.Rate < 0 || math.IsNaN(o.Rate) || math.IsInf(o.Rate, 0) || o.Trial < 0 {
+		return nil, fmt.Errorf("request replay: %w: rate %v, trial %d: use positive numbers, or 0 for the defaults", fs.ErrInvalid, o.Rate, o.Trial)
+	}
+	o.Trial = cmp.Or(o.Trial, dlq.DefaultTrial)
+	request := replayRequest{o, make(map[source]string)}
+	n, err := a.changeLetters(ctx, f, request.add)
+	if n == 0 {
+		return nil, err
+	}
+	replays, readErr := a.replays(context.WithoutCancel(ctx), inList+" ORDER BY id", idList(slices.Collect(maps.Values(request.ids))))
+	return replays, cmp.Or(err, readErr)
+}
+
+// Replays returns up to limit replays: the running ones, then the others, newest first.
+func (a *Admin) Replays(ctx context.Context, limit int) ([]dlq.Replay, error) {
+	if err := checkPage("", limit); err != nil {
+		return nil, err
+	}
+	return a.replays(ctx, "TRUE ORDER BY state != 'running', id DESC LIMIT ?", limit)
+}
+
+// Replay returns one replay, or an error that matches [ErrNotFound].
+func (a *Admin) Replay(ctx context.Context, id string) (dlq.Replay, error) {
+	replays, err := a.replays(ctx, "id = ?", parseID(id))
+	if err != nil {
+		return dlq.Replay{}, err
+	}
+	if len(replays) == 0 {
+		return dlq.Replay{}, describe(a.db.path, fmt.Errorf("%w %q: use the ID of a replay", ErrNotFound, id))
+	}
+	return replays[0], nil
+}
+
+// CancelReplay ends a replay if it is running. Its pending letters stay stored, and
+// handlers that have started run to their end.
+func (a *Admin) CancelReplay(ctx context.Context, id string) error {
+	if _, err := a.Replay(ctx, id); err != nil {
+		return err
+	}
+	return a.withWriter(func(w *database) error {
+		return w.write(ctx, synced, func() error { return w.endReplay(parseID(id), dlq.ReplayCancelled, "") })
+	})
+}
+
+func (a *Admin) replays(ctx context.Context, where string, args ...any) (replays []dlq.Replay, err error) {
+	err = a.readLetters(ctx, func() (err error) { replays, err = a.db.replays(where, args...); return err })
+	return replays, err
+}
+
+type source struct{ endpoint, subscription string }
+
+// replayRequest creates the replays of one RequestReplay call.
+type replayRequest struct {
+	dlq.ReplayOptions
+	ids map[source]string
+}
+
+// add queues a page of letters.
+func (r replayRequest) add(w *database, page string) (total int64, err error) {
+	type share struct {
+		source
+		letters string
+	}
+	var shares []share
+	var row share
+	if err := w.each(`SELECT endpoint, subscription, json_group_array(l.id) FROM letters l CROSS JOIN letter_groups g ON g.id = group_id
+		WHERE l.`+inList+" AND "+runningReplay+" IS NULL GROUP BY 1, 2", []any{page}, []any{&row.endpoint, &row.subscription, &row.letters},
+		func() bool { shares = append(shares, row); return true }); err != nil {
+		return 0, err
+	}
+	for _, s := range shares {
+		id := r.ids[s.source]
+		if id == "" {
+			if err := w.get("INSERT INTO replays (endpoint, subscription, requested, rate, trial, keep_going) VALUES (?, ?, ?, ?, ?, ?) RETURNING id",
+				[]any{s.endpoint, s.subscription, nanos(time.Now()), r.Rate, r.Trial, r.KeepGoing}, &id); err != nil {
+				return 0, err
+			}
+			r.ids[s.source] = id
+		}
+		n, err := w.exec("INSERT INTO replay_queue SELECT value, ? FROM json_each(?) WHERE TRUE ON CONFLICT DO UPDATE SET replay = excluded.replay", parseID(id), s.letters)
+		if err == nil {
+			_, err = w.exec("UPDATE replays SET total = total + ?1, pending = pending + ?1 WHERE id = ?2", n, parseID(id))
+		}
+		if err != nil {
+			return 0, err
+		}
+		total += n
+	}
+	return total, nil
+}
