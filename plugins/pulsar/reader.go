@@ -120,6 +120,8 @@ func (r *reader) checkStorage(found *findings) {
 		found.add("topics", "mixes persistent and non-persistent topics", "use a separate subscription for each kind")
 	case o.ReadCompacted && counts(o.Type):
 		found.add("read_compacted", "does not work with type "+o.Type, "use the type exclusive or failover")
+	case o.Temporary && o.AckTimeout > 0:
+		found.add("ack_timeout", "cannot be combined with temporary", "remove one of them")
 	case !r.nonPersistent():
 	case o.ReadCompacted:
 		found.add("read_compacted", needsPersistence, fixPersistence)
@@ -135,6 +137,9 @@ func (r *reader) source() core.Capabilities {
 	c := source(r.options.Type, time.Duration(r.options.AckTimeout))
 	if r.nonPersistent() {
 		return core.Capabilities{Order: c.Order}
+	}
+	if r.options.Temporary {
+		c.Unsettled, c.Durable = core.UnsettledLost, false
 	}
 	return c
 }

@@ -134,6 +134,9 @@ type SubscribeOptions struct {
 	// TrustChunks delivers chunked messages that cannot be proven complete. Unsafe with
 	// uncompressed Python or C++ producers.
 	TrustChunks bool `json:"trust_chunks,omitempty" doc:"Delivers chunked messages that cannot be proven complete. Unsafe with uncompressed Python or C++ producers."`
+	// Temporary makes the subscription non-durable: the broker deletes it, with its backlog, when
+	// its last consumer disconnects.
+	Temporary bool `json:"temporary,omitempty" doc:"Makes the subscription non-durable: the broker deletes it, with its backlog, when its last consumer disconnects."`
 
 	_ struct{} `unsupported:"chunking" fix:"remove it: chunks are joined automatically; see trust_chunks"`
 	_ struct{} `unsupported:"encryption" fix:"use TLS, or encrypt payloads in your application"`

@@ -69,6 +69,12 @@ func (p *partition) subscribe(ctx context.Context) error {
 	if p.feed.config.Intake.Profile.Counts == core.CountNative { // the others never nack
 		options.NackRedeliveryDelay, options.NackPrecisionBit = nackDelay, new(int64(nackPrecision))
 	}
+	if o.Temporary {
+		options.SubscriptionMode = lib.NonDurable
+		if o.InitialPosition != settings.PositionEarliest {
+			options.SubscriptionInitialPosition = lib.SubscriptionPositionLatest
+		}
+	}
 	var err error
 	if c.Consumer, err = client.Call(ctx, func() (lib.Consumer, error) { return p.client.Subscribe(options) }); err != nil {
 		c.cancel(err)
@@ -102,7 +108,8 @@ func (c *consumer) signalReconnect() {
 // BeforeConsume is called as a message enters the library's queue.
 func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 	f := c.partition.feed
-	if err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1)); err != nil {
+	err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1))
+	if err != nil && !f.config.Options.Temporary { // a new consumer would lose a temporary position
 		c.cancel(err)
 	}
 }

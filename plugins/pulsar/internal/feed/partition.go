@@ -56,7 +56,7 @@ func newPartition(f *Feed, s *message.Source) *partition {
 // open subscribes at startup. Consumers always ask for the earliest position, so that
 // they miss nothing on a recreated topic. Starting at the latest takes a separate step.
 func (p *partition) open(ctx context.Context) error {
-	if o := &p.feed.config.Options; o.InitialPosition != settings.PositionEarliest && !p.Topic.NonPersistent {
+	if o := &p.feed.config.Options; o.InitialPosition != settings.PositionEarliest && !p.Topic.NonPersistent && !o.Temporary {
 		if err := p.client.CreateSubscription(ctx, p.Topic, o.Subscription, types[o.Type], lib.SubscriptionPositionLatest); err != nil {
 			return client.Explain(p.Scope, err)
 		}

@@ -71,6 +71,9 @@ func (f *Feed) Seek(ctx context.Context, to pluginapi.Position) error {
 }
 
 func (f *Feed) seekTarget(to pluginapi.Position) ([]*partition, func(lib.Consumer) error, error) {
+	if f.config.Options.Temporary {
+		return nil, nil, fault.Refusal(core.FaultUnsupported, "a temporary subscription cannot seek; remove the option temporary")
+	}
 	if !f.config.Intake.Profile.Durable {
 		return nil, nil, fault.Refusal(core.FaultUnsupported, "non-persistent topics store no messages; use a persistent topic")
 	}
