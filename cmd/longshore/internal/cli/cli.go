@@ -79,6 +79,7 @@ processes, handlers are commands, and each subscription has a retry policy.
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &usageError{command: cmd.CommandPath(), err: err}
 	})
+	root.AddCommand(a.initCommand(), a.doctorCommand(), a.pubCommand(), a.subCommand(), a.requestCommand())
 	root.AddCommand(a.runCommand(), a.explainCommand(), a.retriesCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
 	checkArgs(root)
 	return root

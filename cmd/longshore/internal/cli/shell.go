@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
+	"github.com/longshore-go/longshore/core"
+)
+
+const targetHelp = `NAME is a topic, key or queue. Without a service file, use --transport and --set
+instead of SERVICE_FILE and ENDPOINT. Values of --set and --option are JSON or
+plain strings, and may contain ${env:NAME}. longshore plugin describe lists them.
+
+The service can keep running. This command does not use its MQTT session, file
+group, Pulsar subscription or journal, and connects to a ZeroMQ address that the
+service binds.`
+
+func (a *App) pubCommand() *cobra.Command {
+	var f shellFlags
+	cmd := &cobra.Command{
+		Use:   "pub SERVICE_FILE ENDPOINT NAME [PAYLOAD]",
+		Short: "Publish a message",
+		Long:  "Publish PAYLOAD, --file or all of standard input, and wait for confirmation.\n\n" + targetHelp,
+		Example: `  longshore pub service.yaml in orders '{"id":1}' -H tenant:north
+  longshore pub -t mqtt -s url=mqtt://localhost --option retain=true status up`,
+		Args: f.check(1),
+		RunE: a.sending(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
+			sent, err := c.Publish(ctx, m, f.count)
+			if sent.Published == 0 {
+				return err
+			}
+			return errors.Join(err, a.printSent(sent, f.output))
+		}),
+	}
+	f.addTarget(cmd, "publish", "connecting and for each publish")
+	f.addMessage(cmd)
+	outputFlag(cmd, &f.output, "text", "json")
+	return cmd
+}
+
+func (a *App) printSent(sent shell.Sent, output string) error {
+	if output == "json" {
+		return writeJSON(a.Out, sent)
+	}
+	text := "Published 1 message"
+	if sent.Published > 1 {
+		text = fmt.Sprintf("Published %d messages", sent.Published)
+	}
+	if sent.Unrouted > 0 {
+		text += fmt.Sprintf("; %d had no subscriber", sent.Unrouted)
+	}
+	_, err := fmt.Fprintln(a.Out, text+".")
+	return err
+}
+
+func (a *App) requestCommand() *cobra.Command {
+	var f shellFlags
+	cmd := &cobra.Command{
+		Use:   "request SERVICE_FILE ENDPOINT NAME [PAYLOAD]",
+		Short: "Send a request and print the reply",
+		Long: `Send PAYLOAD, --file or all of standard input as a request, and print the reply.
+The transport must support requests, as MQTT and ZeroMQ's rpc pattern do.
+
+` + targetHelp,
+		Example: `  longshore request -t zmq -s pattern=rpc -s connect=tcp://localhost:5555 price '{"id":1}'`,
+		Args:    f.check(1),
+		RunE: a.sending(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
+			return c.Request(ctx, m, f.count, a.shellPrinter(&f).Print)
+		}),
+	}
+	f.addTarget(cmd, "publish", "connecting and for each reply")
+	f.addMessage(cmd)
+	f.addPrinter(cmd)
+	return cmd
+}
+
+// sending returns the body of a command that sends a message.
+func (a *App) sending(f *shellFlags, send func(context.Context, *shell.Client, core.Message) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		client, err := a.shellClient(cmd, f, args, shell.Send)
+		if err != nil {
+			return err
+		}
+		m, err := a.shellMessage(cmd, f, args)
+		if err != nil {
+			return err
+		}
+		ctx, caught, release := catchSignals(cmd.Context(), slog.New(slog.DiscardHandler))
+		defer release()
+		if err = send(ctx, client, m); ctx.Err() != nil {
+			return &interruptedError{caught.last}
+		}
+		return client.Explain(err)
+	}
+}
+
+func (a *App) subCommand() *cobra.Command {
+	var (
+		f       shellFlags
+		consume bool
+	)
+	cmd := &cobra.Command{
+		Use:   "sub SERVICE_FILE ENDPOINT NAME",
+		Short: "Print messages as they arrive",
+		Long: `Print new messages, one per line, until interrupted or --count is reached.
+Control characters are escaped, except with --output raw to a file or a pipe.
+
+` + targetHelp,
+		Example: `  longshore sub service.yaml out shipped --option replay=true
+  longshore sub -t mqtt -s url=mqtt://localhost 'sensors/#' --count 10 -o json`,
+		Args: f.check(0),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			mode := shell.Watch
+			if consume {
+				mode = shell.Consume
+			}
+			client, err := a.shellClient(cmd, &f, args, mode)
+			if err != nil {
+				return err
+			}
+			ctx, _, release := catchSignals(cmd.Context(), slog.New(slog.DiscardHandler))
+			defer release()
+			ready := func() { _, _ = fmt.Fprintf(a.Err, "Subscribed to %q.\n", args[len(args)-1]) }
+			err = client.Subscribe(ctx, f.count, ready, a.shellPrinter(&f).Print)
+			if ctx.Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and head(1) are normal ways to stop
+				return nil
+			}
+			return client.Explain(err)
+		},
+	}
+	f.addTarget(cmd, "subscription", "connecting")
+	f.addPrinter(cmd)
+	cmd.Flags().IntVarP(&f.count, "count", "n", 0, "exit after this many messages")
+	cmd.Flags().BoolVar(&consume, "consume", false, "subscribe even if that may take messages from other consumers")
+	return cmd
+}

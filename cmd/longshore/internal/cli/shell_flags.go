@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// shellFlags are the flags of pub, sub and request.
+type shellFlags struct {
+	transport         string
+	settings, options []string
+	timeout           time.Duration
+	count             int
+	output            string
+	headers           []string
+	file              string
+	showHeaders       bool
+}
+
+func (f *shellFlags) addTarget(cmd *cobra.Command, optionsOf, timeoutOf string) {
+	cmd.Flags().StringVarP(&f.transport, "transport", "t", "", "transport to use instead of SERVICE_FILE and ENDPOINT")
+	cmd.Flags().StringArrayVarP(&f.settings, "set", "s", nil, "endpoint setting as `key=value` (repeatable)")
+	cmd.Flags().StringArrayVar(&f.options, "option", nil, optionsOf+" option as `key=value` (repeatable)")
+	durationFlag(cmd, &f.timeout, "timeout", 30*time.Second, "timeout for "+timeoutOf)
+}
+
+func (f *shellFlags) addMessage(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "header as `key:value` (repeatable)")
+	cmd.Flags().StringVarP(&f.file, "file", "f", "", "read the payload from this file")
+	cmd.Flags().IntVarP(&f.count, "count", "n", 1, "number of times to send the message")
+}
+
+func (f *shellFlags) addPrinter(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.showHeaders, "show-headers", false, "include headers in text output")
+	outputFlag(cmd, &f.output, "text", "json", "raw")
+}
+
+// targetArgs is the number of arguments that name the target.
+func (f *shellFlags) targetArgs() int {
+	if f.transport != "" {
+		return 1
+	}
+	return 3
+}
+
+// check validates the arguments and flags of a command that takes up to extra payloads.
+func (f *shellFlags) check(extra int) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch n := f.targetArgs(); {
+		case len(args) < n || args[n-1] == "":
+			return errors.New("expected SERVICE_FILE ENDPOINT NAME, or --transport TRANSPORT and NAME")
+		case len(args) > n+extra:
+			return fmt.Errorf("unexpected argument %q: quote spaces and wildcards, and give either a service file or --transport", args[n+extra])
+		case len(args) > n && f.file != "":
+			return errors.New("PAYLOAD and --file cannot be combined: use one")
+		case cmd.Flags().Changed("count") && f.count < 1:
+			return fmt.Errorf("--count cannot be %d: use 1 or more", f.count)
+		}
+		return checkTimeout(f.timeout)
+	}
+}
+
+// checkTimeout accepts the range that the transports allow for connect_timeout.
+func checkTimeout(d time.Duration) error {
+	if d < 100*time.Millisecond || d > 10*time.Minute {
+		return fmt.Errorf("--timeout cannot be %v: use 100ms to 10m", d)
+	}
+	return nil
+}
+
+func (a *App) shellClient(cmd *cobra.Command, f *shellFlags, args []string, mode shell.Mode) (*shell.Client, error) {
+	log, err := a.quietLogger(cmd)
+	if err != nil {
+		return nil, err
+	}
+	t := shell.Target{Endpoint: f.transport, Name: args[f.targetArgs()-1], Mode: mode, Timeout: f.timeout}
+	if t.Settings, err = a.keyValues("--set", f.settings); err != nil {
+		return nil, &usageError{cmd.CommandPath(), err}
+	}
+	if t.Options, err = a.keyValues("--option", f.options); err != nil {
+		return nil, &usageError{cmd.CommandPath(), err}
+	}
+	if f.transport == "" {
+		t.Endpoint = args[1]
+		if t.File, err = config.LoadForEndpoint(args[0], t.Endpoint, a.Lookup); err != nil {
+			return nil, err
+		}
+	}
+	client, err := shell.New(t, log)
+	if err != nil {
+		return nil, &usageError{cmd.CommandPath(), err}
+	}
+	return client, nil
+}
+
+// keyValues parses key=value flags. Errors omit the values, which may be secrets.
+func (a *App) keyValues(flag string, pairs []string) (map[string]any, error) {
+	values := map[string]any{}
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return nil, fmt.Errorf("invalid %s: use key=value", flag)
+		}
+		if values[key] = value; json.Valid([]byte(value)) {
+			values[key] = json.RawMessage(value)
+		}
+	}
+	text, err := json.Marshal(values)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := config.ParseSettings(flag, text, a.Lookup) // expands ${env:NAME}
+	if err != nil {
+		return nil, err
+	}
+	return parsed.Values, nil
+}
+
+// shellMessage reads the message to send.
+func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m core.Message, err error) {
+	for _, header := range f.headers {
+		name, value, ok := strings.Cut(header, ":")
+		if name = strings.TrimSpace(name); !ok || name == "" {
+			return m, &usageError{cmd.CommandPath(), fmt.Errorf("invalid header %q: use key:value", header)}
+		}
+		m.Headers = append(m.Headers, core.Header{Name: name, Value: []byte(strings.TrimSpace(value))})
+	}
+	in := a.In
+	switch {
+	case len(args) > f.targetArgs():
+		m.Payload = []byte(args[f.targetArgs()])
+		return m, nil
+	case f.file != "" && f.file != "-":
+		if in, err = os.Open(f.file); err != nil {
+			return m, fmt.Errorf("read payload: %w", err)
+		}
+		defer func() { _ = in.Close() }() // it was only read
+	case term.Is(in):
+		_, _ = fmt.Fprintln(a.Err, "Type the payload, then press Ctrl-D.")
+	}
+	if m.Payload, err = io.ReadAll(io.LimitReader(in, frame.MaxPayload+1)); err != nil {
+		return m, fmt.Errorf("read payload: %w", err)
+	}
+	if len(m.Payload) > frame.MaxPayload {
+		return m, &usageError{cmd.CommandPath(), fmt.Errorf("the payload exceeds %d MiB: split it into several messages", frame.MaxPayload>>20)}
+	}
+	return m, nil
+}
+
+func (a *App) shellPrinter(f *shellFlags) shell.Printer {
+	out, _ := a.Out.(*os.File)
+	return shell.Printer{To: a.Out, Terminal: term.Is(out), Format: f.output, Headers: f.showHeaders}
+}

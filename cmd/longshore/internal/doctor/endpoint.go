@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
+	"github.com/longshore-go/longshore/core"
+)
+
+// checkEndpoint checks an endpoint whose settings are valid.
+func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (string, error) {
+	e := t.File.Endpoints[t.Endpoint]
+	peers, _ := e.Settings["connect"].([]any)
+	switch {
+	case e.Stdio:
+		return "uses standard input and output", nil
+	case e.Transport == "file":
+		return checkStreamFile(ctx, t, e.Settings, log)
+	case e.Transport == "zmq" && len(peers) > 0:
+		return "all peers are listening", checkPeers(ctx, net.Dialer{Timeout: t.Timeout}, peers)
+	}
+	client, err := shell.New(t, log)
+	if err != nil {
+		return "", err
+	}
+	err = client.Explain(client.Connect(ctx))
+	fault, ok := errors.AsType[*core.Fault](err)
+	switch {
+	case shell.InUse(err):
+		return "", warning{fmt.Errorf("%w (expected if the service is running)", err)}
+	case e.Optional && ok && fault.Transient:
+		return "", warning{err}
+	case e.Transport == "zmq":
+		return fmt.Sprint("can listen on ", e.Settings["bind"]), err
+	}
+	return "connected to " + e.Transport, err
+}
+
+// checkPeers dials directly, because a ZeroMQ endpoint starts even without a peer.
+func checkPeers(ctx context.Context, dialer net.Dialer, peers []any) error {
+	var errs []error
+	for _, peer := range peers {
+		network, address, _ := strings.Cut(fmt.Sprint(peer), "://")
+		if network == "ipc" {
+			network = "unix"
+		}
+		conn, err := dialer.DialContext(ctx, network, address)
+		if err != nil {
+			errs = append(errs, warning{fmt.Errorf("%w; start the peer, or correct settings.connect", err)})
+			continue
+		}
+		_ = conn.Close() // nothing was sent
+	}
+	return errors.Join(errs...)
+}
+
+// checkStreamFile neither creates the file nor takes its lock.
+func checkStreamFile(ctx context.Context, t shell.Target, settings map[string]any, log *slog.Logger) (string, error) {
+	path := fmt.Sprint(settings["path"])
+	info, err := os.Stat(path)
+	if (errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0) && settings["existing_only"] != true {
+		return path + " will be created", checkDirectory(filepath.Dir(path))
+	}
+	t.Mode, t.Name = shell.Watch, "*"
+	t.Settings, t.Options = map[string]any{"existing_only": true}, map[string]any{"replay": true}
+	client, err := shell.New(t, log)
+	if err != nil {
+		return "", err
+	}
+	if err := client.Subscribe(ctx, 1, func() {}, func(core.Message) error { return nil }); err != nil {
+		return "", client.Explain(err)
+	}
+	if err = checkDirectory(filepath.Dir(path)); err == nil && unix.Access(path, unix.W_OK) != nil {
+		err = fmt.Errorf("%s is read-only for this user; make it writable", path)
+	}
+	if err != nil && t.ServiceReads() {
+		err = warning{fmt.Errorf("%w, unless the service saves no messages or group positions there", err)}
+	}
+	return path, err
+}

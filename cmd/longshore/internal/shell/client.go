@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package shell
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+const (
+	// connectGrace lets a plugin report its own connect timeout, which names the cause.
+	connectGrace = 10 * time.Second
+	// drainLimit bounds shutdown when nobody reads the output.
+	drainLimit = 5 * time.Second
+)
+
+// Client runs a host with one endpoint and no journal for each call.
+type Client struct {
+	target   Target
+	endpoint config.Endpoint
+	options  any // nil if there are none
+	log      *slog.Logger
+}
+
+// New returns a client, or the reason why t cannot be used beside a running service.
+func New(t Target, log *slog.Logger) (*Client, error) {
+	e, options, err := t.resolve()
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{target: t, endpoint: e, log: slog.New(quietHandler{log.Handler()})}
+	if len(options) > 0 {
+		c.options = options
+	}
+	return c, nil
+}
+
+// Connect connects and disconnects.
+func (c *Client) Connect(ctx context.Context) error {
+	h, _ := c.newHost()
+	return c.whileRunning(ctx, h, func(context.Context) error { return nil })
+}
+
+// Sent counts confirmed publishes.
+type Sent struct {
+	Published int `json:"published"`
+	Unrouted  int `json:"unrouted"` // published, but known to have had no subscriber
+}
+
+// Publish publishes m count times and stops at the first failure.
+func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent Sent, err error) {
+	h, e := c.newHost()
+	publisher, opts := host.To[core.Message](h, e.To(c.target.Name)), c.sendOptions()
+	err = c.whileRunning(ctx, h, func(ctx context.Context) error {
+		for range count {
+			receipt, err := publisher.Publish(ctx, m, opts...)
+			if err != nil {
+				return err
+			}
+			if sent.Published++; receipt.Unrouted {
+				sent.Unrouted++
+			}
+		}
+		return nil
+	})
+	return sent, err
+}
+
+// Request sends m count times and passes each reply to each.
+func (c *Client) Request(ctx context.Context, m core.Message, count int, each func(core.Message) error) error {
+	h, e := c.newHost()
+	return c.whileRunning(ctx, h, func(ctx context.Context) error {
+		for range count {
+			reply, err := host.Request[core.Message, core.Message](ctx, h, e.To(c.target.Name), m, c.sendOptions()...)
+			if err == nil {
+				err = each(reply)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Subscribe passes messages to each until ctx or the subscription ends, or count messages
+// have arrived. Zero means no limit. Only messages that each accepted are acked.
+func (c *Client) Subscribe(ctx context.Context, count int, ready func(), each func(core.Message) error) error {
+	err := c.subscribe(ctx, count, ready, each)
+	// Nothing is retried here, but the host requires a retry destination for some
+	// subscriptions and refuses one for others. It decides before connecting.
+	refused, ok := errors.AsType[*host.StartError](err)
+	if ok && slices.ContainsFunc(refused.Findings, func(f host.Finding) bool { return f.Option == "RetryTo" }) {
+		nowhere := func(core.Message, uint64) (core.Destination, error) { return core.Destination{}, errors.ErrUnsupported }
+		return c.subscribe(ctx, count, ready, each, host.RetryToFunc(nowhere))
+	}
+	return err
+}
+
+func (c *Client) subscribe(ctx context.Context, count int, ready func(), each func(core.Message) error, rules ...host.Rule) error {
+	var opts []host.SubscriptionOption
+	if c.options != nil {
+		opts = append(opts, host.Options(c.options))
+	}
+	if c.target.Mode == Consume || c.target.namesGroup() {
+		// These messages belong to others too: prefetch none and drop none.
+		opts = append(opts, host.Window(1, 0))
+		rules = append(rules, host.OnUndecodable(host.FailFast))
+	}
+	h, e := c.newHost()
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	sub, failed := e.Subscription(c.target.Name, opts...), make(chan error, 1)
+	host.Handle(sub, func(_ context.Context, m *host.Message[core.Message]) error {
+		if running.Err() != nil {
+			return host.Leave()
+		}
+		if err := each(m.Value); err != nil {
+			failed <- err
+			stop()
+			return host.Leave()
+		}
+		if count--; count == 0 {
+			stop()
+		}
+		return nil
+	}, rules...)
+	err := c.whileRunning(running, h, func(ctx context.Context) error {
+		ready()
+		<-ctx.Done()
+		return nil
+	})
+	if len(failed) > 0 {
+		return <-failed
+	}
+	return err
+}
+
+func (c *Client) newHost() (*host.Host, *host.Endpoint) {
+	opts := []host.Option{host.WithLogger(c.log), host.WithConnectLimit(c.target.Timeout + connectGrace), host.WithDrainLimit(drainLimit)}
+	h, e := host.New(opts...), c.endpoint
+	return h, h.Endpoint(c.target.Endpoint, host.Plugin{Name: e.Transport, Path: e.Path, Checksum: e.Checksum, Env: e.Env}, e.Settings)
+}
+
+func (c *Client) sendOptions() []host.SendOption {
+	return []host.SendOption{host.WithTimeout(c.target.Timeout), host.WithOptions(c.options)}
+}
+
+// whileRunning starts h, calls work once it is ready, and shuts it down.
+func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(context.Context) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	ran := make(chan error, 1)
+	go func() {
+		ran <- h.Run(ctx)
+		stop()
+	}()
+	connecting, cancel := context.WithTimeout(ctx, c.target.Timeout+connectGrace)
+	defer cancel()
+	if err := h.WaitReady(connecting); errors.Is(connecting.Err(), context.DeadlineExceeded) {
+		stop()
+		<-ran
+		return fmt.Errorf("connect to %s: %w", c.target.Endpoint, connecting.Err())
+	} else if err != nil {
+		return <-ran
+	}
+	err := work(ctx)
+	stop()
+	return cmp.Or(<-ran, err)
+}

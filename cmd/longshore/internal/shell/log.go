@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package shell
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// quietHandler drops the warnings about a missing retry policy and about messages left
+// unread. Both are normal for a client that only prints.
+type quietHandler struct{ slog.Handler }
+
+func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
+	for a := range r.Attrs {
+		if a.Equal(slog.String("option", "MaxAttempts")) || a.Equal(slog.String("code", core.LogUnsettled.String())) {
+			return nil
+		}
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h quietHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return quietHandler{h.Handler.WithAttrs(attrs)}
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package shell
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"unicode"
+	"unicode/utf16"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/core"
+)
+
+// Printer writes messages. Only raw output to a file or a pipe is unescaped.
+type Printer struct {
+	To       io.Writer
+	Terminal bool   // To is a terminal
+	Format   string // text, json or raw
+	Headers  bool   // text includes headers
+}
+
+// Print writes one message with a single write.
+func (p Printer) Print(m core.Message) error {
+	var out bytes.Buffer
+	switch {
+	case p.Format == "json":
+		if err := jsonLine(&out, m); err != nil {
+			return err
+		}
+	case p.Format == "raw" && p.Terminal:
+		out.WriteString(escape(m.Payload))
+	case p.Format == "raw":
+		out.Write(m.Payload)
+	default:
+		fmt.Fprintf(&out, "[%s] %s", escape(m.Name), escape(m.Payload))
+		if p.Headers {
+			for _, h := range m.Headers {
+				fmt.Fprintf(&out, "\n  %s: %s", escape(h.Name), escape(h.Value))
+			}
+		}
+	}
+	out.WriteByte('\n')
+	if _, err := out.WriteTo(p.To); err != nil {
+		return fmt.Errorf("write output: %w", err)
+	}
+	return nil
+}
+
+func escape[T string | []byte](text T) string { return term.Escape(string(text), len(text)) }
+
+func jsonLine(out *bytes.Buffer, m core.Message) error {
+	line, err := json.Marshal(retries.NewMessage(m))
+	// JSON allows C1 controls and direction overrides, which terminals obey.
+	for _, r := range string(line) {
+		if unicode.IsPrint(r) {
+			out.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(out, `\u%04x`, unit)
+		}
+	}
+	return err
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package shell publishes and subscribes from the command line without disturbing a
+// service that runs on the same endpoint.
+package shell
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+)
+
+// Mode is what a client does with its endpoint.
+type Mode int
+
+// The modes.
+const (
+	Probe   Mode = iota // only connect
+	Send                // publish or request
+	Watch               // subscribe, taking no messages from other consumers
+	Consume             // subscribe, even if that takes messages from other consumers
+)
+
+// Target is a name on an endpoint.
+type Target struct {
+	File     *config.File   // nil without a service file
+	Endpoint string         // in File, or else a transport
+	Name     string         // the topic, key or queue
+	Settings map[string]any // override the endpoint's
+	Options  map[string]any // of the subscription or of each message
+	Mode     Mode
+	Timeout  time.Duration // for connecting, and for each publish or request
+}
+
+var errWouldConsume = errors.New("add --consume to read anyway")
+
+// resolve returns the endpoint without the service's identity, and the options to use.
+// Explicit settings and options always win.
+func (t Target) resolve() (e config.Endpoint, options map[string]any, err error) {
+	e.Transport = t.Endpoint
+	if t.File != nil {
+		found := t.File.Endpoints[t.Endpoint]
+		if found == nil {
+			names := slices.Sorted(maps.Keys(t.File.Endpoints))
+			return e, nil, fmt.Errorf("%s has no endpoint %q: use %s", t.File.Name(), t.Endpoint, strings.Join(names, " or "))
+		}
+		e = *found
+	}
+	if e.Stdio || e.Transport == "pipe" {
+		return e, nil, fmt.Errorf("endpoint %s is a service's standard input and output: use a shell pipe with longshore run", t.Endpoint)
+	}
+	settings, options := map[string]any{}, map[string]any{}
+	maps.Copy(settings, e.Settings)
+	switch e.Transport {
+	case "file":
+		delete(settings, "end_with_eos") // the marker would end the service's subscriptions
+	case "mqtt":
+		for _, name := range []string{"client_id", "clean_start", "session_expiry", "will"} {
+			delete(settings, name)
+		}
+		settings["connect_timeout"] = t.Timeout.String()
+		if t.subscribes() && strings.ContainsAny(t.Name, "+#") {
+			options["filter"] = true
+		}
+	case "pulsar":
+		delete(settings, "producer_name")
+		settings["connect_timeout"] = t.Timeout.String()
+		if t.subscribes() && !t.namesGroup() {
+			options["subscription"], options["temporary"] = "longshore-sub-"+rand.Text(), true
+			options["type"], options["receiver_queue"] = "exclusive", 100 // a temporary queue never shrinks
+		}
+	case "zmq":
+		e.Settings = settings
+		return e, t.Options, t.adaptZMQ(settings)
+	default:
+		if t.Mode == Watch {
+			return e, nil, fmt.Errorf("a subscription on %s may take messages from a running service: "+
+				"choose a separate group with --option if the transport has groups, and %w", e.Transport, errWouldConsume)
+		}
+	}
+	maps.Copy(settings, t.Settings)
+	maps.Copy(options, t.Options)
+	e.Settings = settings
+	return e, options, nil
+}
+
+func (t Target) subscribes() bool { return t.Mode == Watch || t.Mode == Consume }
+
+// namesGroup reports whether the user chose a consumer group or a Pulsar subscription.
+func (t Target) namesGroup() bool {
+	return t.Options["group"] != nil || t.Options["subscription"] != nil || t.Settings["default_subscription"] != nil
+}
+
+// ServiceReads reports whether the service subscribes on the endpoint.
+func (t Target) ServiceReads() bool {
+	return slices.ContainsFunc(t.File.Subscriptions, func(s *config.Subscription) bool { return s.From == t.Endpoint })
+}
+
+// adaptZMQ makes the client a peer of a service that binds, or a sibling of one that connects.
+func (t Target) adaptZMQ(settings map[string]any) error {
+	explicit := t.Settings["bind"] != nil || t.Settings["connect"] != nil
+	if explicit {
+		delete(settings, "bind")
+		delete(settings, "connect")
+	}
+	maps.Copy(settings, t.Settings)
+	if address, ok := t.Settings["connect"].(string); ok {
+		settings["connect"] = []any{address}
+	}
+	if !explicit && t.File != nil && t.Mode != Probe {
+		does := "send"
+		if t.ServiceReads() {
+			does = "receive"
+		}
+		bind, binds := settings["bind"].(string)
+		switch sameSide := t.ServiceReads() == t.subscribes(); {
+		case binds && sameSide:
+			return fmt.Errorf("the service binds %s to %s, and only one process can: to replace a stopped service, add --set bind=ADDRESS", bind, does)
+		case !binds && !sameSide:
+			return fmt.Errorf("the service connects to a ZeroMQ peer to %s and has no address of its own: to act as that peer, add --set bind=ADDRESS", does)
+		case binds:
+			address, err := dialAddress(bind)
+			if err != nil {
+				return err
+			}
+			delete(settings, "bind")
+			settings["connect"] = []any{address}
+		}
+	}
+	if pattern := settings["pattern"]; t.Mode == Watch && (pattern == "queue" || pattern == "rpc") {
+		return fmt.Errorf("the ZeroMQ pattern %s gives each message to one receiver, so others would miss it: %w", pattern, errWouldConsume)
+	}
+	return nil
+}
+
+// dialAddress returns the address at which this machine reaches a bound ZeroMQ socket.
+func dialAddress(bind string) (string, error) {
+	rest, tcp := strings.CutPrefix(bind, "tcp://")
+	host, port, _ := net.SplitHostPort(rest) // the plugin reports a malformed address
+	switch {
+	case !tcp:
+	case port == "0" || port == "*":
+		return "", errors.New("the service binds a random port: find it in the service's log and add --set connect=tcp://HOST:PORT")
+	case host == "*" || host == "0.0.0.0":
+		return "tcp://127.0.0.1:" + port, nil
+	case host == "::":
+		return "tcp://[::1]:" + port, nil
+	}
+	return bind, nil
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package shell
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+)
+
+type values = map[string]any
+
+func TestTargetsAvoidTheRunningService(t *testing.T) {
+	file, err := config.Parse("service.yaml", []byte(`
+endpoints:
+  mqtt: {transport: mqtt, settings: {url: u, client_id: a, clean_start: false, session_expiry: 1h, will: {topic: t}}}
+  pulsar: {transport: pulsar, settings: {producer_name: a}}
+  file: {transport: file, settings: {path: p, end_with_eos: true}}
+  pull: {transport: zmq, settings: {pattern: queue, bind: "tcp://*:1"}}
+  push: {transport: zmq, settings: {pattern: queue, bind: "ipc://q"}}
+  pub: {transport: zmq, settings: {pattern: fan-out, bind: "tcp://[::]:1"}}
+  sub: {transport: zmq, settings: {pattern: fan-out, connect: ["ipc://s"]}}
+  random: {transport: zmq, settings: {pattern: fan-out, bind: "tcp://*:0"}}
+  redis: {transport: redis, settings: {group: a}}
+  pipe: {transport: pipe, stdio: true}
+subscriptions:
+  - {from: pull, name: a, exec: {command: [cat]}}
+  - {from: sub, name: a, exec: {command: [cat]}}
+`), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		endpoint  string
+		mode      Mode
+		set, want values
+		refusal   string
+	}{
+		{endpoint: "mqtt", mode: Probe, want: values{"url": "u", "connect_timeout": "1s"}},
+		{endpoint: "mqtt", mode: Send, set: values{"client_id": "b"}, want: values{"url": "u", "connect_timeout": "1s", "client_id": "b"}},
+		{endpoint: "pulsar", mode: Send, want: values{"connect_timeout": "1s"}},
+		{endpoint: "file", mode: Send, want: values{"path": "p"}},
+		{endpoint: "pull", mode: Send, want: values{"pattern": "queue", "connect": []any{"tcp://127.0.0.1:1"}}},
+		{endpoint: "pull", mode: Consume, refusal: "only one process can"},
+		{endpoint: "push", mode: Send, refusal: "only one process can"},
+		{endpoint: "push", mode: Watch, refusal: "--consume"},
+		{endpoint: "push", mode: Consume, want: values{"pattern": "queue", "connect": []any{"ipc://q"}}},
+		{endpoint: "pub", mode: Watch, want: values{"pattern": "fan-out", "connect": []any{"tcp://[::1]:1"}}},
+		{endpoint: "sub", mode: Watch, want: values{"pattern": "fan-out", "connect": []any{"ipc://s"}}},
+		{endpoint: "sub", mode: Send, refusal: "--set bind="},
+		{endpoint: "sub", mode: Send, set: values{"bind": "ipc://s"}, want: values{"pattern": "fan-out", "bind": "ipc://s"}},
+		{endpoint: "random", mode: Watch, refusal: "--set connect="},
+		{endpoint: "redis", mode: Watch, refusal: "--consume"},
+		{endpoint: "redis", mode: Consume, want: values{"group": "a"}},
+		{endpoint: "pipe", mode: Send, refusal: "use a shell pipe"},
+		{endpoint: "nope", mode: Send, refusal: "use file or mqtt"},
+	} {
+		t.Run(tt.endpoint, func(t *testing.T) {
+			got, _, err := Target{File: file, Endpoint: tt.endpoint, Mode: tt.mode, Settings: tt.set, Timeout: time.Second}.resolve()
+			if tt.refusal != "" {
+				if err == nil || !strings.Contains(err.Error(), tt.refusal) {
+					t.Errorf("got %v, want %q", err, tt.refusal)
+				}
+			} else if diff := cmp.Diff(tt.want, got.Settings); diff != "" || err != nil {
+				t.Errorf("got error %v, settings (-want +got):\n%s", err, diff)
+			}
+		})
+	}
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	mochi "github.com/mochi-mqtt/server/v2"
+	"github.com/mochi-mqtt/server/v2/hooks/auth"
+	"github.com/mochi-mqtt/server/v2/listeners"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+// background starts longshore and waits until it logs ready. The returned function waits
+// for a successful exit, after SIGTERM if stop is set, and returns the output.
+func background(t *testing.T, ready string, args ...string) func(stop bool) string {
+	t.Helper()
+	var out, errs log
+	cmd := command(t, args...)
+	cmd.Stdout, cmd.Stderr = &out, &errs
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	errs.says(t, ready)
+	return func(stop bool) string {
+		t.Helper()
+		if stop {
+			cmd.Process.Signal(syscall.SIGTERM)
+		}
+		if err := cmd.Wait(); err != nil {
+			t.Errorf("%v: %v\n%s", args, err, &errs)
+		}
+		return out.String()
+	}
+}
+
+// prints checks the exact output of a successful command line, which is split at spaces.
+func prints(t *testing.T, line, want string) {
+	t.Helper()
+	if r := finish(t, command(t, strings.Fields(line)...)); r.status != 0 || r.out != want {
+		t.Fatalf("%s: got %+v, want %q", line, r, want)
+	}
+}
+
+func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expect(t, 0, "Created service.yaml", "init")
+	expect(t, 2, "choose another name", "init")
+	out := expect(t, 0, "retries.db will be created", "doctor", "service.yaml")
+	if files, _ := os.ReadDir("."); len(files) != 1 || strings.Contains(out, "warn") {
+		t.Errorf("doctor created files or warned: %v\n%s", files, out)
+	}
+	defer background(t, "host is ready", "run", "service.yaml")(true)
+	watch := background(t, "Subscribed", "sub", "service.yaml", "in", "orders", "-n1", "--show-headers")
+	prints(t, "pub service.yaml in orders address1 -H k:a:b -n2", "Published 2 messages.\n")
+	if got := watch(false); !strings.HasPrefix(got, "[orders] address1\n") || !strings.Contains(got, "  k: a:b\n") {
+		t.Errorf("got %q", got)
+	}
+	os.WriteFile("payload", []byte("address2"), 0o600)
+	prints(t, "pub service.yaml in orders -f payload", "Published 1 message.\n")
+	piped := command(t, "pub", "-t", "file", "-s", "path=in.ss", "orders")
+	piped.Stdin = strings.NewReader("address3")
+	finish(t, piped)
+	prints(t, "sub service.yaml out shipped --option start=beginning -n4 -o raw", "address1\naddress1\naddress2\naddress3\n")
+	expect(t, 0, `"failed": 0`, "doctor", "service.yaml", "-o", "json")
+	expect(t, 3, "holds the lock", "pub", "service.yaml", "out", "shipped", "x")
+
+	// A group advances only past the messages that were printed.
+	prints(t, "sub service.yaml in orders --option group=mine -n2 -o raw", "address1\naddress1\n")
+	prints(t, "sub service.yaml in orders --option group=mine --option replay=true -o raw", "address2\naddress3\n")
+}
+
+func TestShellToolsLeaveTheMQTTSessionAlone(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	broker := mochi.New(&mochi.Options{Logger: slog.New(slog.DiscardHandler)})
+	broker.AddHook(new(auth.AllowHook), nil)
+	broker.AddListener(listeners.NewNet("test", l))
+	broker.Serve()
+	defer l.Close() // every client disconnects by itself
+	file := service(t, `
+endpoints:
+  m: {transport: mqtt, settings: {url: "mqtt://`+l.Addr().String()+`", client_id: svc, clean_start: false, session_expiry: 1h}}
+subscriptions:
+  - {from: m, name: a/in, options: {group: g}, forward: {to: m, name: a/out}, max_attempts: 1}
+`)
+	defer background(t, "host is ready", "run", file)(true)
+	session, _ := broker.Clients.Get("svc")
+	watch := background(t, "Subscribed", "sub", file, "m", "a/#", "-n2")
+	expect(t, 0, "connected to mqtt", "doctor", file, "--timeout=1m")
+	expect(t, 0, "Published 1", "pub", file, "m", "a/in", "x")
+	if got := watch(false); !strings.Contains(got, "[a/in] x\n") || !strings.Contains(got, "[a/out] x\n") {
+		t.Errorf("got %q, want the message and the service's output", got)
+	}
+	if session.Closed() {
+		t.Error("the service was disconnected")
+	}
+}
+
+func TestPubReachesABoundZeroMQService(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file := service(t, `
+endpoints:
+  z: {transport: zmq, settings: {pattern: queue, bind: "ipc://q", peer_wait: 10s}}
+  f: {transport: file, settings: {path: out.ss}}
+subscriptions:
+  - {from: z, name: jobs, forward: {to: f, name: done}, max_attempts: 1}
+`)
+	expect(t, 0, "can listen on ipc://q", "doctor", file)
+	defer background(t, "host is ready", "run", file)(true)
+	expect(t, 0, "expected if the service is running", "doctor", file)
+	expect(t, 0, "Published 1", "pub", file, "z", "jobs", "x")
+	prints(t, "sub -t file -s path=out.ss done --option start=beginning -n1", "[done] x\n")
+}
+
+func TestRequestPrintsEachReply(t *testing.T) {
+	h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)))
+	rpc := h.Endpoint("rpc", host.Plugin{Name: "zmq", Path: plugin("zmq")}, map[string]any{"pattern": "rpc", "bind": "tcp://127.0.0.1:0"})
+	disk := h.Endpoint("disk", host.Plugin{Name: "file", Path: plugin("file")}, map[string]any{"path": t.TempDir() + "/retries.ss"})
+	host.HandleReply(rpc.Subscription("greet"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
+		return []byte(m.Header("word") + " " + string(m.Value)), nil
+	}, host.RetryTo(disk.To("greet")))
+	ran := make(chan error)
+	go func() { ran <- h.Run(t.Context()) }()
+	t.Cleanup(func() { <-ran })
+	if err := h.WaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PEER", rpc.Addresses()[0])
+	prints(t, "request -t zmq -s pattern=rpc -s peer_wait=10s -s connect=${env:PEER} greet you -H word:hi -n2 -o raw", "hi you\nhi you\n")
+}
+
+func TestDoctorReportsEveryFailure(t *testing.T) {
+	t.Chdir(t.TempDir())
+	os.WriteFile("text.ss", []byte(strings.Repeat("text", 100)), 0o600)
+	out := expect(t, 3, "fail", "doctor", service(t, `
+journal: {path: state/retries.db}
+endpoints:
+  a: {transport: file, settings: {path: data/a.ss}}
+  b: {transport: file, settings: {path: text.ss}}
+  c: {transport: absent}
+  d: {transport: zmq, settings: {pattern: queue, connect: ["ipc://nobody"]}}
+subscriptions:
+  - {from: a, name: x, exec: {command: [no-such-handler]}}
+`))
+	for _, want := range []string{
+		"state does not exist; create it", "data does not exist; create it", "fail  endpoint b",
+		"longshore-transport-absent", "skip  endpoint c", "start the peer", "no-such-handler",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the report lacks %q:\n%s", want, out)
+		}
+	}
+	expect(t, 2, "did you mean endpoints", "doctor", service(t, "endponts: {}"))
+}
