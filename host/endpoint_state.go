@@ -116,8 +116,11 @@ func (a *attached) spawn(ctx context.Context, number uint64) (process.Generation
 	if p.InProcess != nil {
 		return a.spawnInProcess(number)
 	}
+	if err := a.run.opts.lockErr; err != nil {
+		return nil, err
+	}
 	o := process.Options{
-		Name: p.Name, Path: p.Path, Checksum: p.Checksum, Env: p.Env,
+		Name: p.Name, Path: p.Path, Checksum: p.Checksum, Env: p.Env, Lock: a.run.opts.lock,
 		Endpoint:   a.endpoint.name,
 		Host:       version(),
 		Logger:     a.run.opts.logger,

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/lockfile"
 )
 
 // Option configures a host; see [New]. Invalid values are reported at startup.
@@ -21,6 +23,8 @@ type Option struct {
 type options struct {
 	logger        *slog.Logger
 	journal       Journal
+	lock          *lockfile.File
+	lockErr       error // from reading it
 	drainLimit    time.Duration
 	publishLimit  time.Duration
 	waitMessages  int

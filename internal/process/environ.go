@@ -11,13 +11,14 @@ import (
 )
 
 // passedOn returns the names of the host's environment that every plugin gets:
-// where things are, who runs it, language, time zone and trust. Everything
+// paths, user, locale, trusted certificates and Go runtime limits. Everything
 // else, proxies and credentials above all, is passed on by name only.
 func passedOn() []string {
 	return []string{
 		"PATH", "HOME", "USER", "LOGNAME", "TMPDIR",
 		"LANG", "LANGUAGE", "LC_ALL", "LC_CTYPE", "LC_MESSAGES", "LC_TIME", "LC_NUMERIC", "LC_COLLATE",
 		"TZ", "SSL_CERT_FILE", "SSL_CERT_DIR",
+		"GOMEMLIMIT", "GOMAXPROCS", "GODEBUG",
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 // nameLimit keeps file names of plugins far below every file system's limit.
 const nameLimit = 64
 
-// validName says that a transport's name can stand in a file name.
-func validName(name string) bool {
+// ValidName says that a transport's name can stand in a file name.
+func ValidName(name string) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyz0123456789"
 	return name != "" && len(name) <= nameLimit &&
 		strings.Trim(name, letters+"-_") == "" && strings.ContainsAny(name[:1], letters)
@@ -41,6 +41,7 @@ type LocateError struct {
 	Name      string
 	Places    []Place  // in the order looked at
 	Installed []string // the transports that are there instead
+	underGo   bool     // go run or go test built this program
 }
 
 // Error names every place looked at, and the fix.
@@ -98,23 +99,42 @@ func folders(n int) string {
 // Fix says what to do.
 func (e *LocateError) Fix() string {
 	file := handshake.FilePrefix + e.Name
-	get := fmt.Sprintf("go install <its module>/%s@latest", file)
-	if slices.Contains(strings.Fields(ownTransports), e.Name) {
-		get = fmt.Sprintf("go install %s/plugins/%s/%s@latest", ownModule, e.Name, file)
+	pkg, source := "MODULE/"+file, "MODULE|PATH"
+	if dir, ok := Bundled(e.Name); ok {
+		pkg, source = Module+"/"+dir, e.Name
 	}
-	fix := fmt.Sprintf("put %s in one of these directories, set %s to its directory, or set the endpoint's plugin path; to install it: %s",
-		file, handshake.EnvPluginDir, get)
+	get := "longshore plugin install " + source
+	if e.underGo {
+		get = "go get -tool " + pkg
+	}
+	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", file, get)
 	if len(e.Installed) > 0 {
 		fix = fmt.Sprintf("use an installed transport (%s), or %s", strings.Join(e.Installed, ", "), fix)
 	}
 	return fix
 }
 
-// The transports whose plugins are part of the module itself.
-const (
-	ownModule     = "github.com/longshore-go/longshore"
-	ownTransports = "file mqtt pipe pulsar zmq"
-)
+// Module is longshore's module path.
+const Module = "github.com/longshore-go/longshore"
+
+// BundledNames lists the transports in [Module].
+const BundledNames = "file, mqtt, pipe, pulsar, zmq"
+
+// Bundled returns the directory of a transport's main package within [Module].
+func Bundled(name string) (dir string, ok bool) {
+	return "plugins/" + name + "/" + handshake.FilePrefix + name, slices.Contains(strings.Split(BundledNames, ", "), name)
+}
+
+// DataDir returns the directory of the user's installed plugins, or "" without a home.
+func DataDir() string {
+	if data := os.Getenv("XDG_DATA_HOME"); data != "" {
+		return filepath.Join(data, "longshore", "plugins")
+	}
+	if home := os.Getenv("HOME"); home != "" {
+		return filepath.Join(home, ".local", "share", "longshore", "plugins")
+	}
+	return ""
+}
 
 // Folder is one place of the search for plugins.
 type Folder struct {
@@ -129,7 +149,7 @@ type Folder struct {
 // $XDG_DATA_HOME/longshore/plugins, and on PATH. It executes nothing. Its error
 // is a *StartError, which wraps a *LocateError where the search found nothing.
 func Locate(name, path string) (string, error) {
-	if !validName(name) {
+	if !ValidName(name) {
 		return "", &StartError{
 			Name: name, Stage: StageLocate,
 			Reason: fmt.Sprintf("%q is not a valid transport name", name),
@@ -140,7 +160,7 @@ func Locate(name, path string) (string, error) {
 	if path != "" {
 		return explicit(name, file, path)
 	}
-	failed := &LocateError{Name: name}
+	failed := &LocateError{Name: name, underGo: underGo()}
 	for _, f := range Folders() {
 		if f.Path == "" {
 			failed.Places = append(failed.Places, Place{Origin: f.Origin, Reason: f.Reason})
@@ -211,16 +231,7 @@ func Folders() []Folder {
 		add("beside the executable", filepath.Dir(executable), "")
 	}
 
-	data := os.Getenv("XDG_DATA_HOME")
-	if data == "" {
-		if home := os.Getenv("HOME"); home != "" {
-			data = filepath.Join(home, ".local", "share")
-		}
-	}
-	if data != "" {
-		data = filepath.Join(data, "longshore", "plugins")
-	}
-	add("XDG_DATA_HOME", data, "neither it nor HOME is set")
+	add("XDG_DATA_HOME", DataDir(), "neither it nor HOME is set")
 
 	// An empty or relative entry would mean the working directory, which
 	// anybody may have filled.
@@ -263,7 +274,7 @@ func List() []Installed {
 		for _, e := range entries {
 			name, ok := strings.CutPrefix(e.Name(), handshake.FilePrefix)
 			path := filepath.Join(f.Path, e.Name())
-			if !ok || !validName(name) || examine(path) != nil {
+			if !ok || !ValidName(name) || examine(path) != nil {
 				continue
 			}
 			found = append(found, Installed{Name: name, Path: path, Origin: f.Origin, Hidden: seen[name]})

@@ -315,15 +315,14 @@ func TestLocateErrorNamesWhatMatters(t *testing.T) {
 
 // The fix ends with how to get the file.
 func TestLocateErrorSaysHowToGetIt(t *testing.T) {
-	for name, want := range map[string]string{
-		"pulsar": "to install it: go install github.com/longshore-go/longshore/plugins/pulsar/longshore-transport-pulsar@latest",
-		"pipe":   "to install it: go install github.com/longshore-go/longshore/plugins/pipe/longshore-transport-pipe@latest",
-		"mqtt":   "to install it: go install github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt@latest",
-		"zmq":    "to install it: go install github.com/longshore-go/longshore/plugins/zmq/longshore-transport-zmq@latest",
-		"kafka":  "to install it: go install <its module>/longshore-transport-kafka@latest",
+	for want, e := range map[string]*LocateError{
+		"run: longshore plugin install mqtt":                                   {Name: "mqtt"},
+		"run: longshore plugin install MODULE|PATH":                            {Name: "kafka"},
+		"run: go get -tool MODULE/longshore-transport-kafka":                   {Name: "kafka", underGo: true},
+		"run: go get -tool " + Module + "/plugins/zmq/longshore-transport-zmq": {Name: "zmq", underGo: true},
 	} {
-		if got := (&LocateError{Name: name}).Fix(); !strings.HasSuffix(got, want) {
-			t.Errorf("%s: got %q", name, got)
+		if got := e.Fix(); !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want suffix %q", got, want)
 		}
 	}
 	got := (&LocateError{Name: "zeromq", Installed: []string{"pipe", "zmq"}}).Fix()

@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/lockfile"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -34,6 +35,9 @@ type Options struct {
 	Stdio    *Stdio   // descriptors 3 and 4 of the plugin
 	Endpoint string   // for logs and errors
 	Host     string   // name and version, for the plugin's log
+
+	Lock    *lockfile.File // that the plugin must match; nil = none
+	anyName bool           // Path may be any transport; see Identify
 
 	// Logger gets the plugin's log, with the attributes plugin, endpoint,
 	// generation and pid. nil discards it.

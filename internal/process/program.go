@@ -32,6 +32,8 @@ type program struct {
 // checksumForm begins every checksum; another form can come beside it.
 const checksumForm = "sha256:"
 
+var errChecksum = errors.New("checksum mismatch")
+
 // openProgram checks a file, and its content where checksum is not "".
 func openProgram(path, checksum string) (*program, *fault) {
 	if bad := examine(path); bad != nil {
@@ -44,7 +46,7 @@ func openProgram(path, checksum string) (*program, *fault) {
 	if sum, err := hex.DecodeString(digits); !ok || err != nil || len(sum) != sha256.Size {
 		return nil, &fault{
 			reason: fmt.Sprintf("%q is not a valid checksum", checksum),
-			fix:    "write it as sha256: and 64 hexadecimal digits",
+			fix:    "write it as sha256: and 64 hexadecimal digits", err: errChecksum,
 		}
 	}
 	file, err := os.Open(path)
@@ -63,7 +65,7 @@ func openProgram(path, checksum string) (*program, *fault) {
 		_ = file.Close()
 		return nil, &fault{
 			reason: fmt.Sprintf("the file's checksum is %s, expected %s", got, checksum),
-			fix:    "install the release that the checksum belongs to, or correct the checksum",
+			fix:    "install the release that the checksum belongs to, or correct the checksum", err: errChecksum,
 		}
 	}
 	p := &program{path: path, file: file}

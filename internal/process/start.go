@@ -25,7 +25,7 @@ func Start(ctx context.Context, generation uint64, o Options) (*Process, error) 
 	if address, ok := reattachment(o); ok {
 		return attach(ctx, generation, address, o)
 	}
-	program, err := find(o)
+	program, err := find(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -61,9 +61,23 @@ func (o Options) logger(generation uint64, pid int) *slog.Logger {
 	return log.With("generation", generation, "pid", pid)
 }
 
-// find locates and checks the file.
-func find(o Options) (*program, error) {
+// locate is Locate with a fallback to the module's tools under go run.
+func (o Options) locate(ctx context.Context) (string, error) {
+	if o.anyName {
+		return o.Path, nil
+	}
 	path, err := Locate(o.Name, o.Path)
+	if missing, ok := errors.AsType[*LocateError](err); ok && missing.underGo {
+		if pkg := goTool(o.Name); pkg != "" {
+			return o.buildTool(ctx, pkg)
+		}
+	}
+	return path, err
+}
+
+// find locates and checks the file.
+func find(ctx context.Context, o Options) (*program, error) {
+	path, err := o.locate(ctx)
 	if err != nil {
 		var start *StartError
 		if errors.As(err, &start) {
@@ -71,7 +85,7 @@ func find(o Options) (*program, error) {
 		}
 		return nil, err
 	}
-	program, bad := openProgram(path, o.Checksum)
+	program, bad := o.openLocked(path)
 	if bad != nil {
 		return nil, o.failed(path, StageCheck, bad)
 	}
@@ -112,11 +126,10 @@ func (s *started) start(ctx context.Context) (link.Link, *transportpb.DescribeRe
 		r.enter(StageDescribe)
 		about, err = l.Describe(limited, &transportpb.DescribeRequest{Host: r.options.Host})
 	}
-	if err == nil && about.GetName() != r.options.Name {
-		err = r.options.failed(r.program.path, StageDescribe, &fault{
-			reason: fmt.Sprintf("the plugin implements transport %q", about.GetName()),
-			fix:    "install the correct plugin under this file name",
-		})
+	if err == nil {
+		if bad := r.options.checkDescription(about); bad != nil {
+			err = r.options.failed(r.program.path, StageDescribe, bad)
+		}
 	}
 	if stop() && err == nil {
 		return l, about, nil

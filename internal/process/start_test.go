@@ -409,6 +409,9 @@ func TestEnvironment(t *testing.T) {
 	t.Setenv("all_proxy", "socks5://127.0.0.1:1")
 	t.Setenv("LANG", "broken")
 	t.Setenv("PASSED_ON", "yes")
+	t.Setenv("GOMEMLIMIT", "1GiB")
+	t.Setenv("GOMAXPROCS", "2")
+	t.Setenv("GODEBUG", "netdns=go")
 	t.Setenv(handshake.CookieKey, "not the cookie")
 	o := mode(t, "environment")
 	o.Env = append(o.Env, "PASSED_ON", "NOT_SET", handshake.CookieKey)
@@ -426,6 +429,7 @@ func TestEnvironment(t *testing.T) {
 		got[name] = value
 	}
 	want := map[string]string{
+		"GOMEMLIMIT": "1GiB", "GOMAXPROCS": "2", "GODEBUG": "netdns=go",
 		"LANG": "broken", "PASSED_ON": "yes", "PATH": os.Getenv("PATH"), handshake.CookieKey: handshake.CookieValue,
 	}
 	for name, value := range want {

@@ -28,7 +28,7 @@ func call(t *testing.T, args ...string) (status int, out, errs string) {
 }
 
 func TestHelp(t *testing.T) {
-	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "plugin", "plugin list", "plugin describe", "conform", "demo", "version"} {
+	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "plugin", "plugin list", "plugin describe", "plugin install", "plugin lock", "conform", "demo", "version"} {
 		name := strings.ReplaceAll(strings.TrimSpace("longshore "+command), " ", "-")
 		t.Run(name, func(t *testing.T) {
 			status, out, errs := call(t, append(strings.Fields(command), "--help")...)
@@ -64,7 +64,7 @@ func TestUsageErrors(t *testing.T) {
 		{"no plugin name", []string{"plugin", "describe"}, "NAME is missing"},
 		{"negative duration", []string{"run", "--drain-limit", "-5s", "x.yaml"}, "or 0 for no timeout"},
 		{"negative pace", []string{"demo", "--pace", "-5s"}, "or 0 for no pause"},
-		{"unknown plugin command", []string{"plugin", "install"}, `unknown command "install" for "longshore plugin"`},
+		{"unknown plugin command", []string{"plugin", "fetch"}, `unknown command "fetch" for "longshore plugin"`},
 		{"no selection", []string{"retries", "cancel", "x.yaml", "--yes"}, "no retries are selected"},
 		{"ID and --all", []string{"retries", "cancel", "x.yaml", "1", "--all"}, "cannot be combined"},
 		{"ID and filter", []string{"retries", "run-now", "x.yaml", "1", "--state=parked"}, "cannot be combined"},

@@ -76,6 +76,7 @@ func status(err error) int {
 		unreadable  *os.PathError
 		refused     *host.StartError
 		plugin      *process.StartError
+		unusable    *pluginError
 		unopened    *journalError
 		endpoint    *host.EndpointError
 		abandoned   *host.AbandonedError
@@ -110,7 +111,7 @@ func status(err error) int {
 		return ExitEndpoint
 	case errors.As(err, &abandoned):
 		return ExitAbandoned
-	case errors.As(err, &refused), errors.As(err, &plugin), errors.As(err, &unopened):
+	case errors.As(err, &refused), errors.As(err, &plugin), errors.As(err, &unusable), errors.As(err, &unopened):
 		return ExitStart
 	case errors.As(err, &unreadable) && unreadable.Op != "write": // the service file
 		return ExitUsage

@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,18 +15,41 @@ import (
 	"github.com/longshore-go/longshore/internal/process"
 )
 
-// pluginCommand groups what can be asked about plugins.
+// pluginCommand groups the commands that manage plugins.
 func (a *App) pluginCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plugin",
-		Short: "List and inspect transport plugins",
+		Short: "Install, lock and inspect transport plugins",
 		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cmd.Help()
 		},
 	}
-	cmd.AddCommand(a.pluginListCommand(), a.pluginDescribeCommand())
+	cmd.AddCommand(a.pluginListCommand(), a.pluginDescribeCommand(), a.pluginInstallCommand(), a.pluginUpgradeCommand(),
+		a.pluginRemoveCommand(), a.pluginLockCommand(), a.pluginVerifyCommand())
 	return cmd
+}
+
+// pluginError is a failure to install, lock or verify a plugin.
+type pluginError struct{ error }
+
+func (e *pluginError) Unwrap() error { return e.error }
+
+// pluginAction adapts a command that starts plugins. A signal cancels it, so that it can clean up.
+func (a *App) pluginAction(run func(context.Context, []string, *slog.Logger) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		log, err := a.quietLogger(cmd)
+		if err != nil {
+			return err
+		}
+		ctx, caught, release := catchSignals(cmd.Context(), log)
+		err = run(ctx, args, log)
+		release()
+		if err != nil && caught.last != nil {
+			return &interruptedError{caught.last}
+		}
+		return err
+	}
 }
 
 // installed is one line of plugin list.
@@ -65,7 +88,7 @@ func (a *App) list(found []installed, output string) error {
 		return writeJSON(a.Out, found)
 	}
 	if len(found) == 0 {
-		_, err := fmt.Fprintln(a.Err, "no transport is installed; put longshore-transport-<name> next to this program or on PATH")
+		_, err := fmt.Fprintln(a.Err, "no transport is installed; see longshore plugin install --help")
 		return err
 	}
 	w := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
@@ -83,9 +106,6 @@ func (a *App) list(found []installed, output string) error {
 	return nil
 }
 
-// endLimit is how long a plugin that was only asked may take to end.
-const endLimit = 5 * time.Second
-
 // pluginDescribeCommand asks one plugin what it is.
 func (a *App) pluginDescribeCommand() *cobra.Command {
 	var output, path string
@@ -93,13 +113,9 @@ func (a *App) pluginDescribeCommand() *cobra.Command {
 		Use:   "describe NAME",
 		Short: "Show a transport's capabilities and settings",
 		Args:  exactlyOne("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			log, err := a.quietLogger(cmd)
-			if err != nil {
-				return err
-			}
-			return a.describe(cmd.Context(), process.Options{Name: args[0], Path: path, Logger: log}, output)
-		},
+		RunE: a.pluginAction(func(ctx context.Context, args []string, log *slog.Logger) error {
+			return a.describe(ctx, process.Options{Name: args[0], Path: path, Logger: log}, output)
+		}),
 	}
 	cmd.Flags().StringVar(&path, "path", "", "plugin executable to use instead of searching by name")
 	outputFlag(cmd, &output, "text", "json")
@@ -108,12 +124,7 @@ func (a *App) pluginDescribeCommand() *cobra.Command {
 
 // describe starts a plugin, asks it, and ends it.
 func (a *App) describe(ctx context.Context, o process.Options, output string) error {
-	ctx, caught, release := catchSignals(ctx, o.Logger)
-	defer release()
-	p, err := process.Start(ctx, 1, o)
-	if ctx.Err() != nil && p == nil {
-		return &interruptedError{caught.last}
-	}
+	about, err := process.Describe(ctx, o)
 	var missing *process.StartError
 	if errors.As(err, &missing) && missing.Stage == process.StageLocate && o.Path == "" {
 		return fmt.Errorf("%w; run longshore plugin list to see the installed plugins", err)
@@ -121,12 +132,7 @@ func (a *App) describe(ctx context.Context, o process.Options, output string) er
 	if err != nil {
 		return err
 	}
-	d := describe.From(p.Description())
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), endLimit)
-	defer cancel()
-	if err := p.End(ending); err != nil {
-		return fmt.Errorf("stop plugin %s: %w", o.Name, err)
-	}
+	d := describe.From(about)
 	if output == "json" {
 		return writeJSON(a.Out, d)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/lockfile"
 )
 
 // optionCommand is the option of findings about a command.
@@ -112,7 +113,7 @@ func Describe(f *config.File, fd host.Finding) string {
 	}
 	at := f.At(path(f, fd))
 	fd.Message, fd.Fix, fd.Places = told(fd.Option, fd.Message), told(fd.Option, fd.Fix), nil // the places are in this program
-	return fmt.Sprintf("%s:%d:%d: %s", f.Name(), at.Line, at.Column, fd)
+	return fmt.Sprintf("%s:%d:%d: %s", f.Name(), at.Line, at.Column, strings.ReplaceAll(fd.String(), lockfile.Target, f.Name()))
 }
 
 // Tables puts the form's names into tables: into their findings, and into the

@@ -24,7 +24,7 @@ type Options struct {
 // command line can see, such as commands that are not there; the host has none
 // of them.
 func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
-	opts := append(slices.Clone(o.Host), host.WithLogger(slog.New(formHandler{o.Logger.Handler()})))
+	opts := append(slices.Clone(o.Host), LockOption(f), host.WithLogger(slog.New(formHandler{o.Logger.Handler()})))
 	if f.Defaults != nil {
 		opts = append(opts, host.WithDefaults(policy(&f.Defaults.Policy)...))
 	}

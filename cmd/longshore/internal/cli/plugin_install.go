@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/install"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/process"
+)
+
+// pluginTextLimit shortens text from plugins and lock files.
+const pluginTextLimit = 400
+
+func (a *App) pluginInstallCommand() *cobra.Command {
+	var checksum string
+	cmd := &cobra.Command{
+		Use:   "install NAME|MODULE[@VERSION]|PATH|URL",
+		Short: "Install a transport plugin",
+		Long: `Install a plugin into $XDG_DATA_HOME/longshore/plugins (default
+~/.local/share/longshore/plugins). A failure leaves the installed version intact.
+
+  NAME    ` + process.BundledNames + `; at longshore's own version, or NAME@VERSION
+  MODULE  a Go main package, built with the go command and its usual settings
+  PATH    an executable, a Go source directory or a .tar.gz archive
+  URL     an executable or .tar.gz archive over HTTPS; needs --sha256
+
+A plugin is native code that runs with your user's rights. Installing starts it
+once to check it, so install only plugins that you trust.`,
+		Example: "  longshore plugin install mqtt\n  longshore plugin install example.com/longshore-transport-redis@v1.2.0",
+		Args:    exactlyOne("SOURCE"),
+	}
+	cmd.RunE = a.storeAction(func(ctx context.Context, store *install.Store, arg string) error {
+		if checksum == "" && cmd.Flags().Changed("sha256") { // such as an unset shell variable
+			return &usageError{cmd.CommandPath(), errors.New("--sha256 is empty")}
+		}
+		from, err := pluginResolver().Resolve(arg, checksum)
+		if err != nil {
+			return &usageError{cmd.CommandPath(), err}
+		}
+		return a.install(ctx, store, from, "")
+	})
+	cmd.Flags().StringVar(&checksum, "sha256", "", "expected SHA-256 of the file or download, in hexadecimal")
+	return cmd
+}
+
+func (a *App) pluginUpgradeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "upgrade NAME",
+		Short: "Reinstall a plugin from its source",
+		Long: `Reinstall a plugin from its source. A bundled transport gets longshore's own
+version, a Go package or NAME@VERSION gets the latest, and a path is read again.
+Afterwards, update your lock files and restart the services that use the plugin.`,
+		Args: exactlyOne("NAME"),
+		RunE: a.storeAction(func(ctx context.Context, store *install.Store, name string) error {
+			origin, err := store.Origin(name)
+			if err != nil {
+				return &pluginError{fmt.Errorf("upgrade %q: %w", name, err)}
+			}
+			from, err := pluginResolver().Resolve(origin, "")
+			if err != nil {
+				return &pluginError{fmt.Errorf("upgrade %q: %w; run longshore plugin install with a new source", name, err)}
+			}
+			return a.install(ctx, store, from, name)
+		}),
+	}
+}
+
+func (a *App) pluginRemoveCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove NAME",
+		Short: "Remove an installed plugin",
+		Args:  exactlyOne("NAME"),
+		RunE: a.storeAction(func(_ context.Context, store *install.Store, name string) error {
+			if err := store.Remove(name); err != nil {
+				return &pluginError{fmt.Errorf("remove %q: %w", name, err)}
+			}
+			_, err := fmt.Fprintln(a.Out, "Removed", name)
+			return err
+		}),
+	}
+}
+
+// storeAction adapts a command that changes the user's plugin directory.
+func (a *App) storeAction(run func(context.Context, *install.Store, string) error) func(*cobra.Command, []string) error {
+	return a.pluginAction(func(ctx context.Context, args []string, _ *slog.Logger) error {
+		store, err := install.Open(process.DataDir())
+		if err != nil {
+			return &pluginError{err}
+		}
+		defer store.Close()
+		return run(ctx, store, args[0])
+	})
+}
+
+func (a *App) install(ctx context.Context, store *install.Store, from install.Source, only string) error {
+	plugins, err := store.Install(ctx, from, only, a.Err)
+	for _, p := range plugins {
+		d := p.Description
+		if _, err := fmt.Fprintf(a.Out, "Installed %s %s as %s\n  Capabilities: %s\n", a.Style.Bold(d.GetName()),
+			term.Escape(d.GetVersion(), pluginTextLimit), p.Path, strings.Join(lockfile.Capabilities(d), ", ")); err != nil {
+			return err
+		}
+		if used, err := process.Locate(d.GetName(), ""); err == nil && !sameContent(used, p.Path) {
+			_, _ = fmt.Fprintf(a.Err, "Warning: %s is found first. Delete it to use the installed plugin.\n", used)
+		}
+	}
+	if err != nil {
+		return &pluginError{fmt.Errorf("install failed: %w", err)}
+	}
+	return nil
+}
+
+func sameContent(a, b string) bool {
+	sumA, errA := process.Checksum(a)
+	sumB, errB := process.Checksum(b)
+	return errA == nil && errB == nil && sumA == sumB
+}
+
+// pluginResolver finds out where this program came from, to install matching transports.
+func pluginResolver() install.Resolver {
+	info, ok := debug.ReadBuildInfo()
+	r := install.Resolver{Client: http.DefaultClient, Release: releaseOf(info, ok)}
+	if path, err := os.Executable(); err == nil {
+		r.ExecutableDir = filepath.Dir(path)
+	}
+	// Only a downloaded module has a checksum.
+	if _, file, _, known := runtime.Caller(0); known && ok && info.Main.Sum == "" {
+		r.Checkout = filepath.Join(filepath.Dir(file), "../../../..")
+	}
+	return r
+}

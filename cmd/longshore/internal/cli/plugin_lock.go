@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/install"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+)
+
+var errNoLock = errors.New("there is no " + lockfile.Name)
+
+func (a *App) pluginLockCommand() *cobra.Command {
+	var add []string
+	cmd := &cobra.Command{
+		Use:   "lock " + lockfile.Target,
+		Short: "Pin a service's plugins in longshore.lock",
+		Long: `Record the version, checksum, protocol and capabilities of a service's plugins in
+longshore.lock, beside the service file. The service then refuses other builds.
+Run this again to accept an upgrade, and commit the file.
+
+With a directory, lock the plugins in it, for a Go service's host.WithLockFile.`,
+		Args: exactlyOne("SERVICE_FILE"),
+		RunE: a.pluginAction(func(ctx context.Context, args []string, log *slog.Logger) error {
+			target, err := a.loadLockTarget(args[0], log)
+			if err != nil {
+				return err
+			}
+			before, after, err := target.update(ctx, add)
+			if err != nil {
+				return target.failed(err)
+			}
+			_, err = fmt.Fprintf(a.Out, "Wrote %s\n%s", target.path, lockSummary(before, after))
+			return err
+		}),
+	}
+	cmd.Flags().StringArrayVar(&add, "add", nil, "add checksums from this `FILE`, another platform's archive or executable (repeatable)")
+	return cmd
+}
+
+func (a *App) pluginVerifyCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify " + lockfile.Target,
+		Short: "Check a service's plugins against longshore.lock",
+		Args:  exactlyOne("SERVICE_FILE"),
+		RunE: a.pluginAction(func(ctx context.Context, args []string, log *slog.Logger) error {
+			target, err := a.loadLockTarget(args[0], log)
+			if err != nil {
+				return err
+			}
+			if err := target.verify(ctx); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(a.Out, "All plugins match", target.path)
+			return err
+		}),
+	}
+}
+
+// verifyPlugins checks a service against its lock file. Without one, the error wraps errNoLock.
+func (*App) verifyPlugins(ctx context.Context, f *config.File, log *slog.Logger) error {
+	return serviceLockTarget(f, log).verify(ctx)
+}
+
+// lockTarget is the set of plugins that a lock file covers.
+type lockTarget struct {
+	arg     string // the service file or directory
+	path    string // the lock file
+	plugins []process.Options
+}
+
+func (a *App) loadLockTarget(arg string, log *slog.Logger) (lockTarget, error) {
+	if entries, err := os.ReadDir(arg); err == nil {
+		t := lockTarget{arg: arg, path: filepath.Join(arg, lockfile.Name)}
+		for _, e := range entries {
+			if name, ok := strings.CutPrefix(e.Name(), handshake.FilePrefix); ok && process.ValidName(name) && !e.IsDir() {
+				t.plugins = append(t.plugins, process.Options{Name: name, Path: filepath.Join(arg, e.Name()), Logger: log})
+			}
+		}
+		if len(t.plugins) == 0 {
+			return t, &usageError{"longshore plugin lock", fmt.Errorf("directory %s has no plugins: give a service file instead", arg)}
+		}
+		return t, nil
+	}
+	// Locking often happens where the service's secrets are not set.
+	f, err := config.Load(arg, func(name string) (string, bool) {
+		if value, ok := a.Lookup(name); ok {
+			return value, true
+		}
+		return "${env:" + name + "}", true
+	})
+	if err != nil {
+		return lockTarget{}, err
+	}
+	return serviceLockTarget(f, log), nil
+}
+
+func serviceLockTarget(f *config.File, log *slog.Logger) lockTarget {
+	t := lockTarget{arg: f.Name(), path: lockfile.Beside(f.Name())}
+	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {
+		e := f.Endpoints[name]
+		t.plugins = append(t.plugins, process.Options{Name: e.Transport, Path: e.Path, Checksum: e.Checksum, Env: e.Env, Endpoint: name, Logger: log})
+	}
+	return t
+}
+
+// update rewrites the lock file and returns its old and new entries.
+func (t lockTarget) update(ctx context.Context, add []string) (before, after map[string]lockfile.Plugin, err error) {
+	lock, err := lockfile.Read(t.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		lock = lockfile.New()
+	} else if err != nil {
+		return nil, nil, err
+	}
+	before = maps.Clone(lock.Plugins)
+	if err := install.Lock(ctx, lock, t.plugins); err != nil {
+		return nil, nil, err
+	}
+	for _, path := range add {
+		if err := install.AddPlatform(ctx, lock, path); err != nil {
+			return nil, nil, fmt.Errorf("--add %s: %w", path, err)
+		}
+	}
+	if err := lock.Write(t.path); err != nil {
+		return nil, nil, fmt.Errorf("write %s: %w; check that its directory is writable", t.path, err)
+	}
+	return before, lock.Plugins, nil
+}
+
+func (t lockTarget) verify(ctx context.Context) error {
+	if _, err := os.Lstat(t.path); errors.Is(err, fs.ErrNotExist) {
+		return &pluginError{fmt.Errorf("%w; create it with: longshore plugin lock %s", errNoLock, quoted(t.arg))}
+	}
+	lock, err := lockfile.Read(t.path)
+	if err != nil {
+		return t.failed(err)
+	}
+	for _, o := range t.plugins {
+		o.Lock = lock
+		_, refused := process.Describe(ctx, o)
+		err = errors.Join(err, refused)
+	}
+	if err != nil {
+		return t.failed(err)
+	}
+	return nil
+}
+
+// failed completes the command that err suggests.
+func (t lockTarget) failed(err error) error {
+	return &pluginError{errors.New(strings.ReplaceAll(err.Error(), lockfile.Target, quoted(t.arg)))}
+}
+
+// lockSummary lists the locked plugins, with the capabilities and platforms that they lost.
+func lockSummary(before, after map[string]lockfile.Plugin) string {
+	var b strings.Builder
+	line := func(format string, args ...any) {
+		b.WriteString(term.Escape(fmt.Sprintf(format, args...), pluginTextLimit) + "\n")
+	}
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		old, now := before[name], after[name]
+		line("  %s %s for %s", name, now.Version, strings.Join(slices.Sorted(maps.Keys(now.Checksums)), ", "))
+		if lost := old.Lost(now.Capabilities); len(lost) > 0 {
+			line("    Warning: lost capabilities: %s. Check the service with longshore explain.", strings.Join(lost, ", "))
+		}
+		for _, platform := range slices.Sorted(maps.Keys(old.Checksums)) {
+			if now.Checksums[platform] == "" {
+				line("    Warning: removed the old version's checksum for %s. Use --add, or lock on that platform.", platform)
+			}
+		}
+	}
+	return b.String()
+}

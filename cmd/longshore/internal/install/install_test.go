@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+const fileName = "longshore-transport-file"
+
+func filePlugin(t *testing.T) string {
+	return programtest.Path(t, process.Module+"/plugins/file/"+fileName)
+}
+
+// wrapper returns a small working plugin whose bytes depend on version.
+func wrapper(t *testing.T, version string) string {
+	return fmt.Sprintf("#!/bin/sh\n# %s\nexec '%s'\n", version, filePlugin(t))
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantError(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got error %v, want %q", err, want)
+	}
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	check(t, err)
+	return string(content)
+}
+
+type entry struct {
+	name, content, link string
+	size                int64 // claimed, if larger than the content
+}
+
+func tarball(t *testing.T, entries ...entry) string {
+	var b bytes.Buffer
+	zipped := gzip.NewWriter(&b)
+	w := tar.NewWriter(zipped)
+	for _, e := range entries {
+		h := &tar.Header{Name: e.name, Mode: 0o755, Size: max(e.size, int64(len(e.content))), Linkname: e.link}
+		if e.link != "" {
+			h.Typeflag = tar.TypeSymlink
+		}
+		check(t, w.WriteHeader(h))
+		io.WriteString(w, e.content)
+	}
+	w.Close()
+	check(t, zipped.Close())
+	return b.String()
+}
+
+// response is a download. Its zero fields are those of a correct server.
+type response struct {
+	body, sum      string
+	length, status int
+}
+
+func (r response) install(t *testing.T, s *Store) error {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", fmt.Sprint(max(r.length, len(r.body))))
+		w.WriteHeader(max(r.status, http.StatusOK))
+		io.WriteString(w, r.body)
+	}))
+	defer server.Close()
+	if r.sum == "" {
+		r.sum = fmt.Sprintf("%x", sha256.Sum256([]byte(r.body)))
+	}
+	from, err := Resolver{Client: server.Client()}.Resolve(server.URL+"/release?token=secret", r.sum)
+	check(t, err)
+	_, err = s.Install(t.Context(), from, "", io.Discard)
+	return err
+}
+
+func open(t *testing.T) *Store {
+	s, err := Open(t.TempDir())
+	check(t, err)
+	t.Cleanup(s.Close)
+	return s
+}
+
+func TestFailedInstallKeepsTheInstalledVersion(t *testing.T) {
+	s, installed := open(t), wrapper(t, "old")
+	check(t, response{body: tarball(t, entry{name: "release/README"}, entry{name: "release/" + fileName, content: installed})}.install(t, s))
+	good := entry{name: fileName, content: wrapper(t, "new")}
+	archive := tarball(t, good)
+	const vax = "\x7fELF\x02\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\x4b\x00\x01"
+	for want, r := range map[string]response{
+		"neither a binary nor a script": {body: "<html>"},
+		"ELF binary for vax":            {body: vax + strings.Repeat("\x00", 64)},
+		"before its handshake":          {body: tarball(t, good, entry{name: fileName + "2", content: "#!/bin/sh\n"})},
+		"expected abab":                 {body: archive, sum: strings.Repeat("ab", 32)},
+		`"a/../../x" points outside`:    {body: tarball(t, good, entry{name: "a/../../x"})},
+		`/absolute" points outside`:     {body: tarball(t, good, entry{name: filepath.Join(t.TempDir(), "absolute")})},
+		"found no plugin":               {body: tarball(t, entry{name: fileName, link: filePlugin(t)})},
+		"twice":                         {body: tarball(t, good, good)},
+		"two executables":               {body: tarball(t, good, entry{name: fileName + "2", content: good.content})},
+		"unpacked content is larger":    {body: tarball(t, good, entry{name: "big", size: maxSize})},
+		"larger than 512 MiB":           {length: maxSize + 1},
+		"download interrupted after 20": {body: archive[:20], length: len(archive)},
+		"archive is damaged":            {body: archive[:len(archive)-4]},
+		"HTTP status 404":               {status: http.StatusNotFound},
+		"zip archives":                  {body: "PK\x03\x04"},
+	} {
+		t.Run(want, func(t *testing.T) {
+			wantError(t, r.install(t, s), want)
+			if got := read(t, s.path("file")); got != installed {
+				t.Errorf("the installed plugin became %q", got)
+			}
+			if left, _ := os.ReadDir(s.dir); len(left) != 3 {
+				t.Errorf("got %v, want only the lock, the sources and the plugin", left)
+			}
+		})
+	}
+}
+
+func TestStreamOfUnknownLengthIsBounded(t *testing.T) {
+	_, err := io.ReadAll(&boundedReader{ctx: t.Context(), r: strings.NewReader("ab"), read: maxSize - 1})
+	wantError(t, err, errTooLarge.Error())
+}
+
+func TestCancelStopsAStalledDownload(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		cancel()
+		<-t.Context().Done()
+	}))
+	t.Cleanup(server.Close)
+	from, err := Resolver{Client: server.Client()}.Resolve(server.URL, strings.Repeat("ab", 32))
+	check(t, err)
+	if _, err := open(t).Install(ctx, from, "", io.Discard); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want cancellation", err)
+	}
+}
+
+func TestInstallDiscardsTheFilesOfAKilledOne(t *testing.T) {
+	s := open(t)
+	check(t, os.MkdirAll(filepath.Join(s.dir, stagingDir, "download"), 0o700))
+	check(t, response{body: wrapper(t, "1")}.install(t, s))
+}
+
+func TestDownloadIsRememberedWithoutItsToken(t *testing.T) {
+	s := open(t)
+	check(t, response{body: wrapper(t, "1")}.install(t, s))
+	_, err := s.Origin("file")
+	wantError(t, err, "/release; run longshore plugin install with the new URL")
+}
+
+func TestStoreHasOneWriter(t *testing.T) {
+	_, err := Open(open(t).dir)
+	wantError(t, err, "wait for other")
+}
+
+func TestResolveRefusesBadArguments(t *testing.T) {
+	sum := strings.Repeat("ab", 32)
+	for _, tt := range []struct{ arg, sum, want string }{
+		{"kafka", "", "use one of file, mqtt"},
+		{"./missing", "", "no such file"},
+		{"missing.tar.gz", sum, "no such file"},
+		{os.DevNull, "", "not a regular file"},
+		{"mqtt@", "", "version after @"},
+		{"mqtt", "", "cannot find its clone"},
+		{"mqtt", sum, "only to files and URLs"},
+		{"http://127.0.0.1/a", sum, "https://"},
+		{"https://127.0.0.1/a", "", "needs --sha256"},
+		{"https://127.0.0.1/a", "sha256:", "64 hexadecimal"},
+	} {
+		_, err := Resolver{}.Resolve(tt.arg, tt.sum)
+		wantError(t, err, tt.want)
+	}
+}
+
+func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
+	lock, plugins := lockfile.New(), []process.Options{{Name: "file", Path: filePlugin(t)}}
+	check(t, Lock(t.Context(), lock, plugins))
+	// Editing the build information is much cheaper than cross-compiling.
+	foreign := filepath.Join(t.TempDir(), fileName)
+	check(t, os.WriteFile(foreign, []byte(strings.ReplaceAll(read(t, filePlugin(t)), "GOARCH=a", "GOARCH=x")), 0o600))
+	platform := strings.Replace(lockfile.Platform, "/a", "/x", 1)
+	want, err := process.Checksum(foreign)
+	check(t, err)
+
+	check(t, AddPlatform(t.Context(), lock, foreign))
+	check(t, Lock(t.Context(), lock, plugins))
+	locked := lock.Plugins["file"]
+	if got := locked.Checksums; len(got) != 2 || got[platform] != want {
+		t.Errorf("got %v, want this platform and %s: %s", got, platform, want)
+	}
+
+	locked.Source = "older@v0.0.1"
+	lock.Plugins["file"] = locked
+	wantError(t, AddPlatform(t.Context(), lock, foreign), "use the same release")
+	check(t, Lock(t.Context(), lock, plugins))
+	if got := lock.Plugins["file"].Checksums; len(got) != 1 {
+		t.Errorf("got %v after an upgrade, want only this platform", got)
+	}
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"cmp"
+	"context"
+	"debug/buildinfo"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+)
+
+// Lock records the current build of each plugin. Other entries stay, because the
+// service files of a directory share one lock file.
+func Lock(ctx context.Context, lock *lockfile.File, plugins []process.Options) error {
+	seen := map[string]string{}
+	for _, o := range plugins {
+		entry, err := lockEntry(ctx, o)
+		if err != nil {
+			return err
+		}
+		sum := entry.Checksums[lockfile.Platform]
+		if other, ok := seen[o.Name]; ok && other != sum {
+			return fmt.Errorf("two endpoints use different builds of transport %s; give them the same path", o.Name)
+		}
+		seen[o.Name] = sum
+		// The other platforms' checksums are valid only for the same release.
+		if old := lock.Plugins[o.Name]; old.Version == entry.Version && old.Source == entry.Source {
+			maps.Copy(entry.Checksums, old.Checksums)
+			entry.Checksums[lockfile.Platform] = sum
+		}
+		lock.Plugins[o.Name] = entry
+	}
+	return nil
+}
+
+func lockEntry(ctx context.Context, o process.Options) (entry lockfile.Plugin, err error) {
+	if o.Path, err = process.Locate(o.Name, o.Path); err != nil {
+		return entry, err
+	}
+	sum, err := process.Checksum(o.Path)
+	if err != nil {
+		return entry, fmt.Errorf("read plugin %s: %w; check its path", o.Name, err)
+	}
+	o.Checksum = cmp.Or(o.Checksum, sum)
+	d, err := process.Describe(ctx, o)
+	if err != nil {
+		return entry, err
+	}
+	source, _ := goBuild(o.Path)
+	return lockfile.Plugin{
+		Version: d.GetVersion(), Source: source, Protocol: handshake.Version,
+		Checksums: map[string]string{lockfile.Platform: sum}, Capabilities: lockfile.Capabilities(d),
+	}, nil
+}
+
+// AddPlatform records the checksums of locked plugins in another platform's archive or
+// executable. It cannot run them, so it relies on their file names and Go build information.
+func AddPlatform(ctx context.Context, lock *lockfile.File, path string) error {
+	dir, err := os.MkdirTemp("", "longshore-lock")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	if err := localFile(path, nil)(ctx, dir, io.Discard); err != nil {
+		return err
+	}
+	added := false
+	for _, name := range slices.Sorted(maps.Keys(lock.Plugins)) {
+		entry := lock.Plugins[name]
+		file, ok := existing(dir, handshake.FilePrefix+name)
+		if !ok || entry.Checksums == nil {
+			continue
+		}
+		source, platform := goBuild(file)
+		switch {
+		case platform == "":
+			return fmt.Errorf("plugin %s is not a Go executable; lock it on its own platform", name)
+		case source != entry.Source:
+			return fmt.Errorf("plugin %s was built from %q, but %q is locked; use the same release", name, source, entry.Source)
+		}
+		sum, err := process.Checksum(file)
+		if err != nil {
+			return err
+		}
+		if old, ok := entry.Checksums[platform]; ok && old != sum && platform == lockfile.Platform {
+			return fmt.Errorf("plugin %s differs from the installed build for %s; install it first", name, platform)
+		}
+		entry.Checksums[platform], added = sum, true
+	}
+	if !added {
+		return fmt.Errorf("found no locked plugin; give a release archive or a file named %sNAME", handshake.FilePrefix)
+	}
+	return nil
+}
+
+// goBuild returns a Go executable's PACKAGE@VERSION and platform, or empty strings.
+func goBuild(path string) (source, platform string) {
+	info, err := buildinfo.ReadFile(path)
+	if err != nil {
+		return "", ""
+	}
+	settings := map[string]string{}
+	for _, s := range info.Settings {
+		settings[s.Key] = s.Value
+	}
+	return info.Path + "@" + info.Main.Version, filepath.Join(settings["GOOS"], settings["GOARCH"])
+}

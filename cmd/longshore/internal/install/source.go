@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+)
+
+// Source is somewhere to install plugins from.
+type Source struct {
+	Origin string // the argument that upgrades them; it has no credentials
+	fetch  fetcher
+}
+
+// A fetcher puts candidate executables, and nothing else, into an empty directory.
+type fetcher func(ctx context.Context, dir string, progress io.Writer) error
+
+// Resolver turns install arguments into sources.
+type Resolver struct {
+	Client *http.Client
+
+	// The bundled transports that match this program come from the first of these that has them.
+	ExecutableDir string
+	Checkout      string // the clone that this program was built in
+	Release       string // its published version
+}
+
+// Resolve interprets a short name, Go package, path or URL. checksum is the SHA-256 of
+// a file or download, or "".
+func (r Resolver) Resolve(arg, checksum string) (Source, error) {
+	sum, err := hex.DecodeString(strings.TrimPrefix(checksum, "sha256:"))
+	if checksum != "" && (err != nil || len(sum) != sha256.Size) {
+		return Source{}, errors.New("--sha256 must be 64 hexadecimal digits")
+	}
+	if isURL(arg) {
+		return r.remote(arg, sum)
+	}
+	name, version, versioned := strings.Cut(arg, "@")
+	dir, bundled := process.Bundled(name)
+	domain, _, nested := strings.Cut(name, "/")
+	info, statErr := os.Stat(arg)
+	local := statErr == nil && !bundled // a stray ./mqtt must not replace the real one
+	path, err := filepath.Abs(arg)
+	switch {
+	case err != nil:
+		return Source{}, err
+	case local && info.Mode().IsRegular():
+		return Source{path, localFile(path, sum)}, nil
+	case local && !info.IsDir():
+		return Source{}, fmt.Errorf("%q is not a regular file or a directory", arg)
+	case !local && !bundled && process.ValidName(name):
+		return Source{}, fmt.Errorf("unknown transport %q: use one of %s, or give a Go package, path or URL", name, process.BundledNames)
+	case !local && !bundled && (!nested || strings.Index(domain, ".") < 1):
+		return Source{}, statErr
+	case checksum != "":
+		return Source{}, errors.New("--sha256 applies only to files and URLs")
+	case local:
+		return Source{path, goInstall(path, ".")}, nil
+	case versioned && version == "":
+		return Source{}, errors.New("the version after @ is missing")
+	case bundled && versioned:
+		return Source{name + "@latest", goInstall("", process.Module+"/"+dir+"@"+version, noCgo)}, nil
+	case bundled:
+		return r.bundled(name, dir)
+	case !versioned:
+		arg += "@latest"
+	}
+	return Source{name + "@latest", goInstall("", arg)}, nil
+}
+
+// bundled returns the source of a bundled transport at this program's version.
+func (r Resolver) bundled(name, dir string) (Source, error) {
+	if path, ok := existing(r.ExecutableDir, handshake.FilePrefix+name); ok {
+		return Source{name, localFile(path, nil)}, nil
+	}
+	if path, ok := existing(r.Checkout, dir); ok {
+		return Source{name, goInstall(path, ".", noCgo)}, nil
+	}
+	if r.Release == "" {
+		return Source{}, fmt.Errorf("this development build cannot find its clone: install %s@VERSION or CLONE/%s", name, dir)
+	}
+	return Source{name, goInstall("", process.Module+"/"+dir+"@"+r.Release, noCgo)}, nil
+}
+
+func (r Resolver) remote(arg string, sum []byte) (Source, error) {
+	u, err := url.Parse(arg)
+	switch {
+	case err != nil || u.Scheme != "https" || u.Host == "":
+		return Source{}, errors.New("use a valid https:// URL; for a git repository, give its Go package path or a clone's directory")
+	case len(sum) == 0:
+		return Source{}, errors.New("a download needs --sha256; for a git repository, give its Go package path without https://")
+	}
+	public := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}
+	return Source{public.String(), download(r.Client, u, sum)}, nil
+}
+
+func isURL(arg string) bool { return strings.Contains(arg, "://") }
+
+func existing(dir, name string) (string, bool) {
+	path := filepath.Join(dir, name)
+	_, err := os.Stat(path)
+	return path, filepath.IsAbs(dir) && err == nil
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/lockfile"
+)
+
+// pluginUser runs commands with one data directory.
+type pluginUser struct {
+	t    *testing.T
+	data string
+}
+
+func (u pluginUser) expect(status int, want string, args ...string) result {
+	u.t.Helper()
+	cmd := command(u.t, args...)
+	cmd.Env = append(cmd.Env, "XDG_DATA_HOME="+u.data)
+	r := finish(u.t, cmd)
+	if r.status != status || !strings.Contains(r.out+r.err, want) {
+		u.t.Fatalf("%v: got status %d, want %d and %q:\n%s%s", args, r.status, status, want, r.out, r.err)
+	}
+	return r
+}
+
+// wrapPipe writes a plugin that runs a shell command and then the pipe transport.
+func (u pluginUser) wrapPipe(first string) string {
+	u.t.Helper()
+	path := filepath.Join(u.data, "longshore-transport-pipe")
+	if err := os.WriteFile(path, fmt.Appendf(nil, "#!/bin/sh\n%s\nexec '%s/longshore-transport-pipe'\n", first, bin), 0o700); err != nil {
+		u.t.Fatal(err)
+	}
+	return path
+}
+
+func TestPluginInstallUpgradeRemove(t *testing.T) {
+	u := pluginUser{t, t.TempDir()}
+	installed := filepath.Join(u.data, "longshore/plugins/longshore-transport-pipe")
+	u.expect(0, "Installed pipe 0.1.0 as "+installed+"\n  Capabilities: ", "plugin", "install", u.wrapPipe(": one"))
+	u.wrapPipe(": two")
+	u.expect(0, "/longshore-transport-pipe is found first", "plugin", "upgrade", "pipe")
+	u.wrapPipe("exit 1")
+	u.expect(3, "exited with status 1", "plugin", "upgrade", "pipe")
+	if got, err := os.ReadFile(installed); !strings.Contains(string(got), ": two") {
+		t.Errorf("got %q, %v, want the second version", got, err)
+	}
+	u.expect(3, "not installed", "plugin", "remove", "x/../longshore-transport-pipe")
+	u.expect(0, "Removed pipe", "plugin", "remove", "pipe")
+	u.expect(3, "delete that file yourself", "plugin", "remove", "pipe")
+}
+
+func TestLockRefusesChangedPlugins(t *testing.T) {
+	u := pluginUser{t, t.TempDir()}
+	file := service(t, fmt.Sprintf(`endpoints: {io: {transport: pipe, stdio: true, path: %q, settings: {loopback: true}}}
+subscriptions: [{from: io, name: a, max_attempts: 1, forward: {to: io, name: b}}]
+`, u.wrapPipe(":")))
+	refused := func(reason string) {
+		t.Helper()
+		for _, args := range [][]string{{"run", file}, {"plugin", "verify", file}} {
+			if r := u.expect(3, reason, args...); !strings.Contains(r.err, "longshore plugin lock "+file) {
+				t.Errorf("%v does not name the fix: %s", args, r.err)
+			}
+		}
+	}
+	u.expect(3, "there is no longshore.lock", "plugin", "verify", file)
+	u.expect(0, "pipe 0.1.0 for "+lockfile.Platform, "plugin", "lock", file)
+	u.expect(0, "All plugins match", "plugin", "verify", file)
+
+	marker := filepath.Join(u.data, "ran")
+	u.wrapPipe("touch '" + marker + "'")
+	refused("not the locked build")
+	if _, err := os.Stat(marker); err == nil {
+		t.Error("the changed plugin was executed")
+	}
+	u.expect(0, "Wrote", "plugin", "lock", file)
+	u.expect(0, "plugin process started", "run", file)
+
+	text, err := os.ReadFile(lockfile.Beside(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, edit := range []struct{ old, new, reason string }{
+		{`{`, `<`, "is invalid"},
+		{`"pipe"`, `"other"`, "not in the lock file"},
+		{lockfile.Platform, "plan9/386", "no checksum for " + lockfile.Platform},
+		{`"protocol": 1`, `"protocol": 2`, "requires plugin protocol 2"},
+		{`"subscribe"`, `"ack"`, `lost the locked capabilities ["ack"]`},
+	} {
+		if err := os.WriteFile(lockfile.Beside(file), []byte(strings.Replace(string(text), edit.old, edit.new, 1)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		refused(edit.reason)
+	}
+	u.expect(0, "Warning: lost capabilities: ack.", "plugin", "lock", file)
+}
+
+func TestLockNeedsNoSecrets(t *testing.T) {
+	file := service(t, `endpoints: {b: {transport: mqtt, settings: {url: '${env:UNSET_BROKER_URL}'}}}
+subscriptions: [{from: b, name: a, forward: {to: b, name: b}}]
+`)
+	pluginUser{t, t.TempDir()}.expect(0, "mqtt 0.1.0 for", "plugin", "lock", file)
+}
+
+func TestLockADirectoryOfPlugins(t *testing.T) {
+	u := pluginUser{t, t.TempDir()}
+	u.expect(2, "has no plugins", "plugin", "lock", u.data)
+	u.wrapPipe(": one")
+	u.expect(0, "pipe 0.1.0 for", "plugin", "lock", u.data)
+	u.wrapPipe(": two")
+	u.expect(3, "longshore plugin lock "+u.data, "plugin", "verify", u.data)
+}

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import "github.com/longshore-go/longshore/internal/lockfile"
+
+// WithLockFile starts only the plugins that the lock file at path pins. Create it with
+// "longshore plugin lock DIR", where DIR holds the plugins. [New] reads the file once.
+//
+// A plugin is refused, at startup and at every restart, if it is not listed for this
+// platform, its checksum differs or it has lost a capability. A missing or invalid file
+// refuses every plugin. In-process transports are not checked, so tests need no file.
+// By default no lock file is read.
+func WithLockFile(path string) Option {
+	return Option{name: "WithLockFile", place: caller(), set: func(o *options) *problem {
+		o.lock, o.lockErr = lockfile.Read(path)
+		return nil
+	}}
+}

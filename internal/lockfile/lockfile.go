@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package lockfile reads and writes longshore.lock, which pins a service's plugins.
+package lockfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+)
+
+const (
+	// Name is the lock file's name.
+	Name = "longshore.lock"
+	// Platform is this system's key in [Plugin.Checksums].
+	Platform = runtime.GOOS + "/" + runtime.GOARCH
+	// Target stands for the argument of [Command]. Callers that know it replace it.
+	Target = "SERVICE_FILE|DIR"
+	// Command updates a lock file.
+	Command = "longshore plugin lock " + Target
+
+	// format must grow with any new capability name, which older hosts would report as lost.
+	format  = 1
+	maxSize = 1 << 20
+)
+
+// File is the content of a lock file.
+type File struct {
+	Format  int               `json:"format"`
+	Plugins map[string]Plugin `json:"plugins"` // by transport name
+}
+
+// Plugin is one locked plugin.
+type Plugin struct {
+	Version      string            `json:"version"`          // as the plugin reports it
+	Source       string            `json:"source,omitempty"` // PACKAGE@VERSION, from Go's build information
+	Protocol     uint              `json:"protocol"`
+	Checksums    map[string]string `json:"checksums"` // by platform
+	Capabilities []string          `json:"capabilities"`
+}
+
+// New returns a lock file without plugins.
+func New() *File { return &File{Format: format, Plugins: map[string]Plugin{}} }
+
+// Beside returns the path of a service file's lock file.
+func Beside(serviceFile string) string { return filepath.Join(filepath.Dir(serviceFile), Name) }
+
+// Read reads a lock file.
+func Read(path string) (*File, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("read lock file: %w; make it readable, or create it with: %s", err, Command)
+	}
+	defer func() { _ = file.Close() }()
+	var f File
+	text, err := io.ReadAll(io.LimitReader(file, maxSize))
+	if err == nil {
+		err = json.Unmarshal(text, &f)
+	}
+	if f.Format > format {
+		return nil, fmt.Errorf("lock file %s has format %d, but this version reads format %d; upgrade longshore", path, f.Format, format)
+	}
+	if err == nil && (f.Format < 1 || f.Plugins == nil) {
+		err = errors.New("format or plugins is missing")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("lock file %s is invalid: %w; restore it, or delete it and run: %s", path, err, Command)
+	}
+	return &f, nil
+}
+
+// Write replaces the file at path atomically.
+func (f *File) Write(path string) error {
+	temp, err := os.CreateTemp(filepath.Dir(path), "."+Name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(temp.Name()) }()
+	enc := json.NewEncoder(temp)
+	enc.SetIndent("", "  ")
+	if err := errors.Join(enc.Encode(f), temp.Chmod(0o644), temp.Sync(), temp.Close()); err != nil {
+		return err
+	}
+	return os.Rename(temp.Name(), path)
+}

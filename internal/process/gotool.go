@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package process
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+)
+
+// buildTimeout allows for downloads and a cold build cache on a slow machine.
+const buildTimeout = 15 * time.Minute
+
+// goTemporary matches executables in the go command's work directory or build cache.
+var goTemporary = regexp.MustCompile(`/(go-build\d+/b\d+(/exe)?|[0-9a-f]{64}-d)/[^/]+$`)
+
+// underGo reports whether go run, go test or go tool built this program. A deployed
+// program must never build code from its working directory.
+func underGo() bool {
+	path, err := os.Executable()
+	return err == nil && goTemporary.MatchString(path)
+}
+
+// goTool returns the package of a transport that the nearest go.mod lists as a tool, or "".
+func goTool(name string) string {
+	// Only a tool directive has a path without a version. Matching it here keeps a
+	// go.mod parser out of every service.
+	directive := regexp.MustCompile(`(?m)^\s*(?:tool\s+)?(\w\S*/` + handshake.FilePrefix + name + `(?:/v\d+)?)\s*(?://.*)?$`)
+	dir, err := os.Getwd()
+	if err != nil {
+		return ""
+	}
+	for {
+		text, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+		if m := directive.FindSubmatch(text); m != nil {
+			return string(m[1])
+		}
+		if err == nil || dir == filepath.Dir(dir) {
+			return ""
+		}
+		dir = filepath.Dir(dir)
+	}
+}
+
+// buildTool returns the path of a tool in Go's build cache, and builds it if needed.
+func (o Options) buildTool(ctx context.Context, pkg string) (string, error) {
+	o.Logger.InfoContext(ctx, "building plugin from go.mod", "plugin", o.Name)
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, "go", "tool", "-n", pkg)
+	cmd.Stderr, cmd.WaitDelay = &stderr, reapLimit
+	out, err := cmd.Output()
+	if err != nil {
+		failed := o.failed("", StageLocate, &fault{reason: fmt.Sprintf("build %s: %v", pkg, err), fix: "run go mod tidy, then check go build tool", err: err})
+		failed.Output = printed(stderr.String())
+		return "", failed
+	}
+	return strings.TrimSpace(string(out)), nil
+}

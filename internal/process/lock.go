@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package process
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+const relock = "reinstall the locked build, or accept this one with: " + lockfile.Command
+
+// openLocked is openProgram with the lock's checksum, so changed bytes never run.
+func (o Options) openLocked(path string) (*program, *fault) {
+	if o.Lock == nil {
+		return openProgram(path, o.Checksum)
+	}
+	locked, ok := o.Lock.Plugins[o.Name]
+	sum := locked.Checksums[lockfile.Platform]
+	switch {
+	case !ok:
+		return nil, &fault{reason: "the plugin is not in the lock file", fix: "add it with: " + lockfile.Command}
+	case sum == "":
+		return nil, &fault{reason: "the lock file has no checksum for " + lockfile.Platform, fix: "add it with: " + lockfile.Command}
+	case locked.Protocol != handshake.Version:
+		return nil, &fault{
+			reason: fmt.Sprintf("the lock file requires plugin protocol %d, but this host uses %d", locked.Protocol, handshake.Version),
+			fix:    "use a matching longshore, or run: " + lockfile.Command,
+		}
+	case o.Checksum != "" && !strings.EqualFold(o.Checksum, sum):
+		return nil, &fault{reason: "the endpoint's checksum differs from the lock file's", fix: "remove the endpoint's checksum, or run: " + lockfile.Command}
+	}
+	p, bad := openProgram(path, sum)
+	if bad != nil && errors.Is(bad.err, errChecksum) {
+		bad.reason = fmt.Sprintf("the plugin is not the locked build of %q: %s", cmp.Or(locked.Source, locked.Version), bad.reason)
+		bad.fix = relock
+	}
+	return p, bad
+}
+
+// checkDescription compares a running plugin with the expected name and the lock. The
+// checksum does not cover capabilities, because a script can load other files.
+func (o Options) checkDescription(d *transportpb.DescribeResponse) *fault {
+	switch {
+	case o.anyName && !ValidName(d.GetName()):
+		return &fault{reason: fmt.Sprintf("the plugin reports the invalid name %q", d.GetName()), fix: "report it to the transport's author"}
+	case !o.anyName && d.GetName() != o.Name:
+		return &fault{
+			reason: fmt.Sprintf("the plugin implements transport %q", d.GetName()),
+			fix:    "install the correct plugin under this file name",
+		}
+	case o.Lock != nil:
+		if lost := o.Lock.Plugins[o.Name].Lost(lockfile.Capabilities(d)); len(lost) > 0 {
+			return &fault{reason: fmt.Sprintf("the plugin has lost the locked capabilities %q", lost), fix: relock}
+		}
+	}
+	return nil
+}
