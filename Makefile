@@ -37,6 +37,18 @@ build: ## build the CLI and the transport plugins into bin/
 	@mkdir -p $(BIN)
 	$(PURE) $(GO) build -o $(BIN)/ $(PROGRAMS)
 
+.PHONY: install
+install: ## install the CLI and the transport plugins into GOBIN (default ~/go/bin)
+	$(PURE) $(GO) install $(PROGRAMS)
+
+DIST      ?= $(BIN)/dist
+DISTFLAGS ?= -trimpath -buildvcs=true
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+
+.PHONY: dist
+dist: ## build release archives and checksums for PLATFORMS into bin/dist/
+	@GO='$(GO)' ./tools/dist.sh '$(DIST)' '$(PLATFORMS)' $(DISTFLAGS) $(PROGRAMS)
+
 .PHONY: demo
 demo: build ## run one handler on three transports, with a plugin crash
 	$(BIN)/longshore demo
@@ -70,10 +82,11 @@ cards: needs build ## write a conformance report for each transport to bin/cards
 check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## run golangci-lint (on integration tests too) and buf lint
+lint: $(TOOLS)/golangci-lint $(TOOLS)/buf $(TOOLS)/actionlint ## run golangci-lint (on integration tests too), actionlint and buf lint
 	$(PURE) $(TOOLS)/golangci-lint run ./...
 	@set -e; for m in $(MODULES); do (cd $$m && $(PURE) $(CURDIR)/$(TOOLS)/golangci-lint run -c $(CURDIR)/.golangci.yml ./...); done
 	$(TOOLS)/buf lint
+	$(TOOLS)/actionlint .github/workflows/*.yml
 
 .PHONY: fresh
 fresh: $(TOOLS)/buf ## check that generated code is current and the protocol is compatible
@@ -150,3 +163,7 @@ $(TOOLS)/govulncheck: tools/go.sum
 $(TOOLS)/benchstat: tools/go.sum
 	@mkdir -p $(TOOLS)
 	cd tools && $(PURE) $(GO) build -o ../$(TOOLS)/benchstat golang.org/x/perf/cmd/benchstat
+# A module of its own keeps its dependencies from changing those of the other tools.
+$(TOOLS)/actionlint: tools/actionlint/go.sum
+	@mkdir -p $(TOOLS)
+	cd tools/actionlint && $(PURE) $(GO) build -o ../../$(TOOLS)/actionlint github.com/rhysd/actionlint/cmd/actionlint

@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# Usage: dist.sh DIRECTORY 'OS/ARCH...' GO-BUILD-ARGUMENT...
+#
+# Writes one release archive per platform, and their checksums. Run it through make dist.
+set -euo pipefail
+out=$1 platforms=${2:?give at least one platform, such as linux/amd64} go=${GO:-go}
+shift 2
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+sha256=(sha256sum)
+command -v sha256sum >/dev/null || sha256=(shasum -a 256)
+# Otherwise root would unpack files that belong to the builder's user ID.
+owner=(--uid 0 --gid 0)
+[[ $(tar --version) != *GNU* ]] || owner=(--owner 0 --group 0)
+
+for platform in $platforms; do
+	echo "building $platform"
+	CGO_ENABLED=0 GOOS=${platform%/*} GOARCH=${platform#*/} "$go" build -ldflags='-s -w' -o "$work/build/" "$@"
+	version=$("$go" version -m "$work/build/longshore" | awk '$1 == "mod" { print $3 }' | tr -d '()')
+	name=longshore_${version}_${platform/\//_}
+	mv "$work/build" "$work/$name"
+	cp LICENSE README.md CHANGELOG.md deploy/longshore.service "$work/$name"
+	# COPYFILE_DISABLE keeps macOS metadata files out.
+	COPYFILE_DISABLE=1 tar -C "$work" "${owner[@]}" --numeric-owner -czf "$work/$name.tar.gz" "$name"
+done
+
+mkdir -p "$out"
+(cd "$work" && "${sha256[@]}" -- *.tar.gz) | tee "$out/SHA256SUMS"
+mv "$work"/*.tar.gz "$out"
