@@ -20,6 +20,7 @@ type conn struct {
 	path   string // without symbolic links
 	groups string // the folder of the groups' positions
 	log    *slog.Logger
+	lost   *pluginapi.LossCounter
 	output *output
 	places *places
 

@@ -30,7 +30,7 @@ func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, 
 	if err != nil {
 		return nil, unresolved(doing, e.settings.Path, err)
 	}
-	c := &conn{path: path, groups: path + groupsSuffix, log: e.log, places: newPlaces(resume, e.log)}
+	c := &conn{path: path, groups: path + groupsSuffix, log: e.log, lost: e.lost, places: newPlaces(resume, e.log)}
 	if e.settings.Groups != "" {
 		if c.groups, err = filepath.Abs(e.settings.Groups); err != nil {
 			return nil, faultOf(doing, err)

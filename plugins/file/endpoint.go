@@ -16,6 +16,7 @@ type endpoint struct {
 	name      string
 	settings  settings.Settings
 	log       *slog.Logger
+	lost      *pluginapi.LossCounter
 	usage     pluginapi.Usage // of the last Inspect
 }
 

@@ -22,6 +22,7 @@ type group struct {
 	attempts uint32 // the cap of the registration, 0 = none
 	settings settings.Subscription
 	log      *slog.Logger
+	lost     *pluginapi.LossCounter
 	tracker  *position.Tracker
 	cursor   *reader.Cursor
 

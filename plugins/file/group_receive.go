@@ -83,6 +83,7 @@ func (g *group) again(ctx context.Context, room pluginapi.Room) (b pluginapi.Bat
 			}
 			b.Reports = append(b.Reports, report)
 			g.tracker.Drop()
+			g.lost.Add(1)
 			continue
 		}
 		bytes -= int64(len(r.Payload))

@@ -91,5 +91,7 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	if wrong := check(&set); len(wrong) > 0 {
 		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure file", Diagnostics: wrong}
 	}
-	return newEndpoint(t, s.Endpoint, set, s.Logger), nil
+	e := newEndpoint(t, s.Endpoint, set, s.Logger)
+	e.lost = s.Lost
+	return e, nil
 }

@@ -120,11 +120,11 @@ func (e *endpoint) session(name string) (session.Config, error) {
 			Connect: e.connectPacket(name),
 		},
 		Intake: intake.Config{
-			Log: e.log, ReceiveMaximum: s.ReceiveMaximum, OrderedAcks: s.OrderedAcks,
+			Log: e.log, Lost: e.lost, ReceiveMaximum: s.ReceiveMaximum, OrderedAcks: s.OrderedAcks,
 			QoS0Messages: s.QoS0Queue, QoS0Bytes: s.QoS0QueueBytes,
 		},
 		Outbox: outbox.Config{
-			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log,
+			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log, Lost: e.lost,
 			// Brokers count up from 1, and some confuse our identifiers with their own.
 			FirstID: outbox.MaxID + 1 - s.PublishWindow,
 		},

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
@@ -19,6 +20,7 @@ type endpoint struct {
 	addresses []client.Address
 	user      client.Credentials
 	log       *slog.Logger
+	lost      *pluginapi.LossCounter
 	readers   []reader // the valid subscriptions of the last Inspect
 }
 

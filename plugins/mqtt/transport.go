@@ -81,6 +81,7 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 		return nil, err
 	}
 	e := newEndpoint(s.Endpoint, set, s.Logger)
+	e.lost = s.Lost
 	if problems := e.check(); len(problems) > 0 {
 		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure mqtt", Diagnostics: problems}
 	}

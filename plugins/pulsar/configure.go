@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
@@ -25,6 +26,7 @@ type endpoint struct {
 	settings settings.Settings
 	address  client.Address
 	log      *slog.Logger
+	lost     *pluginapi.LossCounter
 
 	// Results of the last Inspect.
 	readers []reader

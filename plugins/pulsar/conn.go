@@ -45,7 +45,7 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 			return nil, fault.Of(doing, err)
 		}
 	}
-	c, err := client.Connect(ctx, e.address, s, e.log)
+	c, err := client.Connect(ctx, e.address, s, e.log, e.lost)
 	if err != nil {
 		return nil, fault.Of(doing, err)
 	}

@@ -105,6 +105,7 @@ func TestDiscardedMessagesAreLoggedAsLost(t *testing.T) {
 	for i, id := range ids[:2] {
 		s.logs("ERROR", "L-LOST", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()), fmt.Sprint("lost=", i+1))
 	}
+	s.Eventually("both messages are counted as lost", func() bool { return s.Health().Endpoints[0].Lost == 2 })
 	s.stop(0)
 }
 

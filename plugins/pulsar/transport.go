@@ -109,7 +109,7 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	if err := s.Bind(&set); err != nil {
 		return nil, err
 	}
-	e := &endpoint{name: s.Endpoint, settings: set, log: cmp.Or(s.Logger, slog.New(slog.DiscardHandler))}
+	e := &endpoint{name: s.Endpoint, settings: set, lost: s.Lost, log: cmp.Or(s.Logger, slog.New(slog.DiscardHandler))}
 	if wrong := e.check(); len(wrong) > 0 {
 		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure pulsar", Diagnostics: wrong}
 	}

@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
@@ -32,6 +33,7 @@ type Link interface {
 // Config configures an [Intake]. A zero limit means unlimited.
 type Config struct {
 	Log            *slog.Logger
+	Lost           *pluginapi.LossCounter
 	Instance       carry.Instance
 	ReceiveMaximum int
 	OrderedAcks    bool // hold each ack until all earlier messages are acked
@@ -83,6 +85,7 @@ func New(c Config) *Intake {
 func (in *Intake) unlock() {
 	l, flush, records := in.live, in.unflushed, in.warnings.take()
 	in.unflushed = false
+	in.c.Lost.Add(in.warnings.takeLost())
 	in.mu.Unlock()
 	if flush && l != nil {
 		l.Flush()

@@ -53,7 +53,8 @@ func TestRoomIsObeyed(t *testing.T) {
 // what is beyond it is counted and told.
 func TestQoS0QueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, func(c *intake.Config) { c.QoS0Messages, c.QoS0Bytes = 10, 1000 })
+		var lost pluginapi.LossCounter
+		b := newBench(t, func(c *intake.Config) { c.QoS0Messages, c.QoS0Bytes, c.Lost = 10, 1000, &lost })
 		x, y := b.open("a", 1), b.open("b", 0)
 		b.up(intake.Session{})
 		for i := range 8 {
@@ -76,6 +77,7 @@ func TestQoS0QueueIsBounded(t *testing.T) {
 		want(t, "bytes that wait", b.in.State().Bytes > 1000, true)
 		want(t, "deliveries", len(y.all()), 1)
 		b.in.Close()
+		want(t, "lost", lost.Total(), uint64(8))
 		lines = b.log.lines("messages were lost")
 		if len(lines) != 1 || !strings.Contains(lines[0], "dropped=8") {
 			t.Errorf("lines %q", lines)

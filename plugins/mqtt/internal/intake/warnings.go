@@ -39,6 +39,7 @@ type warnings struct {
 		topic         string    // set while a record is due
 	}
 	unread  uint64 // messages that were queued at shutdown and will not be redelivered
+	lost    uint64 // the sum of what takeLost has returned
 	pending []record
 }
 
@@ -76,6 +77,13 @@ func (w *warnings) take() []record {
 	records := w.pending
 	w.pending = nil
 	return records
+}
+
+// takeLost returns how many messages were discarded since the last call.
+func (w *warnings) takeLost() int {
+	before, e := w.lost, &w.events
+	w.lost = e[dropped].total + e[unmatched].total + e[expired].total + w.unread
+	return int(w.lost - before)
 }
 
 func (w *warnings) summarize() {

@@ -51,6 +51,7 @@ type Config struct {
 	// refused. It is called with the mutex held.
 	Returns func(*carry.Carry) bool
 	Log     *slog.Logger
+	Lost    *pluginapi.LossCounter
 }
 
 // Link is one connection, as client.Link documents. Call [Outbox.Flush] whenever

@@ -97,6 +97,7 @@ func (o *Outbox) expire(e *entry) pluginapi.Receipt {
 	switch {
 	case e.post.Copy:
 		o.expired.note(name)
+		o.c.Lost.Add(1)
 		return pluginapi.Confirmed()
 	case e.maybe:
 		return pluginapi.Unknown(fault.Refusal(core.FaultTimeout,

@@ -15,6 +15,7 @@ import (
 	libbackoff "github.com/apache/pulsar-client-go/pulsar/backoff"
 
 	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
@@ -43,11 +44,11 @@ type Client struct {
 
 // Connect returns a client once a broker has accepted a connection. It retries
 // temporary failures until connect_timeout.
-func Connect(ctx context.Context, address Address, s *settings.Settings, log *slog.Logger) (*Client, error) {
+func Connect(ctx context.Context, address Address, s *settings.Settings, log *slog.Logger, lost *pluginapi.LossCounter) (*Client, error) {
 	c := &Client{Settings: s, Log: log, listing: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.Link = newLink(log.With("server", address.String()), c.cancel)
-	c.events = &observer{settings: s, log: log, link: c.Link}
+	c.events = &observer{settings: s, log: log, link: c.Link, lost: lost}
 	err := c.open(address)
 	if err != nil {
 		c.cancel(err)

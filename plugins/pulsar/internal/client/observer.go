@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -27,10 +28,10 @@ type observer struct {
 	settings *settings.Settings
 	log      *slog.Logger
 	link     *Link
+	lost     *pluginapi.LossCounter
 
 	maxMessageSize atomic.Int32
 	listing        atomic.Pointer[listing]
-	lost           atomic.Int64
 }
 
 func (o *observer) observe(text string, fields liblog.Fields) {
@@ -66,9 +67,10 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 }
 
 func (o *observer) discarded(fields liblog.Fields, id any, reason, fix string) {
+	o.lost.Add(1)
 	o.log.Error("Pulsar message was discarded by the client library", "code", core.LogLost.String(),
 		"topic", fields["topic"], "subscription", fields["subscription"], "position", id,
-		"lost", o.lost.Add(1), "error", reason, "fix", fix)
+		"lost", o.lost.Total(), "error", reason, "fix", fix)
 }
 
 func hasPrefix(s string, prefixes ...string) bool {

@@ -71,7 +71,7 @@ func connect(tb testing.TB, url string) *client.Client {
 	c, err := client.Connect(tb.Context(), address, &settings.Settings{
 		ConnectTimeout: core.Duration(patience), OperationTimeout: core.Duration(20 * time.Second), TLSVerifyHostname: new(true),
 		DiscoveryInterval: core.Duration(time.Minute), OperationRetryDelay: core.Duration(time.Second),
-	}, slog.New(slog.DiscardHandler))
+	}, slog.New(slog.DiscardHandler), nil)
 	if err != nil {
 		tb.Fatal(err)
 	}
