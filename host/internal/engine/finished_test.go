@@ -215,7 +215,7 @@ func TestFinishedKeepsTheMessage(t *testing.T) {
 					t.Fatalf("finished %v", b.finished)
 				}
 				d := b.finished[0].Delivery
-				want := settlement.Delivery{Number: 1, Received: d.Received}
+				want := settlement.Delivery{Number: 1, Received: d.Received, MessageID: m.Message.ID()}
 				if kept {
 					want.Message, want.Scope, want.Identity, want.Position = m.Message, m.Scope, m.Identity, m.Position
 				}

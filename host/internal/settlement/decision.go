@@ -94,6 +94,10 @@ func (s *Settlement) decide() {
 	if step := d.copyStep(); step != nil {
 		r.copy = newCopy(s, step, firstFailure)
 	}
+	if d.Outcome.Kind != core.OutcomeAck {
+		s.passSpan()
+		e.log.identify(&s.Delivery)
+	}
 	if e.o.Keep != nil && e.o.Keep(&r.result, &d.plan) {
 		s.Delivery.cloneData()
 		r.effects |= cloned

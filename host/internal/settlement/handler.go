@@ -27,6 +27,16 @@ type Delivery struct {
 	Snoozes     int
 	Returned    uint32 // uncounted redeliveries under a backoff, as far as remembered
 	Value       any    // the decoded message, in a batch
+	Trace       *Trace // nil unless a tracer links attempts
+	MessageID   string // empty until ID is called
+}
+
+// ID returns the ID of the message, which it computes once.
+func (d *Delivery) ID() string {
+	if d.MessageID == "" {
+		d.MessageID = d.Message.ID()
+	}
+	return d.MessageID
 }
 
 // dropData clears the fields that point into the frame.

@@ -29,6 +29,7 @@ type history struct {
 	log           *slog.Logger
 	returns       recent[uint32]
 	firstFailures recent[time.Time]
+	spans         recent[string]
 	warned        sync.Once
 }
 

@@ -50,6 +50,14 @@ func (l *logger) badCount(d *Delivery) {
 		"attempt", d.Number, "value", strings.Clone(errtext.Truncate(d.Message.Headers.Value(core.CountHeader), errtext.Short)))
 }
 
+// identify computes the ID of a failed message now, since its bytes may be gone when a
+// later step logs.
+func (l *logger) identify(d *Delivery) {
+	if l.origin.Log.Enabled(context.Background(), slog.LevelError) {
+		d.ID()
+	}
+}
+
 // step writes the run's current step.
 func (l *logger) step(d *Delivery, c *decision, r *run) {
 	switch step := r.step; {
@@ -80,8 +88,15 @@ func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decis
 		name = []any{"name", strings.Clone(errtext.Truncate(n, errtext.Short))}
 	}
 	text, attrs := describe(code, c, r)
+	ids := []any{"generation", r.generation, "delivery", r.id}
+	if d.MessageID != "" {
+		ids = append(ids, "message_id", d.MessageID)
+	}
+	if parts := strings.Split(d.Span(), "-"); len(parts) == 4 { // version, trace, span, flags
+		ids = append(ids, "trace_id", parts[1], "span_id", parts[2])
+	}
 	lograte.Log(l.origin.Log, level, code, text,
-		slices.Concat(name, []any{"generation", r.generation, "delivery", r.id, "attempt", d.Number}, attrs)...)
+		slices.Concat(name, ids, []any{"attempt", d.Number}, attrs)...)
 }
 
 // describe returns the message and the attributes of a log code.

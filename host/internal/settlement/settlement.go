@@ -72,6 +72,7 @@ func (s *Settlement) Open() bool {
 			d.Message.Headers = h.Without(core.JournalHeader)
 		}
 	}
+	e.history.recallSpan(d)
 	c.Attempt = d.Attempt
 	d.Number = d.Attempt.Number(c.Source, c.Retry.State != core.RouteNone)
 	d.Last = policy.MaxAttempts > 0 && d.Number >= uint64(policy.MaxAttempts)

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+// ID returns the ID under which the message appears in logs, spans and stored dead letters.
+// It is the same for every attempt, and for identical messages; see core.Message.ID.
+func (m *Message[T]) ID() string {
+	if m.e.delivery == nil {
+		return ""
+	}
+	return m.e.delivery.Message.ID()
+}
