@@ -30,17 +30,21 @@ func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
 	}
 	tables := make([]core.Table, 0, len(r.subs))
 	for _, s := range r.subs {
-		t := core.Explain(s.policy, s.profiles, s.retry, s.dead, s.declared)
-		t.Endpoint, t.Subscription = s.on.endpoint.name, s.sub.name
-		if s.rules().retryFunc != nil {
-			s.describeComputedRetries(&t)
-		}
-		t.Transport = s.on.plugin()
-		nameProfiles(&t, s.profiles)
-		t.Findings = s.warnings(found, t.Findings)
-		tables = append(tables, t)
+		tables = append(tables, s.explain(found))
 	}
 	return tables, nil
+}
+
+func (s *subscribed) explain(found []Finding) core.Table {
+	t := core.Explain(s.policy, s.profiles, s.retry, s.dead, s.declared)
+	t.Endpoint, t.Subscription = s.on.endpoint.name, s.sub.name
+	if s.rules().retryFunc != nil {
+		s.describeComputedRetries(&t)
+	}
+	t.Transport = s.on.plugin()
+	nameProfiles(&t, s.profiles)
+	t.Findings = s.warnings(found, t.Findings)
+	return t
 }
 
 // describeComputedRetries keeps the step tables' placeholder for a RetryToFunc

@@ -70,6 +70,8 @@ type EndpointHealth struct {
 	Stderr        []string             `json:"stderr,omitempty"`
 	Published     Published            `json:"published"`
 	Subscriptions []SubscriptionHealth `json:"subscriptions"` // in order of declaration
+	// Panic is the first line of the plugin's latest panic, until the endpoint is up again.
+	Panic string `json:"panic,omitempty"`
 }
 
 // EndpointState is the status of an endpoint.
@@ -115,6 +117,8 @@ type SubscriptionHealth struct {
 	Counters Counters `json:"counters"`
 	// Hooks counts queued and running AfterSettle and OnFinalFailure calls.
 	Hooks int `json:"hooks"`
+	// Paused reports [Subscription.Paused], even if another State takes precedence.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // SubscriptionState is the status of a subscription.

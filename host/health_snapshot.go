@@ -4,6 +4,7 @@ package host
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/dispatch"
@@ -107,7 +108,19 @@ type endpointStatus struct {
 	generation uint64             // that is up, or was last
 	tries      uint64             // starts so far
 	last       process.Generation // the one that was started last, for what it printed
+	panicked   string             // the panic of a process before last
 	losses     pluginLosses
+}
+
+// lastPanic returns the first line of the latest panic since the endpoint was up, or "".
+func (c *endpointStatus) lastPanic() string {
+	if c.last != nil && c.state != EndpointUp {
+		// Stderr puts a panic before all other lines.
+		if lines := c.last.Stderr(); len(lines) > 0 && (strings.HasPrefix(lines[0], "panic: ") || strings.HasPrefix(lines[0], "fatal error: ")) {
+			return shorten(lines[0])
+		}
+	}
+	return c.panicked
 }
 
 // set changes the condition; cause is why it is not up.
@@ -138,7 +151,7 @@ func (a *attached) setState(s EndpointState, cause error) {
 // isUp notes that a generation is up.
 func (a *attached) isUp(g process.Generation) {
 	a.change(func() {
-		a.status.generation = g.Generation()
+		a.status.generation, a.status.panicked = g.Generation(), ""
 		a.status.set(EndpointUp, "")
 	})
 }
@@ -169,6 +182,7 @@ func (a *attached) started(number uint64, g process.Generation) {
 	defer a.mu.Unlock()
 	a.status.tries = max(a.status.tries, number)
 	if g != nil {
+		a.status.panicked = a.status.lastPanic()
 		a.status.last = g
 	}
 }
@@ -181,7 +195,7 @@ func (a *attached) health(host Health) EndpointHealth {
 	p := a.outbox.Counts()
 	out := EndpointHealth{
 		Name: a.endpoint.name, Transport: a.plugin(), Optional: a.endpoint.plugin.Optional,
-		State: c.state, Since: c.since, Reason: c.reason,
+		State: c.state, Since: c.since, Reason: c.reason, Panic: c.lastPanic(),
 		Generation: c.generation, Restarts: max(c.tries, 1) - 1, Lost: c.losses.total(),
 		Published:     Published{Confirmed: p.Confirmed, Refused: p.Refused, Unknown: p.Unknown, Missing: p.Missing},
 		Subscriptions: []SubscriptionHealth{},
@@ -200,7 +214,7 @@ func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) 
 	consumer, lost := s.consumer.State(), s.lostFor()
 	out := SubscriptionHealth{
 		Name: s.sub.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
-		Since: latest(consumer.Since, on.Since, host.Since),
+		Since: latest(consumer.Since, on.Since, host.Since), Paused: consumer.Paused,
 	}
 	if s.hooks != nil {
 		out.Hooks = int(s.hooks.waiting()) //nolint:gosec // of what is in memory

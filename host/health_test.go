@@ -342,9 +342,12 @@ func TestHealthOfARealProcess(t *testing.T) {
 	eventually(t, "its last words", func() bool {
 		return strings.Contains(strings.Join(mem().Stderr, "\n"), "panic: ")
 	})
+	if got := mem().Panic; !strings.HasPrefix(got, "panic: ") {
+		t.Errorf("got panic %q, want its first line", got)
+	}
 	pause.Release()
 	eventually(t, "up again", func() bool { return mem().State == host.EndpointUp })
-	if up := mem(); up.Generation != 2 || up.Restarts != 1 || up.Reason != "" {
+	if up := mem(); up.Generation != 2 || up.Restarts != 1 || up.Reason != "" || up.Panic != "" {
 		t.Errorf("after a restart it is %+v", up)
 	}
 	s.stop()

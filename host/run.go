@@ -29,6 +29,7 @@ type run struct {
 	clock     *clock.Clock
 	retries   *retry.Scheduler
 	stored    storedRoutes // destinations of journal rows
+	warnings  []Finding    // found at startup
 
 	state      atomic.Int32
 	changed    chan struct{} // a consumer's state may have changed
