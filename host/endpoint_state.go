@@ -40,6 +40,7 @@ type attached struct {
 
 	outbox     *outbox.Outbox
 	requests   requests
+	undeclared routeCache         // destinations of requests and of WithName
 	opened     chan error         // result of the first attempt to open
 	release    context.CancelFunc // ends the supervisor
 	giveUp     context.CancelFunc // ends its wait for the plugin to exit
@@ -77,6 +78,8 @@ type subscribed struct {
 	retry    core.Route
 	dead     core.Route
 	causes   bool
+
+	forwardOptions []byte
 
 	consumer    *engine.Consumer
 	hooks       *hooks // nil = none

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
@@ -16,17 +17,30 @@ const (
 	purposeReply       = uint8(transportpb.Purpose_PURPOSE_REPLY)
 )
 
-// forward is the publish of the rule Forward.
-func (c *outcomeMapper) forward(e *envelope) settlement.Publish {
-	to := c.rules.forward
-	if to.Endpoint == "" {
-		to.Endpoint = c.from.endpoint.name
-	}
-	out := core.Message{Name: to.Name, Headers: forwarded(e.headers()), Payload: e.payload()}
+// forward appends the publishes of the Forward rule. A retry cannot fix its errors.
+func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]settlement.Publish, error) {
+	payloads := [][]byte{e.payload()}
 	if e.forwards {
-		out.Payload = e.replaced
+		payloads = e.replaced
 	}
-	return settlement.Publish{To: to, Message: out, Purpose: purposeApplication}
+	to := c.serving.resolve(c.rules.forward)
+	if t := c.rules.forwardTemplate; t != nil && len(payloads) > 0 {
+		var err error
+		if to.Name, err = t.Expand(e.name(), e.headers()); err != nil {
+			return nil, fmt.Errorf("forward: %w", err)
+		}
+		if to == c.serving.own() {
+			return nil, fmt.Errorf("forward to %v: the message would come back to this subscription", to)
+		}
+	}
+	headers := forwarded(e.headers())
+	for _, payload := range payloads {
+		publishes = append(publishes, settlement.Publish{
+			To: to, Message: core.Message{Name: to.Name, Headers: headers, Payload: payload},
+			Purpose: purposeApplication, Options: c.serving.forwardOptions,
+		})
+	}
+	return publishes, nil
 }
 
 // The headers of the runtime's own, which a forwarded message leaves behind.

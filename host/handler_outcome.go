@@ -20,10 +20,12 @@ type outcomeMapper struct {
 	codecs  *codecs
 	tracer  Tracer    // nil = none
 	replies *replying // nil = the handler's result is no reply
+	serving *subscribed
 }
 
 // serve makes it ready for deliveries of a subscription in a run.
 func (c *outcomeMapper) serve(s *subscribed) {
+	c.serving = s
 	if c.replies != nil {
 		c.replies.routes = &routes{s: s, purpose: transportpb.Purpose_PURPOSE_REPLY}
 	}
@@ -107,7 +109,12 @@ func (c *outcomeMapper) acked(e *envelope, result *settlement.HandlerResult) {
 		result.Publishes = e.release()
 	}
 	if !c.rules.forward.IsZero() {
-		result.Publishes = append(result.Publishes, c.forward(e))
+		var err error
+		if result.Publishes, err = c.forward(result.Publishes, e); err != nil {
+			undone(c.from, e.undo, err)
+			*result = NeverRetry.said(core.CauseError, err)
+			return
+		}
 	}
 	if c.replies != nil && e.replies {
 		reply, ok, err := c.replies.publish(c, e)

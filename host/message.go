@@ -86,7 +86,12 @@ func (m *Message[T]) Snoozes() int {
 // Replace sets the payload that [Forward] publishes if the handler returns nil.
 // Retries and dead letters keep the original payload. payload must not change until
 // the publish is confirmed, so do not pass a buffer that the handler reuses.
-func (m *Message[T]) Replace(payload []byte) { m.e.replaced, m.e.forwards = payload, true }
+func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }
+
+// ReplaceAll is like [Message.Replace], but [Forward] publishes one message per payload, in
+// order. Without payloads the message is only acked. If one publish fails, the retry
+// duplicates the others.
+func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.forwards = payloads, true }
 
 // OnNotAcked registers undo to be called if the delivery does not end in an ack.
 // That happens when the handler or its middleware fails after this call, or when a

@@ -39,7 +39,7 @@ type envelope struct {
 	from     *Subscription
 	ctx      context.Context //nolint:containedctx // the handler's, for what it publishes without naming one
 
-	replaced []byte
+	replaced [][]byte
 	forwards bool // a new payload is there
 	reply    any  // what the handler of HandleReply returned
 	replies  bool // there is one

@@ -8,9 +8,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Publisher publishes values of type T to one destination. It is safe for
-// concurrent use while the host is running. Create one with [To]; methods panic on
-// a nil or zero Publisher.
+// Publisher publishes values of type T to one destination, or to others on
+// its endpoint with [WithName]. It is safe for concurrent use while the host is
+// running. Create one with [To]; methods panic on a nil or zero Publisher.
 type Publisher[T any] struct{ p *publisher }
 
 // made returns the untyped publisher, and panics if To did not create p.
@@ -55,7 +55,7 @@ func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Re
 	o, err := prepare(p.p, c, &v, opts)
 	if err != nil {
 		p.p.free(c)
-		return Receipt{}, refuse(p.p.to, err)
+		return Receipt{}, err
 	}
 	if o.shares && isRaw[T]() {
 		c.own()
@@ -89,7 +89,7 @@ func (p *Publisher[T]) PublishAsync(ctx context.Context, v T, opts ...SendOption
 	defer p.p.free(c)
 	o, err := prepare(p.p, c, &v, opts)
 	if err != nil {
-		return nil, refuse(p.p.to, err)
+		return nil, err
 	}
 	if p.p.first == nil {
 		return p.p.publishAsync(ctx, o, &c.out, c.limit)

@@ -5,11 +5,8 @@ package host
 import (
 	"encoding/json"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/retry"
-	"github.com/longshore-go/longshore/internal/wire/convert"
-	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -20,13 +17,7 @@ func (a *attached) newDelayer() outbox.Delayer {
 	if r.opts.journal == nil {
 		return nil
 	}
-	d := &retry.Delayer{Scheduler: r.retries, Endpoint: a.endpoint.name, Destinations: make(map[string]core.Publishing)}
-	for _, p := range r.host.publishers {
-		if p.to.Endpoint == d.Endpoint {
-			d.Destinations[p.to.Name] = convert.ToPublishing(r.target(p.to, transportpb.Purpose_PURPOSE_APPLICATION).GetPublishing())
-		}
-	}
-	return d
+	return &retry.Delayer{Scheduler: r.retries, Endpoint: a.endpoint.name}
 }
 
 // packedOptions is stored in the otherwise unused Copy.Carry of a delayed publish,

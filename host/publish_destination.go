@@ -3,8 +3,11 @@
 package host
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
@@ -20,10 +23,60 @@ type boundDestination struct {
 	caps      core.Publishing
 	shares    bool // its transport runs in this process, and reads what it was given until the receipt
 	publisher bool // false for requests, which a journal cannot delay
+	assumed   bool // the transport has not confirmed caps for this name
 }
 
 func bindDestination(a *attached, to core.Destination, caps core.Publishing) *boundDestination {
 	return &boundDestination{on: a, to: to, caps: caps, shares: a.endpoint.plugin.InProcess != nil}
+}
+
+// lookUp binds a destination that may not have been declared, or returns why the transport
+// refuses it.
+func (a *attached) lookUp(ctx context.Context, to core.Destination) (*boundDestination, error) {
+	const purpose = transportpb.Purpose_PURPOSE_APPLICATION
+	if t := a.run.target(to, purpose); t != nil {
+		return bindDestination(a, to, convert.ToPublishing(t.GetPublishing())), nil
+	}
+	answered := true
+	route, err := a.undeclared.get(routeKey{to, purpose}, func() (route core.Route, _ bool, err error) {
+		route, answered, err = a.ask(ctx, &transportpb.Target{Name: to.Name, Purpose: purpose})
+		return route, answered, err
+	})
+	if err != nil {
+		return nil, refused(core.FaultInvalid, "the transport rejected the destination: %v", err)
+	}
+	o := bindDestination(a, to, route.Caps)
+	o.assumed = !answered
+	return o, nil
+}
+
+// renamed returns o with another name. It asks the transport nothing and keeps no state.
+func (o *boundDestination) renamed(name string) *boundDestination {
+	other := *o
+	other.to.Name, other.assumed = name, true
+	return &other
+}
+
+// admit validates a publisher's message and returns its destination's capabilities. Only a
+// delayed message needs a look-up, because the journal may confirm it before the transport has
+// seen its name. A positive timeout bounds that look-up.
+func (o *boundDestination) admit(ctx context.Context, out *frame.Outgoing, timeout time.Duration) (*core.Publishing, error) {
+	if o.assumed && out.DeliverAfter > 0 {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, o.on.run.opts.startLimit))
+		defer cancel()
+		var err error
+		if o, err = o.on.lookUp(ctx, o.to); err != nil {
+			return nil, err
+		}
+		if o.assumed {
+			return nil, cmp.Or(ctx.Err(), ErrEndpointDown)
+		}
+		o.publisher = true
+	}
+	if fault := o.validate(out); fault != nil {
+		return nil, fault
+	}
+	return &o.caps, nil
 }
 
 // bindPublishers lets publishers publish.
@@ -85,10 +138,11 @@ func (o *boundDestination) delayFault(out *frame.Outgoing) *core.Fault {
 	}
 }
 
-// validateHeaders looks for a header that the destination cannot carry.
+// validateHeaders looks for a header that the destination cannot carry. It leaves a binary
+// correlation ID to the transport, because MQTT has a property for it.
 func (o *boundDestination) validateHeaders(hs core.Headers) *core.Fault {
 	for i, h := range hs {
-		if o.caps.Headers == core.HeadersNativeText && !utf8.Valid(h.Value) {
+		if o.caps.Headers == core.HeadersNativeText && !utf8.Valid(h.Value) && !strings.EqualFold(h.Name, headerCorrelationID) {
 			return refused(core.FaultInvalid, "the value of header %s is not UTF-8, which the destination requires; encode it", h.Name)
 		}
 		if o.caps.Repeats {

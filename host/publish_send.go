@@ -89,22 +89,27 @@ func (p *publisher) free(c *publishCall) {
 	p.calls.Put(c)
 }
 
-// prepare applies the options and encodes v.
+// prepare applies the options and encodes v. Its error is a *PublishError.
 func prepare[T any](p *publisher, c *publishCall, v *T, opts []SendOption) (*boundDestination, error) {
-	o := p.bound.Load()
-	if o == nil {
-		return nil, p.host.notServing()
-	}
 	c.limit, c.contentType = p.limit, ""
 	for _, opt := range opts {
 		if opt != nil {
 			opt(&c.send)
 		}
 	}
-	if c.err != nil {
-		return nil, c.err
+	o := p.bound.Load()
+	switch {
+	case o == nil:
+		return nil, refuse(c.destination(p.to), p.host.notServing())
+	case c.err != nil:
+		return nil, refuse(c.destination(p.to), c.err)
+	case c.named:
+		o = o.renamed(c.name)
 	}
-	return o, fill(&c.out, &c.send, o, &p.host.options.codecs, p.contentType, v)
+	if err := fill(&c.out, &c.send, o, &p.host.options.codecs, p.contentType, v); err != nil {
+		return nil, refuse(o.to, err)
+	}
+	return o, nil
 }
 
 // fill makes the message out of v and the options. usual is the content type
@@ -161,23 +166,24 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 // error, f holds the reason.
 func (p *publisher) submit(ctx context.Context, o *boundDestination, out *frame.Outgoing, f *publishOp, late <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
-		return false, refuse(p.to, err)
+		return false, refuse(o.to, err)
 	}
-	if fault := o.validate(out); fault != nil {
-		return false, refuse(p.to, fault)
+	caps, err := o.admit(ctx, out, f.limit)
+	if err != nil {
+		return false, refuse(o.to, err)
 	}
 	size := int64(frame.Weight(&out.Message))
 	if !p.room.tryTake(size) && !p.room.take(ctx, size, late) {
 		if err := ctx.Err(); err != nil {
-			return false, refuse(p.to, err)
+			return false, refuse(o.to, err)
 		}
-		return false, refuse(p.to, &timeoutError{f.limit})
+		return false, refuse(o.to, &timeoutError{f.limit})
 	}
 	f.p, f.o, f.size = p, o, size
 	if p.ordered != nil {
 		p.ordered.join(f)
 	}
-	f.sending = outbox.Publish{Out: *out, Receiver: f}
+	f.sending = outbox.Publish{Out: *out, Caps: caps, Receiver: f}
 	return o.on.outbox.Send(&f.sending), nil
 }
 
@@ -239,10 +245,10 @@ func (o *Outgoing) frame() frame.Outgoing {
 
 // publishSyncChained publishes synchronously through the middleware.
 func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, o *boundDestination) (Receipt, error) {
-	m, limit := outgoing(p.to, &c.out), c.limit
+	m, limit := outgoing(o.to, &c.out), c.limit
 	c.bytes, c.headers = nil, nil // it is m's
 	p.free(c)
-	w := &chainEnd{to: p.to, many: true}
+	w := &chainEnd{to: o.to, many: true}
 	w.send = func(ctx context.Context, m *Outgoing) (Receipt, bool, error) {
 		out := m.frame()
 		receipt, err, _ := p.publishSync(ctx, o, &out, &publishOp{wake: make(chan struct{}, 1)}, limit)
@@ -251,15 +257,15 @@ func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, o *b
 	}
 	receipt, maybe, err := w.through(ctx, p.first, m)
 	if err != nil {
-		return Receipt{}, p.failed(err, maybe)
+		return Receipt{}, o.failed(err, maybe)
 	}
 	return receipt, nil
 }
 
 // publishAsyncChained publishes asynchronously through the middleware.
 func (p *publisher) publishAsyncChained(ctx context.Context, c *publishCall, o *boundDestination) (*Pending, error) {
-	m, limit := outgoing(p.to, &c.out), c.limit
-	w := &chainEnd{to: p.to}
+	m, limit := outgoing(o.to, &c.out), c.limit
+	w := &chainEnd{to: o.to}
 	var left atomic.Pointer[Pending] // middleware may use goroutines of its own
 	w.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {
 		out := m.frame()
@@ -272,7 +278,7 @@ func (p *publisher) publishAsyncChained(ctx context.Context, c *publishCall, o *
 	}
 	receipt, maybe, err := w.through(ctx, p.first, m)
 	if err != nil {
-		return nil, p.failed(err, maybe)
+		return nil, o.failed(err, maybe)
 	}
 	pending := left.Load()
 	if pending == nil { // it did not leave
@@ -283,9 +289,9 @@ func (p *publisher) publishAsyncChained(ctx context.Context, c *publishCall, o *
 }
 
 // failed is the error of a publish that middleware had in its hands.
-func (p *publisher) failed(err error, maybe bool) error {
+func (o *boundDestination) failed(err error, maybe bool) error {
 	if e, ok := err.(*PublishError); ok { //nolint:errorlint // one that is wrapped keeps what middleware has said around it
 		return e
 	}
-	return &PublishError{To: p.to, MaybeSent: maybe, Err: err}
+	return &PublishError{To: o.to, MaybeSent: maybe, Err: err}
 }

@@ -5,6 +5,7 @@ package host
 import (
 	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -15,6 +16,8 @@ type SendOption func(*send)
 
 // send is what the options of one publish say.
 type send struct {
+	name        string
+	named       bool
 	headers     core.Headers
 	contentType string
 	dedupID     string
@@ -22,6 +25,29 @@ type send struct {
 	limit       time.Duration // 0 = none
 	options     []byte
 	err         error // the first option that is wrong
+}
+
+// WithName sends the message to another topic, key or queue on the same endpoint. The transport
+// validates the name with each message. Size and header limits, startup checks and
+// [Host.Explain] use the name given to [To], so choose a typical one.
+//
+// The name is used as is. Build names from untrusted text with
+// [github.com/longshore-go/longshore/host/naming].
+func WithName(name string) SendOption {
+	return func(s *send) {
+		s.name, s.named = name, true
+		if name == "" || !utf8.ValidString(name) {
+			s.fail(refused(core.FaultInvalid, "WithName: invalid name %.80q; use a non-empty UTF-8 string", name))
+		}
+	}
+}
+
+// destination applies WithName to d.
+func (s *send) destination(d core.Destination) core.Destination {
+	if s.named {
+		d.Name = s.name
+	}
+	return d
 }
 
 // WithHeader adds a header. If a name is repeated, all values are sent in order.

@@ -80,31 +80,31 @@ func (p *Publisher[T]) PublishWith(m Incoming, v T, opts ...SendOption) error {
 	defer p.p.free(c)
 	o, err := prepare(p.p, c, &v, opts)
 	if err != nil {
-		return refuse(p.p.to, err)
+		return err
 	}
 	if c.limit != p.p.limit {
-		return refuse(p.p.to, errors.New("WithTimeout is not supported by PublishWith; remove it, and see WithPublishLimit"))
+		return refuse(o.to, errors.New("WithTimeout is not supported by PublishWith; remove it, and see WithPublishLimit"))
 	}
 	h, ctx, err := bufferOf(m, p.p.to)
 	if err != nil {
-		return refuse(p.p.to, err)
+		return refuse(o.to, err)
 	}
 	if p.p.first == nil {
-		if err := h.hold(o, &c.out); err != nil {
-			return refuse(p.p.to, err)
+		if err := h.hold(ctx, o, &c.out); err != nil {
+			return refuse(o.to, err)
 		}
 		return nil
 	}
-	w := &chainEnd{to: p.p.to, many: true}
-	w.send = func(_ context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {
+	w := &chainEnd{to: o.to, many: true}
+	w.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {
 		out := m.frame()
-		if err := h.hold(o, &out); err != nil {
-			return Receipt{}, false, refuse(p.p.to, err)
+		if err := h.hold(ctx, o, &out); err != nil {
+			return Receipt{}, false, refuse(o.to, err)
 		}
 		return Receipt{}, false, nil
 	}
-	if _, _, err := w.through(ctx, p.p.first, outgoing(p.p.to, &c.out)); err != nil {
-		return p.p.failed(err, false)
+	if _, _, err := w.through(ctx, p.p.first, outgoing(o.to, &c.out)); err != nil {
+		return o.failed(err, false)
 	}
 	return nil
 }
@@ -156,9 +156,10 @@ func (s *ruleSet) allows(endpoint string, d core.Destination) bool {
 }
 
 // hold checks a message and holds it back.
-func (h *publishBuffer) hold(o *boundDestination, out *frame.Outgoing) error {
-	if f := o.validate(out); f != nil {
-		return f
+func (h *publishBuffer) hold(ctx context.Context, o *boundDestination, out *frame.Outgoing) error {
+	caps, err := o.admit(ctx, out, 0)
+	if err != nil {
+		return err
 	}
 	if f := out.Check(); f != nil {
 		return f
@@ -177,7 +178,7 @@ func (h *publishBuffer) hold(o *boundDestination, out *frame.Outgoing) error {
 	}
 	h.bytes += size
 	h.publishes = append(h.publishes, settlement.Publish{
-		To: o.to, Message: out.Message, Purpose: out.Purpose, Options: out.Options, DedupID: out.DedupID, DeliverAfter: out.DeliverAfter,
+		To: o.to, Caps: caps, Message: out.Message, Purpose: out.Purpose, Options: out.Options, DedupID: out.DedupID, DeliverAfter: out.DeliverAfter,
 	})
 	return nil
 }

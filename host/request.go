@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -78,6 +77,7 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, max(s.limit, 0), &timeoutError{s.limit})
 	defer cancel()
+	d = s.destination(d)
 	q := &request{host: h, to: d}
 	err := s.err
 	if err == nil {
@@ -137,7 +137,7 @@ func (q *request) open(ctx context.Context) (err error) {
 	case !a.spec.GetRequests():
 		return ErrNoRequests
 	}
-	if q.bound, err = a.requests.bind(ctx, a, q.to); ctx.Err() != nil {
+	if q.bound, err = a.lookUp(ctx, q.to); ctx.Err() != nil {
 		return ended(ctx)
 	}
 	return err
@@ -258,35 +258,4 @@ func ended(ctx context.Context) error {
 }
 
 // requests are an endpoint's.
-type requests struct {
-	room inFlight
-
-	mu    sync.Mutex
-	known map[string]knownRoute // of destinations that no publisher has
-}
-
-// bind returns a bound destination, or why the plugin refuses it.
-func (q *requests) bind(ctx context.Context, a *attached, to core.Destination) (*boundDestination, error) {
-	if t := a.run.target(to, transportpb.Purpose_PURPOSE_APPLICATION); t != nil {
-		return bindDestination(a, to, convert.ToPublishing(t.GetPublishing())), nil
-	}
-	q.mu.Lock()
-	known, ok := q.known[to.Name]
-	q.mu.Unlock()
-	if !ok {
-		var lasting bool
-		known.route, lasting, known.err = a.ask(ctx, &transportpb.Target{Name: to.Name, Purpose: transportpb.Purpose_PURPOSE_APPLICATION})
-		if lasting && len(to.Name) <= nameKept {
-			q.mu.Lock()
-			if q.known == nil || len(q.known) >= routesKept {
-				q.known = make(map[string]knownRoute)
-			}
-			q.known[to.Name] = known
-			q.mu.Unlock()
-		}
-	}
-	if known.err != nil {
-		return nil, refused(core.FaultInvalid, "the transport rejected the destination: %v", known.err)
-	}
-	return bindDestination(a, to, known.route.Caps), nil
-}
+type requests struct{ room inFlight }

@@ -41,10 +41,10 @@ type ruleSet struct {
 	timeout     time.Duration
 	panics      Reaction
 	undecodable Reaction
-	forward     core.Destination
 	replyTo     core.Destination
 	replyOn     *Endpoint // nil = the subscription's own
 	publishes   []core.Destination
+	forwardRules
 	dispatchRules
 	afterSettle  func(context.Context, Settled)
 	finalFailure func(context.Context, Failure)
@@ -163,18 +163,6 @@ func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
 		s.undecodable = r
 		return unknownReaction(r)
-	}}
-}
-
-// Forward publishes each successfully handled message to d and acks it once the
-// publish is confirmed. If the publish fails, the message is retried. The message
-// is sent as received, minus the x-ruststream-retry-count and x-longshore-*
-// headers; use [Message.Replace] to change the payload. With Forward the handler
-// may be nil.
-func Forward(d core.Destination) Rule {
-	return Rule{"Forward", caller(), func(s *ruleSet) *problem {
-		s.forward = d
-		return nameless(d)
 	}}
 }
 

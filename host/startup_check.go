@@ -31,7 +31,7 @@ func (r *run) check(known []Finding) []Finding {
 		}
 		found = append(found, s.checkPolicy(s.profiles, append(known[:len(known):len(known)], found...))...)
 	}
-	return slices.Concat(found, r.checkDeadLetters(), r.checkForwards(), r.checkCounts(), r.checkReplies())
+	return slices.Concat(found, r.checkDeadLetters(), r.checkForwards(), r.checkRenamedRetries(), r.checkCounts(), r.checkReplies())
 }
 
 // route sets policy, declaration and routes; false if a destination's
@@ -93,7 +93,8 @@ func (s *subscribed) route() bool {
 		s.declared.Publishes = append(s.declared.Publishes, to(s.resolve(d), transportpb.Purpose_PURPOSE_APPLICATION))
 	}
 	if !rules.forward.IsZero() {
-		s.declared.Forward = to(s.resolve(rules.forward), transportpb.Purpose_PURPOSE_APPLICATION)
+		s.declared.Forward = to(s.forwardTarget(), transportpb.Purpose_PURPOSE_APPLICATION)
+		s.declared.Forward.To.Name = rules.forward.Name // a template rather than its example
 	}
 	if s.sub.handled.as == "HandleReply" {
 		on := s.on

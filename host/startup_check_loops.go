@@ -33,7 +33,7 @@ func deadLetters() edgeKind {
 func forwards(exactly bool) edgeKind {
 	return edgeKind{
 		rule: "Forward", noun: "forwarded messages", purpose: transportpb.Purpose_PURPOSE_APPLICATION, exactly: exactly,
-		to: func(s *subscribed) core.Destination { return s.resolve(s.rules().forward) },
+		to: (*subscribed).forwardTarget,
 	}
 }
 

@@ -156,6 +156,7 @@ func (a *attached) begin(ctx context.Context) []Finding {
 	a.started(1, g)
 	a.first, a.spec = g, g.Description()
 	a.log = a.log.With("plugin", a.plugin())
+	a.settings = converted(a.endpoint.settings, a.settings, a.spec.GetSettingsSchema())
 	found := a.checkStdio()
 	var said []Finding
 	// Without its files a transport can refuse its settings for that alone, which
@@ -201,6 +202,7 @@ func (a *attached) checkOptions() []Finding {
 		if err != nil {
 			wrong = []Finding{brokenSchema(at, "options", err)}
 		} else {
+			s.options = converted(s.sub.options, s.options, a.spec.GetSubscriptionSchema())
 			wrong = checkSettings(at, "options", schema, s.options, nil)
 		}
 		s.refused = len(wrong) > 0

@@ -4,6 +4,7 @@ package host
 
 import (
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/lenient"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -25,6 +26,16 @@ func encodeSettings(v any) ([]byte, error) {
 		return []byte(noSettings), nil
 	}
 	return b, nil
+}
+
+// converted returns the encoding of v, with the schema's types if v is from a service file.
+func converted(v any, encoded, schema []byte) []byte {
+	if o, ok := v.(lenient.Object); ok {
+		if b, err := encodeSettings(o.Convert(schema)); err == nil {
+			return b
+		}
+	}
+	return encoded
 }
 
 // settingFindings turns diagnostics about settings into findings. prefix is

@@ -69,8 +69,9 @@ func (r *run) usages() []Finding {
 		for _, d := range rules.publishes {
 			want(s.user("Publishes"), s.resolve(d), transportpb.Purpose_PURPOSE_APPLICATION)
 		}
-		if d := s.resolve(rules.forward); !d.IsZero() {
+		if d := s.forwardTarget(); !d.IsZero() {
 			want(s.user("Forward"), d, transportpb.Purpose_PURPOSE_APPLICATION)
+			found = append(found, s.prepareForwardOptions(d)...)
 		}
 		if d := s.resolve(rules.replyTo); !d.IsZero() && s.sub.handled.as == "HandleReply" {
 			want(s.user("ReplyTo"), d, transportpb.Purpose_PURPOSE_REPLY)

@@ -12,11 +12,9 @@ import (
 
 // Delayer keeps messages whose delay is too long for their destination.
 type Delayer interface {
-	// Takes reports whether the message goes to Store instead of the plugin.
-	Takes(out *frame.Outgoing) bool
 	// Store saves a message, whose memory it may keep, without blocking. It calls done
 	// exactly once.
-	Store(out frame.Outgoing, done func(frame.Receipt))
+	Store(out frame.Outgoing, retains core.Retention, done func(frame.Receipt))
 }
 
 // delayed holds the publishes on their way to the Delayer. They have their own window,
@@ -31,7 +29,7 @@ type delayed struct {
 // outlives the caller's memory.
 func (b *Outbox) diverts(p *Publish) bool {
 	out := &p.Out
-	if out.DeliverAfter <= 0 || p.Kind == KindCopy || b.o.Delayer == nil || !b.o.Delayer.Takes(out) {
+	if out.DeliverAfter <= 0 || p.Caps == nil || b.o.Delayer == nil || out.DeliverAfter < p.Caps.MaxDelay {
 		return false
 	}
 	out.Message, out.Options, out.DedupID = out.Message.Clone(), bytes.Clone(out.Options), strings.Clone(out.DedupID)
@@ -64,8 +62,8 @@ func (b *Outbox) admitDelayed() {
 		d.messages++
 		d.bytes += p.size
 		p.stage = stageStoring
-		out := p.Out
-		b.mu.After(func() { b.o.Delayer.Store(out, func(r frame.Receipt) { b.onStored(p, r) }) })
+		out, retains := p.Out, p.Caps.Retains
+		b.mu.After(func() { b.o.Delayer.Store(out, retains, func(r frame.Receipt) { b.onStored(p, r) }) })
 	}
 }
 

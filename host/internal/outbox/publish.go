@@ -12,7 +12,8 @@ import (
 // Publish is one message on its way through an Outbox. It may be overwritten and
 // sent again once it has its receipt or was cancelled.
 type Publish struct {
-	Out      frame.Outgoing // the outbox sets ID
+	Out      frame.Outgoing   // the outbox sets ID
+	Caps     *core.Publishing // of the destination; if nil, the Delayer is not used
 	Kind     Kind
 	Receiver Receiver
 	Token    uint64 // passed to Receiver

@@ -14,22 +14,16 @@ import (
 // Delayer is the outbox.Delayer of one endpoint. It stores the application's delayed
 // publishes as records, which are then published like retries.
 type Delayer struct {
-	Scheduler    *Scheduler // must have a Store
-	Endpoint     string
-	Destinations map[string]core.Publishing // by name
-}
-
-// Takes implements outbox.Delayer.
-func (d *Delayer) Takes(out *frame.Outgoing) bool {
-	return out.DeliverAfter >= d.Destinations[out.Message.Name].MaxDelay
+	Scheduler *Scheduler // must have a Store
+	Endpoint  string
 }
 
 // Store implements outbox.Delayer.
-func (d *Delayer) Store(out frame.Outgoing, done func(frame.Receipt)) {
+func (d *Delayer) Store(out frame.Outgoing, retains core.Retention, done func(frame.Receipt)) {
 	s := d.Scheduler
 	r := &Record{
 		Origin: s.Origin(d.Endpoint, ""), Endpoint: d.Endpoint, Out: out, Due: time.Now().Add(out.DeliverAfter),
-		Retains: d.Destinations[out.Message.Name].Retains, ResendUnknown: true,
+		Retains: retains, ResendUnknown: true,
 	}
 	r.Out.DeliverAfter = 0
 	inMemory, size := !s.Offloads(), Size(&out.Message, len(out.Options))

@@ -64,7 +64,7 @@ func (d *sends) prepare(i int, p *Publish) bool {
 	one := &d.all[i]
 	one.Kind, one.Receiver, one.Token = outbox.KindHandler, d, uint64(i)
 	one.Out = frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter}
-	one.Out.Message.Name = p.To.Name
+	one.Out.Message.Name, one.Caps = p.To.Name, p.Caps
 	if p.WithCarry {
 		one.Out.Carry = d.s.item.Delivery().Carry
 	}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestWithNameChoosesTheDestinationOfOneMessage(t *testing.T) {
+	passOn := host.WithPublishMiddleware(func(next host.PublishNext) host.PublishNext { return next })
+	for _, opts := range [][]host.Option{nil, {passOn}} {
+		q := newQueues()
+		q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+			if m.Message.Name == "a/#" {
+				return new(pluginapi.Refused(&core.Fault{Code: core.FaultInvalid, Message: "wildcard"}))
+			}
+			return nil
+		}
+		_, p := serveDelaying(t, q, []host.SendOption{host.WithName("c")}, opts...)
+		for _, name := range []string{"a/#", "", "\xff"} {
+			if _, err := p.Publish(t.Context(), nil, host.WithName(name)); faultCode(t, err) != core.FaultInvalid || failure(t, err).To.Name != name {
+				t.Errorf("%q: got %v, want a refusal of that name", name, err)
+			}
+		}
+		async(t, p, "async", host.WithName("a"))
+		async(t, p, "default")
+		if _, err := p.Publish(t.Context(), []byte("sync"), host.WithName("b")); err != nil {
+			t.Fatal(err)
+		}
+		q.put("orders", "handler")
+		eventually(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
+		if got, want := fmt.Sprint(q.left("a"), q.left("b"), q.left("c"), q.left("later")), "[async] [sync] [handler] [default]"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestDelayedPublishesUseTheCapabilitiesOfTheirOwnName(t *testing.T) {
+	for _, c := range []struct{ batch, crash bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			q, disk, sqlite := newQueues(), newJournal(), newBreakableJournal(t)
+			withJournal := func() host.Option {
+				if c.batch {
+					return host.WithJournal(sqlite)
+				}
+				return host.WithJournal(disk.open())
+			}
+			undelayed := q.publishing
+			q.publishing.MaxDelay = time.Hour
+			q.targets = func(to pluginapi.Target) *pluginapi.TargetReport {
+				return map[string]*pluginapi.TargetReport{
+					"stored":  {Publishing: undelayed},
+					"invalid": {Findings: []pluginapi.Finding{{Option: "name", Message: "is reserved", Fix: "use another"}}},
+				}[to.Name]
+			}
+			delay := host.WithDelay(time.Minute)
+			s, p := serveDelaying(t, q, []host.SendOption{delay, host.WithName("stored")}, withJournal())
+			for _, name := range []string{"native", "stored", "invalid"} {
+				if _, err := p.Publish(t.Context(), []byte("direct"), delay, host.WithName(name)); (err != nil) != (name == "invalid") {
+					t.Errorf("%+v, %s: got %v", c, name, err)
+				}
+			}
+			q.put("orders", "handler")
+			eventually(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
+			if c.crash {
+				s.Abort()
+				_ = s.result(t)
+				serveDelaying(t, q, nil, withJournal())
+			}
+			for _, want := range []string{"[direct] []", "[direct] [direct handler]"} {
+				time.Sleep(50 * time.Second)
+				if got := fmt.Sprint(q.left("native"), q.left("stored")); got != want {
+					t.Errorf("%+v: got %s, want %s", c, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestDistinctNamesAreNotRetained(t *testing.T) {
+	q := newQueues()
+	q.publishing.MaxDelay = time.Hour
+	q.published = func(pluginapi.Outgoing) *pluginapi.Receipt { return new(pluginapi.Confirmed()) }
+	_, p := serveDelaying(t, q, nil)
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	for i := range 30_000 { // 15 MB of names with a delay, and as much without
+		if _, err := p.Publish(t.Context(), nil, host.WithName(fmt.Sprintf("%01000d", i)), host.WithDelay(time.Duration(i%2))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if grown := heap() - before; grown > 8<<20 {
+		t.Errorf("the heap grew by %d bytes", grown)
+	}
+}
+
+func TestBinaryCorrelationIDIsLeftToTheTransport(t *testing.T) {
+	q := newQueues()
+	q.publishing.Headers = core.HeadersNativeText
+	_, p := serveDelaying(t, q, nil)
+	if _, err := p.Publish(t.Context(), nil, host.WithHeader("Correlation-ID", "\x00\xff")); err != nil {
+		t.Fatal(err)
+	}
+	if got := string(q.took("later")[0].Headers[0].Value); got != "\x00\xff" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestForwardTemplateRoutesOrDeadLettersEachMessage(t *testing.T) {
+	type options struct {
+		Priority int `json:"priority"`
+	}
+	q, s := newQueues(), newService()
+	q.messages = pluginapi.SchemaOf[options]()
+	q.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+		if got := string(m.Options.JSON()); m.Message.Name != "dead" && got != `{"priority":7}` {
+			t.Errorf("got options %s", got)
+		}
+		return nil
+	}
+	in := attach(s.Host, "in", q)
+	host.Handle(in.Subscription("to/router"), func(_ context.Context, m *host.Message[[]byte]) error {
+		m.ReplaceAll(bytes.Fields(m.Value)...)
+		return nil
+	}, host.ForwardWith(in.To("to/{header:id}"), host.Forwarding{Template: true, Options: options{7}}), host.MaxAttempts(9), host.DeadLetterTo(in.To("dead")))
+	s.serve(t)
+	for id, payload := range map[string]string{"a": "one two", "b": "", "a/b": "level", "router": "loop"} {
+		q.take(core.Message{Name: "to/router", Payload: []byte(payload), Headers: core.Headers{{Name: "id", Value: []byte(id)}}}, nil)
+	}
+	q.put("to/router", "missing")
+	eventually(t, "all are settled", func() bool { return len(q.left("to/router")) == 0 })
+	got := fmt.Sprint(q.left("to/a"), q.left("to/b"), q.left("dead"), len(q.verdicts("to/router")))
+	if want := "[one two] [] [level loop missing] 5"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestForwardWithIsCheckedAtStartup(t *testing.T) {
+	for _, c := range []struct {
+		from, template, want string
+		options              any
+	}{
+		{"a/retry", "{id}", "invalid placeholder", nil},
+		{"a/retry", "{name}", "come back to this subscription", nil},
+		{"a/retry", "b/{name}", "Forward.options.qos", map[string]any{"qos": 1}},
+		{"a/#", "b/{name/2}", "retries are renamed to a/retry", nil},
+	} {
+		s := newService()
+		in := attach(s.Host, "in", newQueues())
+		host.Handle(in.Subscription(c.from), acks, host.RetryTo(in.To("a/retry")),
+			host.ForwardWith(in.To(c.template), host.Forwarding{Template: true, Options: c.options}))
+		if err := startError(t, s); len(err.Findings) != 1 || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/naming"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Forward publishes each successfully handled message to d and acks it once the
+// publish is confirmed. If the publish fails, the message is retried. The message
+// is sent as received, minus the x-ruststream-retry-count and x-longshore-*
+// headers; use [Message.Replace] to change the payload. With Forward the handler
+// may be nil.
+func Forward(d core.Destination) Rule { return forwardRule(caller(), d, Forwarding{}) }
+
+// Forwarding configures [ForwardWith].
+type Forwarding struct {
+	// Template makes the destination's name a [naming.Template] that is expanded for each
+	// message. If that fails, the outcome is [NeverRetry].
+	Template bool
+	// Options are the transport's message options, as for [WithOptions].
+	Options any
+}
+
+// ForwardWith is [Forward] with message options or a destination chosen per message.
+func ForwardWith(d core.Destination, f Forwarding) Rule { return forwardRule(caller(), d, f) }
+
+// forwardRules is the part of a ruleSet that Forward sets.
+type forwardRules struct {
+	forward         core.Destination
+	forwardTemplate *naming.Template // nil for a fixed name
+	forwardOptions  any
+}
+
+func forwardRule(at place, d core.Destination, f Forwarding) Rule {
+	return Rule{"Forward", at, func(s *ruleSet) *problem {
+		var template *naming.Template
+		if f.Template {
+			var err error
+			if template, err = naming.Parse(d.Name); err != nil {
+				return &problem{message: err.Error()}
+			}
+		}
+		s.forwardRules = forwardRules{d, template, f.Options}
+		return nameless(d)
+	}}
+}
+
+// patternSyntax matches the characters of a subscription's name that may be wildcards.
+var patternSyntax = regexp.MustCompile(`[^\pL\pN _./:-]+`)
+
+// forwardTarget returns the destination that startup checks. For a template it is an example,
+// based on the subscription's own name if that can reveal a loop.
+func (s *subscribed) forwardTarget() core.Destination {
+	to := s.resolve(s.rules().forward)
+	if t := s.rules().forwardTemplate; t != nil {
+		name := ""
+		if to.Endpoint == s.on.endpoint.name {
+			name = patternSyntax.ReplaceAllString(s.sub.name, "example")
+		}
+		to.Name = t.Example(name)
+	}
+	return to
+}
+
+// prepareForwardOptions encodes and validates the message options. It also adds them to the
+// usage, because they can change the destination's guarantees.
+func (s *subscribed) prepareForwardOptions(to core.Destination) []Finding {
+	a, options := s.on.run.byName[to.Endpoint], s.rules().forwardOptions
+	if options == nil || a == nil || a.publishSchema == nil {
+		return nil
+	}
+	at := s.user("Forward").at(a)
+	encoded, err := encodeSettings(options)
+	if err != nil {
+		at.Message, at.Err = err.Error(), err
+		return []Finding{at}
+	}
+	s.forwardOptions = converted(options, encoded, a.spec.GetPublishSchema())
+	if found := checkSettings(at, "Forward.options", a.publishSchema, s.forwardOptions, nil); len(found) > 0 {
+		return found
+	}
+	for _, t := range a.usage.request.Destinations {
+		if t.Name == to.Name && t.Purpose == transportpb.Purpose_PURPOSE_APPLICATION {
+			t.Options = s.forwardOptions
+		}
+	}
+	return nil
+}
+
+// checkRenamedRetries refuses retry copies that a template would forward to the wrong
+// destination, because they arrive under the name of the retry destination.
+func (r *run) checkRenamedRetries() []Finding {
+	copies := edgeKind{purpose: transportpb.Purpose_PURPOSE_RETRY, to: func(s *subscribed) core.Destination { return s.retry.To }}
+	usesName := func(s *subscribed) bool { t := s.rules().forwardTemplate; return t != nil && t.UsesName() }
+	var found []Finding
+	for _, s := range r.subs {
+		readers, _ := r.readers(s, copies)
+		if s.retry.To.Name == s.sub.name || s.retry.To == s.own() || !slices.ContainsFunc(readers, usesName) {
+			continue
+		}
+		f := s.user("RetryTo").at(s.on)
+		f.Message = fmt.Sprintf("retries are renamed to %s, so a template that uses the name would forward them to the wrong destination", s.retry.To.Name)
+		f.Fix = "keep each message's name with RetryToFunc, or use only headers in the template"
+		found = append(found, f)
+	}
+	return found
+}
