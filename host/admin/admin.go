@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package admin serves a host's health checks, metrics, JSON API and web console.
+// It opens no port: pass the result of [New] to an [http.Server].
+//
+// The routes are listed in docs/console.md. To serve them under a path prefix, use
+// [http.StripPrefix].
+package admin
+
+import (
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+//go:embed console/*.html console/*.css console/*.js console/*.svg
+var assets embed.FS
+
+// Options configures the handler. The zero value serves only the health checks.
+type Options struct {
+	// Token grants full access to the API, and so to the console. It needs at least 16
+	// characters; [crypto/rand.Text] makes a good one. If it is empty, the API is disabled.
+	Token string
+	// Hosts lists the DNS names, without ports, under which clients reach the handler.
+	// IP addresses and localhost are always allowed.
+	Hosts []string
+	// Metrics serves /metrics, without a token.
+	Metrics http.Handler
+	// Journal gives access to waiting retries and dead letters. Open it on the host's
+	// journal file, and close it after the server has stopped.
+	Journal *journal.Admin
+	// Reword, if set, edits explain tables before they are shown. Programs with their own
+	// configuration format use it to replace the names of Go options.
+	Reword func([]core.Table) []core.Table
+}
+
+// New returns the admin handler for h. It can serve before, during and after [host.Host.Run].
+func New(h *host.Host, o Options) (http.Handler, error) {
+	if h == nil {
+		return nil, errors.New("admin handler has no host: pass the result of host.New")
+	}
+	g, err := newGuard(o.Token, o.Hosts)
+	if err != nil {
+		return nil, err
+	}
+	console, err := fs.Sub(assets, "console")
+	if err != nil {
+		return nil, fmt.Errorf("load the console: %w", err)
+	}
+
+	api := http.NewServeMux()
+	hostAPI{h, o.Journal != nil, o.Reword}.register(api)
+	if o.Journal != nil {
+		retryAPI{o.Journal}.register(api)
+		deadLetterAPI{o.Journal}.register(api)
+	}
+	api.Handle("/", unknownRoute(o.Journal != nil))
+
+	mux := http.NewServeMux()
+	mux.Handle("GET /livez", g.probe(livez(h)))
+	mux.Handle("GET /readyz", g.probe(readyz(h)))
+	if o.Metrics != nil {
+		mux.Handle("GET /metrics", g.probe(o.Metrics))
+	}
+	mux.Handle("/api/v1/", g.checkHost(g.authorize(http.StripPrefix("/api/v1", api))))
+	// The console's files hold no data, and a browser cannot send the token until they run.
+	mux.Handle("/", g.checkHost(http.FileServerFS(console)))
+	return secureHeaders(mux), nil
+}
+
+func unknownRoute(hasJournal bool) jsonHandler {
+	return func(r *http.Request) (any, error) {
+		hint := "see docs/console.md"
+		if !hasJournal {
+			hint += "; retries and dead letters need a journal"
+		}
+		return nil, errorf(http.StatusNotFound, "no API route %s %q: %s", r.Method, r.URL.Path, hint)
+	}
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+const testToken = "0123456789abcdef"
+
+// fixture is a handler for a host that has not started.
+type fixture struct {
+	t       *testing.T
+	host    *host.Host
+	orders  *host.Subscription
+	journal *journal.Journal
+	handler http.Handler
+}
+
+func newFixture(t *testing.T) *fixture {
+	path := filepath.Join(t.TempDir(), "journal.db")
+	j, err := journal.Open(path)
+	must(t, err)
+	t.Cleanup(func() { j.Close() })
+	store, err := journal.OpenAdmin(path)
+	must(t, err)
+	t.Cleanup(func() { store.Close() })
+
+	f := &fixture{t: t, journal: j, host: host.New(hosttest.Logger(t))}
+	f.orders = f.host.Endpoint("broker", hosttest.NewBroker().Plugin(hosttest.Queue()), nil).Subscription("orders")
+	host.Handle(f.orders, func(context.Context, *host.Message[[]byte]) error { return nil })
+	metrics := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	f.handler, err = New(f.host, Options{Token: testToken, Hosts: []string{"Ops.test"}, Journal: store, Metrics: metrics})
+	must(t, err)
+	return f
+}
+
+// request builds an authorized request from "METHOD PATH BODY".
+func request(line string) *http.Request {
+	method, rest, _ := strings.Cut(line, " ")
+	path, body, _ := strings.Cut(rest, " ")
+	r := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(body))
+	r.Header.Set("Authorization", "Bearer "+testToken)
+	return r
+}
+
+// expect checks the status code and a part of the body.
+func (f *fixture) expect(r *http.Request, code int, text string) *httptest.ResponseRecorder {
+	f.t.Helper()
+	w := httptest.NewRecorder()
+	f.handler.ServeHTTP(w, r)
+	if w.Code != code || !strings.Contains(w.Body.String(), text) {
+		f.t.Errorf("%s %s on %s: got %d %s, want %d and %q", r.Method, r.URL, r.Host, w.Code, w.Body, code, text)
+	}
+	return w
+}
+
+func (f *fixture) decode(line string, into any) {
+	f.t.Helper()
+	must(f.t, json.Unmarshal(f.expect(request(line), 200, "").Body.Bytes(), into))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func equal[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestHealthChecksFollowTheLifecycle(t *testing.T) {
+	f := newFixture(t)
+	f.expect(request("GET /livez"), 200, "new")
+	f.expect(request("GET /readyz"), 503, "host is new")
+	s := hosttest.Start(t, f.host)
+	f.expect(request("GET /readyz"), 200, `{"ready":true,"state":"serving","reasons":[]}`)
+	must(t, s.Stop())
+	f.expect(request("GET /livez"), 500, "stopped")
+	f.expect(request("GET /readyz"), 503, "host is stopped")
+}
+
+func TestReasonsNameEachProblemOnce(t *testing.T) {
+	down := []host.SubscriptionHealth{{Name: "orders", State: host.SubscriptionDown, Reason: "denied"}}
+	got := reasons(host.Health{State: host.StateServing, Reason: "journal failed", Endpoints: []host.EndpointHealth{
+		{Name: "a", State: host.EndpointRestarting, Reason: "exited", Panic: "panic: boom", Subscriptions: down},
+		{Name: "b", State: host.EndpointUp, Subscriptions: down},
+	}})
+	equal(t, got, []string{"journal failed", "endpoint a is restarting: exited: panic: boom", "subscription orders on b is down: denied"})
+}
+
+func TestPauseAndResume(t *testing.T) {
+	f := newFixture(t)
+	hosttest.Start(t, f.host)
+	const orders = ` {"endpoint":"broker","subscription":"orders"}`
+	f.expect(request("POST /api/v1/subscriptions/pause"+orders), 200, "")
+	equal(t, f.orders.Paused(), true)
+	f.expect(request("GET /api/v1/status"), 200, `"paused":true`)
+	f.expect(request("POST /api/v1/subscriptions/resume"+orders), 200, "")
+	f.expect(request("GET /api/v1/subscriptions/pause"+orders), 404, "no API route")
+	f.expect(request(`POST /api/v1/subscriptions/pause {"endpoint":"other","subscription":"orders"}`), 404, "no running subscription")
+	equal(t, f.orders.Paused(), false)
+}
+
+func TestEndpointsCarryTheExplainTables(t *testing.T) {
+	f := newFixture(t)
+	f.expect(request("GET /api/v1/endpoints"), 200, "[]")
+	tables, err := f.host.Explain(t.Context())
+	must(t, err)
+	want, err := json.Marshal(tables)
+	must(t, err)
+	hosttest.Start(t, f.host)
+	f.expect(request("GET /api/v1/endpoints"), 200, `"explain":`+string(want))
+}
+
+func TestOnlyTheAPINeedsTheToken(t *testing.T) {
+	f := newFixture(t)
+	codes := map[string]int{
+		"GET /livez": 200, "GET /readyz": 503, "GET /metrics": 200, "GET /": 200,
+		"GET /api/v1/status": 401, "GET /api/v1/retries?token=" + testToken: 401, "POST /api/v1/dead-letters/delete": 401,
+	}
+	for _, header := range []string{"", "Bearer ", "Bearer " + testToken + "0", "Basic " + testToken} {
+		for line, code := range codes {
+			r := request(line)
+			r.Header.Set("Authorization", header)
+			equal(t, f.expect(r, code, "").Header().Get("Content-Security-Policy"), contentSecurityPolicy)
+		}
+	}
+}
+
+func TestEmptyTokenDisablesTheAPI(t *testing.T) {
+	handler, err := New(host.New(), Options{})
+	must(t, err)
+	f, r := fixture{t: t, handler: handler}, request("GET /api/v1/status")
+	r.Header.Set("Authorization", "Bearer ")
+	f.expect(r, 403, "the API is disabled")
+}
+
+func TestCrossSiteChangesAreRefused(t *testing.T) {
+	f := newFixture(t)
+	for name, value := range map[string]string{"Origin": "http://localhost:8000", "Sec-Fetch-Site": "same-site"} {
+		r := request(`POST /api/v1/dead-letters/delete {"all":true}`)
+		r.Header.Set(name, value)
+		f.expect(r, 403, "cross-origin")
+	}
+}
+
+func TestUnknownHostNamesAreRefused(t *testing.T) {
+	f := newFixture(t)
+	for _, tt := range []struct {
+		local, host, path string
+		want              int
+	}{
+		{"127.0.0.1", "[::1]:9090", "/api/v1/status", 200},
+		{"127.0.0.1", "ops.TEST:443", "/api/v1/status", 200},
+		{"127.0.0.1", "localhost.other.test", "/", 403},
+		{"127.0.0.1", "other.test", "/metrics", 403},
+		{"192.0.2.1", "other.test", "/metrics", 200},
+		{"192.0.2.1", "other.test", "/api/v1/status", 403},
+	} {
+		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(tt.local)})
+		r := request("GET " + tt.path).WithContext(ctx)
+		r.Host = tt.host
+		f.expect(r, tt.want, "")
+	}
+}
+
+func TestNewRejectsBadOptions(t *testing.T) {
+	for want, o := range map[string]Options{
+		"at least 16": {Token: "short"}, "no spaces": {Token: testToken + "\n"}, "without a scheme or port": {Hosts: []string{"ops.test:80"}},
+	} {
+		if _, err := New(host.New(), o); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

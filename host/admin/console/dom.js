@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/** @import { Child } from "./types.js" */
+
+/** Control characters are invisible, and bidirectional ones can disguise the text around them. */
+const hidden = /[^\P{Cc}\t\n\r]|\p{Bidi_Control}/gu;
+const svgTags = new Set(["svg", "path"]);
+
+/** @param {Child} child @returns {Node[]} */
+function nodes(child) {
+  if (Array.isArray(child)) return child.flatMap(nodes);
+  if (!child) return [];
+  if (child instanceof Node) return [child];
+  return [new Text(child.replace(hidden, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`))];
+}
+
+/**
+ * Creates an element.
+ * @param {string} selector a tag name, optionally with classes: "p.muted"
+ * @param {Record<string, string | number>} attributes
+ * @param {Child[]} children
+ */
+export function h(selector, attributes = {}, ...children) {
+  const [tag, ...classes] = selector.split(".");
+  const element = svgTags.has(tag)
+    ? document.createElementNS("http://www.w3.org/2000/svg", tag)
+    : document.createElement(tag);
+  element.classList.add(...classes);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, String(value));
+  element.append(...nodes(children));
+  return element;
+}
+
+/** @param {string} id of an element in index.html */
+export function byId(id) {
+  return /** @type {HTMLElement} */ (document.getElementById(id));
+}
+
+/**
+ * Updates the children of parent in place, which preserves focus, selection and scrolling.
+ * An element whose data-key differs is replaced, so a focused button never changes its target.
+ * @param {Element} parent
+ * @param {Child} content
+ */
+export function render(parent, content) {
+  const wanted = nodes(content);
+  for (const [i, next] of wanted.entries()) {
+    const old = parent.childNodes[i];
+    if (!old) parent.append(next);
+    else if (old.nodeName !== next.nodeName || key(old) !== key(next)) old.replaceWith(next);
+    else if (old instanceof Element && next instanceof Element) update(old, next);
+    else if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue;
+  }
+  while (parent.childNodes.length > wanted.length) parent.lastChild?.remove();
+}
+
+/** @param {Node} node */
+function key(node) {
+  return node instanceof Element && node.getAttribute("data-key");
+}
+
+/** @param {Element} old @param {Element} next */
+function update(old, next) {
+  for (const name of old.getAttributeNames()) {
+    if (!next.hasAttribute(name)) old.removeAttribute(name);
+  }
+  for (const { name, value } of next.attributes) {
+    if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  }
+  if (old instanceof HTMLElement && next instanceof HTMLElement) old.onclick = next.onclick;
+  render(old, [...next.childNodes]);
+}

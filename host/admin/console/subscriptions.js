@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/** @import { Profile, Status, View } from "./types.js" */
+/** @import { Source } from "./rates.js" */
+import { button } from "./actions.js";
+import { get, post } from "./api.js";
+import { h } from "./dom.js";
+import { number } from "./format.js";
+import { chart, legend, sparkline, subscriptionsOf, total } from "./rates.js";
+import { badge, card, empty, facts, heading, link, source, table } from "./widgets.js";
+
+/** @type {View} */
+export async function subscriptionsView(status) {
+  const rows = subscriptionsOf(status);
+  const list = table(rows, [
+    [
+      "Subscription",
+      (s) => link(source(s), "subscriptions/show", { endpoint: s.endpoint, subscription: s.name }),
+      "wide",
+    ],
+    ["State", (s) => badge(s.state)],
+    ["Last minute", sparkline],
+    ["Acked", (s) => number(s.counters.acked), "right"],
+    ["Retried", (s) => number(s.counters.retried), "right"],
+    ["Dead", (s) => number(s.counters.dead_lettered), "right"],
+    ["In flight", (s) => number(s.counters.in_work), "right"],
+    ["Actions", pauseButton, "right"],
+  ]);
+  return [
+    heading("Subscriptions", "Deliveries since the service started."),
+    traffic(status),
+    h("section.card", {}, rows.length ? list : empty("No subscriptions", "This service is not reading any messages.")),
+  ];
+}
+
+/** @type {View} */
+export async function subscriptionView(status, { endpoint, subscription }) {
+  const [s] = subscriptionsOf(status, { endpoint, subscription });
+  if (!s) return empty("No such subscription", link("Show all subscriptions", "subscriptions"));
+  const tables = (await get("endpoints")).find((e) => e.name === endpoint)?.explain;
+  const explained = tables?.find((t) => t.subscription === subscription);
+  const deadLetters = status.journal && link("Its dead letters", "dead-letters", { endpoint, subscription });
+  return [
+    heading(subscription, [`Subscription on ${endpoint} `, badge(s.state)], [deadLetters, pauseButton(s)]),
+    traffic(status, s),
+    explained?.findings?.map((f) => h("p.notice.warn", {}, [f.option, f.message, f.fix].filter(Boolean).join(": "))),
+    explained?.profiles.map(explain),
+  ];
+}
+
+/** @param {Status} status @param {Source} [only] */
+function traffic(status, only) {
+  const totals = {
+    Received: number(total(status, "received", only)),
+    Acked: number(total(status, "acked", only)),
+    Retried: number(total(status, "retried", only)),
+    "Dead-lettered": number(total(status, "dead_lettered", only)),
+    Dropped: number(total(status, "dropped", only)),
+    "In flight": number(total(status, "in_work", only)),
+  };
+  return [facts(totals, "tiles"), card("Messages per second", legend(only), chart(only))];
+}
+
+/** @param {Source & {paused?: boolean}} s */
+function pauseButton({ endpoint, subscription, paused }) {
+  return button(paused ? "Resume" : "Pause", async () => {
+    await post(`subscriptions/${paused ? "resume" : "pause"}`, { endpoint, subscription });
+    return `${paused ? "Resumed" : "Paused"} ${subscription}.`;
+  });
+}
+
+/** @param {Profile} profile */
+function explain({ name, overview: o }) {
+  return card(
+    "How messages are settled",
+    name && h("span.chip", {}, name),
+    facts({ Transport: o.capabilities, Retries: o.retries, "On a crash": o.crash, Journal: o.journal }),
+    table(o.results, [
+      ["Handler result", (r) => r.result],
+      ["What happens", (r) => r.steps?.join(" → ") ?? "done; there is no ack to send", "wide"],
+    ]),
+  );
+}

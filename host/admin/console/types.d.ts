@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// The parts of the API's responses that the console reads.
+
+export interface Status {
+  ready: boolean;
+  reasons: string[];
+  journal: boolean;
+  waiting: number;
+  parked?: number;
+  endpoints: EndpointHealth[];
+}
+
+export interface EndpointHealth {
+  name: string;
+  transport: string;
+  state: string;
+  since: string;
+  reason?: string;
+  restarts: number;
+  stderr?: string[];
+  published: Record<"confirmed" | "refused" | "unknown", number>;
+  subscriptions: Subscription[];
+}
+
+export interface Subscription {
+  name: string;
+  state: string;
+  paused?: boolean;
+  counters: Counters;
+}
+
+export type Counters = Record<"received" | "acked" | "retried" | "dead_lettered" | "dropped" | "in_work", number>;
+
+export interface Endpoint {
+  name: string;
+  version: string;
+  capabilities: string[];
+  features: string[];
+  explain: { subscription: string; profiles: Profile[]; findings?: Record<"option" | "message" | "fix", string>[] }[];
+}
+
+export interface Profile {
+  name?: string;
+  overview: {
+    capabilities: string;
+    retries: string;
+    results: { result: string; steps?: string[] }[];
+    crash: string;
+    journal?: string;
+  };
+}
+
+export interface Page<T> {
+  items: T[];
+  next_after?: string;
+}
+
+export interface Excerpt {
+  encoding: "text" | "hex" | "redacted";
+  data: string;
+  size: number;
+  truncated: boolean;
+}
+
+export interface Retry {
+  id: string;
+  state: string;
+  due: string;
+  subscription: string;
+  destination: string;
+  attempt: number;
+  error?: string;
+  payload: Excerpt;
+}
+
+interface Sourced {
+  id: string;
+  endpoint: string;
+  subscription: string;
+}
+
+export interface Group extends Sourced {
+  pattern: string;
+  count: number;
+  first: string;
+  last: string;
+}
+
+export interface Letter extends Sourced {
+  message_id: string;
+  group: string;
+  name: string;
+  time: string;
+  error: string;
+  stack?: string;
+  attempts: number;
+  replays: number;
+  replay?: string;
+  history?: { number: number; time: string; error: string; replay?: string }[];
+  payload: Excerpt;
+  headers?: { name: string; value: Excerpt }[];
+  omitted_headers?: number;
+}
+
+export interface Replay extends Sourced {
+  requested: string;
+  state: string;
+  reason?: string;
+  total: number;
+  succeeded: number;
+  failed: number;
+  pending: number;
+}
+
+export interface Routes {
+  status: Status;
+  endpoints: Endpoint[];
+  retries: Page<Retry>;
+  replays: Page<Replay>;
+  "dead-letters": Page<Letter>;
+  "dead-letters/groups": Page<Group> & { total: number };
+}
+
+/** Content of an element. Strings are always text. False and undefined are left out. */
+export type Child = Node | string | false | undefined | Child[];
+
+/** A view builds one page. It is called again at every refresh. */
+export type View = (status: Status, params: Record<string, string>) => Promise<Child>;

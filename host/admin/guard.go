@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// contentSecurityPolicy allows only the console's own files. Trusted Types makes the browser
+// reject any attempt to parse a string as HTML.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
+var (
+	validToken = regexp.MustCompile(`^[!-~]{16,}$`)
+	validHost  = regexp.MustCompile(`^[\w.-]+$`)
+)
+
+// guard decides who may use a route.
+type guard struct {
+	token string
+	hosts []string // in lower case
+}
+
+func newGuard(token string, hosts []string) (*guard, error) {
+	if token != "" && !validToken.MatchString(token) {
+		return nil, errors.New("invalid admin token: use at least 16 printable ASCII characters and no spaces")
+	}
+	g := &guard{token: token, hosts: []string{"localhost"}}
+	for _, name := range hosts {
+		if !validHost.MatchString(name) {
+			return nil, fmt.Errorf("invalid admin host %q: use a DNS name without a scheme or port", name)
+		}
+		g.hosts = append(g.hosts, strings.ToLower(name))
+	}
+	return g, nil
+}
+
+// checkHost stops DNS rebinding, in which a web page points its own domain at this server.
+func (g *guard) checkHost(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name := strings.ToLower((&url.URL{Host: r.Host}).Hostname())
+		// Some load balancers send no Host header. Browsers always do.
+		if _, err := netip.ParseAddr(name); err != nil && name != "" && !slices.Contains(g.hosts, name) {
+			writeError(w, errorf(http.StatusForbidden, "host %q is not allowed: use an IP address, or add it with --admin-host (Options.Hosts in Go)", name))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// probe guards health checks and metrics. Monitoring systems use names that the service
+// cannot know, so only loopback connections have their host checked.
+func (g *guard) probe(next http.Handler) http.Handler {
+	checked := g.checkHost(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && local.IP.IsLoopback() {
+			checked.ServeHTTP(w, r)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// authorize requires the token. It is never a cookie, because browsers send cookies to every
+// port of a host.
+func (g *guard) authorize(next http.Handler) http.Handler {
+	origins := http.NewCrossOriginProtection()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		switch {
+		case g.token == "":
+			writeError(w, errorf(http.StatusForbidden, "the API is disabled: start the service with LONGSHORE_ADMIN_TOKEN (Options.Token in Go)"))
+		case origins.Check(r) != nil:
+			writeError(w, errorf(http.StatusForbidden, "cross-origin requests are not allowed: use the console on this server"))
+		case !strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare([]byte(token), []byte(g.token)) != 1:
+			w.Header().Set("WWW-Authenticate", `Bearer realm="longshore"`)
+			writeError(w, errorf(http.StatusUnauthorized, "missing or wrong bearer token: use the service's admin token"))
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+func secureHeaders(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", contentSecurityPolicy)
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("Cache-Control", "no-store")
+		next.ServeHTTP(w, r)
+	})
+}

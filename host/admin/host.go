@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"net/http"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+// hostAPI serves the routes that read or control the running host.
+type hostAPI struct {
+	host       *host.Host
+	hasJournal bool
+	reword     func([]core.Table) []core.Table
+}
+
+type endpoint struct {
+	Name         string       `json:"name"`
+	Version      string       `json:"version"`
+	Capabilities []string     `json:"capabilities"`
+	Features     []string     `json:"features"`
+	Tables       []core.Table `json:"explain"`
+}
+
+func (a hostAPI) register(mux *http.ServeMux) {
+	mux.Handle("GET /status", jsonHandler(a.status))
+	mux.Handle("GET /endpoints", jsonHandler(a.endpoints))
+	mux.Handle("POST /subscriptions/pause", a.control((*host.Subscription).Pause))
+	mux.Handle("POST /subscriptions/resume", a.control((*host.Subscription).Resume))
+}
+
+func (a hostAPI) status(*http.Request) (any, error) {
+	h := a.host.Health()
+	return Status{Health: h, Reasons: reasons(h), Journal: a.hasJournal}, nil
+}
+
+func (a hostAPI) endpoints(*http.Request) (any, error) {
+	all := []endpoint{}
+	for _, d := range a.host.Describe() {
+		if a.reword != nil {
+			d.Tables = a.reword(d.Tables)
+		}
+		all = append(all, endpoint{
+			Name: d.Name, Version: d.Version, Capabilities: convert(d.Capabilities, core.Capabilities.String),
+			Features: features(d), Tables: append([]core.Table{}, d.Tables...),
+		})
+	}
+	return all, nil
+}
+
+func features(d host.EndpointDescription) []string {
+	all := []string{}
+	add := func(name string, supported bool) {
+		if supported {
+			all = append(all, name)
+		}
+	}
+	add("headers", d.Publishing.Headers != core.HeadersNone)
+	add("delayed publish", d.Publishing.MaxDelay > 0)
+	add("deduplication", d.Publishing.Dedups)
+	add("request and reply", d.Requests)
+	add("seek", d.Seeks)
+	return all
+}
+
+func (a hostAPI) control(change func(*host.Subscription)) jsonHandler {
+	return func(r *http.Request) (any, error) {
+		var target struct {
+			Endpoint     string `json:"endpoint"`
+			Subscription string `json:"subscription"`
+		}
+		if err := readJSON(r, &target); err != nil {
+			return nil, err
+		}
+		s := a.host.LookupSubscription(target.Endpoint, target.Subscription)
+		if s == nil {
+			return nil, errorf(http.StatusNotFound, "no running subscription %q on endpoint %q: see /api/v1/status", target.Subscription, target.Endpoint)
+		}
+		change(s)
+		return map[string]bool{"paused": s.Paused()}, nil
+	}
+}

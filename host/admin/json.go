@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+const (
+	maxRequestBytes = 64 << 10
+	// requestTimeout leaves time to delete a large group of dead letters.
+	requestTimeout = 2 * time.Minute
+)
+
+// jsonHandler is an API route. Its result or error is sent as JSON.
+type jsonHandler func(*http.Request) (any, error)
+
+func (h jsonHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	r = r.WithContext(ctx)
+	r.Body = http.MaxBytesReader(w, r.Body, maxRequestBytes)
+	result, err := h(r)
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, http.StatusOK, result)
+}
+
+// statusError is an error with an HTTP status code.
+type statusError struct {
+	error
+	code int
+}
+
+func errorf(code int, format string, args ...any) error {
+	return statusError{fmt.Errorf(format, args...), code}
+}
+
+// readJSON rejects unknown fields, because a misspelled filter would select too much.
+func readJSON(r *http.Request, into any) error {
+	if r.URL.RawQuery != "" {
+		return errorf(http.StatusBadRequest, "unexpected query string: put all parameters in the body")
+	}
+	body, err := io.ReadAll(r.Body)
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return errorf(http.StatusRequestEntityTooLarge, "request body is too large: send at most %d bytes", maxRequestBytes)
+	}
+	if err != nil || !json.Valid(body) {
+		return errorf(http.StatusBadRequest, "invalid request body: send one JSON object")
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return errorf(http.StatusBadRequest, "invalid request body: %w; see docs/console.md for its fields", err)
+	}
+	return nil
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	code := http.StatusInternalServerError
+	if e, ok := errors.AsType[statusError](err); ok {
+		code = e.code
+	} else if errors.Is(err, journal.ErrNotFound) {
+		code = http.StatusNotFound
+	}
+	writeJSON(w, code, map[string]string{"error": err.Error()})
+}
+
+func writeJSON(w http.ResponseWriter, code int, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
+	_ = json.NewEncoder(w).Encode(v) // the client has gone
+}
+
+// convert maps a slice. The result is never nil, so it is encoded as an array.
+func convert[From, To any](from []From, f func(From) To) []To {
+	to := make([]To, len(from))
+	for i, v := range from {
+		to[i] = f(v)
+	}
+	return to
+}

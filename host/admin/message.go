@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"bytes"
+	"encoding/hex"
+	"regexp"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// These limits keep responses small and the page responsive, whatever a message holds.
+const (
+	previewBytes = 120
+	payloadBytes = 64 << 10
+	headerBytes  = 1 << 10
+	maxHeaders   = 100
+)
+
+// secretHeader matches the names of headers that usually carry credentials.
+var secretHeader = regexp.MustCompile(`(?i)authorization|cookie|token|secret|passw|credential|jwt|(api|access|private)[-_.]?key`)
+
+// excerpt is the start of a payload or header value.
+type excerpt struct {
+	Encoding  string `json:"encoding"` // text, hex or redacted
+	Data      string `json:"data"`
+	Size      int    `json:"size"` // of the whole value, in bytes
+	Truncated bool   `json:"truncated"`
+}
+
+type header struct {
+	Name  string  `json:"name"`
+	Value excerpt `json:"value"`
+}
+
+// content is a message as the API shows it.
+type content struct {
+	Payload        excerpt  `json:"payload"`
+	Headers        []header `json:"headers,omitempty"`
+	OmittedHeaders int      `json:"omitted_headers,omitempty"`
+}
+
+// preview is the content of a message in a list.
+func preview(m core.Message) content {
+	return content{Payload: newExcerpt(m.Payload, previewBytes)}
+}
+
+func newContent(m core.Message) content {
+	shown := min(len(m.Headers), maxHeaders)
+	return content{
+		Payload: newExcerpt(m.Payload, payloadBytes),
+		Headers: convert(m.Headers[:shown], newHeader), OmittedHeaders: len(m.Headers) - shown,
+	}
+}
+
+func newHeader(h core.Header) header {
+	value := excerpt{Encoding: "redacted"}
+	if !secretHeader.MatchString(h.Name) {
+		value = newExcerpt(h.Value, headerBytes)
+	}
+	return header{Name: h.Name[:min(len(h.Name), headerBytes)], Value: value}
+}
+
+func newExcerpt(data []byte, limit int) excerpt {
+	e := excerpt{Encoding: "text", Size: len(data), Truncated: len(data) > limit}
+	end := min(len(data), limit)
+	// A character cut in half would make text look binary.
+	for e.Truncated && end > limit-utf8.UTFMax && !utf8.RuneStart(data[end]) {
+		end--
+	}
+	if text := data[:end]; utf8.Valid(text) && !bytes.ContainsFunc(text, isControl) {
+		e.Data = string(text)
+	} else {
+		e.Encoding, e.Data = "hex", hex.EncodeToString(data[:min(len(data), limit)])
+	}
+	return e
+}
+
+func isControl(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' && r != '\t' }

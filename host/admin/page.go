@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package admin
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	defaultPageSize = 50
+	maxPageSize     = 500
+)
+
+type page[T any] struct {
+	Items     []T    `json:"items"`
+	NextAfter string `json:"next_after,omitempty"` // set if there are more items
+}
+
+// listQuery is the query string of a list request.
+type listQuery struct {
+	url.Values
+	limit int
+	after int // 0 for the first page
+}
+
+// parseListQuery accepts limit, after and the given filters.
+func parseListQuery(r *http.Request, filters ...string) (listQuery, error) {
+	values, err := url.ParseQuery(r.URL.RawQuery)
+	q := listQuery{Values: values, limit: defaultPageSize}
+	if err != nil {
+		return q, errorf(http.StatusBadRequest, "invalid query: %w; percent-encode its values", err)
+	}
+	known := append([]string{"limit", "after"}, filters...)
+	for name := range values {
+		if !slices.Contains(known, name) {
+			return q, errorf(http.StatusBadRequest, "unknown parameter %q: use %s", name, strings.Join(known, ", "))
+		}
+	}
+	if text := q.Get("limit"); text != "" {
+		if q.limit, err = strconv.Atoi(text); err != nil || q.limit < 1 || q.limit > maxPageSize {
+			return q, errorf(http.StatusBadRequest, "limit cannot be %q: use 1 to %d", text, maxPageSize)
+		}
+	}
+	if text := q.Get("after"); text != "" {
+		if q.after, err = strconv.Atoi(text); err != nil || q.after < 1 || text != strconv.Itoa(q.after) {
+			return q, errorf(http.StatusBadRequest, "after cannot be %q: use next_after of the previous page", text)
+		}
+	}
+	return q, nil
+}
+
+// readPage reads one page from the journal. Large messages end a page early, so only a second
+// read can tell whether another follows.
+func readPage[T any](q listQuery, list func(after string, limit int) ([]T, error), id func(T) string) (page[T], error) {
+	items, err := list(q.Get("after"), q.limit)
+	p := page[T]{Items: items}
+	if err != nil || len(items) == 0 {
+		return p, err
+	}
+	last := id(items[len(items)-1])
+	more, err := list(last, 1)
+	if len(more) > 0 {
+		p.NextAfter = last
+	}
+	return p, err
+}
+
+// slicePage cuts one page out of a list that is already in memory.
+func slicePage[T any](q listQuery, all []T) page[T] {
+	rest := all[min(q.after, len(all)):]
+	if len(rest) <= q.limit {
+		return page[T]{Items: append([]T{}, rest...)}
+	}
+	return page[T]{Items: rest[:q.limit], NextAfter: strconv.Itoa(q.after + q.limit)}
+}
