@@ -223,3 +223,27 @@ func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 		t.Errorf("got %v after an upgrade, want only this platform", got)
 	}
 }
+
+func FuzzExtractWritesOnlyPlugins(f *testing.F) {
+	var seed bytes.Buffer
+	tar.NewWriter(&seed).WriteHeader(&tar.Header{Name: "a/../" + fileName, Mode: 0o755})
+	f.Add(seed.Bytes())
+	f.Fuzz(func(t *testing.T, archive []byte) {
+		var zipped bytes.Buffer
+		w := gzip.NewWriter(&zipped)
+		w.Write(archive)
+		w.Close()
+		dir := filepath.Join(t.TempDir(), "staging")
+		check(t, os.Mkdir(dir, 0o700))
+		_ = extract(t.Context(), &zipped, dir)
+		if outside, _ := os.ReadDir(filepath.Dir(dir)); len(outside) != 1 {
+			t.Errorf("wrote outside the directory: %v", outside)
+		}
+		entries, _ := os.ReadDir(dir)
+		for _, e := range entries {
+			if !e.Type().IsRegular() || !strings.HasPrefix(e.Name(), "longshore-transport-") {
+				t.Errorf("wrote %v", e)
+			}
+		}
+	})
+}
