@@ -105,7 +105,8 @@ func (e *LocateError) Fix() string {
 	}
 	get := "longshore plugin install " + source
 	if e.underGo {
-		get = "go get -tool " + pkg
+		// Unlike go get -tool, this keeps the required version and works with an unpublished clone.
+		get = "go mod edit -tool " + pkg + " && go mod tidy"
 	}
 	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", file, get)
 	if len(e.Installed) > 0 {

@@ -316,10 +316,10 @@ func TestLocateErrorNamesWhatMatters(t *testing.T) {
 // The fix ends with how to get the file.
 func TestLocateErrorSaysHowToGetIt(t *testing.T) {
 	for want, e := range map[string]*LocateError{
-		"run: longshore plugin install mqtt":                                   {Name: "mqtt"},
-		"run: longshore plugin install MODULE|PATH":                            {Name: "kafka"},
-		"run: go get -tool MODULE/longshore-transport-kafka":                   {Name: "kafka", underGo: true},
-		"run: go get -tool " + Module + "/plugins/zmq/longshore-transport-zmq": {Name: "zmq", underGo: true},
+		"run: longshore plugin install mqtt":                                     {Name: "mqtt"},
+		"run: longshore plugin install MODULE|PATH":                              {Name: "kafka"},
+		"run: go mod edit -tool MODULE/longshore-transport-kafka && go mod tidy": {Name: "kafka", underGo: true},
+		Module + "/plugins/zmq/longshore-transport-zmq && go mod tidy":           {Name: "zmq", underGo: true},
 	} {
 		if got := e.Fix(); !strings.HasSuffix(got, want) {
 			t.Errorf("got %q, want suffix %q", got, want)

@@ -104,12 +104,14 @@ func TestInstallFromGit(t *testing.T) {
 	})
 	t.Run("go run in a new module", func(t *testing.T) {
 		u := user{t, u.home, u.env}
-		const fix = "go get -tool " + process.Module + "/plugins/pipe/longshore-transport-pipe"
+		const fix = "go mod edit -tool " + process.Module + "/plugins/pipe/longshore-transport-pipe && go mod tidy"
 		u.sh(`mkdir shop; cd shop; go mod init shop; cp "$SRC/examples/quickstart/main.go" .; go get`)
 		// PATH is emptied because the real user may have installed the plugin.
 		const run = `cd shop; go=$(command -v go); export PATH=/nonexistent; `
 		u.sh(run+`! "$go" run . 2>&1`, "run: "+fix)
 		u.sh("cd shop; " + fix)
 		u.sh(run+`"$go" run . < "$SRC/examples/quickstart/orders.txt"`, "| shipped | 1]")
+		// A built service must not compile code from its working directory.
+		u.sh(run+`"$go" build; ! ./shop 2>&1`, "run: longshore plugin install pipe")
 	})
 }
