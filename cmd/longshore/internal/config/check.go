@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/longshore-go/longshore/internal/spelling"
 )
@@ -23,9 +22,6 @@ type checker struct {
 func check(f *File) []Problem {
 	c := &checker{file: f, told: map[string]bool{}}
 	c.endpoints()
-	if f.Journal != nil && strings.HasPrefix(f.Journal.Path, "~/") {
-		c.fail("journal.path", "use ${env:HOME}", "~ is not expanded")
-	}
 	c.defaults("defaults", f.Defaults)
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {
 		c.defaults("endpoints."+name+".defaults", f.Endpoints[name].Defaults)
@@ -68,10 +64,13 @@ func (c *checker) endpoints() {
 func (c *checker) subscription(path string, s *Subscription) {
 	c.endpoint(path+".from", s.From)
 	if s.Forward != nil {
-		c.endpoint(path+".forward.to", s.Forward.To)
+		c.forward(path+".forward", s.Forward)
 	}
 	if s.RetryTo != nil {
-		c.endpoint(path+".retry_to.to", s.RetryTo.To)
+		c.retryTo(path+".retry_to", s.RetryTo)
+	}
+	if s.DeadLetter != nil {
+		c.literalName(path+".dead_letter.name", s.DeadLetter.Name)
 	}
 	c.policy(path, &s.Policy)
 	c.handler(path, s)

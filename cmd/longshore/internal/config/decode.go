@@ -21,40 +21,65 @@ const (
 	maxDepth = 64
 )
 
+// extensionPrefix marks fields that are ignored, so that they can hold anchors.
+const extensionPrefix = "x-"
+
 // decoder fills structs from nodes and collects what is wrong.
 type decoder struct {
-	env       variables
-	positions map[string]Position
-	problems  []Problem
-	visited   int
-	depth     int
+	env        variables
+	positions  map[string]Position
+	problems   []Problem
+	warnings   []Problem
+	visited    int
+	depth      int
+	tooLarge   bool
+	incomplete bool // values were skipped, so fields cannot be checked against each other
+
+	secrets      map[string]*yaml.Node // file paths by name; nil without a secrets section
+	secretValues map[string]string
 }
 
-// fail notes a problem at n.
+// fail records an error at n.
 func (d *decoder) fail(n *yaml.Node, path, fix, format string, args ...any) {
-	d.problems = append(d.problems, Problem{
-		Position: Position{Line: max(n.Line, 1), Column: max(n.Column, 1)},
-		Path:     path,
-		Message:  fmt.Sprintf(format, args...),
-		Fix:      fix,
-	})
+	if !d.tooLarge { // later errors would be about the values that were skipped
+		d.problems = append(d.problems, problemAt(n, path, fix, fmt.Sprintf(format, args...)))
+	}
 }
 
-// enter follows aliases and guards the limits; ok is false where one is
-// reached. The caller calls leave when ok.
-func (d *decoder) enter(n *yaml.Node) (_ *yaml.Node, ok bool) {
-	d.visited++
-	if d.visited == maxNodes || d.depth == maxDepth {
-		d.fail(n, "", "check for a recursive alias", "the file is too large: more than %d values or %d levels of nesting", maxNodes, maxDepth)
+// warn records a warning at n.
+func (d *decoder) warn(n *yaml.Node, path, fix, message string) {
+	if d.expands(path) {
+		d.warnings = append(d.warnings, problemAt(n, path, fix, message))
 	}
-	if d.visited >= maxNodes || d.depth >= maxDepth {
+}
+
+func problemAt(n *yaml.Node, path, fix, message string) Problem {
+	return Problem{Position: Position{max(n.Line, 1), max(n.Column, 1)}, Path: path, Message: message, Fix: fix}
+}
+
+// visit counts a node and reports whether the file is still within its limits.
+func (d *decoder) visit(n *yaml.Node) bool {
+	if d.visited++; d.visited >= maxNodes || d.depth >= maxDepth {
+		d.fail(n, "", "check for a recursive alias", "the file is too large: more than %d values or %d levels of nesting", maxNodes, maxDepth)
+		d.tooLarge, d.incomplete = true, true
+	}
+	return !d.tooLarge
+}
+
+// enter visits n and follows an alias. If ok, the caller must call leave.
+func (d *decoder) enter(n *yaml.Node) (_ *yaml.Node, ok bool) {
+	if !d.visit(n) {
 		return n, false
 	}
 	d.depth++
+	return unalias(n), true
+}
+
+func unalias(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
-		n = n.Alias
+		return n.Alias
 	}
-	return n, true
+	return n
 }
 
 func (d *decoder) leave() { d.depth-- }
@@ -73,11 +98,15 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 		d.fail(n, path, "set a value or remove the field", "has no value")
 		return
 	}
+	if f.typ == reflect.TypeFor[*Exec]() && n.Kind != yaml.MappingNode { // short for {command: ...}
+		key := &yaml.Node{Kind: yaml.ScalarNode, Value: "command", Line: n.Line, Column: n.Column}
+		n = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{key, n}}
+	}
 	switch {
+	case f.format == formatCommand:
+		d.command(n, path, v)
 	case f.typ == reflect.TypeFor[map[string]any]():
 		d.free(n, path, v)
-	case f.typ == reflect.TypeFor[Duration]():
-		d.duration(n, path, v, f)
 	case f.typ.Kind() == reflect.Pointer:
 		v.Set(reflect.New(f.typ.Elem()))
 		f.typ = f.typ.Elem()
@@ -85,7 +114,7 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 		d.value(n, path, v.Elem(), f)
 		d.depth++
 		if f.typ.Kind() == reflect.Struct && n.Kind != yaml.MappingNode {
-			v.SetZero() // it is told what it is; nothing more is to be said of its fields
+			v.SetZero() // avoids further errors about its fields
 		}
 	case f.typ.Kind() == reflect.Struct:
 		d.structure(n, path, v)
@@ -98,31 +127,58 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 	}
 }
 
-// pairs calls each with the keys and values of a mapping. It refuses keys that
-// are no text, keys given twice, and merge keys.
+// pairs calls each with the entries of a mapping, then with those that a merge key adds. want is
+// the fix if n is not a mapping.
 func (d *decoder) pairs(n *yaml.Node, path, want string, each func(key, value *yaml.Node, path string)) {
 	if n.Kind != yaml.MappingNode {
 		d.fail(n, path, want, "is %s", kindOf(n))
 		return
 	}
-	seen := map[string]int{}
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
-		at := join(path, key.Value)
-		switch {
-		case key.ShortTag() == "!!merge":
-			d.fail(key, at, "write the fields out, or use an alias for a whole value", "merge keys are not supported")
-			continue
-		case key.Kind != yaml.ScalarNode || isNull(key):
-			d.fail(key, path, "use a string key", "a key is %s", kindOf(key))
-			continue
-		case seen[key.Value] != 0:
-			d.fail(key, at, "remove one, or rename it", "is already defined on line %d", seen[key.Value])
-			continue
+	done := map[string]bool{}
+	d.entries(n, path, func(key, value *yaml.Node) {
+		if done[key.Value] {
+			d.visit(key)
+			return
 		}
-		seen[key.Value] = key.Line
-		d.positions[at] = Position{Line: key.Line, Column: key.Column}
+		at := join(path, key.Value)
+		done[key.Value], d.positions[at] = true, Position{Line: key.Line, Column: key.Column}
 		each(key, value, at)
+	})
+}
+
+// entries yields the entries of a mapping and of those merged into it, in order of precedence.
+func (d *decoder) entries(n *yaml.Node, path string, yield func(key, value *yaml.Node)) {
+	var merged []*yaml.Node
+	lines := map[string]int{}
+	for i := 0; i+1 < len(n.Content) && !d.tooLarge; i += 2 {
+		switch key, value := n.Content[i], n.Content[i+1]; {
+		case key.Kind != yaml.ScalarNode || isNull(key):
+			d.visit(key)
+			d.fail(key, path, "use a string key", "a key is %s", kindOf(key))
+		case lines[key.Value] != 0:
+			d.visit(key)
+			d.fail(key, join(path, key.Value), "remove one, or rename it", "is already defined on line %d", lines[key.Value])
+		case key.ShortTag() == "!!merge":
+			lines[key.Value], merged = key.Line, []*yaml.Node{value}
+			if value.Kind == yaml.SequenceNode {
+				merged = value.Content
+			}
+		default:
+			lines[key.Value] = key.Line
+			yield(key, value)
+		}
+	}
+	for _, alias := range merged {
+		m, ok := d.enter(alias)
+		if !ok {
+			return
+		}
+		if m.Kind == yaml.MappingNode {
+			d.entries(m, path, yield)
+		} else {
+			d.fail(alias, path, "merge a mapping, as in <<: *name", "cannot merge %s", kindOf(m))
+		}
+		d.leave()
 	}
 }
 
@@ -138,6 +194,9 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 				return
 			}
 		}
+		if !d.visit(key) || strings.HasPrefix(key.Value, extensionPrefix) {
+			return
+		}
 		fix := "remove it; valid fields are " + strings.Join(names(fields), ", ")
 		if slices.Contains(names(fields), "settings") {
 			fix = "remove it, or move a transport setting under settings; valid fields are " + strings.Join(names(fields), ", ")
@@ -151,7 +210,10 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 		return
 	}
 	for _, f := range fields {
-		if f.required && !given[f.name] {
+		if given[f.name] && given[f.unless] {
+			d.fail(n, join(path, f.name), "keep one of them", "cannot be combined with %s", f.unless)
+		}
+		if f.required && !given[f.name] && !given[f.unless] {
 			d.fail(n, join(path, f.name), "add it: "+lowerFirst(f.doc), "is missing")
 		}
 	}
@@ -220,6 +282,9 @@ func kindOf(n *yaml.Node) string {
 		return "the number " + n.Value
 	case "!!bool":
 		return "the boolean " + n.Value
+	}
+	if reference.MatchString(n.Value) {
+		return "the value of " + n.Value
 	}
 	return "a string"
 }

@@ -9,11 +9,19 @@ import (
 	"strings"
 )
 
+// The values of the format tag.
+const (
+	formatSize    = "size"
+	formatCommand = "command"
+)
+
 // field is what the tags of a struct's field say.
 type field struct {
 	index    []int // through embedded structs
 	name     string
 	required bool
+	unless   string // the alternative to a required field
+	format   string
 	env      bool
 	doc      string
 	enum     []string
@@ -36,6 +44,8 @@ func fieldsOf(t reflect.Type) []field {
 			index:    sf.Index,
 			name:     name,
 			required: sf.Tag.Get("required") == "true",
+			unless:   sf.Tag.Get("unless"),
+			format:   sf.Tag.Get("format"),
 			env:      sf.Tag.Get("env") == "true",
 			doc:      sf.Tag.Get("doc"),
 			min:      sf.Tag.Get("min"),

@@ -8,6 +8,8 @@
 //	json      the field's name
 //	doc       one line for people
 //	required  "true": must be given
+//	unless    a field that can be given instead of this required one
+//	format    "size" or "command": further spellings of a number or list
 //	env       "true": references such as ${env:NAME} are replaced in its texts
 //	enum      comma-separated texts, one of which it must be
 //	min, max  the least value of a number or duration, and the most of a number
@@ -27,10 +29,12 @@ type File struct {
 	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
 	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file, so that they survive a crash."`
+	Secrets       map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
 	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 
 	name      string
 	positions map[string]Position
+	warnings  []Problem
 }
 
 // Journal configures durable retries.
@@ -56,21 +60,15 @@ type Subscription struct {
 	Name    string         `json:"name" required:"true" env:"true" doc:"The topic, key, queue or filter to subscribe to."`
 	Options map[string]any `json:"options" env:"true" doc:"Transport-specific subscription options."`
 
-	Forward *Destination `json:"forward" doc:"Publish each message here. With exec or http, publish the handler's output instead."`
-	Exec    *Exec        `json:"exec" doc:"Run a command for each message."`
-	HTTP    *HTTP        `json:"http" doc:"POST each message to a URL."`
+	Forward *Forward `json:"forward" doc:"Publish each message here. With exec or http, publish the handler's output instead."`
+	Exec    *Exec    `json:"exec" doc:"Run a command for each message."`
+	HTTP    *HTTP    `json:"http" doc:"POST each message to a URL."`
 
-	RetryTo *Destination `json:"retry_to" doc:"Destination for retry copies. Required if the transport can neither requeue nor publish to the subscription."`
+	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. Required if the transport can neither requeue nor publish to the subscription."`
 
 	Policy
 	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults."`
 	Paused     bool `json:"paused" doc:"Validate and open the subscription, but read no messages."`
-}
-
-// Destination is a name on an endpoint.
-type Destination struct {
-	To   string `json:"to" required:"true" doc:"The endpoint to publish to."`
-	Name string `json:"name" required:"true" env:"true" doc:"The topic, key or queue to publish to."`
 }
 
 // DeadLetter is a destination for messages that are given up.

@@ -9,7 +9,7 @@ const DefaultExecTimeout = 30 * time.Second
 
 // Exec is a command that handles messages.
 type Exec struct {
-	Command     []string `json:"command" required:"true" doc:"The program and its arguments, run without a shell."`
+	Command     []string `json:"command" format:"command" required:"true" doc:"The program and its arguments, run without a shell."`
 	Persistent  bool     `json:"persistent" doc:"Keep the command running, and exchange one line of JSON in each direction per message."`
 	Timeout     Duration `json:"timeout" doc:"Kill the command and its children after this long and retry the message. Default: 30s." min:"1ms"`
 	TrimNewline bool     `json:"trim_newline" doc:"Remove one trailing newline from the command's output. Requires forward."`

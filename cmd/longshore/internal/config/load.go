@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"reflect"
-	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -67,6 +69,25 @@ func read(path, what string) ([]byte, error) {
 	return text, nil
 }
 
+// readSecret returns a file's text without a byte order mark or final line endings. Its errors
+// omit the path, which may be the secret itself by mistake.
+func readSecret(path string) (string, error) {
+	text, err := read(path, "secret file")
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		err = fmt.Errorf("read secret file: %w", e.Err)
+	}
+	secret := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
+	switch {
+	case err != nil:
+		return "", err
+	case secret == "":
+		return "", errors.New("the secret file is empty")
+	case !utf8.ValidString(secret):
+		return "", errors.New("the secret file is not UTF-8")
+	}
+	return secret, nil
+}
+
 // Parse checks the text of a file. name stands in its errors.
 func Parse(name string, text []byte, lookup func(string) (string, bool)) (*File, error) {
 	return parse(name, text, variables{lookup: lookup})
@@ -78,8 +99,14 @@ func parse(name string, text []byte, env variables) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	file.positions = d.positions
-	d.problems = append(d.problems, check(file)...)
+	file.positions, file.warnings = d.positions, d.warnings
+	if !d.incomplete {
+		undecoded := make(map[string]bool, len(d.problems))
+		for _, p := range d.problems {
+			undecoded[p.Path] = true
+		}
+		d.problems = append(d.problems, slices.DeleteFunc(check(file), func(p Problem) bool { return undecoded[p.Path] })...)
+	}
 	if len(d.problems) > 0 {
 		return nil, d.error(name)
 	}
@@ -99,56 +126,25 @@ func decode(name string, text []byte, env variables, v reflect.Value, fill, spli
 			Position: Position{1, 1}, Message: "the file is empty", Fix: fill,
 		}}}
 	}
-	d := &decoder{env: env, positions: map[string]Position{}}
-	d.value(doc.Content[0], "", v, field{typ: v.Type()})
-	if err := dec.Decode(&more); err == nil {
-		d.fail(&more, "", split, "multiple YAML documents are not supported")
-	} else if !errors.Is(err, io.EOF) {
-		return nil, syntaxError(name, text, err)
+	d := &decoder{env: env, positions: map[string]Position{}, secretValues: map[string]string{}}
+	if v.Type() == reflect.TypeFor[File]() {
+		d.findSecrets(doc.Content[0])
 	}
-	return d, nil
+	d.value(doc.Content[0], "", v, field{typ: v.Type()})
+	for {
+		switch err := dec.Decode(&more); {
+		case errors.Is(err, io.EOF):
+			return d, nil
+		case err != nil:
+			return nil, syntaxError(name, text, err)
+		case !isNull(more.Content[0]):
+			d.fail(&more, "", split, "multiple YAML documents are not supported")
+			return d, nil
+		}
+	}
 }
 
 // error returns what was noted.
 func (d *decoder) error(name string) *Error {
-	sortProblems(d.problems)
-	return &Error{File: name, Problems: d.problems}
-}
-
-// usual returns the advice on what is wrong most often at a line or just before it,
-// and the line where that is.
-func usual(text []byte, line int, fix string) (int, string) {
-	lines, star := bytes.Split(text, []byte("\n")), regexp.MustCompile(starText)
-	for i := max(line-2, 0); i < min(line+1, len(lines)); i++ {
-		indent := lines[i][:len(lines[i])-len(bytes.TrimLeft(lines[i], " \t"))]
-		switch {
-		case bytes.ContainsRune(indent, '\t'):
-			return i + 1, "indent with spaces, not tabs"
-		case bytes.ContainsRune(lines[i], '\u00a0'):
-			return i + 1, "replace the non-breaking spaces on this line with ordinary ones"
-		case bytes.HasPrefix(lines[i], []byte("```")):
-			return i + 1, "remove the Markdown code fence"
-		case star.Match(lines[i]):
-			return i + 1, `quote strings that start with * or &, as in "*:5555"`
-		}
-	}
-	return line, fix
-}
-
-// starText matches a value that begins as an alias or anchor does and goes on as
-// neither can.
-const starText = `[:\[,-]\s*[*&]([^\w-]|$)`
-
-// syntaxError wraps what the YAML parser says. It gives the line only within
-// its text; a text of another form costs nothing but the line.
-func syntaxError(name string, text []byte, err error) *Error {
-	line, message, fix := 1, strings.TrimPrefix(err.Error(), "yaml: "), "fix the YAML"
-	if n, _ := fmt.Sscanf(message, "line %d:", &line); n == 1 {
-		_, message, _ = strings.Cut(message, ": ")
-		fix += " on or before this line"
-	}
-	line, fix = usual(text, line, fix)
-	return &Error{File: name, Problems: []Problem{{
-		Position: Position{line, 1}, Message: message, Fix: fix,
-	}}}
+	return &Error{File: name, Problems: sorted(d.problems)}
 }

@@ -32,7 +32,7 @@ func environment(name string) (string, bool) {
 func TestCommonMistakesNameTheirFix(t *testing.T) {
 	for text, want := range map[string]string{
 		"SQLite format 3\x00":             "pass the service file instead",
-		"journal: {path: ~/retries.db}":   "use ${env:HOME}",
+		"journal: {path: ~/retries.db}":   "HOME is not set",
 		"```yaml\nendpoints: {}\n```":     "remove the Markdown code fence",
 		"- from:\u00a0in\n  name: orders": "replace the non-breaking spaces",
 	} {
@@ -65,12 +65,14 @@ func TestBadFiles(t *testing.T) {
 			if !errors.As(err, &bad) {
 				t.Fatalf("got %v, want an *Error", err)
 			}
+			var all []byte
 			for _, p := range bad.Problems {
+				all = append(all, p.In(name)+"\n"...)
 				if p.Fix == "" || p.Line < 1 || p.Column < 1 {
 					t.Errorf("problem without fix or place: %+v", p)
 				}
 			}
-			golden.Compare(t, strings.TrimSuffix(path, ".yaml")+".golden", []byte(err.Error()+"\n"))
+			golden.Compare(t, strings.TrimSuffix(path, ".yaml")+".golden", all)
 		})
 	}
 }
@@ -116,8 +118,8 @@ func TestEverything(t *testing.T) {
 				From: "in", Name: "orders",
 				Options: map[string]any{"from_start": true},
 				Exec:    &Exec{Command: []string{"jq", "-c", "."}, Timeout: Duration(90 * time.Second), TrimNewline: true, OnExit: map[string]string{"1": "drop", "69": "snooze", "255": "give_up"}},
-				Forward: &Destination{To: "in", Name: "checked"},
-				RetryTo: &Destination{To: "in", Name: "orders"},
+				Forward: &Forward{To: "in", Name: "checked"},
+				RetryTo: &RetryTo{To: "in", Name: "orders"},
 				Policy: Policy{
 					MaxAttempts:    3,
 					MaxElapsed:     Duration(time.Hour),
@@ -136,8 +138,8 @@ func TestEverything(t *testing.T) {
 			},
 			{
 				From: "in", Name: "returns",
-				Forward: &Destination{To: "in", Name: "checked"},
-				RetryTo: &Destination{To: "in", Name: "returns"},
+				Forward: &Forward{To: "in", Name: "checked"},
+				RetryTo: &RetryTo{To: "in", Name: "returns"},
 			},
 		},
 	}

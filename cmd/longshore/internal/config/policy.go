@@ -61,7 +61,7 @@ type Snooze struct {
 // Window bounds what is unsettled.
 type Window struct {
 	Messages int32 `json:"messages" doc:"Maximum number of in-flight messages." min:"1" without:"the default"`
-	Bytes    int64 `json:"bytes" doc:"Maximum in-flight bytes of payloads and headers, exceeded by at most one message." min:"1" without:"8 MiB"`
+	Bytes    int64 `json:"bytes" format:"size" doc:"Maximum in-flight bytes of payloads and headers, exceeded by at most one message." min:"1" without:"8 MiB"`
 }
 
 // RateLimit bounds how fast messages are begun.

@@ -23,17 +23,26 @@ type Error struct {
 	Problems []Problem
 }
 
-// Error writes a line for each problem: file:line:column, the field path, what
-// is wrong and what to do.
-func (e *Error) Error() string {
-	var b strings.Builder
-	for i, p := range e.Problems {
-		if i > 0 {
-			b.WriteByte('\n')
-		}
-		b.WriteString(p.In(e.File))
+// Error returns a line for each of the first problems, and counts the others.
+func (e *Error) Error() string { return strings.Join(describe(e.File, e.Problems), "\n") }
+
+// Warnings describes the values that are valid but probably not what their author meant.
+func (f *File) Warnings() []string { return describe(f.name, sorted(f.warnings)) }
+
+func describe(file string, ps []Problem) []string {
+	return FirstFew(file, ps, func(p Problem) string { return p.In(file) })
+}
+
+// FirstFew returns a line for each of a file's first ten problems, and one that counts the others.
+func FirstFew[T any](file string, problems []T, line func(T) string) (lines []string) {
+	const shown = 10
+	for _, p := range problems[:min(len(problems), shown)] {
+		lines = append(lines, line(p))
 	}
-	return b.String()
+	if len(problems) > shown {
+		lines = append(lines, fmt.Sprintf("%s: %d more not shown", file, len(problems)-shown))
+	}
+	return lines
 }
 
 // In returns the problem as one line, as Error writes it.
@@ -50,9 +59,9 @@ func (p Problem) In(file string) string {
 	return b.String()
 }
 
-// sortProblems puts problems into the order of the file.
-func sortProblems(ps []Problem) {
-	slices.SortStableFunc(ps, func(a, b Problem) int {
+// sorted returns problems in the order of the file, without duplicates.
+func sorted(ps []Problem) []Problem {
+	return slices.Compact(slices.SortedStableFunc(slices.Values(ps), func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column), strings.Compare(a.Path, b.Path))
-	})
+	}))
 }

@@ -14,100 +14,109 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/longshore-go/longshore/internal/lenient"
 	"github.com/longshore-go/longshore/internal/spelling"
 )
 
-// scalar decodes a text, number or truth value.
+// octal matches the integers whose value a leading zero changes.
+var octal = regexp.MustCompile(`^[-+]?0[0_]*[1-7]_*[0-7][0-7_]*$`)
+
+// scalar decodes a string, number, duration or boolean.
 func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
-	switch f.typ.Kind() {
-	case reflect.Bool:
-		if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!bool" {
-			d.fail(n, path, "use true or false", "is %s", kindOf(n))
-			return
-		}
-		v.SetBool(n.Value[0] == 't' || n.Value[0] == 'T')
-	case reflect.Int32, reflect.Int64:
-		d.number(n, path, v, f)
-	case reflect.Float64:
-		d.fraction(n, path, v, f)
-	default:
+	if f.typ.Kind() == reflect.String {
 		d.text(n, path, v, f)
+		return
+	}
+	s, ok := d.expand(n, path)
+	switch {
+	case !ok:
+	case !d.expands(path) && reference.MatchString(s):
+		d.incomplete = true
+	case !reference.MatchString(n.Value) && strings.HasPrefix(s, "$"):
+		d.fail(n, path, "write ${env:NAME}", "invalid variable reference")
+	case f.typ == reflect.TypeFor[Duration]():
+		d.duration(n, path, s, v, f)
+	case f.typ.Kind() == reflect.Bool:
+		v.SetBool(d.boolean(n, path, s))
+	case n.ShortTag() == "!!int" && octal.MatchString(s):
+		d.fail(n, path, "remove the leading zero", "YAML reads %s as octal", s)
+	case f.typ.Kind() == reflect.Float64:
+		d.fraction(n, path, s, v, f)
+	default:
+		d.integer(n, path, s, v, f)
 	}
 }
 
-// number decodes a whole number.
-func (d *decoder) number(n *yaml.Node, path string, v reflect.Value, f field) {
+// The next four methods decode s, the expanded text of n. Their errors quote only n.
+
+func (d *decoder) boolean(n *yaml.Node, path, s string) bool {
+	b, ok := lenient.Bool(s)
+	if !ok {
+		d.fail(n, path, "use true or false", "is %s", kindOf(n))
+	}
+	return b
+}
+
+func (d *decoder) integer(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	least, most := f.whole()
 	fix := fmt.Sprintf("use an integer from %d to %d", least, most)
-	if most == math.MaxInt64 {
-		fix = fmt.Sprintf("use an integer of at least %d", least)
+	got, ok := lenient.Int(s)
+	if f.format == formatSize {
+		fix = "use a positive size such as 4096, 10MB or 1GiB"
+		got, ok = lenient.Size(s)
 	}
 	if !f.required {
 		fix += ", or omit it for " + f.without()
 	}
-	var got int64
-	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!int" {
-		d.fail(n, path, fix, "is %s", kindOf(n))
-		return
+	if n.ShortTag() == "!!int" {
+		ok = n.Decode(&got) == nil
 	}
-	if err := n.Decode(&got); err != nil || got < least || got > most {
+	if !ok || got < least || got > most {
 		d.fail(n, path, fix, "is %s", kindOf(n))
 		return
 	}
 	v.SetInt(got)
 }
 
-// fraction decodes a number that need not be whole.
-func (d *decoder) fraction(n *yaml.Node, path string, v reflect.Value, f field) {
-	fix := "use a number of at least " + f.min
-	if f.max != "" {
-		fix = "use a number from " + f.min + " to " + f.max
+func (d *decoder) fraction(n *yaml.Node, path, s string, v reflect.Value, f field) {
+	least, _ := lenient.Float(f.min)
+	most, bounded := lenient.Float(f.max)
+	fix := "use a number from " + f.min + " to " + f.max
+	if !bounded {
+		most, fix = math.MaxFloat64, "use a number of at least "+f.min
 	}
-	var got float64
-	if n.Kind != yaml.ScalarNode || (n.ShortTag() != "!!int" && n.ShortTag() != "!!float") {
-		d.fail(n, path, fix, "is %s", kindOf(n))
-		return
+	got, ok := lenient.Float(s)
+	if tag := n.ShortTag(); tag == "!!int" || tag == "!!float" {
+		ok = n.Decode(&got) == nil && !math.IsNaN(got)
 	}
-	least, _ := strconv.ParseFloat(f.min, 64)
-	most, err := strconv.ParseFloat(f.max, 64)
-	if err != nil {
-		most = math.MaxFloat64
-	}
-	if err := n.Decode(&got); err != nil || !(got >= least && got <= most) { // nor is NaN
+	if !ok || got < least || got > most {
 		d.fail(n, path, fix, "is %s", kindOf(n))
 		return
 	}
 	v.SetFloat(got)
 }
 
-// duration decodes a duration written as text.
-func (d *decoder) duration(n *yaml.Node, path string, v reflect.Value, f field) {
+func (d *decoder) duration(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	const fix = "use a duration such as 250ms, 1.5s or 2m"
-	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" {
+	least, _ := time.ParseDuration(f.min)
+	switch got, ok := lenient.Duration(s); {
+	case !ok && n.ShortTag() != "!!str":
 		d.fail(n, path, fix, "is %s, not a duration", kindOf(n))
-		return
-	}
-	got, err := time.ParseDuration(n.Value)
-	if err != nil {
+	case !ok:
 		d.fail(n, path, fix, "%q is not a duration", n.Value)
-		return
-	}
-	if least, _ := time.ParseDuration(f.min); got < least {
+	case got < least:
 		d.fail(n, path, "use at least "+f.min, "%s is too short", n.Value)
-		return
+	default:
+		v.SetInt(int64(got))
 	}
-	v.SetInt(int64(got))
 }
 
-// text decodes a text.
+// text decodes a string. Numbers and dates are taken as they were typed.
 func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
-	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" {
-		fix := "use a string"
-		switch {
-		case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!bool" && f.as != "":
+	if n.Kind != yaml.ScalarNode || !slices.Contains([]string{"!!str", "!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
+		fix := "use a string in quotes"
+		if n.ShortTag() == "!!bool" && f.as != "" {
 			fix = "use " + f.as
-		case n.Kind == yaml.ScalarNode:
-			fix = "quote it"
 		}
 		d.fail(n, path, fix, "is %s, not a string", kindOf(n))
 		return
@@ -115,9 +124,11 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 	s := n.Value
 	if f.env {
 		var ok bool
-		if s, ok = d.expand(n, path, s); !ok {
+		if s, ok = d.expand(n, path); !ok {
 			return
 		}
+	} else if foreignReference.MatchString(s) {
+		d.warn(n, path, "write the value itself", "references are not expanded in this field")
 	}
 	switch {
 	case s == "" && f.required:
@@ -135,42 +146,6 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 		return
 	}
 	v.SetString(s)
-}
-
-// reference is how a text names an environment variable; a second dollar
-// before it makes it plain text.
-const reference = `\$?\$\{env:([^}]*)\}`
-
-// variables resolves references in the fields whose path starts with within.
-type variables struct {
-	lookup func(name string) (string, bool)
-	within string
-}
-
-// expand replaces references to environment variables. What they hold is never
-// shown.
-func (d *decoder) expand(n *yaml.Node, path, s string) (string, bool) {
-	if !strings.HasPrefix(path, d.env.within) {
-		return s, true
-	}
-	re, fine := regexp.MustCompile(reference), true
-	out := re.ReplaceAllStringFunc(s, func(m string) string {
-		if m[1] == '$' {
-			return m[1:]
-		}
-		name := re.FindStringSubmatch(m)[1]
-		value, ok := d.env.lookup(name)
-		switch {
-		case name == "":
-			d.fail(n, path, "write ${env:NAME}", "${env:} names no environment variable")
-			fine = false
-		case !ok:
-			d.fail(n, path, "set it, or write $${env:"+name+"} for the literal string", "the environment variable %s is not set", name)
-			fine = false
-		}
-		return value
-	})
-	return out, fine
 }
 
 // free decodes what a transport describes: the values of JSON, whatever their
@@ -211,11 +186,14 @@ func (d *decoder) any(n *yaml.Node, path string) any {
 	case "!!null":
 		return nil
 	case "!!bool":
-		return n.Value[0] == 't' || n.Value[0] == 'T'
+		return d.boolean(n, path, n.Value)
 	case "!!int":
+		if octal.MatchString(n.Value) { // not an error, because a file mode is written this way
+			d.warn(n, path, "remove the leading zero, or write 0o for octal", "YAML reads this number as octal")
+		}
 		var i int64
 		if err := n.Decode(&i); err != nil {
-			d.fail(n, path, "quote it if it is a string", "the number %s is too large", n.Value)
+			d.fail(n, path, "quote it if it is a string", "the number is too large")
 		}
 		return i
 	case "!!float":
@@ -228,6 +206,6 @@ func (d *decoder) any(n *yaml.Node, path string) any {
 		d.fail(n, path, "use a string in the encoding that the transport expects", "binary values are not supported")
 		return nil
 	}
-	s, _ := d.expand(n, path, n.Value)
+	s, _ := d.expand(n, path)
 	return s
 }

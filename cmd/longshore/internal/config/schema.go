@@ -11,8 +11,14 @@ import (
 
 //go:generate go test . -run ^TestSchemaIsFresh$ -update
 
-// durationPattern is what time.ParseDuration reads, without a sign.
-const durationPattern = `^([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|ms|s|m|h)(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|ms|s|m|h))*$`
+// Patterns for the strings that can stand for other types.
+const (
+	orReference     = `|\$\{(env|secret):`
+	durationPattern = `^(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|ms|s|m|h|d))+$` + orReference
+	numberPattern   = `^[0-9]+(\.[0-9]+)?$` + orReference
+	sizePattern     = `^[0-9]+(\.[0-9]+)? ?([kKmMgGtT](i|i?[bB])|[bB])?$` + orReference
+	boolPattern     = `^(true|false|[yY]es|[nN]o|[oO]n|[oO]ff)$` + orReference
+)
 
 // Schema returns the JSON Schema of the form, for editors and for other
 // programs that write service files. It knows the shape of each field; what one
@@ -36,15 +42,25 @@ func Schema() []byte {
 // object is the schema of a struct of the form.
 func object(t reflect.Type) map[string]any {
 	properties, required := map[string]any{}, []string{}
+	var alternatives []any
 	for _, f := range fieldsOf(t) {
 		s := schemaOf(f)
 		s["description"] = f.doc
 		properties[f.name] = s
-		if f.required {
+		if f.unless != "" {
+			alternatives = []any{map[string]any{"required": []string{f.name}}, map[string]any{"required": []string{f.unless}}}
+		} else if f.required {
 			required = append(required, f.name)
 		}
 	}
 	s := map[string]any{"type": "object", "properties": properties, "additionalProperties": false}
+	s["patternProperties"] = map[string]any{"^" + extensionPrefix: true}
+	if alternatives != nil {
+		s["oneOf"] = alternatives
+	}
+	if t == reflect.TypeFor[Exec]() {
+		s["type"] = []string{"object", "array", "string"}
+	}
 	if len(required) > 0 {
 		s["required"] = required
 	}
@@ -60,6 +76,8 @@ func object(t reflect.Type) map[string]any {
 // schemaOf is the schema of one field.
 func schemaOf(f field) map[string]any {
 	switch {
+	case f.format == formatCommand:
+		return map[string]any{"type": []string{"array", "string"}, "minItems": 1, "items": map[string]any{"type": []string{"string", "number", "boolean"}}}
 	case f.typ == reflect.TypeFor[map[string]any]():
 		return map[string]any{"type": []string{"object", "null"}}
 	case f.typ == reflect.TypeFor[Duration]():
@@ -84,22 +102,25 @@ func schemaOf(f field) map[string]any {
 		}
 		return s
 	case f.typ.Kind() == reflect.Bool:
-		return map[string]any{"type": "boolean"}
+		return map[string]any{"type": []string{"boolean", "string"}, "pattern": boolPattern}
 	case f.typ.Kind() == reflect.Int32, f.typ.Kind() == reflect.Int64:
 		least, most := f.whole()
-		s := map[string]any{"type": "integer", "minimum": least}
+		s := map[string]any{"type": []string{"integer", "string"}, "pattern": numberPattern, "minimum": least}
+		if f.format == formatSize {
+			s["pattern"] = sizePattern
+		}
 		if most < math.MaxInt64 {
 			s["maximum"] = most
 		}
 		return s
 	case f.typ.Kind() == reflect.Float64:
-		s := map[string]any{"type": "number", "minimum": json.Number(f.min)}
+		s := map[string]any{"type": []string{"number", "string"}, "pattern": numberPattern, "minimum": json.Number(f.min)}
 		if f.max != "" {
 			s["maximum"] = json.Number(f.max)
 		}
 		return s
 	}
-	s := map[string]any{"type": "string"}
+	s := map[string]any{"type": []string{"string", "number"}}
 	if len(f.enum) > 0 {
 		s["enum"] = f.enum
 	}

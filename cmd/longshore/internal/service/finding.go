@@ -65,6 +65,9 @@ func field(option string) string {
 // is for somebody who writes YAML.
 func inForm(text string) string {
 	return strings.NewReplacer(
+		"name with RetryToFunc", "name with keep_name: true in place of retry_to.name",
+		"Forward.options", "forward.options",
+		"RetryToFunc", "retry_to",
 		"RetryTo or RetryToFunc", "retry_to",
 		"add a journal (journal.Open and WithJournal, or journal: {path: FILE})", "add journal: {path: FILE}",
 		"AsDeadLetter", "dead_letter",

@@ -8,6 +8,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/lenient"
 )
 
 // partitionKey is the header that the rule ByKey reads.
@@ -17,10 +18,10 @@ const partitionKey = "partition-key"
 func rules(f *config.File, s *config.Subscription) []host.Rule {
 	rs := policy(&s.Policy)
 	if s.Forward != nil {
-		rs = append(rs, host.Forward(core.Destination{Endpoint: s.Forward.To, Name: s.Forward.Name}))
+		rs = append(rs, forward(s.Forward))
 	}
 	if s.RetryTo != nil {
-		rs = append(rs, host.RetryTo(core.Destination{Endpoint: s.RetryTo.To, Name: s.RetryTo.Name}))
+		rs = append(rs, retryTo(s.RetryTo))
 	}
 	if s.NoDefaults {
 		rs = append(rs, host.NoDefaults())
@@ -29,6 +30,23 @@ func rules(f *config.File, s *config.Subscription) []host.Rule {
 		rs = append(rs, statusRules(exits(f, s))...)
 	}
 	return rs
+}
+
+func forward(f *config.Forward) host.Rule {
+	how := host.Forwarding{Template: f.NameTemplate != ""}
+	if f.Options != nil {
+		how.Options = lenient.Object(f.Options)
+	}
+	return host.ForwardWith(core.Destination{Endpoint: f.To, Name: orElse(f.NameTemplate, f.Name)}, how)
+}
+
+func retryTo(r *config.RetryTo) host.Rule {
+	if !r.KeepName {
+		return host.RetryTo(core.Destination{Endpoint: r.To, Name: r.Name})
+	}
+	return host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) {
+		return core.Destination{Endpoint: r.To, Name: m.Name}, nil
+	})
 }
 
 // policy returns the rules that can stand in defaults as well.

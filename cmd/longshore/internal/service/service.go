@@ -10,7 +10,9 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/lenient"
 )
 
 // Options say how a service is run.
@@ -24,6 +26,9 @@ type Options struct {
 // command line can see, such as commands that are not there; the host has none
 // of them.
 func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
+	for _, warning := range f.Warnings() {
+		o.Logger.Warn(warning, "code", core.LogCheck.String())
+	}
 	opts := append(slices.Clone(o.Host), LockOption(f), host.WithLogger(slog.New(formHandler{o.Logger.Handler()})))
 	if f.Defaults != nil {
 		opts = append(opts, host.WithDefaults(policy(&f.Defaults.Policy)...))
@@ -38,7 +43,7 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		}
 		var settings any
 		if e.Settings != nil {
-			settings = e.Settings
+			settings = lenient.Object(e.Settings)
 		}
 		endpoints[name] = h.Endpoint(name, p, settings)
 		if e.Defaults != nil {
@@ -66,7 +71,7 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 func subscriptionOptions(f *config.File, s *config.Subscription) []host.SubscriptionOption {
 	var opts []host.SubscriptionOption
 	if s.Options != nil {
-		opts = append(opts, host.Options(s.Options))
+		opts = append(opts, host.Options(lenient.Object(s.Options)))
 	}
 	if w := f.WindowOf(s); w != (config.Window{}) {
 		opts = append(opts, host.Window(int(w.Messages), w.Bytes))

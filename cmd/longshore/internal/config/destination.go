@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import "github.com/longshore-go/longshore/host/naming"
+
+// Forward is the destination of handled messages.
+type Forward struct {
+	To           string         `json:"to" required:"true" doc:"The endpoint to publish to."`
+	Name         string         `json:"name" required:"true" unless:"name_template" env:"true" doc:"The topic, key or queue to publish to."`
+	NameTemplate string         `json:"name_template" env:"true" doc:"A name chosen per message, with placeholders such as {header:device-id}, {name} or {name/2}."`
+	Options      map[string]any `json:"options" env:"true" doc:"Transport-specific publish options."`
+}
+
+// RetryTo is the destination of retry copies.
+type RetryTo struct {
+	To       string `json:"to" required:"true" doc:"The endpoint to publish to."`
+	Name     string `json:"name" required:"true" unless:"keep_name" env:"true" doc:"The topic, key or queue to publish to."`
+	KeepName bool   `json:"keep_name" doc:"Publish each copy under its message's own name."`
+}
+
+func (c *checker) forward(path string, f *Forward) {
+	c.endpoint(path+".to", f.To)
+	c.literalName(path+".name", f.Name)
+	// A reference is left only if the command does not use this field.
+	if at := path + ".name_template"; c.has(at) && !reference.MatchString(f.NameTemplate) {
+		if _, err := naming.Parse(f.NameTemplate); err != nil {
+			c.fail(at, "for a fixed destination, use name", "%v", err)
+		}
+	}
+}
+
+func (c *checker) retryTo(path string, r *RetryTo) {
+	c.endpoint(path+".to", r.To)
+	c.literalName(path+".name", r.Name)
+	if at := path + ".keep_name"; c.has(at) && !r.KeepName {
+		c.fail(at, "remove it and set name", "is false")
+	}
+}
+
+// literalName warns of a fixed name that looks like a template.
+func (c *checker) literalName(path, name string) {
+	if _, err := naming.Parse(name); err == nil {
+		c.file.warnings = append(c.file.warnings, Problem{
+			Position: c.file.At(path), Path: path, Message: "is used as is", Fix: "placeholders work only in forward.name_template",
+		})
+	}
+}

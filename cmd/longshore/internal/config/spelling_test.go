@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"go.yaml.in/yaml/v3"
+)
+
+// fragment is a part of a service file.
+type fragment struct{ top, settings, sub string }
+
+func (f fragment) text() []byte {
+	if !strings.Contains(f.sub, "exec") {
+		f.sub += "\n    exec: {command: [cat]}"
+	}
+	return fmt.Appendf(nil, "%s\nendpoints:\n  in:\n    transport: pipe\n    settings:\n      %s\nsubscriptions:\n  - from: in\n    name: a\n    %s\n", f.top, f.settings, f.sub)
+}
+
+func (f fragment) parse() (*File, error) {
+	return Parse("x", f.text(), func(name string) (string, bool) {
+		v, ok := map[string]string{"HOME": "/home/me", "N": "010", "EMPTY": "", "PASS": "hush"}[name]
+		return v, ok
+	})
+}
+
+func top(s string) fragment     { return fragment{top: s} }
+func setting(s string) fragment { return fragment{settings: s} }
+func sub(s string) fragment     { return fragment{sub: s} }
+
+func inDirectoryWithSecrets(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{"pass": "\ufeff hush \r\n", "utf16": "\xff\xfeh\x00", "empty": "\n"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestSpellingsEqualThePlainForm(t *testing.T) {
+	inDirectoryWithSecrets(t)
+	schema := compiled(t)
+	for typed, plain := range map[fragment]fragment{
+		sub("max_elapsed: 1d12h"):                             sub("max_elapsed: 36h"),
+		sub("window: {bytes: 10MB}"):                          sub("window: {bytes: 10000000}"),
+		sub("paused: yes"):                                    sub("paused: true"),
+		sub("max_attempts: 07"):                               sub("max_attempts: 7"),
+		sub("max_attempts: 09"):                               sub("max_attempts: 9"),
+		sub("max_attempts: 0x10"):                             sub("max_attempts: 16"),
+		sub(`max_attempts: "3"`):                              sub("max_attempts: 3"),
+		sub("max_attempts: ${env:N}"):                         sub("max_attempts: 10"),
+		sub("max_elapsed: ${env:N}s"):                         sub("max_elapsed: 10s"),
+		sub("paused: ${env:NONE:-on}"):                        sub("paused: true"),
+		sub(`rate_limit: {per_second: "${env:N:-5}"}`):        sub("rate_limit: {per_second: 10}"),
+		sub("forward: {to: in, name: 1.10}"):                  sub(`forward: {to: in, name: "1.10"}`),
+		sub("exec: {command: [sleep, 1, 010, true]}"):         sub(`exec: {command: [sleep, "1", "010", "true"]}`),
+		sub("exec: [~/x, ~/y]"):                               sub("exec: {command: [/home/me/x, ~/y]}"),
+		sub("exec: {command: python3 ~/x '~/y'}"):             sub("exec: {command: [python3, /home/me/x, ~/y]}"),
+		sub(`exec: printf  "%s\n\"" 'a|b'c d\ e ''`):          sub(`exec: {command: [printf, '%s\n"', a|bc, d e, ""]}`),
+		sub("exec: |\n      a \\\n       b"):                  sub("exec: {command: [a, b]}"),
+		sub("exec: sh -c 'echo ${X}'\n---"):                   sub("exec: {command: [sh, -c, 'echo ${X}']}"),
+		top("journal: {path: ~/x}"):                           top("journal: {path: /home/me/x}"),
+		setting("tls_ca: ~/x"):                                setting("tls_ca: /home/me/x"),
+		setting("url: ${env:EMPTY:-mqtt://a:1}${env:NONE:-}"): setting("url: mqtt://a:1"),
+
+		{top: "secrets: {p: pass}", settings: "password: ${secret:p}"}:                                setting(`password: " hush "`),
+		{top: "x-a: &a {p: 1, q: 1, r: 1}\nx-b: &b {<<: *a, p: 2}", settings: "{<<: [*b, *a], r: 3}"}: setting("{p: 2, q: 1, r: 3}"),
+		{top: "x-a: &a {workers: 2, name: other}", sub: "<<: *a"}:                                     sub("workers: 2"),
+	} {
+		want, err := plain.parse()
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := typed.parse()
+		if err != nil {
+			t.Errorf("%v: %v", typed, err)
+			continue
+		}
+		got.Secrets = nil
+		if d := cmp.Diff(want, got, cmpopts.IgnoreUnexported(File{})); d != "" || len(got.Warnings()) > 0 {
+			t.Errorf("%v: warnings %q (-want +got):\n%s", typed, got.Warnings(), d)
+		}
+		var v any
+		if err = yaml.Unmarshal(typed.text(), &v); err == nil {
+			err = schema.Validate(asJSON(v))
+		}
+		if err != nil {
+			t.Errorf("%v does not fit the schema: %v", typed, err)
+		}
+	}
+}
+
+func TestLiteralSettingsKeepTheirValue(t *testing.T) {
+	for text, warning := range map[string]string{
+		"${PASS}": "x:6:17: endpoints.in.settings.password: contains a reference that is not expanded; write ${env:PASS}",
+		"$PASS":   "${env:PASS}", "${X:-1}": "${env:X}", "${{ env.X }}": "${env:X}", "${env:X": "${env:X}", "$(X)": "${env:X}",
+		"a${hush}": "${env:NAME}", "${file:/a}": "${secret:NAME}", "${secret:a}": "add secrets", "“a”": "straight quotes",
+		"$SYS/a": "", "~/x": "", "yes": "", "1d": "", "10MB": "",
+	} {
+		f, err := setting("password: " + text).parse()
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, warnings := f.Endpoints["in"].Settings["password"], strings.Join(f.Warnings(), "\n")
+		if got != text || !strings.Contains(warnings, warning) || warning == "" && warnings != "" {
+			t.Errorf("%s: got %q with warnings %q, want it unchanged with %q", text, got, warnings, warning)
+		}
+	}
+}
+
+func TestSuspiciousValuesAreKeptWithAWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Mkdir("~", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for typed, want := range map[fragment]struct{ value, warning string }{
+		sub(`exec: {command: [echo, "${env:N}"]}`): {"[echo ${env:N}]", `[sh, -c, 'PROGRAM "$N"']`},
+		sub(`exec: {command: [echo, $HOME]}`):      {"[echo $HOME]", `"$HOME"`},
+		sub(`by_key: ${env:N}`):                    {"${env:N}", "not expanded"},
+		sub(`forward: {to: in, name: "b/{name}"}`): {"Name:b/{name} ", "name_template"},
+		setting("keep: 010"):                       {"keep:8", "octal"},
+		setting("password: !env PASS"):             {"password:PASS", "YAML tag"},
+		setting("path: ~/x"):                       {"path:~/x", "${env:HOME}"},
+	} {
+		f, err := typed.parse()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := f.Subscriptions[0]
+		values := fmt.Sprintf("%v %v %+v %v", s.Exec.Command, s.ByKey, s.Forward, f.Endpoints["in"].Settings)
+		if w := f.Warnings(); !strings.Contains(values, want.value) || len(w) != 1 || !strings.Contains(w[0], want.warning) {
+			t.Errorf("%v: got %s with warnings %q, want %+v", typed, values, w, want)
+		}
+	}
+}
+
+func TestMistakesGiveOneErrorWithoutSecrets(t *testing.T) {
+	inDirectoryWithSecrets(t)
+	secret := func(file string) fragment {
+		return fragment{top: "secrets: {p: '" + file + "'}", settings: "password: ${secret:p}"}
+	}
+	for typed, want := range map[fragment]string{
+		sub("max_attempts: 010"):                 "octal; remove the leading zero",
+		sub("rate_limit: {per_second: 010}"):     "octal",
+		sub("max_attempts: 1KB"):                 "use an integer",
+		sub("max_attempts: ${env:PASS}"):         "is the value of ${env:PASS}; use an integer",
+		sub("max_elapsed: ${env:PASS}"):          "is not a duration",
+		sub("window: {bytes: 10M}"):              "10MB",
+		sub(`paused: !!bool ""`):                 "use true or false",
+		sub("exec: jq . | wc"):                   "contains |, but commands run without a shell",
+		sub("exec: echo $HOME"):                  "contains $",
+		sub("exec: |\n      a\n      b"):         "line break",
+		sub("exec: echo it's"):                   "unmatched '",
+		sub("retry_to: {to: in, keep_name: no}"): "set name",
+
+		sub("forward: {to: in, name: a, name_template: '{name}'}"):             "keep one",
+		sub("forward: {to: in, name_template: 'a/{id}'}"):                      `invalid placeholder "{id}"`,
+		sub("forward: {to: in, name_template: {name}}"):                        "in quotes",
+		sub("forward: {to: in, name_template: a/{header:id}}"):                 "x:10:40: YAML reads this brace",
+		setting("a: ${env:N}\n      b: {c: '${env:N}',\n        d: ${env:N}}"): "x:8:12: YAML reads this brace as the start of a mapping; put the whole value in quotes",
+
+		setting("a: caf\xe9"):            "x:6:13: the file is not UTF-8",
+		setting("a: ${env:X:hush}"):      "${env:NAME:-DEFAULT}",
+		setting("a: ${env:X:-${env:N}}"): "another reference",
+		setting("<<: 1"):                 "<<: *name",
+		setting("&a {<<: [*a, *a]}"):     "too large",
+		secret("hush"):                   "no such file",
+		secret("utf16"):                  "not UTF-8",
+		secret("empty"):                  "is empty",
+		secret("${secret:p}"):            "cannot refer to a secret",
+
+		{top: "secrets: {p: pass}", settings: "a: ${secret:q}"}: `unknown secret "q"`,
+	} {
+		_, err := typed.parse()
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "\n") || strings.Contains(got, "hush") {
+			t.Errorf("%v: got %s, want only %q", typed, got, want)
+		}
+	}
+}
+
+func TestUnusedSectionsNeedNoVariablesOrSecrets(t *testing.T) {
+	text := fragment{
+		top: "secrets: {p: missing}\njournal: {path: a.db}", settings: "password: ${secret:p}",
+		sub: "backoff: {delays: ['${env:X}']}\n    exec: ~/x\n    forward: {to: in, name_template: '${env:X}/{name}'}",
+	}.text()
+	if f, err := parse("x", text, variables{lookup: environment, within: "journal."}); err != nil || f.Journal.Path != "a.db" {
+		t.Errorf("got %+v, %v", f, err)
+	}
+}
+
+func TestManyErrorsAreCounted(t *testing.T) {
+	var keys strings.Builder
+	for i := range 40_000 {
+		fmt.Fprintf(&keys, "k%d: 1\n", i)
+	}
+	_, err := top(keys.String()).parse()
+	lines := strings.Split(fmt.Sprint(err), "\n")
+	if len(lines) != 11 || !strings.HasPrefix(lines[0], "x:1:1: k0: unknown field") || lines[10] != "x: 39990 more not shown" {
+		t.Errorf("got %d lines: %.2000v", len(lines), err)
+	}
+}

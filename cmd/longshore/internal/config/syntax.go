@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"sort"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+)
+
+var (
+	// braced matches the references and placeholders that YAML can mistake for a mapping.
+	braced = regexp.MustCompile(`\$\{[^{}\n]*\}|\{(name[-/.0-9]*|header:[^\s{}]+)\}`)
+	// starText matches a value that starts like an alias or anchor but is neither.
+	starText = regexp.MustCompile(`[:\[,-]\s*[*&]([^\w-]|$)`)
+)
+
+// syntaxError adds a position and a fix to an error of the YAML parser, which has the line only
+// in its text, and often names the start of the enclosing block.
+func syntaxError(name string, text []byte, err error) *Error {
+	p := Problem{Position: Position{1, 1}, Message: strings.TrimPrefix(err.Error(), "yaml: "), Fix: "fix the YAML"}
+	if n, _ := fmt.Sscanf(p.Message, "line %d:", &p.Line); n == 1 {
+		_, p.Message, _ = strings.Cut(p.Message, ": ")
+		p.Fix += " on or before this line"
+	}
+	if at := badEncoding(text); at >= 0 {
+		p = Problem{Position: positionOf(text, at), Message: "the file is not UTF-8 text", Fix: "save it as UTF-8"}
+	} else if at := unquotedBrace(text); at >= 0 {
+		p = Problem{Position: positionOf(text, at), Message: "YAML reads this brace as the start of a mapping", Fix: `put the whole value in quotes, as in "${env:NAME}"`}
+	} else {
+		p.Line, p.Fix = commonMistake(text, p.Line, p.Fix)
+	}
+	return &Error{File: name, Problems: []Problem{p}}
+}
+
+func positionOf(text []byte, offset int) Position {
+	before := text[:offset]
+	return Position{bytes.Count(before, []byte("\n")) + 1, utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:]) + 1}
+}
+
+// badEncoding returns the offset of the first byte that is not UTF-8 text, or -1. The parser
+// also reads UTF-16 with a byte order mark.
+func badEncoding(text []byte) int {
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
+		return -1
+	}
+	if utf8.Valid(text) {
+		return bytes.IndexByte(text, 0)
+	}
+	return bytes.IndexRune(text, utf8.RuneError)
+}
+
+// unquotedBrace returns the offset of the first reference that breaks the syntax, or -1. It lets
+// the parser decide, by masking references with letters.
+func unquotedBrace(text []byte) int {
+	matches := braced.FindAllIndex(text, -1)
+	failsWith := func(unmasked int) bool {
+		masked := bytes.Clone(text)
+		for _, m := range matches[unmasked:] {
+			copy(masked[m[0]:], bytes.Repeat([]byte("x"), m[1]-m[0]))
+		}
+		return yaml.Unmarshal(masked, new(yaml.Node)) != nil
+	}
+	if n := sort.Search(len(matches)+1, failsWith); n > 0 && n <= len(matches) {
+		return matches[n-1][0]
+	}
+	return -1
+}
+
+// commonMistake returns the line and fix of a common mistake near line, or else its arguments.
+func commonMistake(text []byte, line int, fix string) (int, string) {
+	lines := bytes.Split(text, []byte("\n"))
+	for i := max(line-2, 0); i < min(line+1, len(lines)); i++ {
+		indent := lines[i][:len(lines[i])-len(bytes.TrimLeft(lines[i], " \t"))]
+		switch {
+		case bytes.ContainsRune(indent, '\t'):
+			return i + 1, "indent with spaces, not tabs"
+		case bytes.ContainsRune(lines[i], '\u00a0'):
+			return i + 1, "replace the non-breaking spaces on this line with ordinary ones"
+		case bytes.HasPrefix(lines[i], []byte("```")):
+			return i + 1, "remove the Markdown code fence"
+		case starText.Match(lines[i]):
+			return i + 1, `quote strings that start with * or &, as in "*:5555"`
+		}
+	}
+	return line, fix
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import (
+	"os"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+var (
+	// reference matches a variable or secret. A second dollar sign escapes it.
+	reference = regexp.MustCompile(`\$?\$\{(env|secret):([^}]*)\}`)
+	// foreignReference matches other tools' spellings, such as ${X}, ${{ env.X }} and $env:X.
+	foreignReference = regexp.MustCompile(`\$\{+ *(?i:env[:.] *)?([A-Za-z_]\w*)[^}]*\}|\$\{?env:(\w+)|\$\(([A-Z_][A-Z0-9_]*)\)`)
+	// pathField matches the fields that hold file paths. Elsewhere ~/ may start a topic or password.
+	pathField = regexp.MustCompile(`^secrets\.|(^|[._])(path|file|dir|groups|tls_ca|tls_cert|tls_key)$`)
+)
+
+// variables resolves references in the fields whose path starts with within.
+type variables struct {
+	lookup func(name string) (string, bool)
+	within string
+}
+
+// expands reports whether the command needs the field's value.
+func (d *decoder) expands(path string) bool { return strings.HasPrefix(path, d.env.within) }
+
+// expand replaces the references in a scalar. Problems never include their values.
+func (d *decoder) expand(n *yaml.Node, path string) (string, bool) {
+	if !d.expands(path) {
+		return n.Value, true
+	}
+	return d.substitute(n, path)
+}
+
+func (d *decoder) substitute(n *yaml.Node, path string) (string, bool) {
+	before := len(d.problems)
+	d.warnOfLiteral(n, path, reference.ReplaceAllString(n.Value, " "))
+	s := reference.ReplaceAllStringFunc(n.Value, func(text string) string {
+		m := reference.FindStringSubmatch(text)
+		switch {
+		case m[1] == "secret" && d.secrets == nil:
+			d.warnOfLiteral(n, path, text)
+			return text
+		case text[1] == '$':
+			return text[1:]
+		case m[1] == "secret":
+			return d.secret(n, path, m[2])
+		}
+		return d.variable(n, path, m[2])
+	})
+	if pathField.MatchString(path) {
+		s = d.home(n, path, s)
+	}
+	return s, len(d.problems) == before
+}
+
+// variable returns the value of NAME or NAME:-DEFAULT.
+func (d *decoder) variable(n *yaml.Node, path, text string) string {
+	name, fallback, hasDefault := strings.Cut(text, ":-")
+	value, set := d.env.lookup(name)
+	switch {
+	case name == "":
+		d.fail(n, path, "write ${env:NAME}", "${env:} names no environment variable")
+	case strings.Contains(fallback, "{"):
+		d.fail(n, path, "use plain text", "the default of %s contains a brace or another reference", name)
+	case hasDefault && value == "":
+		return fallback
+	case !set && strings.ContainsAny(name, ":=|, "):
+		d.fail(n, path, "write ${env:NAME} or ${env:NAME:-DEFAULT}", "invalid variable reference")
+	case !set:
+		d.fail(n, path, "set it, or write $${env:"+name+"} for the literal string", "the environment variable %s is not set", name)
+	}
+	return value
+}
+
+// findSecrets indexes the secrets section, which may follow its uses.
+func (d *decoder) findSecrets(root *yaml.Node) {
+	scratch := &decoder{positions: map[string]Position{}} // the main pass reports problems
+	scratch.pairs(root, "", "", func(_, section *yaml.Node, path string) {
+		if path == "secrets" {
+			d.secrets = map[string]*yaml.Node{}
+			scratch.pairs(unalias(section), path, "", func(key, file *yaml.Node, _ string) { d.secrets[key.Value] = unalias(file) })
+		}
+	})
+}
+
+// secret returns the content of a file in the secrets section.
+func (d *decoder) secret(n *yaml.Node, path, name string) string {
+	source := d.secrets[name]
+	switch {
+	case strings.HasPrefix(path, "secrets."):
+		d.fail(n, path, "use a file path", "cannot refer to a secret")
+		return ""
+	case source == nil:
+		d.fail(n, path, "add it to secrets", "unknown secret %q", name)
+		return ""
+	}
+	file, ok := d.substitute(source, "secrets."+name)
+	if !ok {
+		return ""
+	}
+	value, ok := d.secretValues[name] // a pipe can be read only once
+	if !ok {
+		var err error
+		if value, err = readSecret(file); err != nil {
+			d.fail(source, "secrets."+name, "give the path of a UTF-8 file that holds the secret", "%v", err)
+			return ""
+		}
+		d.secretValues[name] = value
+	}
+	return value
+}
+
+// home expands a leading ~/, unless the working directory has an entry named ~.
+func (d *decoder) home(n *yaml.Node, path, s string) string {
+	if !strings.HasPrefix(s, "~/") || !d.expands(path) && !strings.HasPrefix(path, "secrets.") {
+		return s
+	}
+	if _, err := os.Lstat("~"); err == nil {
+		d.warn(n, path, "write ${env:HOME} for the home directory", "~ refers to the directory of that name in the working directory")
+		return s
+	}
+	home, _ := d.env.lookup("HOME")
+	if home == "" {
+		d.fail(n, path, "use an absolute path", "cannot expand ~ because HOME is not set")
+	}
+	return home + s[1:]
+}
+
+// warnOfLiteral warns if s, which is used as is, was probably meant otherwise. s may be a
+// password, so the warning repeats only what is clearly a variable's name.
+func (d *decoder) warnOfLiteral(n *yaml.Node, path, s string) {
+	isSet := func(name string) bool { _, ok := d.env.lookup(name); return ok }
+	name := ""
+	if m := foreignReference.FindStringSubmatch(s); m != nil {
+		name = m[1] + m[2] + m[3]
+	} else if bare, ok := strings.CutPrefix(s, "$"); ok && isSet(bare) {
+		name = bare
+	}
+	switch {
+	case name == "file" || name == "secret":
+		d.warn(n, path, "add secrets: {NAME: PATH} to the service file and write ${secret:NAME}", "contains a reference that is not expanded")
+	case name != "":
+		if name != strings.ToUpper(name) && !isSet(name) {
+			name = "NAME"
+		}
+		d.warn(n, path, "write ${env:"+name+"} to insert the environment variable", "contains a reference that is not expanded")
+	case !strings.HasPrefix(n.ShortTag(), "!!"):
+		d.warn(n, path, "quote the value, or write ${env:NAME} for a variable", "starts with a YAML tag, which is ignored")
+	case n.Style == 0 && (strings.HasPrefix(s, "“") || strings.HasPrefix(s, "‘")):
+		d.warn(n, path, "use straight quotes", "has typographic quotes, which become part of the value")
+	}
+}
