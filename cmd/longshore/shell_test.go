@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -161,4 +162,23 @@ subscriptions:
 		}
 	}
 	expect(t, 2, "did you mean endpoints", "doctor", service(t, "endponts: {}"))
+}
+
+func TestPubOnABoundFanOutWaitsForASubscriber(t *testing.T) {
+	t.Chdir(t.TempDir())
+	pub := background(t, "host is ready", strings.Fields("pub -t zmq -s pattern=fan-out -s bind=ipc://f news x --timeout=1m --log-level=info")...)
+	prints(t, "sub -t zmq -s pattern=fan-out -s connect=ipc://f news -n1", "[news] x\n")
+	if got := pub(false); got != "Published 1 message.\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestShellToolsEnforceTheLock(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expect(t, 0, "", "init")
+	expect(t, 0, "", "plugin", "lock", "service.yaml")
+	lock, _ := os.ReadFile("longshore.lock")
+	os.WriteFile("longshore.lock", regexp.MustCompile(`[0-9a-f]{64}`).ReplaceAll(lock, []byte(strings.Repeat("0", 64))), 0o600)
+	expect(t, 3, "fail  lock file", "doctor", "service.yaml")
+	expect(t, 3, "plugin lock service.yaml", "pub", "service.yaml", "in", "orders", "x")
 }

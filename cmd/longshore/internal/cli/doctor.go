@@ -66,6 +66,11 @@ func (a *App) diagnose(ctx context.Context, path string, timeout time.Duration, 
 	if report.Add("service file", path, err); err != nil {
 		return report, &doctorError{err}
 	}
+	if err := a.verifyPlugins(ctx, f, log); errors.Is(err, errNoLock) {
+		report.Skip("lock file", err.Error())
+	} else {
+		report.Add("lock file", "the installed plugins match it", err)
+	}
 	o := service.Options{Logger: log, Environ: a.Environ}
 	if f.Journal != nil {
 		o.Host = []host.Option{host.WithJournal(unopenedJournal{})}

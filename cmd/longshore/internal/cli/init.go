@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -51,10 +49,7 @@ the file transport and no broker. FILE defaults to service.yaml and must not exi
 			if err = errors.Join(err, f.Close()); err != nil {
 				return errors.Join(err, os.Remove(path))
 			}
-			if regexp.MustCompile(`[^\w./-]`).MatchString(path) { // quote it for the shell
-				path = "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-			}
-			_, err = fmt.Fprintf(a.Out, initNextSteps, path)
+			_, err = fmt.Fprintf(a.Out, initNextSteps, quoted(path))
 			return err
 		},
 	}

@@ -12,12 +12,16 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
 )
+
+// localTimeout applies to checks without a network, which only a busy machine can delay.
+const localTimeout = time.Minute
 
 // checkEndpoint checks an endpoint whose settings are valid.
 func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (string, error) {
@@ -30,6 +34,8 @@ func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (strin
 		return checkStreamFile(ctx, t, e.Settings, log)
 	case e.Transport == "zmq" && len(peers) > 0:
 		return "all peers are listening", checkPeers(ctx, net.Dialer{Timeout: t.Timeout}, peers)
+	case e.Transport == "zmq":
+		t.Timeout = localTimeout
 	}
 	client, err := shell.New(t, log)
 	if err != nil {
@@ -73,7 +79,7 @@ func checkStreamFile(ctx context.Context, t shell.Target, settings map[string]an
 	if (errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0) && settings["existing_only"] != true {
 		return path + " will be created", checkDirectory(filepath.Dir(path))
 	}
-	t.Mode, t.Name = shell.Watch, "*"
+	t.Mode, t.Name, t.Timeout = shell.Watch, "*", localTimeout
 	t.Settings, t.Options = map[string]any{"existing_only": true}, map[string]any{"replay": true}
 	client, err := shell.New(t, log)
 	if err != nil {

@@ -36,6 +36,7 @@ func (r *Report) Add(name, detail string, err error) {
 		c = Check{name, "fail", err.Error()}
 		r.Failed++
 	}
+	c.Detail = strings.TrimPrefix(c.Detail, name+": ")
 	r.Checks = append(r.Checks, c)
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
@@ -21,6 +22,8 @@ const (
 	connectGrace = 10 * time.Second
 	// drainLimit bounds shutdown when nobody reads the output.
 	drainLimit = 5 * time.Second
+	// subscriberPoll is short enough not to delay Ctrl-C noticeably.
+	subscriberPoll = 50 * time.Millisecond
 )
 
 // Client runs a host with one endpoint and no journal for each call.
@@ -61,10 +64,17 @@ func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent S
 	h, e := c.newHost()
 	publisher, opts := host.To[core.Message](h, e.To(c.target.Name)), c.sendOptions()
 	err = c.whileRunning(ctx, h, func(ctx context.Context) error {
-		for range count {
+		// A ZeroMQ socket that was just bound discards messages until a subscriber reconnects.
+		bound := c.endpoint.Transport == "zmq" && c.endpoint.Settings["bind"] != nil
+		deadline := time.Now().Add(c.target.Timeout)
+		for sent.Published < count {
 			receipt, err := publisher.Publish(ctx, m, opts...)
 			if err != nil {
 				return err
+			}
+			if receipt.Unrouted && bound && sent.Published == 0 && time.Now().Before(deadline) {
+				time.Sleep(subscriberPoll)
+				continue
 			}
 			if sent.Published++; receipt.Unrouted {
 				sent.Unrouted++
@@ -147,6 +157,9 @@ func (c *Client) subscribe(ctx context.Context, count int, ready func(), each fu
 
 func (c *Client) newHost() (*host.Host, *host.Endpoint) {
 	opts := []host.Option{host.WithLogger(c.log), host.WithConnectLimit(c.target.Timeout + connectGrace), host.WithDrainLimit(drainLimit)}
+	if c.target.File != nil {
+		opts = append(opts, service.LockOption(c.target.File))
+	}
 	h, e := host.New(opts...), c.endpoint
 	return h, h.Endpoint(c.target.Endpoint, host.Plugin{Name: e.Transport, Path: e.Path, Checksum: e.Checksum, Env: e.Env}, e.Settings)
 }
@@ -164,12 +177,18 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 		ran <- h.Run(ctx)
 		stop()
 	}()
-	connecting, cancel := context.WithTimeout(ctx, c.target.Timeout+connectGrace)
+	timeout := c.target.Timeout
+	if c.endpoint.Settings["connect_timeout"] != nil {
+		timeout += connectGrace
+	}
+	connecting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := h.WaitReady(connecting); errors.Is(connecting.Err(), context.DeadlineExceeded) {
 		stop()
 		<-ran
-		return fmt.Errorf("connect to %s: %w", c.target.Endpoint, connecting.Err())
+		return &host.StartError{Findings: []host.Finding{{
+			Endpoint: c.target.Endpoint, Message: fmt.Sprintf("not connected after %v", timeout), Err: connecting.Err(),
+		}}}
 	} else if err != nil {
 		return <-ran
 	}

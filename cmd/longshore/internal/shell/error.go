@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/lockfile"
 )
 
 // Explain rewords a client's error for the command line.
@@ -35,6 +36,9 @@ func (c *Client) Explain(err error) error {
 			f.Fix += ". A service leaves a file free for pub if it reads with options: {group: NAME} and publishes elsewhere"
 		}
 		lines[i] = f.String()
+		if file := c.target.File; file != nil {
+			lines[i] = strings.ReplaceAll(lines[i], lockfile.Target, file.Name())
+		}
 	}
 	return &startError{strings.Join(lines, "\n"), err}
 }
