@@ -353,3 +353,12 @@ func collectLines(end *os.File) error {
 	}
 	select {} // until it is ended
 }
+
+func TestConformReportsSetupMistakesBeforeAnyCase(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for path, fix := range map[string]string{"t.ss": "{dir} or {case}", "{dir}/t.ss": "start: beginning"} {
+		if out := expect(t, 2, fix, "conform", plugin("file"), "--late=1m", "--settings", settingsOf(t, `{"path": "`+path+`"}`)); out != "" {
+			t.Errorf("%s: cases ran:\n%s", path, out)
+		}
+	}
+}

@@ -13,7 +13,9 @@ type Case struct {
 	// Needs says what the subject lacks for the case to run, "" for nothing.
 	Needs func(a *About) string
 	Alone bool // no other case runs meanwhile, since it measures
-	Run   func(t *Trial)
+	// ReadsBacklog is set if the case subscribes only after it has published.
+	ReadsBacklog bool
+	Run          func(t *Trial)
 }
 
 // Cases returns all cases in the order of cards.

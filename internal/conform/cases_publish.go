@@ -60,17 +60,17 @@ func publishCases() []Case {
 				}
 				return ""
 			}, kept),
-			Needs: both, Run: publishConfirms,
+			Needs: both, ReadsBacklog: true, Run: publishConfirms,
 		},
 		Case{
 			ID: "publish/flush", Section: sectionCalls,
 			Claim:   "Close flushes accepted publishes: each message arrives or its receipt reports otherwise.",
-			Applies: applies(writes, kept), Needs: both, Run: publishFlush,
+			Applies: applies(writes, kept), Needs: both, ReadsBacklog: true, Run: publishFlush,
 		},
 		Case{
 			ID: "publish/leash-flush", Section: sectionLeash,
 			Claim:   "Confirmed messages arrive even if the host exits.",
-			Applies: applies(writes, kept), Needs: both, Run: publishLeashFlush,
+			Applies: applies(writes, kept), Needs: both, ReadsBacklog: true, Run: publishLeashFlush,
 		},
 		Case{
 			ID: "publish/half-close", Section: sectionPublishing,

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -83,7 +84,11 @@ func Run(ctx context.Context, s Subject, o Options) (*Report, error) {
 		return nil, err
 	}
 	r := &runner{ctx: ctx, about: about, options: o, word: word}
-	report.Results, report.Selected = r.all()
+	cases := slices.DeleteFunc(Cases(), func(c Case) bool { return o.Only != nil && !o.Only(c.ID) })
+	if err := r.checkSetup(cases); err != nil && ctx.Err() == nil {
+		return nil, err
+	}
+	report.Results, report.Selected = r.all(cases), len(cases) < len(Cases())
 	report.Time = time.Since(begun)
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
@@ -130,19 +135,8 @@ type runner struct {
 }
 
 // all runs the cases that are asked for: those that measure alone at the end.
-func (r *runner) all() (results []Result, selected bool) {
-	cases := Cases()
-	if only := r.options.Only; only != nil {
-		chosen := cases[:0:0]
-		for _, c := range cases {
-			if only(c.ID) {
-				chosen = append(chosen, c)
-			}
-		}
-		selected = len(chosen) < len(cases)
-		cases = chosen
-	}
-	results = make([]Result, len(cases))
+func (r *runner) all(cases []Case) []Result {
+	results := make([]Result, len(cases))
 	n := r.options.Parallel
 	if n <= 0 {
 		n = defaultParallel
@@ -168,7 +162,7 @@ func (r *runner) all() (results []Result, selected bool) {
 			results[i] = r.one(&cases[i])
 		}
 	}
-	return results, selected
+	return results
 }
 
 // unsafeWord is what must not stand in a name made of a case's id.
