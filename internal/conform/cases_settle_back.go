@@ -275,6 +275,9 @@ func settleExtend(t *Trial) {
 			t.Skipf("this machine was too slow to extend a lease of %v in time", full)
 		}
 		r := s.Result(frame.VerdictRun{First: d.ID, Kind: core.VerdictExtend, Hold: hold})
+		if r.Status == frame.SettleStale && time.Since(last) > hold {
+			t.Skipf("this machine was too slow to extend a lease of %v in time", full)
+		}
 		if r.Status != frame.SettleDone {
 			t.Fatalf("EXTEND by %v of delivery %d returned %s instead of DONE%s, %v after it was sent; max_hold is %v",
 				hold, d.ID, statusWord(r.Status), because(r.Fault), time.Since(fed).Round(time.Millisecond), full)

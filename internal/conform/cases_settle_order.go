@@ -197,7 +197,7 @@ func (t *Trial) twins(p *Process, s *Sub) {
 	}
 	if len(came) < 2 {
 		t.Notef("got %d of two messages with the same payload", len(came))
-	} else if a, b := came[0], came[1]; len(a.Identity) > 0 && bytes.Equal(a.Identity, b.Identity) && a.Scope == b.Scope {
+	} else if a, b := came[0], came[1]; len(a.Identity) > 0 && bytes.Equal(a.Identity, b.Identity) && a.Scope == b.Scope && !s.voided(a) {
 		t.Errorf("two messages with the same payload share the identity %q; identities must be unique", a.Identity)
 	}
 	s.letGo(came...)

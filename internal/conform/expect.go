@@ -77,16 +77,24 @@ func (s *Sub) extra(ds []*Delivery) {
 	s.letGo(ds...)
 }
 
-// letGo lets go of deliveries without harm to others: a cumulative ack would
-// take what is before it along.
+// letGo returns the credit of deliveries without settling any other. It cannot ack a
+// cumulative delivery, or one whose earlier lease expired: the case may still count on
+// that message being unacked.
 func (s *Sub) letGo(ds ...*Delivery) {
 	for _, d := range ds {
-		if cumulative(d.Caps) {
+		if cumulative(d.Caps) || s.followsExpiry(d) {
 			s.Settle(frame.VerdictRun{First: d.ID, Kind: core.VerdictRelease})
 		} else {
 			s.Finish(d)
 		}
 	}
+}
+
+// followsExpiry reports whether d may repeat an earlier delivery whose lease expired.
+func (s *Sub) followsExpiry(d *Delivery) bool {
+	return hasHold(d.Caps) && slices.ContainsFunc(s.allOf(), func(old *Delivery) bool {
+		return old.ID < d.ID && old.Key == d.Key && s.overtaken(old)
+	})
 }
 
 // of returns the deliveries whose profile is as f asks. The case is not run

@@ -102,10 +102,7 @@ func TestKinds(t *testing.T) {
 	places := make(chan struct{}, 3)
 	for _, k := range kinds() {
 		t.Run(k.name, func(t *testing.T) {
-			// Short leases expire in the middle of a case if other kinds take the CPU.
-			if k.name != "T" && k.name != "held-lease" {
-				t.Parallel()
-			}
+			t.Parallel()
 			places <- struct{}{}
 			defer func() { <-places }()
 			runKind(t, k)
