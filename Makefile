@@ -82,11 +82,17 @@ cards: needs build ## write a conformance report for each transport to bin/cards
 check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: $(TOOLS)/golangci-lint $(TOOLS)/buf $(TOOLS)/actionlint ## run golangci-lint (on integration tests too), actionlint and buf lint
+lint: lint-web $(TOOLS)/golangci-lint $(TOOLS)/buf $(TOOLS)/actionlint ## run golangci-lint (on integration tests too), actionlint and buf lint
 	$(PURE) $(TOOLS)/golangci-lint run ./...
 	@set -e; for m in $(MODULES); do (cd $$m && $(PURE) $(CURDIR)/$(TOOLS)/golangci-lint run -c $(CURDIR)/.golangci.yml ./...); done
 	$(TOOLS)/buf lint
 	$(TOOLS)/actionlint .github/workflows/*.yml
+
+.PHONY: lint-web
+lint-web: ## the part of lint that checks the web console (needs Node.js 20 and npm)
+	@./tools/web.sh >/dev/null
+	.cache/web/node_modules/.bin/tsc -p tools/web
+	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console
 
 .PHONY: fresh
 fresh: $(TOOLS)/buf ## check that generated code is current and the protocol is compatible

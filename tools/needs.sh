@@ -22,6 +22,7 @@ has=$(java -version 2>&1 | sed -n 's/.* version "\([0-9]*\).*/\1/p') || has=0
 [ "${has:-0}" -ge "$java" ] || missing+=(default-jre-headless)
 command -v javac >/dev/null || missing+=(default-jdk-headless) # for HiveMQ's launcher
 command -v mvn >/dev/null || missing+=(maven)
+command -v "${CHROMIUM:-chromium}" google-chrome >/dev/null || missing+=(chromium fonts-dejavu-core)
 if [ ${#missing[@]} -gt 0 ]; then
 	echo "the integration tests need these Debian packages: ${missing[*]}" >&2
 	if ! command -v apt-get >/dev/null; then
@@ -63,3 +64,4 @@ fi
 "$(dirname "$0")/seastreamer.sh" >/dev/null
 "$(dirname "$0")/pulsar.sh" >/dev/null
 "$(dirname "$0")/hivemq.sh" >/dev/null
+"$(dirname "$0")/web.sh" >/dev/null
