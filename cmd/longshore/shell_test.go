@@ -111,7 +111,7 @@ func TestPubReachesABoundZeroMQService(t *testing.T) {
 	t.Chdir(t.TempDir())
 	file := service(t, `
 endpoints:
-  z: {transport: zmq, settings: {pattern: queue, bind: "ipc://q", peer_wait: 10s}}
+  z: {transport: zmq, settings: {pattern: queue, bind: "ipc://q", peer_wait: 10s, max_message: 1MB}}
   f: {transport: file, settings: {path: out.ss}}
 subscriptions:
   - {from: z, name: jobs, forward: {to: f, name: done}, max_attempts: 1}

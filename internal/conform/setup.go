@@ -72,7 +72,7 @@ func probeBacklog(t *Trial) error {
 	if s.await(t.Subject.Late, arrived(ms[1])) && !s.await(overtaking, arrived(ms[0])) {
 		return &SubjectError{
 			Field: "options", Reason: "the plugin declares that it retains messages, but the subscription skips those published before it opens",
-			Fix: "start at the oldest message, as with start: beginning on the file transport",
+			Fix: "start at the oldest message, as with start: beginning (file) or initial_position: earliest (Pulsar)",
 		}
 	}
 	s.leave()

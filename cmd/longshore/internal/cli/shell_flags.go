@@ -100,6 +100,9 @@ func (a *App) shellClient(cmd *cobra.Command, f *shellFlags, args []string, mode
 		if t.File, err = config.LoadForEndpoint(args[0], t.Endpoint, a.Lookup); err != nil {
 			return nil, err
 		}
+		for _, warning := range t.File.Warnings() {
+			log.Warn(warning, "code", core.LogCheck.String())
+		}
 	}
 	client, err := shell.New(t, log)
 	if err != nil {

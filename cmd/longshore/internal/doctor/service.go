@@ -23,6 +23,9 @@ import (
 
 // CheckService checks a service's plugins, policies, journal and endpoints.
 func (r *Report) CheckService(ctx context.Context, f *config.File, o service.Options, timeout time.Duration) {
+	for _, text := range f.Warnings() {
+		r.Add("service file", "", warning{errors.New(text)})
+	}
 	broken := r.checkConfiguration(ctx, f, o)
 	if f.Journal != nil {
 		detail, err := checkJournal(f.Journal.Path)
