@@ -19,7 +19,10 @@ import (
 
 func BenchmarkPulsar(b *testing.B) {
 	const backlog = 20_000
-	broker := pulsarbroker.Start(b, pulsarbroker.Config{Load: true})
+	// With the standalone defaults of a few MiB, the bookie's reads would be all that is measured.
+	broker := pulsarbroker.Start(b, pulsarbroker.Config{Load: true, Lines: []string{
+		"dbStorage_writeCacheMaxSizeMb=256", "dbStorage_readAheadCacheMaxSizeMb=128",
+	}})
 	c := pulsarCase{url: broker.URL(), backlog: "persistent://public/default/backlog"}
 	broker.CreateTopic(c.backlog)
 	broker.CreateSubscription(c.backlog, "keep") // retains the backlog for every sample

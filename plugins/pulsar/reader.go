@@ -149,6 +149,7 @@ func (r *reader) feed(c *client.Client) feed.Config {
 		Client: c, Options: r.options, Pattern: r.pattern, Topics: map[topic.Name]string{},
 		Intake: intake.Config{Profile: r.source(), Prefetch: r.options.ReceiverQueue, BatchWait: batchWait},
 	}
+	config.Intake.Shared = r.options.Type == settings.TypeShared && !r.nonPersistent()
 	config.Options.Subscription = r.subscription
 	names := append([]string{r.name}, r.options.Topics...)
 	for i, n := range r.topics {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
@@ -298,5 +299,37 @@ func TestUnloadResetsCounts(t *testing.T) {
 	s.left(0)
 	if !slices.Equal(attempts, []uint64{1, 2, 3, 1}) {
 		t.Errorf("attempts %v, want a first one behind the third", attempts)
+	}
+}
+
+func TestSlowConsumerSharesItsPrefetchedBacklog(t *testing.T) {
+	t.Parallel()
+	const backlog = 100
+	h, joined := &handledBy{}, make(chan struct{})
+	start := func(id int) *service {
+		s := newService(t, rowOptions{})
+		s.Handle(s.reads("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
+			<-joined
+			time.Sleep(100 * time.Millisecond) // the work
+			h.add(id, m)
+			return nil
+		})
+		s.Start()
+		return s
+	}
+	first := start(0)
+	first.put("t", numbered(backlog)...)
+	first.Eventually("the first host has prefetched everything", func() bool {
+		return first.b.Stats(first.topic("t")).Subscriptions[sub].Unacked == backlog
+	})
+	second := start(1)
+	close(joined)
+	first.left(0)
+	endAll(first, second)
+	once(t, h.all(), backlog)
+	shares := by(h.all(), 2)
+	t.Logf("shares: %v", shares)
+	if slices.Min(shares) < 2 {
+		t.Errorf("the hosts handled %v messages, want a share for each", shares)
 	}
 }

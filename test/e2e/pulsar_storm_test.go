@@ -127,7 +127,10 @@ func (x *pulsarStorm) ran(e event) {
 	defer x.mu.Unlock()
 	r := pulsarRun{i, e.Attempt}
 	if x.runs[r]++; x.runs[r] > 1 {
-		x.again[x.event.Load()]++
+		event := x.event.Load()
+		if x.again[event]++; event == 0 {
+			x.t.Logf("message %d (%s) repeated attempt %d before any disturbance", i, x.script(i), e.Attempt)
+		}
 	}
 	if e.Attempt > stormCap {
 		x.beyond++

@@ -91,17 +91,22 @@ func (l *listing) observe(command proto.Message) {
 // CreateSubscription creates a subscription on one partition unless it exists. It
 // receives no messages.
 func (c *Client) CreateSubscription(ctx context.Context, n topic.Name, name string, kind lib.SubscriptionType, at lib.SubscriptionInitialPosition) error {
-	consumer, err := Call(ctx, func() (lib.Consumer, error) {
-		return c.Subscribe(lib.ConsumerOptions{
-			Topic: n.String(), SubscriptionName: name, Type: kind, SubscriptionInitialPosition: at,
-			EnableZeroQueueConsumer: true,
-			PriorityLevel:           math.MaxInt32, // the lowest, so that no failover consumer is displaced
-		})
-	})
+	consumer, err := c.Join(ctx, n, name, kind, at)
 	if err == nil {
 		c.Dispose(ctx, consumer)
 	} else if Explain("subscribe", err).Code != core.FaultConflict { // a busy subscription exists
 		return err
 	}
 	return nil
+}
+
+// Join adds a consumer that receives no messages to a subscription.
+func (c *Client) Join(ctx context.Context, n topic.Name, name string, kind lib.SubscriptionType, at lib.SubscriptionInitialPosition) (lib.Consumer, error) {
+	return Call(ctx, func() (lib.Consumer, error) {
+		return c.Subscribe(lib.ConsumerOptions{
+			Topic: n.String(), SubscriptionName: name, Type: kind, SubscriptionInitialPosition: at,
+			EnableZeroQueueConsumer: true,
+			PriorityLevel:           math.MaxInt32, // the lowest, so that no failover consumer is displaced
+		})
+	})
 }

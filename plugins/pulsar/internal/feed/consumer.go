@@ -46,7 +46,7 @@ type consumer struct {
 func (p *partition) subscribe(ctx context.Context) error {
 	o := &p.feed.config.Options
 	c := &consumer{partition: p, reconnect: make(chan struct{})}
-	c.prefetch.size, c.prefetch.maxSize = p.queueSize, o.ReceiverQueue
+	c.prefetch.size, c.prefetch.maxSize = p.queueSize, p.pace.limit
 	c.ctx, c.cancel = context.WithCancelCause(p.ctx)
 	options := lib.ConsumerOptions{
 		Topic: p.Scope, SubscriptionName: o.Subscription, Type: types[o.Type], Name: o.ConsumerName,

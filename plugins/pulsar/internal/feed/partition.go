@@ -39,6 +39,8 @@ type partition struct {
 
 	// Owned by run.
 	queueSize  int
+	pace       pace
+	standIn    lib.Consumer // keeps the subscription in use between two consumers
 	unreadable int
 	warnedAt   time.Time
 }
@@ -48,6 +50,7 @@ func newPartition(f *Feed, s *message.Source) *partition {
 		Source: s, feed: f, client: f.config.Client, log: f.log.With("topic", s.Scope),
 		seeks: make(chan seekRequest), queueSize: f.config.Options.ReceiverQueue,
 	}
+	p.pace.limit, p.pace.maxLimit = p.queueSize, p.queueSize
 	p.ctx, p.cancel = context.WithCancel(f.ctx)
 	p.lane = f.NewLane(p.ctx, p)
 	return p
@@ -73,7 +76,7 @@ func (p *partition) run() {
 		p.consume(c)
 		p.consumer.Store(nil)
 		p.lane.Disconnect()
-		if why := context.Cause(c.ctx); p.ctx.Err() == nil && !errors.Is(why, errSeek) {
+		if why := context.Cause(c.ctx); p.ctx.Err() == nil && !errors.Is(why, errSeek) && !errors.Is(why, errPace) {
 			p.log.Info("Pulsar consumer is being recreated", "error", client.Explain("consume", why))
 		}
 		p.client.Dispose(context.Background(), c)
@@ -85,6 +88,10 @@ func (p *partition) run() {
 
 // resubscribe reports false if the partition or the subscription has ended.
 func (p *partition) resubscribe() bool {
+	if p.standIn != nil {
+		defer p.client.Dispose(context.Background(), p.standIn)
+		p.standIn = nil
+	}
 	delays, rejections, warned := client.Backoff(), 0, false
 	for p.client.Link.Await(p.ctx, true) {
 		err := p.subscribe(p.ctx)
@@ -112,10 +119,11 @@ func (p *partition) resubscribe() bool {
 func (p *partition) consume(c *consumer) {
 	var entry []intake.Message
 	var next lib.MessageID // the message that continues entry
-	for {
+	for c.ctx.Err() == nil {
+		var blockedAt time.Time
 		messages, blocked := c.Chan(), p.lane.Blocked()
 		if blocked != nil {
-			messages = nil
+			messages, blockedAt = nil, time.Now()
 		}
 		select {
 		case m := <-messages:
@@ -125,27 +133,33 @@ func (p *partition) consume(c *consumer) {
 			next = c.prefetch.take(m.Message)
 			if entry = p.appendMessage(entry, m.Message); next == nil && len(entry) > 0 {
 				p.lane.Add(entry)
+				p.pace.taken += len(entry)
 				entry = slices.Delete(entry, 0, len(entry))
+				if p.feed.config.Intake.Shared {
+					p.followPace(c)
+				}
 			}
 		case <-blocked:
+			p.pace.waited += time.Since(blockedAt)
 		case <-c.reconnect:
-			// Reading pauses until the library has cleared its queue and subscribed again.
-			p.lane.Disconnect()
-			select {
-			case <-c.reconnect:
-				p.lane.Reset()
-			case <-c.ctx.Done():
-				return
-			}
+			p.awaitReconnect(c)
 		case request := <-p.seeks:
 			request.done <- p.move(c, request)
-			return
 		case <-c.ctx.Done():
-			if resize, ok := errors.AsType[resizeError](context.Cause(c.ctx)); ok {
-				p.queueSize = int(resize)
-			}
-			return
 		}
+	}
+	if resize, ok := errors.AsType[resizeError](context.Cause(c.ctx)); ok {
+		p.queueSize = int(resize)
+	}
+}
+
+// awaitReconnect waits until the library has cleared its queue and subscribed again.
+func (p *partition) awaitReconnect(c *consumer) {
+	p.lane.Disconnect()
+	select {
+	case <-c.reconnect:
+		p.lane.Reset()
+	case <-c.ctx.Done():
 	}
 }
 

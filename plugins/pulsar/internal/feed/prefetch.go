@@ -27,7 +27,7 @@ func (e resizeError) Error() string {
 // prefetch mirrors the library's receiver queue. It applies receiver_bytes, since the
 // library counts only messages, and it records which messages arrived as one batch.
 type prefetch struct {
-	size, maxSize int // the queue's capacity, and receiver_queue
+	size, maxSize int // the queue's capacity, and its limit
 
 	mu                    sync.Mutex
 	messages, bytes       int64 // in the queue
@@ -74,6 +74,12 @@ func (p *prefetch) take(m lib.Message) lib.MessageID {
 	next := p.next[m.ID()]
 	delete(p.next, m.ID())
 	return next
+}
+
+func (p *prefetch) len() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return int(p.messages)
 }
 
 func (p *prefetch) clear() {

@@ -69,6 +69,9 @@ func (in *Intake) count(d *delivery, sign int) {
 		return
 	}
 	d.entry.live += sign
+	if d.state == delivered {
+		in.delivered += sign
+	}
 	if d.state == queued || d.state == delivered {
 		d.entry.busy += sign
 	}

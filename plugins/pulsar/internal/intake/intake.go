@@ -36,6 +36,7 @@ const flushTimeout = 2 * time.Second
 type Config struct {
 	Profile   core.Capabilities // MaxHold is the ack timeout
 	Prefetch  int               // lowers maxQueued
+	Shared    bool              // other consumers could take the queued messages, so queue only one window
 	BatchWait time.Duration     // how long a nack waits for the rest of its batch
 }
 
@@ -53,6 +54,7 @@ type Intake struct {
 	voids                              []*delivery // not reported yet
 	arrivals                           uint64
 	queuedBytes, retained, unconfirmed int
+	delivered, window                  int           // messages that the host has, and that it last allowed
 	progress                           chan struct{} // if not nil, closed when the counts above fall
 	err                                error
 }
@@ -98,6 +100,7 @@ func (in *Intake) poll(room pluginapi.Room) (b pluginapi.Batch, idle time.Durati
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	defer in.announceProgress()
+	in.window = in.delivered + room.Messages
 	now := time.Now()
 	idle = in.expire(now)
 	for _, d := range in.voids {
@@ -174,6 +177,9 @@ func (in *Intake) Flush(ctx context.Context) int {
 func (in *Intake) Wait() { in.senders.Wait() }
 
 func (in *Intake) full() bool {
+	if in.config.Shared && len(in.queue) >= max(in.window, 1) {
+		return true
+	}
 	return len(in.queue) >= min(in.config.Prefetch, maxQueued) || in.queuedBytes >= maxQueuedBytes ||
 		in.retained >= maxRetained || in.unconfirmed >= maxUnconfirmed
 }

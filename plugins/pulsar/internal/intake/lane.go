@@ -76,6 +76,23 @@ func (l *Lane) Blocked() <-chan struct{} {
 	return l.in.nextProgress()
 }
 
+// Unfinished returns how many messages the lane has left to settle, and a channel that is
+// closed when it is worth asking again. It returns false if some wait for a delay or a
+// redelivery. A consumer with nothing unfinished can be replaced without causing duplicates.
+func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
+	l.in.mu.Lock()
+	defer l.in.mu.Unlock()
+	for _, e := range l.entries {
+		switch {
+		case e.live > e.busy, e.deferred:
+			return 0, nil, false
+		case e.remembered == nil:
+			n += max(e.busy, 1)
+		}
+	}
+	return n, l.in.nextProgress(), true
+}
+
 // Add queues the messages of one entry, except those that are in flight or acked.
 func (l *Lane) Add(messages []Message) {
 	in := l.in
