@@ -54,6 +54,9 @@ func (t Table) Summary() string {
 		for _, p := range t.Profiles[1:] {
 			entries = append(entries, labeled(priorityEssential, p.Name, p.Overview.differences(first)))
 		}
+		if t.Window != "" {
+			entries = append(entries, labeled(priorityEssential, "Window", t.Window))
+		}
 		if first.Journal != "" {
 			entries = append(entries, labeled(priorityJournal, "Journal", first.Journal))
 		}

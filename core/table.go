@@ -24,6 +24,7 @@ type Table struct {
 	Profiles     []Profile `json:"profiles"`
 	Findings     []Finding `json:"findings,omitempty"`
 	Transport    string    `json:"transport,omitempty"` // for the heading; set by the caller
+	Window       string    `json:"window,omitempty"`    // the limit on in-flight messages, in words; set by the caller
 }
 
 // Profile is the part of a table about one capability set.

@@ -168,14 +168,6 @@ func Options(v any) SubscriptionOption {
 	return func(s *Subscription) { s.options = v }
 }
 
-// Window limits a subscription's unsettled deliveries, by count and by bytes of
-// payload and headers. The byte limit can be exceeded by at most one message. Zero
-// selects the default: 1024 messages and 8 MiB, or 64 messages if a crash would
-// lose unsettled deliveries.
-func Window(messages int, bytes int64) SubscriptionOption {
-	return func(s *Subscription) { s.window = window{messages, bytes} }
-}
-
 // Subscription declares a topic, key, queue or filter to read. The transport
 // interprets name. Every subscription needs a handler; see [Handle].
 func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscription {

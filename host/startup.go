@@ -17,7 +17,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // start prepares, connects and subscribes everything, and grants the first
@@ -118,11 +117,6 @@ func (r *run) build() {
 	r.host.show(r)
 }
 
-// credit is the window that the subscription declares; 0 = by default.
-func (s *subscribed) credit() frame.Credit {
-	return frame.Credit{Messages: uint64(s.sub.window.messages), Bytes: uint64(s.sub.window.bytes)}
-}
-
 // consumerOptions describe the subscription to the engine.
 func (s *subscribed) consumerOptions() engine.Options {
 	r, rules := s.on.run, s.rules()
@@ -132,7 +126,7 @@ func (s *subscribed) consumerOptions() engine.Options {
 	}
 	o.Config = dispatch.Config{
 		Handle: s.sub.handled.runs.handle, Exited: s.sub.handled.runs.exited, Batch: s.sub.handled.runs.batch(),
-		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pace(),
+		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pace(), Rate: float64(rules.limit),
 		SnoozeLimit: rules.snoozes, SnoozeTotal: rules.snoozedIn,
 	}
 	o.Options = settlement.Options{

@@ -3,12 +3,11 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
@@ -32,14 +31,13 @@ func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding
 		found = append(found, f)
 	}
 	if limit := float64(s.rules().limit); limit > 0 {
-		w := engine.CreditFor(&engine.Options{
-			Config: dispatch.Config{Batch: s.sub.handled.runs.batch(), Workers: s.rules().workers}, Window: s.credit(),
-		}, profiles)
-		if wait := float64(w.Messages) / limit; wait >= hold.Seconds() {
+		// Under a rate limit, an automatic window holds little more than the workers do.
+		window := cmp.Or(s.sub.window.messages, s.concurrency().Concurrency())
+		if wait := float64(window) / limit; wait >= hold.Seconds() {
 			f := s.at()
 			f.Option, f.Warning = "RateLimit", true
 			f.Message = fmt.Sprintf("at %v per second the last message in a full window of %d starts after %v, %s",
-				limit, w.Messages, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), back)
+				limit, window, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), back)
 			f.Fix = fmt.Sprintf("set Window to at most %d messages", max(1, int(limit*hold.Seconds()/2)))
 			found = append(found, f)
 		}

@@ -59,6 +59,7 @@ func (b *batch) removeFunc(match func(job) bool) bool {
 func (w *worker) gather() bool {
 	d, b := w.d, &w.batch
 	d.mu.Lock() // no defer: Batch.Open may end the goroutine while unlocked
+	w.endCall()
 	for !d.closed() {
 		if d.gathering != b && (d.gathering != nil || !d.queue.ready() || d.blocked()) {
 			w.sleep()
@@ -68,6 +69,7 @@ func (w *worker) gather() bool {
 		if len(b.members) < d.c.Batch.Max && w.addToBatch() {
 			continue
 		}
+		d.resize()
 		switch wait := d.batchWait(b); {
 		case len(b.members) == 0:
 			d.gathering = nil
@@ -79,6 +81,7 @@ func (w *worker) gather() bool {
 			for _, m := range b.members { // they may have gathered before the breaker opened
 				d.breaker.startProbe(m.s)
 			}
+			w.startCall(len(b.members))
 			d.Wake()
 			d.mu.Unlock()
 			return true

@@ -38,6 +38,7 @@ type Config struct {
 	// Pace, if set, is asked before each delivery, unlocked. It returns 0 to allow one, or
 	// how long to wait before asking again.
 	Pace    func(now time.Time) time.Duration
+	Rate    float64 // deliveries per second that Pace allows
 	Circuit *Circuit
 	Paused  bool
 	// SnoozeLimit and SnoozeTotal bound how often and how long one delivery is snoozed.
@@ -61,6 +62,8 @@ type Dispatcher struct {
 	paused  bool
 	limiter limiter
 	breaker breaker
+	auto    AutoWindow // zero if the window is fixed
+	pace    pace
 }
 
 // pool counts the workers. They start on demand and run until Close.

@@ -22,6 +22,7 @@ type worker struct {
 	keys  heldKeys
 	batch batch
 	call  userCall
+	watch stopwatch
 }
 
 // userCall says which user code a worker is in, in case that calls runtime.Goexit.
@@ -64,8 +65,10 @@ func (w *worker) next() (ok bool) {
 	d := w.d
 	d.mu.Lock()
 	d.queue.release(&w.keys)
+	w.endCall()
 	for !d.closed() {
 		if w.job, ok = d.take(w.s, &w.keys); ok {
+			w.startCall(1)
 			d.Wake()
 			break
 		}
@@ -77,6 +80,7 @@ func (w *worker) next() (ok bool) {
 
 // sleep releases the lock until there may be work.
 func (w *worker) sleep() {
+	w.reportPace()
 	p := &w.d.workers
 	p.idle++
 	w.d.mu.Unlock()

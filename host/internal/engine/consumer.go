@@ -21,12 +21,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Default credit windows. A crash loses the window of a source without acks, so that
-// one is small.
+// Limits of the automatic window.
 const (
-	creditMessages       = 1024
+	creditMessages = 1024
+	creditBytes    = 8 << 20
+	// A crash loses the window of a source without acks, so only fast handlers take it further.
 	creditMessagesNoAcks = 64
-	creditBytes          = 8 << 20
 )
 
 // Options describe one subscription.
@@ -37,7 +37,7 @@ type Options struct {
 	Endpoint     string
 	Subscription string
 	Clock        *clock.Clock
-	Window       frame.Credit // zero fields get the defaults of CreditFor
+	Window       frame.Credit // automatic if Messages is 0; see MaxWindow
 	// Broken is stream.Options.Broken.
 	Broken func(generation uint64, cause error)
 	// Changed is called when State may have changed. It must not block.
@@ -92,18 +92,11 @@ func NewConsumer(o Options) *Consumer {
 	return c
 }
 
-// CreditFor returns the credit window for a source with the given profiles.
-func CreditFor(o *Options, profiles []core.Capabilities) frame.Credit {
-	messages := uint64(creditMessagesNoAcks)
-	if slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
-		messages = creditMessages
-	}
+// MaxWindow returns the largest credit that a subscription grants.
+func MaxWindow(window frame.Credit, c *dispatch.Config) frame.Credit {
 	// Twice what the workers hold, so that they refill while earlier work is settled.
-	held := uint64(max(o.Workers, 1))
-	if o.Batch != nil {
-		held *= uint64(o.Batch.Max)
-	}
-	return frame.Credit{Messages: cmp.Or(o.Window.Messages, max(messages, 2*held)), Bytes: cmp.Or(o.Window.Bytes, creditBytes)}
+	messages := max(creditMessages, 2*uint64(c.Concurrency()))
+	return frame.Credit{Messages: cmp.Or(window.Messages, messages), Bytes: cmp.Or(window.Bytes, creditBytes)}
 }
 
 // Attach starts reading the stream of a new plugin generation.
@@ -114,7 +107,15 @@ func (c *Consumer) Attach(a stream.Attachment) {
 		c.mu.After(a.Cancel)
 		return
 	}
-	c.source.Attach(a, CreditFor(&c.o, a.Profiles), c.dispatcher.NewSink())
+	limit := MaxWindow(c.o.Window, &c.o.Config)
+	c.source.Attach(a, limit, c.dispatcher.NewSink())
+	if c.o.Window.Messages == 0 {
+		auto := dispatch.AutoWindow{Max: int(limit.Messages), MaxWaiting: int(limit.Messages)}
+		if !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
+			auto.MaxWaiting = max(creditMessagesNoAcks-c.o.Concurrency(), c.o.Concurrency())
+		}
+		c.dispatcher.SizeWindow(auto)
+	}
 }
 
 // Detach drops the current stream, if any, and voids its unsettled deliveries.

@@ -79,6 +79,7 @@ type setup struct {
 	caps    []core.Capabilities
 	plugin  func(p *plugin)
 	blind   bool // no Observe, no Finished
+	auto    bool // the window sizes itself
 }
 
 // newFixture makes a consumer of the given kind with one generation attached and the
@@ -107,6 +108,9 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	s.box = outbox.Options{Endpoint: "in"}
 	for _, f := range change {
 		f(&s)
+	}
+	if !s.auto { // most scripts deliver without waiting for credit
+		s.o.Window = MaxWindow(s.o.Window, &s.o.Config)
 	}
 	b.caps = s.caps
 	b.p = newPlugin()

@@ -88,7 +88,7 @@ func TestOneFailingMessageBlocksNone(t *testing.T) {
 
 // A plugin that breaks the protocol loses its generation, not the consumer.
 func TestBreaches(t *testing.T) {
-	over := make([]frame.Delivery, 65)
+	over := make([]frame.Delivery, creditMessages+1)
 	for i := range over {
 		over[i] = message("x")
 	}

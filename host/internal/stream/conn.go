@@ -46,7 +46,7 @@ const (
 func newConn(s *Source, a Attachment, limit frame.Credit, sink Sink) *conn {
 	return &conn{
 		Attachment: a, source: s, mu: s.o.Lock, sink: sink,
-		window:  window{limit: limit},
+		window:  window{limit: limit, size: limit.Messages},
 		answers: answers{awaited: make(map[uint64]*Item), stray: make(map[uint64]int)},
 		wake:    make(chan struct{}, 1),
 		done:    make(chan struct{}),

@@ -113,7 +113,7 @@ func (c *conn) check(d *frame.Delivery) error {
 		return c.violation("leaves %d verdicts unanswered", c.answers.len())
 	case c.out.verdicts > backlog:
 		return c.violation("keeps delivering and leaves %d verdicts unread", c.out.verdicts)
-	case !c.window.granted, c.window.full():
+	case !c.window.granted, c.window.fills(c.window.limit):
 		return c.violation("sent delivery %d without credit for it", d.ID)
 	}
 	return nil

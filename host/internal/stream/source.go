@@ -238,7 +238,7 @@ func (s *Source) Delivering() bool { return s.conn != nil && s.status.Progress !
 
 // Exhausted reports whether the attached stream has ended or used up its credit.
 func (s *Source) Exhausted() bool {
-	return s.conn != nil && (s.status.Progress == Ended || s.conn.window.full())
+	return s.conn != nil && (s.status.Progress == Ended || s.conn.window.fills(s.conn.window.credit()))
 }
 
 // FlushLogs logs suppressed lines. The caller does not hold the lock.

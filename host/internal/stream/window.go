@@ -6,13 +6,39 @@ import "github.com/longshore-go/longshore/internal/wire/frame"
 
 // window holds a stream's items, oldest first, and the credit they use.
 type window struct {
+	// limit is the most credit that is ever granted. Deliveries are checked against it,
+	// because the plugin may have sent them before it read a smaller grant.
 	limit, used frame.Credit
-	granted     bool // the plugin was given credit at least once
+	size        uint64 // messages granted now
+	granted     bool   // the plugin was given credit at least once
 	first, last *Item
 }
 
-func (w *window) full() bool {
-	return w.used.Messages >= w.limit.Messages || w.used.Bytes >= w.limit.Bytes
+// Resize changes the number of messages that the attached stream may have unsettled, up
+// to its limit. It ignores a slight reduction, which would interrupt the plugin's read.
+func (s *Source) Resize(messages int) {
+	if s.conn == nil {
+		return
+	}
+	w := &s.conn.window
+	if n := min(uint64(messages), w.limit.Messages); n > w.size || n*8 < w.size*7 {
+		w.size = n
+		s.sendCredit()
+	}
+}
+
+// Unsettled returns the number of deliveries that use credit.
+func (s *Source) Unsettled() int {
+	if s.conn == nil {
+		return 0
+	}
+	return int(s.conn.window.used.Messages)
+}
+
+func (w *window) credit() frame.Credit { return frame.Credit{Messages: w.size, Bytes: w.limit.Bytes} }
+
+func (w *window) fills(c frame.Credit) bool {
+	return w.used.Messages >= c.Messages || w.used.Bytes >= c.Bytes
 }
 
 func (w *window) add(i *Item) {

@@ -87,7 +87,7 @@ func (c *conn) write() {
 		c.mu.Lock()
 		q, c.out = c.out, requests{runs: q.runs[:0]}
 		q.stop = q.stop && !c.ended()
-		state, credit := c.state, c.window.limit
+		state, credit := c.state, c.window.credit()
 		if c.source.withheld {
 			credit = frame.Credit{}
 		}

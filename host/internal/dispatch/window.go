@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import "time"
+
+// ReadAhead is how much work an automatic window keeps queued. It covers a round trip to
+// the plugin many times over.
+const ReadAhead = 5 * time.Millisecond
+
+// maxUntimed is how many deliveries a worker handles between two readings of the clock.
+const maxUntimed = 16
+
+// AutoWindow describes a credit window that follows the pace of the handlers.
+type AutoWindow struct {
+	Max int // messages
+	// MaxWaiting bounds the growth for deliveries that hold credit but cannot run: they are
+	// snoozed, queued behind their key, or waiting for a publish or the journal.
+	MaxWaiting int
+}
+
+// pace estimates how many deliveries the handlers finish in ReadAhead.
+type pace struct {
+	ahead   int
+	running int // deliveries that are in a handler
+
+	// Since ahead last changed.
+	handled int
+	busy    time.Duration // summed over the workers
+}
+
+// stopwatch times a worker's consecutive handler calls.
+type stopwatch struct {
+	since            time.Time
+	running, handled int
+}
+
+// Concurrency returns how many deliveries the workers handle at a time.
+func (c *Config) Concurrency() int {
+	if c.Batch != nil {
+		return max(c.Workers, 1) * c.Batch.Max
+	}
+	return max(c.Workers, 1)
+}
+
+// SizeWindow makes the dispatcher size the window of the stream that was just attached.
+func (d *Dispatcher) SizeWindow(a AutoWindow) {
+	d.auto, d.pace.ahead = a, 0
+	d.resize()
+}
+
+func (d *Dispatcher) resize() {
+	if d.auto.Max == 0 {
+		return
+	}
+	source := d.executor.Source
+	waiting := source.Unsettled() - d.queue.arrived.len() - d.pace.running
+	if d.gathering != nil {
+		waiting -= len(d.gathering.members)
+	}
+	source.Resize(d.c.Concurrency() + d.pace.ahead + min(max(waiting, 0), d.auto.MaxWaiting))
+}
+
+// startCall notes that the worker is about to handle n deliveries.
+func (w *worker) startCall(n int) {
+	if w.watch.handled == 0 {
+		w.watch.since = time.Now()
+	}
+	w.watch.running = n
+	w.d.pace.running += n
+}
+
+// endCall notes that the worker's handler call, if any, is over.
+func (w *worker) endCall() {
+	s, p := &w.watch, &w.d.pace
+	p.running -= s.running
+	s.handled, s.running = s.handled+s.running, 0
+	if s.handled > min(p.ahead, maxUntimed) || w.d.c.Batch != nil {
+		w.reportPace()
+	}
+}
+
+// reportPace stops the worker's stopwatch and resizes the window.
+func (w *worker) reportPace() {
+	d, s, p := w.d, &w.watch, &w.d.pace
+	if s.handled > 0 {
+		p.handled, p.busy, s.handled = p.handled+s.handled, p.busy+time.Since(s.since), 0
+	}
+	if budget := ReadAhead * time.Duration(d.c.Workers); p.handled > p.ahead || p.busy >= budget {
+		fit := float64(p.handled) * float64(budget) / float64(max(p.busy, 1))
+		if d.c.Rate > 0 {
+			fit = min(fit, d.c.Rate*ReadAhead.Seconds())
+		}
+		// Round up, unless handlers are so slow that a round trip to the plugin is negligible.
+		target := int(min(fit+0.9, float64(d.auto.Max)))
+		// Change gradually, so that one odd sample does little harm.
+		p.ahead, p.handled, p.busy = min(max(target, p.ahead/2), p.ahead+p.handled), 0, 0
+	}
+	d.resize()
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+func autoWindow(s *setup) { s.auto = true }
+
+// flood delivers n messages as fast as the credit allows, looking again after each step.
+func (b *fixture) flood(n int, step time.Duration, payload string, headers ...string) {
+	b.t.Helper()
+	for stalled := 0; n > 0; stalled++ {
+		synctest.Wait()
+		switch {
+		case b.p.unsettled() < int(creditOf(b.p).Messages):
+			b.p.deliver(message(payload, headers...))
+			n, stalled = n-1, 0
+		case stalled > 100:
+			b.t.Fatalf("no credit for the last %d messages", n)
+		default:
+			time.Sleep(step)
+		}
+	}
+	synctest.Wait()
+}
+
+// sleeps takes as long as the payload says.
+func sleeps(d *settlement.Delivery) settlement.HandlerResult {
+	took, _ := time.ParseDuration(string(d.Message.Payload))
+	time.Sleep(took)
+	return acks(d)
+}
+
+func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
+	for name, tt := range map[string]struct {
+		workers int
+		fixed   uint64
+		takes   []time.Duration // one after the other
+		want    uint64
+	}{
+		"before any message": {workers: 4, want: 4},
+		"slow":               {takes: []time.Duration{time.Second}, want: 1},
+		"slow workers":       {workers: 8, takes: []time.Duration{time.Second}, want: 8},
+		"10 ms":              {takes: []time.Duration{10 * time.Millisecond}, want: 2},
+		"1 ms":               {takes: []time.Duration{time.Millisecond}, want: 6},
+		"1 ms workers":       {workers: 4, takes: []time.Duration{time.Millisecond}, want: 24},
+		"fast":               {takes: []time.Duration{time.Microsecond}, want: 1024},
+		"slows down":         {takes: []time.Duration{time.Microsecond, time.Second}, want: 1},
+		"speeds up":          {takes: []time.Duration{time.Second, time.Microsecond}, want: 1024},
+		"explicit":           {fixed: 100, takes: []time.Duration{time.Second}, want: 100},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newFixture(t, kindA, sleeps, autoWindow, func(s *setup) {
+					s.blind, s.o.Workers, s.o.Window.Messages = true, tt.workers, tt.fixed
+				})
+				for _, d := range tt.takes {
+					b.flood(1100, 20*d, d.String())
+					time.Sleep(time.Hour)
+				}
+				synctest.Wait()
+				if got := creditOf(b.p).Messages; got != tt.want {
+					t.Errorf("window %d, want %d", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestShutdownUnderARateLimitWaitsForOneMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := rate.NewLimiter(0.2, 1)
+		b := newFixture(t, kindU, acks, autoWindow, func(s *setup) {
+			s.o.Rate = 0.2
+			s.o.Pace = func(now time.Time) time.Duration {
+				if limit.AllowN(now, 1) {
+					return 0
+				}
+				return time.Second
+			}
+		})
+		b.flood(20, time.Second, "x")
+		began := time.Now()
+		b.stop(t.Context())
+		if took := time.Since(began); took != 5*time.Second {
+			t.Errorf("shutdown took %v, want the 5s of one message", took)
+		}
+	})
+}
+
+func TestWindowMakesRoomBesideWaitingMessages(t *testing.T) {
+	for name, tt := range map[string]struct {
+		caps    core.Capabilities
+		payload string
+		n       int
+		want    uint64
+	}{
+		"snoozed":                 {kindA, "snooze", 100, 102},
+		"behind their key":        {kindA, "1h", 100, 101},
+		"only 64 if without acks": {kindU, "1h", 64, 64},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newFixture(t, tt.caps, func(d *settlement.Delivery) settlement.HandlerResult {
+					if tt.payload == "snooze" && d.Snoozes == 0 {
+						time.Sleep(time.Second)
+						return settlement.HandlerResult{Outcome: later(time.Hour), Snooze: true}
+					}
+					return sleeps(d)
+				}, autoWindow, func(s *setup) {
+					s.o.Workers, s.o.KeyHeader, s.o.SnoozeLimit, s.o.SnoozeTotal = 2, "key", 1, time.Hour
+				})
+				b.flood(tt.n, time.Second, tt.payload, "key", "hot")
+				time.Sleep(10 * time.Minute)
+				if got := creditOf(b.p).Messages; got != tt.want {
+					t.Errorf("window %d, want %d", got, tt.want)
+				}
+				time.Sleep(200 * time.Hour)
+			})
+		})
+	}
+}
