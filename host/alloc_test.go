@@ -37,9 +37,9 @@ func TestRawHandlersDoNotAllocate(t *testing.T) {
 	}
 }
 
-// plain is a runner without rules.
+// plain is a runner that reuses buffers.
 func plain[T any](f Handler[T]) *runner[T] {
-	rules, _ := resolve(nil, nil)
+	rules, _ := resolve([]Rule{ReuseBuffers()}, nil)
 	e := &Endpoint{name: "in", host: new(Host)}
 	return &runner[T]{outcomeMapper: outcomeMapper{rules: &rules, from: &Subscription{endpoint: e, name: "orders"}}, handler: f}
 }

@@ -53,8 +53,8 @@
 //
 // # Caveats
 //
-//   - A [Message] and its bytes are valid only until the handler returns. Use
-//     [Message.Clone] to keep them.
+//   - With [ReuseBuffers], a [Message] and its bytes are valid only until the
+//     handler returns.
 //   - A plain error retries the message. Return [Drop] to discard it.
 //   - A handler that ignores its context cannot be stopped. At the drain limit it
 //     is abandoned and listed in an [*AbandonedError].

@@ -36,8 +36,7 @@ const maxBatch = 100_000
 // [Middleware] wraps single deliveries, so passing it here is a startup error.
 //
 // f may reorder the slice or remove messages from it. The errors then refer to the
-// slice as it is when f returns. The slice and the messages are valid only until f
-// returns. In other respects HandleBatch behaves like [Handle].
+// slice as it is when f returns. In other respects HandleBatch behaves like [Handle].
 func HandleBatch[T any](s *Subscription, max int, wait time.Duration, f func(ctx context.Context, ms []*Message[T]) []error, rules ...Rule) {
 	h := register(s, "HandleBatch", caller(), rules)
 	if h == nil {
@@ -97,7 +96,7 @@ func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (result s
 func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) (outcomes int) {
 	list, _ := b.lists.Get().(*[]*Message[T])
 	if list == nil {
-		list = new([]*Message[T])
+		list = new(make([]*Message[T], 0, len(ds)))
 	}
 	ms := (*list)[:0]
 	for i, d := range ds {
@@ -111,9 +110,11 @@ func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, r
 	for _, d := range ds { // the handler may have changed ms
 		b.done(d.Value.(*Message[T]))
 	}
-	clear(ms)
-	*list = ms
-	b.lists.Put(list)
+	if b.rules.reuse {
+		clear(ms)
+		*list = ms
+		b.lists.Put(list)
+	}
 	return outcomes
 }
 

@@ -95,8 +95,11 @@ func (r *runner[T]) once(ctx context.Context, m *Message[T]) error {
 
 // message returns one for a delivery.
 func (r *runner[T]) message(d *settlement.Delivery) *Message[T] {
-	m, ok := r.pool.Get().(*Message[T])
-	if !ok {
+	var m *Message[T]
+	if r.rules.reuse {
+		m, _ = r.pool.Get().(*Message[T])
+	}
+	if m == nil {
 		m = new(Message[T])
 		m.e.self, m.e.from = m, r.from
 	}
@@ -104,6 +107,11 @@ func (r *runner[T]) message(d *settlement.Delivery) *Message[T] {
 		m.e.guard = &nextGuard{single: true}
 	}
 	m.e.delivery = d
+	m.e.set(d)
+	if !r.rules.reuse {
+		m.e.own()
+		d.Message = m.e.message
+	}
 	return m
 }
 
@@ -122,16 +130,18 @@ func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (result 
 	return result
 }
 
-// done returns m to the pool, unless middleware or PublishWith may still refer to
-// it.
+// done ends the handling of m. Under ReuseBuffers it returns m to the pool, unless
+// middleware or PublishWith may still refer to it.
 func (r *runner[T]) done(m *Message[T]) {
-	var zero T
-	m.Value = zero
-	if m.e.guard != nil || m.e.held.Load() != nil {
-		m.e.release()
+	if shared := m.e.guard != nil || m.e.held.Load() != nil; shared || !r.rules.reuse {
+		if shared {
+			m.e.release()
+		}
 		m.e.delivery = nil
 		return
 	}
+	var zero T
+	m.Value = zero
 	m.e.done()
 	r.pool.Put(m)
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Message is a delivery with its decoded payload. The Message and the byte slices
-// its methods return are valid only until the handler returns; use [Message.Clone]
-// to keep them. Strings may be retained. Tests may construct a Message directly, in
-// which case it has a Value and no metadata.
+// Message is a delivery with its decoded payload. A handler may keep it and its
+// bytes, and read them from any goroutine, unless [ReuseBuffers] is set. Forwards and
+// retries read the same bytes, so use [Message.Clone] to get a copy to modify. Tests
+// may construct a Message directly, in which case it has a Value and no metadata.
 type Message[T any] struct {
 	Value T // the decoded payload
 
@@ -35,15 +35,10 @@ func (m *Message[T]) Headers() core.Headers { return m.e.headers() }
 func (m *Message[T]) Payload() []byte { return m.e.payload() }
 
 // Attempt returns the attempt number, starting at 1, or 0 if it is unknown.
-func (m *Message[T]) Attempt() uint64 {
-	if m.e.delivery == nil {
-		return 0
-	}
-	return m.e.delivery.Number
-}
+func (m *Message[T]) Attempt() uint64 { return m.e.attempt }
 
 // Last reports whether this is the last attempt that [MaxAttempts] allows.
-func (m *Message[T]) Last() bool { return m.e.delivery != nil && m.e.delivery.Last }
+func (m *Message[T]) Last() bool { return m.e.last }
 
 // Endpoint returns the name of the subscription's endpoint.
 func (m *Message[T]) Endpoint() string {
@@ -64,24 +59,18 @@ func (m *Message[T]) Subscription() string {
 // Published returns the publish time reported by the transport, or the zero time if
 // it is unknown.
 func (m *Message[T]) Published() time.Time {
-	if m.e.delivery == nil {
+	if m.e.published == 0 {
 		return time.Time{}
 	}
-	return m.e.delivery.Published
+	return time.Unix(0, m.e.published)
 }
 
 // Position returns the message's transport-specific position, for use with
-// [AtPosition], or nil if the transport reports none. The bytes are valid until the
-// handler returns.
-func (m *Message[T]) Position() []byte { return m.e.position() }
+// [AtPosition], or nil if the transport reports none.
+func (m *Message[T]) Position() []byte { return m.e.position }
 
 // Snoozes returns how many times this delivery was postponed with [Snooze].
-func (m *Message[T]) Snoozes() int {
-	if m.e.delivery == nil {
-		return 0
-	}
-	return m.e.delivery.Snoozes
-}
+func (m *Message[T]) Snoozes() int { return int(m.e.snoozes) }
 
 // Replace sets the payload that [Forward] publishes if the handler returns nil.
 // Retries and dead letters keep the original payload. payload must not change until
@@ -107,20 +96,14 @@ func (m *Message[T]) OnNotAcked(undo func(error)) {
 	}
 }
 
-// Clone returns a copy that remains valid after the handler returns. A Value of
+// Clone returns a copy that shares no bytes with the original. A Value of
 // type []byte or core.Message is copied deeply. Other values are already decoded
 // and are shared with the original.
 func (m *Message[T]) Clone() *Message[T] {
 	c := &Message[T]{Value: m.Value}
 	c.e.self, c.e.from, c.e.cloned = c, m.e.from, true
-	if m.e.delivery != nil {
-		d := *m.e.delivery
-		d.Message = cloneMessage(d.Message)
-		d.Identity = cloneBytes(d.Identity)
-		d.Position = cloneBytes(d.Position)
-		d.Value = nil
-		c.e.delivery = &d
-	}
+	c.e.received = m.e.received
+	c.e.own()
 	switch v := any(m.Value).(type) {
 	case []byte:
 		c.Value = any(cloneBytes(v)).(T)
@@ -134,14 +117,9 @@ func (m *Message[T]) envelope() *envelope { return &m.e }
 
 // cloneMessage returns a copy of m that shares no bytes with it.
 func cloneMessage(m core.Message) core.Message {
-	c := core.Message{Name: m.Name, Payload: cloneBytes(m.Payload)}
-	if m.Headers != nil {
-		c.Headers = make(core.Headers, len(m.Headers))
-		for i, h := range m.Headers {
-			c.Headers[i] = core.Header{Name: h.Name, Value: cloneBytes(h.Value)}
-		}
-	}
-	return c
+	r := received{message: m}
+	r.own()
+	return r.message
 }
 
 // cloneBytes returns a copy of b; nil stays nil.

@@ -5,8 +5,8 @@ package host
 // ID returns the ID under which the message appears in logs, spans and stored dead letters.
 // It is the same for every attempt, and for identical messages; see core.Message.ID.
 func (m *Message[T]) ID() string {
-	if m.e.delivery == nil {
+	if m.e.from == nil {
 		return ""
 	}
-	return m.e.delivery.Message.ID()
+	return m.e.message.ID()
 }

@@ -13,8 +13,7 @@ import (
 
 // Incoming is an untyped view of a delivery, used by middleware and tracers.
 // [*Message] implements it. Other packages can implement it only by embedding an
-// Incoming, and the host then uses the embedded value. It is valid until the
-// handler returns.
+// Incoming, and the host then uses the embedded value.
 type Incoming interface {
 	Name() string                // the topic, key or queue that it was read from
 	Header(name string) string   // the last value of a header (case-insensitive), or ""
@@ -34,20 +33,21 @@ type Incoming interface {
 
 // envelope is the untyped part of a Message.
 type envelope struct {
-	self     any // the *Message that it is part of
-	delivery *settlement.Delivery
+	received
+	self     any                  // the *Message that it is part of
+	delivery *settlement.Delivery // nil once the handler has returned
 	from     *Subscription
 	ctx      context.Context //nolint:containedctx // the handler's, for what it publishes without naming one
 
 	replaced [][]byte
-	forwards bool // a new payload is there
-	reply    any  // what the handler of HandleReply returned
-	replies  bool // there is one
+	reply    any // what the handler of HandleReply returned
 	undo     []func(error)
 	held     atomic.Pointer[publishBuffer] // by PublishWith; nil = nothing
-	cloned   bool                          // it is not the handler's
-	index    int                           // in its batch
 	guard    *nextGuard                    // through its middleware; nil = there is none
+	index    int                           // in its batch
+	forwards bool                          // replaced is set
+	replies  bool                          // reply is set
+	cloned   bool                          // it is not the handler's
 }
 
 // envelopeOf returns m's envelope, or nil if m is nil or embeds a nil.
@@ -66,40 +66,12 @@ func (e *envelope) done() {
 		*e = envelope{self: e.self, from: e.from}
 		return
 	}
-	e.delivery, e.ctx = nil, nil
+	e.received, e.delivery, e.ctx = received{}, nil, nil
 }
 
-// name returns what the delivery was read from.
-func (e *envelope) name() string {
-	if e.delivery == nil {
-		return ""
-	}
-	return e.delivery.Message.Name
-}
-
-// headers returns all headers.
-func (e *envelope) headers() core.Headers {
-	if e.delivery == nil {
-		return nil
-	}
-	return e.delivery.Message.Headers
-}
-
-// payload returns the bytes as received.
-func (e *envelope) payload() []byte {
-	if e.delivery == nil {
-		return nil
-	}
-	return e.delivery.Message.Payload
-}
-
-// position returns where the delivery stands.
-func (e *envelope) position() []byte {
-	if e.delivery == nil {
-		return nil
-	}
-	return e.delivery.Position
-}
+func (e *envelope) name() string          { return e.message.Name }
+func (e *envelope) headers() core.Headers { return e.message.Headers }
+func (e *envelope) payload() []byte       { return e.message.Payload }
 
 // undone runs the OnNotAcked callbacks.
 func (e *envelope) undone(why error) { undone(e.from, e.undo, why) }

@@ -27,6 +27,7 @@ type dispatchRules struct {
 	limit   rate.Limit // 0 = none
 	burst   int
 	circuit *dispatch.Circuit
+	reuse   bool // ReuseBuffers
 }
 
 // keyed reports whether there are keys.
