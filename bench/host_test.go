@@ -8,7 +8,10 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
+	"os/exec"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -50,8 +53,10 @@ func handle[T any](o source.Options, rules ...host.Rule) func(*service) {
 
 func BenchmarkHost(b *testing.B) {
 	orders := source.Options{Size: payloadSize}
-	compare(b, "raw", 300_000, bothModes(handle[[]byte](orders))...)
-	compare(b, "raw-no-acks", 100_000, bothModes(func(s *service) {
+	compare(b, "raw", 300_000, append(bothModes(handle[[]byte](orders)),
+		variant{"tuned-reuse-buffers", func(s *sample) { handle[[]byte](orders, host.ReuseBuffers())(s.synthetic()) }},
+		variant{"watermill", watermill})...)
+	compare(b, "raw-no-acks", 300_000, bothModes(func(s *service) {
 		handle[[]byte](source.Options{Size: payloadSize, NoAcks: true}, host.RetryTo(s.endpoint.To("orders")))(s)
 	})...)
 	compare(b, "raw-16KiB", 30_000, bothModes(handle[[]byte](source.Options{Size: 16 << 10}))...)
@@ -68,8 +73,21 @@ func BenchmarkHost(b *testing.B) {
 		s.start()
 		m.report()
 	})...)
-	compare(b, "forward", 30_000, bothModes(func(s *service) { handle[[]byte](orders, host.Forward(s.endpoint.To("out")))(s) })...)
+	compare(b, "forward", 100_000, bothModes(func(s *service) { handle[[]byte](orders, host.Forward(s.endpoint.To("out")))(s) })...)
 	compare(b, "publish", 200_000, bothModes(func(s *service) { s.publish("orders") })...)
+}
+
+// watermill runs the program in the directory of that name.
+func watermill(s *sample) {
+	cmd := exec.CommandContext(s.ctx, "go", "run", "-C", "watermill", ".", "-n", strconv.Itoa(s.n), "-size", strconv.Itoa(payloadSize))
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	s.check(err)
+	var rate, cpu float64
+	_, err = fmt.Sscan(string(out), &rate, &cpu)
+	s.check(err)
+	s.ReportMetric(rate, "msg/s")
+	s.ReportMetric(cpu, "cpu-ns/msg")
 }
 
 // BenchmarkLatency measures the time from transport to handler on an idle host.

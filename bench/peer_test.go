@@ -76,7 +76,7 @@ func servePeer(spec string) error {
 	if p.Publish > 0 {
 		publisher = host.To[[]byte](h, e.To(p.Name))
 	} else {
-		host.Handle(e.Subscription(p.Name, wideWindow), func(context.Context, *host.Message[[]byte]) error { return nil })
+		host.Handle(e.Subscription(p.Name), func(context.Context, *host.Message[[]byte]) error { return nil })
 	}
 	var opts []host.SendOption
 	if p.Options != nil {

@@ -20,10 +20,7 @@ import (
 // It matches the host's default.
 const inFlight = 1024
 
-var (
-	payload    = source.Payload(payloadSize)
-	wideWindow = host.Window(1024, 8<<20)
-)
+var payload = source.Payload(payloadSize)
 
 // A service is a host with one endpoint, under measurement.
 type service struct {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -20,8 +19,7 @@ import (
 func BenchmarkZeroMQ(b *testing.B) {
 	for _, network := range []zmqNetwork{"tcp", "ipc"} {
 		compare(b, "consume-"+string(network), 80_000,
-			variant{"default", network.consume()},
-			variant{"tuned-window-1024", network.consume(wideWindow)},
+			variant{"default", network.consume},
 			variant{"zmq4", network.libraryConsume})
 	}
 	tcp := zmqNetwork("tcp")
@@ -43,13 +41,11 @@ func (n zmqNetwork) ends(s *sample) (pull, push settings.Settings) {
 		settings.Settings{Pattern: settings.PatternQueue, Connect: []string{address}}
 }
 
-func (n zmqNetwork) consume(opts ...host.SubscriptionOption) func(*sample) {
-	return func(s *sample) {
-		pull, push := n.ends(s)
-		m := s.service(s.plugin("zmq"), pull).consume("orders", opts...)
-		s.runPeer(peer{Transport: "zmq", Settings: push, Name: "orders", Publish: s.n})
-		m.report()
-	}
+func (n zmqNetwork) consume(s *sample) {
+	pull, push := n.ends(s)
+	m := s.service(s.plugin("zmq"), pull).consume("orders")
+	s.runPeer(peer{Transport: "zmq", Settings: push, Name: "orders", Publish: s.n})
+	m.report()
 }
 
 func (n zmqNetwork) libraryConsume(s *sample) {
