@@ -29,6 +29,7 @@ func (r *run) start(ctx context.Context) error {
 		r.finish()
 		return startError(ctx, refused)
 	}
+	r.warnings = found
 	r.announce(found)
 	r.build()
 	for _, a := range r.endpoints {
