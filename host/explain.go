@@ -41,7 +41,7 @@ func (s *subscribed) explain(found []Finding) core.Table {
 	if s.rules().retryFunc != nil {
 		s.describeComputedRetries(&t)
 	}
-	t.Transport = s.on.plugin()
+	t.Transport, t.Window = s.on.plugin(), s.describeWindow()
 	nameProfiles(&t, s.profiles)
 	t.Findings = s.warnings(found, t.Findings)
 	return t
