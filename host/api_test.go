@@ -72,10 +72,10 @@ func linked(t *testing.T, folders ...string) []string {
 }
 
 // TestWhatAServiceLinks proves that a host and a plugin link no client of any
-// transport and no database.
+// transport, no database and no telemetry library.
 func TestWhatAServiceLinks(t *testing.T) {
 	for _, dep := range linked(t, "host", "host/hosttest", "pluginapi", "pluginapi/inproc") {
-		for _, banned := range []string{"zmq", "zeromq", "pulsar", "paho", "mqtt", "sea-streamer", "seastreamer", "sqlite", "database/sql", module + "plugins/"} {
+		for _, banned := range []string{"zmq", "zeromq", "pulsar", "paho", "mqtt", "sea-streamer", "seastreamer", "sqlite", "database/sql", "opentelemetry", "prometheus", module + "plugins/"} {
 			if strings.Contains(dep, banned) {
 				t.Errorf("%s is linked", dep)
 			}

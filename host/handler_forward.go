@@ -35,9 +35,12 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 	}
 	headers := forwarded(e.headers())
 	for _, payload := range payloads {
+		m := core.Message{Name: to.Name, Headers: headers, Payload: payload}
+		if e.delivery.Trace != nil {
+			addTrace(&m, c.serving.declared.Forward.Caps, e.traceHeaders()...)
+		}
 		publishes = append(publishes, settlement.Publish{
-			To: to, Message: core.Message{Name: to.Name, Headers: headers, Payload: payload},
-			Purpose: purposeApplication, Options: c.serving.forwardOptions,
+			To: to, Message: m, Purpose: purposeApplication, Options: c.serving.forwardOptions,
 		})
 	}
 	return publishes, nil

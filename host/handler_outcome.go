@@ -138,8 +138,9 @@ func (c *outcomeMapper) unpublished(undo []func(error)) func(d *settlement.Deliv
 		return c.failed
 	}
 	return func(d *settlement.Delivery, err error) settlement.HandlerResult {
-		undone(c.from, undo, err)
-		return c.failed(d, err)
+		result := c.failed(d, err)
+		undone(c.from, undo, result.Err)
+		return result
 	}
 }
 

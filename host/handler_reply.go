@@ -27,8 +27,10 @@ const (
 // to [ReplyTo]. With neither, the reply is discarded and the request is acked.
 //
 // The reply is encoded with the default codec for Out unless [DefaultContentType]
-// is set. It carries the request's correlation-id header. Return a [core.Message]
-// to add headers. If the reply cannot be encoded, routed or confirmed, the request
+// is set. It carries the request's correlation-id, traceparent and tracestate
+// headers. Return a [core.Message] to add headers.
+//
+// If the reply cannot be encoded, routed or confirmed, the request
 // is retried (L-REPLY) and f runs again.
 //
 // In other respects HandleReply behaves like [Handle].
@@ -136,8 +138,9 @@ func (r *replying) publish(c *outcomeMapper, e *envelope) (p settlement.Publish,
 	if err != nil {
 		return fail(core.FaultInvalid, err)
 	}
+	route := c.serving.declared.Reply
 	if named {
-		if _, err := r.routes.to(to); err != nil {
+		if route, err = r.routes.to(to); err != nil {
 			return fail(core.FaultNotFound, err)
 		}
 	}
@@ -146,6 +149,7 @@ func (r *replying) publish(c *outcomeMapper, e *envelope) (p settlement.Publish,
 			m.Headers = append(m.Headers[:len(m.Headers):len(m.Headers)], core.Header{Name: headerCorrelationID, Value: id})
 		}
 	}
+	addTrace(&m, route.Caps, e.traceHeaders()...)
 	m.Name = to.Name
 	return settlement.Publish{
 		To: to, Message: m, Purpose: purposeReply, Type: r.typ, WithCarry: to.Endpoint == c.from.endpoint.name,

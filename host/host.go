@@ -48,6 +48,7 @@ func New(opts ...Option) *Host {
 	h.found = h.options.apply(opts)
 	next, _ := publishChain(h.options.middleware)
 	h.requesting = h.options.tracedPublish(next)
+	h.bindMeter()
 	return h
 }
 

@@ -3,18 +3,17 @@
 package host
 
 import (
-	"context"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Meter receives events for metrics. For gauges, use [Host.Health].
+// Meter receives events for metrics. For gauges, use [Host.Health]. Package
+// host/telemetry has an implementation for OpenTelemetry and Prometheus.
 //
 // Its methods are called concurrently on the host's goroutines and must not block.
 // They may retain the events. Panics are recovered and logged at most once a
@@ -34,6 +33,17 @@ type Meter interface {
 	EndpointChanged(e EndpointEvent)
 }
 
+// PollingMeter is a [Meter] that reads its counters from [Host.Health]. The host calls
+// neither its Handled nor its Settled method, which makes acks considerably cheaper.
+type PollingMeter interface {
+	Meter
+	// Bind is called once, by [New], with the host's Health method.
+	Bind(health func() Health)
+	// HandledFunc is called at startup for each subscription. The function that it
+	// returns replaces Handled, so that no event needs a lookup by name.
+	HandledFunc(endpoint, subscription string) func(HandledEvent)
+}
+
 // HandledEvent describes a completed handler call.
 type HandledEvent struct {
 	Endpoint     string
@@ -45,6 +55,9 @@ type HandledEvent struct {
 	// Took is the handler's running time, including decoding and middleware. For a
 	// batch it covers the whole batch.
 	Took time.Duration
+	// Age is the time from the publish to the start of handling. It is 0 if the transport
+	// reports no publish time, and may be negative if clocks differ.
+	Age time.Duration
 }
 
 // SettledEvent describes a finished settlement.
@@ -111,75 +124,13 @@ func WithMeter(m Meter) Option {
 	}}
 }
 
-// metered lets the meter see what the handlers of a subscription do.
-func (s *subscribed) metered(o *engine.Options) {
-	m := s.on.run.opts.meter
-	if m == nil {
-		return
-	}
-	handle, exited, finished := o.Handle, o.Exited, o.Finished
-	o.Handle = func(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
-		began := time.Now()
-		result := handle(ctx, d)
-		m.handled(o, d, &result, began)
-		return result
-	}
-	if exited != nil {
-		o.Exited = func(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
-			result := exited(ctx, d)
-			m.handled(o, d, &result, time.Now())
-			return result
+// bindMeter gives a PollingMeter its host.
+func (h *Host) bindMeter() {
+	if g := h.options.meter; g != nil {
+		if polling, ok := g.meter.(PollingMeter); ok {
+			polling.Bind(h.Health)
 		}
 	}
-	if o.Batch != nil {
-		o.Batch = m.batch(o)
-	}
-	o.Finished = func(f *settlement.Finished) {
-		m.settled(o, f)
-		if finished != nil {
-			finished(f)
-		}
-	}
-}
-
-// batch is a batch that the meter sees.
-func (g *guardedMeter) batch(o *engine.Options) *dispatch.Batch {
-	b := *o.Batch
-	inner := *o.Batch
-	b.Open = func(ctx context.Context, d *settlement.Delivery) (settlement.HandlerResult, bool) {
-		began := time.Now()
-		result, ok := inner.Open(ctx, d)
-		if !ok {
-			g.handled(o, d, &result, began)
-		}
-		return result, ok
-	}
-	b.Handle = func(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) int {
-		began := time.Now()
-		n := inner.Handle(ctx, ds, result)
-		for i, d := range ds {
-			g.handled(o, d, &result[i], began)
-		}
-		return n
-	}
-	if inner.Exited != nil {
-		b.Exited = func(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) {
-			began := time.Now()
-			inner.Exited(ctx, ds, result)
-			for i, d := range ds {
-				g.handled(o, d, &result[i], began)
-			}
-		}
-	}
-	return &b
-}
-
-// handled reports a handler that began at began.
-func (g *guardedMeter) handled(o *engine.Options, d *settlement.Delivery, result *settlement.HandlerResult, began time.Time) {
-	g.Handled(HandledEvent{
-		Endpoint: o.Endpoint, Subscription: o.Subscription, Attempt: d.Number,
-		Outcome: result.Outcome, Err: result.Err, Waited: began.Sub(d.Received), Took: time.Since(began),
-	})
 }
 
 // settled reports the end of a settlement.

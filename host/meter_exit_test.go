@@ -14,7 +14,7 @@ import (
 func TestMeterThatEndsItsGoroutine(t *testing.T) {
 	g := &guardedMeter{meter: exiting{}}
 	for name, f := range map[string]func(){
-		"Handled":         func() { g.Handled(HandledEvent{}) },
+		"Handled":         func() { g.handled(g.meter.Handled, &HandledEvent{}) },
 		"Settled":         func() { g.Settled(SettledEvent{}) },
 		"Published":       func() { g.Published(PublishedEvent{}) },
 		"EndpointChanged": func() { g.EndpointChanged(EndpointEvent{}) },

@@ -24,11 +24,11 @@ type guardedMeter struct {
 	since int // panics since then
 }
 
-// Handled implements Meter.
-func (g *guardedMeter) Handled(e HandledEvent) {
+// handled calls Meter.Handled, or the function that replaces it.
+func (g *guardedMeter) handled(f func(HandledEvent), e *HandledEvent) {
 	returned := false
 	defer g.contain("Handled", &returned)
-	g.meter.Handled(e)
+	f(*e)
 	returned = true
 }
 

@@ -22,7 +22,16 @@ type Outgoing struct {
 	Delay   time.Duration // see [WithDelay]
 	Options []byte        // transport-specific options as a JSON object, or nil
 
-	end *chainEnd
+	end   *chainEnd
+	bound *boundDestination
+}
+
+// Transport returns the name of the destination's transport.
+func (o *Outgoing) Transport() string {
+	if o.bound == nil {
+		return ""
+	}
+	return o.bound.on.plugin()
 }
 
 // Header returns the last value of the named header, or "" if it is absent. Names

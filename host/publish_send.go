@@ -229,8 +229,8 @@ func (p *publisher) publishAsync(ctx context.Context, o *boundDestination, out *
 }
 
 // outgoing is a message as middleware sees it.
-func outgoing(to core.Destination, out *frame.Outgoing) *Outgoing {
-	return &Outgoing{To: to, Message: out.Message, DedupID: out.DedupID, Delay: out.DeliverAfter, Options: out.Options}
+func (o *boundDestination) outgoing(out *frame.Outgoing) *Outgoing {
+	return &Outgoing{To: o.to, Message: out.Message, DedupID: out.DedupID, Delay: out.DeliverAfter, Options: out.Options, bound: o}
 }
 
 // frame is what middleware has made of a message.
@@ -245,7 +245,7 @@ func (o *Outgoing) frame() frame.Outgoing {
 
 // publishSyncChained publishes synchronously through the middleware.
 func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, o *boundDestination) (Receipt, error) {
-	m, limit := outgoing(o.to, &c.out), c.limit
+	m, limit := o.outgoing(&c.out), c.limit
 	c.bytes, c.headers = nil, nil // it is m's
 	p.free(c)
 	w := &chainEnd{to: o.to, many: true}
@@ -264,7 +264,7 @@ func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, o *b
 
 // publishAsyncChained publishes asynchronously through the middleware.
 func (p *publisher) publishAsyncChained(ctx context.Context, c *publishCall, o *boundDestination) (*Pending, error) {
-	m, limit := outgoing(o.to, &c.out), c.limit
+	m, limit := o.outgoing(&c.out), c.limit
 	w := &chainEnd{to: o.to}
 	var left atomic.Pointer[Pending] // middleware may use goroutines of its own
 	w.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {

@@ -103,7 +103,7 @@ func (p *Publisher[T]) PublishWith(m Incoming, v T, opts ...SendOption) error {
 		}
 		return Receipt{}, false, nil
 	}
-	if _, _, err := w.through(ctx, p.p.first, outgoing(o.to, &c.out)); err != nil {
+	if _, _, err := w.through(ctx, p.p.first, o.outgoing(&c.out)); err != nil {
 		return o.failed(err, false)
 	}
 	return nil

@@ -90,7 +90,7 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 	if err := fill(&m, &s, q.bound, &h.options.codecs, "", &v); err != nil {
 		return out, q.failed(err, false)
 	}
-	reply, maybe, err := q.reply(ctx, outgoing(d, &m))
+	reply, maybe, err := q.reply(ctx, q.bound.outgoing(&m))
 	if err == nil {
 		err = decode(&h.options.codecs, "", &reply, &out)
 	}

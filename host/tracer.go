@@ -10,7 +10,7 @@ import (
 // Tracer creates spans for handling and publishing. It must be safe for concurrent
 // use. To propagate a trace, it can read message headers and set them on an
 // [Outgoing]. Its methods may return a nil context, a nil function or both to skip
-// a span.
+// a span. Package host/telemetry has an implementation for OpenTelemetry.
 type Tracer interface {
 	// StartHandling is called before the handler and its [Middleware], which
 	// receive the returned context. The returned function is called with the
@@ -40,6 +40,9 @@ func WithTracer(t Tracer) Option {
 			return &problem{"is nil", "pass a tracer, or omit the option"}
 		}
 		o.tracer = t
+		if p, ok := t.(PropagatingTracer); ok {
+			o.tracer = propagator{p}
+		}
 		return nil
 	}}
 }

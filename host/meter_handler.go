@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+// handlerMeter times the handler of one subscription. It measures from the delivery's
+// arrival with time.Since, which reads one clock where time.Now reads two.
+type handlerMeter struct {
+	guard                  *guardedMeter
+	endpoint, subscription string
+	handled                func(HandledEvent)
+}
+
+// metered connects a subscription to the meter, if there is one.
+func (s *subscribed) metered(o *engine.Options) {
+	g := s.on.run.opts.meter
+	if g == nil {
+		return
+	}
+	m := &handlerMeter{g, o.Endpoint, o.Subscription, g.meter.Handled}
+	if polling, ok := g.meter.(PollingMeter); ok {
+		m.handled = polling.HandledFunc(o.Endpoint, o.Subscription)
+	} else {
+		finished := o.Finished
+		o.Finished = func(f *settlement.Finished) {
+			g.settled(o, f)
+			if finished != nil {
+				finished(f)
+			}
+		}
+	}
+	o.Handle = m.single(o.Handle)
+	if o.Exited != nil {
+		o.Exited = m.single(o.Exited)
+	}
+	if o.Batch != nil {
+		o.Batch = m.batch(*o.Batch)
+	}
+}
+
+func (m *handlerMeter) single(handle dispatch.Handler) dispatch.Handler {
+	return func(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult) {
+		waited := time.Since(d.Received)
+		result = handle(ctx, d)
+		m.report(d, &result, waited, time.Since(d.Received)-waited)
+		return result
+	}
+}
+
+func (m *handlerMeter) batch(inner dispatch.Batch) *dispatch.Batch {
+	b := inner
+	b.Open = func(ctx context.Context, d *settlement.Delivery) (settlement.HandlerResult, bool) {
+		waited := time.Since(d.Received)
+		result, ok := inner.Open(ctx, d)
+		if !ok {
+			m.report(d, &result, waited, time.Since(d.Received)-waited)
+		}
+		return result, ok
+	}
+	b.Handle = func(ctx context.Context, ds []*settlement.Delivery, results []settlement.HandlerResult) int {
+		began := time.Now()
+		n := inner.Handle(ctx, ds, results)
+		m.reportAll(ds, results, began)
+		return n
+	}
+	if inner.Exited != nil {
+		b.Exited = func(ctx context.Context, ds []*settlement.Delivery, results []settlement.HandlerResult) {
+			began := time.Now()
+			inner.Exited(ctx, ds, results)
+			m.reportAll(ds, results, began)
+		}
+	}
+	return &b
+}
+
+func (m *handlerMeter) reportAll(ds []*settlement.Delivery, results []settlement.HandlerResult, began time.Time) {
+	took := time.Since(began)
+	for i, d := range ds {
+		m.report(d, &results[i], began.Sub(d.Received), took)
+	}
+}
+
+func (m *handlerMeter) report(d *settlement.Delivery, r *settlement.HandlerResult, waited, took time.Duration) {
+	var age time.Duration
+	if !d.Published.IsZero() {
+		age = time.Duration(d.Received.UnixNano()-d.Published.UnixNano()) + waited
+	}
+	m.guard.handled(m.handled, &HandledEvent{
+		Endpoint: m.endpoint, Subscription: m.subscription, Attempt: d.Number,
+		Outcome: r.Outcome, Err: r.Err, Waited: waited, Took: took, Age: age,
+	})
+}

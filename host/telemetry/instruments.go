@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package telemetry
+
+import (
+	"strings"
+
+	"go.opentelemetry.io/otel/attribute"
+	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+const (
+	unitMessage = "{message}"
+	unitSecond  = "s"
+)
+
+var (
+	consumed        = instrument{"messaging.client.consumed.messages", unitMessage, "Messages delivered to the host."}
+	processDuration = instrument{"messaging.process.duration", unitSecond, "Duration of handler calls, including decoding and middleware."}
+	sent            = instrument{"messaging.client.sent.messages", unitMessage, "Publishes that were confirmed or failed."}
+	sendDuration    = instrument{"messaging.client.operation.duration", unitSecond, "Time from a publish to its receipt."}
+
+	ready    = instrument{"longshore.ready", "", "1 if the host is ready, else 0."}
+	delayed  = instrument{"longshore.delayed.pending", unitMessage, "Delayed retries and publishes that the host holds."}
+	parked   = instrument{"longshore.journal.parked", unitMessage, "Journal entries whose publish failed and will be tried again."}
+	orphaned = instrument{"longshore.journal.orphaned", unitMessage, "Journal entries for endpoints that are not configured or are lost."}
+
+	pluginUp    = instrument{"longshore.plugin.up", "", "1 if the plugin is running, else 0."}
+	linkUp      = instrument{"longshore.link.up", "", "1 if the plugin is connected, else 0."}
+	restarts    = instrument{"longshore.plugin.restarts", "{restart}", "Attempts to restart the plugin."}
+	pluginLost  = instrument{"longshore.plugin.lost.messages", unitMessage, "Messages that the plugin discarded."}
+	unconfirmed = instrument{"longshore.publish.pending", unitMessage, "Publishes that await a receipt."}
+
+	subscriptionState = instrument{"longshore.subscription.state", "", "1 for the subscription's current state, else 0."}
+	settlements       = instrument{"longshore.settlements", unitMessage, "Finished deliveries by result."}
+	inFlight          = instrument{"longshore.in_flight", unitMessage, "Deliveries that are queued, being handled or being settled."}
+	queueTime         = instrument{"longshore.message.queue_time", unitSecond, "Time from a message's publish to the start of its handler."}
+	lost              = instrument{"longshore.lost.messages", unitMessage, "Delivered messages that were lost contrary to the retry policy."}
+	settleFailures    = instrument{"longshore.settle.failures", "{failure}", "Acks and nacks that failed or came too late."}
+	receiveErrors     = instrument{"longshore.receive.errors", "{error}", "Transport errors that belong to no delivery, such as damaged records."}
+)
+
+var subscriptionStates = []host.SubscriptionState{
+	host.SubscriptionWaiting, host.SubscriptionOpen, host.SubscriptionPaused, host.SubscriptionTripped,
+	host.SubscriptionCaughtUp, host.SubscriptionEnded, host.SubscriptionDown, host.SubscriptionStopped,
+}
+
+func (m *Metrics) collectHost(c *collection, h host.Health) {
+	c.gauge(ready, oneIf(h.Ready))
+	c.gauge(delayed, h.Waiting)
+	c.gauge(parked, h.Parked)
+	c.gauge(orphaned, h.Orphaned)
+	for _, e := range h.Endpoints {
+		m.collectEndpoint(c, &e)
+		for _, s := range e.Subscriptions {
+			m.collectSubscription(c, &e, &s)
+		}
+	}
+}
+
+func (m *Metrics) collectEndpoint(c *collection, e *host.EndpointHealth) {
+	endpoint := attribute.String("endpoint", e.Name)
+	c.gauge(pluginUp, oneIf(e.State == host.EndpointUp || e.State == host.EndpointDisconnected), endpoint)
+	c.gauge(linkUp, oneIf(e.State == host.EndpointUp), endpoint)
+	c.gauge(unconfirmed, int(e.Published.Missing), endpoint)
+	c.counter(restarts, e.Restarts, endpoint)
+	c.counter(pluginLost, e.Lost, endpoint)
+
+	stats := m.publishes.get(e.Name)
+	for i, purpose := range purposes {
+		for j, receipt := range receipts {
+			attrs := operation(operationSend, e.Transport, endpoint, enum("purpose", purpose))
+			if receipt != host.ReceiptConfirmed {
+				attrs = append(attrs, enum(semconv.ErrorTypeKey, receipt))
+			}
+			count := c.histogram(sendDuration, &stats[i][j], attrs...)
+			c.counter(sent, count, attrs...)
+		}
+	}
+}
+
+func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *host.SubscriptionHealth) {
+	endpoint, subscription, n := attribute.String("endpoint", e.Name), attribute.String("subscription", s.Name), &s.Counters
+	for _, state := range subscriptionStates {
+		c.gauge(subscriptionState, oneIf(s.State == state), endpoint, subscription, enum("state", state))
+	}
+	for result, count := range map[string]uint64{
+		"acked": n.Acked, "retried": n.Retried, "dropped": n.Dropped, "dead_lettered": n.DeadLettered,
+		"parked": n.Parked, "released": n.Released, "stale": n.Stale,
+	} {
+		c.counter(settlements, count, endpoint, subscription, attribute.String("result", result))
+	}
+	c.gauge(inFlight, int(n.InWork-n.Waiting), endpoint, subscription)
+	c.counter(lost, n.Lost, endpoint, subscription)
+	c.counter(settleFailures, n.Failed, endpoint, subscription)
+	c.counter(receiveErrors, n.Reports, endpoint, subscription)
+
+	destination := semconv.MessagingDestinationName(s.Name)
+	c.counter(consumed, n.Received, operation(operationProcess, e.Transport, endpoint, subscription, destination)...)
+	stats := m.handlers.get(subscriptionKey{e.Name, s.Name})
+	c.histogram(queueTime, &stats.age, endpoint, subscription)
+	for cause, errorType := range errorTypes {
+		attrs := operation(operationProcess, e.Transport, endpoint, subscription, destination)
+		if errorType != "" {
+			attrs = append(attrs, semconv.ErrorTypeKey.String(errorType))
+		}
+		c.histogram(processDuration, &stats.duration[cause], attrs...)
+	}
+}
+
+// enum returns an attribute for one of the host's constants, in snake case.
+func enum[T ~string](key attribute.Key, value T) attribute.KeyValue {
+	return key.String(strings.ReplaceAll(string(value), " ", "_"))
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

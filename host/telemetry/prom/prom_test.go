@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prom_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/telemetry"
+	"github.com/longshore-go/longshore/host/telemetry/prom"
+)
+
+func scrape(t *testing.T, m *telemetry.Metrics) string {
+	t.Helper()
+	handler, err := prom.Handler(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := httptest.NewRecorder()
+	handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	if w.Code != http.StatusOK {
+		t.Fatalf("status %d: %s", w.Code, w.Body)
+	}
+	return w.Body.String()
+}
+
+// busyService returns the metrics of a service that has seen each kind of result.
+func busyService(t *testing.T) (page string) {
+	synctest.Test(t, func(t *testing.T) {
+		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
+		b.Source("orders", hosttest.Session())
+		h := host.New(b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics))
+		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
+		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[int]) (int, error) {
+			switch time.Sleep(250 * time.Millisecond); m.Value {
+			case -1:
+				return 0, errors.New("unbounded")
+			case -2:
+				panic("unbounded")
+			}
+			return m.Value, nil
+		}, host.MaxAttempts(2), host.DeadLetterTo(shop.To("dead")))
+		s := hosttest.Start(t, h)
+		for i := -2; i < 4; i++ {
+			b.Deliver("orders", hosttest.JSON(i).With("reply-to", fmt.Sprint("unbounded-", i)))
+		}
+		b.Deliver("orders", hosttest.JSON("no number"))
+		s.Wait()
+		page = scrape(t, metrics)
+	})
+	return page
+}
+
+// expect checks the sum of the samples that each pattern matches.
+func expect(t *testing.T, page string, sums map[string]float64) {
+	t.Helper()
+	for pattern, want := range sums {
+		samples, got := regexp.MustCompile(`(?m)^`+pattern+`.* (\S+)$`).FindAllStringSubmatch(page, -1), 0.0
+		for _, sample := range samples {
+			var value float64
+			if _, err := fmt.Sscan(sample[1], &value); err != nil {
+				t.Fatal(err)
+			}
+			got += value
+		}
+		if samples == nil || got != want {
+			t.Errorf("%s: %d samples add up to %v, want %v", pattern, len(samples), got, want)
+		}
+	}
+}
+
+func TestMetricsCountEachResultWithBoundedLabels(t *testing.T) {
+	page := busyService(t)
+	expect(t, page, map[string]float64{
+		`longshore_ready`:                                          1,
+		`longshore_link_up{endpoint="shop"}`:                       1,
+		`longshore_subscription_state{.*state="open"`:              1,
+		`longshore_in_flight{`:                                     0,
+		`longshore_settlements_total{.*"acked"`:                    4,
+		`longshore_settlements_total{.*"retried"`:                  2,
+		`longshore_settlements_total{.*"dead_lettered"`:            2,
+		`longshore_settlements_total{.*"dropped"`:                  1,
+		`messaging_client_consumed_messages_total`:                 9,
+		`messaging_client_sent_messages_total{.*"reply"`:           4,
+		`messaging_client_sent_messages_total{.*"dead_letter"`:     2,
+		`messaging_process_duration_seconds_sum`:                   2,
+		`messaging_process_duration_seconds_bucket{.*le="0.1"`:     1,
+		`messaging_process_duration_seconds_bucket{.*le="0.25"`:    9,
+		`messaging_process_duration_seconds_count{.*"error"`:       2,
+		`messaging_process_duration_seconds_count{.*"panic"`:       2,
+		`messaging_process_duration_seconds_count{.*"undecodable"`: 1,
+	})
+	if strings.Contains(page, "unbounded") {
+		t.Errorf("an error text or reply address became a label:\n%s", page)
+	}
+}
+
+func TestQueueTimeRunsFromThePublish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
+		h := host.New(b.Replace(), hosttest.Logger(t), host.WithMeter(metrics))
+		orders := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders")
+		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error { return nil })
+		b.Deliver("orders", hosttest.Text("bread"))
+		time.Sleep(time.Minute)
+		hosttest.Start(t, h).Wait()
+		expect(t, scrape(t, metrics), map[string]float64{"longshore_message_queue_time_seconds_sum": 60})
+	})
+}
+
+func TestSubscriptionsWithOneNameShareTheirSeries(t *testing.T) {
+	metrics := telemetry.NewMetrics()
+	orders := host.SubscriptionHealth{Name: "orders", Counters: host.Counters{Received: 2}}
+	metrics.Bind(func() host.Health {
+		return host.Health{Endpoints: []host.EndpointHealth{{Name: "shop", Lost: 7, Subscriptions: []host.SubscriptionHealth{orders, orders}}}}
+	})
+	metrics.Handled(host.HandledEvent{Endpoint: "shop", Subscription: "orders"})
+	expect(t, scrape(t, metrics), map[string]float64{
+		"messaging_client_consumed_messages_total": 4,
+		"messaging_process_duration_seconds_count": 1,
+		"longshore_plugin_lost_messages_total":     7,
+	})
+}
+
+func TestHostsCannotShareMetrics(t *testing.T) {
+	metrics := telemetry.NewMetrics()
+	host.New(host.WithMeter(metrics))
+	host.New(host.WithMeter(metrics))
+	if _, err := metrics.Produce(t.Context()); err == nil || !strings.Contains(err.Error(), "NewMetrics for each host") {
+		t.Errorf("Produce returned %v", err)
+	}
+}
+
+func TestManualListsExactlyTheExportedMetrics(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/monitoring.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := func(prefix, text string) (all []string) {
+		for _, match := range regexp.MustCompile(prefix+`((?:longshore|messaging)_\w+)`).FindAllStringSubmatch(text, -1) {
+			all = append(all, match[1])
+		}
+		slices.Sort(all)
+		return all
+	}
+	if got, want := names(`(?m)^\| .`, string(manual)), names("# TYPE ", busyService(t)); !slices.Equal(got, want) {
+		t.Errorf("documented: %v\nexported: %v", got, want)
+	}
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package telemetry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/propagation"
+	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+)
+
+const (
+	keyEndpoint = attribute.Key("longshore.endpoint")
+	keyAttempt  = attribute.Key("longshore.attempt")
+	keyLink     = attribute.Key("longshore.link")
+)
+
+// Tracer creates a "process" span for each attempt and a "send" span for each publish. Pass
+// it to [host.WithTracer]. It is safe for concurrent use.
+//
+// Each attempt starts a trace, with links to the producer's span and the previous attempt.
+type Tracer struct {
+	tracer     trace.Tracer
+	propagator propagation.TextMapPropagator
+	continues  bool
+}
+
+var _ host.PropagatingTracer = (*Tracer)(nil)
+
+// TracerOption configures a [Tracer].
+type TracerOption func(*Tracer)
+
+// ContinueTraces makes a message's first attempt a child of the producer's span. Retries
+// still start their own traces, because they may run hours later.
+func ContinueTraces() TracerOption { return func(t *Tracer) { t.continues = true } }
+
+// WithPropagator sets the format of trace headers. The default is W3C Trace Context and
+// Baggage. Links between attempts require Trace Context.
+func WithPropagator(p propagation.TextMapPropagator) TracerOption {
+	return func(t *Tracer) { t.propagator = p }
+}
+
+// NewTracer returns a tracer that uses provider, or the global provider if that is nil.
+func NewTracer(provider trace.TracerProvider, opts ...TracerOption) *Tracer {
+	if provider == nil {
+		provider = otel.GetTracerProvider()
+	}
+	t := &Tracer{tracer: provider.Tracer(scopeName, trace.WithSchemaURL(semconv.SchemaURL))}
+	for _, opt := range opts {
+		opt(t)
+	}
+	if t.propagator == nil {
+		t.propagator = propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{})
+	}
+	return t
+}
+
+// StartHandling implements [host.Tracer].
+func (t *Tracer) StartHandling(ctx context.Context, m host.Incoming) (context.Context, func(error)) {
+	info := host.TraceInfoOf(m)
+	// A span in the context of Run must not become the parent of every message.
+	ctx = t.propagator.Extract(trace.ContextWithSpanContext(ctx, trace.SpanContext{}), &carrier{m.Headers()})
+	failed := link(propagation.TraceContext{}.Extract(context.Background(), propagation.MapCarrier{"traceparent": info.FailedSpan}), "failed_attempt")
+	attrs := operation(operationProcess, info.Transport,
+		keyEndpoint.String(m.Endpoint()),
+		semconv.MessagingDestinationName(clean(m.Name())),
+		semconv.MessagingDestinationSubscriptionName(m.Subscription()),
+		semconv.MessagingMessageID(info.MessageID))
+	if n := m.Attempt(); n > 0 {
+		attrs = append(attrs, keyAttempt.Int64(int64(min(n, math.MaxInt64))))
+	}
+	if id := m.Header("correlation-id"); id != "" {
+		attrs = append(attrs, semconv.MessagingMessageConversationID(clean(id)))
+	}
+	opts := []trace.SpanStartOption{
+		trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(attrs...),
+		trace.WithLinks(append(link(ctx, "producer"), failed...)...),
+	}
+	if !t.continues || m.Attempt() > 1 || failed != nil {
+		opts = append(opts, trace.WithNewRoot())
+	}
+	ctx, span := t.tracer.Start(ctx, operationProcess+" "+m.Subscription(), opts...)
+	return ctx, func(err error) {
+		if err == nil && span.IsRecording() {
+			m.OnNotAcked(func(err error) { t.recordFailedSend(ctx, err) })
+		}
+		finish(span, err)
+	}
+}
+
+// recordFailedSend shows why a message is retried although its handler succeeded: a
+// forward or reply failed after the process span had ended.
+func (t *Tracer) recordFailedSend(ctx context.Context, err error) {
+	if failed, ok := errors.AsType[*host.PublishError](err); ok {
+		_, span := t.tracer.Start(ctx, operationSend+" "+failed.To.Endpoint, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
+			keyEndpoint.String(failed.To.Endpoint), semconv.MessagingDestinationName(clean(failed.To.Name))))
+		finish(span, err)
+	}
+}
+
+// StartPublishing implements [host.Tracer]. The span is named after the endpoint, because
+// destination names are unbounded.
+func (t *Tracer) StartPublishing(ctx context.Context, o *host.Outgoing) (context.Context, func(error)) {
+	kind, name := trace.SpanKindProducer, clean(o.To.Name)
+	producer := link(t.propagator.Extract(context.Background(), &carrier{o.Message.Headers}), "producer")
+	if producer != nil { // the message keeps the context that it has
+		kind = trace.SpanKindClient
+	}
+	ctx, span := t.tracer.Start(ctx, operationSend+" "+o.To.Endpoint, trace.WithSpanKind(kind), trace.WithLinks(producer...),
+		trace.WithAttributes(operation(operationSend, o.Transport(), keyEndpoint.String(o.To.Endpoint), semconv.MessagingDestinationName(name))...))
+	return ctx, func(err error) { finish(span, err) }
+}
+
+// TraceHeaders implements [host.PropagatingTracer].
+func (t *Tracer) TraceHeaders(ctx context.Context) core.Headers {
+	var c carrier
+	t.propagator.Inject(ctx, &c)
+	return c.headers
+}
+
+// link returns a link to the span in ctx, or nil if there is none.
+func link(ctx context.Context, kind string) []trace.Link {
+	if l := trace.LinkFromContext(ctx, keyLink.String(kind)); l.SpanContext.IsValid() {
+		return []trace.Link{l}
+	}
+	return nil
+}
+
+func finish(span trace.Span, err error) {
+	if err != nil && span.IsRecording() {
+		span.SetAttributes(semconv.ErrorTypeKey.String(errtext.TypeName(err)))
+		span.SetStatus(codes.Error, clean(fmt.Sprint(err))) // fmt survives an Error method that panics
+	}
+	span.End()
+}
+
+// clean bounds text from a message. Invalid UTF-8 would make OTLP reject a whole batch of spans.
+func clean(s string) string {
+	return strings.Clone(strings.ToValidUTF8(errtext.Truncate(s, errtext.Long), "\uFFFD"))
+}
+
+// carrier adapts headers to propagation.TextMapCarrier.
+type carrier struct{ headers core.Headers }
+
+func (c *carrier) Get(key string) string { return c.headers.Value(key) }
+
+func (c *carrier) Set(key, value string) {
+	c.headers = append(c.headers, core.Header{Name: key, Value: []byte(value)})
+}
+
+func (c *carrier) Keys() []string {
+	keys := make([]string, len(c.headers))
+	for i, h := range c.headers {
+		keys[i] = h.Name
+	}
+	return keys
+}
