@@ -125,7 +125,25 @@ func (d *draft) deadLetter() {
 		d.refuse()
 		return
 	}
+	if d.c.Dead.Store {
+		d.storeDeadLetter()
+		return
+	}
 	d.publish(TargetDead, 0, d.c.Held)
+}
+
+// storeDeadLetter stores the message and then settles it. The host repeats a failed write
+// until shutdown, so the failure branch must not ack.
+func (d *draft) storeDeadLetter() {
+	i := d.add(d.step(ActStore, TargetDead, 0))
+	d.verdict(d.accepted(), LogDouble)
+	d.end()
+	if d.gone || d.c.Source.Unsettled == UnsettledLost {
+		d.plan.Steps[i].Else = d.log(LevelError, LogLost)
+	} else {
+		d.plan.Steps[i].Else = d.log(LevelWarn, LogCopy)
+	}
+	d.release()
 }
 
 // refuse drops a message whose destination cannot be published to.

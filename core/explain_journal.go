@@ -18,6 +18,12 @@ func (x *explainer) journalText() string {
 		waiting = "Retries wait on disk, with no memory limit, and do not delay shutdown. "
 		failures = "Failed publishes are parked and tried again. If the journal fails, messages wait unacked."
 	}
+	if x.dead.Store {
+		if !copying(path) {
+			failures = "If the journal fails, messages wait unacked."
+		}
+		failures += " Dead letters are stored here; see longshore dlq."
+	}
 	if path.has(ActPublishLater) {
 		return waiting + failures
 	}

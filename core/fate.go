@@ -199,6 +199,8 @@ func (r *reckoning) copies(d deaths) presence {
 // unsent says where a copy can be that is not published.
 func (r *reckoning) unsent(d deaths, row bool) presence {
 	switch {
+	case row && r.to.Store:
+		return there
 	case row:
 		return pending
 	case d.host, r.lost, r.finished, r.failed && !r.c.Journal:

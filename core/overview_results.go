@@ -154,6 +154,9 @@ func (x *explainer) actionWords(s Step, c *Case, delay string) []string {
 	case ActHold:
 		return []string{"wait " + delay}
 	case ActStore:
+		if c.route(s.To).Store {
+			return []string{"store as a dead letter"}
+		}
 		return []string{"store in the journal"}
 	case ActPublish:
 		return []string{publish + delayed}

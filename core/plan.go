@@ -24,6 +24,7 @@ type Route struct {
 	State    RouteState
 	Restarts bool // its plugin is restarted after a crash
 	Own      bool // it shares the subscription's endpoint, and so its plugin and broker
+	Store    bool // it is the journal's dead-letter store, so nothing is published
 }
 
 // Case is the input to [Decide] for one delivery.
@@ -56,7 +57,7 @@ const (
 	ActKeep                // keep unacked and retry the publish to To; ack on success, release at shutdown
 	ActPublish             // publish to To now; the destination delays delivery by Delay
 	ActPublishLater        // wait Delay, then publish to To
-	ActStore               // store the copy in the journal, due in Delay
+	ActStore               // store the copy in the journal, due in Delay, or in its dead-letter store
 	ActForget              // delete the journal row
 	ActForgetLater         // delete the journal row once the copy itself is settled; see JournalHeader
 	ActPark                // store a message that could not be published in the journal
@@ -128,6 +129,8 @@ const (
 	LogJournal           // L-JOURNAL: the journal failed, recovered, or holds rows for an unknown endpoint
 	LogFull              // L-FULL: the memory for waiting retries is full
 	LogEarly             // L-EARLY: shutdown published waiting retries before they were due
+	LogReplay            // L-REPLAY: a replay of stored dead letters began, ended or was stopped
+	LogExpired           // L-EXPIRED: stored dead letters were deleted after their retention
 )
 
 // Step is one step of a plan.

@@ -140,6 +140,9 @@ func routeText(r *Route, other string) string {
 	if r.State != RouteOpen {
 		return s
 	}
+	if r.Store {
+		return s + "; the journal's dead-letter store, synced to disk before the ack"
+	}
 	switch r.Caps.Confirms {
 	case ConfirmNothing:
 		s += "; a receipt promises nothing"

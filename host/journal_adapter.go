@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -58,9 +59,9 @@ func (a journalAdapter) Due(ctx context.Context, n int) ([]*retry.Record, error)
 // batchAdapter implements retry.BatchJournal.
 type batchAdapter struct{ journal BatchJournal }
 
-func (a batchAdapter) Write(ctx context.Context, add, reschedule []retry.Entry, remove []string) ([]string, error) {
+func (a batchAdapter) Write(ctx context.Context, add, reschedule []retry.Entry, remove []string, dead []dlq.Letter) ([]string, error) {
 	return callJournal(func() ([]string, error) {
-		return a.journal.Write(ctx, JournalBatch{Add: toEntries(add), Reschedule: toEntries(reschedule), Remove: remove})
+		return a.journal.Write(ctx, JournalBatch{Add: toEntries(add), Reschedule: toEntries(reschedule), Remove: remove, DeadLetters: dead})
 	})
 }
 

@@ -23,6 +23,7 @@ type Option struct {
 type options struct {
 	logger        *slog.Logger
 	journal       Journal
+	retention     time.Duration // of stored dead letters
 	lock          *lockfile.File
 	lockErr       error // from reading it
 	drainLimit    time.Duration

@@ -29,6 +29,8 @@ type ruleSet struct {
 	maxAttempts uint32
 	deadLetter  core.Destination
 	causes      bool
+	store       bool              // StoreDeadLetters
+	collect     *core.Destination // see settlement.Options.Collect
 	retryTo     core.Destination
 	retryFunc   func(core.Message, uint64) (core.Destination, error)
 	backoff     Schedule

@@ -5,6 +5,7 @@ package host
 // contradictions are pairs of rules that exclude each other.
 var contradictions = [...]struct{ a, b, fix string }{
 	{"RetryTo", "RetryToFunc", "keep one of them"},
+	{"DeadLetterTo", "StoreDeadLetters", "keep one of them"},
 	{"ByKey", "ByKeyFunc", "keep one of them"},
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/replay"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -28,6 +29,7 @@ type run struct {
 	subs      []*subscribed
 	clock     *clock.Clock
 	retries   *retry.Scheduler
+	replays   *replay.Replayer
 	stored    storedRoutes // destinations of journal rows
 	warnings  []Finding    // found at startup
 
@@ -248,7 +250,7 @@ func (r *run) progress(ctx context.Context) progress {
 
 // look takes one snapshot of the sources' progress.
 func (r *run) look() progress {
-	busy := r.retries.Busy()
+	busy := r.retries.Busy() || r.replays.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
 		ended := state.Ended && state.Fault == nil || s.isGone()

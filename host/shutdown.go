@@ -49,6 +49,7 @@ func (r *run) stop(cause error) error {
 	defer cancel()
 	told := r.logShutdownProgress()
 	var lost abandoned
+	r.replays.Stop()
 	r.retries.Stop(ctx)
 	for _, s := range r.subs {
 		s.ended.Store(s.over())
@@ -112,6 +113,7 @@ func (r *run) eachSubscription(f func(s *subscribed)) {
 func (r *run) close(drain context.Context, lost *abandoned) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, closeLimitLate))
 	defer cancel()
+	r.replays.Close(ctx)
 	r.eachSubscription(func(s *subscribed) {
 		s.sub.pausing.end()
 		if err := s.consumer.Close(ctx); err != nil {

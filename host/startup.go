@@ -54,6 +54,7 @@ func (r *run) start(ctx context.Context) error {
 		s.consumer.Grant()
 	}
 	r.log.Info("host is ready", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
+	r.replays = r.startReplays()
 	return nil
 }
 
@@ -131,7 +132,7 @@ func (s *subscribed) consumerOptions() engine.Options {
 		SnoozeLimit: rules.snoozes, SnoozeTotal: rules.snoozedIn,
 	}
 	o.Options = settlement.Options{
-		Policy: s.policy, RetryTo: s.retry, Dead: s.dead, Causes: s.causes,
+		Policy: s.policy, RetryTo: s.retry, Dead: s.dead, Causes: s.causes, Collect: rules.collect,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.placeOf("MaxElapsed")),
 		Outboxes: r.outbox, Retries: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -31,7 +32,7 @@ func (r *run) check(known []Finding) []Finding {
 		}
 		found = append(found, s.checkPolicy(s.profiles, append(known[:len(known):len(known)], found...))...)
 	}
-	return slices.Concat(found, r.checkDeadLetters(), r.checkForwards(), r.checkRenamedRetries(), r.checkCounts(), r.checkReplies())
+	return slices.Concat(found, r.checkStore(), r.checkDeadLetters(), r.checkForwards(), r.checkRenamedRetries(), r.checkCounts(), r.checkReplies())
 }
 
 // route sets policy, declaration and routes; false if a destination's
@@ -46,7 +47,7 @@ func (s *subscribed) route() bool {
 	_, capped := rules.given["MaxAttempts"]
 	s.policy = core.Policy{
 		MaxAttempts: rules.maxAttempts,
-		DeadLetter:  !rules.deadLetter.IsZero(),
+		DeadLetter:  !rules.deadLetter.IsZero() || rules.store,
 		RetryTo:     rules.redirects(),
 		Backoff:     rules.backoff.given(),
 		Elapsed:     rules.maxElapsed > 0,
@@ -111,6 +112,9 @@ func (s *subscribed) route() bool {
 	if !rules.deadLetter.IsZero() {
 		s.dead = to(s.resolve(rules.deadLetter), transportpb.Purpose_PURPOSE_DEAD_LETTER)
 		s.causes = rules.causes || s.dead.Caps.Headers == core.HeadersNativeText || s.dead.Caps.Headers == core.HeadersNativeBytes
+	}
+	if rules.store {
+		s.dead = settlement.StoreRoute()
 	}
 	return known
 }

@@ -99,7 +99,7 @@ func (s *subscribed) registration() *transportpb.Registration {
 		Name:       s.sub.name,
 		Options:    s.options,
 		Attempts:   rules.maxAttempts,
-		DeadLetter: s.asSeen(rules.deadLetter),
+		DeadLetter: s.deadLetterName(),
 		RetryTo:    s.asSeen(rules.retryTo),
 		Backoff:    int64(rules.backoff.longest),
 		Elapsed:    int64(rules.maxElapsed),

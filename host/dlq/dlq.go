@@ -91,7 +91,7 @@ type Replay struct {
 // Progress is what has happened in a replay since the last [Store.RecordReplay].
 type Progress struct {
 	Succeeded []string // IDs of the letters to delete
-	Failed    []Letter // letters that leave the replay and stay stored, with a new Error and Details
+	Failed    []Letter // letters that leave the replay and get a new Error and Details; Message is not set
 	Stop      string   // if not empty, the reason to stop the replay
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 )
 
@@ -23,6 +24,7 @@ const (
 	opAdd op = iota
 	opReschedule
 	opRemove
+	opAddLetter
 )
 
 func (d *Durable) enqueue(w write) {
@@ -43,7 +45,7 @@ func (d *Durable) takeQueued() []write {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	writes := slices.DeleteFunc(d.queued, func(w write) bool {
-		if w.op != opAdd {
+		if w.op != opAdd && w.op != opAddLetter {
 			return false
 		}
 		var err error
@@ -92,17 +94,20 @@ func (d *Durable) apply(ctx context.Context, writes []write) error {
 	}
 	var add, reschedule []Entry
 	var remove []string
+	var dead []dlq.Letter
 	for _, w := range writes {
 		switch w.op {
 		case opAdd:
 			add = append(add, w.Entry)
 		case opReschedule:
 			reschedule = append(reschedule, w.Entry)
+		case opAddLetter:
+			dead = append(dead, *w.Record.Letter)
 		case opRemove:
 			remove = append(remove, w.Record.ID)
 		}
 	}
-	ids, err := d.o.Journal.Write(ctx, add, reschedule, remove)
+	ids, err := d.o.Journal.Write(ctx, add, reschedule, remove, dead)
 	if err != nil {
 		return err
 	}

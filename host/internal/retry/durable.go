@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/outbox"
@@ -37,7 +38,7 @@ var errClosed = errors.New("journal is closed")
 
 // BatchJournal is host.BatchJournal in the scheduler's terms.
 type BatchJournal interface {
-	Write(ctx context.Context, add, reschedule []Entry, remove []string) (ids []string, err error)
+	Write(ctx context.Context, add, reschedule []Entry, remove []string, dead []dlq.Letter) (ids []string, err error)
 	Claim(ctx context.Context, c Claim) ([]*Record, error)
 	Stats(ctx context.Context) ([]Stats, error)
 }
@@ -128,7 +129,11 @@ func (d *Durable) Load(ctx context.Context, to Loader) error {
 
 // Save implements Store.
 func (d *Durable) Save(r *Record, done func(string, error)) {
-	d.enqueue(write{opAdd, Entry{Record: r, Due: r.Due}, done})
+	w := write{opAdd, Entry{Record: r, Due: r.Due}, done}
+	if r.Letter != nil {
+		w.op = opAddLetter
+	}
+	d.enqueue(w)
 }
 
 // Park implements Store. The record is tried again after a growing delay.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/outbox"
@@ -37,6 +38,8 @@ type Record struct {
 	ResendUnknown bool
 	// Generation, Delivery and Attempt identify the failed delivery in the log.
 	Generation, Delivery, Attempt uint64
+	// Letter, if set, makes Durable.Save add it to the dead-letter store. Nothing is published.
+	Letter *dlq.Letter
 	// Done, if set, is called once when the record leaves the scheduler. It must not block.
 	Done func(Outcome)
 
@@ -77,12 +80,12 @@ func (r *Record) LogUnrouted() {
 		what = "dead letter"
 	}
 	r.Origin.unrouted.Warn(what+" is lost: nobody subscribes to its destination",
-		"attempt", r.Attempt, "destination", r.Destination().String())
+		"message_id", r.Out.Message.ID(), "attempt", r.Attempt, "destination", r.Destination().String())
 }
 
 func (r *Record) logFailure(level slog.Level, code core.LogCode, text string, f *core.Fault, more ...any) {
 	lograte.Log(r.Origin.Log, level, code, text, append([]any{
-		"generation", r.Generation, "delivery", r.Delivery, "attempt", r.Attempt,
+		"message_id", r.Out.Message.ID(), "generation", r.Generation, "delivery", r.Delivery, "attempt", r.Attempt,
 		"destination", r.Destination().String(), "error", errtext.Fault(f),
 	}, more...)...)
 }

@@ -70,6 +70,9 @@ func (s *Settlement) decide() {
 	e, d, r := s.e, &s.decision, &s.run
 	d.Outcome, d.Void, d.Spent = r.result.Outcome, s.item.Void(), r.result.Spent
 	d.Held, d.Floor, d.Full = 0, 0, false
+	if s.item.Local != nil {
+		d.Dead = StoreRoute() // where it already is
+	}
 	if d.Outcome.Kind != core.OutcomeAck {
 		d.Held, d.Floor = time.Since(s.item.Received), e.history.minDelay(&s.Delivery, &d.Case)
 	}
@@ -91,7 +94,10 @@ func (s *Settlement) decide() {
 		}
 	}
 	e.history.countReturn(&s.Delivery, d)
-	if step := d.copyStep(); step != nil {
+	if d.Dead.Store {
+		s.noteFailure()
+	}
+	if step := d.copyStep(); step != nil && !d.route().Store {
 		r.copy = newCopy(s, step, firstFailure)
 	}
 	if d.Outcome.Kind != core.OutcomeAck {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/outbox"
@@ -32,6 +33,9 @@ type Options struct {
 	Dead      core.Route
 	// Causes adds the failure headers to dead letters even if that needs an envelope.
 	Causes bool
+	// Collect, if set, means that the deliveries are the dead letters of that subscription,
+	// or of the one in their headers if it is zero.
+	Collect *core.Destination
 
 	// MaxElapsed, if set, ends the retries this long after a message's first failure.
 	// MaxElapsedAt is where the user declared it.
@@ -75,13 +79,14 @@ type Executor struct {
 	// Settlement.Probe, unlocked. r is nil if a probe ended without a result.
 	OnResult func(probe uint64, r *HandlerResult)
 
-	o       Options
-	log     logger
-	history history
-	ids     dedupIDs
-	pool    sync.Pool
-	failed  sync.Once
-	phase   atomic.Uint32 // a Phase; written with the lock held
+	o        Options
+	log      logger
+	history  history
+	attempts recent[[]dlq.Attempt] // by message ID, for the dead-letter store
+	ids      dedupIDs
+	pool     sync.Pool
+	failed   sync.Once
+	phase    atomic.Uint32 // a Phase; written with the lock held
 
 	// Guarded by the lock.
 	active    []*Settlement // begun and not finished
@@ -94,6 +99,7 @@ func NewExecutor(env Env, o Options) *Executor {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
 	e := &Executor{Env: env, o: o, log: newLogger(env.Origin, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
 	e.history.o, e.history.log = &e.o, env.Origin.Log
+	e.attempts.limit = maxHistories
 	return e
 }
 

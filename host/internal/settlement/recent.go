@@ -3,6 +3,7 @@
 package settlement
 
 import (
+	"cmp"
 	"container/list"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ const maxRecent = 4096
 // recent is a bounded map keyed by message identity. It is safe for concurrent use, and
 // takes no lock while it is empty, because every ack calls forget.
 type recent[V any] struct {
+	limit int // 0 means maxRecent
 	inUse atomic.Bool
 
 	mu      sync.Mutex
@@ -46,7 +48,7 @@ func (r *recent[V]) update(identity []byte, f func(V) V) V {
 	if element == nil {
 		if r.entries == nil {
 			r.entries = make(map[string]*list.Element)
-		} else if len(r.entries) == maxRecent {
+		} else if len(r.entries) == cmp.Or(r.limit, maxRecent) {
 			r.remove(r.order.Front())
 		}
 		key := string(identity)

@@ -109,7 +109,7 @@ func publishedTo(t core.Target) effects {
 // whether the broker redelivers it.
 func (r *run) classify(d *decision, returns bool) (Result, bool) {
 	switch e := r.effects; {
-	case e.has(deadLettered):
+	case e.has(deadLettered), e.has(saved) && d.route().Store:
 		return ResultDeadLettered, e.has(unrouted)
 	case e.has(republished):
 		return ResultRetried, e.has(unrouted)

@@ -62,8 +62,10 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 				return false
 			}
 		case core.ActStore, core.ActPark:
-			s.writeJournal()
-			return false
+			if s.run.copy != nil { // a replayed message has none, because it is still stored
+				s.writeJournal()
+				return false
+			}
 		case core.ActPublishLater:
 			return s.handOver()
 		case core.ActStop:

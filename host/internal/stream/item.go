@@ -23,6 +23,8 @@ type Item struct {
 	Caps *core.Capabilities
 	// Watcher, if set, hears what happens to the item.
 	Watcher Watcher
+	// Local is nil unless an Injector made the item.
+	Local *Local
 
 	conn  *conn
 	frame *frame.Deliveries // nil after DropFrame
@@ -81,6 +83,10 @@ func (i *Item) String() string {
 func (i *Item) Settle(v frame.VerdictRun) bool {
 	switch i.Void() {
 	case core.VoidLive:
+		if i.Local != nil {
+			i.Local.Verdict = v
+			break
+		}
 		v.First, v.Count = i.ID, 1
 		i.conn.queueVerdict(v)
 		if c := i.Caps; v.Kind == core.VerdictRelease && c.Ack == core.AckSingle && c.Requeue == core.RequeueNone && c.Unsettled != core.UnsettledOnTimeout {
@@ -93,11 +99,15 @@ func (i *Item) Settle(v frame.VerdictRun) bool {
 	return true
 }
 
-// Ask sends a verdict whose answer goes to the Watcher. If the item is void it sends
-// nothing and returns the result.
+// Ask sends a verdict whose answer goes to the Watcher. If the item is void or local
+// it sends nothing and returns the result.
 func (i *Item) Ask(v frame.VerdictRun) (r core.Result, sent bool) {
 	if i.Void() != core.VoidLive {
 		return i.staleResult(), false
+	}
+	if i.Local != nil {
+		i.Settle(v)
+		return core.ResultDone, false
 	}
 	i.awaited, v.WantResult = true, true
 	i.conn.answers.awaited[i.ID] = i
@@ -146,6 +156,10 @@ func (i *Item) Isolate() {
 func (i *Item) Recycle() {
 	c := i.conn
 	i.DropFrame()
+	if i.Local != nil {
+		i.Local.Done()
+		i.Local = nil
+	}
 	c.window.remove(i)
 	if i.awaited || i.extensions > 0 {
 		c.answers.forget(i)

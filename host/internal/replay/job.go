@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+const (
+	// minWindow is the least number of messages that a replay may queue for the workers. A
+	// longer queue would delay live messages.
+	minWindow = 8
+	// A replay reads no more letters while this many wait for a retry, or at this total size.
+	maxWaiting = 256
+	maxBytes   = 16 << 20
+	// Results are recorded together. A crash replays the unrecorded messages again.
+	recordInterval = 100 * time.Millisecond
+	recordCount    = 256
+)
+
+// message is a letter from the time it is read until its last attempt.
+type message struct {
+	dlq.Letter
+	attempt uint32
+	due     time.Time
+	local   *stream.Local
+}
+
+// job runs one replay. Other goroutines use only ID, cancel, results and finished.
+type job struct {
+	dlq.Replay
+	r        *Replayer
+	target   Target
+	log      *slog.Logger
+	limiter  *rate.Limiter
+	ctx      context.Context // ends when no more messages may start
+	cancel   context.CancelFunc
+	results  chan *message // its capacity is the window
+	finished atomic.Bool
+
+	after     string // the last letter read
+	exhausted bool
+	inFlight  int
+	waiting   []*message
+	bytes     int // in flight or waiting
+
+	succeeded, failed, failedInARow int // in this run
+	unrecorded                      dlq.Progress
+	recorded                        time.Time
+}
+
+func newJob(r *Replayer, p dlq.Replay, t Target) *job {
+	j := &job{
+		Replay: p, r: r, target: t, results: make(chan *message, max(minWindow, 2*t.Capacity)),
+		log: r.Log.With("endpoint", p.Endpoint, "subscription", p.Subscription, "replay", p.ID),
+	}
+	j.Trial = cmp.Or(p.Trial, dlq.DefaultTrial)
+	if p.Rate > 0 { // a burst of 10 ms makes up for late timers
+		j.limiter = rate.NewLimiter(rate.Limit(p.Rate), 1+int(min(p.Rate/100, math.MaxInt16)))
+	}
+	j.ctx, j.cancel = context.WithCancel(r.running)
+	return j
+}
+
+func (j *job) run() {
+	defer monitor.Signal(j.r.wake)
+	defer j.finished.Store(true)
+	defer j.cancel()
+	if j.target.Injector == nil {
+		j.stop("the service has no handler for this subscription: add one, or export the dead letters")
+	} else {
+		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replaying dead letters", "count", j.Pending)
+		j.deliver()
+		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
+	}
+	for !j.record() {
+		if !j.sleep(pollInterval) {
+			return
+		}
+	}
+}
+
+// deliver runs until every letter was tried, or the job is cancelled and its handlers have returned.
+func (j *job) deliver() {
+	for {
+		wait := recordInterval
+		due := time.Since(j.recorded) >= recordInterval || len(j.unrecorded.Succeeded)+len(j.unrecorded.Failed) >= recordCount
+		if due && !j.record() {
+			wait = pollInterval
+		} else if j.ctx.Err() == nil {
+			wait = min(j.startRetries(), j.startNew())
+		}
+		ended := j.ctx.Err() != nil
+		if ended {
+			j.target.Withdraw()
+		}
+		if j.inFlight == 0 && (ended || j.exhausted && len(j.waiting) == 0) || !j.sleep(wait) {
+			return
+		}
+	}
+}
+
+// sleep waits up to d for results and applies them. It returns false once the host is closing.
+func (j *job) sleep(d time.Duration) bool {
+	timer, open := time.NewTimer(d), true
+	defer timer.Stop()
+	select {
+	case m := <-j.results:
+		j.apply(m)
+	case <-timer.C:
+	case <-j.r.closing:
+		open = false
+	}
+	for len(j.results) > 0 {
+		j.apply(<-j.results)
+	}
+	return open
+}
+
+// startRetries starts the retries that are due, and returns when to look again.
+func (j *job) startRetries() time.Duration {
+	wait := pollInterval
+	j.waiting = slices.DeleteFunc(j.waiting, func(m *message) bool {
+		if until := time.Until(m.due); until > 0 {
+			wait = min(wait, until)
+		} else if j.inFlight < cap(j.results) {
+			j.start(m)
+			return true
+		}
+		return false
+	})
+	return wait
+}
+
+// startNew reads as many letters as may start now, and returns when to look again. It does
+// not read ahead, so that a deleted letter is not replayed much later.
+func (j *job) startNew() time.Duration {
+	n, wait := cap(j.results)-j.inFlight, recordInterval
+	if tried := j.succeeded + j.failed; !j.KeepGoing && tried < j.Trial {
+		n = min(n, j.Trial-tried-j.inFlight-len(j.waiting))
+	}
+	if n <= 0 || j.exhausted || len(j.waiting) >= maxWaiting || j.bytes >= maxBytes {
+		return wait
+	}
+	if j.limiter != nil {
+		tokens := j.limiter.Tokens()
+		if n = min(n, int(tokens)); n == 0 {
+			return time.Duration(math.Ceil(min((1-tokens)/j.Rate*float64(time.Second), float64(wait))))
+		}
+		j.limiter.AllowN(time.Now(), n)
+	}
+	letters, err := j.r.Store.ReadReplay(j.ctx, j.ID, j.after, n, maxBytes-j.bytes)
+	if !j.r.succeeded(err) {
+		return pollInterval
+	}
+	j.exhausted = len(letters) == 0
+	for _, l := range letters[:min(len(letters), n)] {
+		j.after = l.ID
+		j.bytes += l.Message.Size()
+		j.start(&message{Letter: l})
+	}
+	return 0
+}
+
+func (j *job) start(m *message) {
+	m.attempt++
+	m.local = &stream.Local{Done: func() { j.results <- m }, Delivery: frame.Delivery{
+		Message: m.Message, Attempt: m.attempt, Carry: m.Carry,
+		Identity: fmt.Appendf(nil, "replay-%s-%x-%s", j.ID, j.Requested.UnixNano(), m.ID), // new in each replay, which restarts MaxElapsed
+	}}
+	if m.Unreadable {
+		m.local.Delivery.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: "the transport could not read this message"}
+	}
+	j.inFlight++
+	j.target.Inject(m.local)
+}
+
+// apply takes the result of one attempt. A message without one stays pending.
+func (j *job) apply(m *message) {
+	j.inFlight--
+	verdict, failure := m.local.Verdict, m.local.Failure
+	if failure != nil {
+		m.Error, m.ErrorType, m.Stack = failure.Error, failure.ErrorType, failure.Stack
+		m.History = settlement.AppendAttempt(m.History, dlq.Attempt{Number: uint64(m.attempt), Time: failure.Time, Error: m.Error, Replay: j.ID})
+	}
+	if verdict.Kind == core.VerdictRequeue {
+		m.due = time.Now().Add(verdict.Delay)
+		j.waiting = append(j.waiting, m)
+		return
+	}
+	j.bytes -= m.Message.Size()
+	switch {
+	case failure != nil:
+		m.Replays++
+		m.Message = core.Message{}
+		j.failed++
+		j.unrecorded.Failed = append(j.unrecorded.Failed, m.Letter)
+		if j.failedInARow++; j.failedInARow == j.Trial && !j.KeepGoing {
+			j.stop(fmt.Sprintf("%d in a row failed again; the last error was: %s", j.Trial, m.Error))
+		}
+	case verdict.Kind == core.VerdictAck:
+		j.succeeded, j.failedInARow = j.succeeded+1, 0
+		j.unrecorded.Succeeded = append(j.unrecorded.Succeeded, m.ID)
+	}
+}
+
+func (j *job) stop(reason string) {
+	lograte.Log(j.log, slog.LevelWarn, core.LogReplay, "replay stopped", "reason", reason)
+	j.unrecorded.Stop = reason
+	j.cancel()
+}
+
+// record writes the unrecorded results and reports whether that worked.
+func (j *job) record() bool {
+	p := j.unrecorded
+	if (len(p.Succeeded)+len(p.Failed) > 0 || p.Stop != "") && !j.r.succeeded(j.r.Store.RecordReplay(j.r.open, j.ID, p)) {
+		return false
+	}
+	j.unrecorded, j.recorded = dlq.Progress{}, time.Now()
+	return true
+}

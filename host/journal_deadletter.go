@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/replay"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+)
+
+// StoreDeadLetters is like [DeadLetterTo], but keeps dead letters in the journal, with their
+// errors and attempt history. A message is stored before it is acked. List, replay and
+// delete them with journal.OpenAdmin or "longshore dlq".
+//
+// It needs [WithJournal] with a [BatchJournal] that is a [dlq.Store], such as that of
+// journal.Open.
+func StoreDeadLetters() Rule {
+	return Rule{"StoreDeadLetters", caller(), func(s *ruleSet) *problem {
+		s.store = true
+		return nil
+	}}
+}
+
+// CollectDeadLetters makes s move every message from an existing dead-letter topic into
+// the store; see [StoreDeadLetters]. Call it instead of [Handle]. Default rules do not apply.
+//
+// Replays go to the subscription failedIn. If that is nil, they go to the one named by each
+// message's x-longshore-endpoint and x-longshore-subscription headers; see [WithCauses].
+func CollectDeadLetters(s, failedIn *Subscription) {
+	at := caller()
+	collect := Rule{"StoreDeadLetters", at, func(set *ruleSet) *problem {
+		set.store, set.undecodable, set.collect = true, AsDeadLetter, new(core.Destination)
+		if failedIn == nil {
+			return nil
+		}
+		if failedIn == s || failedIn.endpoint == nil || failedIn.endpoint.host != s.endpoint.host {
+			return &problem{"cannot collect dead letters for that subscription", "pass another subscription of this host, or nil"}
+		}
+		*set.collect = core.Destination{Endpoint: failedIn.endpoint.name, Name: failedIn.name}
+		return nil
+	}}
+	if h := register(s, "CollectDeadLetters", at, []Rule{collect, NoDefaults()}); h != nil {
+		h.runs = &runner[[]byte]{outcomeMapper: h.outcomeMapper(s), handler: func(context.Context, *Message[[]byte]) error { return DeadLetter(nil) }}
+	}
+}
+
+// WithDeadLetterRetention deletes dead letters d after they were stored, unless they are
+// being replayed. The host checks at startup and once a minute, and logs each deletion as
+// L-EXPIRED. By default dead letters are kept until they are replayed or deleted.
+func WithDeadLetterRetention(d time.Duration) Option {
+	return Option{name: "WithDeadLetterRetention", place: caller(), set: func(o *options) *problem {
+		o.retention = d
+		return unless(d > 0, fmt.Sprintf("invalid duration %v", d), "use a positive duration, or omit the option to keep dead letters")
+	}}
+}
+
+// deadLetterJournal is a journal with a dead-letter store.
+type deadLetterJournal interface {
+	BatchJournal
+	dlq.Store
+}
+
+// checkStore reports the subscriptions that need a dead-letter store if there is none.
+func (r *run) checkStore() (found []Finding) {
+	_, ok := r.opts.journal.(deadLetterJournal)
+	for _, s := range r.subs {
+		if !ok && s.rules().store {
+			f := s.at()
+			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal with a dead-letter store", places(s.placeOf("StoreDeadLetters"))
+			f.Fix = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
+			if !alreadyReported(found, f, s.rules().defaulted[f.Option]) {
+				found = append(found, f)
+			}
+		}
+	}
+	return found
+}
+
+// deadLetterName is the dead-letter destination that the plugin is told of. To a plugin,
+// the store is another endpoint, and a collector is a handler that always succeeds.
+func (s *subscribed) deadLetterName() string {
+	if rules := s.rules(); !rules.store || rules.collect != nil {
+		return s.asSeen(rules.deadLetter)
+	}
+	return settlement.StoreRoute().To.String()
+}
+
+// startReplays returns nil without a dead-letter store.
+func (r *run) startReplays() *replay.Replayer {
+	store, ok := r.opts.journal.(deadLetterJournal)
+	if !ok {
+		return nil
+	}
+	targets := make(map[core.Destination]replay.Target)
+	for _, s := range r.subs {
+		if s.rules().collect == nil {
+			targets[s.on.endpoint.To(s.sub.name)] = replay.Target{Injector: s.consumer.NewInjector(), Capacity: max(s.rules().workers, 1) * max(s.sub.handled.most, 1)}
+		}
+	}
+	return replay.Start(replay.Options{Store: guardedStore{store}, Log: r.log, Targets: targets, Retention: r.opts.retention})
+}
+
+// guardedStore turns a store's panics into errors.
+type guardedStore struct{ store dlq.Store }
+
+func (g guardedStore) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
+	return callJournal(func() ([]dlq.Replay, error) { return g.store.RunningReplays(ctx) })
+}
+
+func (g guardedStore) ReadReplay(ctx context.Context, id, after string, n, size int) ([]dlq.Letter, error) {
+	return callJournal(func() ([]dlq.Letter, error) { return g.store.ReadReplay(ctx, id, after, n, size) })
+}
+
+func (g guardedStore) RecordReplay(ctx context.Context, id string, p dlq.Progress) error {
+	_, err := callJournal(func() (any, error) { return nil, g.store.RecordReplay(ctx, id, p) })
+	return err
+}
+
+func (g guardedStore) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
+	return callJournal(func() (int, error) { return g.store.ExpireDeadLetters(ctx, t) })
+}
