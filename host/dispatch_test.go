@@ -74,7 +74,7 @@ func TestPauseLosesNothing(t *testing.T) {
 	s := newService()
 	began, release := make(chan struct{}, 10), make(chan struct{})
 	var told tale
-	orders := attach(s.Host, "in", in).Subscription("orders")
+	orders := attach(s.Host, "in", in).Subscription("orders", host.Window(1024, 0))
 	host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
 		told.add("%s", m.Value)
 		began <- struct{}{}

@@ -84,7 +84,7 @@ func TestBreachesOfASubscription(t *testing.T) {
 				release()
 			}}
 			s, e := h.attach(t)
-			host.Handle(e.Subscription("q"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+			host.Handle(e.Subscription("q", host.Window(1024, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 				select {
 				case <-held:
 				case <-ctx.Done():

@@ -58,7 +58,7 @@ func TestMeter(t *testing.T) {
 		s := newService(host.WithMeter(g), host.WithRestartBackoff(time.Second, time.Second))
 		in := attach(s.Host, "in", q)
 		p := host.To[[]byte](s.Host, in.To("done"))
-		host.Handle(in.Subscription("orders"), func(ctx context.Context, m *host.Message[[]byte]) error {
+		host.Handle(in.Subscription("orders", host.Window(1024, 0)), func(ctx context.Context, m *host.Message[[]byte]) error {
 			time.Sleep(time.Second)
 			switch string(m.Value) {
 			case "bad":

@@ -314,7 +314,7 @@ func TestStopTellsOfDeliveriesWithoutAHandlerRun(t *testing.T) {
 				}
 				s := newService(host.WithDrainLimit(500 * time.Millisecond))
 				in := attach(s.Host, "in", q)
-				host.Handle(in.Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+				host.Handle(in.Subscription("orders", host.Window(1024, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 					select {
 					case <-time.After(200 * time.Millisecond):
 						return nil

@@ -32,11 +32,12 @@ func TestHoldsThatAreTooShort(t *testing.T) {
 		"short batch":      {lease, 29 * time.Second, 0, nil, "", false},
 		"prolonged batch":  {prolonged, time.Hour, 0, nil, "", false},
 		"batch of a queue": {hosttest.Queue(), time.Hour, 0, nil, "", false},
-		"rate": {lease, 0, 0, []host.Rule{host.RateLimit(2, 1)},
+		"rate": {lease, 0, 1024, []host.Rule{host.RateLimit(2, 1)},
 			"at 2 per second the last message in a full window of 1024 starts after 8m32s, but the transport's ack deadline is 30s", true},
-		"high rate":      {lease, 0, 0, []host.Rule{host.RateLimit(1000, 1)}, "", true},
-		"small window":   {lease, 0, 30, []host.Rule{host.RateLimit(2, 1)}, "", true},
-		"prolonged rate": {prolonged, 0, 0, []host.Rule{host.RateLimit(2, 1)}, "", true},
+		"automatic window": {lease, 0, 0, []host.Rule{host.RateLimit(2, 1)}, "", true},
+		"high rate":        {lease, 0, 1024, []host.Rule{host.RateLimit(1000, 1)}, "", true},
+		"small window":     {lease, 0, 30, []host.Rule{host.RateLimit(2, 1)}, "", true},
+		"prolonged rate":   {prolonged, 0, 1024, []host.Rule{host.RateLimit(2, 1)}, "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
