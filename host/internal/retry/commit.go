@@ -102,7 +102,9 @@ func (d *Durable) apply(ctx context.Context, writes []write) error {
 		case opReschedule:
 			reschedule = append(reschedule, w.Entry)
 		case opAddLetter:
-			dead = append(dead, *w.Record.Letter)
+			l := *w.Record.Letter
+			l.Message = w.Record.Out.Message
+			dead = append(dead, l)
 		case opRemove:
 			remove = append(remove, w.Record.ID)
 		}

@@ -38,7 +38,8 @@ type Record struct {
 	ResendUnknown bool
 	// Generation, Delivery and Attempt identify the failed delivery in the log.
 	Generation, Delivery, Attempt uint64
-	// Letter, if set, makes Durable.Save add it to the dead-letter store. Nothing is published.
+	// Letter, if set, makes Durable.Save add it to the dead-letter store with Out.Message.
+	// Nothing is published.
 	Letter *dlq.Letter
 	// Done, if set, is called once when the record leaves the scheduler. It must not block.
 	Done func(Outcome)

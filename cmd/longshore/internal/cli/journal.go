@@ -5,10 +5,17 @@ package cli
 import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
 )
 
 // unopenedJournal stands in for the journal in Host.Explain, which only checks its type.
-type unopenedJournal struct{ host.BatchJournal }
+type unopenedJournal struct {
+	host.BatchJournal
+	unopenedStore
+}
+
+// unopenedStore avoids a field named Store, which would hide the journal's method.
+type unopenedStore = dlq.Store
 
 // journalError reports that a service's journal cannot be opened.
 type journalError struct {

@@ -14,11 +14,6 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 )
 
-const (
-	defaultListLimit = 50
-	maxListLimit     = 10_000 // a page is built in memory
-)
-
 // retriesCommand groups the commands that work on a service's journal.
 func (a *App) retriesCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -48,15 +43,6 @@ func (a *App) retriesListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list SERVICE_FILE",
 		Short: "List stored retries, oldest first",
-		Args: cobra.MatchAll(exactlyOne("SERVICE_FILE"), func(*cobra.Command, []string) error {
-			if limit < 1 || limit > maxListLimit {
-				return fmt.Errorf("--limit cannot be %d: use 1 to %d, and --after for the next page", limit, maxListLimit)
-			}
-			if after != "" {
-				return checkID(after)
-			}
-			return nil
-		}),
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
 			if err != nil {
@@ -66,8 +52,7 @@ func (a *App) retriesListCommand() *cobra.Command {
 		}),
 	}
 	sel.filterFlags(cmd)
-	cmd.Flags().IntVar(&limit, "limit", defaultListLimit, "the most retries to list")
-	cmd.Flags().StringVar(&after, "after", "", "start after this `ID`")
+	pageFlags(cmd, "retries", &after, &limit)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -77,13 +62,7 @@ func (a *App) retriesShowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show SERVICE_FILE ID",
 		Short: "Show a retry with its headers and payload",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 {
-				return errors.New("expected SERVICE_FILE and one ID")
-			}
-			id = args[1]
-			return checkID(id)
-		},
+		Args:  fileAndID(&id),
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			detail, err := s.Detail(cmd.Context(), id)
 			if err != nil {

@@ -3,17 +3,13 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
-	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
@@ -85,32 +81,19 @@ Retries that the service is publishing are skipped, and the exit status is 1.`,
 // confirmCancel returns the IDs that the user agreed to cancel. Retries that are stored
 // while the question is open are not among them.
 func (a *App) confirmCancel(cmd *cobra.Command, s *retries.Store, f journal.Filter) ([]string, error) {
-	if !term.Is(a.In) {
-		return nil, &usageError{cmd.CommandPath(), errors.New("cannot ask for confirmation without a terminal: add --yes to delete the retries permanently")}
+	if err := a.needTerminal(cmd, "delete the retries permanently"); err != nil {
+		return nil, err
 	}
 	ids, err := s.IDs(cmd.Context(), f)
 	if err != nil || len(ids) == 0 {
 		return nil, err
 	}
-	if _, err := fmt.Fprintf(a.Err, "Permanently delete %s? [y/N] ", retries.Count(len(ids))); err != nil {
-		return nil, fmt.Errorf("ask for confirmation: %w", err)
-	}
-	answer, _ := bufio.NewReader(a.In).ReadString('\n') // no answer means no
-	switch strings.ToLower(strings.TrimSpace(answer)) {
-	case "y", "yes":
-		return ids, nil
-	}
-	return nil, errors.New("nothing was cancelled")
+	return ids, a.confirm("Permanently delete "+retries.Count(len(ids)), "nothing was cancelled")
 }
 
 // change applies a change and prints its counts, even if an error or a signal cut it short.
 func (a *App) change(ctx context.Context, output, format string, apply func(context.Context) (journal.Result, error)) (journal.Result, error) {
-	ctx, caught, release := catchSignals(ctx, slog.New(slog.DiscardHandler))
-	r, err := apply(ctx)
-	release()
-	if errors.Is(err, context.Canceled) {
-		err = &interruptedError{caught.last}
-	}
+	r, err := interruptible(ctx, apply)
 	text := fmt.Sprintf(format, retries.Count(r.Changed))
 	if r.Publishing > 0 {
 		text += fmt.Sprintf("Skipped %s that the service is publishing.\n", retries.Count(r.Publishing))

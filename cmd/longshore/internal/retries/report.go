@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -51,6 +52,11 @@ type Summary struct {
 // Detail is the output of retries show.
 type Detail struct {
 	Summary
+	Content
+}
+
+// Content is a message's headers and payload.
+type Content struct {
 	Headers []Header `json:"headers"`
 	Payload Bytes    `json:"payload"`
 }
@@ -96,11 +102,15 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 }
 
 func newDetail(e journal.Entry, orphaned bool) Detail {
-	d := Detail{Summary: newSummary(e, orphaned), Headers: []Header{}, Payload: newBytes(e.Copy.Message.Payload)}
-	for _, h := range e.Copy.Message.Headers {
-		d.Headers = append(d.Headers, Header{h.Name, newBytes(h.Value)})
+	return Detail{newSummary(e, orphaned), newContent(e.Copy.Message)}
+}
+
+func newContent(m core.Message) Content {
+	c := Content{Headers: []Header{}, Payload: newBytes(m.Payload)}
+	for _, h := range m.Headers {
+		c.Headers = append(c.Headers, Header{h.Name, newBytes(h.Value)})
 	}
-	return d
+	return c
 }
 
 func newBytes(data []byte) Bytes {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package retries reads a service's journal and formats it for longshore retries.
+// Package retries reads a service's journal and formats it for longshore retries and
+// longshore dlq.
 package retries
 
 import (
@@ -101,21 +102,27 @@ func (s *Store) orphaned(endpoint string) bool { return s.file.Endpoints[endpoin
 
 // entries yields the matching entries, and holds at most n in memory.
 func (s *Store) entries(ctx context.Context, f journal.Filter, after string, n int) iter.Seq2[journal.Entry, error] {
-	return func(yield func(journal.Entry, error) bool) {
+	return paged(after, func(e journal.Entry) string { return e.ID },
+		func(after string) ([]journal.Entry, error) { return s.List(ctx, f, after, n) })
+}
+
+// paged yields the items of one page after another, until a page is empty.
+func paged[T any](after string, id func(T) string, read func(after string) ([]T, error)) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
 		for {
-			batch, err := s.List(ctx, f, after, n)
+			page, err := read(after)
 			if err != nil {
-				yield(journal.Entry{}, err)
+				var none T
+				yield(none, err)
+			}
+			if err != nil || len(page) == 0 {
 				return
 			}
-			if len(batch) == 0 {
-				return
-			}
-			for _, e := range batch {
-				if !yield(e, nil) {
+			for _, item := range page {
+				if !yield(item, nil) {
 					return
 				}
-				after = e.ID
+				after = id(item)
 			}
 		}
 	}

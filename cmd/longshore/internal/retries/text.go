@@ -55,32 +55,41 @@ func (p Page) Text(now time.Time) string {
 
 // Text formats the retry with one field on each line.
 func (d Detail) Text(now time.Time) string {
-	var b strings.Builder
-	field := func(name string, value any) {
-		fmt.Fprintf(&b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
-	}
-	field("ID", d.ID)
-	field("State", d.State)
-	field("Kind", d.Kind)
-	field("Due", d.Due.Format(time.RFC3339)+" ("+d.dueIn(now)+")")
+	var b fields
+	b.add("ID", d.ID)
+	b.add("State", d.State)
+	b.add("Kind", d.Kind)
+	b.add("Due", d.Due.Format(time.RFC3339)+" ("+d.dueIn(now)+")")
 	if d.Subscription != "" {
-		field("From", core.Destination{Endpoint: d.From, Name: d.Subscription})
-		field("Failed attempt", d.Attempt)
+		b.add("From", core.Destination{Endpoint: d.From, Name: d.Subscription})
+		b.add("Failed attempt", d.Attempt)
 	}
-	field("To", core.Destination{Endpoint: d.Endpoint, Name: d.Name})
+	b.add("To", core.Destination{Endpoint: d.Endpoint, Name: d.Name})
 	if d.Orphaned {
-		field("Orphaned", d.Endpoint+" is "+orphanedNote)
+		b.add("Orphaned", d.Endpoint+" is "+orphanedNote)
 	}
 	if d.Error != "" {
-		field("Publish failures", d.Failures)
-		field("Last error", d.Error)
+		b.add("Publish failures", d.Failures)
+		b.add("Last error", d.Error)
 	}
-	for _, h := range d.Headers {
-		field("Header", h.Name+": "+string(h.Value.raw))
+	return b.endWith(d.Content)
+}
+
+// fields builds a detail view.
+type fields struct{ strings.Builder }
+
+func (b *fields) add(name string, value any) {
+	fmt.Fprintf(b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
+}
+
+// endWith adds a message and returns the whole view.
+func (b *fields) endWith(c Content) string {
+	for _, h := range c.Headers {
+		b.add("Header", h.Name+": "+string(h.Value.raw))
 	}
-	field("Payload bytes", d.Size)
-	field("Payload", string(d.Payload.raw))
-	if d.Size > valueLimit {
+	b.add("Payload bytes", len(c.Payload.raw))
+	b.add("Payload", string(c.Payload.raw))
+	if len(c.Payload.raw) > valueLimit {
 		b.WriteString("Use --output json for the whole payload.\n")
 	}
 	return align(b.String())

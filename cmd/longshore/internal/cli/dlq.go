@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+)
+
+// dlqCommand groups the commands that work on a service's dead-letter store.
+func (a *App) dlqCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "dlq",
+		Short: "List, replay, delete or export stored dead letters",
+		Long: `List, replay, delete or export the messages that dead_letter: {store: true}
+keeps in a service's journal, whether or not the service is running.
+
+If the journal's path is relative, run these commands in the service's working
+directory. They need no plugins, brokers or secrets.`,
+		Example: `  longshore dlq list service.yaml --since 2h
+  longshore dlq show service.yaml 17
+  longshore dlq replay service.yaml --group 3 --rate 50
+  longshore dlq delete service.yaml --until 720h --dry-run`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(a.dlqListCommand(), a.dlqShowCommand(), a.dlqReplayCommand(), a.dlqReplaysCommand(), a.dlqCancelCommand(),
+		a.dlqDeleteCommand(), a.dlqExportCommand())
+	return cmd
+}
+
+func (a *App) dlqListCommand() *cobra.Command {
+	var (
+		sel           letterSelection
+		output, after string
+		limit         int
+	)
+	cmd := &cobra.Command{
+		Use:   "list SERVICE_FILE",
+		Short: "List dead letters, oldest first, and group them by error",
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			page, err := s.LetterPage(cmd.Context(), sel.filter, after, limit)
+			if err != nil {
+				return err
+			}
+			return a.print(output, page, page.Text())
+		}),
+	}
+	sel.filterFlags(cmd)
+	pageFlags(cmd, "dead letters", &after, &limit)
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+func (a *App) dlqShowCommand() *cobra.Command {
+	var output, id string
+	cmd := &cobra.Command{
+		Use:   "show SERVICE_FILE ID",
+		Short: "Show a dead letter with its attempts, headers and payload",
+		Args:  fileAndID(&id),
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			stored, err := s.DeadLetter(cmd.Context(), id)
+			if err != nil {
+				return err
+			}
+			letter := retries.NewLetter(stored)
+			return a.print(output, letter, letter.Text())
+		}),
+	}
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+func (a *App) dlqExportCommand() *cobra.Command {
+	var sel letterSelection
+	cmd := &cobra.Command{
+		Use:   "export SERVICE_FILE [ID...]",
+		Short: "Print dead letters in full, one JSON object on each line",
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			if err := sel.checkExists(cmd.Context(), s); err != nil {
+				return err
+			}
+			out := json.NewEncoder(a.Out)
+			out.SetEscapeHTML(false)
+			for l, err := range s.Letters(cmd.Context(), sel.filter, "") {
+				if err == nil {
+					err = out.Encode(retries.NewLetter(l))
+				}
+				if err != nil {
+					return fmt.Errorf("export dead letters: %w", err)
+				}
+			}
+			return nil
+		}),
+	}
+	sel.require(cmd, "")
+	outputFlag(cmd, new(string), "json")
+	return cmd
+}
+
+func (a *App) dlqDeleteCommand() *cobra.Command {
+	c := letterChange{action: "permanently delete"}
+	cmd := &cobra.Command{
+		Use:   "delete SERVICE_FILE [ID...]",
+		Short: "Delete dead letters permanently",
+		Long:  "Delete dead letters permanently. Select them by ID, with filters, or with --all.",
+		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
+			if err := a.review(cmd, s, &c); err != nil || c.dryRun {
+				return err
+			}
+			n, err := interruptible(cmd.Context(), func(ctx context.Context) (int, error) { return s.DeleteDeadLetters(ctx, c.filter) })
+			return errors.Join(err, a.print(c.output, map[string]int{"deleted": n}, "Deleted "+retries.CountLetters(n)+".\n"))
+		}),
+	}
+	c.flags(cmd)
+	return cmd
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// letterSelection is the set of dead letters that a command's arguments choose.
+type letterSelection struct {
+	filter   journal.DeadLetterFilter
+	filtered bool
+}
+
+func (s *letterSelection) filterFlags(cmd *cobra.Command) {
+	f := &s.filter
+	add := func(name, usage string, set func(string) error) {
+		cmd.Flags().Func(name, usage, func(value string) error { s.filtered = true; return set(value) })
+	}
+	add("endpoint", "only from the endpoint `NAME`", setFilter(&f.Endpoint))
+	add("subscription", "only from the subscription `NAME`", setFilter(&f.Subscription))
+	add("group", "only the error group with this `ID`", func(id string) error { return cmp.Or(checkID(cmd, id), setFilter(&f.Group)(id)) })
+	add("error", "only errors that contain `TEXT`", setFilter(&f.Error))
+	add("message-id", "only the message with this `ID` in the logs", setFilter(&f.MessageID))
+	add("since", "only stored since `TIME`: an age, date or RFC 3339", setTime(&f.Since))
+	add("until", "only stored before `TIME`", setTime(&f.Until))
+}
+
+func setTime(into *time.Time) func(string) error {
+	return func(value string) error {
+		if !into.IsZero() {
+			return errors.New("use each filter once")
+		}
+		if age, err := time.ParseDuration(value); err == nil && age >= 0 {
+			*into = time.Now().Add(-age)
+		}
+		for _, layout := range []string{time.RFC3339, time.DateOnly} {
+			if t, err := time.Parse(layout, value); err == nil {
+				*into = t
+			}
+		}
+		if into.IsZero() {
+			return errors.New("use an age such as 48h, a UTC date such as 2026-01-31, or a time such as 2026-01-31T09:00:00Z")
+		}
+		return nil
+	}
+}
+
+func (s *letterSelection) require(cmd *cobra.Command, example string) {
+	s.filterFlags(cmd)
+	requireSelection(cmd, "dead letters", example, &s.filter.IDs, func() bool { return s.filtered })
+}
+
+// checkExists fails on an unknown ID.
+func (s *letterSelection) checkExists(ctx context.Context, store *retries.Store) error {
+	for _, id := range s.filter.IDs {
+		if _, err := store.DeadLetter(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// letterChange holds the arguments of a command that changes dead letters.
+type letterChange struct {
+	letterSelection
+	action, output string
+	dryRun, yes    bool
+}
+
+func (c *letterChange) flags(cmd *cobra.Command) {
+	c.require(cmd, "--group 1")
+	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "count the selected dead letters and change nothing")
+	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation")
+	outputFlag(cmd, &c.output, "text", "json")
+}
+
+// review prints a dry run or asks for confirmation. It narrows the filter, so that letters
+// stored while the question is open are left alone.
+func (a *App) review(cmd *cobra.Command, s *retries.Store, c *letterChange) error {
+	if err := c.checkExists(cmd.Context(), s); err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
+	if c.yes && !c.dryRun {
+		return nil
+	}
+	now := time.Now()
+	m, err := s.Matches(cmd.Context(), c.filter)
+	if err != nil {
+		return err
+	}
+	change := c.action + " " + retries.CountLetters(m.Total)
+	if c.dryRun {
+		return a.print(c.output, m, m.Text()+"Would "+change+".\n")
+	}
+	if c.filter.Until.IsZero() || c.filter.Until.After(now) {
+		c.filter.Until = now
+	}
+	if err := a.needTerminal(cmd, change); err != nil || m.Total == 0 {
+		return err
+	}
+	return a.confirm(m.Text()+"Do you want to "+change, "nothing was changed")
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+)
+
+// This file holds what the retries and dlq commands share.
+
+const (
+	defaultListLimit = 50
+	maxListLimit     = 10_000 // a page is built in memory
+)
+
+// pageFlags makes cmd take a service file, --limit and --after.
+func pageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
+	cmd.Flags().IntVar(limit, "limit", defaultListLimit, "the most "+items+" to list")
+	cmd.Flags().StringVar(after, "after", "", "start after this `ID`")
+	cmd.Args = cobra.MatchAll(exactlyOne("SERVICE_FILE"), func(*cobra.Command, []string) error {
+		if *limit < 1 || *limit > maxListLimit {
+			return fmt.Errorf("--limit cannot be %d: use 1 to %d, and --after for the next page", *limit, maxListLimit)
+		}
+		if *after != "" {
+			return checkID(cmd, *after)
+		}
+		return nil
+	})
+}
+
+func fileAndID(id *string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) != 2 {
+			return errors.New("expected SERVICE_FILE and one ID")
+		}
+		*id = args[1]
+		return checkID(cmd, *id)
+	}
+}
+
+// requireSelection makes cmd take a service file and exactly one of IDs, filters and --all.
+// Without an example of a filter, selecting nothing means --all.
+func requireSelection(cmd *cobra.Command, items, example string, ids *[]string, filtered func() bool) {
+	all := cmd.Flags().Bool("all", false, "all "+items+" in the journal")
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return errors.New("SERVICE_FILE is missing")
+		}
+		*ids = args[1:]
+		for _, id := range *ids {
+			if err := checkID(cmd, id); err != nil {
+				return err
+			}
+		}
+		switch named := len(*ids) > 0; {
+		case !named && !filtered() && !*all && example != "":
+			return fmt.Errorf("no %s are selected: give IDs, a filter such as %s, or --all", items, example)
+		case named && filtered(), *all && (named || filtered()):
+			return errors.New("IDs, filters and --all cannot be combined: use one of them")
+		}
+		return nil
+	}
+}
+
+func checkID(cmd *cobra.Command, id string) error {
+	if _, err := strconv.ParseUint(id, 10, 63); err != nil || id[0] == '0' {
+		return fmt.Errorf("invalid ID %q: use a number from %s %s", id, cmd.Parent().CommandPath(), cmp.Or(cmd.Annotations["listed-by"], "list"))
+	}
+	return nil
+}
+
+// setFilter refuses an empty value, so that an unset shell variable cannot widen a filter.
+func setFilter[T ~string](into *T) func(string) error {
+	return func(value string) error {
+		switch {
+		case value == "":
+			return errors.New("give a name, or omit the flag")
+		case *into != "":
+			return errors.New("use each filter once")
+		}
+		*into = T(value)
+		return nil
+	}
+}
+
+func (a *App) needTerminal(cmd *cobra.Command, action string) error {
+	if term.Is(a.In) {
+		return nil
+	}
+	return &usageError{cmd.CommandPath(), errors.New("cannot ask for confirmation without a terminal: add --yes to " + action)}
+}
+
+// confirm returns an error with the text declined unless the user agrees.
+func (a *App) confirm(question, declined string) error {
+	if _, err := fmt.Fprintf(a.Err, "%s? [y/N] ", question); err != nil {
+		return fmt.Errorf("ask for confirmation: %w", err)
+	}
+	answer, _ := bufio.NewReader(a.In).ReadString('\n') // no answer means no
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return nil
+	}
+	return errors.New(declined)
+}
+
+// interruptible lets a signal cancel f, so that the caller can report a partial result.
+func interruptible[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
+	ctx, caught, release := catchSignals(ctx, slog.New(slog.DiscardHandler))
+	result, err := f(ctx)
+	release()
+	if errors.Is(err, context.Canceled) {
+		err = &interruptedError{caught.last}
+	}
+	return result, err
+}

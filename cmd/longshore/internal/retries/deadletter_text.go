@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+const (
+	shownGroups  = 20
+	patternLimit = 100
+)
+
+// Text formats the page as a table, followed by the groups of all matching letters.
+func (p LetterPage) Text() string {
+	if len(p.Letters) == 0 {
+		return "No dead letters found.\n"
+	}
+	var b strings.Builder
+	b.WriteString("ID\tSTORED\tSUBSCRIPTION\tATTEMPTS\tERROR\tPAYLOAD\n")
+	for _, l := range p.Letters {
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\t%s\n",
+			l.ID, l.Time.Format(time.RFC3339), sourceCell(l.Endpoint, l.Subscription), l.Attempts, term.Escape(l.Error, cellLimit), l.preview)
+	}
+	if p.NextAfter != "" {
+		fmt.Fprintf(&b, "%s match. Continue with --after %s.\n", CountLetters(p.Total), p.NextAfter)
+	}
+	return align(b.String()) + "\n" + p.Matches.Text()
+}
+
+// Text formats the largest groups as a table.
+func (m Matches) Text() string {
+	if m.Total == 0 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("GROUP\tCOUNT\tSUBSCRIPTION\tERROR\n")
+	for _, g := range m.Groups[:min(len(m.Groups), shownGroups)] {
+		fmt.Fprintf(&b, "%s\t%d\t%s\t%s\n", g.ID, g.Count, sourceCell(g.Endpoint, g.Subscription), term.Escape(g.Pattern, patternLimit))
+	}
+	if len(m.Groups) > shownGroups {
+		fmt.Fprintf(&b, "Use --output json for all %d groups.\n", len(m.Groups))
+	}
+	return align(b.String())
+}
+
+// Text formats the dead letter with one field on each line.
+func (l Letter) Text() string {
+	var b fields
+	b.add("ID", l.ID)
+	b.add("Message ID", l.MessageID)
+	b.add("Stored", l.Time.Format(time.RFC3339))
+	b.add("Subscription", core.Destination{Endpoint: l.Endpoint, Name: l.Subscription})
+	b.add("Name", l.Name)
+	b.add("Error", l.Error)
+	b.add("Group", l.Group)
+	b.add("Attempts", l.Attempts)
+	for _, a := range l.History {
+		name := fmt.Sprint("Attempt ", a.Number)
+		if a.Replay != "" {
+			name += " of replay " + a.Replay
+		}
+		b.add(name, a.Time.Format(time.RFC3339)+" "+a.Error)
+	}
+	if l.Replay != "" {
+		b.add("Pending in replay", l.Replay)
+	}
+	for line := range strings.Lines(l.Stack) {
+		b.add("Stack", strings.TrimSpace(line))
+	}
+	return b.endWith(l.Content)
+}
+
+// Text formats one line for each replay.
+func (r Replays) Text() string {
+	var b strings.Builder
+	for _, p := range r.Replays {
+		state := string(p.State)
+		if p.State == dlq.ReplayRunning && !r.Running {
+			state = "waiting for the service to start"
+		}
+		fmt.Fprintf(&b, "Replay %s to %s: %d succeeded, %d failed, %d pending (%s)\n",
+			p.ID, sourceCell(p.Endpoint, p.Subscription), p.Succeeded, p.Failed, p.Pending, state)
+		if p.Reason != "" {
+			fmt.Fprintf(&b, "  %s\n", term.Escape(p.Reason, valueLimit))
+		}
+	}
+	return b.String()
+}
+
+// CountLetters returns "1 dead letter" or "n dead letters".
+func CountLetters(n int) string {
+	if n == 1 {
+		return "1 dead letter"
+	}
+	return fmt.Sprintf("%d dead letters", n)
+}
+
+func sourceCell(endpoint, subscription string) string {
+	return term.Escape(subscription, cellLimit) + "@" + term.Escape(endpoint, cellLimit)
+}
