@@ -9,6 +9,7 @@ rust=1.85
 # The oldest Java that runs Pulsar 4.0.
 java=17
 missing=()
+command -v git >/dev/null || missing+=(git)
 command -v redis-server >/dev/null || missing+=(redis-server)
 PATH=$PATH:/usr/sbin command -v mosquitto >/dev/null || missing+=(mosquitto)
 command -v mosquitto_sub >/dev/null || missing+=(mosquitto-clients)
