@@ -16,7 +16,8 @@ type Plugin struct {
 	Name string
 	// Path is the path of the executable. By default the host searches
 	// $LONGSHORE_PLUGIN_DIR, the directory of its own executable,
-	// $XDG_DATA_HOME/longshore/plugins and PATH, in that order.
+	// $XDG_DATA_HOME/longshore/plugins and PATH, in that order. Under go run and
+	// go test it then tries the tools in go.mod.
 	Path string
 	// Checksum is the expected digest of the executable, as "sha256:<hex>". If
 	// empty, the executable is not verified.
