@@ -3,6 +3,7 @@
 package pipe
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 
@@ -26,6 +27,12 @@ func (i *intake) parse(raw rawLine) arrival {
 	if raw.tooBig > 0 {
 		return i.report(raw, fault.Refusal(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", raw.tooBig, i.lines.limit))
 	}
+	if !i.settings.BinaryInput {
+		raw.text = trimText(raw.text)
+		if raw.number == 1 && i.lines.eof && bytes.IndexByte(raw.text, '\r') >= 0 {
+			i.log.Warn("standard input has CR line endings and is read as one line; convert it with mac2unix")
+		}
+	}
 	position := strconv.AppendUint(nil, raw.number, 10)
 	if i.settings.PlainInput {
 		if len(raw.text) > MaxMessage {
@@ -42,6 +49,10 @@ func (i *intake) parse(raw rawLine) arrival {
 	}
 	number, read := i.number(&l)
 	if !read {
+		i.skipHint.Do(func() {
+			i.log.Warn("skipping lines whose [key] has no subscription; subscribe to it, or set plain_input to read whole lines",
+				"key", string(l.key), "line", raw.number)
+		})
 		return arrival{skip: true}
 	}
 	headers, payload, err := i.decoder.Numbered(l.payload, number)

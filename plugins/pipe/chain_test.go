@@ -195,7 +195,7 @@ func TestLineSyntax(t *testing.T) {
 	s.begin()
 	s.ends(0)
 	want := []string{
-		"out with a mark", "out  stream-sequence=0", "out [x", "out crlf\r",
+		"out with a mark", "out  stream-sequence=0", "out [x", "out crlf",
 		"out a | b ] c", "out \x00 nul", "out \xff",
 	}
 	lines := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")

@@ -18,6 +18,7 @@ type endpoint struct {
 	settings  settings.Settings
 	stdio     *pluginapi.Stdio
 	log       *slog.Logger
+	losses    *pluginapi.LossCounter
 }
 
 // Inspect says what lines can carry and refuses keys that cannot stand in one.
@@ -98,6 +99,6 @@ func (e *endpoint) Connect(context.Context, []byte) (pluginapi.Conn, error) {
 	}
 	c := &conn{endpoint: e, log: log}
 	c.writer = newWriter(e.stdio.Out, e.settings.PlainOutput, e.transport.now, log, c.broken)
-	c.intake = newIntake(e.stdio.In, e.settings, e.transport.maxLine, log)
+	c.intake = newIntake(e.stdio.In, e.settings, e.transport.maxLine, log, e.losses)
 	return c, nil
 }

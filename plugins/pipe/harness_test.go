@@ -32,6 +32,7 @@ type bench struct {
 	in   *os.File // what the endpoint reads is written here
 	out  *output  // what it has printed
 	log  *servicetest.Log
+	lost pluginapi.LossCounter
 	end  func() // closes the endpoint, once
 }
 
@@ -92,7 +93,7 @@ func openOn(t *testing.T, set settings.Settings, out *os.File) *bench {
 		}
 	}
 	b := &bench{t: t, in: inW, log: &servicetest.Log{}}
-	e := configure(t, set, stdio, b.log)
+	e := servicetest.Configure(t, counted{newTransport(), &b.lost}, set, stdio, b.log)
 	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
 	b.ctx = ctx
 	if b.conn, err = e.Connect(ctx, nil); err != nil {
@@ -116,7 +117,22 @@ func openOn(t *testing.T, set settings.Settings, out *os.File) *bench {
 
 func configure(t *testing.T, set settings.Settings, stdio *pluginapi.Stdio, log io.Writer) pluginapi.Endpoint {
 	t.Helper()
-	return servicetest.Configure(t, pipe.New(pipe.Clock(func() time.Time { return sampleTime })), set, stdio, log)
+	return servicetest.Configure(t, newTransport(), set, stdio, log)
+}
+
+func newTransport() *pipe.Transport {
+	return pipe.New(pipe.Clock(func() time.Time { return sampleTime }))
+}
+
+// counted gives a transport the loss counter that the SDK would.
+type counted struct {
+	*pipe.Transport
+	lost *pluginapi.LossCounter
+}
+
+func (c counted) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
+	s.Lost = c.lost
+	return c.Transport.Configure(s)
 }
 
 // feed writes input and ends it.

@@ -62,7 +62,7 @@ func TestLineForms(t *testing.T) {
 		{"blanks before and behind", "[ orders ]  \t x \t", "orders x \t stream-sequence=0"},
 		{"an empty payload", "[orders]", "orders  stream-sequence=0"},
 		{"bars and brackets in the payload", "[orders] a | b ] [c]", "orders a | b ] [c] stream-sequence=0"},
-		{"a carriage return stays", "[orders] x\r", "orders x\r stream-sequence=0"},
+		{"CRLF", "[orders] x\r", "orders x stream-sequence=0"},
 		{"NUL and bytes that are no UTF-8", "[orders] \x00\xff", "orders \x00\xff stream-sequence=0"},
 		{"no brackets", "hello", "broadcast hello stream-sequence=0"},
 		{"an empty line", "", "broadcast  stream-sequence=0"},
@@ -73,7 +73,7 @@ func TestLineForms(t *testing.T) {
 		{"brackets further on", " [orders] x", "broadcast  [orders] x stream-sequence=0"},
 		{"JSON object", `{"a": [1]}`, `broadcast {"a": [1]} stream-sequence=0`},
 		{"a mark before brackets, first line", "\xef\xbb\xbf[orders] x", "orders x stream-sequence=0"},
-		{"a mark before a payload", "\xef\xbb\xbfx", "broadcast \xef\xbb\xbfx stream-sequence=0"},
+		{"a mark before a payload", "\xef\xbb\xbfx", "broadcast x stream-sequence=0"},
 		{"an envelope without brackets", "rs1:AAAAD3gtdGVuYW50OiBhY21lCnsiaWQiOjd9", `broadcast {"id":7} x-tenant=acme stream-sequence=0`},
 		{"an envelope that is none", "[orders] rs1:?", "orders rs1:? stream-sequence=0"},
 		{"a sequence in the envelope is overwritten", "[orders | 5] rs1:AAAAL3N0cmVhbS1zZXF1ZW5jZTogMQp4LXJ1c3RzdHJlYW0tcmV0cnktY291bnQ6IDEKeyJpZCI6N30=",
@@ -174,7 +174,7 @@ func TestPlainInput(t *testing.T) {
 	s := b.subscribe("words")
 	b.feed("[\"a\"]\n[words] x\n\n rs1:AAAAD3gtdGVuYW50OiBhY21lCnsiaWQiOjd9\r\n\xff")
 	ds, rs := b.toEnd(s)
-	want := []string{"words [\"a\"]", "words [words] x", "words ", "words  rs1:AAAAD3gtdGVuYW50OiBhY21lCnsiaWQiOjd9\r", "words \xff"}
+	want := []string{"words [\"a\"]", "words [words] x", "words ", "words  rs1:AAAAD3gtdGVuYW50OiBhY21lCnsiaWQiOjd9", "words \xff"}
 	if diff := cmp.Diff(want, servicetest.Texts(ds)); diff != "" {
 		t.Error(diff)
 	}

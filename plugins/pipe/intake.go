@@ -4,6 +4,7 @@ package pipe
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"sync"
 
@@ -28,16 +29,18 @@ const maxBatch = 256
 // intake reads standard input, one goroutine for all subscriptions, and only
 // while a subscription has room.
 type intake struct {
-	in       input
+	in       io.Reader
 	lines    lines
 	settings settings.Settings
 	log      *slog.Logger
+	losses   *pluginapi.LossCounter
 
 	life   context.Context //nolint:containedctx // ends a read under way
 	cancel context.CancelFunc
 	done   chan struct{} // the goroutine has ended; nil before it began
 
-	decoder envelope.Decoder // of the goroutine
+	decoder  envelope.Decoder // of the goroutine
+	skipHint sync.Once
 
 	mu      sync.Mutex
 	change  chan struct{} // room, or the end
@@ -56,12 +59,16 @@ type intake struct {
 	last, lost, other, bad uint64
 }
 
-func newIntake(in input, set settings.Settings, maxLine int, log *slog.Logger) *intake {
+func newIntake(in input, set settings.Settings, maxLine int, log *slog.Logger, losses *pluginapi.LossCounter) *intake {
 	i := &intake{
-		in: in, lines: lines{limit: maxLine}, settings: set, log: log,
+		losses: losses, lines: lines{limit: maxLine}, settings: set, log: log,
 		change: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	i.life, i.cancel = context.WithCancel(context.Background())
+	i.in = contextReader{i.life, in}
+	if !set.BinaryInput {
+		i.in = &textReader{raw: i.in}
+	}
 	return i
 }
 
@@ -110,7 +117,7 @@ func (i *intake) run() {
 			i.end(nil)
 			return
 		default:
-			if err := i.lines.fill(i.life, i.in); err != nil {
+			if err := i.lines.fill(i.in); err != nil {
 				i.end(err)
 				return
 			}
@@ -178,7 +185,7 @@ func (i *intake) route(as []arrival) bool {
 			}
 			i.mu.Lock()
 			if i.closed || i.cut != nil {
-				i.lost += uint64(len(as) - n)
+				i.lose(len(as) - n)
 				return false
 			}
 		}
@@ -218,7 +225,14 @@ func (i *intake) enter(a *arrival) {
 	}
 	if !read {
 		i.other++
+		i.losses.Add(1)
 	}
+}
+
+// lose counts lines that were read but will not be delivered; i.mu is held.
+func (i *intake) lose(n int) {
+	i.lost += uint64(n)
+	i.losses.Add(n)
 }
 
 func (i *intake) wakeAll() {
@@ -270,12 +284,13 @@ func (i *intake) close(ctx context.Context) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, s := range i.subs {
-		i.lost += uint64(len(s.queue))
+		i.lose(len(s.queue))
 	}
-	level := slog.LevelDebug
-	if i.lost > 0 {
-		level = slog.LevelWarn
+	i.lose(i.lines.discard(i.in))
+	level, msg := slog.LevelDebug, "standard input closed"
+	if i.lost+i.other+i.bad > 0 {
+		level, msg = slog.LevelWarn, "standard input closed; some lines were not delivered"
 	}
-	i.log.Log(ctx, level, "standard input closed", "lines", i.last, "lost", i.lost, "other_keys", i.other, "bad", i.bad)
+	i.log.Log(ctx, level, msg, "lines", i.lines.number, "lost", i.lost, "other_keys", i.other, "bad", i.bad)
 	return nil
 }

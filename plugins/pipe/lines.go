@@ -81,15 +81,30 @@ func (l *lines) give(end, next int) rawLine {
 
 // fill reads more. It returns nil at the end of the input too, which next
 // tells.
-func (l *lines) fill(ctx context.Context, in input) error {
+func (l *lines) fill(in io.Reader) error {
 	l.room()
-	n, err := in.Read(ctx, l.buf[len(l.buf):cap(l.buf)])
+	n, err := in.Read(l.buf[len(l.buf):cap(l.buf)])
 	l.buf = l.buf[:len(l.buf)+n]
 	if errors.Is(err, io.EOF) {
 		l.eof = true
 		return nil
 	}
 	return err
+}
+
+// discard counts and drops the buffered lines, including a partial one. in must return
+// an error instead of reading more input.
+func (l *lines) discard(in io.Reader) (n int) {
+	for {
+		switch _, ok := l.next(); {
+		case ok:
+			n++
+		case l.eof:
+			return n
+		case l.fill(in) != nil:
+			l.eof = true
+		}
+	}
 }
 
 // room makes place for a read behind what is there.

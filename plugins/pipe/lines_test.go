@@ -4,7 +4,6 @@ package pipe
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"os"
@@ -26,7 +25,7 @@ type pieces struct {
 	n     int
 }
 
-func (p *pieces) Read(_ context.Context, b []byte) (int, error) {
+func (p *pieces) Read(b []byte) (int, error) {
 	if len(p.data) == 0 {
 		return 0, io.EOF
 	}
@@ -54,7 +53,7 @@ func readAll(t *testing.T, data, sizes []byte, limit int) []rawLine {
 		case l.eof:
 			return got
 		default:
-			if err := l.fill(t.Context(), in); err != nil {
+			if err := l.fill(in); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -135,14 +134,14 @@ func TestLinesKeepTheirMemory(t *testing.T) {
 func TestReadErrorIsPassedOn(t *testing.T) {
 	broken := errors.New("broken")
 	l := lines{limit: 10}
-	if err := l.fill(t.Context(), failing{broken}); !errors.Is(err, broken) {
+	if err := l.fill(failing{broken}); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 }
 
 type failing struct{ err error }
 
-func (f failing) Read(context.Context, []byte) (int, error) { return 0, f.err }
+func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
 func TestQuote(t *testing.T) {
 	for in, want := range map[string]string{

@@ -142,7 +142,7 @@ func (s *subscription) desert() {
 	var left []orphan
 	for _, l := range s.looped {
 		i.loops.leave(l)
-		o := orphan{message: l.message, purpose: l.purpose, answer: func(pluginapi.Receipt) {}}
+		o := orphan{message: l.message, purpose: l.purpose, answer: i.countRefusal}
 		if s.newest == l.receipt {
 			s.newest = nil
 			if l.receipt.pins--; l.receipt.pins == 0 {
@@ -159,6 +159,13 @@ func (s *subscription) desert() {
 	i.mu.Unlock()
 	done.give()
 	s.conn.printOrphans(left)
+}
+
+// countRefusal receives the result of printing a copy that the host already knows as confirmed.
+func (i *intake) countRefusal(r pluginapi.Receipt) {
+	if r.Fault != nil {
+		i.losses.Add(1)
+	}
 }
 
 // received reports whether a subscription that has not stopped reads the key.

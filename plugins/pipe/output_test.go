@@ -140,7 +140,8 @@ func TestPlainOutput(t *testing.T) {
 	dead := servicetest.Message("dead", "[1]", "why", "because")
 	dead.Purpose = pluginapi.PurposeDeadLetter
 	b.publish(servicetest.Message("k", `["a"]`, "h", "v"), servicetest.Message("k", ""), servicetest.Message("k", " x \xff\r"), dead)
-	if diff := cmp.Diff("[\"a\"]\n\n x \xff\r\n[1]\n", b.printed()); diff != "" {
+	b.publish(servicetest.Message("k", "trailing newline\n"))
+	if diff := cmp.Diff("[\"a\"]\n\n x \xff\r\n[1]\ntrailing newline\n", b.printed()); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -204,7 +204,7 @@ func (s *subscription) Close(context.Context) error {
 	i := s.intake
 	i.mu.Lock()
 	i.subs = slices.DeleteFunc(i.subs, func(o *subscription) bool { return o == s })
-	i.lost += uint64(len(s.queue))
+	i.lose(len(s.queue))
 	s.queue, s.bytes = nil, 0
 	i.changed()
 	s.desert() // unlocks

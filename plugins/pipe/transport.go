@@ -104,5 +104,5 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 			}},
 		}
 	}
-	return &endpoint{transport: t, settings: set, stdio: s.Stdio, log: s.Logger}, nil
+	return &endpoint{transport: t, settings: set, stdio: s.Stdio, log: s.Logger, losses: s.Lost}, nil
 }

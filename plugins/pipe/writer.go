@@ -96,8 +96,10 @@ func (w *writer) put(m core.Message, p pluginapi.Purpose, answer func(pluginapi.
 			return fault.Refusal(core.FaultUnsupported,
 				"publish to %s: plain output carries no headers, and a retry copy needs one for its attempt count; send copies elsewhere or use loopback", m.Name)
 		}
+		m.Payload = bytes.TrimSuffix(m.Payload, []byte("\n")) // printing adds it back
 		if bytes.IndexByte(m.Payload, '\n') >= 0 {
-			return fault.Refusal(core.FaultInvalid, "publish to %s: plain output cannot carry a line break within a payload", m.Name)
+			return fault.Refusal(core.FaultInvalid,
+				"publish to %s: plain output cannot carry a line break within a payload; publish each line separately, as exec.split_lines does", m.Name)
 		}
 	} else if len(m.Payload) == 0 && len(m.Headers) == 0 {
 		return fault.Refusal(core.FaultInvalid, "publish to %s: the message is empty, and empty lines are dropped", m.Name)

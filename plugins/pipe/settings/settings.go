@@ -13,6 +13,10 @@ type Settings struct {
 	// PlainInput delivers each input line, unparsed, to every subscription.
 	PlainInput bool `json:"plain_input,omitempty" doc:"Treat each input line as a payload, without parsing a key or headers."`
 	// PlainOutput prints only payloads, one per line. Publishing fails for a
-	// payload with a line break, and for a retry copy, which needs headers.
+	// payload with a line break before its end, and for a retry copy, which needs
+	// headers.
 	PlainOutput bool `json:"plain_output,omitempty" doc:"Print only payloads, one per line, without headers."`
+	// BinaryInput keeps carriage returns and byte order marks in payloads, and
+	// does not decode UTF-16.
+	BinaryInput bool `json:"binary_input,omitempty" doc:"Keep carriage returns and byte order marks in payloads, and do not decode UTF-16."`
 }

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pipe
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"regexp"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+// contextReader reads an input until a context ends.
+type contextReader struct {
+	ctx context.Context //nolint:containedctx // io.Reader has no context parameter
+	in  input
+}
+
+func (r contextReader) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.in.Read(r.ctx, p)
+}
+
+// textReader converts UTF-16 with a byte order mark, as Windows PowerShell writes it,
+// to UTF-8. Other input passes through.
+type textReader struct {
+	raw     io.Reader
+	decoded io.Reader // nil before the first read
+}
+
+func (t *textReader) Read(p []byte) (n int, err error) {
+	if t.decoded == nil {
+		if t.decoded, err = detectEncoding(bufio.NewReaderSize(t.raw, chunk)); err != nil {
+			return 0, err
+		}
+	}
+	return t.decoded.Read(p)
+}
+
+var unmarkedUTF16 = regexp.MustCompile(`^\x00?([\t\r\n -~]\x00){4}`)
+
+func detectEncoding(r *bufio.Reader) (io.Reader, error) {
+	first, err := r.Peek(1)
+	if err != nil {
+		return nil, err
+	}
+	// Wait for more only after a byte that cannot be UTF-8, so that a short first line
+	// is not held back.
+	if first[0] >= 0xfe {
+		if _, err := r.Peek(2); err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+	}
+	head, _ := r.Peek(r.Buffered())
+	starts := func(mark string) bool { return bytes.HasPrefix(head, []byte(mark)) }
+	const fix = "; convert it to UTF-8 with iconv, or set binary_input"
+	switch {
+	case starts("\xff\xfe\x00\x00"), starts("\x00\x00\xfe\xff"):
+		return nil, errors.New("standard input is UTF-32" + fix)
+	case starts("\xff\xfe"), starts("\xfe\xff"):
+		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Reader(r), nil
+	case unmarkedUTF16.Match(head):
+		return nil, errors.New("standard input looks like UTF-16 without a byte order mark" + fix)
+	}
+	return r, nil
+}
+
+// trimText removes what Windows programs add to a line. Concatenated files have byte
+// order marks after the first line too.
+func trimText(line []byte) []byte {
+	line = bytes.TrimSuffix(bytes.TrimPrefix(line, []byte(byteOrderMark)), []byte("\r"))
+	return line[:len(line):len(line)]
+}
