@@ -25,8 +25,8 @@ func (a *App) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run FILE",
 		Short: "Run a service file",
-		Long: `Run the service described in a YAML file. Each subscription runs a command for
-every message, forwards it, or both.
+		Long: `Run the service described in a YAML file. Each subscription passes its messages
+to a command or an HTTP server, forwards them, or both.
 
 The service exits when all its subscriptions reach the end of their input. On
 SIGINT or SIGTERM it stops reading and finishes in-flight messages. Waiting
@@ -75,7 +75,9 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option) (err err
 		defer func() { err = errors.Join(err, j.Close()) }()
 		opts = append(opts, host.WithJournal(j))
 	}
-	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: a.Environ})
+	var resources service.Resources
+	defer resources.Close()
+	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: a.Environ, Resources: &resources})
 	if len(found) > 0 {
 		return inForm(f, &host.StartError{Findings: found})
 	}

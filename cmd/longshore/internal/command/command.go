@@ -1,23 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package command runs a program for each message: the payload on its standard
-// input, name, attempt and headers in its environment. Its exit status is the
-// outcome.
+// Package command handles messages with external programs. A [Command] runs once
+// per message and reports the outcome with its exit status. A [Pool] keeps the
+// program running and exchanges lines of JSON with it.
 //
 // # Caveats
 //
-//   - A command runs in a process group of its own. What it leaves running there
-//     is ended with it.
-//   - On Linux a command ends with this process, however that ends. What the
-//     command itself has started does so only where the stop is orderly.
+//   - A command runs in its own process group, which is killed when it exits.
+//   - On Linux a command dies with this process. Its children do so only in a
+//     graceful shutdown.
 package command
 
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os/exec"
 	"sync/atomic"
@@ -68,51 +65,41 @@ type Input struct {
 	Attempt                uint64
 }
 
-// Find returns the file of a program, which is looked for as a shell does. Its
-// error ends with what to do.
-func Find(name string) (string, error) {
-	path, err := exec.LookPath(name)
-	switch {
-	case err == nil:
-		return path, nil
-	case errors.Is(err, exec.ErrDot):
-		return "", fmt.Errorf("find command %s: the current directory is not searched; use ./%s", name, name)
-	case errors.Is(err, fs.ErrPermission):
-		return "", fmt.Errorf("find command %s: not an executable file; run chmod +x or use another command: %w", name, err)
-	default:
-		return "", fmt.Errorf("find command %s: %w; install it or use its full path", name, errors.Unwrap(err))
-	}
+// process returns a command whose process group is terminated when ctx ends.
+func (c *Command) process(ctx context.Context, env []string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
+	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = env, tied.Attributes(), endGrace
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+	return cmd
 }
 
 // Run runs the program once and returns its standard output where Payload is
 // set. Its error is an *ExitError, ctx's error where that ended the command, or
-// says why it could not run.
+// explains why it could not run: see ErrStart and ErrBusy.
 func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 	unpin := tied.Pin()
 	defer unpin()
 	limited, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	cmd := exec.CommandContext(limited, c.Path, c.Args...)
 	env, left := environment(c.Env, in)
 	for _, name := range left {
 		c.Logger.Debug("header omitted from the environment", "header", name)
 	}
-	cmd.Env = env
+	cmd := c.process(limited, env)
 	cmd.Stdin = bytes.NewReader(in.Message.Payload)
 	stdout, stderr := &output{max: maxLogged}, &output{max: maxLogged}
 	if c.Payload {
 		stdout.max = maxPayload
 	}
 	cmd.Stdout, cmd.Stderr = stdout, stderr
-	cmd.SysProcAttr = tied.Attributes()
-	cmd.WaitDelay = endGrace
+	terminate := cmd.Cancel
 	var ended atomic.Bool // by us
 	cmd.Cancel = func() error {
 		ended.Store(true)
-		return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
+		return terminate()
 	}
 	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start command %s: %w", c.Path, err)
+		return nil, c.startError(err)
 	}
 	err := cmd.Wait()
 	// Nothing of the group may outlive the message. That it is gone already is
@@ -127,6 +114,11 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 		return nil, ctx.Err()
 	}
 	state := cmd.ProcessState
+	if status := state.ExitCode(); status > 0 && !ended.Load() {
+		if err := c.checkScript(status); err != nil {
+			return nil, err
+		}
+	}
 	if ended.Load() || state == nil || !state.Success() {
 		return nil, c.exitError(state, ended.Load(), stderr, err)
 	}

@@ -27,10 +27,8 @@ const (
 	maxHeaders = 512 << 10
 )
 
-// environment returns the environment of a command, and the names of headers
-// that it cannot hold: those with a zero byte or above the limits. Of several
-// headers with one name the last counts.
-func environment(own []string, in Input) (env, left []string) {
+// sourceEnvironment returns the variables that are the same for all messages.
+func sourceEnvironment(own []string, in Input) (env []string) {
 	for _, e := range own {
 		name, _, _ := strings.Cut(e, "=")
 		stale := name == envName || name == envAttempt || name == envEndpoint || name == envSubscription || name == envLeftOut
@@ -38,11 +36,16 @@ func environment(own []string, in Input) (env, left []string) {
 			env = append(env, e)
 		}
 	}
-	env = append(env,
+	return append(env, envEndpoint+"="+in.Endpoint, envSubscription+"="+in.Subscription)
+}
+
+// environment returns the environment of a command, and the names of headers
+// that it cannot hold: those with a zero byte or above the limits. Of several
+// headers with one name the last counts.
+func environment(own []string, in Input) (env, left []string) {
+	env = append(sourceEnvironment(own, in),
 		envName+"="+strings.ReplaceAll(in.Message.Name, "\x00", ""),
 		envAttempt+"="+strconv.FormatUint(in.Attempt, 10),
-		envEndpoint+"="+in.Endpoint,
-		envSubscription+"="+in.Subscription,
 	)
 	headers, total := map[string]string{}, 0
 	for _, h := range slices.Backward(in.Message.Headers) {

@@ -4,10 +4,13 @@ package command
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 )
 
 // ExitError says how a command failed.
@@ -32,7 +35,7 @@ func (e *ExitError) Error() string {
 		how = fmt.Sprintf("exit status %d", e.Status)
 	}
 	if e.Stderr != "" {
-		how += ": " + e.Stderr
+		how += ": " + term.Escape(e.Stderr, maxLine)
 	}
 	return fmt.Sprintf("command %s: %s", e.Command, how)
 }
@@ -48,6 +51,21 @@ func (s Status) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
 func (e *ExitError) Is(target error) bool {
 	s, ok := target.(Status)
 	return ok && e.Timeout == 0 && e.Signal == 0 && e.Status == int(s)
+}
+
+// Interrupted reports whether a command was ended by a shutdown signal from elsewhere.
+// Shells and the JVM report that as 128 plus the signal's number.
+func Interrupted(err error) bool {
+	e, ok := errors.AsType[*ExitError](err)
+	if !ok || e.Timeout > 0 {
+		return false
+	}
+	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
+		if e.Signal == s || e.Status == 128+int(s) {
+			return true
+		}
+	}
+	return false
 }
 
 // exitError describes the end of a command that did not succeed.

@@ -41,3 +41,26 @@ func (o *output) lastLine() string {
 	}
 	return string(bytes.ToValidUTF8(end[max(0, len(end)-maxLine):], nil))
 }
+
+// lineLogger logs a persistent command's standard error as it is written.
+type lineLogger struct {
+	command *Command
+	line    output
+	all     output // keeps only the last line
+}
+
+func (l *lineLogger) Write(p []byte) (int, error) {
+	for part := range bytes.Lines(p) {
+		l.line.max = maxLogged
+		_, _ = l.line.Write(part)
+		if part[len(part)-1] == '\n' {
+			l.flush()
+		}
+	}
+	return l.all.Write(p)
+}
+
+func (l *lineLogger) flush() {
+	l.command.log("stderr", &l.line)
+	l.line = output{}
+}

@@ -2,7 +2,11 @@
 
 package config
 
-import "time"
+import (
+	"strings"
+	"time"
+	"unicode"
+)
 
 // DefaultExecTimeout is how long a command or an HTTP request may take by default.
 const DefaultExecTimeout = 30 * time.Second
@@ -29,14 +33,43 @@ type HTTP struct {
 
 // handler checks a subscription's handler.
 func (c *checker) handler(path string, s *Subscription) {
-	if (s.From != "" || s.Name != "") && !c.has(path+".forward") && !c.has(path+".exec") {
-		c.fail(path, "add forward, exec or both", "has no handler")
+	switch exec, http := c.has(path+".exec"), c.has(path+".http"); {
+	case exec && http:
+		c.fail(path+".http", "remove one of them", "cannot be combined with exec")
+	case s.Exec != nil:
+		c.exec(path, s)
+	case s.HTTP != nil:
+		c.http(path, s)
+	case !exec && !http && !c.has(path+".forward") && (s.From != "" || s.Name != ""):
+		c.fail(path, "add exec, http or forward", "has no handler")
 	}
-	if s.Exec == nil {
-		return
+}
+
+func (c *checker) exec(path string, s *Subscription) {
+	for name, set := range map[string]bool{"trim_newline": s.Exec.TrimNewline, "split_lines": s.Exec.SplitLines} {
+		if set && !c.has(path+".forward") {
+			c.fail(path+".exec."+name, "add forward, or remove it", "has no effect without forward")
+		}
 	}
-	if s.Exec.TrimNewline && !c.has(path+".forward") {
-		c.fail(path+".exec.trim_newline", "add forward, or remove it", "has no effect without forward")
+	if !s.Exec.Persistent {
+		c.snoozes(path, s)
+	} else if len(s.Exec.OnExit) > 0 {
+		c.fail(path+".exec.on_exit", "remove it and set outcome in the reply", "has no effect on a persistent command")
 	}
-	c.snoozes(path, s)
+}
+
+func (c *checker) http(path string, s *Subscription) {
+	for name, value := range s.HTTP.Headers {
+		switch at := path + ".http.headers." + name; {
+		case strings.ContainsFunc(value, unicode.IsControl):
+			c.fail(at, "remove it from the value", "contains a line break or another control character")
+		case strings.EqualFold(name, "Content-Length"), strings.EqualFold(name, "Transfer-Encoding"):
+			c.fail(at, "remove it", "is set automatically")
+		}
+	}
+	for status, outcome := range s.HTTP.OnStatus {
+		if outcome == ExitSnooze && c.file.SnoozeOf(s) == nil && !c.has(path+".snooze") {
+			c.fail(path+".http.on_status."+status, "add snooze: {delay: 30s}", "snooze has no delay")
+		}
+	}
 }

@@ -3,42 +3,107 @@
 package service
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/command"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
-// handle returns the handler of a subscription, nil where it only forwards.
-func handle(f *config.File, s *config.Subscription, o Options) (host.Handler[[]byte], error) {
-	if s.Exec == nil {
-		return nil, nil
-	}
+const (
+	// commandSignalLag is how much earlier than this process a command may get a signal
+	// that is sent to both.
+	commandSignalLag = time.Second
+	// maxOutputLines bounds the publishes that one message keeps in memory.
+	maxOutputLines = 65_536
+)
+
+// execHandler passes each message to a command.
+type execHandler struct {
+	run      func(context.Context, command.Input) ([]byte, error)
+	config   *config.Exec
+	exits    map[int]string
+	failures failurePolicy
+}
+
+func newExecHandler(f *config.File, s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
 	path, err := command.Find(s.Exec.Command[0])
 	if err != nil {
-		return func(context.Context, *host.Message[[]byte]) error { return err }, err
+		return nil, err
 	}
-	e := &execHandler{
-		endpoint: s.From, subscription: s.Name, trim: s.Exec.TrimNewline, exits: exits(f, s),
-		command: command.Command{
-			Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), Payload: s.Forward != nil,
-			Env: o.Environ, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
-		},
+	c := &command.Command{
+		Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), Payload: s.Forward != nil,
+		Env: o.Environ, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
 	}
-	if snooze := f.SnoozeOf(s); snooze != nil {
-		e.snooze = time.Duration(snooze.Delay)
+	e := &execHandler{run: c.Run, config: s.Exec, exits: exits(f, s), failures: failures}
+	if s.Exec.Persistent {
+		pool := &command.Pool{Command: c}
+		o.Resources.add(pool.Close)
+		e.run = pool.Run
 	}
 	return e.handle, nil
 }
 
-// exits returns what exit statuses mean for s.
+func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error {
+	out, err := e.run(ctx, command.Input{
+		Endpoint: m.Endpoint(), Subscription: m.Subscription(), Attempt: m.Attempt(), Message: message(m),
+	})
+	switch {
+	case err != nil:
+		return e.outcome(m, err)
+	case e.config.Persistent && out == nil:
+		m.ReplaceAll()
+	case e.config.SplitLines:
+		return forwardLines(m, out)
+	case e.config.TrimNewline:
+		m.Replace(trimNewline(out))
+	default:
+		m.Replace(out)
+	}
+	return nil
+}
+
+// outcome maps a command's failure to the handler's result.
+func (e *execHandler) outcome(m *host.Message[[]byte], err error) error {
+	switch {
+	case errors.Is(err, command.ErrStart):
+		return err
+	case errors.Is(err, command.ErrBusy):
+		return host.Snooze(defaultSnoozeDelay, err)
+	}
+	if reply, ok := errors.AsType[*command.ReplyError](err); ok {
+		switch reply.Outcome {
+		case config.ExitDrop:
+			return host.Drop(err)
+		case config.ExitDeadLetter:
+			return host.DeadLetter(err)
+		}
+		return e.failures.outcome(reply.Outcome, reply.Delay, err)
+	}
+	if exit, ok := errors.AsType[*command.ExitError](err); ok && exit.Timeout == 0 {
+		var interrupted error
+		if command.Interrupted(err) {
+			interrupted = e.failures.interrupted(m, commandSignalLag, err)
+		} else if e.config.Persistent { // it may trap the signal
+			interrupted = e.failures.interrupted(m, serverSignalLag, err)
+		}
+		return cmp.Or(interrupted, e.failures.outcome(e.exits[exit.Status], 0, err))
+	}
+	return host.Retry(err)
+}
+
+// exits returns the outcomes of exit statuses. For a persistent command, any exit is a crash.
 func exits(f *config.File, s *config.Subscription) map[int]string {
+	if s.Exec.Persistent {
+		return nil
+	}
 	out := map[int]string{command.StatusDrop: config.ExitDrop, command.StatusDeadLetter: config.ExitDeadLetter}
 	if f.SnoozeOf(s) != nil {
 		out[command.StatusSnooze] = config.ExitSnooze
@@ -47,48 +112,14 @@ func exits(f *config.File, s *config.Subscription) map[int]string {
 	return out
 }
 
-// execHandler runs a command for each message.
-type execHandler struct {
-	command                command.Command
-	endpoint, subscription string
-	trim                   bool
-	exits                  map[int]string
-	snooze                 time.Duration
+var exitReactions = map[string]host.Reaction{
+	config.ExitDrop:       host.AsDrop,
+	config.ExitDeadLetter: host.AsDeadLetter,
+	config.ExitGiveUp:     host.NeverRetry,
+	config.ExitFailFast:   host.FailFast,
 }
 
-// handle runs the command and reads its exit status as the outcome.
-func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error {
-	out, err := e.command.Run(ctx, command.Input{
-		Endpoint: e.endpoint, Subscription: e.subscription, Attempt: m.Attempt(),
-		Message: core.Message{Name: m.Name(), Headers: m.Headers(), Payload: m.Payload()},
-	})
-	if err == nil {
-		if e.command.Payload {
-			m.Replace(e.payload(out))
-		}
-		return nil
-	}
-	return e.outcome(err)
-}
-
-// outcome says what the failure of a command means. What is the rules' to say
-// stays as it is, see statusRules.
-func (e *execHandler) outcome(err error) error {
-	var exit *command.ExitError
-	if errors.As(err, &exit) && exit.Timeout == 0 {
-		switch e.exits[exit.Status] {
-		case "", config.ExitRetry:
-		case config.ExitSnooze:
-			return host.Snooze(e.snooze, err)
-		default:
-			return err
-		}
-	}
-	return host.Retry(err)
-}
-
-// statusRules are the rules for exit statuses.
-func statusRules(exits map[int]string) []host.Rule {
+func execRules(exits map[int]string) []host.Rule {
 	var rs []host.Rule
 	for _, status := range slices.Sorted(maps.Keys(exits)) {
 		if r, ok := exitReactions[exits[status]]; ok {
@@ -98,21 +129,24 @@ func statusRules(exits map[int]string) []host.Rule {
 	return rs
 }
 
-// exitReactions are the outcomes of exit statuses that are errors like any other.
-var exitReactions = map[string]host.Reaction{
-	config.ExitDrop:       host.AsDrop,
-	config.ExitDeadLetter: host.AsDeadLetter,
-	config.ExitGiveUp:     host.NeverRetry,
-	config.ExitFailFast:   host.FailFast,
-}
-
-// payload returns what a command's output is as a payload.
-func (e *execHandler) payload(out []byte) []byte {
-	if n := len(out); e.trim && n > 0 && out[n-1] == '\n' {
-		out = out[:n-1]
-		if n > 1 && out[n-2] == '\r' {
-			out = out[:n-2]
+// forwardLines forwards each non-empty line of out as a message.
+func forwardLines(m *host.Message[[]byte], out []byte) error {
+	var lines [][]byte
+	for line := range bytes.Lines(out) {
+		if line = trimNewline(line); len(line) > 0 {
+			lines = append(lines, line)
+		}
+		if len(lines) > maxOutputLines {
+			return fmt.Errorf("command output exceeds the split_lines limit of %d lines", maxOutputLines)
 		}
 	}
-	return out
+	m.ReplaceAll(lines...)
+	return nil
+}
+
+func trimNewline(b []byte) []byte {
+	if line, ok := bytes.CutSuffix(b, []byte("\n")); ok {
+		return bytes.TrimSuffix(line, []byte("\r"))
+	}
+	return b
 }

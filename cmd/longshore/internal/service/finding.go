@@ -25,7 +25,7 @@ const (
 )
 
 // exitStatus is how a host writes the rule of an exit status.
-var exitStatus = regexp.MustCompile(`error Is\((exit status [0-9]+)\)`)
+var exitStatus = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+)\)`)
 
 // field returns the field of the form behind an option that a host names; paths
 // such as settings.loopback are the form's own.

@@ -26,9 +26,6 @@ func rules(f *config.File, s *config.Subscription) []host.Rule {
 	if s.NoDefaults {
 		rs = append(rs, host.NoDefaults())
 	}
-	if s.Exec != nil {
-		rs = append(rs, statusRules(exits(f, s))...)
-	}
 	return rs
 }
 

@@ -20,6 +20,8 @@ type Options struct {
 	Logger  *slog.Logger
 	Host    []host.Option // beside the logger
 	Environ []string      // of the commands
+	// Resources receives what handlers keep open. It is nil if the host is only explained.
+	Resources *Resources
 }
 
 // Build declares all that f holds on a new host. Its findings are what only the
@@ -56,13 +58,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		if s.Paused {
 			sub.Pause()
 		}
-		handler, err := handle(f, s, o)
-		if err != nil {
-			found = append(found, host.Finding{
-				Endpoint: s.From, Subscription: s.Name, Option: optionCommand, Message: err.Error(), Err: err,
-			})
-		}
-		host.Handle(sub, handler, rules(f, s)...)
+		handle, problems := handler(h, f, s, o)
+		found = append(found, problems...)
+		host.Handle(sub, handle, append(rules(f, s), handlerRules(f, s, o)...)...)
 	}
 	return h, found
 }

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"context"
+	"errors"
+	"sync"
+)
+
+// Pool runs a persistent command. It keeps one process for each concurrent call
+// of Run, and starts them on demand.
+type Pool struct {
+	Command *Command
+
+	mu     sync.Mutex
+	idle   []*worker
+	closed bool
+}
+
+// Run sends a message to a process and returns the reply's payload, or nil if it has
+// none. Its errors are those of [Command.Run], and [*ReplyError].
+func (p *Pool) Run(ctx context.Context, in Input) ([]byte, error) {
+	for { // ends at the latest with a new worker, which never returns errRetired
+		w, err := p.get(in)
+		if err != nil {
+			return nil, err
+		}
+		out, err := w.exchange(ctx, in)
+		if !w.stopped {
+			p.put(w)
+		}
+		if !errors.Is(err, errRetired) {
+			return out, err
+		}
+	}
+}
+
+// Close stops the idle processes and waits for them. A busy one is stopped when its
+// call of Run returns.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	idle := p.idle
+	p.idle, p.closed = nil, true
+	p.mu.Unlock()
+	var wg sync.WaitGroup
+	for _, w := range idle {
+		wg.Go(func() { w.stop(exitGrace) })
+	}
+	wg.Wait()
+}
+
+func (p *Pool) get(in Input) (*worker, error) {
+	p.mu.Lock()
+	if last := len(p.idle) - 1; last >= 0 {
+		w := p.idle[last]
+		p.idle = p.idle[:last]
+		p.mu.Unlock()
+		return w, nil
+	}
+	p.mu.Unlock()
+	w, err := startWorker(p.Command, sourceEnvironment(p.Command.Env, in))
+	if err != nil {
+		return nil, p.Command.startError(err)
+	}
+	return w, nil
+}
+
+func (p *Pool) put(w *worker) {
+	p.mu.Lock()
+	p.idle = append(p.idle, w)
+	closed := p.closed
+	p.mu.Unlock()
+	if closed {
+		p.Close()
+	}
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// prelude defines the shell functions next, which reads a request, and reply, which
+// answers it with the process id.
+const prelude = `next() { read -r line; }; reply() { echo "${line%%,*},\"payload\":$$}"; }; `
+
+func pool(t *testing.T, script string) *Pool {
+	t.Helper()
+	c, _ := shell(t, prelude+script)
+	p := &Pool{Command: c}
+	t.Cleanup(p.Close)
+	return p
+}
+
+func workerPID(t *testing.T, p *Pool) string {
+	t.Helper()
+	out, err := p.Run(t.Context(), input("x"))
+	if err != nil {
+		t.Error(err)
+	}
+	return string(out)
+}
+
+func TestWorkerIsReusedAndItsOtherOutputLogged(t *testing.T) {
+	c, log := shell(t, prelude+`echo banner; while next; do echo "$line"; reply; reply; done; printf goodbye >&2`)
+	p := &Pool{Command: c}
+	if first, second := workerPID(t, p), workerPID(t, p); first != second {
+		t.Errorf("got processes %s and %s, want one", first, second)
+	}
+	p.Close()
+	if got := log.String(); !strings.Contains(got, "msg=banner") || !strings.Contains(got, "msg=goodbye") {
+		t.Errorf("log:\n%s", got)
+	}
+}
+
+func TestWorkersRunConcurrently(t *testing.T) {
+	p := pool(t, `next; cd `+t.TempDir()+`; touch $$; until [ $(ls | wc -l) -eq 3 ]; do sleep 0.05; done; reply`)
+	var wg sync.WaitGroup
+	for range 3 {
+		wg.Go(func() { workerPID(t, p) })
+	}
+	wg.Wait()
+}
+
+func TestWorkerThatExitsBetweenMessagesFailsNone(t *testing.T) {
+	p := pool(t, `next; reply`)
+	if first, second := workerPID(t, p), workerPID(t, p); first == second {
+		t.Errorf("got process %s twice", first)
+	}
+}
+
+func TestFailedWorkerIsReplaced(t *testing.T) {
+	p := pool(t, `while next; do case $line in *'"crash"'*) echo oops >&2; exit 3;; *'"hang"'*) sleep 600;; esac; reply; done`)
+	for _, tt := range []struct {
+		payload string
+		timeout time.Duration
+		want    string
+	}{{"crash", limit, "exit status 3: oops"}, {"hang", 20 * time.Millisecond, "timed out after 20ms"}} {
+		before := workerPID(t, p)
+		p.Command.Timeout = tt.timeout
+		if _, err := p.Run(t.Context(), input(tt.payload)); err == nil || errors.Is(err, ErrStart) || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("got %v, want %s", err, tt.want)
+		}
+		if p.Command.Timeout = limit; workerPID(t, p) == before {
+			t.Errorf("%s: the process was not replaced", tt.payload)
+		}
+	}
+}
+
+func TestWorkerThatNeverReadsALargeRequest(t *testing.T) {
+	large := input(strings.Repeat("x", 1<<20))
+	if _, err := pool(t, `exit 1`).Run(t.Context(), large); !errors.Is(err, ErrStart) {
+		t.Errorf("got %v, want ErrStart", err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := pool(t, `sleep 600`).Run(ctx, large); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want cancellation", err)
+	}
+}
+
+func TestCloseEndsAWorkersChildren(t *testing.T) {
+	pidFile := filepath.Join(t.TempDir(), "pid")
+	p := pool(t, `sleep 600 2>`+os.DevNull+` & echo $! >`+pidFile+`; while next; do reply; done`)
+	workerPID(t, p)
+	p.Close()
+	gone(t, pidFile)
+}
+
+func TestRequestEncoding(t *testing.T) {
+	for value, want := range map[string]string{
+		"":     `"headers":{"k":""},"payload":""}`,
+		"é\n":  `"headers":{"k":"é\n"},"payload":"é\n"}`,
+		"\xff": `"headers":{},"headers_base64":{"k":"/w=="},"payload_base64":"/w=="}`,
+	} {
+		in := input(value)
+		in.Message.Headers = core.Headers{{Name: "k", Value: []byte("old")}, {Name: "K", Value: []byte(value)}}
+		if got, want := string(encodeRequest("a", in)), `{"id":"a","name":"orders","attempt":2,`+want+"\n"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestReplyDecoding(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"id":"a"}`:                                     "no payload",
+		"\ufeff" + `{"id":"a","payload":null}`:           "no payload",
+		`{"id":"a","payload":""}`:                        "<>",
+		`{"id":"a","payload":"\u00e9\n"}`:                "<é\n>",
+		`{"id":"a","payload":[9007199254740993]}`:        "<[9007199254740993]>",
+		`{"id":"a","payload_base64":"/w=="}`:             "<\xff>",
+		`{"id":"a","error":"\u001b[2J"}`:                 `replied retry: \x1b[2J`,
+		`{"id":"a","outcome":"nack"}`:                    `unknown outcome "nack"`,
+		`{"id":"a","outcom":"retry"}`:                    `unknown field "outcom"`,
+		`{"delay":"soon","id":"a"}`:                      "invalid reply",
+		`{"id":"a","payload":1,"payload_base64":"/w=="}`: "both",
+		`{"id":"a","payload":"caf` + "\xe9\"}":           "not UTF-8",
+		`{"id":"b"}`:                                     "not a reply",
+		`{"id":[1]}`:                                     "not a reply",
+		`{"id":"a"`:                                      "not a reply",
+	} {
+		got := "no payload"
+		if out, err := decodeReply("a", []byte(line)); err != nil {
+			got = err.Error()
+		} else if out != nil {
+			got = "<" + string(out) + ">"
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/core"
+)
+
+// request is the line that a persistent command reads. JSON strings cannot hold
+// invalid UTF-8, so such values go into the base64 fields.
+type request struct {
+	ID            string            `json:"id"`
+	Name          string            `json:"name"`
+	Attempt       uint64            `json:"attempt"`
+	Headers       map[string]string `json:"headers"`
+	HeadersBase64 map[string][]byte `json:"headers_base64,omitempty"`
+	Payload       *string           `json:"payload,omitempty"`
+	PayloadBase64 []byte            `json:"payload_base64,omitempty"`
+}
+
+func encodeRequest(id string, in Input) []byte {
+	r := request{
+		ID: id, Name: in.Message.Name, Attempt: in.Attempt,
+		Headers: map[string]string{}, HeadersBase64: map[string][]byte{},
+	}
+	for _, h := range in.Message.Headers {
+		if name := strings.ToLower(h.Name); utf8.Valid(h.Value) {
+			r.Headers[name] = string(h.Value)
+			delete(r.HeadersBase64, name)
+		} else {
+			r.HeadersBase64[name] = h.Value
+			delete(r.Headers, name)
+		}
+	}
+	if p := in.Message.Payload; utf8.Valid(p) {
+		r.Payload = new(string(p))
+	} else {
+		r.PayloadBase64 = p
+	}
+	line, _ := json.Marshal(r) // cannot fail for these types
+	return append(line, '\n')
+}
+
+// reply is the line that a persistent command writes.
+type reply struct {
+	ID            string          `json:"id"`
+	Outcome       string          `json:"outcome"`
+	Error         string          `json:"error"`
+	Delay         *core.Duration  `json:"delay"`
+	Payload       json.RawMessage `json:"payload"`
+	PayloadBase64 []byte          `json:"payload_base64"`
+}
+
+// ReplyError is a reply with an outcome other than ack.
+type ReplyError struct {
+	Outcome string // retry, snooze, drop or dead_letter
+	Delay   time.Duration
+	Reason  string
+}
+
+func (e *ReplyError) Error() string {
+	return "command replied " + e.Outcome + ": " + term.Escape(cmp.Or(e.Reason, "no reason given"), maxLine)
+}
+
+var errNotReply = errors.New("not a reply")
+
+// decodeReply returns a reply's payload, or nil if it has none. A line without the
+// request's id is errNotReply, so that stray output never settles a message.
+func decodeReply(id string, line []byte) ([]byte, error) {
+	line = bytes.TrimPrefix(line, []byte("\xef\xbb\xbf"))
+	var r reply
+	d := json.NewDecoder(bytes.NewReader(line))
+	d.DisallowUnknownFields() // a misspelt outcome field must not ack
+	err := d.Decode(&r)
+	if err != nil { // decoding may have stopped before the id
+		var head struct{ ID, Attempt any }
+		// A line with an attempt is the request, printed for debugging.
+		if json.Unmarshal(line, &head) != nil || head.ID != id || head.Attempt != nil {
+			return nil, errNotReply
+		}
+		return nil, fmt.Errorf("invalid reply: %s; the fields are id, outcome, error, delay, payload and payload_base64",
+			term.Escape(err.Error(), maxLine))
+	}
+	if r.ID != id {
+		return nil, errNotReply
+	}
+	if r.Outcome == "ack" || r.Outcome == "" && r.Error == "" && r.Delay == nil {
+		return r.payload()
+	}
+	return nil, r.failure()
+}
+
+func (r *reply) payload() ([]byte, error) {
+	switch {
+	case r.Payload == nil || string(r.Payload) == "null":
+		return r.PayloadBase64, nil
+	case r.PayloadBase64 != nil:
+		return nil, errors.New("invalid reply: it has both payload and payload_base64; send one of them")
+	case !utf8.Valid(r.Payload):
+		return nil, errors.New("invalid reply: payload is not UTF-8; use payload_base64")
+	case r.Payload[0] != '"':
+		return r.Payload, nil
+	}
+	var text string
+	err := json.Unmarshal(r.Payload, &text)
+	return []byte(text), err
+}
+
+func (r *reply) failure() error {
+	e := &ReplyError{Outcome: cmp.Or(r.Outcome, "retry"), Reason: r.Error}
+	if !slices.Contains([]string{"retry", "snooze", "drop", "dead_letter"}, e.Outcome) {
+		return fmt.Errorf("invalid reply: unknown outcome %.40q; use ack, retry, snooze, drop or dead_letter", e.Outcome)
+	}
+	if r.Delay != nil {
+		e.Delay = max(time.Duration(*r.Delay), 0)
+	}
+	return e
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+)
+
+var (
+	// ErrStart marks a command that cannot run, whatever the message is.
+	ErrStart = errors.New("command cannot start")
+	// ErrBusy marks a command that cannot run now, but may be able to later.
+	ErrBusy = errors.New("command cannot start yet")
+
+	errCRLF = errors.New("the script has Windows (CRLF) line endings; convert it with dos2unix")
+)
+
+// Find returns the file of a program, searching as a shell does. It fails for a
+// script whose interpreter cannot run.
+func Find(name string) (string, error) {
+	path, err := exec.LookPath(name)
+	switch {
+	case errors.Is(err, exec.ErrDot):
+		return "", fmt.Errorf("find command %s: the current directory is not searched; use ./%s", name, name)
+	case errors.Is(err, fs.ErrPermission):
+		return "", fmt.Errorf("find command %s: not an executable file; run chmod +x or use another command: %w", name, err)
+	case err != nil:
+		return "", fmt.Errorf("find command %s: %w; install it or use its full path", name, errors.Unwrap(err))
+	}
+	if err := checkShebang(path); err != nil {
+		return "", fmt.Errorf("check command %s: %w", name, err)
+	}
+	return path, nil
+}
+
+// checkShebang explains what the kernel would report only as "no such file" or
+// "exec format error".
+func checkShebang(path string) error {
+	line := firstLine(path)
+	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
+		if strings.HasPrefix(line, mark) {
+			return errors.New("the script starts with a byte order mark; save it as UTF-8 without one")
+		}
+	}
+	line, ok := strings.CutPrefix(line, "#!")
+	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
+	if !ok || len(words) == 0 {
+		return nil
+	}
+	interpreter := words[0]
+	if filepath.Base(interpreter) == "env" && len(words) == 2 && !strings.HasPrefix(words[1], "-") {
+		interpreter = words[1]
+	}
+	if strings.HasSuffix(interpreter, "\r") {
+		return errCRLF
+	}
+	if _, err := exec.LookPath(interpreter); err != nil && !errors.Is(err, exec.ErrDot) {
+		return fmt.Errorf("cannot run its interpreter %q; install it or correct the #! line", interpreter)
+	}
+	return nil
+}
+
+// firstLine returns the first line of a file, or "" if it cannot be read.
+func firstLine(path string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = f.Close() }()
+	head, _ := io.ReadAll(io.LimitReader(f, 1024))
+	line, _, _ := strings.Cut(string(head), "\n")
+	return line
+}
+
+var (
+	shells       = regexp.MustCompile(`/(ba|da|k|z)?sh$`)
+	interpreters = regexp.MustCompile(`/((ba|da|k|z)?sh|python[0-9.]*|node|ruby|perl|php)$`)
+	scripts      = regexp.MustCompile(`^[^-].*\.(sh|py|[cm]?js|rb|pl|php)$`)
+)
+
+// checkScript returns an ErrStart if a command such as "sh handler.sh" exited with
+// status because of its script file. Some CRLF scripts work, so this is not a
+// startup check.
+func (c *Command) checkScript(status int) error {
+	if len(c.Args) == 0 || !interpreters.MatchString(c.Path) || !scripts.MatchString(c.Args[0]) {
+		return nil
+	}
+	script := c.Args[0]
+	shellError := status == 2 || status == 126 || status == 127
+	if _, err := os.Stat(script); errors.Is(err, fs.ErrNotExist) && (shellError || !shells.MatchString(c.Path)) {
+		return fmt.Errorf("%w: %s does not exist; use a path relative to the working directory", ErrStart, script)
+	}
+	if shellError && shells.MatchString(c.Path) && strings.HasSuffix(firstLine(script), "\r") {
+		return fmt.Errorf("%w: %s: %w", ErrStart, script, errCRLF)
+	}
+	return nil
+}
+
+// startError classifies an error of exec.Cmd.Start.
+func (c *Command) startError(err error) error {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	switch errno {
+	case 0, syscall.E2BIG: // cancelled, or caused by this message
+		return fmt.Errorf("start command %s: %w", c.Path, err)
+	case syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE, syscall.ETXTBSY:
+		return fmt.Errorf("%w: %w", ErrBusy, err)
+	}
+	if _, cause := Find(c.Path); cause != nil {
+		return fmt.Errorf("%w: %w", ErrStart, cause)
+	}
+	return fmt.Errorf("%w: %w; use a program built for this system, or start the script with a line such as #!/bin/sh", ErrStart, err)
+}

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/tied"
+)
+
+const (
+	// exitGrace is how long a worker may take to exit after its input is closed.
+	exitGrace = 5 * time.Second
+	// maxReply leaves room for the largest payload in base64.
+	maxReply = 2 * maxPayload
+)
+
+// errRetired means that a worker exited between two messages.
+var errRetired = errors.New("the command exited while idle")
+
+// worker is one process of a persistent command. It handles one message at a time.
+type worker struct {
+	command   *Command
+	cmd       *exec.Cmd
+	terminate context.CancelFunc
+	exited    chan struct{}
+	waitErr   error // valid once exited is closed
+
+	stdin, stdout *os.File
+	unread        *os.File // the process's end of stdin, to see what it left there
+	replies       *bufio.Scanner
+	stderr        lineLogger
+
+	replied, stopped bool
+}
+
+func startWorker(c *Command, env []string) (*worker, error) {
+	unread, stdin, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	stdout, childOut, err := os.Pipe()
+	if err != nil {
+		closeAll(unread, stdin)
+		return nil, err
+	}
+	defer closeAll(childOut)
+	life, terminate := context.WithCancel(context.Background())
+	w := &worker{
+		command: c, cmd: c.process(life, env), terminate: terminate, exited: make(chan struct{}),
+		stdin: stdin, stdout: stdout, unread: unread, replies: bufio.NewScanner(stdout), stderr: lineLogger{command: c},
+	}
+	w.replies.Buffer(nil, maxReply)
+	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = unread, childOut, &w.stderr
+	started := make(chan error)
+	go w.supervise(started)
+	if err := <-started; err != nil {
+		w.stop(0)
+		return nil, err
+	}
+	return w, nil
+}
+
+// supervise runs the process on a thread that lives as long as it does.
+func (w *worker) supervise(started chan<- error) {
+	defer close(w.exited)
+	defer tied.Pin()()
+	err := w.cmd.Start()
+	started <- err
+	if err != nil {
+		return
+	}
+	w.waitErr = w.cmd.Wait()
+	_ = syscall.Kill(-w.cmd.Process.Pid, syscall.SIGKILL) // its children, if any
+	w.stderr.flush()
+	closeAll(w.stdin) // unblocks a write
+}
+
+// exchange sends a request and waits for its reply. It stops the worker if none comes.
+func (w *worker) exchange(ctx context.Context, in Input) ([]byte, error) {
+	w.setDeadline(time.Now().Add(w.command.Timeout))
+	defer context.AfterFunc(ctx, func() { w.setDeadline(time.Now()) })()
+
+	id := strconv.FormatUint(rand.Uint64(), 36)
+	sent, err := w.stdin.Write(encodeRequest(id, in))
+	if err != nil {
+		return nil, w.fail(ctx, sent, err)
+	}
+	stray := output{max: maxLogged}
+	defer w.command.log("stdout", &stray)
+	for w.replies.Scan() && w.replies.Err() == nil {
+		out, err := decodeReply(id, w.replies.Bytes())
+		if !errors.Is(err, errNotReply) {
+			w.replied = true
+			return out, err
+		}
+		_, _ = fmt.Fprintf(&stray, "%s\n", w.replies.Bytes())
+	}
+	return nil, w.fail(ctx, sent, w.replies.Err())
+}
+
+func (w *worker) setDeadline(t time.Time) {
+	// These fail only on a closed pipe, which the next read or write reports.
+	_ = w.stdin.SetWriteDeadline(t)
+	_ = w.stdout.SetReadDeadline(t)
+}
+
+// fail stops a worker that did not reply to a request of sent bytes, and explains why.
+func (w *worker) fail(ctx context.Context, sent int, cause error) error {
+	timedOut, tooLong := errors.Is(cause, os.ErrDeadlineExceeded), errors.Is(cause, bufio.ErrTooLong)
+	grace := exitGrace
+	if timedOut || tooLong {
+		grace = 0
+	}
+	received := w.stop(grace) < int64(sent)
+	err := w.command.exitError(w.cmd.ProcessState, timedOut, &w.stderr.all, w.waitErr)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case tooLong:
+		return fmt.Errorf("command %s: output line exceeds %d bytes", w.command.Path, maxReply)
+	case timedOut:
+		return fmt.Errorf("%w; reply with one line of JSON that has the request's id, and flush it", err)
+	case !received && w.replied:
+		w.command.Logger.Info("restarting command", "reason", err.Error())
+		return errRetired
+	case !received && !Interrupted(err):
+		return fmt.Errorf("%w: it exited without reading a message: %w", ErrStart, err)
+	}
+	return fmt.Errorf("no reply: %w", err)
+}
+
+// stop closes the worker's input, terminates it after grace, and returns the number of
+// bytes that it never read.
+func (w *worker) stop(grace time.Duration) int64 {
+	w.stopped = true
+	closeAll(w.stdin)
+	timer := time.AfterFunc(grace, w.terminate)
+	<-w.exited
+	timer.Stop()
+	w.terminate()
+	unread, _ := io.Copy(io.Discard, w.unread)
+	closeAll(w.unread, w.stdout)
+	return unread
+}
+
+func closeAll(files ...*os.File) {
+	for _, f := range files {
+		_ = f.Close() // pipes have nothing to flush
+	}
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/command"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+// Resources collects the processes and connections that handlers keep between messages.
+type Resources struct{ closers []func() }
+
+// Close releases the resources. Call it after the host has stopped.
+func (r *Resources) Close() {
+	var wg sync.WaitGroup
+	for _, f := range r.closers {
+		wg.Go(f)
+	}
+	wg.Wait()
+}
+
+func (r *Resources) add(closer func()) {
+	if r != nil {
+		r.closers = append(r.closers, closer)
+	}
+}
+
+// handler returns a subscription's handler, which is nil if it only forwards.
+func handler(h *host.Host, f *config.File, s *config.Subscription, o Options) (host.Handler[[]byte], []host.Finding) {
+	failures := failurePolicy{host: h, snooze: defaultSnoozeDelay}
+	if snooze := f.SnoozeOf(s); snooze != nil {
+		failures.snooze = time.Duration(snooze.Delay)
+	}
+	var (
+		handle host.Handler[[]byte]
+		option string
+		err    error
+	)
+	switch {
+	case s.Exec != nil:
+		option = optionCommand
+		handle, err = newExecHandler(f, s, o, failures)
+	case s.HTTP != nil:
+		option = "http.url"
+		handle, err = newHTTPHandler(s, o, failures)
+	}
+	if err != nil {
+		return func(context.Context, *host.Message[[]byte]) error { return err },
+			[]host.Finding{{Endpoint: s.From, Subscription: s.Name, Option: option, Message: err.Error(), Err: err}}
+	}
+	return handle, nil
+}
+
+// handlerRules returns the rules that map a handler's errors to outcomes.
+func handlerRules(f *config.File, s *config.Subscription, o Options) []host.Rule {
+	switch {
+	case s.Exec != nil:
+		rs := execRules(exits(f, s))
+		if o.Resources != nil { // explain shows message outcomes, and this is a setup error
+			rs = append(rs, host.OnError(host.Is(command.ErrStart), host.FailFast))
+		}
+		return rs
+	case s.HTTP != nil:
+		return httpRules(statuses(s.HTTP))
+	}
+	return nil
+}
+
+func message(m *host.Message[[]byte]) core.Message {
+	return core.Message{Name: m.Name(), Headers: m.Headers(), Payload: m.Payload()}
+}
+
+const (
+	defaultSnoozeDelay = time.Second
+	shutdownPoll       = 10 * time.Millisecond
+	// rerunDelay lets a shutdown that has just begun reach the subscription.
+	rerunDelay = 100 * time.Millisecond
+)
+
+// failurePolicy is the error handling that commands and HTTP handlers share.
+type failurePolicy struct {
+	host   *host.Host
+	snooze time.Duration
+}
+
+// outcome applies retry and snooze, with the handler's delay unless that is 0. Other
+// outcomes are left to handlerRules, so that explain can show them.
+func (p failurePolicy) outcome(name string, delay time.Duration, err error) error {
+	switch {
+	case name == config.ExitSnooze:
+		return host.Snooze(cmp.Or(delay, p.snooze), err)
+	case name != "" && name != config.ExitRetry:
+		return err
+	case delay > 0:
+		return host.RetryAfter(delay, err)
+	}
+	return host.Retry(err)
+}
+
+// interrupted returns the outcome for a handler that may have been stopped together with
+// this process, or nil if no shutdown begins within wait. A snooze during shutdown leaves
+// the message unacked if the transport redelivers it, and otherwise runs it again.
+func (p failurePolicy) interrupted(m *host.Message[[]byte], wait time.Duration, err error) error {
+	if m.Snoozes() > 0 {
+		return nil
+	}
+	for deadline := time.Now().Add(wait); p.host.Health().State != host.StateStopping; time.Sleep(shutdownPoll) {
+		if time.Now().After(deadline) {
+			return nil
+		}
+	}
+	return host.Snooze(rerunDelay, err)
+}

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+)
+
+// handlerService runs one subscription that forwards to "out" and dead-letters to "dead".
+type handlerService struct {
+	*hosttest.Service
+	broker *hosttest.Broker
+	host   *host.Host
+}
+
+func startHandler(t *testing.T, source core.Capabilities, fields string, payloads ...string) handlerService {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "service.yaml")
+	text := "endpoints: {e: {transport: file}}\nsubscriptions:\n" +
+		"- {from: e, name: in, forward: {to: e, name: out}, dead_letter: {to: e, name: dead}, " + fields + "}"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f, err := config.Load(path, os.LookupEnv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, resources := hosttest.NewBroker(hosttest.WaitLimit(time.Minute)), &Resources{}
+	t.Cleanup(resources.Close)
+	b.Source("in", source)
+	h, found := Build(f, Options{
+		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Host: []host.Option{b.Replace()}, Environ: os.Environ(), Resources: resources,
+	})
+	if len(found) > 0 {
+		t.Fatal(found)
+	}
+	s := handlerService{hosttest.Start(t, h, b), b, h}
+	for _, p := range payloads {
+		b.Deliver("in", hosttest.Text(p))
+	}
+	return s
+}
+
+func (s handlerService) published(t *testing.T, name string, want ...string) {
+	t.Helper()
+	if got := texts(s.broker.Published(name)); !slices.Equal(got, want) {
+		t.Errorf("%s: got %q, want %q", name, got, want)
+	}
+}
+
+func (s handlerService) settledNothing(t *testing.T) {
+	t.Helper()
+	s.published(t, "dead")
+	for _, v := range s.broker.Verdicts("in") {
+		if v.Kind != core.VerdictRelease { // a release returns the message without an attempt
+			t.Errorf("got verdict %v, want the message unsettled", v)
+		}
+	}
+}
+
+// statusServer answers a first attempt with the status in its body, and later ones with 200.
+func statusServer(t *testing.T, retryAfter string) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		attempt := r.Header.Get("Longshore-Attempt")
+		if code, _ := strconv.Atoi(string(body)); attempt == "1" {
+			w.Header().Set("Retry-After", retryAfter)
+			w.WriteHeader(code)
+		}
+		fmt.Fprintf(w, "%s@%s", body, attempt)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestHTTPStatusOutcomes(t *testing.T) {
+	for _, tt := range []struct{ onStatus, out, dead string }{
+		{"", "200@1 202@1 302@2 408@2 429@2 500@2 503@2", "404 409"},
+		{"202: retry, 3xx: drop, 409: ack, 4xx: retry, 5xx: dead_letter, 503: retry", "200@1 202@2 404@2 408@2 429@2 503@2", "500"},
+	} {
+		fields := fmt.Sprintf("max_attempts: 2, http: {url: %q, on_status: {%s}}", statusServer(t, ""), tt.onStatus)
+		s := startHandler(t, hosttest.Group(), fields, strings.Fields("200 202 204 302 404 408 409 429 500 503")...)
+		s.Wait()
+		s.published(t, "out", strings.Fields(tt.out)...)
+		s.published(t, "dead", strings.Fields(tt.dead)...)
+	}
+}
+
+func shellHandler(script, more string) string {
+	return fmt.Sprintf("exec: {command: [sh, -c, %q], timeout: 2m, %s}", script, more)
+}
+
+func workerHandler(cases string) string {
+	return shellHandler(`reply() { echo "${line%%,*}$1}"; }; while read -r line; do case ${line#*,} in `+cases+` esac; done`, "persistent: true")
+}
+
+func TestHandlersChooseTheRetryDelay(t *testing.T) {
+	for _, fields := range []string{fmt.Sprintf("http: {url: %q}", statusServer(t, "600")), workerHandler(`*) reply ',"delay":"10m"';;`)} {
+		s := startHandler(t, counting(hosttest.Lease()), "max_attempts: 2, backoff: {delays: [1h]}, "+fields, "429")
+		if v := s.broker.WaitVerdicts(t, "in", 1)[0]; v.Delay != 10*time.Minute {
+			t.Errorf("%s: got %v, want a delay of 10m", fields, v)
+		}
+	}
+}
+
+func TestPersistentCommandOutcomes(t *testing.T) {
+	s := startHandler(t, hosttest.Group(), "max_attempts: 2, "+workerHandler(`
+		*:2,*) reply ',"payload":"retried"';;
+		*silent*) reply;;
+		*drop*) reply ',"outcome":"drop"';;
+		*dead*) reply ',"outcome":"dead_letter"';;
+		*fail*) reply ',"error":"no"';;
+		*crash*) exit 65;;
+		*snooze*) if [ "$seen" ]; then reply ',"payload":"snoozed"'; else seen=1; reply ',"outcome":"snooze","delay":"1ms"'; fi;;`),
+		"silent", "drop", "dead", "fail", "crash", "snooze")
+	s.Wait()
+	s.published(t, "out", "retried", "retried", "snoozed")
+	s.published(t, "dead", "dead")
+}
+
+func TestSplitLinesForwardsZeroOrMoreMessages(t *testing.T) {
+	s := startHandler(t, hosttest.Group(), shellHandler("cat", "split_lines: true"), "", "a\n", "b\r\n\nc")
+	s.Wait()
+	s.published(t, "out", "a", "b", "c")
+	s.published(t, "dead")
+}
+
+func TestFatalCommandFailuresUseUpNoMessages(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "handler.sh")
+	if err := os.WriteFile(script, []byte("cat\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for want, fields := range map[string]string{
+		"CRLF":        fmt.Sprintf("exec: {command: [sh, %q]}", script),
+		"ImportError": shellHandler("echo ImportError >&2; exit 1", "persistent: true"),
+		`\x1b[2J`:     shellHandler(`printf '\033[2J' >&2; exit 1`, "on_exit: {1: fail_fast}"),
+	} {
+		s := startHandler(t, hosttest.Group(), "max_attempts: 3, "+fields, slices.Repeat([]string{"x"}, 20)...)
+		if err := s.Ended(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %q, want %s", err, want)
+		}
+		s.settledNothing(t)
+	}
+}
+
+func TestCommandKilledOutsideShutdownFails(t *testing.T) {
+	t.Parallel()
+	s := startHandler(t, hosttest.Group(), shellHandler("kill $$", ""), "x")
+	s.Wait()
+	s.published(t, "dead", "x")
+}
+
+func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
+	// Each handler creates "begun", and dies when "stop" exists.
+	const wait = `touch begun; until [ -e stop ]; do sleep 0.02; done; `
+	poll := func(done func() bool) {
+		for deadline := time.Now().Add(time.Minute); !done() && time.Now().Before(deadline); {
+			time.Sleep(5 * time.Millisecond)
+		}
+	}
+	awaitFile := func(name string) { poll(func() bool { _, err := os.Stat(name); return err == nil }) }
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		os.WriteFile("begun", nil, 0o600)
+		awaitFile("stop")
+		panic(http.ErrAbortHandler)
+	}))
+	defer server.Close()
+	for _, tt := range []struct {
+		name, fields string
+		source       core.Capabilities
+		out          []string
+	}{
+		{"SIGTERM", shellHandler(wait+"kill $$", ""), hosttest.Group(), nil},
+		{"status 143", shellHandler(wait+"exit 143", ""), hosttest.Group(), nil},
+		{"persistent", workerHandler("*) " + wait + "exit 0;;"), hosttest.Group(), nil},
+		{"HTTP", fmt.Sprintf("http: {url: %q}", server.URL), hosttest.Group(), nil},
+		{"no redelivery", shellHandler("[ -e stop ] && exec cat; "+wait+"kill $$", ""), hosttest.Stream(), []string{"x"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			s := startHandler(t, tt.source, tt.fields, "x")
+			awaitFile("begun")
+			go func() {
+				poll(func() bool { return s.host.Health().Endpoints[0].Subscriptions[0].State == host.SubscriptionStopped })
+				os.WriteFile("stop", nil, 0o600)
+			}()
+			if err := s.Stop(); err != nil {
+				t.Fatal(err)
+			}
+			s.published(t, "out", tt.out...)
+			if tt.out == nil {
+				s.settledNothing(t)
+			}
+		})
+	}
+}
