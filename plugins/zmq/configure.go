@@ -19,7 +19,7 @@ import (
 const minHeartbeat = 100 * time.Millisecond
 
 // addressFix says what addresses there are.
-const addressFix = "use tcp and ipc, as in tcp://127.0.0.1:5555 or ipc:///run/jobs.sock"
+const addressFix = "use a tcp or ipc address, such as tcp://127.0.0.1:5555 or ipc:///run/jobs.sock"
 
 // check reads the addresses, and says what is wrong with settings beyond their
 // schema.
@@ -31,9 +31,9 @@ func (e *endpoint) check() []core.Diagnostic {
 	s := &e.settings
 	switch {
 	case s.Bind == "" && len(s.Connect) == 0:
-		add("bind", "there is no address: neither bind nor connect is given", "give one of them; "+addressFix)
+		add("bind", "neither bind nor connect is set", "set one of them; "+addressFix)
 	case s.Bind != "" && len(s.Connect) > 0:
-		add("connect", "is given beside bind, and an endpoint either listens or dials", "leave one of them out, or attach two endpoints")
+		add("connect", "cannot be combined with bind", "remove one of them, or use two endpoints")
 	}
 	if s.Bind != "" {
 		if a, err := peering.ParseAddress(s.Bind, true); err != nil {
@@ -49,12 +49,12 @@ func (e *endpoint) check() []core.Diagnostic {
 		case err != nil:
 			wrong = append(wrong, badAddress(path, text, err))
 		case slices.Contains(s.Connect[:i], text):
-			add(path, text+" is given twice", "leave one of them out")
+			add(path, text+" is listed twice", "remove the duplicate")
 		}
 		e.connect = append(e.connect, a)
 	}
 	if h := time.Duration(s.Heartbeat); h > 0 && h < minHeartbeat {
-		add("heartbeat", fmt.Sprintf("is %v", h), fmt.Sprintf("give at least %v, or 0 for none", minHeartbeat))
+		add("heartbeat", fmt.Sprintf("%v is too short", h), fmt.Sprintf("use at least %v, or 0 to disable it", minHeartbeat))
 	}
 	if message, fix := badSecurity(s.Security); message != "" {
 		add("security", message, fix)
@@ -64,7 +64,7 @@ func (e *endpoint) check() []core.Diagnostic {
 
 // badAddress says what is wrong with an address.
 func badAddress(path, text string, err error) core.Diagnostic {
-	d := core.Diagnostic{Path: path, Message: shown(text) + " is no address: " + err.Error(), Fix: addressFix}
+	d := core.Diagnostic{Path: path, Message: shown(text) + " is not a valid address: " + err.Error(), Fix: addressFix}
 	if e, ok := errors.AsType[*peering.AddressError](err); ok {
 		d.Message = shown(text) + ": " + e.Reason
 		if e.Fix != "" {
@@ -76,14 +76,14 @@ func badAddress(path, text string, err error) core.Diagnostic {
 
 // badSecurity says why a mechanism is refused, "" where it is not.
 func badSecurity(mechanism string) (message, fix string) {
-	const protect = "leave it out and protect the connection from outside: an ipc socket in a private folder, a tunnel, or a private network"
+	const protect = "remove it and use an ipc socket in a private directory, a tunnel, or a private network"
 	switch strings.ToLower(mechanism) {
 	case settings.SecurityNull:
 		return "", ""
 	case "curve":
-		return "CURVE is not offered: connections are neither encrypted nor authenticated", protect
+		return "CURVE is not supported: connections are neither encrypted nor authenticated", protect
 	case "plain":
-		return "PLAIN is not offered: its passwords would cross the network in clear text", protect
+		return "PLAIN is not supported: its passwords would cross the network in clear text", protect
 	}
-	return fmt.Sprintf("%q is no mechanism", mechanism), "leave it out, or give " + settings.SecurityNull
+	return fmt.Sprintf("unknown mechanism %q", mechanism), "remove it, or use " + settings.SecurityNull
 }

@@ -133,10 +133,10 @@ func (c *conn) refuses(name string) *core.Fault {
 	case c.closed:
 		return fault.Closed("subscribe")
 	case c.sub != nil:
-		return fault.Refusal(core.FaultConflict, "subscribe to %s: subscription %s reads endpoint %s already, which %s; attach another endpoint for it",
+		return fault.Refusal(core.FaultConflict, "subscribe to %s: subscription %s already reads endpoint %s, which %s; use another endpoint",
 			shown(name), shown(c.sub.name), e.name, e.does())
 	case c.socket != nil && c.socket.reader == "" && c.sent:
-		return fault.Refusal(core.FaultConflict, "subscribe to %s: endpoint %s, which %s, sends already; attach another endpoint to read",
+		return fault.Refusal(core.FaultConflict, "subscribe to %s: endpoint %s, which %s, is already sending; use another endpoint to receive",
 			shown(name), e.name, e.does())
 	}
 	return nil

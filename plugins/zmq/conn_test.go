@@ -80,7 +80,7 @@ func TestFanOutNobodyThere(t *testing.T) {
 	set := dials(settings.PatternFanOut, closed)
 	set.PeerWait = core.Duration(50 * time.Millisecond)
 	b := connect(t, set, pluginapi.Usage{})
-	if len(b.log.Lines("WARN", "nobody has subscribed", closed)) != 1 {
+	if len(b.log.Lines("WARN", "no subscriber yet", closed)) != 1 {
 		t.Errorf("logged %s", b.log)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -231,7 +231,7 @@ func TestSubscribeOnSender(t *testing.T) {
 	b := connect(t, binds(settings.PatternFanOut, anyPort), pluginapi.Usage{})
 	b.publish(servicetest.Message("events", "1"))
 	_, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{Name: "events"})
-	if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultConflict || !strings.Contains(err.Error(), "sends already") {
+	if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultConflict || !strings.Contains(err.Error(), "already sending") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -319,7 +319,7 @@ func TestExchangeFails(t *testing.T) {
 	if err := os.RemoveAll(folder); err != nil {
 		t.Fatal(err)
 	}
-	reason := "the folder " + folder + " does not exist"
+	reason := "the directory " + folder + " does not exist"
 	if _, err := b.conn.Subscribe(t.Context(), pluginapi.Registration{Name: "jobs"}); err == nil || !strings.Contains(err.Error(), reason) {
 		t.Errorf("subscribe: %v", err)
 	}

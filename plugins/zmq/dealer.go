@@ -5,7 +5,6 @@ package zmq
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -30,10 +29,10 @@ const maxRequests = 1024
 // dealer sends requests to its peers in turn, and hands their replies to those
 // that wait for them.
 type dealer struct {
-	push  *sending.Push
-	log   *slog.Logger
-	place func() string // where the responders are
-	mint  string        // what an id that is minted begins with
+	push     *sending.Push
+	endpoint *endpoint
+	place    func() string // where the responders are
+	mint     string        // what an id that is minted begins with
 
 	budget *zmtp.Budget // of large replies
 
@@ -57,9 +56,9 @@ type request struct {
 	early map[*peering.Peer]core.Message // what came before it was noted who has it
 }
 
-func newDealer(log *slog.Logger, place func() string, push *sending.Push) *dealer {
+func newDealer(e *endpoint, place func() string, push *sending.Push) *dealer {
 	return &dealer{
-		push: push, log: log, budget: zmtp.NewBudget(zmtp.DefaultBudget), place: place, mint: fmt.Sprintf("req-%d-", os.Getpid()),
+		push: push, endpoint: e, budget: zmtp.NewBudget(zmtp.DefaultBudget), place: place, mint: fmt.Sprintf("req-%d-", os.Getpid()),
 		waiting: make(map[string]*request), peers: make(map[*peering.Peer]struct{}),
 	}
 }
@@ -72,7 +71,7 @@ func (d *dealer) serve(p *peering.Peer) error {
 	d.mu.Unlock()
 	d.push.Attach(p)
 	p.Conn.Reader().Share(zmtp.Sharing{Budget: d.budget, Done: p.Context().Done(), End: p.Close})
-	var decoder message.Decoder
+	decoder := message.Decoder{Framing: d.endpoint.framing, Name: message.ReplyName}
 	err := p.Read(func(f *zmtp.Frames) error {
 		if f.Command == "" {
 			d.take(p, &decoder, f.List)
@@ -88,25 +87,39 @@ func (d *dealer) serve(p *peering.Peer) error {
 // or too late, and is skipped; so is one of a peer that was not asked, which can
 // answer for nobody else.
 func (d *dealer) take(p *peering.Peer, decoder *message.Decoder, frames [][]byte) {
-	if p.Conn.PeerType() == zmq4.Rep && len(frames) > 1 && len(frames[0]) == 0 {
-		frames = frames[1:] // what it put before its reply, as it came before the request
-	}
 	var m core.Message
-	f := decoder.Decode(frames, &m)
-	id, _ := m.Headers.Get(headerCorrelation)
-	if f == nil && len(id) == 0 {
-		f = &core.Fault{Message: "it has no " + headerCorrelation + ": the one that answers gives back that of the request, among the headers"}
-	}
+	id, f := d.decode(p, decoder, frames, &m)
 	if f != nil {
 		d.skipped.Add(1)
+		d.endpoint.lost.Add(1)
 		if n, due := d.unreadable.Due(); due {
-			d.log.Warn("a reply cannot be read, and is left out", "peer", p.Remote, "reason", f.Error(), "times", n)
+			d.endpoint.log.Warn("discarded an unreadable reply", "peer", p.Remote, "reason", f.Error(), "times", n)
 		}
 		return
 	}
 	if !d.hand(p, string(id), &m) {
-		d.log.Debug("reply skipped: nobody waits for it", "peer", p.Remote, "correlation_id", string(id), "skipped", d.skipped.Add(1))
+		d.endpoint.log.Debug("reply skipped: no matching request", "peer", p.Remote, "correlation_id", string(id), "skipped", d.skipped.Add(1))
 	}
+}
+
+// decode reads a reply into m and returns the id of its request.
+func (d *dealer) decode(p *peering.Peer, decoder *message.Decoder, frames [][]byte, m *core.Message) (id []byte, f *core.Fault) {
+	if decoder.Framing.Plain() {
+		if len(frames) < 3 || len(frames[1]) > 0 {
+			return nil, &core.Fault{Message: "it has no envelope; the responder must echo the request's frames up to and including the empty one"}
+		}
+		return frames[0], decoder.Decode(frames[2:], m)
+	}
+	if p.Conn.PeerType() == zmq4.Rep && len(frames) > 1 && len(frames[0]) == 0 {
+		frames = frames[1:] // the delimiter
+	}
+	if f = decoder.Decode(frames, m); f != nil || !decoder.Framing.Fits(len(frames)) {
+		d.endpoint.warnMisframed(p, len(frames))
+	}
+	if id, _ = m.Headers.Get(headerCorrelation); f == nil && len(id) == 0 {
+		f = &core.Fault{Message: "it has no " + headerCorrelation + " header; the responder must copy it from the request"}
+	}
+	return id, f
 }
 
 // hand gives a reply to who waits for it. It reports false where nobody does.
@@ -150,7 +163,7 @@ func (d *dealer) lose(p *peering.Peer) {
 
 // lost is the fault of a request whose peer is gone.
 func lost(p *peering.Peer) *core.Fault {
-	return fault.Passing(core.FaultUnavailable, "ask again if the request may be handled twice",
+	return fault.Passing(core.FaultUnavailable, "retry if the request is safe to handle twice",
 		"the connection to %s was lost before the reply; the request may have been handled", p.Remote)
 }
 
@@ -170,10 +183,10 @@ func (d *dealer) register(id string) (*request, *core.Fault) {
 	case d.closed:
 		return nil, fault.Closed("request")
 	case d.waiting[id] != nil:
-		return nil, fault.Refusal(core.FaultConflict, "another request with the correlation id %s waits for its reply: give each its own", shown(id))
+		return nil, fault.Refusal(core.FaultConflict, "another request with the correlation id %s is pending; use a unique id", shown(id))
 	case len(d.waiting) >= maxRequests:
-		return nil, fault.Passing(core.FaultExhausted, "ask when one of them has its reply",
-			"%d requests wait for their replies, which is the limit", maxRequests)
+		return nil, fault.Passing(core.FaultExhausted, "send fewer requests at a time",
+			"%d requests are pending, which is the limit", maxRequests)
 	}
 	r := &request{id: id, reply: make(chan core.Message, 1), ended: make(chan *core.Fault, 1)}
 	d.waiting[id] = r

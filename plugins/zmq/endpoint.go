@@ -5,8 +5,10 @@ package zmq
 import (
 	"log/slog"
 	"strings"
+	"sync"
 
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -19,13 +21,26 @@ type endpoint struct {
 	connect  []peering.Address
 	log      *slog.Logger
 	readers  []pluginapi.Registration // of the last Inspect
+	framing  message.Framing
+	lost     *pluginapi.LossCounter
+
+	misframed      peering.Notice
+	headersDropped sync.Once
 }
 
 func newEndpoint(name string, set settings.Settings, log *slog.Logger) *endpoint {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &endpoint{name: name, settings: set, log: log}
+	return &endpoint{name: name, settings: set, log: log, framing: framings[set.Framing]}
+}
+
+// prefix returns the start of the names that a subscription accepts.
+func (e *endpoint) prefix(subscription string) string {
+	if subscription == settings.AllTopics && e.settings.Pattern == settings.PatternFanOut {
+		return ""
+	}
+	return subscription
 }
 
 // place is where the endpoint is, as its settings say it.
@@ -41,5 +56,5 @@ func (e *endpoint) does() string {
 	if e.bind != nil {
 		return "binds " + e.place()
 	}
-	return "dials " + e.place()
+	return "connects to " + e.place()
 }

@@ -26,7 +26,7 @@ func TestDescribe(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for name := range strings.FieldsSeq("pattern bind connect max_message send_queue send_queue_bytes send_total_bytes max_peers handshake_timeout peer_wait linger heartbeat security") {
+	for name := range strings.FieldsSeq("pattern bind connect max_message send_queue send_queue_bytes send_total_bytes max_peers handshake_timeout peer_wait linger heartbeat security framing") {
 		if !strings.Contains(string(spec.Settings.JSON()), `"`+name+`":`) {
 			t.Errorf("the schema has no %s", name)
 		}
@@ -42,7 +42,7 @@ func TestConfigureRefuses(t *testing.T) {
 	}{
 		{"nothing", `{}`, []string{"pattern: queue"}},
 		{"no such pattern", `{"pattern":"pubsub","bind":"tcp://*:0"}`, []string{"pattern: pubsub; fan-out"}},
-		{"S-ZMQ-37, none", `{"pattern":"queue"}`, []string{"bind: there is no address; tcp and ipc"}},
+		{"S-ZMQ-37, none", `{"pattern":"queue"}`, []string{"bind: neither bind nor connect; tcp or ipc"}},
 		{"S-ZMQ-37, inproc", `{` + queue + `"bind":"inproc://x"}`, []string{"bind: inproc://x; tcp; ipc"}},
 		{"S-ZMQ-37, udp", `{` + queue + `"bind":"udp://127.0.0.1:5555"}`, []string{"bind: udp://127.0.0.1:5555; tcp; ipc"}},
 		{"S-ZMQ-37, dialed", `{` + queue + `"connect":["tcp://a:1","pgm://b:2","inproc://c"]}`,
@@ -51,10 +51,10 @@ func TestConfigureRefuses(t *testing.T) {
 		{"port 0 dialed", `{` + queue + `"connect":["tcp://127.0.0.1:0"]}`, []string{"connect[0]: tcp://127.0.0.1:0; port"}},
 		{"all interfaces dialed", `{` + queue + `"connect":["tcp://*:5555"]}`, []string{"connect[0]: tcp://*:5555"}},
 		{"an abstract socket", `{` + queue + `"bind":"ipc://@jobs"}`, []string{"bind: ipc://@jobs"}},
-		{"both sides", `{` + queue + `"bind":"tcp://*:0","connect":["tcp://a:1"]}`, []string{"connect: beside bind; two endpoints"}},
+		{"both sides", `{` + queue + `"bind":"tcp://*:0","connect":["tcp://a:1"]}`, []string{"connect: combined with bind; two endpoints"}},
 		{"twice", `{` + queue + `"connect":["tcp://a:1","tcp://a:1"]}`, []string{"connect[1]: tcp://a:1; twice"}},
-		{"CURVE", `{` + queue + `"bind":"tcp://*:0","security":"curve"}`, []string{"security: CURVE; not offered; tunnel"}},
-		{"PLAIN", `{` + queue + `"bind":"tcp://*:0","security":"PLAIN"}`, []string{"security: PLAIN; not offered; tunnel"}},
+		{"CURVE", `{` + queue + `"bind":"tcp://*:0","security":"curve"}`, []string{"security: CURVE; not supported; tunnel"}},
+		{"PLAIN", `{` + queue + `"bind":"tcp://*:0","security":"PLAIN"}`, []string{"security: PLAIN; not supported; tunnel"}},
 		{"another", `{` + queue + `"bind":"tcp://*:0","security":"gssapi"}`, []string{"security: gssapi; null"}},
 		{"keys", `{` + queue + `"bind":"tcp://*:0","curve_server_key":"x","password":"y"}`, []string{"curve_server_key: not known", "password: not known"}},
 		{"a quick heartbeat", `{` + queue + `"bind":"tcp://*:0","heartbeat":"5ms"}`, []string{"heartbeat: 5ms; 100ms"}},

@@ -86,7 +86,7 @@ func TestGuideHasNoOtherPeers(t *testing.T) {
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	servicetest.Expect(t, "programs", names, "answer.py", "ask.py", "ask_many.py", "listen.py", "publish.py", "send.py", "work.py")
+	servicetest.Expect(t, "programs", names, "answer.py", "ask.py", "ask_many.py", "listen.py", "publish.py", "send.py", "send_json.py", "work.py")
 }
 
 func TestGuideSend(t *testing.T) {
@@ -102,6 +102,19 @@ func TestGuideSend(t *testing.T) {
 	servicetest.Expect(t, "runs", s.Handled(1), `jobs 1 {"id": 7}`)
 	servicetest.Expect(t, "headers", []string{(<-got).String()}, `[content-type="application/json" x-tenant="acme"]`)
 	s.Stop()
+}
+
+func TestGuideRawQueueCountsAttempts(t *testing.T) {
+	s := servicetest.New(t)
+	jobs := guideEndpoint(t, s, framed(settings.FramingRaw, binds(settings.PatternQueue, anyPort)))
+	s.Handle(jobs.Subscription("jobs"), servicetest.Always(errHandler), host.MaxAttempts(2))
+	s.Start()
+	guidePeer(t, "send_json.py", jobs.Addresses()[0])
+	servicetest.Expect(t, "runs", s.Handled(2), `jobs 1 {"id": 7}`, `jobs 2 {"id": 7}`)
+	s.Stop()
+	if s.Log.Coded("L-CAP-RJ") != 1 {
+		t.Errorf("the attempt limit was not reached:\n%s", s.Log)
+	}
 }
 
 func TestGuideWork(t *testing.T) {

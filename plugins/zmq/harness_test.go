@@ -48,12 +48,24 @@ func configure(t testing.TB, set settings.Settings, log io.Writer) pluginapi.End
 	return servicetest.Configure(t, zmq.New(), set, nil, log)
 }
 
+// counting gives a transport a loss counter.
+type counting struct {
+	pluginapi.Transport
+	lost *pluginapi.LossCounter
+}
+
+func (c counting) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
+	s.Lost = c.lost
+	return c.Transport.Configure(s)
+}
+
 // bench is an endpoint that is called directly.
 type bench struct {
 	t    testing.TB
 	ctx  context.Context //nolint:containedctx // of the test
 	conn pluginapi.Conn
 	log  *servicetest.Log
+	lost pluginapi.LossCounter
 	end  func() []byte // closes the endpoint, once
 }
 
@@ -76,7 +88,7 @@ func connect(t testing.TB, set settings.Settings, u pluginapi.Usage) *bench {
 func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte) (*bench, error) {
 	t.Helper()
 	b := &bench{t: t, log: &servicetest.Log{}}
-	e := configure(t, set, b.log)
+	e := servicetest.Configure(t, counting{zmq.New(), &b.lost}, set, nil, b.log)
 	e.Inspect(u)
 	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
 	b.ctx = ctx

@@ -39,22 +39,18 @@ func (e *endpoint) inspectRegistration(r, first *pluginapi.Registration) plugina
 		add("name", bad.message, bad.fix)
 	}
 	if r.ID != first.ID {
-		add("name", fmt.Sprintf("subscription %s reads endpoint %s already, which %s, and %s would take its messages",
+		add("name", fmt.Sprintf("subscription %s already reads endpoint %s, which %s, and %s would take its messages",
 			shown(first.Name), e.name, e.does(), shown(r.Name)),
-			"attach another endpoint for it, or handle its messages in one subscription")
+			"use another endpoint, or handle all messages in one subscription")
 	}
 	if r.Batch && e.settings.Pattern == settings.PatternRPC {
-		add("HandleBatch", fmt.Sprintf("requests to %s are answered one by one, and a batch would keep those who ask waiting", shown(r.Name)),
+		add("HandleBatch", fmt.Sprintf("requests to %s cannot be batched, because each requester waits for its reply", shown(r.Name)),
 			"handle them with Handle or HandleReply")
 	}
-	if prefix, ok := strings.CutSuffix(r.Name, "*"); ok && e.settings.Pattern == settings.PatternFanOut {
-		fix := "write " + shown(prefix) + ": the name of a subscription is a prefix as it stands"
-		if prefix == "" {
-			fix = "give a prefix of the names that are published; there is none for all of them"
-		}
+	if prefix, ok := strings.CutSuffix(r.Name, "*"); ok && prefix != "" && e.settings.Pattern == settings.PatternFanOut {
 		report.Findings = append(report.Findings, pluginapi.Finding{
-			Warning: true, Option: "name", Fix: fix,
-			Message: fmt.Sprintf("%s gets only names that begin with just these characters, the * among them", shown(r.Name)),
+			Warning: true, Option: "name", Fix: "write " + shown(prefix) + ": subscription names are prefixes",
+			Message: fmt.Sprintf("the * in %s is matched literally", shown(r.Name)),
 		})
 	}
 	return report
@@ -124,7 +120,7 @@ func (e *endpoint) inspectOutside(t *pluginapi.Target) pluginapi.TargetReport {
 // requestsOnly is the refusal of a publish where only requests are sent.
 func requestsOnly(name string) *refusal {
 	return &refusal{
-		shown(name) + " can be sent requests only: over rpc nothing else is published",
+		shown(name) + " is on an rpc endpoint, which sends requests only",
 		"use Request, or a queue endpoint",
 	}
 }

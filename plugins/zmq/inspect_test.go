@@ -138,8 +138,8 @@ func TestInspectAgain(t *testing.T) {
 // Other transports have patterns; here a name with one would get nothing.
 func TestInspectPatterns(t *testing.T) {
 	for _, tt := range []struct{ pattern, name, want string }{
-		{settings.PatternFanOut, "sport.*", "sport.*; just these characters; write sport.:"},
-		{settings.PatternFanOut, "*", "*; give a prefix"},
+		{settings.PatternFanOut, "sport.*", "sport.*; matched literally; write sport.:"},
+		{settings.PatternFanOut, "*", ""},
 		{settings.PatternFanOut, "sport.", ""},
 		{settings.PatternFanOut, "*.sport", ""},
 		{settings.PatternQueue, "sport.*", ""}, // its name is no filter

@@ -284,7 +284,7 @@ while True:
 		ended <- err
 	}()
 	eventually(t, "it is told of", func() bool {
-		return len(b.log.Lines("level=WARN", "a reply cannot be read, and is left out", "no correlation-id")) == 1
+		return len(b.log.Lines("level=WARN", "discarded an unreadable reply", "no correlation-id")) == 1
 	})
 	if len(ended) > 0 {
 		t.Errorf("it is taken for the reply: %v", <-ended)

@@ -4,12 +4,10 @@ package zmq
 
 import (
 	"context"
-	"strings"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
@@ -33,9 +31,6 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 
 // publish sends one message. Unless it returns a fault the ticket is answered.
 func (s *socket) publish(m *pluginapi.Outgoing, t outq.Ticket) *core.Fault {
-	if f := s.endpoint.unfit(m); f != nil {
-		return f
-	}
 	w, no := s.endpoint.way(s.reader, m.Message.Name)
 	if no == nil && w == wayRequest {
 		no = requestsOnly(m.Message.Name)
@@ -43,31 +38,22 @@ func (s *socket) publish(m *pluginapi.Outgoing, t outq.Ticket) *core.Fault {
 	if no != nil {
 		return no.fault(fault.PublishTo(m.Message.Name))
 	}
+	out, f := s.endpoint.prepare(m, w)
 	switch {
+	case f != nil:
+		return f
 	case w == wayOwn:
 		if f := s.intake.Own(m.Message, m.Purpose); f != nil {
 			return f
 		}
 		t.Done(t.I, pluginapi.Confirmed())
 	case w == wayReply:
-		to, _ := identity(strings.TrimPrefix(m.Message.Name, intake.ReplyScheme))
-		s.router.Publish(to, &m.Message, t)
+		to, envelope, _ := message.ParseReplyAddress(m.Message.Name)
+		s.router.Publish(to, envelope, out, t)
 	case s.pub != nil:
-		s.pub.Publish(&m.Message, t)
+		s.pub.Publish(out, t)
 	default:
-		s.push.Publish(&m.Message, t)
+		s.push.Publish(out, t)
 	}
 	return nil
-}
-
-// unfit says why a message cannot be written, nil where it can.
-func (e *endpoint) unfit(m *pluginapi.Outgoing) *core.Fault {
-	doing, size := fault.PublishTo(m.Message.Name), m.Message.Size()
-	switch {
-	case m.DeliverAfter > 0:
-		return fault.Refusal(core.FaultUnsupported, "%s: ZeroMQ delivers nothing later", doing)
-	case int64(size) > e.settings.MaxMessage:
-		return fault.Refusal(core.FaultTooLarge, "%s: payload and headers of %d bytes, the limit (max_message) is %d", doing, size, e.settings.MaxMessage)
-	}
-	return message.Check(&m.Message)
 }

@@ -31,7 +31,11 @@ func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message,
 	if f != nil {
 		return core.Message{}, f
 	}
-	reply, f := s.dealer.request(ctx, &m.Message)
+	out, f := c.endpoint.prepare(&m, wayRequest)
+	if f != nil {
+		return core.Message{}, asRequest(m.Message.Name, f)
+	}
+	reply, f := s.dealer.request(ctx, out)
 	if f != nil {
 		return core.Message{}, asRequest(m.Message.Name, f)
 	}
@@ -51,9 +55,6 @@ func (s *socket) badRequest(m *pluginapi.Outgoing) *core.Fault {
 	}
 	if no := badName(m.Message.Name); no != nil {
 		return no.fault(doing)
-	}
-	if f := e.unfit(m); f != nil {
-		return asRequest(m.Message.Name, f)
 	}
 	return nil
 }
@@ -93,6 +94,10 @@ func (d *dealer) identify(m *core.Message) (string, *core.Message) {
 	const digits = 16
 	id := fmt.Sprintf("%s%0*x", d.mint, digits, d.minted.Add(1))
 	out := *m
+	if d.endpoint.framing.Plain() { // the id travels as the envelope, which responders echo (RFC 28)
+		out.Headers = append(core.Headers{{Value: []byte(id)}, {}}, m.Headers...)
+		return id, &out
+	}
 	out.Headers = append(m.Headers.Without(headerCorrelation), core.Header{Name: headerCorrelation, Value: []byte(id)})
 	return id, &out
 }
@@ -165,9 +170,9 @@ func (d *dealer) notSent(r *request, receipt pluginapi.Receipt) (again bool, _ *
 // late is the fault of a request whose time is over.
 func late(ctx context.Context) *core.Fault {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fault.Passing(core.FaultTimeout, "allow more time, or start more responders", "no reply came in time")
+		return fault.Passing(core.FaultTimeout, "raise the timeout, or start more responders", "timed out waiting for the reply")
 	}
-	return fault.Refusal(core.FaultCanceled, "canceled before the reply came")
+	return fault.Refusal(core.FaultCanceled, "canceled while waiting for the reply")
 }
 
 // unsent is the fault of a request that nobody was sent. Where nobody was there

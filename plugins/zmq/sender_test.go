@@ -114,7 +114,7 @@ func TestEndsAreSeenWithoutSending(t *testing.T) {
 	eventually(t, "both are connected", func() bool { return len(sender.log.Lines("connected to a peer")) == 2 })
 	place := leaves.address()
 	leaves.end()
-	eventually(t, "the end is told", func() bool { return len(sender.log.Lines("WARN", "is lost", place)) == 1 })
+	eventually(t, "the end is told", func() bool { return len(sender.log.Lines("WARN", "lost connection", place)) == 1 })
 	var want []string
 	for i := range 10 {
 		sender.put(servicetest.Message("jobs", fmt.Sprint(i)))
@@ -153,7 +153,7 @@ func TestDialsBesidePublishing(t *testing.T) {
 		first.end()
 		second.end()
 		eventually(t, fmt.Sprintf("both ends of round %d are seen", round), func() bool {
-			return len(sender.log.Lines("WARN", "is lost")) == 2*(round+1)
+			return len(sender.log.Lines("WARN", "lost connection")) == 2*(round+1)
 		})
 	}
 }
@@ -185,8 +185,8 @@ func TestSlowSubscriber(t *testing.T) {
 	if missing != 0 {
 		t.Errorf("%d of %d messages did not reach the one that reads", missing, n)
 	}
-	eventually(t, "the drops are logged", func() bool {
-		return len(sender.log.Lines("WARN", "does not read as fast", "peer=tcp://"+slow.nc.LocalAddr().String(), "dropped=")) > 0
+	eventually(t, "the drops are logged and counted", func() bool {
+		return len(sender.log.Lines("WARN", "slow subscriber", "peer=tcp://"+slow.nc.LocalAddr().String(), "dropped=")) > 0 && sender.lost.Total() > 0
 	})
 }
 

@@ -58,7 +58,7 @@ func openSocket(ctx context.Context, e *endpoint, reader string, resume []byte, 
 		Handshake:        zmtp.Options{Type: s.kind, MaxMessage: s.readLimit()},
 		HandshakeTimeout: time.Duration(e.settings.HandshakeTimeout),
 		MaxPeers:         e.settings.MaxPeers,
-		Limits:           outq.Limits{Messages: e.settings.SendQueue, Bytes: e.settings.SendQueueBytes, Memory: memory},
+		Limits:           outq.Limits{Messages: e.settings.SendQueue, Bytes: e.settings.SendQueueBytes, Memory: memory, Framing: e.framing},
 		Linger:           time.Duration(e.settings.Linger),
 		Heartbeat:        time.Duration(e.settings.Heartbeat),
 		Log:              e.log, Serve: s.serve, Link: link,
@@ -105,15 +105,16 @@ func (s *socket) build(memory *outq.Memory) {
 	c := sending.Config{
 		Address: s.place, Wait: time.Duration(e.settings.PeerWait), Linger: time.Duration(e.settings.Linger),
 		Dials: len(e.connect), Memory: memory, Most: e.settings.SendTotalBytes, Log: e.log,
+		Framing: e.framing, Lost: e.lost,
 	}
-	read := intake.Options{Name: s.reader, Most: e.settings.MaxMessage}
+	read := intake.Options{Name: s.reader, Most: e.settings.MaxMessage, Framing: e.framing, Misframed: e.warnMisframed}
 	switch reads := s.reader != ""; e.settings.Pattern {
 	case settings.PatternQueue:
 		if s.kind = zmq4.Pull; !reads {
 			s.kind, s.push = zmq4.Push, sending.NewPush(c)
 		}
 	case settings.PatternFanOut:
-		read.Source = intake.Source{Subscribe: true, Prefix: s.reader}
+		read.Source = intake.Source{Subscribe: true, Prefix: e.prefix(s.reader)}
 		if s.kind = zmq4.Sub; !reads {
 			s.kind, s.pub = zmq4.Pub, sending.NewPub(c)
 		}
@@ -122,7 +123,7 @@ func (s *socket) build(memory *outq.Memory) {
 		if s.kind = zmq4.Router; reads {
 			s.router = sending.NewRouter(c)
 		} else {
-			s.kind, s.dealer = zmq4.Dealer, newDealer(e.log, s.place, sending.NewPush(c))
+			s.kind, s.dealer = zmq4.Dealer, newDealer(e, s.place, sending.NewPush(c))
 		}
 	}
 	if s.reader != "" {
@@ -134,7 +135,7 @@ func (s *socket) build(memory *outq.Memory) {
 func (s *socket) serve(p *peering.Peer) error {
 	err := s.run(p)
 	if e, ok := errors.AsType[*zmtp.ProtocolError](err); ok && e.Limit == s.endpoint.wireLimit() {
-		return fmt.Errorf("%w, for max_message is %d", err, s.endpoint.settings.MaxMessage)
+		return fmt.Errorf("%w (max_message is %d)", err, s.endpoint.settings.MaxMessage)
 	}
 	return err
 }
@@ -175,7 +176,7 @@ func (s *socket) await(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return faultOf("connect endpoint "+s.endpoint.name, context.Cause(ctx))
 	}
-	s.endpoint.log.Warn("nobody has subscribed: what is published before somebody does waits for peer_wait and is dropped",
+	s.endpoint.log.Warn("no subscriber yet; messages wait up to peer_wait for one and are not sent after that",
 		"address", s.place(), "error", err)
 	return nil
 }
@@ -236,7 +237,7 @@ func (s *socket) tellClosed() {
 	if s.endpoint.bind == nil || c.Failed+c.TooMany+c.Dropped == 0 {
 		return
 	}
-	s.endpoint.log.Info("connections were closed, in all", "address", s.place(),
+	s.endpoint.log.Info("total connections rejected or closed", "address", s.place(),
 		"no_peer", c.Failed, "too_many", c.TooMany, "peers", c.Dropped)
 }
 
@@ -246,11 +247,11 @@ func (s *socket) tellMissed() {
 	switch {
 	case s.pub != nil:
 		if dropped, unwritten := s.pub.Totals(); dropped+unwritten > 0 {
-			s.endpoint.log.Warn("subscribers have missed messages, in all", "address", s.place(), "dropped", dropped, "unwritten", unwritten)
+			s.endpoint.log.Warn("total messages missed by subscribers", "address", s.place(), "dropped", dropped, "unwritten", unwritten)
 		}
 	case s.router != nil:
 		if lost := s.router.Lost(); lost > 0 {
-			s.endpoint.log.Warn("replies were not sent, in all", "address", s.place(), "lost", lost)
+			s.endpoint.log.Warn("total replies not sent", "address", s.place(), "lost", lost)
 		}
 	}
 }
@@ -262,9 +263,10 @@ func (s *socket) tellLeft() {
 	if left.Messages == 0 && left.Own == 0 {
 		return
 	}
+	s.endpoint.lost.Add(left.Messages + left.Own)
 	args := []any{"subscription", s.reader, "read", left.Messages, "bytes", left.Bytes, "own", left.Own}
 	if left.Cut > 0 {
 		args = append(args, "cut_off", left.Cut)
 	}
-	s.endpoint.log.Warn("messages are lost: they were read, or published to this subscription, and it has ended before it handled them", args...)
+	s.endpoint.log.Warn("messages are lost: the subscription closed before handling them; stop senders first", args...)
 }

@@ -201,7 +201,7 @@ func TestRulesBroken(t *testing.T) {
 		want      string
 	}{
 		"another protocol":       {false, "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP"},
-		"rubbish":                {false, strings.Repeat("\x00\xff\x13", 50), "no ZMTP"},
+		"rubbish":                {false, strings.Repeat("\x00\xff\x13", 50), "not speak ZMTP"},
 		"a length of 2^63-1":     {true, "\x02\x7f\xff\xff\xff\xff\xff\xff\xff", "9223372036854775807"},
 		"a length of 2^64-1":     {true, "\x02\xff\xff\xff\xff\xff\xff\xff\xff", "18446744073709551615"},
 		"a length over its part": {true, "\x01\x01a\x02\x00\x00\x00\x00\x80\x00\x00\x00", "2147483648"},
@@ -221,7 +221,7 @@ func TestRulesBroken(t *testing.T) {
 			})
 			b.goesOn(t)
 			b.reader.end()
-			if len(b.reader.log.Lines("INFO", "in all", map[bool]string{false: "no_peer=1", true: "peers=1"}[c.handshake])) != 1 {
+			if len(b.reader.log.Lines("INFO", "total connections", map[bool]string{false: "no_peer=1", true: "peers=1"}[c.handshake])) != 1 {
 				t.Errorf("it is not counted: %s", b.reader.log)
 			}
 		})
@@ -360,6 +360,9 @@ func TestOddMessages(t *testing.T) {
 			p := meet(t, reader.address(), c.kind, "")
 			for _, frames := range c.odd {
 				p.say(frames...)
+			}
+			if c.kind == zmq4.Req {
+				p.raw("\x01\x00") // the delimiter
 			}
 			p.say("jobs", "", "fine")
 			ds := reader.take(s, len(c.want)+1)

@@ -1,21 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zmq is the ZeroMQ transport: messages go from peer to peer over ZMTP
-// 3.0, without a broker. A message has three frames: its name, its headers as
-// lines of text, its payload.
+// Package zmq is the ZeroMQ transport. Messages travel directly between peers over
+// ZMTP 3.0, by default as three frames: name, headers and payload.
 //
-// An endpoint has one pattern and one side. In a queue each message goes to one
-// of the peers that are connected, in a fan-out to all whose subscription is a
-// prefix of its name, and rpc is requests with replies. It listens on an address
-// or dials some; which of the two peers does is free. An endpoint with a
-// subscription reads, one without sends.
+// An endpoint has one pattern (queue, fan-out or rpc) and either binds or connects.
+// It receives if it has a subscription, and sends otherwise.
 //
 // # Caveats
 //
-// Nothing is acknowledged: a message that its peer has taken is gone from its
-// sender, and what a process has read and not handled when it ends is lost. A
-// bound queue or fan-out that reads takes copies under its own name, which only
-// this process gets. Connections are neither encrypted nor authenticated.
+// There are no acks, so messages that a process has received and not handled are lost
+// when it exits. Connections are neither encrypted nor authenticated.
 package zmq
 
 import (
@@ -74,6 +68,7 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 		return nil, err
 	}
 	e := newEndpoint(s.Endpoint, set, s.Logger)
+	e.lost = s.Lost
 	if wrong := e.check(); len(wrong) > 0 {
 		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure zmq", Diagnostics: wrong}
 	}

@@ -3,12 +3,11 @@
 package zmq
 
 import (
-	"encoding/hex"
 	"fmt"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -25,7 +24,7 @@ const (
 )
 
 // replyForm is what a reply destination looks like, for people.
-const replyForm = intake.ReplyScheme + "<identity in hexadecimal digits>"
+const replyForm = message.ReplyScheme + "<hexadecimal identity>"
 
 // refusal says why nothing can be published under a name, and what to do.
 type refusal struct{ message, fix string }
@@ -45,17 +44,17 @@ func (e *endpoint) way(reader, name string) (way, *refusal) {
 		return wayPeers, nil
 	case e.bind == nil:
 		return 0, &refusal{
-			fmt.Sprintf("subscription %s %s to read, and to send %s it would need a %s socket", shown(reader), e.does(), shown(name), e.sender()),
+			fmt.Sprintf("subscription %s %s to receive; sending %s would need a %s socket", shown(reader), e.does(), shown(name), e.sender()),
 			"publish it through another endpoint",
 		}
 	case p == settings.PatternQueue && name != reader:
 		return 0, &refusal{
-			fmt.Sprintf("subscription %s %s and would get it itself: only %[1]s can be published here, not %[3]s", shown(reader), e.does(), shown(name)),
+			fmt.Sprintf("subscription %s %s and would receive the message itself: only %[1]s can be published here, not %[3]s", shown(reader), e.does(), shown(name)),
 			"publish it through another endpoint",
 		}
-	case !strings.HasPrefix(name, reader):
+	case !strings.HasPrefix(name, e.prefix(reader)):
 		return 0, &refusal{
-			fmt.Sprintf("subscription %s %s, and only what begins with %[1]s can be published here: %[3]s is outside that prefix",
+			fmt.Sprintf("subscription %s %s, and only names that start with %[1]s can be published here: %[3]s is outside that prefix",
 				shown(reader), e.does(), shown(name)),
 			"publish it through another endpoint",
 		}
@@ -73,29 +72,19 @@ func (e *endpoint) sender() string {
 
 // badReply says why a name is no reply destination, nil where it is one.
 func (e *endpoint) badReply(reader, name string) *refusal {
-	const fix = "give the reply-to header of the request as it came; to send a request use Request, on an endpoint without a subscription"
-	digits, ok := strings.CutPrefix(name, intake.ReplyScheme)
-	if !ok {
+	const fix = "use the request's reply-to header unchanged; to send a request, use Request on an endpoint without a subscription"
+	if !strings.HasPrefix(name, message.ReplyScheme) {
 		return &refusal{
-			fmt.Sprintf("subscription %s %s to answer requests, and %s is no reply destination: those are %s",
+			fmt.Sprintf("subscription %s %s to answer requests, and %s is not a reply address of the form %s",
 				shown(reader), e.does(), shown(name), replyForm), fix,
 		}
 	}
-	if _, ok := identity(digits); !ok {
+	if _, _, ok := message.ParseReplyAddress(name); !ok {
 		return &refusal{
-			fmt.Sprintf("%s names no peer: behind %s stand 2 to %d hexadecimal digits, an even number of them", shown(name), intake.ReplyScheme, 2*zmtp.MaxIdentity), fix,
+			fmt.Sprintf("%s is not a valid reply address: %s must be followed by 2 to %d hexadecimal digits, an even number", shown(name), message.ReplyScheme, 2*zmtp.MaxIdentity), fix,
 		}
 	}
 	return nil
-}
-
-// identity reads the digits of a reply destination.
-func identity(digits string) ([]byte, bool) {
-	if digits == "" || len(digits) > 2*zmtp.MaxIdentity {
-		return nil, false
-	}
-	id, err := hex.DecodeString(digits)
-	return id, err == nil
 }
 
 // badName says why a name cannot be that of a message, nil where it can. What a
@@ -103,7 +92,7 @@ func identity(digits string) ([]byte, bool) {
 func badName(name string) *refusal {
 	switch {
 	case name == "":
-		return &refusal{"it has no name", "give it one"}
+		return &refusal{"it has no name", "set a name"}
 	case len(name) > maxName:
 		return &refusal{fmt.Sprintf("the name %s has %d bytes", shown(name), len(name)), fmt.Sprintf("use at most %d bytes", maxName)}
 	}
@@ -124,6 +113,9 @@ func (e *endpoint) publishing(w way) core.Publishing {
 		p.MaxHeaders -= replyHeaders
 	case w == wayReply, e.settings.Pattern == settings.PatternFanOut:
 		p.Confirms = core.ConfirmQueued
+	}
+	if w != wayOwn && e.framing.Plain() {
+		p.Headers, p.Repeats = core.HeadersNone, false
 	}
 	return p
 }

@@ -74,8 +74,8 @@ func TestGarbageDoesNotDisturbOtherPeers(t *testing.T) {
 	first, _ := runs.total()
 	eventually(t, "the publisher goes on", func() bool { n, _ := runs.total(); return n > first })
 	steady(t, runs, stop())
-	eventually(t, "they are logged", func() bool { return len(s.log.having("WARN", "no peer came of it")) > 0 })
-	lines := s.log.having("WARN", "no peer came of it")
+	eventually(t, "they are logged", func() bool { return len(s.log.having("WARN", "handshake failed")) > 0 })
+	lines := s.log.having("WARN", "handshake failed")
 	took := time.Since(began)
 	if n := len(lines); n > 2+int(took/time.Second) {
 		t.Errorf("%d lines in %v", n, took)

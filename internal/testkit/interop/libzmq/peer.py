@@ -108,6 +108,8 @@ def drain(s):
                 frames = s.recv_multipart(zmq.NOBLOCK)
                 name = next(n for n, other in sockets.items() if other is s)
                 say(socket=name, frames=[base64.b64encode(f).decode() for f in frames])
+                if s.type in (zmq.REQ, zmq.REP):
+                    return  # it must send before it can receive again
         except zmq.Again:
             return
 

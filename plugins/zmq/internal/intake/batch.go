@@ -182,17 +182,13 @@ func (b *batch) from(f *feed, quantum int) (more bool) {
 	return more && f.reader.Buffered() > 0
 }
 
-// namedFrames is how many frames of a message are read: name, headers, payload.
-const namedFrames = 3
-
 // add adds the message in b.frames, unless the subscription does not want it.
 func (b *batch) add(f *feed, copies bool) {
-	frames := f.named(&b.frames)
+	o, frames := &b.in.o, b.frames.List
 	if !b.in.wants(frames[0]) {
 		b.in.counters.filtered.Add(1)
 		return
 	}
-	frames = frames[:min(len(frames), namedFrames)]
 	if copies {
 		for i := range frames {
 			frames[i] = b.memory.copy(frames[i])
@@ -201,13 +197,18 @@ func (b *batch) add(f *feed, copies bool) {
 	b.out = slices.Grow(b.out, 1)[:len(b.out)+1]
 	d := &b.out[len(b.out)-1]
 	*d = pluginapi.Delivery{}
-	if b.in.o.Source.ReplyTo {
-		d.Undecodable = b.decoder.DecodeWith(f.replyTo, frames, &d.Message)
+	if o.Source.ReplyTo {
+		var replyTo core.Header
+		replyTo, frames = f.request(frames)
+		d.Undecodable = b.decoder.DecodeWith(replyTo, frames, &d.Message)
 	} else {
 		d.Undecodable = b.decoder.Decode(frames, &d.Message)
 	}
-	if most := b.in.o.Most; most > 0 && int64(b.frames.Bytes) > most {
-		f.limit(d, most)
+	if (d.Undecodable != nil || !o.Framing.Fits(len(frames))) && !o.Framing.Plain() && o.Misframed != nil {
+		o.Misframed(f.peer, len(frames))
+	}
+	if o.Most > 0 && int64(max(b.frames.Bytes, len(d.Message.Payload))) > o.Most {
+		f.limit(d, o.Most)
 	}
 	if d.Undecodable != nil {
 		b.in.counters.undecodable.Add(1)
@@ -228,17 +229,19 @@ func (f *feed) limit(d *pluginapi.Delivery, most int64) {
 	}
 	d.Undecodable = &core.Fault{
 		Code:    core.FaultTooLarge,
-		Message: fmt.Sprintf("read a message named %.200q: payload and headers of %d bytes, the limit (max_message) is %d", m.Name, size, most),
+		Message: fmt.Sprintf("read a message named %.200q: payload and headers have %d bytes; the limit (max_message) is %d", m.Name, size, most),
 	}
 	m.Payload, m.Headers = []byte{}, m.Headers[:own]
 }
 
-// named are the frames of a message from its name on.
-func (f *feed) named(fr *zmtp.Frames) [][]byte {
-	if f.delimited && len(fr.List) > 1 && len(fr.List[0]) == 0 {
-		return fr.List[1:]
+// request returns the reply-to header and the body of a request.
+func (f *feed) request(frames [][]byte) (replyTo core.Header, body [][]byte) {
+	envelope, body := f.in.o.Framing.SplitEnvelope(frames, f.delimited)
+	replyTo = f.replyTo
+	if !f.delimited || len(envelope) > 1 { // the router adds a REQ peer's lone delimiter
+		replyTo.Value = message.AppendEnvelope(replyTo.Value, envelope)
 	}
-	return fr.List
+	return replyTo, body
 }
 
 // wants reports whether a name is under the prefix that is subscribed to.

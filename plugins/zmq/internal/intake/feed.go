@@ -10,6 +10,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -25,24 +26,20 @@ type feed struct {
 	reader *zmtp.Reader
 
 	replyTo   core.Header // with Source.ReplyTo
-	delimited bool        // an empty frame stands before the name
+	delimited bool        // a REQ peer, whose messages always have an envelope
 
 	turn   chan struct{}
 	err    error       // why the connection must go
 	pinged atomic.Bool // the peer wants signs of life
 }
 
-// ReplyScheme is what the address of a reply begins with; the peer's identity in
-// lower-case hexadecimal digits follows (as in RustStream).
-const ReplyScheme = "zmq-reply:"
-
-// headerReplyTo is the header with that address.
+// headerReplyTo is the header with the reply address.
 const headerReplyTo = "reply-to"
 
 func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
 	f := &feed{in: in, peer: p, reader: p.Conn.Reader(), turn: make(chan struct{}, 1)}
 	if in.o.Source.ReplyTo {
-		address := hex.AppendEncode([]byte(ReplyScheme), identity)
+		address := hex.AppendEncode([]byte(message.ReplyScheme), identity)
 		f.replyTo = core.Header{Name: headerReplyTo, Value: address[:len(address):len(address)]}
 		f.delimited = p.Conn.PeerType() == zmq4.Req
 	}
@@ -133,8 +130,11 @@ func (f *feed) sign() {
 }
 
 // command carries out what the peer says beside its messages. Anything but a
-// PING means nothing to a reader.
+// heartbeat means nothing to a reader.
 func (f *feed) command(fr *zmtp.Frames) error {
+	if fr.Command == zmtp.CommandPong {
+		f.peer.Pong(fr.Body)
+	}
 	if fr.Command != zmtp.CommandPing {
 		return nil
 	}

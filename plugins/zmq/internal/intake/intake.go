@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -16,8 +17,8 @@ import (
 type Source struct {
 	// ReplyTo puts the header reply-to, "zmq-reply:" and the peer's identity in
 	// hexadecimal, before the others, in place of any the peer sent itself: none
-	// can speak for another. A REQ peer's empty frame before the name is left
-	// out. Peers stay connected after Stop, so that their replies can leave.
+	// can speak for another. The request's envelope moves into that
+	// header. Peers stay connected after Stop, so that their replies can leave.
 	ReplyTo bool
 	// Subscribe subscribes to Prefix at each peer. Names that do not begin with
 	// it are left out here as well: not every publisher filters.
@@ -28,8 +29,11 @@ type Source struct {
 // Options of an intake.
 type Options struct {
 	Source Source
-	// Name is the subscription's, for faults.
-	Name string
+	// Name is the subscription's, for faults and for messages without a name.
+	Name    string
+	Framing message.Framing
+	// Misframed, if set, is called for each message that does not fit the default framing.
+	Misframed func(p *peering.Peer, frames int)
 	// Most is how many bytes of payload and headers a message may have; of one with
 	// more the name alone is delivered, as undecodable. 0 = no limit.
 	Most int64
@@ -78,6 +82,7 @@ func New(o Options) *Intake {
 	}
 	in.own.feed = &feed{in: in, own: true}
 	in.batch.in = in
+	in.batch.decoder = message.Decoder{Framing: o.Framing, Name: o.Name}
 	return in
 }
 

@@ -83,10 +83,10 @@ func (in *Intake) refused(m *core.Message, copies bool) *core.Fault {
 	}
 	switch {
 	case in.stopped:
-		return fault.Refusal(core.FaultClosed, "%s: the subscription %s of this process has stopped, and nobody else reads it", fault.PublishTo(m.Name), in.o.Name)
+		return fault.Refusal(core.FaultClosed, "%s: its only reader, subscription %s, has stopped", fault.PublishTo(m.Name), in.o.Name)
 	case !q.fits(messages, bytes):
-		return fault.Passing(core.FaultExhausted, "publish more slowly, or let the subscription handle more at a time",
-			"%s: %d messages of %d bytes wait for the subscription of this process that reads it", fault.PublishTo(m.Name), q.len(), q.bytes)
+		return fault.Passing(core.FaultExhausted, "publish more slowly, or give the subscription more workers",
+			"%s: the subscription's queue is full (%d messages, %d bytes)", fault.PublishTo(m.Name), q.len(), q.bytes)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // errControl is why a peer must go that lets what it asks for pile up.
-var errControl = errors.New("it does not read what is sent to it")
+var errControl = errors.New("the peer is not reading")
 
 // Left is what came in and is lost, because it was not delivered before Stop.
 type Left struct {
@@ -137,7 +137,7 @@ func (f *feed) count() (messages int, bytes int64, err error) {
 			if err := f.command(&frames); err != nil {
 				return messages, bytes, err
 			}
-		case f.in.wants(f.named(&frames)[0]):
+		case f.in.wants(frames.List[0]):
 			messages++
 			bytes += int64(frames.Bytes)
 		}

@@ -16,6 +16,9 @@ import (
 // lists of headers come out of the memory of Use. The zero value is ready. One
 // goroutine uses it at a time.
 type Decoder struct {
+	Framing Framing
+	Name    string // for messages whose framing has no name
+
 	lists headers.Lists
 	names lineNames
 }
@@ -28,11 +31,11 @@ type Memory = headers.Memory
 // each list has its own.
 func (d *Decoder) Use(m *Memory) { d.lists.Use(m) }
 
-// Decode reads the frames of a message, of which there is at least one: name,
-// headers, payload; one of two frames has no headers, one of one neither, and
-// frames after the third are ignored. Headers keep their case, order and
-// repeats; the list has room for one more. Payload and values lie in the
-// frames.
+// Decode reads the frames of a message, of which there is at least one. By default
+// they are name, headers, payload; one of two frames has no headers,
+// one of one neither, and frames after the third are ignored.
+// Headers keep their case, order and repeats; the list has room for one more.
+// Payload and values lie in the frames.
 //
 // The fault says what cannot be read: a header line without a colon,
 // a name or header frame that is not UTF-8, a name of more than MaxName bytes,
@@ -50,6 +53,10 @@ func (d *Decoder) DecodeWith(first core.Header, frames [][]byte, m *core.Message
 
 func (d *Decoder) decode(first *core.Header, frames [][]byte, m *core.Message) *core.Fault {
 	*m = core.Message{Payload: []byte{}}
+	if d.Framing.Plain() {
+		m.Headers = d.only(first)
+		return d.decodePlain(frames, m)
+	}
 	var block []byte
 	switch len(frames) {
 	case 0:

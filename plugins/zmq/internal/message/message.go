@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package message turns messages into RustStream's three frames
-// (name, headers, payload) and back.
+// Package message turns messages into ZeroMQ frames and back. The default
+// framing is RustStream's: name, headers, payload.
 package message
 
 import (
@@ -32,16 +32,16 @@ const separator = ": "
 // the header and the destination.
 func Check(m *core.Message) *core.Fault {
 	if !utf8.ValidString(m.Name) {
-		return refusal(m, "the name is not UTF-8", "give the destination a name of text")
+		return refusal(m, "the name is not UTF-8", "use a UTF-8 destination name")
 	}
 	if len(m.Headers) > MaxHeaders {
-		f := refusal(m, fmt.Sprintf("%d headers, the limit is %d", len(m.Headers), MaxHeaders), "leave headers out")
+		f := refusal(m, fmt.Sprintf("%d headers, the limit is %d", len(m.Headers), MaxHeaders), "send fewer headers")
 		f.Code = core.FaultTooLarge
 		return f
 	}
 	for i := range m.Headers {
 		if reason := unfit(&m.Headers[i]); reason != "" {
-			return refusal(m, fmt.Sprintf("header %q: %s", m.Headers[i].Name, reason), "leave the header out or encode its value as text on one line")
+			return refusal(m, fmt.Sprintf("header %q: %s", m.Headers[i].Name, reason), "remove the header, or encode its value as text on one line")
 		}
 	}
 	return nil
@@ -55,13 +55,13 @@ func unfit(h *core.Header) string {
 	case strings.ContainsAny(h.Name, ":\r\n"):
 		return "the name has a colon or a line break"
 	case strings.TrimSpace(h.Name) != h.Name:
-		return "the name has blanks at an end"
+		return "the name has leading or trailing whitespace"
 	case !utf8.Valid(h.Value):
 		return "the value is not UTF-8"
 	case bytes.ContainsAny(h.Value, "\r\n"):
 		return "the value has a line break"
 	case len(bytes.TrimSpace(h.Value)) != len(h.Value):
-		return "the value has blanks at an end"
+		return "the value has leading or trailing whitespace"
 	default:
 		return ""
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // encodedSize returns the bytes of a message on the wire.
-func encodedSize(m *core.Message, name string, prefix [][]byte) int {
-	n := message.Size(m, name)
+func encodedSize(framing message.Framing, m *core.Message, name string, prefix [][]byte) int {
+	n := framing.Size(m, name)
 	for _, f := range prefix {
 		n += zmtp.HeadSize(len(f)) + len(f)
 	}
@@ -18,12 +18,12 @@ func encodedSize(m *core.Message, name string, prefix [][]byte) int {
 }
 
 // appendMessage appends a message, without its payload's bytes unless whole.
-func appendMessage(dst []byte, m *core.Message, name string, prefix [][]byte, whole bool) []byte {
+func appendMessage(dst []byte, framing message.Framing, m *core.Message, name string, prefix [][]byte, whole bool) []byte {
 	for _, f := range prefix {
 		dst = zmtp.AppendFrame(dst, f, true)
 	}
 	if whole {
-		return message.Append(dst, m, name)
+		return framing.Append(dst, m, name)
 	}
-	return message.AppendHead(dst, m, name)
+	return framing.AppendHead(dst, m, name)
 }

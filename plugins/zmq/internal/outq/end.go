@@ -196,8 +196,8 @@ func (q *Queue) Written() uint64 {
 
 // unwritten is the fault of a bound message that was not written whole.
 func unwritten(e *entry, cause error) *core.Fault {
-	return fault.Passing(core.FaultUnavailable, "send it again: nobody has it",
-		"%s: the connection ended before it was written whole (%v); the message was not sent", fault.PublishTo(e.name), cause)
+	return fault.Passing(core.FaultUnavailable, "send it again",
+		"%s: the connection closed before the write finished (%v); the message was not sent", fault.PublishTo(e.name), cause)
 }
 
 // fail ends the queue after a write that failed. Who reads the connection is

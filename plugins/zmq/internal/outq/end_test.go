@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
 func (q *Queue) begunBytes() int {
@@ -77,7 +78,7 @@ func TestFates(t *testing.T) {
 			size := rapid.SampledFrom([]int{0, 10, 300, 9000, copyMost + 1, 900_000}).Draw(rt, "size")
 			m := &core.Message{Name: "jobs", Payload: bytes.Repeat([]byte{byte(i + 1)}, size)}
 			if q.Push(m, "jobs", nil, r.ticket(i)) {
-				all = append(all, appendMessage(nil, m, "jobs", nil, true))
+				all = append(all, appendMessage(nil, message.Headers, m, "jobs", nil, true))
 			} else {
 				all = append(all, nil)
 				r.done(i, pluginapi.Refused(nil))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
 // The limits of a queue that are used where none are given.
@@ -40,6 +41,8 @@ type Limits struct {
 	// Memory is what encoded messages lie in, shared by the queues of one endpoint.
 	// A queue without one has its own.
 	Memory *Memory
+	// Framing is how Push encodes messages.
+	Framing message.Framing
 }
 
 // Ticket says who is told what became of a message.
@@ -127,7 +130,7 @@ func New(nc net.Conn, l Limits) *Queue {
 // the ticket is answered. It never waits. It reports false where there is no room
 // or the queue takes nothing more; then the ticket is not answered.
 func (q *Queue) Push(m *core.Message, name string, prefix [][]byte, t Ticket) bool {
-	size := encodedSize(m, name, prefix)
+	size := encodedSize(q.limits.Framing, m, name, prefix)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.take(int64(size)) {
@@ -139,7 +142,7 @@ func (q *Queue) Push(m *core.Message, name string, prefix [][]byte, t Ticket) bo
 		e.tail = m.Payload
 		head -= len(m.Payload)
 	}
-	q.encode(&e, head, func(dst []byte) []byte { return appendMessage(dst, m, name, prefix, e.tail == nil) })
+	q.encode(&e, head, func(dst []byte) []byte { return appendMessage(dst, q.limits.Framing, m, name, prefix, e.tail == nil) })
 	q.enter(e)
 	return true
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
 func TestWritesInOrder(t *testing.T) {
@@ -28,7 +29,7 @@ func TestWritesInOrder(t *testing.T) {
 						Headers: core.Headers{{Name: "n", Value: []byte(strconv.Itoa(n))}},
 						Payload: bytes.Repeat([]byte{byte(round)}, size),
 					}
-					want = appendMessage(want, m, "jobs", nil, true)
+					want = appendMessage(want, message.Headers, m, "jobs", nil, true)
 					if !q.Push(m, "jobs", nil, r.ticket(n)) {
 						t.Fatalf("message %d: no room", n)
 					}
@@ -36,7 +37,7 @@ func TestWritesInOrder(t *testing.T) {
 				}
 				if round == 3 {
 					q.Push(text("x"), "jobs", [][]byte{{}}, r.ticket(n))
-					want = appendMessage(want, text("x"), "jobs", [][]byte{{}}, true)
+					want = appendMessage(want, message.Headers, text("x"), "jobs", [][]byte{{}}, true)
 					n++
 				}
 				if round == 0 {

@@ -75,9 +75,9 @@ func TestControlGoesBetweenMessages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := appendMessage(nil, first, "", nil, true)
+	want := appendMessage(nil, message.Headers, first, "", nil, true)
 	want = append(want, command...)
-	want = appendMessage(want, second, "", nil, true)
+	want = appendMessage(want, message.Headers, second, "", nil, true)
 	if !bytes.Equal(got, want) {
 		t.Error("the command is not between the messages")
 	}
@@ -181,7 +181,7 @@ func TestWithoutSystemCalls(t *testing.T) {
 	q := New(near, Limits{})
 	r := newReceipts()
 	large := &core.Message{Payload: make([]byte, 100_000)}
-	want := appendMessage(appendMessage(nil, text("a"), "jobs", nil, true), large, "jobs", nil, true)
+	want := appendMessage(appendMessage(nil, message.Headers, text("a"), "jobs", nil, true), message.Headers, large, "jobs", nil, true)
 	q.Push(text("a"), "jobs", nil, r.ticket(0))
 	q.Push(large, "jobs", nil, r.ticket(1))
 	got := make([]byte, len(want))

@@ -28,7 +28,7 @@ const (
 const lazy = time.Second
 
 // errGaveWay is the cause of a handshake that made room for another connection.
-var errGaveWay = errors.New("it said nothing, and another connection needed its place")
+var errGaveWay = errors.New("max_peers reached; closed a silent connection to accept a new one")
 
 // accept takes connections until the listener is closed. Nothing that a peer
 // does or leaves undone is waited for here.
@@ -57,11 +57,11 @@ func (p *Peering) accept() {
 
 func (p *Peering) acceptFails(err error) {
 	p.say(&p.notices.accept, func(times int) {
-		fix := "look at the reason the system gives"
+		fix := "check the operating system's error"
 		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 			fix = "raise the limit of open files, or lower max_peers"
 		}
-		p.log.Warn("no connection can be accepted", "address", p.listener.address.String(), "reason", bare(err).Error(), "fix", fix, "times", times)
+		p.log.Warn("cannot accept connections", "address", p.listener.address.String(), "reason", bare(err).Error(), "fix", fix, "times", times)
 	})
 }
 
@@ -74,7 +74,7 @@ func (p *Peering) arrive(nc net.Conn) {
 		_ = nc.Close()
 		p.counters.tooMany.Add(1)
 		p.say(&p.notices.tooMany, func(times int) {
-			p.log.Warn("a connection was closed: no more peers are taken", "peer", remote, "max_peers", p.config.MaxPeers, "times", times)
+			p.log.Warn("connection rejected: max_peers reached", "peer", remote, "max_peers", p.config.MaxPeers, "times", times)
 		})
 		return
 	}

@@ -55,7 +55,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 			if n := s.Counters(); n.Peers != 1 || n.Failed != int64(len(silent)) {
 				t.Errorf("counters: %+v", n)
 			}
-			warned(t, s, began, "no peer came of it", "deadline")
+			warned(t, s, began, "handshake failed", "deadline")
 		})
 	}
 }
@@ -127,7 +127,7 @@ func TestMaxPeers(t *testing.T) {
 		if !ends(raw(t, address), patience) {
 			t.Error("a fourth connection was taken")
 		}
-		warned(t, s, began, "no more peers are taken", "max_peers=3")
+		warned(t, s, began, "max_peers reached", "max_peers=3")
 		after(0)
 		send(t, foreign(t, address, zmq4.Push), "m1")
 		zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
@@ -153,7 +153,7 @@ func TestMaxPeers(t *testing.T) {
 		}
 		zmqtest.Until(t, "messages", func() bool { return s.have() == 4 })
 		there[0].NetConn().Close()
-		s.peers(t, 2)
+		zmqtest.Until(t, "its place is free", func() bool { taken, _ := s.room.counts(); return taken == 2 })
 		send(t, foreign(t, address, zmq4.Push), "again")
 		zmqtest.Until(t, "a message of the new peer", func() bool { return s.have() == 5 })
 	})

@@ -51,9 +51,9 @@ func ParseAddress(text string, bind bool) (Address, error) {
 	case found && network == IPC:
 		return parseIPC(text, rest)
 	case found:
-		return Address{}, &AddressError{Text: text, Reason: fmt.Sprintf("%s is not offered, only tcp and ipc are", network), Fix: "write tcp://host:port or ipc:///path"}
+		return Address{}, &AddressError{Text: text, Reason: fmt.Sprintf("%s is not supported, only tcp and ipc are", network), Fix: "write tcp://host:port or ipc:///path"}
 	}
-	return Address{}, &AddressError{Text: text, Reason: "it names no transport; tcp and ipc are offered", Fix: "write tcp://host:port or ipc:///path"}
+	return Address{}, &AddressError{Text: text, Reason: "the scheme is missing; tcp and ipc are supported", Fix: "write tcp://host:port or ipc:///path"}
 }
 
 func parseTCP(text, rest string, bind bool) (Address, error) {
@@ -61,11 +61,11 @@ func parseTCP(text, rest string, bind bool) (Address, error) {
 		return Address{}, &AddressError{Text: text, Reason: reason, Fix: fix}
 	}
 	if strings.ContainsRune(rest, ';') {
-		return refuse("a source address is not offered", "write the peer's address alone, as in tcp://host:5555")
+		return refuse("a source address is not supported", "write only the peer's address, as in tcp://host:5555")
 	}
 	host, port, err := net.SplitHostPort(rest)
 	if err != nil {
-		return refuse("it is not of the form host:port", "write tcp://host:port, an IPv6 address in brackets: tcp://[::1]:5555")
+		return refuse("it is not of the form host:port", "write tcp://host:port, with IPv6 addresses in brackets: tcp://[::1]:5555")
 	}
 	number, f := parsePort(port, bind)
 	if f != "" {
@@ -75,11 +75,11 @@ func parseTCP(text, rest string, bind bool) (Address, error) {
 	case host == "":
 		return refuse("the host is missing", "write tcp://host:port; to bind, * stands for all interfaces")
 	case host == everyInterface && !bind:
-		return refuse("* names no peer", "write the host that listens, as in tcp://127.0.0.1:5555")
+		return refuse("cannot connect to *", "write the host that listens, as in tcp://127.0.0.1:5555")
 	case host == everyInterface:
 		host = ""
 	case !isHost(host):
-		return refuse(fmt.Sprintf("%q is no host", host), "write a name, an IP or, to bind, *")
+		return refuse(fmt.Sprintf("invalid host %q", host), "write a name, an IP or, to bind, *")
 	}
 	return Address{Network: TCP, Host: host, Port: number}, nil
 }
@@ -92,9 +92,9 @@ func parsePort(port string, bind bool) (uint16, string) {
 	n, err := strconv.ParseUint(port, 10, 16)
 	switch {
 	case err != nil:
-		return 0, fmt.Sprintf("%q is no port", port)
+		return 0, fmt.Sprintf("invalid port %q", port)
 	case n == 0 && !bind:
-		return 0, "a peer that is dialed has a port"
+		return 0, "connect needs a fixed port"
 	}
 	return uint16(n), ""
 }
@@ -114,15 +114,15 @@ func parseIPC(text, path string) (Address, error) {
 	}
 	switch {
 	case path == "" || strings.HasSuffix(path, "/"):
-		return refuse("it names no file", "write ipc:///path/of/the/socket")
+		return refuse("the file name is missing", "write ipc:///path/of/the/socket")
 	case path == everyInterface:
-		return refuse("a file that is chosen is not offered", "name one: ipc:///path/of/the/socket")
+		return refuse("wildcard paths are not supported", "write ipc:///path/of/the/socket")
 	case strings.HasPrefix(path, "@"):
-		return refuse("an abstract socket has no file, and whoever is on the machine may open it", "name a file in a folder that only those can enter who may connect")
+		return refuse("abstract sockets are not supported, because any local user can open them", "use a file in a restricted directory")
 	case strings.ContainsRune(path, 0):
-		return refuse("a path has no zero byte", "leave it out")
+		return refuse("the path contains a zero byte", "remove it")
 	case len(path) > maxPath:
-		return refuse(fmt.Sprintf("the path has %d bytes, the system takes %d", len(path), maxPath), "use a shorter path, or one relative to the working directory")
+		return refuse(fmt.Sprintf("the path has %d bytes; the limit is %d", len(path), maxPath), "use a shorter path, or one relative to the working directory")
 	}
 	return Address{Network: IPC, Path: path}, nil
 }

@@ -71,7 +71,7 @@ func leaving(peer *Peer, err error) error {
 }
 
 // publishAgain is what helps a message whose peer was lost.
-const publishAgain = "publish it again: another peer, or this one when it is back, gets it"
+const publishAgain = "publish it again"
 
 // drop closes a peer and ends its queue. What nobody took out of it is refused.
 func (p *Peering) drop(peer *Peer, cause error) {
@@ -96,7 +96,7 @@ func (p *Peering) refuses(remote string, err error) {
 		return
 	}
 	p.say(&p.notices.handshake, func(times int) {
-		p.log.Warn("a connection was closed: no peer came of it", "peer", remote, "reason", err.Error(), "times", times)
+		p.log.Warn("handshake failed; connection closed", "peer", remote, "reason", err.Error(), "times", times)
 	})
 }
 
@@ -110,12 +110,12 @@ func hungUpAtOnce(err error) bool {
 func (p *Peering) dropped(peer *Peer, err error) {
 	switch {
 	case errors.Is(err, ErrLeft), errors.Is(err, ErrClosed):
-		p.log.Debug("a peer is gone", "peer", peer.Remote, "reason", err.Error())
+		p.log.Debug("peer disconnected", "peer", peer.Remote, "reason", err.Error())
 		return
 	}
 	p.counters.dropped.Add(1)
 	remote := peer.Remote
 	p.say(&p.notices.dropped, func(times int) {
-		p.log.Warn("a peer's connection was closed", "peer", remote, "reason", err.Error(), "times", times)
+		p.log.Warn("closed a peer's connection", "peer", remote, "reason", err.Error(), "times", times)
 	})
 }

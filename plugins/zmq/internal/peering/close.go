@@ -33,7 +33,7 @@ func (p *Peering) Close(ctx context.Context) error {
 	if p.hasEnded(grace) {
 		return nil
 	}
-	return fmt.Errorf("close the connections: %d of %d peers have not ended: %w", len(p.Peers()), p.counters.attached.Load(), context.Cause(ctx))
+	return fmt.Errorf("close the connections: %d of %d peers are still connected: %w", len(p.Peers()), p.counters.attached.Load(), context.Cause(ctx))
 }
 
 func (p *Peering) hasEnded(ctx context.Context) bool {

@@ -72,9 +72,9 @@ func TestWithoutDescriptors(t *testing.T) {
 		t.Fatal("not one descriptor was left")
 	}
 	zmqtest.Until(t, "a second line", func() bool {
-		return len(s.log.with("no connection can be accepted", "too many open files", "raise the limit")) >= 2
+		return len(s.log.with("cannot accept connections", "too many open files", "raise the limit")) >= 2
 	})
-	warned(t, s, began, "no connection can be accepted")
+	warned(t, s, began, "cannot accept connections")
 	if n := s.Counters().AcceptErrors; n > int64(40*(1+time.Since(began)/time.Second)) {
 		t.Errorf("%d tries in %v: it does not pause", n, time.Since(began))
 	}
@@ -128,7 +128,9 @@ func TestMachinesThatAreGone(t *testing.T) {
 	if took := time.Since(began); took < limit || took > patience/2 {
 		t.Errorf("the peer went after %v, want %v", took, limit)
 	}
-	zmqtest.Until(t, "a line", func() bool { return len(s.log.with("level=WARN", "acknowledged nothing for 900ms")) == 1 })
+	zmqtest.Until(t, "a line", func() bool {
+		return len(s.log.with("level=WARN", "no TCP acknowledgement from the peer for 900ms")) == 1
+	})
 }
 
 // loopback turns the loopback interface on or off.

@@ -17,7 +17,7 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interv
 
 // errSelf is a connection whose two ends are one: a dial to a free port of this
 // machine may be given that very port as its own.
-var errSelf = errors.New("nobody listens there")
+var errSelf = errors.New("no process is listening")
 
 // dial opens a connection. Package net sets TCP_NODELAY.
 func dial(ctx context.Context, a Address) (net.Conn, error) {

@@ -218,7 +218,7 @@ func TestSeveralAddresses(t *testing.T) {
 		t.Errorf("with one of two lost, links: %q", got)
 	}
 	one = serve(t, zmq4.Pull, bound(t, first))
-	zmqtest.Until(t, "a line", func() bool { return len(s.log.with("level=INFO", "back", "peer="+first)) == 1 })
+	zmqtest.Until(t, "a line", func() bool { return len(s.log.with("level=INFO", "reconnected", "peer="+first)) == 1 })
 	one.end(t)
 	two.end(t)
 	zmqtest.Until(t, "the link is down", func() bool { return len(s.links()) == 2 && len(s.log.with("level=")) >= 4 })

@@ -106,7 +106,7 @@ func clearStale(ctx context.Context, a Address) *core.Fault {
 	case err != nil:
 		return ipcFault(a, err)
 	case before.Mode().Type() != fs.ModeSocket:
-		return inTheWay(a, "a file that is no socket has that name, and is left alone", "move it away, or use another path")
+		return inTheWay(a, "the path exists and is not a socket", "move it away, or use another path")
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -114,7 +114,7 @@ func clearStale(ctx context.Context, a Address) *core.Fault {
 	switch {
 	case err == nil:
 		_ = nc.Close()
-		f := inTheWay(a, "another process listens there", "stop it, or use another path")
+		f := inTheWay(a, "another process is listening on it", "stop it, or use another path")
 		f.Transient = true // it may end
 		return f
 	case errors.Is(err, fs.ErrNotExist):
@@ -122,7 +122,7 @@ func clearStale(ctx context.Context, a Address) *core.Fault {
 	case errors.Is(err, os.ErrPermission):
 		return ipcFault(a, err)
 	case !errors.Is(err, syscall.ECONNREFUSED):
-		return inTheWay(a, fmt.Sprintf("a socket is there that does not refuse: %v", bare(err)), "stop the process that holds it, or use another path")
+		return inTheWay(a, fmt.Sprintf("the existing socket may be in use: %v", bare(err)), "stop the process that holds it, or use another path")
 	}
 	if err := (&file{path: a.Path, id: identify(before)}).unlink(); err != nil {
 		return ipcFault(a, err)
@@ -173,8 +173,8 @@ func ipcFault(a Address, err error) *core.Fault {
 		folder := filepath.Dir(a.Path)
 		return &core.Fault{
 			Code:        core.FaultNotFound,
-			Message:     fmt.Sprintf("listen on %s: the folder %s does not exist", a, folder),
-			Diagnostics: []core.Diagnostic{{Path: "bind", Fix: "create the folder, or use another path"}},
+			Message:     fmt.Sprintf("listen on %s: the directory %s does not exist", a, folder),
+			Diagnostics: []core.Diagnostic{{Path: "bind", Fix: "create the directory, or use another path"}},
 		}
 	}
 	return listenFault(a, err)

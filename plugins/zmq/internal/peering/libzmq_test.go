@@ -46,7 +46,7 @@ hear()
 	if now := descriptors(t); now > before+1 {
 		t.Errorf("%d descriptors, %d before", now, before)
 	}
-	warned(t, s, began, "no peer came of it", "peer=tcp://127.0.0.1:", "HTTP", "times=")
+	warned(t, s, began, "handshake failed", "peer=tcp://127.0.0.1:", "HTTP", "times=")
 	zmqtest.Until(t, "all messages", func() bool { return s.have() == messages })
 	for i, m := range s.got {
 		if want := fmt.Sprintf("m%04d", i); m != want {
@@ -66,7 +66,7 @@ func TestPeersThatWantSecurityAreToldOf(t *testing.T) {
 			s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
 			began := time.Now()
 			zmqtest.Python(t, "s = ctx.socket(zmq.PUSH); "+set+"; s.linger = 0; s.connect(arg[0]); hear()", s.Addresses()[0])
-			warned(t, s, began, "no peer came of it", "the peer wants the mechanism", name)
+			warned(t, s, began, "handshake failed", "the peer requires mechanism", name)
 		})
 	}
 }
@@ -144,7 +144,7 @@ hear()
 		t.Errorf("a silent peer was closed after %v, want %v", took, silentIntervals*interval)
 	}
 	zmqtest.Until(t, "a line", func() bool {
-		return len(s.log.with("level=WARN", "peer=tcp://"+silent.NetConn().LocalAddr().String(), "nothing came from it for 3s")) == 1
+		return len(s.log.with("level=WARN", "peer=tcp://"+silent.NetConn().LocalAddr().String(), "heartbeat timed out after 3s")) == 1
 	})
 	zmqtest.Until(t, "several times that", func() bool { return time.Since(began) > 2*silentIntervals*interval })
 	if got := s.Counters(); got.Peers != 1 || got.Dropped != 1 {

@@ -52,7 +52,7 @@ func (l *links) attached(i int) {
 	l.mu.Unlock()
 	switch {
 	case back && l.lines:
-		l.log.Info("the connection to a peer is back", "peer", l.addresses[i].String())
+		l.log.Info("reconnected to peer", "peer", l.addresses[i].String())
 	case !back:
 		l.log.Debug("connected to a peer", "peer", l.addresses[i].String())
 	}
@@ -70,7 +70,7 @@ func (l *links) lost(i int, err error) {
 	}
 	l.mu.Unlock()
 	if l.lines {
-		l.log.Warn("the connection to a peer is lost", "peer", l.addresses[i].String(), "reason", bare(err).Error())
+		l.log.Warn("lost connection to peer", "peer", l.addresses[i].String(), "reason", bare(err).Error())
 	}
 	l.tell()
 }
@@ -95,9 +95,9 @@ func (l *links) failed(i int, err error) {
 	l.mu.Unlock()
 	switch {
 	case first && l.lines, !first && news:
-		l.log.Warn("a peer cannot be reached", "peer", l.addresses[i].String(), "reason", why)
+		l.log.Warn("cannot connect to peer", "peer", l.addresses[i].String(), "reason", why)
 	default:
-		l.log.Debug("a peer cannot be reached", "peer", l.addresses[i].String(), "reason", why)
+		l.log.Debug("cannot connect to peer", "peer", l.addresses[i].String(), "reason", why)
 	}
 	l.tell()
 }

@@ -42,7 +42,7 @@ func listen(ctx context.Context, a Address, resume []byte, log *slog.Logger) (*l
 	l, f := listenTCP(ctx, again)
 	if f != nil {
 		if l, other := listenTCP(ctx, a); other == nil {
-			log.Warn("listens on another port than before: peers that know the former one do not find it",
+			log.Warn("port changed after a restart, so peers cannot reconnect; bind a fixed port",
 				"address", l.address.String(), "former", again.String(), "reason", f.Message)
 			l.chosen = true
 			return l, nil
@@ -64,7 +64,7 @@ func listenTCP(ctx context.Context, a Address) (*listener, *core.Fault) {
 	}
 	tcp, ok := l.Addr().(*net.TCPAddr)
 	if !ok {
-		return nil, listenFault(a, errors.Join(fmt.Errorf("listens on %s", l.Addr()), l.Close()))
+		return nil, listenFault(a, errors.Join(fmt.Errorf("unexpected listen address %s", l.Addr()), l.Close()))
 	}
 	chosen := a.Port == 0
 	a.Port = uint16(tcp.Port)
@@ -97,7 +97,7 @@ func (l *listener) close(log *slog.Logger) {
 	l.once.Do(func() {
 		if l.file != nil {
 			if err := l.file.remove(); err != nil {
-				log.Warn("the socket's file stays", "address", l.address.String(), "reason", err.Error())
+				log.Warn("cannot remove the socket file", "address", l.address.String(), "reason", err.Error())
 			}
 		}
 		_ = l.Close() // a listening socket has nothing to write
@@ -107,7 +107,7 @@ func (l *listener) close(log *slog.Logger) {
 // listenFault is the fault of an address that cannot be listened on.
 func listenFault(a Address, err error) *core.Fault {
 	f := &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("listen on %s: %v", a, bare(err))}
-	fix := "look at the reason the system gives"
+	fix := "check the operating system's error"
 	var lookup *net.DNSError
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):

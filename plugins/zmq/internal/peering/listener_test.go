@@ -42,7 +42,7 @@ func TestChosenPortsAreKept(t *testing.T) {
 	if other == address {
 		t.Errorf("two listen on %s", address)
 	}
-	if got := third.log.with("level=WARN", "another port than before", address, other); len(got) != 1 {
+	if got := third.log.with("level=WARN", "port changed", address, other); len(got) != 1 {
 		t.Errorf("%d warnings that the port is another one", len(got))
 	}
 	if got := third.Resume(); string(got) == string(resume) {

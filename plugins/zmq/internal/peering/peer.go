@@ -24,6 +24,7 @@ type Peer struct {
 	since  time.Time
 	seen   atomic.Int64  // when something came in last, after since
 	ttl    atomic.Int64  // what the peer has asked for; 0 = nothing
+	read   atomic.Uint64 // bytes of our messages that a PONG has shown it to have read
 	poke   chan struct{} // the watcher's; nil without one
 }
 

@@ -3,6 +3,7 @@
 package peering
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -19,11 +20,12 @@ const silentIntervals = 3
 const (
 	probeEvery      = 10 * time.Second
 	unansweredLimit = 30 * time.Second
+	unansweredLeast = 5 * time.Second // with a short heartbeat; allows for retransmissions
 )
 
 var (
-	errControls = errors.New("it sends PINGs and does not read the answers")
-	errNoPing   = errors.New("it sent a PING that is none")
+	errControls = errors.New("the peer does not read heartbeats")
+	errNoPing   = errors.New("the peer sent a malformed PING")
 )
 
 // Ping answers a PING, whose body it is given, and obeys its time to live: a
@@ -40,10 +42,26 @@ func (p *Peer) Ping(body []byte) error {
 		default: // the watcher is about to look anyway
 		}
 	}
-	if !p.Out.Control(zmtp.AppendPong(nil, context)) {
+	if !p.Out.Control(zmtp.AppendPong(nil, context)) && !p.backlogged() {
 		return errControls
 	}
 	return nil
+}
+
+// Pong records the answer to one of our PINGs, whose context is the number of
+// message bytes written before it.
+func (p *Peer) Pong(context []byte) {
+	if read, n := binary.Uvarint(context); n > 0 {
+		p.read.Store(read)
+	}
+}
+
+// backlogged reports whether unread messages may be ahead of our PINGs. libzmq stops
+// reading at its high-water mark, so silence then does not mean that it is dead. An
+// empty send queue proves nothing: the backlog may be in the peer's socket buffer.
+func (p *Peer) backlogged() bool {
+	queued, _ := p.Out.Depth()
+	return queued > 0 || p.Out.Written() > p.read.Load()
 }
 
 // HungUp asks the system whether the peer has hung up: closed its connection, or
@@ -57,7 +75,7 @@ func (p *Peer) HungUp() bool {
 // watched is what the watcher knows of a peer.
 type watched struct {
 	pinged time.Time // the last time
-	unread time.Time // the last time that bytes waited to be read
+	unread time.Time // the last time that bytes waited to be read, or this process resumed
 	probed time.Time // the last time
 	stuck  time.Time // since when every probe has found the same bytes not acknowledged; zero = the last one has not
 }
@@ -124,22 +142,33 @@ func (p *Peering) look(known map[*Peer]*watched, now time.Time) time.Duration {
 // look does what is due for one peer and returns when something is due again, or
 // why the peer is to be closed.
 func (w *watched) look(peer *Peer, heartbeat time.Duration, how workings, now time.Time) (time.Time, error) {
+	if heartbeat > 0 { // only TCP can tell whether a backlogged peer is still there
+		how.probe = min(how.probe, heartbeat)
+		how.unanswered = min(how.unanswered, max(silentIntervals*heartbeat, unansweredLeast))
+	}
 	next := w.probed.Add(how.probe)
 	if !now.Before(next) {
 		w.probed, next = now, now.Add(how.probe)
 		age, outstanding := unanswered(peer.Conn.NetConn())
 		if w.isStuck(age, outstanding, how.unanswered, now) {
-			return next, fmt.Errorf("the other machine has acknowledged nothing for %v", how.unanswered)
+			return next, fmt.Errorf("no TCP acknowledgement from the peer for %v", how.unanswered)
 		}
 	}
 	if heartbeat > 0 {
+		if now.Sub(w.pinged) >= 2*heartbeat { // this process was paused and sent no PING
+			w.unread = now
+		}
 		if now.Sub(w.pinged) >= heartbeat {
 			w.pinged = now
-			if !peer.Out.Control(zmtp.AppendPing(nil, silentIntervals*heartbeat, nil)) {
+			ping := zmtp.AppendPing(nil, silentIntervals*heartbeat, binary.AppendUvarint(nil, peer.Out.Written()))
+			if !peer.Out.Control(ping) && !peer.backlogged() {
 				return next, errControls
 			}
 		}
 		next = earlier(next, w.pinged.Add(heartbeat))
+		if peer.backlogged() {
+			heartbeat = 0 // only the peer's own TTL applies
+		}
 	}
 	limit := allowed(heartbeat, time.Duration(peer.ttl.Load()))
 	if limit == 0 {
@@ -149,7 +178,7 @@ func (w *watched) look(peer *Peer, heartbeat time.Duration, how workings, now ti
 	if now.Sub(seen) >= limit {
 		// A reader that is held back leaves unread what came in time.
 		if events, err := poll(peer.Conn.NetConn(), pollReadable); err != nil || events == 0 {
-			return next, fmt.Errorf("nothing came from it for %v", limit)
+			return next, fmt.Errorf("heartbeat timed out after %v", limit)
 		}
 		w.unread, seen = now, now
 	}

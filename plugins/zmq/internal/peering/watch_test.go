@@ -3,6 +3,7 @@
 package peering
 
 import (
+	"encoding/binary"
 	"strings"
 	"testing"
 	"time"
@@ -75,6 +76,35 @@ func TestHeldBackReadersDoNotMakePeersSilent(t *testing.T) {
 	zmqtest.Until(t, "the message", func() bool { return s.have() == 1 })
 	if !ends(conn.NetConn(), patience) {
 		t.Error("the peer stays although it is silent and read")
+	}
+}
+
+func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
+	s := serve(t, zmq4.Push, bound(t, "tcp://127.0.0.1:0"))
+	foreign(t, s.Addresses()[0], zmq4.Pull)
+	s.peers(t, 1)
+	peer, now := s.Peers()[0], time.Now()
+	w := watched{pinged: now, probed: now.Add(time.Hour)} // no TCP probes
+	timesOut := func(looks int, step time.Duration) bool {
+		for range looks {
+			now = now.Add(step)
+			if _, err := w.look(peer, time.Second, dials(nil), now); err != nil {
+				return true
+			}
+		}
+		return false
+	}
+	if timesOut(1, time.Minute) {
+		t.Error("timed out after our own pause")
+	}
+	push(peer, "x", outq.Ticket{})
+	zmqtest.Until(t, "it is written", func() bool { n, _ := peer.Out.Depth(); return n == 0 })
+	if timesOut(10, time.Second) {
+		t.Error("timed out with an unread message")
+	}
+	peer.Pong(binary.AppendUvarint(nil, peer.Out.Written()))
+	if !timesOut(silentIntervals, time.Second) {
+		t.Error("no timeout after it has read everything")
 	}
 }
 

@@ -4,6 +4,8 @@ package sending
 
 import (
 	"time"
+
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // lossPause is the least time between two log lines about drops of an endpoint:
@@ -13,6 +15,7 @@ const lossPause = time.Second
 // losses counts what subscribers miss. It is guarded by the owner's lock; its
 // lines are logged outside of it.
 type losses struct {
+	counter *pluginapi.LossCounter
 	dropped uint64
 	lost    uint64
 	told    time.Time
@@ -38,12 +41,13 @@ func (l lossLine) log(c Config) {
 
 // Why subscribers miss messages, in log lines.
 const (
-	lossRoom   = "subscriber does not read as fast as messages come; they are dropped for it"
-	lossMemory = "what waits for all subscribers together is at its limit; messages are dropped for the one that is the furthest behind"
+	lossRoom   = "dropping messages for a slow subscriber; raise send_queue and send_queue_bytes to absorb bursts"
+	lossMemory = "send_total_bytes reached; dropping messages for the slowest subscriber"
 )
 
 // drop counts messages that a subscriber misses.
 func (l *losses) drop(s *subscriber, n int, why string) {
+	l.counter.Add(n)
 	l.dropped += uint64(n)
 	s.dropped += uint64(n)
 	s.untold += uint64(n)
@@ -69,6 +73,7 @@ func (l *losses) take() lossLine {
 // leave counts what was in the queue of a peer that is gone. Many may leave at
 // once, so a line stands for all since the one before.
 func (l *losses) leave(s *subscriber, lost int, cause error) lossLine {
+	l.counter.Add(lost)
 	l.lost += uint64(lost)
 	if s.untold == 0 && lost == 0 {
 		return lossLine{}
@@ -80,7 +85,7 @@ func (l *losses) leave(s *subscriber, lost int, cause error) lossLine {
 		return lossLine{}
 	}
 	line := lossLine{
-		text: "subscriber is gone and has missed messages",
+		text: "subscriber disconnected and missed messages",
 		args: []any{
 			"peer", s.peer.Remote, "dropped", s.untold, "unwritten", lost, "total", s.dropped + uint64(lost),
 			"cause", cause, "times", l.gone, "missed", l.missed,

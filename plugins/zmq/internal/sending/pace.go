@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
 
@@ -31,9 +30,16 @@ type clock struct {
 	still time.Duration
 	age   time.Duration
 	round uint64
+
+	looked  time.Time // the last round
+	resumed time.Time // the last round that followed a pause
 }
 
 func (c *clock) tick() time.Duration { return c.still / 20 }
+
+// pause returns how much of the gap between two ticks this process was not running.
+// It wrote nothing meanwhile, so that time does not count against subscribers.
+func (c *clock) pause(gap time.Duration) time.Duration { return max(0, gap-2*c.tick()) }
 
 // patience says whether messages wait for a subscriber that is behind.
 type patience int
@@ -89,15 +95,15 @@ func (a *pace) took(size int) {
 // behind, and none is full that it waits for all the same; or none that is behind
 // is waited for. p.mu is held.
 func (p *Pub) mayGo(m *core.Message) bool {
-	size := message.Size(m, m.Name)
+	size, topic := p.config.Framing.Size(m, m.Name), p.config.Framing.FirstFrame(m)
 	easy, reads := false, false
 	p.full = p.full[:0]
 	for _, s := range p.subscribers {
-		if !s.filter.matches(m.Name) {
+		if !s.filter.matches(topic) {
 			continue
 		}
 		if s.pace.holds {
-			s.pace.charge(time.Now())
+			s.pace.charge(&p.clock, time.Now())
 		}
 		level, written := s.level(size)
 		switch {
@@ -149,8 +155,10 @@ func (a *pace) hold(most time.Duration, now time.Time) bool {
 }
 
 // charge ends the wait that hold has begun.
-func (a *pace) charge(now time.Time) {
-	a.spent += now.Sub(a.asked)
+func (a *pace) charge(c *clock, now time.Time) {
+	pause := c.pause(now.Sub(a.asked))
+	a.spent += now.Sub(a.asked) - pause
+	a.moved = a.moved.Add(pause)
 	a.asked, a.holds = now, false
 }
 
@@ -171,19 +179,24 @@ func (p *Pub) watch(now time.Time) {
 	}
 	p.clock.round++
 	first := p.backlog.peek()
-	late := now.Sub(first.at) >= p.clock.age && p.others(first.message.Name)
+	topic := p.config.Framing.FirstFrame(&first.message)
+	pause := p.clock.pause(now.Sub(p.clock.looked))
+	if p.clock.looked = now; pause >= p.clock.still/2 {
+		p.clock.resumed = now
+	}
+	late := min(now.Sub(first.at), now.Sub(p.clock.resumed)) >= p.clock.age && p.others(topic)
 	for _, s := range p.subscribers {
 		if n, _ := s.peer.Out.Depth(); n == 0 {
 			continue
 		}
-		still := s.pace.still(s.peer.Out.Progress(), p.clock.round, now)
+		still := s.pace.still(s.peer.Out.Progress(), p.clock.round, now, pause)
 		if s.pace.patience != patient {
 			continue
 		}
 		switch {
 		case still >= p.clock.still:
 			s.pace.patience, s.pace.written = stopped, s.peer.Out.Written()
-		case late && s.filter.matches(first.message.Name):
+		case late && s.filter.matches(topic):
 			s.pace.patience = slow
 		}
 	}
@@ -191,9 +204,11 @@ func (p *Pub) watch(now time.Time) {
 
 // still enters how far a queue is and returns for how long that has not changed,
 // while it was looked at each time.
-func (a *pace) still(progress int64, round uint64, now time.Time) time.Duration {
+func (a *pace) still(progress int64, round uint64, now time.Time, pause time.Duration) time.Duration {
 	if progress != a.progress || a.round+1 != round || a.since.IsZero() {
 		a.progress, a.since = progress, now
+	} else {
+		a.since = a.since.Add(pause)
 	}
 	a.round = round
 	return now.Sub(a.since)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -55,7 +54,8 @@ type subscriber struct {
 	pace    pace
 	held    struct { // of its progress, as asked for while memory is short
 		progress int64
-		since    time.Time
+		asked    time.Time
+		stuck    time.Duration
 	}
 }
 
@@ -66,7 +66,7 @@ func NewPub(c Config) *Pub {
 		ready: make(chan struct{}), drained: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		clock: clock{still: stillAfter, age: mostAge},
 	}
-	p.backlog.wait = p.config.Wait
+	p.backlog.wait, p.losses.counter = p.config.Wait, c.Lost
 	return p
 }
 
@@ -178,11 +178,11 @@ func (p *Pub) Publish(m *core.Message, t outq.Ticket) {
 func (p *Pub) fan(m *core.Message) bool {
 	var shared *outq.Shared
 	routed := false
-	size := message.Size(m, m.Name)
+	size, topic := p.config.Framing.Size(m, m.Name), p.config.Framing.FirstFrame(m)
 	tight := !p.fit(size)
 	p.order++
 	for _, s := range p.subscribers {
-		if !s.filter.matches(m.Name) {
+		if !s.filter.matches(topic) {
 			continue
 		}
 		routed = true
@@ -191,7 +191,7 @@ func (p *Pub) fan(m *core.Message) bool {
 			continue
 		}
 		if shared == nil && (s.easy(size) || s.peer.Out.Room()) {
-			shared = p.config.Memory.Share(size, func(dst []byte) []byte { return message.Append(dst, m, m.Name) })
+			shared = p.config.Memory.Share(size, func(dst []byte) []byte { return p.config.Framing.Append(dst, m, m.Name) })
 		}
 		if shared == nil || !s.peer.Out.PushShared(shared, outq.Ticket{I: p.order}) {
 			p.losses.drop(s, 1, lossRoom)

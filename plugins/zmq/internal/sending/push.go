@@ -151,7 +151,7 @@ func (p *Push) place(m *core.Message, u *outq.Unsent, t outq.Ticket) *peering.Pe
 		if x.full {
 			continue
 		}
-		if u != nil && x.peer.Out.PushUnsent(u) || u == nil && x.peer.Out.Push(m, m.Name, requestPrefix(x.peer), t) {
+		if u != nil && x.peer.Out.PushUnsent(u) || u == nil && x.peer.Out.Push(m, m.Name, p.requestPrefix(x.peer), t) {
 			p.stall.arm(len(p.members))
 			return x.peer
 		}
@@ -161,9 +161,10 @@ func (p *Push) place(m *core.Message, u *outq.Unsent, t outq.Ticket) *peering.Pe
 }
 
 // requestPrefix is what comes before the name for this kind of peer: a REP socket
-// reads requests as REQ sends them, behind an empty frame (RFC 28).
-func requestPrefix(p *peering.Peer) [][]byte {
-	if p.Conn.PeerType() == zmq4.Rep {
+// reads requests as REQ sends them, behind an empty frame (RFC 28). In a plain
+// framing the request has its envelope already.
+func (p *Push) requestPrefix(peer *peering.Peer) [][]byte {
+	if peer.Conn.PeerType() == zmq4.Rep && !p.config.Framing.Plain() {
 		return emptyFrame
 	}
 	return nil

@@ -19,9 +19,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// replyName is frame 0 of a reply (as in RustStream).
-const replyName = "reply"
-
 // mintedIdentity is the length of an identity given to a peer that has none.
 const mintedIdentity = 16
 
@@ -57,20 +54,23 @@ type IdentityError struct {
 
 // Error names both peers.
 func (e *IdentityError) Error() string {
-	return fmt.Sprintf("the peer %s says that its identity is %x, which the peer %s has; give each its own", e.Peer, e.Identity, e.Holder)
+	return fmt.Sprintf("peer %s claims identity %x, which peer %s is using; give each peer a unique identity", e.Peer, e.Identity, e.Holder)
 }
 
 // Attach enters a peer and returns its identity: the one it has given, or a
 // random one of 16 bytes. One that another peer has is refused with an
 // *IdentityError, unless that peer has hung up: then the new one takes its place
 // and the former one is closed.
+//
+// A REQ peer cannot tell a reply to an earlier connection from its own, so its
+// identity gets a random suffix for each connection.
 func (r *Router) Attach(p *peering.Peer) (identity []byte, err error) {
 	identity = bytes.Clone(p.Conn.PeerIdentity())
 	r.mu.Lock()
-	former := r.peers[string(identity)]
-	if len(identity) == 0 {
-		former, identity = nil, r.mint()
+	if len(identity) == 0 || p.Conn.PeerType() == zmq4.Req {
+		identity = append(identity[:min(len(identity), zmtp.MaxIdentity-mintedIdentity)], r.mint()...)
 	}
+	former := r.peers[string(identity)]
 	if former != nil && !former.HungUp() {
 		r.mu.Unlock()
 		return nil, &IdentityError{Identity: identity, Peer: p.Remote, Holder: former.Remote}
@@ -83,7 +83,7 @@ func (r *Router) Attach(p *peering.Peer) (identity []byte, err error) {
 	return identity, nil
 }
 
-var errHandedOver = fmt.Errorf("its peer has come back by another connection: %w", peering.ErrLeft)
+var errHandedOver = fmt.Errorf("the peer reconnected: %w", peering.ErrLeft)
 
 // mint returns an identity that no peer has; r.mu is held.
 func (r *Router) mint() []byte {
@@ -118,6 +118,7 @@ func (r *Router) tellLost(p *peering.Peer, lost uint64, cause error) {
 		return
 	}
 	r.mu.Lock()
+	r.config.Lost.Add(int(lost))
 	r.lost += lost
 	r.untold += lost
 	untold, total, due := r.untold, r.lost, time.Since(r.told) >= lossPause
@@ -126,7 +127,7 @@ func (r *Router) tellLost(p *peering.Peer, lost uint64, cause error) {
 	}
 	r.mu.Unlock()
 	if due {
-		r.config.Log.Warn("replies were not sent: who asked is gone",
+		r.config.Log.Warn("replies were not sent: the requester disconnected",
 			"address", r.config.Address(), "peer", p.Remote, "lost", untold, "total", total, "cause", cause)
 	}
 }
@@ -139,13 +140,13 @@ func (r *Router) Lost() uint64 {
 	return r.lost
 }
 
-// Publish sends a message, under the name "reply", to the peer with an identity
+// Publish sends a reply, after its encoded envelope, to the peer with an identity
 // and answers the ticket: confirmed when it is in the peer's queue, for who asked
 // and does not read must not hold up the one that answers. A peer that is not
 // there is a FaultNotFound, one whose queue has no room a transient
 // FaultExhausted; both name m.Name, which is what the message is addressed to. It
 // never waits, and needs the bytes of the message no longer than it runs.
-func (r *Router) Publish(identity []byte, m *core.Message, t outq.Ticket) {
+func (r *Router) Publish(identity, envelope []byte, m *core.Message, t outq.Ticket) {
 	r.mu.Lock()
 	p, shut := r.peers[string(identity)], r.closed
 	r.mu.Unlock()
@@ -154,7 +155,7 @@ func (r *Router) Publish(identity []byte, m *core.Message, t outq.Ticket) {
 		refuse(t, closed(m.Name))
 	case p == nil:
 		refuse(t, peerGone(m.Name, r.config.Address()))
-	case p.Out.Room() && r.push(p, m):
+	case p.Out.Room() && r.push(p, envelope, m):
 		tell(t, queued(true))
 	case p.Out.Err() != nil:
 		refuse(t, peerGone(m.Name, r.config.Address()))
@@ -165,21 +166,15 @@ func (r *Router) Publish(identity []byte, m *core.Message, t outq.Ticket) {
 }
 
 // push encodes a message for a peer and puts it into its queue, if there is room.
-func (r *Router) push(p *peering.Peer, m *core.Message) bool {
-	prefix := prefixFor(p)
-	shared := r.config.Memory.Share(message.Size(m, replyName)+len(prefix), func(dst []byte) []byte {
-		return message.Append(append(dst, prefix...), m, replyName)
+func (r *Router) push(p *peering.Peer, envelope []byte, m *core.Message) bool {
+	if len(envelope) == 0 && p.Conn.PeerType() == zmq4.Req {
+		envelope = delimiter
+	}
+	shared := r.config.Memory.Share(r.config.Framing.Size(m, message.ReplyName)+len(envelope), func(dst []byte) []byte {
+		return r.config.Framing.Append(append(dst, envelope...), m, message.ReplyName)
 	})
 	defer shared.Release()
 	return p.Out.PushShared(shared, outq.Ticket{})
-}
-
-// prefixFor is what comes before the name for this kind of peer.
-func prefixFor(p *peering.Peer) []byte {
-	if p.Conn.PeerType() == zmq4.Req {
-		return delimiter
-	}
-	return nil
 }
 
 // Close takes nothing more. Nothing waits outside of the peers' queues, which are

@@ -81,8 +81,8 @@ func TestRouterByIdentity(t *testing.T) {
 		t.Fatalf("identity %x, want 16 bytes", id)
 	}
 	got := newReceipts()
-	r.Publish([]byte("worker"), text("zmq-reply:x", "one"), got.ticket(0))
-	r.Publish(id, text(r.names(id), "two"), got.ticket(1))
+	r.Publish([]byte("worker"), nil, text("zmq-reply:x", "one"), got.ticket(0))
+	r.Publish(id, nil, text(r.names(id), "two"), got.ticket(1))
 	named.expect(t, "one")
 	minted.expect(t, "two")
 	if list := minted.frames; len(list) != 4 || list[0] != "" || list[1] != "reply" {
@@ -93,23 +93,23 @@ func TestRouterByIdentity(t *testing.T) {
 		t.Errorf("%d confirmed", n)
 	}
 
-	r.Publish([]byte("nobody"), text("zmq-reply:6e6f", "x"), got.ticket(2))
+	r.Publish([]byte("nobody"), nil, text("zmq-reply:6e6f", "x"), got.ticket(2))
 	named.close()
 	zmqtest.Until(t, "it is gone", func() bool {
 		r.Router.mu.Lock()
 		defer r.Router.mu.Unlock()
 		return len(r.peers) == 1
 	})
-	r.Publish([]byte("worker"), text("zmq-reply:776f", "x"), got.ticket(3))
+	r.Publish([]byte("worker"), nil, text("zmq-reply:776f", "x"), got.ticket(3))
 	for i, name := range map[int]string{2: "zmq-reply:6e6f", 3: "zmq-reply:776f"} {
 		x := got.one(t, i)
 		if x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultNotFound || x.Fault.Transient ||
-			!strings.Contains(x.Fault.Message, name) || !strings.Contains(x.Fault.Message, "gone") {
+			!strings.Contains(x.Fault.Message, name) || !strings.Contains(x.Fault.Message, "disconnected") {
 			t.Errorf("receipt %d: %v", i, x)
 		}
 	}
 	r.Close(t.Context())
-	r.Publish(id, text("zmq-reply:1", "x"), got.ticket(4))
+	r.Publish(id, nil, text("zmq-reply:1", "x"), got.ticket(4))
 	if x := got.one(t, 4); x.Fault.Code != core.FaultClosed {
 		t.Errorf("behind Close: %v", x)
 	}
@@ -131,7 +131,7 @@ func TestRouterRefusesASecondOfOneIdentity(t *testing.T) {
 		t.Errorf("refused %v", r.refused)
 	}
 	r.mu.Unlock()
-	r.Publish([]byte("same"), text("zmq-reply:1", "x"), outq.Ticket{})
+	r.Publish([]byte("same"), nil, text("zmq-reply:1", "x"), outq.Ticket{})
 	first.expect(t, "x")
 }
 
@@ -151,7 +151,7 @@ func TestRouterHandsOver(t *testing.T) {
 	r.came(t, 1)
 	zmqtest.Until(t, "the former one is closed", func() bool { return len(r.peering.Peers()) == 1 })
 	got := newReceipts()
-	r.Publish([]byte("same"), text("zmq-reply:1", "x"), got.ticket(0))
+	r.Publish([]byte("same"), nil, text("zmq-reply:1", "x"), got.ticket(0))
 	later.expect(t, "x")
 	if x := got.one(t, 0); x.Status != pluginapi.ReceiptConfirmed {
 		t.Errorf("receipt %v", x)
@@ -163,8 +163,8 @@ func TestRouterFullQueue(t *testing.T) {
 	join(t, r.address, zmq4.Dealer, "busy")
 	r.came(t, 0)
 	got := newReceipts()
-	r.Publish([]byte("busy"), text("zmq-reply:62", strings.Repeat("x", 16<<20)), got.ticket(0))
-	r.Publish([]byte("busy"), text("zmq-reply:62", "x"), got.ticket(1))
+	r.Publish([]byte("busy"), nil, text("zmq-reply:62", strings.Repeat("x", 16<<20)), got.ticket(0))
+	r.Publish([]byte("busy"), nil, text("zmq-reply:62", "x"), got.ticket(1))
 	x := got.one(t, 1)
 	if x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultExhausted || !x.Fault.Transient ||
 		!strings.Contains(x.Fault.Message, "zmq-reply:62") {
@@ -184,7 +184,7 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	payload := []byte(strings.Repeat("x", 1<<20))
 	got := newReceipts()
 	for i := range 40 {
-		r.Publish([]byte("deaf"), &core.Message{Name: "zmq-reply:64", Payload: payload}, got.ticket(i))
+		r.Publish([]byte("deaf"), nil, &core.Message{Name: "zmq-reply:64", Payload: payload}, got.ticket(i))
 		if len(got.of(i)) != 1 {
 			t.Fatalf("reply %d has no receipt", i)
 		}
@@ -194,7 +194,7 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	if confirmed < 10 || refused.Status != pluginapi.ReceiptRefused || refused.Fault.Code != core.FaultExhausted {
 		t.Errorf("%d confirmed, the last one is %v", confirmed, refused)
 	}
-	r.Publish([]byte("reader"), text("zmq-reply:72", "y"), got.ticket(100))
+	r.Publish([]byte("reader"), nil, text("zmq-reply:72", "y"), got.ticket(100))
 	reader.expect(t, "y")
 
 	deaf.close()
@@ -211,10 +211,10 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 func TestRouterRepliesAreTheCallersAgain(t *testing.T) {
 	r := newRouted(t, true, outq.Limits{})
 	p := join(t, r.address, zmq4.Req, "p")
-	r.came(t, 0)
+	id := r.came(t, 0)
 	for _, size := range []int{10, 1000, 3000, 20_000, 3 << 20} {
 		m := core.Message{Name: "zmq-reply:70", Payload: []byte(strings.Repeat("x", size))}
-		r.Publish([]byte("p"), &m, outq.Ticket{})
+		r.Publish(id, nil, &m, outq.Ticket{})
 		clear(m.Payload)
 		p.expect(t, strings.Repeat("x", size))
 	}

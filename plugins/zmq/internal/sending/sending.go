@@ -17,6 +17,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 )
@@ -38,6 +40,9 @@ type Config struct {
 	Memory  *outq.Memory  // of the endpoint's queues; nil = one of its own
 	Most    int64         // bytes that wait for all peers of a Pub together; 0 = DefaultMost
 	Log     *slog.Logger  // nil = none
+
+	Framing message.Framing        // must match that of the peers' queues
+	Lost    *pluginapi.LossCounter // counts confirmed messages that are dropped
 }
 
 func (c Config) withDefaults() Config {

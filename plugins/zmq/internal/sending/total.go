@@ -8,7 +8,7 @@ import (
 )
 
 // errHolds is why a subscriber is closed that has stopped within a message.
-var errHolds = errors.New("it has stopped reading within a message, and what waits for all subscribers together is at its limit")
+var errHolds = errors.New("the subscriber stalled mid-message and send_total_bytes is reached")
 
 // fit makes room for size bytes more within what may wait for all subscribers
 // together, and reports whether there is: those that are the furthest behind lose
@@ -26,7 +26,7 @@ func (p *Pub) fit(size int) bool {
 		return true
 	}
 	now := time.Now()
-	if s := p.furthest(true, func(s *subscriber) bool { return s.stuck(now) >= p.clock.still }); s != nil {
+	if s := p.furthest(true, func(s *subscriber) bool { return s.stuck(now, p.clock.still/2) >= p.clock.still }); s != nil {
 		s.peer.Close(errHolds)
 	}
 	return false
@@ -59,11 +59,14 @@ func (s *subscriber) waits() bool {
 	return n > 0
 }
 
-// stuck returns for how long a subscriber has taken nothing of what it is being
-// written, as far as it was asked.
-func (s *subscriber) stuck(now time.Time) time.Duration {
-	if progress := s.peer.Out.Progress(); progress != s.held.progress || s.held.since.IsZero() {
-		s.held.progress, s.held.since = progress, now
+// stuck returns how long a subscriber has made no progress. The time between two
+// calls counts up to step only, because this process may have been paused.
+func (s *subscriber) stuck(now time.Time, step time.Duration) time.Duration {
+	h := &s.held
+	h.stuck += min(now.Sub(h.asked), step)
+	if progress := s.peer.Out.Progress(); progress != h.progress || h.asked.IsZero() {
+		h.progress, h.stuck = progress, 0
 	}
-	return now.Sub(s.held.since)
+	h.asked = now
+	return h.stuck
 }

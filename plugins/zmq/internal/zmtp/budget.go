@@ -27,7 +27,7 @@ const (
 // shows its own peer that we live.
 const budgetTick = 250 * time.Millisecond
 
-var errSlow = errors.New("it takes too long for a large message, and others wait for the memory")
+var errSlow = errors.New("the peer stalled in a large message while others needed its buffer")
 
 // Budget bounds the memory that large messages of several readers take which
 // have not arrived whole, or were not taken yet. Where it is used up, readers
@@ -88,6 +88,7 @@ func (c *claim) Take(n int64) error {
 			tick = time.NewTicker(budgetTick)
 			defer tick.Stop()
 		}
+		began := time.Now()
 		select {
 		case <-changed:
 		case <-tick.C:
@@ -99,6 +100,18 @@ func (c *claim) Take(n int64) error {
 		case <-c.Stop:
 			return os.ErrDeadlineExceeded
 		}
+		if time.Since(began) > 4*budgetTick {
+			b.restartClocks()
+		}
+	}
+}
+
+// restartClocks keeps a pause of this process from counting against its peers.
+func (b *Budget) restartClocks() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.holders {
+		c.began, c.spent = time.Now(), 0
 	}
 }
 

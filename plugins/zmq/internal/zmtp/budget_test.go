@@ -113,7 +113,7 @@ func TestBudgetEndsTheSlow(t *testing.T) {
 		if got := <-other.got; got != 3*mib {
 			t.Errorf("%d bytes came", got)
 		}
-		if err := <-silent.ended; !strings.Contains(err.Error(), "too long") {
+		if err := <-silent.ended; !strings.Contains(err.Error(), "stalled") {
 			t.Errorf("ended with %v", err)
 		}
 		other.peer.Close()

@@ -84,7 +84,7 @@ func Subscription(f *Frames) (prefix []byte, on, ok bool) {
 	case CommandCancel:
 		return f.Body, false, true
 	case "":
-		if f.Count == 1 && len(f.List[0]) > 0 && f.List[0][0] <= subscribeOn {
+		if len(f.List) == 1 && len(f.List[0]) > 0 && f.List[0][0] <= subscribeOn {
 			return f.List[0][1:], f.List[0][0] == subscribeOn, true
 		}
 	}

@@ -162,16 +162,16 @@ func (g *guard) greeting() error {
 			if got == 0 {
 				stage = StageGreeting // as it is with who looks whether the port is open
 			}
-			return g.refuse(stage, "the peer hung up at our greeting: it speaks no ZMTP, or wants a mechanism other than NULL (PLAIN, CURVE), which is not supported: %w", io.EOF)
+			return g.refuse(stage, "the peer hung up during the greeting: it does not speak ZMTP, or requires a mechanism other than NULL (PLAIN, CURVE), which is not supported: %w", io.EOF)
 		default:
 			return err
 		}
 	}
 	if name := mechanismName(b); name != string(zmq4.NullSecurity) {
-		return g.refuse(StageMechanism, "the peer wants the mechanism %q: only NULL is supported", name)
+		return g.refuse(StageMechanism, "the peer requires mechanism %q: only NULL is supported", name)
 	}
 	if b[serverAt] > 1 {
-		return g.refuse(StageGreeting, "as-server is %d: the peer speaks no ZMTP", b[serverAt])
+		return g.refuse(StageGreeting, "as-server is %d: the peer does not speak ZMTP", b[serverAt])
 	}
 	g.stage, g.checked = StageReady, b
 	return nil
@@ -187,7 +187,7 @@ func (g *guard) looksWrong(b []byte) error {
 		// that no other follows (RFC 13).
 		return g.refuse(StageGreeting, "the peer speaks ZMTP 1: version 3 is needed, ZeroMQ 4.0 or later")
 	case len(b) > 0 && b[0] != signatureFirst, len(b) >= signatureLen && b[signatureLen-1] != signatureLast:
-		return g.refuse(StageGreeting, "the peer speaks no ZMTP: it began with %q", b)
+		return g.refuse(StageGreeting, "the peer does not speak ZMTP: it began with %q", b)
 	case len(b) > majorAt && b[majorAt] < versionMajor:
 		return g.refuse(StageGreeting, "the peer speaks ZMTP 2 or older (revision %d): version 3 is needed, ZeroMQ 4.0 or later", b[majorAt])
 	}
@@ -227,7 +227,7 @@ func (g *guard) command() error {
 		return g.refuse(StageReady, "a command without a name")
 	case string(name) == commandError:
 		reason, _, _ := cutShort(rest)
-		return g.refuse(StageReady, "the peer refuses: %q", reason)
+		return g.refuse(StageReady, "the peer rejected the handshake: %q", reason)
 	case string(name) != commandReady:
 		return g.refuse(StageReady, "the peer sent %q, not READY", name)
 	}
@@ -236,7 +236,7 @@ func (g *guard) command() error {
 	}
 	if !known(g.ready.socket) || !g.ready.socket.IsCompatible(g.own) {
 		_ = g.finish() // so that the peer can name both types as well
-		return g.refuse(StageType, "the peer is a %q socket, which does not go with our %s; it has to be %s", g.ready.socket, g.own, partners(g.own))
+		return g.refuse(StageType, "the peer is a %q socket, which is incompatible with our %s; it must be %s", g.ready.socket, g.own, partners(g.own))
 	}
 	g.checked = g.ready.frame()
 	return nil
@@ -257,7 +257,7 @@ func (g *guard) frame() ([]byte, error) {
 		}
 		size = binary.BigEndian.Uint64(head[1:])
 	default:
-		return nil, g.refuse(StageReady, "a frame with the flags %#02x where a command is due", head[0])
+		return nil, g.refuse(StageReady, "a frame with the flags %#02x where a command was expected", head[0])
 	}
 	if size > maxReady {
 		return nil, g.refuse(StageReady, "a command of %d bytes: the limit is %d", size, maxReady)

@@ -5,21 +5,21 @@ package zmtp
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
-// The frames of a message whose bytes are kept.
-const keptFrames = 8
+// inlineFrames is the number of frames that Frames holds without allocating.
+const inlineFrames = 8
 
 // Frames is one message or one command, in memory of its Reader. It is not
 // copied, for it refers to itself; one is used again and again.
 type Frames struct {
 	Command string   // PING, PONG, SUBSCRIBE, CANCEL, ERROR or another; "" = a message
 	Body    []byte   // of the command
-	List    [][]byte // the message's first frames, at most eight
-	Count   int      // all frames of the message
+	List    [][]byte // the message's frames
 	Bytes   int      // of all frames of the message
 
-	kept [keptFrames][]byte
+	inline [inlineFrames][]byte
 }
 
 // maxCommand bounds a command: the longest prefix that a peer subscribes to by
@@ -43,8 +43,8 @@ type frame struct {
 }
 
 // Next takes a whole message or command into f and reports true, or false where
-// none has arrived whole. It neither waits nor takes memory, but for the names
-// of unknown commands. The error is a *ProtocolError: the connection must go.
+// none has arrived whole. It never waits, and allocates only for unknown commands
+// and long lists of frames. The error is a *ProtocolError: the connection must go.
 //
 // A command between the frames of a message, where RFC 23 has none, comes
 // first: libzmq puts its heartbeats there.
@@ -84,7 +84,7 @@ func (r *Reader) head(b []byte) (frame, bool, error) {
 		return frame{}, false, &ProtocolError{Reason: fmt.Sprintf("a frame with reserved flags (%#02x)", fr.flags)}
 	}
 	if fr.flags&(flagCommand|flagMore) == flagCommand|flagMore {
-		return frame{}, false, &ProtocolError{Reason: "a command that more frames are to follow"}
+		return frame{}, false, &ProtocolError{Reason: "a command with the MORE flag"}
 	}
 	size := uint64(fr.size)
 	if fr.flags&flagLong != 0 {
@@ -99,9 +99,9 @@ func (r *Reader) head(b []byte) (frame, bool, error) {
 			return frame{}, false, &ProtocolError{Reason: fmt.Sprintf("a command of %d bytes", size), Limit: maxCommand}
 		}
 	case size > uint64(r.maxMessage)-uint64(r.part.bytes):
-		return frame{}, false, &ProtocolError{Reason: fmt.Sprintf("a message with a frame of %d bytes behind %d bytes", size, r.part.bytes), Limit: r.maxMessage}
+		return frame{}, false, &ProtocolError{Reason: fmt.Sprintf("a message with a frame of %d bytes after %d bytes", size, r.part.bytes), Limit: r.maxMessage}
 	case r.part.count == MaxFrames:
-		return frame{}, false, &ProtocolError{Reason: "a message of too many frames", Limit: MaxFrames}
+		return frame{}, false, &ProtocolError{Reason: "a message with too many frames", Limit: MaxFrames}
 	}
 	fr.size = int(size)
 	return fr, true, nil
@@ -110,9 +110,8 @@ func (r *Reader) head(b []byte) (frame, bool, error) {
 // message takes the message that ends where part does.
 func (r *Reader) message(f *Frames, data []byte) {
 	f.Command, f.Body = "", nil
-	f.Count, f.Bytes = r.part.count, r.part.bytes
-	n := min(f.Count, keptFrames)
-	for i, at := 0, 0; i < n; {
+	f.List, f.Bytes = slices.Grow(f.inline[:0], r.part.count), r.part.bytes
+	for at := 0; at < r.part.at; {
 		size := uint64(data[at+1])
 		head := shortHead
 		if data[at]&flagLong != 0 {
@@ -120,12 +119,10 @@ func (r *Reader) message(f *Frames, data []byte) {
 		}
 		from, end := at+head, at+head+int(size)
 		if data[at]&flagCommand == 0 {
-			f.kept[i] = data[from:end:end]
-			i++
+			f.List = append(f.List, data[from:end:end])
 		}
 		at = end
 	}
-	f.List = f.kept[:n]
 	r.buf.Take(r.part.at)
 	r.part = part{}
 }
@@ -147,6 +144,6 @@ func (r *Reader) command(f *Frames, data []byte, fr frame) error {
 		r.part.at = end
 	}
 	f.Command, f.Body = commandName(name), rest
-	f.List, f.Count, f.Bytes = nil, 0, 0
+	f.List, f.Bytes = nil, 0
 	return nil
 }

@@ -124,7 +124,7 @@ ctx.term()
 				t.Fatal(err)
 			}
 			pings++
-		} else if sizes = append(sizes, f.Bytes); f.Count == 1 {
+		} else if sizes = append(sizes, f.Bytes); len(f.List) == 1 {
 			break
 		}
 		if len(sizes) == 6 && pings > 2 && !asked {

@@ -39,7 +39,7 @@ func text(f *zmtp.Frames) string {
 	if f.Command != "" {
 		return fmt.Sprintf("%s %q", f.Command, f.Body)
 	}
-	return fmt.Sprintf("%d frames of %d: %q", f.Count, f.Bytes, f.List)
+	return fmt.Sprintf("%d frames of %d: %q", len(f.List), f.Bytes, f.List)
 }
 
 // frames is a message of these frames.
@@ -65,15 +65,15 @@ func TestReader(t *testing.T) {
 		"empty frames":         {frames("", "", ""), []string{`3 frames of 0: ["" "" ""]`, "EOF"}},
 		"long frame":           {frames("a", long), []string{fmt.Sprintf(`2 frames of 301: ["a" %q]`, long), "EOF"}},
 		"short in a long form": {[]byte("\x02\x00\x00\x00\x00\x00\x00\x00\x01x"), []string{`1 frames of 1: ["x"]`, "EOF"}},
-		"ten frames":           {frames("0", "1", "2", "3", "4", "5", "6", "7", "8", "9"), []string{`10 frames of 10: ["0" "1" "2" "3" "4" "5" "6" "7"]`, "EOF"}},
-		"most frames":          {frames(many...), []string{`1024 frames of 1024: ["f" "f" "f" "f" "f" "f" "f" "f"]`, "EOF"}},
-		"too many frames":      {frames(append(many, "f")...), []string{"ZMTP: a message of too many frames: the limit is 1024"}},
+		"ten frames":           {frames("0", "1", "2", "3", "4", "5", "6", "7", "8", "9"), []string{`10 frames of 10: ["0" "1" "2" "3" "4" "5" "6" "7" "8" "9"]`, "EOF"}},
+		"most frames":          {frames(many...), []string{fmt.Sprintf("1024 frames of 1024: %q", many), "EOF"}},
+		"too many frames":      {frames(append(many, "f")...), []string{"ZMTP: a message with too many frames: the limit is 1024"}},
 		"cut in a head":        {frames("a", "b")[:4], []string{"unexpected EOF"}},
 		"cut in a body":        {frames("abc")[:4], []string{"unexpected EOF"}},
 		"cut between frames":   {frames("a", "b")[:3], []string{"unexpected EOF"}},
 		"reserved flags":       {join(frames("a"), []byte{8, 0}), []string{`1 frames of 1: ["a"]`, "ZMTP: a frame with reserved flags (0x08)"}},
 		"HTTP":                 {[]byte("GET / HTTP/1.1\r\n"), []string{"ZMTP: a frame with reserved flags (0x47)"}},
-		"command with more":    {[]byte("\x05\x05\x04PING"), []string{"ZMTP: a command that more frames are to follow"}},
+		"command with more":    {[]byte("\x05\x05\x04PING"), []string{"ZMTP: a command with the MORE flag"}},
 		"command of 1 MiB":     {[]byte{6, 0, 0, 0, 0, 0, 0x10, 0, 0}, []string{"ZMTP: a command of 1048576 bytes: the limit is 65536"}},
 		"empty command":        {[]byte{4, 0}, []string{"ZMTP: a command without a name"}},
 		"command's empty name": {[]byte{4, 1, 0}, []string{"ZMTP: a command without a name"}},
@@ -129,8 +129,8 @@ func TestReaderCommandsWithinAMessage(t *testing.T) {
 			t.Fatalf("%q %q, %v", f.Command, f.Body, err)
 		}
 	}
-	if err := next(r, &f); err != nil || f.Count != 2 || f.Bytes != size+3 || len(f.List[0]) != size || string(f.List[1]) != "end" {
-		t.Fatalf("%d frames of %d bytes, %v", f.Count, f.Bytes, err)
+	if err := next(r, &f); err != nil || len(f.List) != 2 || f.Bytes != size+3 || len(f.List[0]) != size || string(f.List[1]) != "end" {
+		t.Fatalf("%d frames of %d bytes, %v", len(f.List), f.Bytes, err)
 	}
 	for range most {
 		if err := next(r, &f); err != nil {
@@ -164,7 +164,7 @@ func TestReaderSizes(t *testing.T) {
 				if err := next(r, &f); err != nil {
 					t.Fatal(err)
 				}
-				if f.Count != 3 || string(f.List[0]) != "name" || !bytes.Equal(f.List[2], payload) {
+				if len(f.List) != 3 || string(f.List[0]) != "name" || !bytes.Equal(f.List[2], payload) {
 					t.Fatalf("message %d is another", i)
 				}
 				kept[i] = f.List[2]

@@ -32,11 +32,11 @@ func parseReady(b []byte) (ready, error) {
 	for len(b) > 0 {
 		name, rest, ok := cutShort(b)
 		if !ok || len(name) == 0 {
-			return ready{}, errors.New("metadata with a cut off or empty name")
+			return ready{}, errors.New("metadata with a truncated or empty name")
 		}
 		value, rest, ok := cutLong(rest)
 		if !ok {
-			return ready{}, fmt.Errorf("metadata: the value of %q is cut off", name)
+			return ready{}, fmt.Errorf("metadata: the value of %q is truncated", name)
 		}
 		b = rest
 		switch {

@@ -88,14 +88,14 @@ func TestReaderMovesLittle(t *testing.T) {
 	var f zmtp.Frames
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	for f.Count == 0 {
+	for len(f.List) == 0 {
 		if err := next(r, &f); err != nil {
 			t.Fatal(err)
 		}
 	}
 	runtime.ReadMemStats(&after)
-	if f.Count != 502 || f.Bytes != size+500 {
-		t.Errorf("%d frames of %d bytes", f.Count, f.Bytes)
+	if len(f.List) != 502 || f.Bytes != size+500 {
+		t.Errorf("%d frames of %d bytes", len(f.List), f.Bytes)
 	}
 	if got, most := after.TotalAlloc-before.TotalAlloc, uint64(6*size); got > most {
 		t.Errorf("%d bytes were taken for %d that have arrived", got, len(in))

@@ -125,7 +125,7 @@ func partners(own zmq4.SocketType) string {
 	case zmq4.Dealer:
 		return "ROUTER or REP"
 	default:
-		return "of a type that ZeroMQ pairs with it"
+		return "a compatible type"
 	}
 }
 
