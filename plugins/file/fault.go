@@ -50,6 +50,9 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	case is[*writer.LimitError](err):
 		f.Code = core.FaultExhausted
 		return core.Diagnostic{Path: "max_bytes", Fix: "raise it, set rotate, or use another file"}
+	case errors.Is(err, writer.ErrTooManyKeys):
+		f.Code = core.FaultExhausted
+		return core.Diagnostic{Path: "max_keys", Fix: "raise it, or put the varying part of the key in a header"}
 	case is[*writer.ExhaustedError](err):
 		f.Code = core.FaultExhausted
 		return core.Diagnostic{Path: "path", Fix: "use another file"}

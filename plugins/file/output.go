@@ -41,7 +41,7 @@ func writerOptions(e *endpoint, written func()) writer.Options {
 	s := &e.settings
 	o := writer.Options{
 		Existing: s.ExistingOnly, EndMark: s.EndWithEOS,
-		Interval: uint32(s.BeaconInterval), MaxBytes: s.MaxBytes,
+		Interval: uint32(s.BeaconInterval), MaxBytes: s.MaxBytes, MaxKeys: s.MaxKeys,
 		Sync: writer.SyncNone, SyncEvery: time.Duration(s.FsyncInterval),
 		RotateBytes: s.Rotate.Bytes, RotateAge: time.Duration(s.Rotate.Age), Keep: s.Rotate.Keep,
 		RefuseTorn: s.TornTail == settings.TornTailRefuse,

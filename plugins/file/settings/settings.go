@@ -51,6 +51,8 @@ type Settings struct {
 	// Groups is the directory for group positions. Default: the path with ".groups"
 	// appended.
 	Groups string `json:"groups,omitempty" doc:"Directory for group positions; defaults to the path plus .groups."`
+	// MaxKeys limits distinct keys, because the writer keeps each key's sequence in memory.
+	MaxKeys int `json:"max_keys,omitempty" default:"1048576" min:"1" doc:"Maximum number of distinct keys; publishing to further keys fails."`
 }
 
 // Rotate configures rotation. At the size or age limit, whichever comes first,

@@ -14,6 +14,9 @@ import (
 // ErrClosed is what a closed writer answers.
 var ErrClosed = errors.New("the writer is closed")
 
+// ErrTooManyKeys means that a new key would exceed Options.MaxKeys.
+var ErrTooManyKeys = errors.New("the stream has reached its limit of distinct keys")
+
 // LimitError says that a record would make the file longer than it may become.
 // It stays so.
 type LimitError struct {

@@ -39,6 +39,7 @@ type Options struct {
 	Interval uint32 // of beacons, for new files: a positive multiple of 1024; default format.DefaultInterval
 
 	MaxBytes int64 // how long a file may become, an end mark not counted; default DefaultMaxBytes
+	MaxKeys  int   // how many distinct keys the path may have; 0 = no limit
 
 	Sync      Sync
 	SyncEvery time.Duration // default DefaultSyncEvery

@@ -125,6 +125,21 @@ func (t *table) ended(name string) bool {
 	return k != nil && k.sequence == math.MaxUint64
 }
 
+// admits reports whether a key is known or fits within limit. Keys cannot be evicted, because
+// their sequences must continue.
+func (t *table) admits(name string, limit int) bool {
+	if limit == 0 || len(t.keys) < limit || t.keys[name] != nil {
+		return true
+	}
+	n := len(t.keys)
+	for _, reserved := range []string{format.PrimeKey, format.EndKey} {
+		if t.keys[reserved] != nil {
+			n--
+		}
+	}
+	return n < limit
+}
+
 // leave begins another file, in which no key has a record yet.
 func (t *table) leave() {
 	for _, k := range t.sorted {

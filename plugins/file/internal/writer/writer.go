@@ -98,6 +98,9 @@ func (w *Writer) Append(entries []Entry, done Done) {
 		if err == nil && w.table.ended(e.Key) {
 			err = &ExhaustedError{Path: w.path, What: "the last sequence of " + e.Key}
 		}
+		if err == nil && !w.table.admits(e.Key, w.o.MaxKeys) {
+			err = ErrTooManyKeys
+		}
 		if err == nil {
 			err = w.makeRoom(entries, i, size, now, done)
 		}

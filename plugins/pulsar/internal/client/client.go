@@ -78,6 +78,7 @@ func (c *Client) open(address Address) error {
 		ConnectionMaxIdleTime:   -1, // closing an idle connection would look like an outage
 		MemoryLimitBytes:        -1, // the host bounds unconfirmed publishes
 		Logger:                  &logger{observer: c.events},
+		MetricsCardinality:      lib.MetricsCardinalityNone, // labelled metrics are never freed
 		MetricsRegisterer:       closeHook{closed: c.Link.closed},
 	}
 	err := configureTLS(&o, s)
