@@ -21,6 +21,9 @@ const (
 	maxDepth = 64
 )
 
+// maxSuggestions avoids searching for spellings in errors that are only counted.
+const maxSuggestions = 100
+
 // extensionPrefix marks fields that are ignored, so that they can hold anchors.
 const extensionPrefix = "x-"
 
@@ -197,12 +200,9 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 		if !d.visit(key) || strings.HasPrefix(key.Value, extensionPrefix) {
 			return
 		}
-		fix := "remove it; valid fields are " + strings.Join(names(fields), ", ")
-		if slices.Contains(names(fields), "settings") {
-			fix = "remove it, or move a transport setting under settings; valid fields are " + strings.Join(names(fields), ", ")
-		}
-		if s := spelling.Nearest(key.Value, names(fields)); s != "" {
-			fix = "did you mean " + s + "?"
+		fix := "remove it"
+		if len(d.problems) < maxSuggestions {
+			fix = suggest(key.Value, names(fields))
 		}
 		d.fail(key, at, fix, "unknown field")
 	})
@@ -217,6 +217,17 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 			d.fail(n, join(path, f.name), "add it: "+lowerFirst(f.doc), "is missing")
 		}
 	}
+}
+
+// suggest returns the fix for an unknown field.
+func suggest(name string, valid []string) string {
+	if s := spelling.Nearest(name, valid); s != "" {
+		return "did you mean " + s + "?"
+	}
+	if slices.Contains(valid, "settings") {
+		return "remove it, or move a transport setting under settings; valid fields are " + strings.Join(valid, ", ")
+	}
+	return "remove it; valid fields are " + strings.Join(valid, ", ")
 }
 
 // named decodes a mapping from names to structs or texts.

@@ -52,7 +52,7 @@ func (d *decoder) substitute(n *yaml.Node, path string) (string, bool) {
 		}
 		return d.variable(n, path, m[2])
 	})
-	if pathField.MatchString(path) {
+	if strings.HasPrefix(s, "~") && pathField.MatchString(path) {
 		s = d.home(n, path, s)
 	}
 	return s, len(d.problems) == before
