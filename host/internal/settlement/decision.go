@@ -16,7 +16,8 @@ type decision struct {
 	core.Case
 	plan    core.Plan
 	profile *core.Capabilities // that Case was built for
-	fastAck bool               // the plan of a success is one ack that nobody observes
+	// fastAck is the verdict of a success, if its plan has nothing more and nobody observes it.
+	fastAck core.VerdictKind
 }
 
 func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
@@ -28,8 +29,14 @@ func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
 	}
 	core.Decide(&o.Policy, &d.Case, &d.plan)
 	observed := o.Observe != nil || o.Finished != nil || e.OnResult != nil || o.MaxElapsed > 0
-	first := &d.plan.Steps[0]
-	d.fastAck = !observed && d.plan.Notes == 0 && first.Do == core.ActAck && d.ignoresAnswer(first)
+	d.fastAck = core.VerdictUnspecified
+	switch first, second := &d.plan.Steps[0], &d.plan.Steps[1]; {
+	case observed || d.plan.Notes != 0:
+	case first.Do == core.ActAck && d.ignoresAnswer(first):
+		d.fastAck = core.VerdictAck
+	case first.Level == core.LevelWarnOnce && !first.End && second.Do == core.ActRelease && d.ignoresAnswer(second):
+		d.fastAck = core.VerdictRelease // the source has no acks
+	}
 }
 
 // ignoresAnswer reports whether a verdict ends the plan and its failure is only logged.

@@ -145,6 +145,10 @@ func (d *sends) complete() {
 		}
 	}
 	switch {
+	case failure == nil && s.needsNoPlan(&r.result):
+		s.ack()
+		s.reset()
+		return
 	case failure == nil:
 	case r.result.Failed != nil:
 		r.result = r.result.Failed(&s.Delivery, failure)

@@ -85,8 +85,7 @@ func (s *Settlement) Open() bool {
 // Settle executes a handler's result as far as it can without waiting. It reports
 // whether s is unused again. If not, s has detached and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
-	if s.decision.fastAck && r.Outcome == plainAck && r.Err == nil && len(r.Publishes) == 0 &&
-		s.ticket == nil && s.item.Void() == core.VoidLive {
+	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
 		s.ack()
 		return true
 	}
@@ -106,12 +105,20 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	return s.execute()
 }
 
+func (s *Settlement) needsNoPlan(r *HandlerResult) bool {
+	return s.decision.fastAck != core.VerdictUnspecified && r.Outcome == plainAck && r.Err == nil &&
+		s.ticket == nil && s.item.Void() == core.VoidLive
+}
+
 // ack is the fast path: it does what the plan of a success would, without making one.
 func (s *Settlement) ack() {
 	e, result := s.e, ResultAcked
 	e.history.returns.forget(s.Delivery.Identity)
+	if s.decision.fastAck == core.VerdictRelease {
+		e.log.noAcks[core.OutcomeAck].Count()
+	}
 	e.Lock.Lock()
-	if !s.item.Settle(frame.VerdictRun{Kind: core.VerdictAck}) {
+	if !s.item.Settle(frame.VerdictRun{Kind: s.decision.fastAck}) {
 		result = ResultStale
 	}
 	s.recycleItem()
