@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package otlp
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.opentelemetry.io/otel/propagation"
+)
+
+// target is how one signal is exported. The exporters read all other variables themselves.
+type target struct {
+	grpc bool
+	// local means that no endpoint is set. The specified default has no TLS, unlike the SDK's.
+	local bool
+}
+
+// targetOf returns the target of "TRACES" or "METRICS", or nil if the signal is not exported.
+func targetOf(signal string) (*target, error) {
+	exporterVar := "OTEL_" + signal + "_EXPORTER"
+	endpointVar, protocolVar := otlpVar(signal, "ENDPOINT"), otlpVar(signal, "PROTOCOL")
+	exporter, endpoint := keyword(exporterVar), strings.TrimSpace(os.Getenv(endpointVar))
+	switch {
+	case keyword("OTEL_SDK_DISABLED") == "true", exporter == "none", exporter == "" && endpoint == "":
+		return nil, nil
+	case exporter != "" && exporter != "otlp":
+		return nil, fmt.Errorf("%s is %q; use otlp or none, and --admin for Prometheus", exporterVar, exporter)
+	case endpoint != "" && !isHTTP(endpoint): // not quoted, since it may hold a password
+		return nil, fmt.Errorf("%s is not an http or https URL; use one such as http://localhost:4318", endpointVar)
+	}
+	switch protocol := keyword(protocolVar); protocol {
+	case "", "http/protobuf", "grpc":
+		return &target{grpc: protocol == "grpc", local: endpoint == ""}, nil
+	default:
+		return nil, fmt.Errorf("%s is %q; use http/protobuf or grpc", protocolVar, protocol)
+	}
+}
+
+// otlpVar returns the name of a signal's own variable if that is set, or else the general one.
+func otlpVar(signal, setting string) string {
+	if name := "OTEL_EXPORTER_OTLP_" + signal + "_" + setting; keyword(name) != "" {
+		return name
+	}
+	return "OTEL_EXPORTER_OTLP_" + setting
+}
+
+func isHTTP(endpoint string) bool {
+	u, err := url.Parse(endpoint)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+}
+
+// propagator returns the supported propagators in OTEL_PROPAGATORS, and the names of the others.
+func propagator() (_ propagation.TextMapPropagator, unknown []string) {
+	var all []propagation.TextMapPropagator
+	for name := range strings.SplitSeq(cmp.Or(keyword("OTEL_PROPAGATORS"), "tracecontext,baggage"), ",") {
+		switch name = strings.TrimSpace(name); name {
+		case "tracecontext":
+			all = append(all, propagation.TraceContext{})
+		case "baggage":
+			all = append(all, propagation.Baggage{})
+		case "none", "":
+		default:
+			unknown = append(unknown, name)
+		}
+	}
+	return propagation.NewCompositeTextMapPropagator(all...), unknown
+}
+
+// keyword returns a variable whose value is case-insensitive.
+func keyword(name string) string { return strings.ToLower(strings.TrimSpace(os.Getenv(name))) }
+
+// flushTimeout returns how long an unreachable collector can delay the exit. The default
+// fits into the ten seconds that container runtimes allow for a shutdown.
+func flushTimeout() time.Duration {
+	if ms, err := strconv.ParseInt(keyword("OTEL_EXPORTER_OTLP_TIMEOUT"), 10, 32); err == nil && ms > 0 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return 5 * time.Second
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package otlp exports a service's traces and metrics as the standard OTEL_* variables
+// request. A telemetry problem is logged and never stops the service, since the variables
+// may be meant for its commands.
+package otlp
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr/funcr"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetricgrpc"
+	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetrichttp"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/resource"
+	"go.opentelemetry.io/otel/sdk/trace"
+	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
+	"golang.org/x/time/rate"
+
+	"github.com/longshore-go/longshore/host/telemetry"
+)
+
+// Exporter sends telemetry to a collector.
+type Exporter struct {
+	Metrics *telemetry.Metrics // nil unless metrics are exported
+	Tracer  *telemetry.Tracer  // nil unless traces are exported
+
+	log      *slog.Logger
+	resource func() *resource.Resource
+	shutdown []func(context.Context) error
+}
+
+// Start begins to export the signals that the environment asks for, if any. It does not
+// wait for a connection.
+func Start(ctx context.Context, log *slog.Logger, version string) *Exporter {
+	redirectLogs(log)
+	e := &Exporter{log: log}
+	e.resource = sync.OnceValue(func() *resource.Resource {
+		r, err := resource.New(ctx, resource.WithTelemetrySDK(),
+			resource.WithAttributes(semconv.ServiceName("longshore"), semconv.ServiceVersion(version), semconv.ServiceInstanceID(rand.Text())),
+			resource.WithFromEnv())
+		if err != nil {
+			log.Warn("part of OTEL_RESOURCE_ATTRIBUTES is ignored", "error", err, "fix", "use key=value,key=value")
+		}
+		return r
+	})
+	if err := e.startTraces(ctx); err != nil {
+		log.Error("traces are not exported", "error", err)
+	}
+	if err := e.startMetrics(ctx); err != nil {
+		log.Error("metrics are not exported", "error", err)
+	}
+	return e
+}
+
+func (e *Exporter) startTraces(ctx context.Context) error {
+	to, err := targetOf("TRACES")
+	if to == nil {
+		return err
+	}
+	var exporter trace.SpanExporter
+	if to.grpc {
+		exporter, err = otlptracegrpc.New(ctx, optionIf(to.local, otlptracegrpc.WithInsecure())...)
+	} else {
+		exporter, err = otlptracehttp.New(ctx, optionIf(to.local, otlptracehttp.WithInsecure())...)
+	}
+	if err != nil {
+		return err
+	}
+	format, unknown := propagator()
+	if len(unknown) > 0 {
+		e.log.Warn("part of OTEL_PROPAGATORS is ignored", "names", unknown, "fix", "use tracecontext, baggage or none")
+	}
+	provider := trace.NewTracerProvider(trace.WithBatcher(exporter), trace.WithResource(e.resource()))
+	e.Tracer = telemetry.NewTracer(provider, telemetry.ContinueTraces(), telemetry.WithPropagator(format))
+	e.shutdown = append(e.shutdown, provider.Shutdown)
+	e.log.Info("exporting traces over OTLP")
+	return nil
+}
+
+func (e *Exporter) startMetrics(ctx context.Context) error {
+	to, err := targetOf("METRICS")
+	if to == nil {
+		return err
+	}
+	var exporter metric.Exporter
+	if to.grpc {
+		exporter, err = otlpmetricgrpc.New(ctx, optionIf(to.local, otlpmetricgrpc.WithInsecure())...)
+	} else {
+		exporter, err = otlpmetrichttp.New(ctx, optionIf(to.local, otlpmetrichttp.WithInsecure())...)
+	}
+	if err != nil {
+		return err
+	}
+	const temporality = "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE"
+	if value := keyword(temporality); value != "" && value != "cumulative" {
+		e.log.Warn(temporality+" is ignored: metrics are cumulative", "fix", "convert them to deltas in the collector")
+	}
+	e.Metrics = telemetry.NewMetrics()
+	reader := metric.NewPeriodicReader(exporter, metric.WithProducer(e.Metrics))
+	provider := metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(e.resource()))
+	e.shutdown = append(e.shutdown, provider.Shutdown)
+	e.log.Info("exporting metrics over OTLP")
+	return nil
+}
+
+// Close sends the remaining spans and the final metrics, even if ctx has ended.
+func (e *Exporter) Close(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout())
+	defer cancel()
+	var all sync.WaitGroup
+	for _, shutdown := range e.shutdown {
+		all.Go(func() {
+			if err := shutdown(ctx); err != nil {
+				otel.Handle(err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// redirectLogs sends the SDK's errors to log instead of standard error.
+func redirectLogs(log *slog.Logger) {
+	limit := &rate.Sometimes{First: 4, Interval: time.Minute}
+	warn := func(err any) {
+		limit.Do(func() {
+			log.Warn("OpenTelemetry error", "error", err, "fix", "check the collector and the OTEL_* variables")
+		})
+	}
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { warn(err) }))
+	// The arguments can quote OTEL_EXPORTER_OTLP_HEADERS, which holds credentials.
+	otel.SetLogger(funcr.New(func(_, text string) { warn(text) }, funcr.Options{RenderArgsHook: func([]any) []any { return nil }}))
+}
+
+func optionIf[T any](wanted bool, option T) []T {
+	if wanted {
+		return []T{option}
+	}
+	return nil
+}
