@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -106,11 +107,8 @@ func inForm(f *config.File, err error) error {
 }
 
 func (e *startError) Error() string {
-	text := "the service cannot start"
-	for _, fd := range e.err.Findings {
-		text += "\n" + service.Describe(e.file, fd)
-	}
-	return text
+	lines := config.FirstFew(e.file.Name(), e.err.Findings, func(fd host.Finding) string { return service.Describe(e.file, fd) })
+	return "the service cannot start\n" + strings.Join(lines, "\n")
 }
 
 func (e *startError) Unwrap() error { return e.err }
