@@ -4,6 +4,7 @@ package admin
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
@@ -17,11 +18,10 @@ type hostAPI struct {
 }
 
 type endpoint struct {
-	Name         string       `json:"name"`
-	Version      string       `json:"version"`
-	Capabilities []string     `json:"capabilities"`
-	Features     []string     `json:"features"`
-	Tables       []core.Table `json:"explain"`
+	Name         string          `json:"name"`
+	Version      string          `json:"version"`
+	Capabilities map[string]bool `json:"capabilities"`
+	Tables       []core.Table    `json:"explain"`
 }
 
 func (a hostAPI) register(mux *http.ServeMux) {
@@ -43,26 +43,27 @@ func (a hostAPI) endpoints(*http.Request) (any, error) {
 			d.Tables = a.reword(d.Tables)
 		}
 		all = append(all, endpoint{
-			Name: d.Name, Version: d.Version, Capabilities: convert(d.Capabilities, core.Capabilities.String),
-			Features: features(d), Tables: append([]core.Table{}, d.Tables...),
+			Name: d.Name, Version: d.Version, Capabilities: capabilities(d), Tables: append([]core.Table{}, d.Tables...),
 		})
 	}
 	return all, nil
 }
 
-func features(d host.EndpointDescription) []string {
-	all := []string{}
-	add := func(name string, supported bool) {
-		if supported {
-			all = append(all, name)
-		}
+// capabilities reports what a plugin can do with suitable settings.
+func capabilities(d host.EndpointDescription) map[string]bool {
+	some := func(has func(core.Capabilities) bool) bool { return slices.ContainsFunc(d.Capabilities, has) }
+	return map[string]bool{
+		"acks":            some(func(c core.Capabilities) bool { return c.Ack != core.AckNone }),
+		"nacks":           some(func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone }),
+		"delayed_nacks":   some(func(c core.Capabilities) bool { return c.Requeue == core.RequeueDelayed }),
+		"delivery_counts": some(func(c core.Capabilities) bool { return c.Counts == core.CountNative }),
+		"ordering":        some(func(c core.Capabilities) bool { return c.Order != core.OrderNone }),
+		"headers":         d.Publishing.Headers != core.HeadersNone,
+		"delayed_publish": d.Publishing.MaxDelay > 0,
+		"deduplication":   d.Publishing.Dedups,
+		"requests":        d.Requests,
+		"seek":            d.Seeks,
 	}
-	add("headers", d.Publishing.Headers != core.HeadersNone)
-	add("delayed publish", d.Publishing.MaxDelay > 0)
-	add("deduplication", d.Publishing.Dedups)
-	add("request and reply", d.Requests)
-	add("seek", d.Seeks)
-	return all
 }
 
 func (a hostAPI) control(change func(*host.Subscription)) jsonHandler {

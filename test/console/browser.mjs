@@ -78,7 +78,7 @@ test("explains a subscription and describes its plugin", async () => {
     .waitFor();
   await follow("Plugins");
   await see("up");
-  await see("no acks");
+  await page.locator("dl div", { hasText: "Lacks" }).getByText("acks", { exact: true }).waitFor();
 });
 
 test("runs a waiting retry now", async () => {

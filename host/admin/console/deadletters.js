@@ -54,7 +54,7 @@ export async function groupView(_, params) {
 export async function letterView(_, { id }) {
   const l = id && (await getLetter(id));
   if (!l) return empty("This dead letter is no longer stored", link("Show all dead letters", "dead-letters"));
-  const actions = l.replay ? badge("replaying") : replayAndDeleteButtons({ ids: [l.id] }, 1, l.error);
+  const actions = l.replay ? badge("replaying") : replayAndDeleteButtons({ ids: [l.id] }, 1, l.error, source(l));
   const summary = facts({
     Error: h("code.bad", {}, l.error),
     "Message ID": l.message_id && h("code", {}, l.message_id),
@@ -85,7 +85,7 @@ function attempt(n) {
 
 /** The buttons spare dead letters that arrive while their dialog is open. @param {Group} group */
 function groupButtons(group) {
-  return replayAndDeleteButtons({ group: group.id, until: group.last }, group.count, pattern(group));
+  return replayAndDeleteButtons({ group: group.id, until: group.last }, group.count, pattern(group), source(group));
 }
 
 /** @param {Excerpt} payload */

@@ -3,14 +3,14 @@
 /** @import { Endpoint, EndpointHealth, View } from "./types.js" */
 import { get } from "./api.js";
 import { h } from "./dom.js";
-import { number } from "./format.js";
+import { number, plural } from "./format.js";
 import { badge, card, codeBlock, facts, heading, time } from "./widgets.js";
 
 /** @type {View} */
 export async function pluginsView(status) {
   const described = new Map((await get("endpoints")).map((e) => [e.name, e]));
   return [
-    heading("Plugins", "Each endpoint runs its own transport plugin."),
+    heading("Plugins", "Each endpoint runs its own plugin. Some capabilities depend on its settings."),
     status.endpoints.map((e) => plugin(e, described.get(e.name))),
   ];
 }
@@ -26,14 +26,17 @@ function plugin(e, about) {
       Transport: [e.transport, " ", h("span.muted", {}, about?.version)],
       Restarts: number(e.restarts),
       Published: `${number(confirmed)} confirmed, ${number(refused)} refused, ${number(unknown)} unknown`,
-      Capabilities: about?.capabilities.map((set) => chips(set.split(", "))),
-      Features: about && (about.features.length ? chips(about.features) : "none"),
+      Discarded: e.lost !== undefined && h("span.bad", {}, plural(e.lost, "message")),
+      Supports: about && capabilities(about, true),
+      Lacks: about && capabilities(about, false),
       "Latest output": e.stderr && codeBlock(e.stderr.join("\n")),
     }),
   );
 }
 
-/** @param {string[]} names */
-function chips(names) {
-  return h("p.chips", {}, ...names.map((name) => h("span.chip", {}, name)));
+/** @param {Endpoint} about @param {boolean} supported */
+function capabilities(about, supported) {
+  const names = Object.keys(about.capabilities).filter((name) => about.capabilities[name] === supported);
+  const chips = names.map((name) => h(`span.chip.${supported ? "good" : "muted"}`, {}, name.replaceAll("_", " ")));
+  return chips.length > 0 && h("p.chips", {}, chips);
 }

@@ -11,9 +11,9 @@ import { badge, card, source, table, time } from "./widgets.js";
 
 const recentReplays = 5;
 
-/** @param {Selection} selection @param {number} count @param {string} error */
-export function replayAndDeleteButtons(selection, count, error) {
-  const subject = h("p.subject", {}, h("code", {}, error));
+/** @param {Selection} selection @param {number} count @param {string} error @param {Child} origin */
+export function replayAndDeleteButtons(selection, count, error, origin) {
+  const subject = h("div.subject", {}, h("p", {}, origin), h("code", {}, error));
   return [
     button("Replay", () => replay(selection, count, subject)),
     button("Delete", () => remove(selection, count, subject), "bad"),
@@ -62,7 +62,11 @@ export async function replaysCard() {
 /** @param {Replay} r */
 function progress(r) {
   return [
-    h("progress", { max: r.total, value: r.succeeded + r.failed, "aria-label": "Messages tried" }),
+    h(r.failed ? "progress.warn" : "progress.good", {
+      max: r.total,
+      value: r.succeeded + r.failed,
+      "aria-label": "Messages tried",
+    }),
     h("p.muted", {}, `${number(r.succeeded)} of ${number(r.total)} succeeded, ${number(r.failed)} failed`),
     r.reason && h("p.warn", {}, r.reason),
   ];

@@ -39,12 +39,12 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   if (!s) return empty("No such subscription", link("Show all subscriptions", "subscriptions"));
   const tables = (await get("endpoints")).find((e) => e.name === endpoint)?.explain;
   const explained = tables?.find((t) => t.subscription === subscription);
-  const deadLetters = status.journal && link("Its dead letters", "dead-letters", { endpoint, subscription });
+  const deadLetters = status.journal && link("Show dead letters", "dead-letters", { endpoint, subscription });
   return [
     heading(subscription, [`Subscription on ${endpoint} `, badge(s.state)], [deadLetters, pauseButton(s)]),
     traffic(status, s),
     explained?.findings?.map((f) => h("p.notice.warn", {}, [f.option, f.message, f.fix].filter(Boolean).join(": "))),
-    explained?.profiles.map(explain),
+    explained?.profiles.map((profile) => explain(profile, explained.window)),
   ];
 }
 
@@ -69,12 +69,12 @@ function pauseButton({ endpoint, subscription, paused }) {
   });
 }
 
-/** @param {Profile} profile */
-function explain({ name, overview: o }) {
+/** @param {Profile} profile @param {string} [window] */
+function explain({ name, overview: o }, window) {
   return card(
     "How messages are settled",
     name && h("span.chip", {}, name),
-    facts({ Transport: o.capabilities, Retries: o.retries, "On a crash": o.crash, Journal: o.journal }),
+    facts({ Transport: o.capabilities, Retries: o.retries, Window: window, "On a crash": o.crash, Journal: o.journal }),
     table(o.results, [
       ["Handler result", (r) => r.result],
       ["What happens", (r) => r.steps?.join(" → ") ?? "done; there is no ack to send", "wide"],

@@ -18,6 +18,7 @@ export interface EndpointHealth {
   since: string;
   reason?: string;
   restarts: number;
+  lost?: number;
   stderr?: string[];
   published: Record<"confirmed" | "refused" | "unknown", number>;
   subscriptions: Subscription[];
@@ -35,9 +36,13 @@ export type Counters = Record<"received" | "acked" | "retried" | "dead_lettered"
 export interface Endpoint {
   name: string;
   version: string;
-  capabilities: string[];
-  features: string[];
-  explain: { subscription: string; profiles: Profile[]; findings?: Record<"option" | "message" | "fix", string>[] }[];
+  capabilities: Record<string, boolean>;
+  explain: {
+    subscription: string;
+    window?: string;
+    profiles: Profile[];
+    findings?: Record<"option" | "message" | "fix", string>[];
+  }[];
 }
 
 export interface Profile {
