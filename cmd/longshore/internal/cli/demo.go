@@ -3,6 +3,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/demo"
+	"github.com/longshore-go/longshore/host"
 )
 
 // defaultPace makes the demo last a few seconds, so that one can watch it.
@@ -17,7 +20,11 @@ const defaultPace = 12 * time.Millisecond
 
 // demoCommand shows a service at work.
 func (a *App) demoCommand() *cobra.Command {
-	var pace time.Duration
+	var (
+		pace    time.Duration
+		console bool
+		server  *adminServer
+	)
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run one handler and retry policy on three transports",
@@ -25,7 +32,10 @@ func (a *App) demoCommand() *cobra.Command {
 retries failures. The demo kills a plugin and restarts a host to show recovery.
 It runs its own MQTT broker, and exits with 1 if the totals do not add up.
 
-SIGINT stops sending and prints the totals so far. A second signal aborts.`,
+SIGINT stops sending and prints the totals so far. A second signal aborts.
+
+With --console, the demo instead sends orders until it is interrupted, and prints
+a link to the web console. It picks a free loopback port unless --admin is set.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if pace < 0 {
@@ -34,6 +44,9 @@ SIGINT stops sending and prints the totals so far. A second signal aborts.`,
 			log, err := a.quietLogger(cmd)
 			if err != nil {
 				return err
+			}
+			if console || server.address != "" {
+				return liveDemo(cmd.Context(), demo.Options{Out: a.Out, Style: a.Style, Pace: pace, Log: log}, server)
 			}
 			ctx, caught, release := catchSignals(cmd.Context(), log)
 			defer release()
@@ -47,5 +60,14 @@ SIGINT stops sending and prints the totals so far. A second signal aborts.`,
 		},
 	}
 	durationFlag(cmd, &pace, "pace", defaultPace, "pause between messages")
+	cmd.Flags().BoolVar(&console, "console", false, "show live traffic in the web console")
+	server = a.adminFlags(cmd)
 	return cmd
+}
+
+func liveDemo(ctx context.Context, o demo.Options, server *adminServer) error {
+	server.address = cmp.Or(server.address, "127.0.0.1:0")
+	return demo.Live(ctx, o, server.meter(nil), func(h *host.Host, journalPath string) error {
+		return server.serve(h, journalPath, o.Log, func() error { return host.RunUntilSignal(ctx, h) })
+	})
 }

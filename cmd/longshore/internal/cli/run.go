@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/otlp"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
@@ -22,6 +23,7 @@ func (a *App) runCommand() *cobra.Command {
 	var (
 		drain  time.Duration
 		stayUp bool
+		server *adminServer
 	)
 	cmd := &cobra.Command{
 		Use:   "run FILE",
@@ -50,16 +52,17 @@ dead-letter the message. Other statuses retry it.
 			if stayUp {
 				opts = append(opts, host.StayUp())
 			}
-			return a.run(cmd.Context(), args[0], opts)
+			return a.run(cmd.Context(), args[0], opts, server)
 		},
 	}
 	durationFlag(cmd, &drain, "drain-limit", 0, "shutdown timeout for in-flight messages and waiting retries (0: none)")
 	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running after all input has ended")
+	server = a.adminFlags(cmd)
 	return cmd
 }
 
 // run runs the service until it ends or is ended.
-func (a *App) run(ctx context.Context, path string, opts []host.Option) (err error) {
+func (a *App) run(ctx context.Context, path string, opts []host.Option, server *adminServer) (err error) {
 	log, err := a.logger(a.Err)
 	if err != nil {
 		return err
@@ -68,7 +71,9 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option) (err err
 	if err != nil {
 		return err
 	}
+	var journalPath string
 	if f.Journal != nil {
+		journalPath = f.Journal.Path
 		j, openErr := journal.Open(f.Journal.Path)
 		if openErr != nil {
 			return &journalError{f, openErr}
@@ -76,18 +81,31 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option) (err err
 		defer func() { err = errors.Join(err, j.Close()) }()
 		opts = append(opts, host.WithJournal(j))
 	}
+	export := otlp.Start(ctx, log, thisBuild().Version)
+	defer export.Close(ctx)
+	if metrics := server.meter(export.Metrics); metrics != nil {
+		opts = append(opts, host.WithMeter(metrics))
+	}
+	if export.Tracer != nil {
+		opts = append(opts, host.WithTracer(export.Tracer))
+	}
 	var resources service.Resources
 	defer resources.Close()
-	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: a.Environ, Resources: &resources})
+	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: withoutToken(a.Environ), Resources: &resources})
 	if len(found) > 0 {
 		return inForm(f, &host.StartError{Findings: found})
 	}
-	err = host.RunUntilSignal(ctx, h)
+	server.options.Reword = service.Tables
+	return inForm(f, server.serve(h, journalPath, log, func() error { return runUntilSignal(ctx, h) }))
+}
+
+func runUntilSignal(ctx context.Context, h *host.Host) error {
+	err := host.RunUntilSignal(ctx, h)
 	var again *host.SignalError
 	if errors.As(err, &again) {
 		return &interruptedError{again.Signal}
 	}
-	return inForm(f, err)
+	return err
 }
 
 // startError is a refused start, in the words of the service file.

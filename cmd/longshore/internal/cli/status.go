@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/host/admin"
+)
+
+const (
+	maxStatusBytes = 16 << 20
+	maxStatusText  = 500 // characters of one name or reason
+)
+
+func (a *App) statusCommand() *cobra.Command {
+	var (
+		output  string
+		timeout time.Duration
+	)
+	cmd := &cobra.Command{
+		Use:   "status ADDRESS",
+		Short: "Show the state of a running service",
+		Long: `Show whether a service started with --admin is ready, and if not, why.
+
+ADDRESS is the service's host:port, or the console link that it printed. With a
+token, from that link or ` + tokenVariable + `, the output also lists endpoints,
+subscriptions and their counters.
+
+The exit status is 0 if the service is ready, and 1 if it is not or does not answer.`,
+		Example: "  longshore status 127.0.0.1:9090",
+		Args:    exactlyOne("ADDRESS"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if timeout <= 0 {
+				return &usageError{cmd.CommandPath(), fmt.Errorf("--timeout cannot be %v: use a positive duration", timeout)}
+			}
+			base, token, err := parseAdminAddress(args[0])
+			if err != nil {
+				return &usageError{cmd.CommandPath(), err}
+			}
+			if token == "" {
+				token, _ = a.Lookup(tokenVariable)
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+			defer cancel()
+			s, body, err := fetchStatus(ctx, base, token)
+			if err != nil {
+				return fmt.Errorf("get the status of %s: %w", base.Host, err)
+			}
+			if output == "json" {
+				err = writeJSON(a.Out, body)
+			} else {
+				err = a.printStatus(s, token != "")
+			}
+			if err == nil && !s.Ready {
+				return errors.New("the service is not ready")
+			}
+			return err
+		},
+	}
+	outputFlag(cmd, &output, "text", "json")
+	durationFlag(cmd, &timeout, "timeout", 10*time.Second, "how long to wait for the answer")
+	return cmd
+}
+
+// parseAdminAddress does not quote a bad address, which may hold the token.
+func parseAdminAddress(address string) (base *url.URL, token string, err error) {
+	address, token, _ = strings.Cut(address, "#token=")
+	if !strings.Contains(address, "://") && strings.Contains(address, ":") {
+		address = "http://" + address
+	}
+	base, err = url.Parse(address)
+	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
+		return nil, "", errors.New("invalid ADDRESS: use the value of --admin, such as 127.0.0.1:9090, or the console link")
+	}
+	return base, token, nil
+}
+
+// fetchStatus falls back to /readyz without a token. Its fields are a subset of the status.
+func fetchStatus(ctx context.Context, base *url.URL, token string) (admin.Status, json.RawMessage, error) {
+	route, header := "readyz", http.Header{}
+	if token != "" {
+		route = "api/v1/status"
+		header.Set("Authorization", "Bearer "+token)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath(route).String(), nil)
+	if err != nil {
+		return admin.Status{}, nil, err
+	}
+	request.Header, request.Close = header, true
+	// A redirect could pass the token on to another port.
+	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	response, err := client.Do(request)
+	if err != nil {
+		return admin.Status{}, nil, fmt.Errorf("%w; check that the service is running with --admin", cmp.Or(errors.Unwrap(err), err))
+	}
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxStatusBytes))
+	if err != nil {
+		return admin.Status{}, nil, err
+	}
+	var answer struct {
+		admin.Status
+		Error string `json:"error"`
+	}
+	switch err := json.Unmarshal(body, &answer); {
+	case answer.Error != "":
+		return admin.Status{}, nil, errors.New(statusText(answer.Error))
+	case err != nil || answer.State == "":
+		return admin.Status{}, nil, fmt.Errorf("the response (HTTP %d) is not from longshore; use the address passed to --admin", response.StatusCode)
+	}
+	return answer.Status, body, nil
+}
+
+func (a *App) printStatus(s admin.Status, detailed bool) error {
+	var text strings.Builder
+	headline := a.Style.Green("Ready")
+	if !s.Ready {
+		headline = a.Style.Red("Not ready")
+	}
+	fmt.Fprintln(&text, headline)
+	for _, reason := range s.Reasons {
+		fmt.Fprintf(&text, "  %s\n", statusText(reason))
+	}
+	if detailed {
+		writeStatusTables(&text, s)
+	} else {
+		fmt.Fprintf(&text, "For details, pass the console link or set %s.\n", tokenVariable)
+	}
+	w := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
+	_, err := io.WriteString(w, text.String())
+	if err = cmp.Or(err, w.Flush()); err != nil {
+		return fmt.Errorf("write output: %w", err)
+	}
+	return nil
+}
+
+func writeStatusTables(text *strings.Builder, s admin.Status) {
+	text.WriteString("\nENDPOINT\tTRANSPORT\tSTATE\tRESTARTS\tPUBLISHED\tDISCARDED\n")
+	for _, e := range s.Endpoints {
+		fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\n", statusText(e.Name), statusText(e.Transport), statusText(e.State),
+			e.Restarts, e.Published.Confirmed, e.Lost)
+	}
+	text.WriteString("\nSUBSCRIPTION\tENDPOINT\tSTATE\tRECEIVED\tACKED\tRETRIED\tDEAD\tDROPPED\tIN FLIGHT\n")
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			c := sub.Counters
+			fmt.Fprintf(text, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n", statusText(sub.Name), statusText(e.Name), statusText(sub.State),
+				c.Received, c.Acked, c.Retried, c.DeadLettered, c.Dropped, c.InWork)
+		}
+	}
+	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked, %d orphaned\n", s.Waiting, s.Parked, s.Orphaned)
+}
+
+func statusText[T ~string](text T) string { return term.Escape(string(text), maxStatusText) }
