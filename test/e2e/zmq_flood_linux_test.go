@@ -137,7 +137,7 @@ func TestStopInAFlood(t *testing.T) { // alone, since it takes all there is of t
 						rules = append(rules, host.MaxAttempts(2))
 					}
 					var ends atomic.Int64
-					runs := s.notes(in.Subscription("jobs"), func(m *host.Message[[]byte]) error {
+					runs := s.notes(in.Subscription("jobs", host.Window(64, 0)), func(m *host.Message[[]byte]) error {
 						if n := ends.Add(1); n > 300 {
 							<-release
 						}

@@ -33,7 +33,7 @@ func TestKillsUnderRetries(t *testing.T) {
 			s := newService(t, host.WithRestartBackoff(20*time.Millisecond, 100*time.Millisecond), host.WithBreaker(100, time.Minute))
 			in, dead := s.zmq("in", bound(settings.PatternQueue, anyPort)), s.zmq("dead", dialing(settings.PatternQueue, graves.Address()))
 			var beyond atomic.Int64
-			runs := s.notes(in.Subscription("jobs"), func(m *host.Message[[]byte]) error {
+			runs := s.notes(in.Subscription("jobs", host.Window(64, 0)), func(m *host.Message[[]byte]) error {
 				if m.Attempt() > 3 {
 					beyond.Add(1)
 				}
@@ -106,6 +106,7 @@ func TestHostIsKilledWithCopies(t *testing.T) {
 	}
 	const rounds, each = 3, 300
 	sent := 0
+	var copies [][][]byte
 	for range rounds {
 		p := startChild(t, c, inFolder(socketFolder(t)))
 		p.next("ready")
@@ -117,12 +118,13 @@ func TestHostIsKilledWithCopies(t *testing.T) {
 		for range each / 2 {
 			p.next("run")
 		}
+		copies = append(copies, pull.Receive(each/4)...)
 		p.kill()
 		sent += each
 		push.Close()
 	}
 	came := map[string]int{}
-	for _, m := range frames(append(pull.Receive(rounds*each/4), pull.Rest()...)) {
+	for _, m := range frames(append(copies, pull.Rest()...)) {
 		came[m[2]]++
 		if m[1] != "x-ruststream-retry-count: 1" {
 			t.Errorf("a copy has the headers %q", m[1])

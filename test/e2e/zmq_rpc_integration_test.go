@@ -76,7 +76,7 @@ func TestRepliesAtTheStop(t *testing.T) {
 	rpc := s.zmq("rpc", bound(settings.PatternRPC, anyPort))
 	gate := make(chan struct{})
 	runs := newTally()
-	host.HandleReply(rpc.Subscription("ask"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
+	host.HandleReply(rpc.Subscription("ask", host.Window(64, 0)), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 		runs.ran(string(m.Value), m.Attempt())
 		<-gate
 		return m.Value, nil

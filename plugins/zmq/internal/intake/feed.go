@@ -29,8 +29,9 @@ type feed struct {
 	delimited bool        // a REQ peer, whose messages always have an envelope
 
 	turn   chan struct{}
-	err    error       // why the connection must go
-	pinged atomic.Bool // the peer wants signs of life
+	held   *time.Ticker // runs during await
+	err    error        // why the connection must go
+	pinged atomic.Bool  // the peer wants signs of life
 }
 
 // headerReplyTo is the header with the reply address.
@@ -68,6 +69,9 @@ func (f *feed) serve() error {
 			}
 			return err
 		}
+		if b := f.reader.Unparsed(); len(b) <= sniffBytes {
+			f.sniff(b)
+		}
 		if !f.in.offer(f) {
 			return nil
 		}
@@ -97,6 +101,18 @@ func (f *feed) fill() error {
 // heartbeat in use.
 const heldSign = 250 * time.Millisecond
 
+// sniffBytes bounds the search for a PING, to keep it off the path of bulk reads.
+const sniffBytes = 32 << 10
+
+// sniff looks for a peer's first PING among bytes that must wait for a busy handler.
+// Sending PONGs to every peer instead would lose messages: data sent to a peer that
+// has closed its socket resets the connection.
+func (f *feed) sniff(unparsed []byte) {
+	if !f.pinged.Load() && zmtp.HasPing(unparsed) {
+		f.pinged.Store(true)
+	}
+}
+
 // await waits until Receive has taken what was read, or Stop does not want it.
 func (f *feed) await() {
 	select {
@@ -104,17 +120,19 @@ func (f *feed) await() {
 		return
 	default:
 	}
-	if !f.pinged.Load() {
-		<-f.turn
-		return
+	if f.held == nil {
+		f.held = time.NewTicker(heldSign)
 	}
-	sign := time.NewTicker(heldSign)
-	defer sign.Stop()
+	f.held.Reset(heldSign)
+	defer f.held.Stop()
 	for {
 		select {
 		case <-f.turn:
 			return
-		case <-sign.C:
+		case <-f.held.C:
+			if !f.pinged.Load() {
+				f.sniff(f.peer.Peek(make([]byte, sniffBytes)))
+			}
 			f.sign()
 		}
 	}

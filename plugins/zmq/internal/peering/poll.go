@@ -28,6 +28,16 @@ func poll(nc net.Conn, events int16) (int16, error) {
 	return got, err
 }
 
+// Peek copies unread bytes into buf without consuming them or waiting.
+func (p *Peer) Peek(buf []byte) []byte {
+	n := 0
+	_ = control(p.Conn.NetConn(), func(fd int) (err error) { // the reader reports errors
+		n, _, err = unix.Recvfrom(fd, buf, unix.MSG_PEEK|unix.MSG_DONTWAIT)
+		return err
+	})
+	return buf[:max(n, 0)]
+}
+
 // control runs f with a connection's descriptor. A connection that is closed has
 // none.
 func control(nc net.Conn, f func(fd int) error) error {
