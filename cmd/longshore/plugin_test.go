@@ -101,7 +101,12 @@ subscriptions: [{from: io, name: a, max_attempts: 1, forward: {to: io, name: b}}
 }
 
 func TestLockNeedsNoSecrets(t *testing.T) {
-	file := service(t, `endpoints: {b: {transport: mqtt, settings: {url: '${env:UNSET_BROKER_URL}'}}}
+	file := service(t, `secrets: {password: missing.txt}
+endpoints:
+  b:
+    transport: mqtt
+    path: '${env:UNSET_DIR:-`+bin+`}/longshore-transport-mqtt'
+    settings: {url: '${env:UNSET_URL}', password: '${secret:password}'}
 subscriptions: [{from: b, name: a, forward: {to: b, name: b}}]
 `)
 	pluginUser{t, t.TempDir()}.expect(0, "mqtt 0.1.0 for", "plugin", "lock", file)

@@ -98,13 +98,7 @@ func (a *App) loadLockTarget(arg string, log *slog.Logger) (lockTarget, error) {
 		}
 		return t, nil
 	}
-	// Locking often happens where the service's secrets are not set.
-	f, err := config.Load(arg, func(name string) (string, bool) {
-		if value, ok := a.Lookup(name); ok {
-			return value, true
-		}
-		return "${env:" + name + "}", true
-	})
+	f, err := config.LoadForPlugins(arg, a.Lookup)
 	if err != nil {
 		return lockTarget{}, err
 	}

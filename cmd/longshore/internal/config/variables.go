@@ -23,10 +23,13 @@ var (
 type variables struct {
 	lookup func(name string) (string, bool)
 	within string
+	only   *regexp.Regexp // if set, the path must also match
 }
 
 // expands reports whether the command needs the field's value.
-func (d *decoder) expands(path string) bool { return strings.HasPrefix(path, d.env.within) }
+func (d *decoder) expands(path string) bool {
+	return strings.HasPrefix(path, d.env.within) && (d.env.only == nil || d.env.only.MatchString(path))
+}
 
 // expand replaces the references in a scalar. Problems never include their values.
 func (d *decoder) expand(n *yaml.Node, path string) (string, bool) {
