@@ -190,6 +190,9 @@ func (k *checker) unusedDelays() {
 
 // copies checks where copies go on a source with the capabilities s.
 func (k *checker) copies(s *Capabilities) {
+	if k.dead.Store && !k.p.capped() && !k.d.RetryTo {
+		return // the first failure is stored, so nothing is republished
+	}
 	possible := k.retry.State != RouteNone || k.d.RetryTo
 	switch {
 	case s.Counts == CountNative:

@@ -73,7 +73,11 @@ func (c *checker) subscription(path string, s *Subscription) {
 		c.literalName(path+".dead_letter.name", s.DeadLetter.Name)
 	}
 	c.policy(path, &s.Policy)
-	c.handler(path, s)
+	if s.Collect != nil {
+		c.collect(path, s)
+	} else {
+		c.handler(path, s)
+	}
 }
 
 // endpoint checks a reference to an endpoint.

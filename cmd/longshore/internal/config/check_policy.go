@@ -12,7 +12,7 @@ func (c *checker) defaults(path string, d *Defaults) {
 // policy checks what a subscription or a level of defaults declares.
 func (c *checker) policy(path string, p *Policy) {
 	if p.DeadLetter != nil {
-		c.endpoint(path+".dead_letter.to", p.DeadLetter.To)
+		c.deadLetter(path+".dead_letter", p.DeadLetter)
 	}
 	if p.Backoff != nil {
 		c.backoff(path+".backoff", p.Backoff)

@@ -40,6 +40,8 @@ type File struct {
 // Journal configures durable retries.
 type Journal struct {
 	Path string `json:"path" required:"true" env:"true" doc:"The journal file, such as retries.db, relative to the working directory."`
+
+	Retention Duration `json:"dead_letter_retention" doc:"Delete stored dead letters after this long, with a warning in the log. Default: keep them." min:"1s"`
 }
 
 // Endpoint is one attached transport.
@@ -63,19 +65,13 @@ type Subscription struct {
 	Forward *Forward `json:"forward" doc:"Publish each message here. With exec or http, publish the handler's output instead."`
 	Exec    *Exec    `json:"exec" doc:"Run a command for each message."`
 	HTTP    *HTTP    `json:"http" doc:"POST each message to a URL."`
+	Collect *Collect `json:"collect_dead_letters" doc:"Move every message into the dead-letter store. Use it on an existing dead-letter topic."`
 
 	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. Required if the transport can neither requeue nor publish to the subscription."`
 
 	Policy
 	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults."`
 	Paused     bool `json:"paused" doc:"Validate and open the subscription, but read no messages."`
-}
-
-// DeadLetter is a destination for messages that are given up.
-type DeadLetter struct {
-	To     string `json:"to" required:"true" doc:"The endpoint to publish to."`
-	Name   string `json:"name" required:"true" env:"true" doc:"The topic, key or queue to publish to."`
-	Causes bool   `json:"causes" doc:"Add x-longshore-* failure headers even if the transport encodes headers in the payload."`
 }
 
 // Duration is written as text such as 250ms, 1.5s or 2m.

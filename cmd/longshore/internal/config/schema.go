@@ -64,10 +64,15 @@ func object(t reflect.Type) map[string]any {
 	if len(required) > 0 {
 		s["required"] = required
 	}
+	if t == reflect.TypeFor[DeadLetter]() {
+		s["anyOf"] = []any{map[string]any{"required": []string{"to", "name"}}, map[string]any{"required": []string{"store"}}}
+	}
 	if t == reflect.TypeFor[Subscription]() {
 		s["anyOf"] = []any{
 			map[string]any{"required": []string{"forward"}},
 			map[string]any{"required": []string{"exec"}},
+			map[string]any{"required": []string{"http"}},
+			map[string]any{"required": []string{"collect_dead_letters"}},
 		}
 	}
 	return s

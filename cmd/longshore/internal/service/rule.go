@@ -55,7 +55,9 @@ func policy(p *config.Policy) []host.Rule {
 	if p.MaxElapsed > 0 {
 		rs = append(rs, host.MaxElapsed(time.Duration(p.MaxElapsed)))
 	}
-	if d := p.DeadLetter; d != nil {
+	if d := p.DeadLetter; d != nil && d.Store {
+		rs = append(rs, host.StoreDeadLetters())
+	} else if d != nil {
 		var opts []host.DeadLetterOption
 		if d.Causes {
 			opts = append(opts, host.WithCauses())

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
@@ -35,6 +36,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 	if f.Defaults != nil {
 		opts = append(opts, host.WithDefaults(policy(&f.Defaults.Policy)...))
 	}
+	if f.Journal != nil && f.Journal.Retention > 0 {
+		opts = append(opts, host.WithDeadLetterRetention(time.Duration(f.Journal.Retention)))
+	}
 	h := host.New(opts...)
 	endpoints := make(map[string]*host.Endpoint, len(f.Endpoints))
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {
@@ -53,14 +57,23 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		}
 	}
 	var found []host.Finding
+	subs := make(map[*config.Subscription]*host.Subscription)
 	for _, s := range f.Subscriptions {
 		sub := endpoints[s.From].Subscription(s.Name, subscriptionOptions(f, s)...)
 		if s.Paused {
 			sub.Pause()
 		}
+		if subs[s] = sub; s.Collect != nil {
+			continue
+		}
 		handle, problems := handler(h, f, s, o)
 		found = append(found, problems...)
 		host.Handle(sub, handle, append(rules(f, s), handlerRules(f, s, o)...)...)
+	}
+	for _, s := range f.Subscriptions {
+		if s.Collect != nil { // it may name a later subscription
+			host.CollectDeadLetters(subs[s], subs[f.CollectedFor(s)])
+		}
 	}
 	return h, found
 }
