@@ -42,6 +42,9 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	if spec := os.Getenv(bareClientEnv); spec != "" {
+		log.Fatal("HTTP client: ", postForever(spec))
+	}
 	m.Run()
 }
 

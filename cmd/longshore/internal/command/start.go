@@ -21,7 +21,7 @@ var (
 	// ErrBusy marks a command that cannot run now, but may be able to later.
 	ErrBusy = errors.New("command cannot start yet")
 
-	errCRLF = errors.New("the script has Windows (CRLF) line endings; convert it with dos2unix")
+	errCRLF = errors.New("the script has CRLF line endings; convert it with dos2unix")
 )
 
 // Find returns the file of a program, searching as a shell does. It fails for a
