@@ -82,7 +82,11 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server *
 		opts = append(opts, host.WithJournal(j))
 	}
 	export := otlp.Start(ctx, log, thisBuild().Version)
-	defer export.Close(ctx)
+	defer func() {
+		if _, aborted := errors.AsType[*interruptedError](err); !aborted {
+			export.Close(ctx)
+		}
+	}()
 	if metrics := server.meter(export.Metrics); metrics != nil {
 		opts = append(opts, host.WithMeter(metrics))
 	}
