@@ -17,5 +17,6 @@ subscriptions:
     forward: {to: out, name: shipped}
     max_attempts: 3
     backoff: {first: 100ms, max: 5s}
-    dead_letter: {to: out, name: dead, causes: true}
+    # Keep failed messages in the journal. `longshore dlq` lists and replays them.
+    dead_letter: {store: true}
     on_undecodable: dead_letter
