@@ -58,7 +58,7 @@ func (d *Dispatcher) resize() {
 	if d.gathering != nil {
 		waiting -= len(d.gathering.members)
 	}
-	source.Resize(d.c.Concurrency() + d.pace.ahead + min(max(waiting, 0), d.auto.MaxWaiting))
+	source.Resize(d.c.Concurrency(), d.pace.ahead+min(max(waiting, 0), d.auto.MaxWaiting))
 }
 
 // startCall notes that the worker is about to handle n deliveries.

@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,7 +11,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 func autoWindow(s *setup) { s.auto = true }
@@ -128,4 +131,27 @@ func TestWindowMakesRoomBesideWaitingMessages(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAcksLingerOnlyBehindABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newFixture(t, kindA, sleeps, autoWindow, func(s *setup) { s.blind = true })
+		b.flood(100, time.Millisecond, "100us")
+		time.Sleep(time.Hour)
+		unsettled := func(when string, want int) {
+			t.Helper()
+			if synctest.Wait(); b.p.unsettled() != want {
+				t.Errorf("%s: %d unsettled, want %d", when, b.p.unsettled(), want)
+			}
+		}
+		b.p.deliver(message("0s"))
+		unsettled("after a lone message", 0)
+		backlog := slices.Repeat([]frame.Delivery{message("1s")}, 40)
+		backlog[0] = message("0s")
+		b.p.deliver(backlog...)
+		unsettled("after the first of a backlog", 40)
+		time.Sleep(monitor.LingerTime)
+		unsettled("while the second is running", 39)
+		time.Sleep(time.Hour)
+	})
 }

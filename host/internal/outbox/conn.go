@@ -29,8 +29,9 @@ type conn struct {
 	lastID uint64
 	early  []answer // receipts of publishes that the writer is still reading
 
-	wake  chan struct{}
-	ended chan struct{} // closed when the reader returns
+	linger monitor.Linger
+	wake   chan struct{}
+	ended  chan struct{} // closed when the reader returns
 }
 
 type connState uint8

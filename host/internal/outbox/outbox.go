@@ -305,7 +305,11 @@ func (b *Outbox) admitFrom(q *queue, messages int, size int64) {
 		b.usedBytes += p.size
 		p.stage = stageReady
 		b.conn.ready.push(p)
-		monitor.Signal(b.conn.wake)
+		if p.More {
+			b.conn.linger.Signal(b.conn.wake)
+		} else {
+			monitor.Signal(b.conn.wake)
+		}
 	}
 }
 

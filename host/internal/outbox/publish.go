@@ -15,6 +15,7 @@ type Publish struct {
 	Out      frame.Outgoing   // the outbox sets ID
 	Caps     *core.Publishing // of the destination; if nil, the Delayer is not used
 	Kind     Kind
+	More     bool // others are about to follow, so it may wait briefly to share their frame
 	Receiver Receiver
 	Token    uint64 // passed to Receiver
 

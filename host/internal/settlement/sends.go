@@ -45,6 +45,7 @@ func sendAll(s *Settlement) {
 		ok = d.prepare(i, &publishes[i]) && ok
 	}
 	e.Lock.Lock()
+	more := s.item.Backlogged()
 	d.token = s.startWait(waitSends, time.Now().Add(e.o.PublishTimeout))
 	if s.wait.sends = d; !ok {
 		s.endWait()
@@ -55,6 +56,7 @@ func sendAll(s *Settlement) {
 		return
 	}
 	for i := range d.all {
+		d.all[i].More = more
 		d.all[i].box.Send(&d.all[i].Publish)
 	}
 }

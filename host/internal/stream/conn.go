@@ -31,8 +31,9 @@ type conn struct {
 	preparing *frame.Deliveries
 	admitted  []*Item
 
-	wake chan struct{} // the writer has work
-	done chan struct{} // closed when the reader returns
+	linger monitor.Linger
+	wake   chan struct{} // the writer has work
+	done   chan struct{} // closed when the reader returns
 }
 
 type connState uint8

@@ -159,6 +159,7 @@ func (i *Item) Recycle() {
 	if i.Local != nil {
 		i.Local.Done()
 		i.Local = nil
+		c.source.injected--
 	}
 	c.window.remove(i)
 	if i.awaited || i.extensions > 0 {

@@ -49,6 +49,7 @@ func (in *Injector) Inject(l *Local) {
 	defer c.mu.Unlock()
 	item := c.admit(f, 0, time.Now())
 	item.Local = l
+	c.source.injected++
 	c.source.status.Received++
 	c.sink.Enqueue([]*Item{item})
 }

@@ -112,6 +112,7 @@ type Source struct {
 	withheld bool
 	status   Status
 	position []byte // of the newest delivery
+	injected int    // local items that are not recycled
 	free     []*Item
 	leases   leases
 }

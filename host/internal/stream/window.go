@@ -10,29 +10,41 @@ type window struct {
 	// because the plugin may have sent them before it read a smaller grant.
 	limit, used frame.Credit
 	size        uint64 // messages granted now
+	workers     uint64 // deliveries that run at a time; 0 if the window is fixed
 	granted     bool   // the plugin was given credit at least once
 	first, last *Item
 }
 
-// Resize changes the number of messages that the attached stream may have unsettled, up
-// to its limit. It ignores a slight reduction, which would interrupt the plugin's read.
-func (s *Source) Resize(messages int) {
+// Resize grants credit for the messages that run at a time and some extra, up to the stream's
+// limit. It ignores a slight reduction, which would interrupt the plugin's read.
+func (s *Source) Resize(concurrency, extra int) {
 	if s.conn == nil {
 		return
 	}
 	w := &s.conn.window
-	if n := min(uint64(messages), w.limit.Messages); n > w.size || n*8 < w.size*7 {
+	w.workers = uint64(concurrency)
+	if n := min(uint64(concurrency+extra), w.limit.Messages); n > w.size || n*8 < w.size*7 {
 		w.size = n
 		s.sendCredit()
 	}
 }
 
-// Unsettled returns the number of deliveries that use credit.
+// Unsettled returns the number of deliveries that use credit or were injected.
 func (s *Source) Unsettled() int {
 	if s.conn == nil {
-		return 0
+		return s.injected
 	}
-	return int(s.conn.window.used.Messages)
+	return s.injected + int(s.conn.window.used.Messages)
+}
+
+// Backlogged reports whether so many deliveries have arrived after this one that its
+// ack or forward can wait for theirs without starving the workers.
+func (i *Item) Backlogged() bool { return i.conn.backlogged(i.ID) }
+
+func (c *conn) backlogged(id uint64) bool {
+	const minBacklog = 4
+	w := &c.window
+	return w.workers > 0 && min(c.lastID-id, w.used.Messages) >= w.workers+max(minBacklog, w.size/3)
 }
 
 func (w *window) credit() frame.Credit { return frame.Credit{Messages: w.size, Bytes: w.limit.Bytes} }

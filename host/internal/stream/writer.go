@@ -74,13 +74,16 @@ func (c *conn) queueVerdict(r frame.VerdictRun) {
 	if r.Kind == core.VerdictRequeue {
 		c.source.expectMore()
 	}
-	if len(c.out.runs) == 0 {
+	routine := !r.WantResult && (r.Kind == core.VerdictAck || r.Kind == core.VerdictRelease)
+	if routine && c.out.verdicts < frame.MaxItems && c.backlogged(r.First) {
+		c.linger.Signal(c.wake)
+	} else {
 		monitor.Signal(c.wake)
 	}
 	c.out.add(r)
 }
 
-// write sends requests as soon as there are any. Batches form while a send blocks.
+// write sends requests when woken. Batches form while it lingers or a send blocks.
 func (c *conn) write() {
 	var q requests
 	for {

@@ -104,9 +104,7 @@ func (c *Client) request(ctx context.Context, m core.Message, attempt uint64) *h
 	r := c.template.WithContext(ctx)
 	r.Header = headers(c.template.Header, m, attempt)
 	if len(m.Payload) > 0 {
-		// The transport may still read the body after an early response, when the
-		// host has reused the payload's memory.
-		payload := bytes.Clone(m.Payload)
+		payload := m.Payload
 		r.ContentLength = int64(len(payload))
 		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(payload)), nil }
 		r.Body, _ = r.GetBody()

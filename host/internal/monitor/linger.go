@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package monitor
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// LingerTime is how long a Linger delays a signal.
+const LingerTime = time.Millisecond
+
+// Linger wakes a writer late, so that it sends several things at once. A call to a plugin
+// costs more than many handlers do. The zero value is ready; callers hold a lock.
+type Linger struct {
+	timer *time.Timer
+	armed atomic.Bool
+}
+
+// Signal signals c within LingerTime. c must be the same in every call.
+func (l *Linger) Signal(c chan struct{}) {
+	if l.armed.Load() {
+		return
+	}
+	l.armed.Store(true)
+	if l.timer != nil {
+		l.timer.Reset(LingerTime)
+		return
+	}
+	l.timer = time.AfterFunc(LingerTime, func() {
+		l.armed.Store(false)
+		Signal(c)
+	})
+}
