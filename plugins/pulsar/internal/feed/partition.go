@@ -135,7 +135,8 @@ func (p *partition) consume(c *consumer) {
 				p.lane.Add(entry)
 				p.pace.taken += len(entry)
 				entry = slices.Delete(entry, 0, len(entry))
-				if p.feed.config.Intake.Shared {
+				// The stand-in consumer is durable, so it cannot join a temporary subscription.
+				if p.feed.config.Intake.Shared && !p.feed.config.Options.Temporary {
 					p.followPace(c)
 				}
 			}
