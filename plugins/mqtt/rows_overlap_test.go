@@ -53,6 +53,7 @@ func TestS_MQT_40(t *testing.T) {
 	m.y <- nil
 	m.Settlement()
 	m.Stop()
+	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 1 {
 		t.Errorf("%d acks", n)
 	}
@@ -84,6 +85,7 @@ func TestS_MQT_42(t *testing.T) {
 	m.Settlement()
 	m.Settlement()
 	m.Stop()
+	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 1 {
 		t.Errorf("%d acks", n)
 	}
@@ -105,6 +107,7 @@ func TestOverlappingFilters(t *testing.T) {
 		m.Settlement()
 	}
 	m.Stop()
+	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if acks, copies := m.p.Count(proxy.ToServer, proxy.Puback), m.p.Count(proxy.ToServer, proxy.Publish); acks != 2 || copies != 1 {
 		t.Errorf("%d acks and %d copies, want 2 and 1", acks, copies)
 	}

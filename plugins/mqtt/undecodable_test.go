@@ -33,6 +33,7 @@ func TestUnreadableUserProperty(t *testing.T) {
 		t.Errorf("the dead letter is %q %v", dead.Message.Payload, dead.Message.Headers)
 	}
 	s.Stop()
+	p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if n := p.Count(proxy.ToServer, proxy.Puback); n != 2 || p.Accepted() != 1 {
 		t.Errorf("%d acks, %d connections", n, p.Accepted())
 	}

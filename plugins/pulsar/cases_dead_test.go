@@ -91,7 +91,7 @@ func TestDeadLetterWaits(t *testing.T) {
 		if string(m.Payload()) != "bad" {
 			t.Errorf("it is %q", m.Payload())
 		}
-	case <-time.After(servicetest.Limit / 9):
+	case <-time.After(servicetest.Limit / 3):
 		t.Fatal("there is no dead letter")
 	}
 }

@@ -87,6 +87,7 @@ func TestKeySharedWhileScaling(t *testing.T) {
 	first.put("t", ms[:n*3/10]...)
 	h.await(first, n*3/10)
 	join(2)
+	h.await(first, n*3/10+1) // a host that left with the retry pending would repeat attempt 1
 	first.put("t", ms[n*3/10:n*6/10]...)
 	first.put("t", ms[n*6/10:]...)
 	h.await(first, n*6/10)

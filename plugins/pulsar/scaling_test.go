@@ -232,7 +232,7 @@ func TestUnackedOfOneHost(t *testing.T) {
 		window, queue, n int
 		most             int64
 	}{
-		"the defaults": {1024, 1000, 4000, 3300}, "small": {50, 100, 1000, 500}, "one": {1, 1, 100, 10},
+		"large": {1024, 1000, 4000, 3300}, "small": {50, 100, 1000, 500}, "one": {1, 1, 100, 10},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -188,6 +188,8 @@ func TestCountersMatchOutcomes(t *testing.T) {
 			w.serve()
 			w.feed(0, n)
 			w.b.must(w.b.WaitPublished(w.b.ctx, "graves", n/5))
+			// A source without acks looks idle while a copy is on its way.
+			eventually(t, "the retried messages succeed", func() bool { return w.acked.Load() >= n*7/10 })
 			w.rests()
 			got, account := w.counters(), w.b.Account("orders")
 			want := host.Counters{

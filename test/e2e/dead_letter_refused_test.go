@@ -118,7 +118,8 @@ func TestDeadLetterToAnEndpointThatIsDown(t *testing.T) {
 	b := newBench(t)
 	s := newService(t, host.WithRestartBackoff(300*time.Millisecond, 300*time.Millisecond))
 	in := b.attach(s, "mem", b.Settings.With("orders", settings.KindA()))
-	far := b.attach(s, "far", b.Settings)
+	restart := newDoor(t)
+	far := s.Endpoint("far", host.Plugin{Name: "memory", Path: restart.before(b.Path)}, b.Settings)
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		if string(m.Value) == "bad" {
 			return host.Retry(nil)
@@ -126,7 +127,9 @@ func TestDeadLetterToAnEndpointThatIsDown(t *testing.T) {
 		return nil
 	}, host.MaxAttempts(1), host.DeadLetterTo(far.To("graves")))
 	s.serve()
+	restart.shut()
 	b.must(b.client("far").Kill())
+	eventually(t, "the crash is noticed", func() bool { return !s.Ready() })
 	b.Publish("orders", memory.Text("bad"))
 	for range 20 {
 		b.Publish("orders", memory.Text("good"))
@@ -134,6 +137,7 @@ func TestDeadLetterToAnEndpointThatIsDown(t *testing.T) {
 	b.wait("the good ones are through", func(v memory.View) bool {
 		return v.Account("orders").Acked == 20 && len(v.Published("graves")) == 0
 	})
+	restart.open()
 	b.must(b.WaitPublished(b.ctx, "graves", 1))
 	b.must(b.WaitIdle(b.ctx, "orders"))
 	s.stops()

@@ -55,6 +55,9 @@ func TestPermanentFailure(t *testing.T) {
 	s.serve()
 	for _, k := range kinds {
 		b.must(b.WaitPublished(b.ctx, "dead-"+k.name, 2))
+		eventually(t, "the last messages are handled", func() bool {
+			return runs.runs("orders-"+k.name+" good") > 0 && runs.runs("bare-"+k.name+" good") > 0
+		})
 	}
 	b.must(b.WaitIdle(b.ctx, append(names("orders-"), names("bare-")...)...))
 	s.stops()

@@ -37,7 +37,7 @@ func TestHostDiesOnTheMessage(t *testing.T) {
 	peer.put(lib.ProducerOptions{Topic: topic, DisableBatching: true}, ms...)
 	handled, bombs := map[string]int{}, 0
 	starts := 0
-	for ; starts < least || len(handled) < good && starts < most; starts++ {
+	for ; starts < least || b.Backlog(topic, pulsarSub) > 1 && starts < most; starts++ {
 		p := startChild(t, childConfig{
 			Endpoints: []childEndpoint{pulsarEndpoint(t, b)},
 			Subscriptions: []childSubscription{{

@@ -52,6 +52,9 @@ func TestRetriesWithoutADeadLetter(t *testing.T) {
 			b.Publish(policy+k.name, memory.Text("bad"))
 		}
 	}
+	for _, name := range names("capped-") {
+		eventually(t, name+" reaches its limit", func() bool { return len(s.log.of("L-CAP-RJ", name)) > 0 })
+	}
 	b.must(b.WaitIdle(b.ctx, names("capped-")...))
 	for _, name := range []string{"A", "C"} {
 		eventually(t, name+" comes again and again", func() bool {

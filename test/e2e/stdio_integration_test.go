@@ -64,8 +64,8 @@ subscriptions:
 		}
 		return last > 150 && time.Since(since) > 2*time.Second
 	})
-	// Two pipes of 64 KiB, the reader's buffer, 64 deliveries and their publishes.
-	if last > 1000 {
+	// Two pipes of 64 KiB, the reader's buffer, and a window of at most 1024 deliveries.
+	if last > 2000 {
 		t.Errorf("%d of %d lines were taken", last, lines)
 	}
 	for name, pid := range map[string]int{"host": p.cmd.Process.Pid, "plugin": p.plugins()["pipe"]} {

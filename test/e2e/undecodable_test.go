@@ -57,6 +57,9 @@ func TestUndecodableMessageFollowsItsPolicy(t *testing.T) {
 	s.serve()
 	for _, k := range kinds {
 		b.wait("three dead letters of "+k.name, func(v memory.View) bool { return len(v.Published("dead-"+k.name)) >= len(badOrders) })
+		eventually(t, "the last messages are handled", func() bool {
+			return seen.runs("default-"+k.name+" 9") > 0 && seen.runs("retry-"+k.name+" 9") > 0
+		})
 	}
 	b.must(b.WaitIdle(b.ctx, slices.Concat(names("default-"), names("retry-"))...))
 	s.stops()
