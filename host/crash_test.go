@@ -177,7 +177,7 @@ func TestEndpointThatNeverRestarts(t *testing.T) {
 		q.put("orders", "one", "two", "three")
 		s := newService(host.WithDrainLimit(time.Second))
 		n := 0
-		host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+		host.Handle(attach(s.Host, "in", q).Subscription("orders", host.Window(3, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 			if n++; n == 2 {
 				<-ctx.Done()
 			}

@@ -24,6 +24,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // hostStorm is one host under random rules, failures and stops.
@@ -110,7 +112,13 @@ func (s *hostStorm) judge(m *host.Message[[]byte]) error {
 }
 
 func (s *hostStorm) register(kind string, source core.Capabilities) {
-	in := s.h.Endpoint("in", s.b.Plugin(source), nil)
+	p := s.b.Plugin(source)
+	// The wrapper hides hosttest from the host, which then sizes the window as in production.
+	p.InProcess = struct {
+		pluginapi.Transport
+		process.Watched
+	}{p.InProcess, p.InProcess.(process.Watched)}
+	in := s.h.Endpoint("in", p, nil)
 	s.b.Source("orders", source)
 	var options []host.SubscriptionOption
 	if w := one(s, 0, 1, 3, 50); w > 0 {

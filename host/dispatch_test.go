@@ -28,7 +28,7 @@ func testPause(t *testing.T) {
 	in := newQueues()
 	s := newService()
 	began, release := make(chan string, 10), make(chan struct{})
-	orders := attach(s.Host, "in", in).Subscription("orders")
+	orders := attach(s.Host, "in", in).Subscription("orders", host.Window(3, 0))
 	host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
 		began <- string(m.Value)
 		<-release
@@ -81,8 +81,8 @@ func TestPauseLosesNothing(t *testing.T) {
 		<-release
 		return nil
 	}, host.MaxAttempts(3))
+	in.put("orders", "one", "two", "three") // before startup, so that they arrive together
 	s.serve(t)
-	in.put("orders", "one", "two", "three")
 	receive(t, began)
 	orders.Pause()
 	close(release)

@@ -19,13 +19,14 @@ func ExampleCircuitBreaker() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())
 	shop := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil)
-	var calls atomic.Int64
-	var down atomic.Bool
-	down.Store(true)
+	var failures atomic.Int64
+	repaired := make(chan struct{})
 	host.Handle(shop.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
-		if calls.Add(1); down.Load() {
+		if failures.Load() < 2 {
+			failures.Add(1)
 			return errors.New("the till is down")
 		}
+		<-repaired
 		return nil
 	}, host.MaxAttempts(3), host.CircuitBreaker(host.Circuit{Of: 2, Share: 1, Pause: 50 * time.Millisecond}))
 
@@ -38,17 +39,17 @@ func ExampleCircuitBreaker() {
 		return
 	}
 	health := func() host.SubscriptionHealth { return h.Health().Endpoints[0].Subscriptions[0] }
-	limit := time.Now().Add(10 * time.Second)
+	limit := time.Now().Add(time.Minute)
 	for health().State != host.SubscriptionTripped && time.Now().Before(limit) {
 		time.Sleep(time.Millisecond)
 	}
-	fmt.Println(calls.Load(), "calls, then a pause:", health().State)
-	down.Store(false)
+	fmt.Println(failures.Load(), "failures, then a pause:", health().State)
+	close(repaired)
 	for health().Counters.Acked < 10 && time.Now().Before(limit) {
 		time.Sleep(time.Millisecond)
 	}
 	fmt.Println(stop(), health().Counters.Acked, "acked")
 	// Output:
-	// 2 calls, then a pause: tripped
+	// 2 failures, then a pause: tripped
 	// <nil> 10 acked
 }

@@ -202,7 +202,7 @@ func TestAbsurdVoids(t *testing.T) {
 			}}
 			s, e := h.attach(t)
 			runs := make(chan struct{}, 4)
-			host.Handle(e.Subscription("q"), func(context.Context, *host.Message[[]byte]) error {
+			host.Handle(e.Subscription("q", host.Window(4, 0)), func(context.Context, *host.Message[[]byte]) error {
 				runs <- struct{}{}
 				if len(runs) == 1 {
 					close(begun)

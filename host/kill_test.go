@@ -113,10 +113,15 @@ func (l *killLoad) run(t *testing.T) {
 	if l.keys {
 		rules = append(rules, host.Workers(4), host.ByKeyFunc(func(m core.Message) string { return string(m.Payload[4:]) }))
 	}
+	var options []host.SubscriptionOption
+	if l.source.Unsettled == core.UnsettledLost { // the window bounds the loss
+		options = append(options, host.Window(window, 0))
+	}
+	orders := in.Subscription("orders", options...)
 	if l.batches { // four workers with two batches each are no more than the window
-		host.HandleBatch(in.Subscription("orders"), window/8, 2*time.Millisecond, l.handleAll, rules...)
+		host.HandleBatch(orders, window/8, 2*time.Millisecond, l.handleAll, rules...)
 	} else {
-		host.Handle(in.Subscription("orders"), l.handle, rules...)
+		host.Handle(orders, l.handle, rules...)
 	}
 	for i := range killMessages {
 		l.Publish("orders", memory.Text(fmt.Sprintf("%05d", i)))

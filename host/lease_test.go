@@ -28,7 +28,7 @@ func testLongHandlerOnALeasedSource(t *testing.T) {
 		Unsettled: core.UnsettledOnTimeout, MaxHold: hold, Extend: true, Order: core.OrderTotal,
 	}))
 	var runs atomic.Int64
-	host.Handle(b.mem.Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+	host.Handle(b.mem.Subscription("orders", host.Window(3, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 		runs.Add(1)
 		timer := time.NewTimer(4 * hold)
 		defer timer.Stop()

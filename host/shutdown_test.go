@@ -247,7 +247,7 @@ func TestAbortEndsAtOnce(t *testing.T) {
 		q := newQueues()
 		q.put("orders", "one", "two")
 		s := newService()
-		host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+		host.Handle(attach(s.Host, "in", q).Subscription("orders", host.Window(3, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})

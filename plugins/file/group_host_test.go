@@ -86,7 +86,7 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 	o := settings.Subscription{Group: "billing", Replay: true}
 	hold, release := make(chan struct{}), make(chan struct{})
 	s := newService(t, settings.Settings{Path: path})
-	s.Handle(s.read("orders", o), func(m *host.Message[[]byte]) error {
+	s.Handle(s.prefetch("orders", o), func(m *host.Message[[]byte]) error {
 		if string(m.Value) == "10" && m.Attempt() == 1 {
 			close(hold)
 			<-release

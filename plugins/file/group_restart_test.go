@@ -57,7 +57,7 @@ func TestGroupOverRestarts(t *testing.T) {
 	for range restarts {
 		release := make(chan struct{})
 		s := newService(t, settings.Settings{Path: path})
-		s.Handle(s.read("orders", o), func(*host.Message[[]byte]) error {
+		s.Handle(s.prefetch("orders", o), func(*host.Message[[]byte]) error {
 			<-release
 			return nil
 		}, host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
@@ -122,7 +122,7 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 			refill(t, path, 3)
 			end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
 			s := newService(t, settings.Settings{Path: path}, host.WithDrainLimit(tt.limit))
-			host.Handle(s.read("orders", billing), func(ctx context.Context, m *host.Message[[]byte]) error {
+			host.Handle(s.prefetch("orders", billing), func(ctx context.Context, m *host.Message[[]byte]) error {
 				begun <- struct{}{}
 				if string(m.Value) == "1" {
 					return tt.handle(ctx, end)
@@ -154,22 +154,19 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 }
 
 // serveUntilKilled serves a file with a handler that does not return, and says
-// when three deliveries are there.
+// when the handler runs.
 func serveUntilKilled(path string) {
 	h := host.New()
 	in := h.Endpoint("in", host.Plugin{Name: "file", Path: os.Getenv(hostChild + "_PLUGIN")}, settings.Settings{Path: path})
 	host.Handle(in.Subscription("orders", host.Options(billing)), func(context.Context, *host.Message[[]byte]) error {
-		for look := time.Tick(time.Millisecond); h.Health().Endpoints[0].Subscriptions[0].Counters.Received < 3; {
-			<-look
-		}
 		fmt.Println("received")
 		select {}
 	})
 	check(h.Run(context.Background()))
 }
 
-// Behind a kill of the host everything that was handed out counts: nobody knows
-// what was begun.
+// Killing the host counts an attempt for every delivered message. The default window
+// starts with only the running one.
 func TestGroupWhoseHostIsKilled(t *testing.T) {
 	path := newPath(t)
 	refill(t, path, 3)
@@ -192,7 +189,7 @@ func TestGroupWhoseHostIsKilled(t *testing.T) {
 	_ = child.Wait()
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("orders", billing) // when the plugin has let go of it
-	b.wants(s, "1 2", "2 2", "3 2")
+	b.wants(s, "1 2", "2 1", "3 1")
 	b.closeSub(s)
 }
 

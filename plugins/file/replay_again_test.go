@@ -52,7 +52,7 @@ func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 			for run, want := range tt.want {
 				var got growth
 				s := newService(t, settings.Settings{Path: path, ExistingOnly: true})
-				s.Handle(s.read("k", tt.sub), servicetest.Always(host.Retry(errors.New("no"))),
+				s.Handle(s.prefetch("k", tt.sub), servicetest.Always(host.Retry(errors.New("no"))),
 					host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dlq")))
 				s.Launch()
 				if err := s.Wait(); err != nil {
@@ -118,7 +118,7 @@ func TestReplayReportsItsUnreadCopies(t *testing.T) {
 	// The second run reads the three copies too, and dead-letters them.
 	for range 2 {
 		s := newService(t, settings.Settings{Path: path})
-		s.Handle(s.read("k", settings.Subscription{Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), host.DeadLetterTo(s.in.To("dead")))
+		s.Handle(s.prefetch("k", settings.Subscription{Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), host.DeadLetterTo(s.in.To("dead")))
 		s.Handle(s.read("other", settings.Subscription{Replay: true}), servicetest.Always(nil))
 		s.Launch()
 		s.Ended()

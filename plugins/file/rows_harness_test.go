@@ -62,6 +62,12 @@ func (s *service) read(name string, o settings.Subscription) *host.Subscription 
 	return s.in.Subscription(name, host.Options(o))
 }
 
+// prefetch is read with a fixed window of 1024, so that a small file is delivered at once,
+// whatever the handler does.
+func (s *service) prefetch(name string, o settings.Subscription) *host.Subscription {
+	return s.in.Subscription(name, host.Options(o), host.Window(1024, 0))
+}
+
 // put publishes a payload, which is confirmed.
 func (s *service) put(key, payload string, headers ...string) {
 	s.t.Helper()

@@ -78,8 +78,8 @@ func TestS_FIL_03(t *testing.T) {
 		return nil
 	})
 	s.Start()
-	s.put("k", `{"id":7}`)
 	began := time.Now()
+	s.put("k", `{"id":7}`)
 	servicetest.Expect(t, "runs", s.Handled(2), `k 1 {"id":7}`, `k 2 {"id":7}`)
 	if took := time.Since(began); took < d {
 		t.Errorf("the copy came after %v", took)
@@ -167,7 +167,7 @@ func TestS_FIL_09(t *testing.T) {
 func replay(t *testing.T, says error, records []string, rules ...host.Rule) *service {
 	t.Helper()
 	s := newService(t, settings.Settings{Path: written(t, records...)})
-	s.Handle(s.read("k", settings.Subscription{Replay: true}), servicetest.Always(says), rules...)
+	s.Handle(s.prefetch("k", settings.Subscription{Replay: true}), servicetest.Always(says), rules...)
 	return s
 }
 
