@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
@@ -126,6 +127,7 @@ func (s *subscribed) consumerOptions() engine.Options {
 		Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Clock: r.clock,
 		Window: s.credit(), Broken: s.on.broken, Changed: r.nudge,
 	}
+	_, o.FixedWindow = s.on.endpoint.plugin.InProcess.(kit.Repeatable)
 	o.Config = dispatch.Config{
 		Handle: s.sub.handled.runs.handle, Exited: s.sub.handled.runs.exited, Batch: s.sub.handled.runs.batch(),
 		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pace(), Rate: float64(rules.limit),

@@ -111,3 +111,23 @@ func TestReceiptsWithinAHandler(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultWindowIsFixed(t *testing.T) {
+	for want, source := range map[uint64]core.Capabilities{1024: hosttest.Queue(), 64: hosttest.Stream()} {
+		synctest.Test(t, func(t *testing.T) {
+			b, release := hosttest.NewBroker(), make(chan struct{})
+			defer close(release)
+			h := host.New(hosttest.Logger(t))
+			host.Handle(h.Endpoint("in", b.Plugin(source), nil).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
+				<-release
+				return nil
+			})
+			b.Deliver("orders", make([]hosttest.Message, want+1)...)
+			hosttest.Start(t, h)
+			synctest.Wait()
+			if got := h.Health().Endpoints[0].Subscriptions[0].Counters.Received; got != want {
+				t.Errorf("received %d messages while the handler blocks, want %d", got, want)
+			}
+		})
+	}
+}

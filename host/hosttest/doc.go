@@ -63,6 +63,9 @@
 //   - The synctest clock advances only while all goroutines are durably blocked. A
 //     handler waiting on a mutex, file or real connection stops the clock and every
 //     timeout with it. Only the -timeout flag of go test ends such a hang.
+//   - The default window does not follow the handler's pace, so that tests are
+//     repeatable. It is fixed at 1024 messages, or 64 for a source without acks.
+//     host.Window overrides it.
 //   - The broker models capabilities, not a specific transport, and accepts any
 //     settings and options. Validate those against the real transport's schema. For
 //     a Go transport that needs no process; see the example.

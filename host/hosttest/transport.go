@@ -4,6 +4,7 @@ package hosttest
 
 import (
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/internal/memory/transport"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -48,3 +49,6 @@ func (t *standIn) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 
 // Began keeps what Crash kills.
 func (t *standIn) Began(endpoint string, g process.Generation) { t.broker.began(endpoint, g) }
+
+// Repeatable implements kit.Repeatable.
+func (*standIn) Repeatable(kit.Token) {}

@@ -38,6 +38,7 @@ type Options struct {
 	Subscription string
 	Clock        *clock.Clock
 	Window       frame.Credit // automatic if Messages is 0; see MaxWindow
+	FixedWindow  bool         // an automatic window stays at the size that waiting deliveries can fill
 	// Broken is stream.Options.Broken.
 	Broken func(generation uint64, cause error)
 	// Changed is called when State may have changed. It must not block.
@@ -114,7 +115,11 @@ func (c *Consumer) Attach(a stream.Attachment) {
 		if !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
 			auto.MaxWaiting = max(creditMessagesNoAcks-c.o.Concurrency(), c.o.Concurrency())
 		}
-		c.dispatcher.SizeWindow(auto)
+		if c.o.FixedWindow {
+			c.source.Resize(c.o.Concurrency() + auto.MaxWaiting)
+		} else {
+			c.dispatcher.SizeWindow(auto)
+		}
 	}
 }
 

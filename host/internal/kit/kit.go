@@ -23,3 +23,10 @@ func Asked(ctx context.Context) func(inProcess []pluginapi.Transport) {
 	told, _ := ctx.Value(key{}).(func([]pluginapi.Transport))
 	return told
 }
+
+// Repeatable is a transport whose subscriptions get a fixed default window, so that the
+// order of deliveries does not depend on the speed of the machine.
+type Repeatable interface{ Repeatable(Token) }
+
+// Token keeps transports outside this module from implementing Repeatable.
+type Token struct{}
