@@ -19,8 +19,8 @@ export CGO_CFLAGS ?= -O0
 export GORACE ?= atexit_sleep_ms=0
 
 PROGRAMS := ./cmd/longshore ./plugins/pipe/longshore-transport-pipe ./plugins/file/longshore-transport-file ./plugins/zmq/longshore-transport-zmq ./plugins/mqtt/longshore-transport-mqtt ./plugins/pulsar/longshore-transport-pulsar
-# Examples that are separate Go modules.
-MODULES := examples/custom-transport examples/redis-transport
+# Separate Go modules.
+MODULES := bench/watermill examples/custom-transport examples/redis-transport
 
 # RACE is -race if cgo is enabled and a C compiler works. Set RACE= to turn it off.
 RACE ?= $(shell [ "$$($(GO) env CGO_ENABLED)" = 1 ] && $$($(GO) env CC) -E -include stdlib.h - </dev/null >/dev/null 2>&1 && echo -race)
@@ -82,11 +82,16 @@ cards: needs build ## write a conformance report for each transport to bin/cards
 check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: lint-web $(TOOLS)/golangci-lint $(TOOLS)/buf $(TOOLS)/actionlint ## run golangci-lint (on integration tests too), actionlint and buf lint
+lint: lint-web lint-python $(TOOLS)/golangci-lint $(TOOLS)/buf $(TOOLS)/actionlint ## run golangci-lint (on integration tests too), actionlint and buf lint
 	$(PURE) $(TOOLS)/golangci-lint run ./...
 	@set -e; for m in $(MODULES); do (cd $$m && $(PURE) $(CURDIR)/$(TOOLS)/golangci-lint run -c $(CURDIR)/.golangci.yml ./...); done
 	$(TOOLS)/buf lint
 	$(TOOLS)/actionlint .github/workflows/*.yml
+
+.PHONY: lint-python
+lint-python: $(TOOLS)/python/bin/mypy ## the part of lint that checks the Python worker (needs python3 with venv)
+	$(TOOLS)/python/bin/ruff check --no-cache examples/python-worker
+	$(TOOLS)/python/bin/mypy --strict --cache-dir .cache/mypy examples/python-worker
 
 .PHONY: lint-web
 lint-web: ## the part of lint that checks the web console (needs Node.js 20 and npm)
@@ -173,3 +178,6 @@ $(TOOLS)/benchstat: tools/go.sum
 $(TOOLS)/actionlint: tools/actionlint/go.sum
 	@mkdir -p $(TOOLS)
 	cd tools/actionlint && $(PURE) $(GO) build -o ../../$(TOOLS)/actionlint github.com/rhysd/actionlint/cmd/actionlint
+$(TOOLS)/python/bin/mypy:
+	python3 -m venv $(TOOLS)/python
+	$(TOOLS)/python/bin/pip install --quiet --no-compile --disable-pip-version-check ruff==0.17.8 mypy==2.5.0
