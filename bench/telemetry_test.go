@@ -13,7 +13,7 @@ import (
 )
 
 // BenchmarkMetrics measures the cost of metrics where it shows most: with a transport and a
-// handler that do no work.
+// handler that do no work, and a window that does not limit them.
 func BenchmarkMetrics(b *testing.B) {
 	offAndOn := func(f func(*service)) []variant {
 		return []variant{
@@ -21,6 +21,8 @@ func BenchmarkMetrics(b *testing.B) {
 			{"metrics", func(s *sample) { f(s.synthetic(host.WithMeter(telemetry.NewMetrics()))) }},
 		}
 	}
-	compare(b, "raw", 1_000_000, offAndOn(handle[[]byte](source.Options{Size: payloadSize}))...)
+	compare(b, "raw", 1_000_000, offAndOn(func(s *service) {
+		s.consume("orders", host.Options(source.Options{Size: payloadSize, Count: s.n}), host.Window(1024, 0)).report()
+	})...)
 	compare(b, "publish", 200_000, offAndOn(func(s *service) { s.publish("orders") })...)
 }
