@@ -2,6 +2,7 @@
 import json
 import sys
 
+
 def handle(payload: str) -> str:
     return payload.upper()
 

@@ -8,6 +8,9 @@ import "time"
 // the plugin many times over.
 const ReadAhead = 5 * time.Millisecond
 
+// stalled is the age at which waiting deliveries stop a window from reading ahead.
+const stalled = 20 * ReadAhead
+
 // maxUntimed is how many deliveries a worker handles between two readings of the clock.
 const maxUntimed = 16
 
@@ -57,6 +60,9 @@ func (d *Dispatcher) resize() {
 	waiting := source.Unsettled() - d.queue.arrived.len() - d.pace.running
 	if d.gathering != nil {
 		waiting -= len(d.gathering.members)
+	}
+	if waiting >= d.auto.MaxWaiting && source.OldestAge() > stalled {
+		d.pace.ahead = 0 // the handlers are fast, but what follows them is not
 	}
 	source.Resize(d.c.Concurrency(), d.pace.ahead+min(max(waiting, 0), d.auto.MaxWaiting))
 }

@@ -155,3 +155,21 @@ func TestAcksLingerOnlyBehindABacklog(t *testing.T) {
 		time.Sleep(time.Hour)
 	})
 }
+
+func TestWindowShrinksWhenFastHandlersLeaveMessagesWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newFixture(t, kindU, func(d *settlement.Delivery) settlement.HandlerResult {
+			if d.Snoozes == 0 {
+				return settlement.HandlerResult{Outcome: later(time.Hour), Snooze: true}
+			}
+			return acks(d)
+		}, autoWindow, func(s *setup) { s.o.SnoozeLimit, s.o.SnoozeTotal = 1, time.Hour })
+		b.flood(100, 0, "x")
+		time.Sleep(time.Second)
+		b.flood(1, 0, "x")
+		if got := creditOf(b.p).Messages; got != creditMessagesNoAcks {
+			t.Errorf("window %d, want %d", got, creditMessagesNoAcks)
+		}
+		time.Sleep(2 * time.Hour)
+	})
+}

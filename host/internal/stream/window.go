@@ -2,7 +2,11 @@
 
 package stream
 
-import "github.com/longshore-go/longshore/internal/wire/frame"
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
 
 // window holds a stream's items, oldest first, and the credit they use.
 type window struct {
@@ -35,6 +39,14 @@ func (s *Source) Unsettled() int {
 		return s.injected
 	}
 	return s.injected + int(s.conn.window.used.Messages)
+}
+
+// OldestAge returns how long ago the oldest unsettled delivery arrived.
+func (s *Source) OldestAge() time.Duration {
+	if s.conn == nil || s.conn.window.first == nil {
+		return 0
+	}
+	return time.Since(s.conn.window.first.Received)
 }
 
 // Backlogged reports whether so many deliveries have arrived after this one that its
