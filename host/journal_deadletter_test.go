@@ -167,6 +167,41 @@ func TestReplayStopsAfterAFailedTrialAndKeepsTheLetters(t *testing.T) {
 	}
 }
 
+func TestReplayCountsUnlimitedRetriesAndAckedPanicsAsFailures(t *testing.T) {
+	for _, h := range []host.Handler[[]byte]{retries, func(context.Context, *rawMessage) error { panic("broken") }} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newLetterStore(t, 1)
+			store.replayAll(dlq.ReplayOptions{})
+			serveOrders(t, newQueues(), h, host.WithJournal(store.j), host.WithDefaults(host.OnPanic(host.AsAck)))
+			store.expect("done succeeded=0 failed=1 stored=1", store.after(time.Second))
+		})
+	}
+}
+
+func TestReplayStopsAfterThreeCrashes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newLetterStore(t, 1)
+		store.replayAll(dlq.ReplayOptions{})
+		for _, want := range []string{"running", "running", "running", "stopped"} {
+			j := &fullDisk{Journal: store.j} // as in a crash, nothing is written once the handler runs
+			s := serveOrders(t, newQueues(), func(context.Context, *rawMessage) error { j.full.Store(true); return nil }, host.WithJournal(j))
+			stopAtOnce(t, s)
+			store.expect(want+" succeeded=0 failed=0 stored=1", store.after(0))
+		}
+	})
+}
+
+func TestReplayCountsFailuresInARowAcrossRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newLetterStore(t, 9)
+		store.replayAll(dlq.ReplayOptions{Rate: 1})
+		for range dlq.DefaultTrial {
+			store.serve(newQueues(), func(context.Context, *rawMessage) error { panic("broken") }, host.OnPanic(host.FailFast)).result(t)
+		}
+		store.expect("stopped succeeded=0 failed=5 stored=9", store.after(0))
+	})
+}
+
 func TestReplayKeepsItsRateAndResumesAfterShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, store := newQueues(), newLetterStore(t, 10)

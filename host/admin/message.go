@@ -5,11 +5,11 @@ package admin
 import (
 	"bytes"
 	"encoding/hex"
-	"regexp"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/redact"
 )
 
 // These limits keep responses small and the page responsive, whatever a message holds.
@@ -19,9 +19,6 @@ const (
 	headerBytes  = 1 << 10
 	maxHeaders   = 100
 )
-
-// secretHeader matches the names of headers that usually carry credentials.
-var secretHeader = regexp.MustCompile(`(?i)authorization|cookie|token|secret|passw|credential|jwt|(api|access|private)[-_.]?key`)
 
 // excerpt is the start of a payload or header value.
 type excerpt struct {
@@ -58,7 +55,7 @@ func newContent(m core.Message) content {
 
 func newHeader(h core.Header) header {
 	value := excerpt{Encoding: "redacted"}
-	if !secretHeader.MatchString(h.Name) {
+	if !redact.Header(h.Name) {
 		value = newExcerpt(h.Value, headerBytes)
 	}
 	return header{Name: h.Name[:min(len(h.Name), headerBytes)], Value: value}

@@ -86,13 +86,21 @@ type Replay struct {
 	Failed    int `json:"failed"`
 	Pending   int `json:"pending"`
 	ReplayOptions
+	Checkpoint `json:"-"`
+}
+
+// Checkpoint is what a host must remember across restarts to stop a failing replay.
+type Checkpoint struct {
+	Starts       int // since the last final result or clean shutdown
+	FailedInARow int
 }
 
 // Progress is what has happened in a replay since the last [Store.RecordReplay].
 type Progress struct {
-	Succeeded []string // IDs of the letters to delete
-	Failed    []Letter // letters that leave the replay and get a new Error and Details; Message is not set
-	Stop      string   // if not empty, the reason to stop the replay
+	Succeeded  []string    // IDs of the letters to delete
+	Failed     []Letter    // letters that leave the replay and get a new Error and Details; Message is not set
+	Stop       string      // if not empty, the reason to stop the replay
+	Checkpoint *Checkpoint // if not nil, replaces the stored one
 }
 
 // Store is the optional interface of a host.BatchJournal that keeps dead letters. New
@@ -101,7 +109,7 @@ type Progress struct {
 type Store interface {
 	// RunningReplays returns the running replays, oldest first. The host polls it.
 	RunningReplays(ctx context.Context) ([]Replay, error)
-	// ReadReplay returns a replay's pending letters in the order they were stored, starting
+	// ReadReplay returns a running replay's pending letters in the order they were stored, starting
 	// after the given letter ID, or at the first if that is empty. It stops after n letters, or
 	// after the one whose message reaches a total of size bytes. The host keeps the memory.
 	ReadReplay(ctx context.Context, id, after string, n, size int) ([]Letter, error)

@@ -37,7 +37,7 @@ func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, erro
 }
 
 func (d *database) addLetters(letters []dlq.Letter) error {
-	groups, added := make(map[groupKey]int64), make(map[int64]int64)
+	groups, added, last := make(map[groupKey]int64), make(map[int64]int64), make(map[int64]int64)
 	for i := range letters {
 		l := &letters[i]
 		details, err := json.Marshal(l.Details)
@@ -54,10 +54,13 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 		if err != nil {
 			return err
 		}
+		if id := groups[k]; n > 0 {
+			last[id] = max(last[id], nanos(l.Time))
+		}
 		added[groups[k]] += n
 	}
 	for id, n := range added { // adding zero removes a group that was made for a duplicate
-		if _, err := d.exec("UPDATE letter_groups SET size = size + ? WHERE id = ?", n, id); err != nil {
+		if _, err := d.exec("UPDATE letter_groups SET size = size + ?, last = max(last, ?) WHERE id = ?", n, last[id], id); err != nil {
 			return err
 		}
 	}

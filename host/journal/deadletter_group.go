@@ -34,7 +34,7 @@ type DeadLetterGroup struct {
 	Example      string    `json:"example"` // the error of the newest letter
 	Count        int       `json:"count"`
 	First        time.Time `json:"first"`
-	Last         time.Time `json:"last"`
+	Last         time.Time `json:"last"` // no letter in the group is newer
 }
 
 // DeadLetterGroups groups the matching dead letters, largest group first. A subscription
@@ -42,17 +42,17 @@ type DeadLetterGroup struct {
 // and Subscription, the cost does not depend on the number of letters.
 func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (groups []DeadLetterGroup, err error) {
 	where := f.ofGroups()
-	counts := `SELECT id, size, (SELECT min(id) FROM letters WHERE group_id = g.id), (SELECT max(id) FROM letters WHERE group_id = g.id)
+	counts := `SELECT id, size, last, (SELECT min(id) FROM letters WHERE group_id = g.id), (SELECT max(id) FROM letters WHERE group_id = g.id)
 		FROM letter_groups g WHERE ` + where.String()
 	if len(f.ofLetters().terms) > 0 {
 		where = f.where()
-		counts = "SELECT group_id, count(*), min(id), max(id) FROM letters WHERE " + where.String() + " GROUP BY group_id"
+		counts = "SELECT group_id, count(*), max(time), min(id), max(id) FROM letters WHERE " + where.String() + " GROUP BY group_id"
 	}
 	var g DeadLetterGroup
 	var first, last int64
 	err = a.readLetters(ctx, func() error {
-		return a.db.each(`WITH c (id, size, oldest, newest) AS MATERIALIZED (`+counts+`)
-			SELECT g.id, endpoint, subscription, pattern, n.error, c.size, o.time, n.time FROM c CROSS JOIN letter_groups g ON g.id = c.id
+		return a.db.each(`WITH c (id, size, last, oldest, newest) AS MATERIALIZED (`+counts+`)
+			SELECT g.id, endpoint, subscription, pattern, n.error, c.size, o.time, c.last FROM c CROSS JOIN letter_groups g ON g.id = c.id
 			CROSS JOIN letters o ON o.id = oldest CROSS JOIN letters n ON n.id = newest ORDER BY c.size DESC, g.id`, where.args,
 			[]any{&g.ID, &g.Endpoint, &g.Subscription, &g.Pattern, &g.Example, &g.Count, &first, &last},
 			func() bool {

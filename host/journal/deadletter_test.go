@@ -117,6 +117,14 @@ func TestDeadLettersAreFilteredGroupedAndPaged(t *testing.T) {
 	equal(t, must(a.DeadLetterGroups(t.Context(), everything))[0], DeadLetterGroup{"1", "a", "x", "late *", "late 4", 2, epoch, epoch.Add(3 * time.Second)})
 }
 
+func TestAGroupsLastTimeCoversLettersStoredOutOfOrder(t *testing.T) {
+	j, a := storeWith(t)
+	storeLetters(j, dlq.Letter{Time: epoch.Add(time.Second)}, dlq.Letter{Time: epoch})
+	for _, f := range []DeadLetterFilter{everything, {Since: epoch}} {
+		equal(t, must(a.DeadLetterGroups(t.Context(), f))[0].Last, epoch.Add(time.Second))
+	}
+}
+
 func TestChangesSpanPagesAndSubscriptions(t *testing.T) {
 	_, a := storeWith(t, append(slices.Repeat([]string{"x late"}, pageEntries+1), "y full")...)
 	equal(t, len(must(a.RequestReplay(t.Context(), everything, dlq.ReplayOptions{}))), 2)
@@ -143,6 +151,7 @@ func TestReplayRemovesOnlyLettersThatSucceeded(t *testing.T) {
 	equal(t, groupSizes(a), []string{"2 late", "1 full"})
 
 	check(t, a.CancelReplay(ctx, "1"))
+	equal(t, must(j.ReadReplay(ctx, "1", "", 9, 99)), nil)
 	equal(t, a.CancelReplay(ctx, "2"), ErrNotFound)
 	equal(t, must(j.ExpireDeadLetters(ctx, epoch.Add(time.Second))), 1)
 	must(a.RequestReplay(ctx, everything, dlq.ReplayOptions{}))

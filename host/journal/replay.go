@@ -21,7 +21,7 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 	for len(letters) == 0 {
 		var page []DeadLetter
 		if err := j.db.read(ctx, func() (err error) {
-			page, err = j.db.letters("SELECT letter FROM replay_queue WHERE replay = ? AND letter > ? ORDER BY letter LIMIT ?",
+			page, err = j.db.letters("SELECT letter FROM replay_queue WHERE replay = (SELECT id FROM replays WHERE id = ? AND ended IS NULL) AND letter > ? ORDER BY letter LIMIT ?",
 				[]any{parseID(id), parseID(after), n}, "ASC", size)
 			return err
 		}); err != nil || len(page) == 0 {
@@ -42,6 +42,11 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) error {
 	d, replay := j.db, parseID(id)
 	return d.write(ctx, synced, func() error {
+		if c := p.Checkpoint; c != nil {
+			if _, err := d.exec("UPDATE replays SET starts = ?, failed_in_a_row = ? WHERE id = ?", c.Starts, c.FailedInARow, replay); err != nil {
+				return err
+			}
+		}
 		failed := make([]string, len(p.Failed))
 		for i := range p.Failed {
 			failed[i] = p.Failed[i].ID
@@ -90,9 +95,9 @@ func (d *database) endReplay(id int64, state dlq.ReplayState, reason string) err
 func (d *database) replays(where string, args ...any) (all []dlq.Replay, err error) {
 	var r dlq.Replay
 	var requested int64
-	err = d.each(`SELECT id, endpoint, subscription, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going
+	err = d.each(`SELECT id, endpoint, subscription, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
 		FROM replays WHERE `+where, args,
-		[]any{&r.ID, &r.Endpoint, &r.Subscription, &requested, &r.State, &r.Reason, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing},
+		[]any{&r.ID, &r.Endpoint, &r.Subscription, &requested, &r.State, &r.Reason, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow},
 		func() bool {
 			r.Requested = time.Unix(0, requested).UTC()
 			all = append(all, r)

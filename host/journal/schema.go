@@ -61,6 +61,7 @@ CREATE TABLE letter_groups (
 	subscription TEXT NOT NULL,
 	pattern      TEXT NOT NULL,
 	size         INTEGER NOT NULL DEFAULT 0, -- the writer counts inserts, triggers the rest
+	last         INTEGER NOT NULL DEFAULT 0, -- the latest time of any letter that it has held
 	UNIQUE (endpoint, subscription, pattern)
 ) STRICT;
 
@@ -76,6 +77,8 @@ CREATE TABLE replays (
 	succeeded    INTEGER NOT NULL DEFAULT 0,
 	failed       INTEGER NOT NULL DEFAULT 0,
 	pending      INTEGER NOT NULL DEFAULT 0,
+	starts       INTEGER NOT NULL DEFAULT 0,
+	failed_in_a_row INTEGER NOT NULL DEFAULT 0,
 	ended        TEXT, -- 'stopped' or 'cancelled'
 	reason       TEXT NOT NULL DEFAULT '',
 	state        TEXT AS (coalesce(ended, iif(pending > 0, 'running', 'done')))
@@ -87,7 +90,7 @@ CREATE TABLE replay_queue (letter INTEGER PRIMARY KEY, replay INTEGER NOT NULL) 
 CREATE INDEX replay_queue_replay ON replay_queue (replay);
 
 CREATE TRIGGER letter_move AFTER UPDATE OF group_id ON letters BEGIN
-	UPDATE letter_groups SET size = size + 1 WHERE id = new.group_id;
+	UPDATE letter_groups SET size = size + 1, last = max(last, new.time) WHERE id = new.group_id;
 	UPDATE letter_groups SET size = size - 1 WHERE id = old.group_id;
 END;
 CREATE TRIGGER letter_delete AFTER DELETE ON letters BEGIN

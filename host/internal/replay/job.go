@@ -33,6 +33,8 @@ const (
 	// Results are recorded together. A crash replays the unrecorded messages again.
 	recordInterval = 100 * time.Millisecond
 	recordCount    = 256
+	// maxCrashes keeps a message that kills the process from doing so at every start.
+	maxCrashes = 3
 )
 
 // message is a letter from the time it is read until its last attempt.
@@ -61,14 +63,15 @@ type job struct {
 	waiting   []*message
 	bytes     int // in flight or waiting
 
-	succeeded, failed, failedInARow int // in this run
-	unrecorded                      dlq.Progress
-	recorded                        time.Time
+	succeeded, failed int // in this run
+	saved             dlq.Checkpoint
+	unrecorded        dlq.Progress
+	recorded          time.Time
 }
 
 func newJob(r *Replayer, p dlq.Replay, t Target) *job {
 	j := &job{
-		Replay: p, r: r, target: t, results: make(chan *message, max(minWindow, 2*t.Capacity)),
+		Replay: p, saved: p.Checkpoint, r: r, target: t, results: make(chan *message, max(minWindow, 2*t.Capacity)),
 		log: r.Log.With("endpoint", p.Endpoint, "subscription", p.Subscription, "replay", p.ID),
 	}
 	j.Trial = cmp.Or(p.Trial, dlq.DefaultTrial)
@@ -83,11 +86,16 @@ func (j *job) run() {
 	defer monitor.Signal(j.r.wake)
 	defer j.finished.Store(true)
 	defer j.cancel()
-	if j.target.Injector == nil {
+	switch {
+	case j.target.Injector == nil:
 		j.stop("the service has no handler for this subscription: add one, or export the dead letters")
-	} else {
+	case j.Starts >= maxCrashes:
+		j.stop(fmt.Sprintf("the service crashed %d times without finishing a message: inspect the oldest pending dead letters", j.Starts))
+	default:
 		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replaying dead letters", "count", j.Pending)
+		j.Starts++ // deliver records this before it starts a message
 		j.deliver()
+		j.Starts = 0
 		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
 	}
 	for !j.record() {
@@ -210,29 +218,30 @@ func (j *job) apply(m *message) {
 	case failure != nil:
 		m.Replays++
 		m.Message = core.Message{}
-		j.failed++
+		j.failed, j.Starts = j.failed+1, 0
 		j.unrecorded.Failed = append(j.unrecorded.Failed, m.Letter)
-		if j.failedInARow++; j.failedInARow == j.Trial && !j.KeepGoing {
+		if j.FailedInARow++; j.FailedInARow >= j.Trial && !j.KeepGoing && j.State == dlq.ReplayRunning {
 			j.stop(fmt.Sprintf("%d in a row failed again; the last error was: %s", j.Trial, m.Error))
 		}
 	case verdict.Kind == core.VerdictAck:
-		j.succeeded, j.failedInARow = j.succeeded+1, 0
+		j.succeeded, j.Checkpoint = j.succeeded+1, dlq.Checkpoint{}
 		j.unrecorded.Succeeded = append(j.unrecorded.Succeeded, m.ID)
 	}
 }
 
 func (j *job) stop(reason string) {
 	lograte.Log(j.log, slog.LevelWarn, core.LogReplay, "replay stopped", "reason", reason)
-	j.unrecorded.Stop = reason
+	j.State, j.unrecorded.Stop = dlq.ReplayStopped, reason
 	j.cancel()
 }
 
 // record writes the unrecorded results and reports whether that worked.
 func (j *job) record() bool {
 	p := j.unrecorded
-	if (len(p.Succeeded)+len(p.Failed) > 0 || p.Stop != "") && !j.r.succeeded(j.r.Store.RecordReplay(j.r.open, j.ID, p)) {
+	p.Checkpoint = new(j.Checkpoint)
+	if (len(p.Succeeded)+len(p.Failed) > 0 || p.Stop != "" || j.Checkpoint != j.saved) && !j.r.succeeded(j.r.Store.RecordReplay(j.r.open, j.ID, p)) {
 		return false
 	}
-	j.unrecorded, j.recorded = dlq.Progress{}, time.Now()
+	j.unrecorded, j.saved, j.recorded = dlq.Progress{}, j.Checkpoint, time.Now()
 	return true
 }

@@ -43,7 +43,9 @@ func AppendAttempt(history []dlq.Attempt, a dlq.Attempt) []dlq.Attempt {
 func (s *Settlement) noteFailure() {
 	e, d, in := s.e, &s.decision, &s.Delivery
 	ran := d.plan.Notes&core.NoteOverCap == 0
-	if ran && (d.Outcome.Kind == core.OutcomeAck || d.Outcome.Kind == core.OutcomeLeave && e.Phase() != Running) {
+	// A rule can ack a panic or an undecodable message, but that is no success.
+	succeeded := d.Outcome.Kind == core.OutcomeAck && d.Outcome.Cause != core.CausePanic && d.Outcome.Cause != core.CauseUndecodable
+	if ran && (succeeded || d.Outcome.Kind == core.OutcomeLeave && e.Phase() != Running) {
 		return
 	}
 	l := &dlq.Letter{Time: time.Now().UTC(), Error: "the handler's result was " + d.Outcome.Kind.String()}

@@ -79,6 +79,9 @@ func (s *Settlement) decide() {
 	d.Held, d.Floor, d.Full = 0, 0, false
 	if s.item.Local != nil {
 		d.Dead = StoreRoute() // where it already is
+		if p := &e.o.Policy; p.MaxAttempts == 0 && !p.Elapsed && !p.DeadLetter {
+			d.Spent, r.result.Spent = true, true // or the replay would never end
+		}
 	}
 	if d.Outcome.Kind != core.OutcomeAck {
 		d.Held, d.Floor = time.Since(s.item.Received), e.history.minDelay(&s.Delivery, &d.Case)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/redact"
 )
 
 // The most characters of one value in a list and in a detail view. JSON is never cut.
@@ -85,7 +86,11 @@ func (b *fields) add(name string, value any) {
 // endWith adds a message and returns the whole view.
 func (b *fields) endWith(c Content) string {
 	for _, h := range c.Headers {
-		b.add("Header", h.Name+": "+string(h.Value.raw))
+		value := string(h.Value.raw)
+		if redact.Header(h.Name) {
+			value = "(redacted; use --output json)"
+		}
+		b.add("Header", h.Name+": "+value)
 	}
 	b.add("Payload bytes", len(c.Payload.raw))
 	b.add("Payload", string(c.Payload.raw))

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+func TestDetailViewsHideCredentials(t *testing.T) {
+	c := newContent(core.Message{Headers: core.Headers{
+		{Name: "Authorization", Value: []byte("hidden")}, {Name: core.EncodedHeader, Value: []byte("hidden")}, {Name: "tenant", Value: []byte("north")},
+	}})
+	for _, text := range []string{Letter{Content: c}.Text(), Detail{Content: c}.Text(time.Now())} {
+		if strings.Contains(text, "hidden") || !strings.Contains(text, "tenant: north") {
+			t.Error(text)
+		}
+	}
+}

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package redact says which message headers to hide from people.
+package redact
+
+import (
+	"regexp"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// core.EncodedHeader can contain any other header.
+var secretHeader = regexp.MustCompile(`(?i)authorization|cookie|token|secret|passw|credential|jwt|(api|access|private)[-_.]?key|` + core.EncodedHeader)
+
+// Header reports whether a header of this name may carry credentials.
+func Header(name string) bool { return secretHeader.MatchString(name) }
