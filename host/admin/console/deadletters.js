@@ -29,12 +29,12 @@ export async function groupsView(status, params) {
 
 /** @type {View} */
 export async function groupView(_, params) {
-  const [groups, page, replays] = await Promise.all([
+  const [groups, page] = await Promise.all([
     get("dead-letters/groups", { group: params.group }),
     get("dead-letters", params),
-    replaysCard(),
   ]);
   const [group] = groups.items;
+  const replays = await replaysCard(group);
   if (!group) return [empty("This group is empty", link("Show all dead letters", "dead-letters")), replays];
   const list = table(page.items, [
     ["ID", (l) => link(`#${l.id}`, "dead-letters/show", { id: l.id })],

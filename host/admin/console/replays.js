@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, Replay } from "./types.js" */
+/** @import { Child, Group, Replay } from "./types.js" */
 import { ask, button } from "./actions.js";
 import { get, post } from "./api.js";
 import { h } from "./dom.js";
@@ -46,9 +46,11 @@ async function remove(selection, count, subject) {
   return `Deleted ${plural(Number(deleted), "dead letter")}.`;
 }
 
-/** Shows running and recent replays, if there are any. */
-export async function replaysCard() {
-  const replays = (await get("replays")).items.filter((r, i) => r.state === "running" || i < recentReplays);
+/** Shows running and recent replays, if there are any. @param {Group} [group] limits them to its subscription */
+export async function replaysCard(group) {
+  const replays = (await get("replays")).items
+    .filter((r) => !group || (r.endpoint === group.endpoint && r.subscription === group.subscription))
+    .filter((r, i) => r.state === "running" || i < recentReplays);
   const list = table(replays, [
     ["Subscription", source],
     ["State", (r) => badge(r.state)],
