@@ -129,6 +129,7 @@ func TestEndpointsCarryTheExplainTables(t *testing.T) {
 	must(t, err)
 	hosttest.Start(t, f.host)
 	f.expect(request("GET /api/v1/endpoints"), 200, `"explain":`+string(want))
+	f.expect(request("GET /api/v1/endpoints"), 200, `"acks":true`)
 }
 
 func TestOnlyTheAPINeedsTheToken(t *testing.T) {

@@ -149,8 +149,9 @@ test("reports a lost connection and recovers", async () => {
 });
 
 test("computes rates from counters, also across a restart", async () => {
-  await page.goto(`${base}livez`); // the same origin, without a console that records samples
-  const labels = await page.evaluate(async (url) => {
+  const blank = await browser.newPage();
+  await blank.goto(`${base}livez`); // the same origin, without a console that records samples
+  const labels = await blank.evaluate(async (url) => {
     const { record, sparkline } = await import(url);
     return [100, 150, 0].map((acked, i) => {
       performance.now = () => i * 2000;

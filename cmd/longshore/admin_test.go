@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const adminService = `endpoints:
+  in: {transport: pipe, stdio: true, settings: {loopback: true}}
+subscriptions:
+  - from: in
+    name: orders
+    exec: {command: [sh, -c, 'printf "token=[$LONGSHORE_ADMIN_TOKEN]"']}
+    forward: {to: in, name: shipped}
+`
+
+var consoleLink = regexp.MustCompile(`(http://127\.0\.0\.1:\d+/)(?:#token=(\w+))?["\n]`)
+
+// startAdmin starts cmd and waits until it is ready. The test's end checks for a clean shutdown.
+func startAdmin(t *testing.T, cmd *exec.Cmd) (url, token string, output *log) {
+	t.Helper()
+	output = new(log)
+	cmd.Stdout, cmd.Stderr = output, output
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		cmd.Process.Signal(os.Interrupt)
+		if err := cmd.Wait(); err != nil || t.Failed() {
+			t.Errorf("exit: %v\n%s", err, output)
+		}
+	})
+	var m []string
+	eventually(t, "the link is printed", func() bool { m = consoleLink.FindStringSubmatch(output.String()); return m != nil })
+	awaitResponse(t, m[1]+"readyz", "", `"ready":true`)
+	return m[1], m[2], output
+}
+
+func awaitResponse(t *testing.T, url, token, want string) {
+	t.Helper()
+	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	r.Header.Set("Authorization", "Bearer "+token)
+	eventually(t, url+" shows "+want, func() bool {
+		response, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		return strings.Contains(string(body), want)
+	})
+}
+
+func TestStatusOfARunningService(t *testing.T) {
+	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
+	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-level", "error")
+	cmd.Stdin = strings.NewReader("[orders] 1\n")
+	url, token, _ := startAdmin(t, cmd)
+	awaitResponse(t, url+"api/v1/status", token, `"acked":1`)
+	awaitResponse(t, url+"api/v1/endpoints", token, `"option":"max_attempts"`) // a warning, in the file's terms
+	awaitResponse(t, url+"metrics", "", "messaging_client_consumed_messages_total")
+
+	out := expect(t, 0, "Ready\n", "status", url+"#token="+token)
+	if !regexp.MustCompile(`orders +in +[a-z ]+1 +1 +0 +0 +0 +0\n`).MatchString(out) {
+		t.Errorf("got no row with one acked message:\n%s", out)
+	}
+	expect(t, 0, `"acked": 1`, "status", "-o", "json", url+"#token="+token)
+	expect(t, 0, "Ready\nFor details", "status", strings.TrimPrefix(url, "http://"))
+	expect(t, 1, "wrong bearer token", "status", url+"#token=stale")
+}
+
+func TestConfiguredAdminTokenStaysSecret(t *testing.T) {
+	const token = "a-token-from-the-environment"
+	t.Setenv("LONGSHORE_ADMIN_TOKEN", token)
+	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-format", "json")
+	cmd.Stdin = strings.NewReader("[orders] 1\n")
+	url, _, output := startAdmin(t, cmd)
+	output.says(t, "token=[]")
+	expect(t, 0, "SUBSCRIPTION", "status", url)
+	if first, _, _ := strings.Cut(output.String(), "\n"); !json.Valid([]byte(first)) || strings.Contains(output.String(), token) {
+		t.Error("want a JSON log without the token")
+	}
+}
+
+func TestAdminErrorsNameTheFix(t *testing.T) {
+	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
+	mux := http.NewServeMux()
+	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		io.WriteString(w, `{"state":"serving","reasons":["panic: \u001b[2J"]}`)
+	})
+	mux.HandleFunc("/slow/", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	other := httptest.NewServer(mux)
+	defer other.Close()
+	expect(t, 1, "Not ready\n  panic: \\x1b[2J\n", "status", other.URL)
+	expect(t, 1, "is not from longshore", "status", other.URL+"/elsewhere")
+	expect(t, 1, "running with --admin", "status", other.URL+"/slow", "--timeout", "10ms")
+	expect(t, 2, "invalid ADDRESS", "status", "service.yaml")
+
+	file := service(t, adminService)
+	expect(t, 2, "such as 127.0.0.1:9090", "run", file, "--admin", "9090")
+	expect(t, 2, "needs --admin", "run", file, "--admin-host", "ops.test")
+	expect(t, 3, "pass another address", "run", file, "--admin", other.Listener.Addr().String())
+}
+
+func TestDemoConsoleHasLiveTraffic(t *testing.T) {
+	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
+	url, token, _ := startAdmin(t, command(t, "demo", "--console"))
+	awaitResponse(t, url+"api/v1/dead-letters/groups", token, "unknown address")
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package console
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+const serviceFile = `journal: {path: journal.db}
+endpoints:
+  in: {transport: pipe, stdio: true, settings: {loopback: true}}
+subscriptions:
+  - from: in
+    name: orders
+    forward: {to: in, name: shipped}
+`
+
+const markup = "<img src=x onerror=alert()>"
+
+// TestConsoleInABrowser runs browser.mjs against a real service, then checks what its clicks did.
+func TestConsoleInABrowser(t *testing.T) {
+	dir := t.TempDir()
+	must(t, programtest.Folder(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
+	must(t, os.WriteFile(filepath.Join(dir, "service.yaml"), []byte(serviceFile), 0o600))
+	install := exec.Command("../../tools/web.sh")
+	install.Stderr = t.Output()
+	modules, err := install.Output()
+	must(t, err)
+	want := seed(t, filepath.Join(dir, "journal.db"))
+
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	defer cancel()
+	link, stop := startService(ctx, t, dir)
+	defer stop()
+	_, err = os.Stat("browser.mjs") // so that an edit invalidates the test cache
+	must(t, err)
+	browser := exec.CommandContext(ctx, "node", "browser.mjs", link, findChromium(t))
+	browser.Env = append(os.Environ(), "NODE_PATH="+strings.TrimSpace(string(modules)))
+	browser.Stdout, browser.Stderr = t.Output(), t.Output()
+	must(t, browser.Run())
+
+	got := regexp.MustCompile(`\{.*\}`).FindAllString(stop(), -1)
+	slices.Sort(got)
+	slices.Sort(want)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("published messages (-want +got):\n%s", diff)
+	}
+}
+
+// seed stores 10,000 dead letters of three kinds and one retry. It returns the payloads that
+// the script releases.
+func seed(t *testing.T, path string) (released []string) {
+	letters := make([]dlq.Letter, 10_000)
+	for i := range letters {
+		payload, failure := fmt.Sprintf(`{"order":%d}`, i), fmt.Sprintf("unknown address for order %d", i)
+		switch {
+		case i%10 < 3:
+			failure = fmt.Sprintf("cannot parse %s in order %d", markup, i)
+		case i%10 < 5:
+			failure = fmt.Sprintf("warehouse timed out for order %d", i)
+			released = append(released, payload)
+		}
+		letters[i] = dlq.Letter{
+			Endpoint: "in", Subscription: "orders", Time: time.Now(), Error: failure,
+			Message: core.Message{Name: "orders", Payload: []byte(payload)},
+		}
+	}
+	letters[0].History = []dlq.Attempt{{Number: 1, Time: time.Now(), Error: "first " + markup}}
+	letters[0].Message.Payload = []byte(markup + "\u202e")
+	letters[0].Message.Headers = core.Headers{{Name: "note", Value: []byte(markup)}, {Name: "Authorization", Value: []byte("hunter2")}}
+	letters[1].Message.Payload = bytes.Repeat([]byte{0xff, 'A'}, 1<<20)
+	letters[2].Message.Payload = []byte(`{"id":9007199254740993}`)
+
+	const waiting = `{"waiting":true}`
+	retry := host.JournalEntry{Due: time.Now().Add(time.Hour), Copy: host.Copy{
+		To: core.Destination{Endpoint: "in", Name: "shipped"}, Message: core.Message{Name: "shipped", Payload: []byte(waiting)},
+	}}
+	j, err := journal.Open(path)
+	must(t, err)
+	defer j.Close()
+	_, err = j.Write(t.Context(), host.JournalBatch{DeadLetters: letters, Add: []host.JournalEntry{retry}})
+	must(t, err)
+	return append(released, waiting)
+}
+
+// startService returns the console link. stop shuts the service down and returns its output.
+func startService(ctx context.Context, t *testing.T, dir string) (link string, stop func() string) {
+	var out strings.Builder
+	cmd := exec.CommandContext(ctx, filepath.Join(dir, "longshore"), "run", "service.yaml", "--admin", "127.0.0.1:0")
+	cmd.Dir, cmd.Stdout, cmd.Env = dir, &out, append(os.Environ(), "LONGSHORE_ADMIN_TOKEN=", "LONGSHORE_PLUGIN_DIR=")
+	_, err := cmd.StdinPipe() // keeps the subscription open
+	must(t, err)
+	stderr, err := cmd.StderrPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	log := bufio.NewReader(io.TeeReader(stderr, t.Output()))
+	for found := false; !found; {
+		line, err := log.ReadString('\n')
+		must(t, err)
+		link, found = strings.CutPrefix(strings.TrimSpace(line), "Console: ")
+	}
+	var logging sync.WaitGroup
+	logging.Go(func() { io.Copy(io.Discard, log) })
+	return link, sync.OnceValue(func() string {
+		cmd.Process.Signal(os.Interrupt)
+		logging.Wait()
+		if err := cmd.Wait(); err != nil {
+			t.Errorf("service: %v", err)
+		}
+		return out.String()
+	})
+}
+
+func findChromium(t *testing.T) string {
+	for _, name := range []string{os.Getenv("CHROMIUM"), "chromium", "google-chrome"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	t.Fatal("Chromium not found: run make needs, or set CHROMIUM to its path")
+	return ""
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
