@@ -36,7 +36,8 @@ func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (strin
 	case e.Transport == "zmq" && len(peers) > 0:
 		return "all peers are listening", checkPeers(ctx, net.Dialer{Timeout: t.Timeout}, peers)
 	case e.Transport == "zmq":
-		t.Timeout = localTimeout
+		bind := fmt.Sprint(e.Settings["bind"])
+		return "can listen on " + bind, checkBind(ctx, bind)
 	}
 	client, err := shell.New(t, log)
 	if err != nil {
@@ -46,13 +47,51 @@ func checkEndpoint(ctx context.Context, t shell.Target, log *slog.Logger) (strin
 	fault, ok := errors.AsType[*core.Fault](err)
 	switch {
 	case shell.InUse(err):
-		return "", warning{fmt.Errorf("%w (expected if the service is running)", err)}
+		return "", inUse(err)
 	case e.Optional && ok && fault.Transient:
 		return "", warning{err}
-	case e.Transport == "zmq":
-		return fmt.Sprint("can listen on ", e.Settings["bind"]), err
 	}
 	return "connected to " + e.Transport, err
+}
+
+func inUse(err error) error {
+	return warning{fmt.Errorf("%w (expected if the service is running)", err)}
+}
+
+// checkBind does not speak ZeroMQ, because libzmq never reconnects after a handshake
+// with the wrong socket type.
+func checkBind(ctx context.Context, bind string) error {
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
+	defer cancel()
+	network, address, _ := strings.Cut(bind, "://")
+	if network == "ipc" {
+		return checkSocketFile(ctx, address)
+	}
+	// Package net takes an empty host or port where ZeroMQ takes *.
+	l, err := new(net.ListenConfig).Listen(ctx, network, strings.ReplaceAll(address, "*", ""))
+	switch {
+	case errors.Is(err, unix.EADDRINUSE):
+		return inUse(err)
+	case err != nil:
+		return fmt.Errorf("%w; set settings.bind to a local address that this user may listen on", err)
+	}
+	return l.Close()
+}
+
+// checkSocketFile neither creates nor removes the file, which a starting service may claim.
+func checkSocketFile(ctx context.Context, path string) error {
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
+		return fmt.Errorf("%s exists and is not a socket; move it away, or correct settings.bind", path)
+	}
+	switch conn, err := new(net.Dialer).DialContext(ctx, "unix", path); {
+	case err == nil:
+		_ = conn.Close() // nothing was sent
+		return inUse(fmt.Errorf("another process is listening on %s", path))
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ECONNREFUSED): // the service replaces a stale file
+		return checkDirectory(filepath.Dir(path))
+	default:
+		return fmt.Errorf("%w; check the path's permissions, or correct settings.bind", err)
+	}
 }
 
 // checkPeers dials directly, because a ZeroMQ endpoint starts even without a peer.
