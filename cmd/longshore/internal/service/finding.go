@@ -61,37 +61,54 @@ func field(option string) string {
 	return inForm(option)
 }
 
-// inForm puts the form's names for those of the Go API into a text: the advice
-// is for somebody who writes YAML.
+// formNames maps names and phrases of the Go API to those of a service file.
+var formNames = map[string]string{
+	"Forward.options": "forward.options",
+	"RetryToFunc":     "retry_to",
+	"AsDeadLetter":    "dead_letter",
+	"AsDrop":          "drop",
+	"RetryTo":         "retry_to",
+	"MaxAttempts":     "max_attempts",
+	"DeadLetterTo":    "dead_letter",
+	"OnUndecodable":   "on_undecodable",
+	"Backoff":         "backoff",
+	"Floor(0)":        "floor: 0s",
+	"Floor":           "floor",
+	"MaxElapsed":      "max_elapsed",
+	"SnoozeLimit":     "snooze",
+	"Workers":         "workers",
+	"ByKeyFunc":       "by_key",
+	"ByKey":           "by_key",
+	"RateLimit":       "rate_limit",
+	"CircuitBreaker":  "circuit_breaker",
+	"NoDefaults":      "no_defaults",
+	"Window":          "window",
+	"OnError":         "exec.on_exit",
+	"Plugin.Stdio":    "stdio",
+
+	"name with RetryToFunc": "name with keep_name: true in place of retry_to.name",
+
+	"RetryTo or RetryToFunc": "retry_to",
+
+	"add a journal (journal.Open and WithJournal, or journal: {path: FILE})": "add journal: {path: FILE}",
+
+	"set Plugin.Stdio to &host.Stdio{}": "set stdio: true",
+}
+
+// formTokens matches the longest of a quoted string, a word and a key of formNames.
+var formTokens = func() *regexp.Regexp {
+	tokens := []string{`"(\\.|[^"\\])*"`, `[\pL\pN_/-]+`}
+	for name := range formNames {
+		tokens = append(tokens, regexp.QuoteMeta(name))
+	}
+	re := regexp.MustCompile(strings.Join(tokens, "|"))
+	re.Longest()
+	return re
+}()
+
+// inForm applies formNames to whole words. Quoted strings are the user's and stay unchanged.
 func inForm(text string) string {
-	return strings.NewReplacer(
-		"name with RetryToFunc", "name with keep_name: true in place of retry_to.name",
-		"Forward.options", "forward.options",
-		"RetryToFunc", "retry_to",
-		"RetryTo or RetryToFunc", "retry_to",
-		"add a journal (journal.Open and WithJournal, or journal: {path: FILE})", "add journal: {path: FILE}",
-		"AsDeadLetter", "dead_letter",
-		"AsDrop", "drop",
-		"RetryTo", "retry_to",
-		"MaxAttempts", "max_attempts",
-		"DeadLetterTo", "dead_letter",
-		"OnUndecodable", "on_undecodable",
-		"Backoff", "backoff",
-		"Floor(0)", "floor: 0s",
-		"Floor", "floor",
-		"MaxElapsed", "max_elapsed",
-		"SnoozeLimit", "snooze",
-		"Workers", "workers",
-		"ByKeyFunc", "by_key",
-		"ByKey", "by_key",
-		"RateLimit", "rate_limit",
-		"CircuitBreaker", "circuit_breaker",
-		"NoDefaults", "no_defaults",
-		"Window", "window",
-		"OnError", "exec.on_exit",
-		"set Plugin.Stdio to &host.Stdio{}", "set stdio: true",
-		"Plugin.Stdio", "stdio",
-	).Replace(text)
+	return formTokens.ReplaceAllStringFunc(text, func(token string) string { return cmp.Or(formNames[token], token) })
 }
 
 // told is inForm for what is said of an option. Exit statuses mean something

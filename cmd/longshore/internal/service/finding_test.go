@@ -174,3 +174,15 @@ level=WARN msg=x endpoint=in code=L-ERR error=MaxAttempts
 		t.Errorf("log (-want +got):\n%s", diff)
 	}
 }
+
+func TestOnlyWholeUnquotedNamesAreTranslated(t *testing.T) {
+	for text, want := range map[string]string{
+		"Window on Windows, MyWindow, a/Window": "window on Windows, MyWindow, a/Window",
+		`"a \" Workers" has Workers, "Floor"`:   `"a \" Workers" has workers, "Floor"`,
+		"RetryTo or RetryToFunc; Floor(0).":     "retry_to; floor: 0s.",
+	} {
+		if got := inForm(text); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -31,7 +31,7 @@ func (h formHandler) Handle(ctx context.Context, r slog.Record) error {
 		if a.Key == "place" {
 			return true // it is in this program
 		}
-		if a.Value.Kind() == slog.KindString {
+		if a.Value.Kind() == slog.KindString && a.Key != "endpoint" && a.Key != "subscription" {
 			text := told(option, a.Value.String())
 			if a.Key == "option" {
 				text = option
