@@ -80,6 +80,9 @@ func (c *Command) exitError(state *os.ProcessState, timedOut bool, stderr *outpu
 	if ws, ok := state.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
 		e.Signal = ws.Signal()
 	}
+	if cause := c.CheckLineEndings(); cause != nil && e.Status > 0 {
+		return fmt.Errorf("%w; %w", e, cause)
+	}
 	return e
 }
 

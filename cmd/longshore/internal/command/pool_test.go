@@ -94,6 +94,14 @@ func TestWorkerThatNeverReadsALargeRequest(t *testing.T) {
 	}
 }
 
+func TestWorkerThatTimesOutBeforeReadingCannotStart(t *testing.T) {
+	p := pool(t, `exec sleep 600`)
+	p.Command.Timeout = 20 * time.Millisecond
+	if _, err := p.Run(t.Context(), input("x")); !errors.Is(err, ErrStart) || !strings.Contains(err.Error(), "raise exec.timeout") {
+		t.Errorf("got %v, want ErrStart with advice about the timeout", err)
+	}
+}
+
 func TestCloseEndsAWorkersChildren(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	p := pool(t, `sleep 600 2>`+os.DevNull+` & echo $! >`+pidFile+`; while next; do reply; done`)

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -60,7 +61,7 @@ func checkShebang(path string) error {
 	if filepath.Base(interpreter) == "env" && len(words) == 2 && !strings.HasPrefix(words[1], "-") {
 		interpreter = words[1]
 	}
-	if strings.HasSuffix(interpreter, "\r") {
+	if strings.HasSuffix(interpreter, "\r") || strings.HasSuffix(line, "\r") && !ignoresCR.MatchString(line) {
 		return errCRLF
 	}
 	if _, err := exec.LookPath(interpreter); err != nil && !errors.Is(err, exec.ErrDot) {
@@ -85,11 +86,26 @@ var (
 	shells       = regexp.MustCompile(`/(ba|da|k|z)?sh$`)
 	interpreters = regexp.MustCompile(`/((ba|da|k|z)?sh|python[0-9.]*|node|ruby|perl|php)$`)
 	scripts      = regexp.MustCompile(`^[^-].*\.(sh|py|[cm]?js|rb|pl|php)$`)
+	// ignoresCR matches the #! lines that work with a CR after their options.
+	ignoresCR = regexp.MustCompile(`/(perl|ruby)|/env\s+-S`)
 )
 
+// CheckLineEndings returns an error if the command passes a CRLF script to a shell.
+// Some such scripts work, so the command may still be run.
+func (c *Command) CheckLineEndings() error {
+	i := slices.IndexFunc(c.Args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
+	if i < 0 || !shells.MatchString(c.Path) {
+		return nil
+	}
+	script := c.Args[i]
+	if info, err := os.Stat(script); err == nil && info.Mode().IsRegular() && strings.HasSuffix(firstLine(script), "\r") {
+		return fmt.Errorf("%s: %w", script, errCRLF)
+	}
+	return nil
+}
+
 // checkScript returns an ErrStart if a command such as "sh handler.sh" exited with
-// status because of its script file. Some CRLF scripts work, so this is not a
-// startup check.
+// status because of its script file.
 func (c *Command) checkScript(status int) error {
 	if len(c.Args) == 0 || !interpreters.MatchString(c.Path) || !scripts.MatchString(c.Args[0]) {
 		return nil
@@ -99,8 +115,8 @@ func (c *Command) checkScript(status int) error {
 	if _, err := os.Stat(script); errors.Is(err, fs.ErrNotExist) && (shellError || !shells.MatchString(c.Path)) {
 		return fmt.Errorf("%w: %s does not exist; use a path relative to the working directory", ErrStart, script)
 	}
-	if shellError && shells.MatchString(c.Path) && strings.HasSuffix(firstLine(script), "\r") {
-		return fmt.Errorf("%w: %s: %w", ErrStart, script, errCRLF)
+	if err := c.CheckLineEndings(); err != nil && shellError {
+		return fmt.Errorf("%w: %w", ErrStart, err)
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ func TestFindExplainsBrokenScripts(t *testing.T) {
 		"#!/bin/sh\r\ncat\r\n":          "CRLF",
 		"#!/usr/bin/env sh\r\ncat\r\n":  "CRLF",
 		"\ufeff#!/bin/sh\ncat\n":        "byte order mark",
+		"#!/bin/sh -e\r\ncat\r\n":       "CRLF",
 		"#!/no/such/shell\n":            `interpreter "/no/such/shell"`,
 		"#! /usr/bin/env no-such-shell": `interpreter "no-such-shell"`,
 	} {
@@ -31,7 +32,7 @@ func TestFindExplainsBrokenScripts(t *testing.T) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
-	for _, text := range []string{"#!/bin/sh -e\n", "#!/usr/bin/env sh\n", "#!/usr/bin/env -S sh -e\n"} {
+	for _, text := range []string{"#!/bin/sh -e\n", "#!/usr/bin/env sh\n", "#!/usr/bin/env -S sh -e\n", "#!/usr/bin/env -S python3 -u\r\n"} {
 		if _, err := Find(script(t, text)); err != nil {
 			t.Errorf("%q: %v", text, err)
 		}
@@ -54,5 +55,13 @@ func TestCommandThatCannotStart(t *testing.T) {
 		if _, err := (&Pool{Command: c}).Run(t.Context(), input("x")); !errors.Is(err, ErrStart) {
 			t.Errorf("%q, persistent: got %v, want ErrStart", args, err)
 		}
+	}
+}
+
+func TestFailedScriptKeepsItsStatusAndNamesLineEndings(t *testing.T) {
+	c, _ := shell(t, "")
+	c.Args = []string{"-e", script(t, "false x\r\n")}
+	if _, err := c.Run(t.Context(), input("x")); !errors.Is(err, Status(1)) || !errors.Is(err, errCRLF) || errors.Is(err, ErrStart) {
+		t.Errorf("got %v, want exit status 1 with advice about CRLF", err)
 	}
 }

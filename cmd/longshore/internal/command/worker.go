@@ -129,6 +129,8 @@ func (w *worker) fail(ctx context.Context, sent int, cause error) error {
 		return ctx.Err()
 	case tooLong:
 		return fmt.Errorf("command %s: output line exceeds %d bytes", w.command.Path, maxReply)
+	case timedOut && !received && !w.replied:
+		return fmt.Errorf("%w: it never read its input: %w; raise exec.timeout if it needs longer to start", ErrStart, err)
 	case timedOut:
 		return fmt.Errorf("%w; reply with one line of JSON that has the request's id, and flush it", err)
 	case !received && w.replied:

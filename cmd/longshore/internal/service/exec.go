@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/command"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -42,6 +43,9 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 		Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), Payload: s.Forward != nil,
 		Env: o.Environ, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
 	}
+	if err := c.CheckLineEndings(); err != nil {
+		c.Logger.Warn(err.Error(), "code", core.LogCheck.String())
+	}
 	e := &execHandler{run: c.Run, config: s.Exec, exits: exits(f, s), failures: failures}
 	if s.Exec.Persistent {
 		pool := &command.Pool{Command: c}
@@ -52,12 +56,13 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 }
 
 func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error {
+	began := time.Now()
 	out, err := e.run(ctx, command.Input{
 		Endpoint: m.Endpoint(), Subscription: m.Subscription(), Attempt: m.Attempt(), Message: message(m),
 	})
 	switch {
 	case err != nil:
-		return e.outcome(m, err)
+		return e.outcome(m, began, err)
 	case e.config.Persistent && out == nil:
 		m.ReplaceAll()
 	case e.config.SplitLines:
@@ -71,7 +76,7 @@ func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error
 }
 
 // outcome maps a command's failure to the handler's result.
-func (e *execHandler) outcome(m *host.Message[[]byte], err error) error {
+func (e *execHandler) outcome(m *host.Message[[]byte], began time.Time, err error) error {
 	switch {
 	case errors.Is(err, command.ErrStart):
 		return err
@@ -90,9 +95,9 @@ func (e *execHandler) outcome(m *host.Message[[]byte], err error) error {
 	if exit, ok := errors.AsType[*command.ExitError](err); ok && exit.Timeout == 0 {
 		var interrupted error
 		if command.Interrupted(err) {
-			interrupted = e.failures.interrupted(m, commandSignalLag, err)
+			interrupted = e.failures.interrupted(m, began, commandSignalLag, err)
 		} else if e.config.Persistent { // it may trap the signal
-			interrupted = e.failures.interrupted(m, serverSignalLag, err)
+			interrupted = e.failures.interrupted(m, began, serverSignalLag, err)
 		}
 		return cmp.Or(interrupted, e.failures.outcome(e.exits[exit.Status], 0, err))
 	}

@@ -107,14 +107,16 @@ func (p failurePolicy) outcome(name string, delay time.Duration, err error) erro
 // interrupted returns the outcome for a handler that may have been stopped together with
 // this process, or nil if no shutdown begins within wait. A snooze during shutdown leaves
 // the message unacked if the transport redelivers it, and otherwise runs it again.
-func (p failurePolicy) interrupted(m *host.Message[[]byte], wait time.Duration, err error) error {
-	if m.Snoozes() > 0 {
-		return nil
-	}
+func (p failurePolicy) interrupted(m *host.Message[[]byte], began time.Time, wait time.Duration, err error) error {
 	for deadline := time.Now().Add(wait); p.host.Health().State != host.StateStopping; time.Sleep(shutdownPoll) {
 		if time.Now().After(deadline) {
 			return nil
 		}
+	}
+	// Only messages that cannot be redelivered start this late. If the rerun fails too, the
+	// retry policy can still save the message, and shutdown stays bounded.
+	if m.Snoozes() > 0 && began.Sub(p.host.Health().Since) >= rerunDelay {
+		return nil
 	}
 	return host.Snooze(rerunDelay, err)
 }

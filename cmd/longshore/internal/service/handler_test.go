@@ -181,6 +181,9 @@ func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	defer server.Close()
+	snoozing := func(script string) string {
+		return "snooze: {delay: 1ms}, " + shellHandler("[ -e snoozed ] || { touch snoozed; exit 69; }; "+script, "")
+	}
 	for _, tt := range []struct {
 		name, fields string
 		source       core.Capabilities
@@ -188,6 +191,9 @@ func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
 	}{
 		{"SIGTERM", shellHandler(wait+"kill $$", ""), hosttest.Group(), nil},
 		{"status 143", shellHandler(wait+"exit 143", ""), hosttest.Group(), nil},
+		{"snoozed earlier", snoozing(wait + "kill $$"), hosttest.Group(), nil},
+		{"snoozed earlier, no redelivery", snoozing("[ -e stop ] && exec cat; " + wait + "kill $$"), hosttest.Stream(), []string{"x"}},
+		{"failed rerun", "max_attempts: 1, " + shellHandler("echo >>runs; [ $(wc -l <runs) -gt 2 ] && exec cat; "+wait+"kill $$", ""), hosttest.Stream(), nil},
 		{"persistent", workerHandler("*) " + wait + "exit 0;;"), hosttest.Group(), nil},
 		{"HTTP", fmt.Sprintf("http: {url: %q}", server.URL), hosttest.Group(), nil},
 		{"no redelivery", shellHandler("[ -e stop ] && exec cat; "+wait+"kill $$", ""), hosttest.Stream(), []string{"x"}},
@@ -204,9 +210,24 @@ func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.published(t, "out", tt.out...)
-			if tt.out == nil {
+			if tt.name == "failed rerun" {
+				s.published(t, "dead", "x")
+			} else if tt.out == nil {
 				s.settledNothing(t)
 			}
 		})
+	}
+}
+
+func TestCRLFScriptIsReportedAtStartup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("handler.sh", []byte("cat\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, exec: {command: [sh, handler.sh]}}]")
+	_, found := Build(f, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if len(found) > 0 || !strings.Contains(log.String(), `WARN msg="handler.sh: the script has CRLF`) {
+		t.Errorf("got findings %v and log %q, want only a warning", found, log.String())
 	}
 }

@@ -81,12 +81,13 @@ func newHTTPHandler(s *config.Subscription, o Options, failures failurePolicy) (
 	}
 	o.Resources.add(client.Close)
 	return func(ctx context.Context, m *host.Message[[]byte]) error {
+		began := time.Now()
 		body, err := client.Post(ctx, message(m), m.Attempt())
 		switch status, ok := errors.AsType[*webhook.StatusError](err); {
 		case ok:
 			return failures.outcome(table.outcome(status.Code), status.RetryAfter, err)
 		case errors.Is(err, webhook.ErrConnection):
-			return cmp.Or(failures.interrupted(m, serverSignalLag, err), host.Retry(err))
+			return cmp.Or(failures.interrupted(m, began, serverSignalLag, err), host.Retry(err))
 		case err != nil:
 			return host.Retry(err)
 		case body == nil:
