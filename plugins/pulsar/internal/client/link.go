@@ -87,10 +87,17 @@ func (l *Link) stop() {
 	l.stopped = true
 }
 
-func (l *Link) connected(host string) {
+// dialed counts a connection, whether or not it was established. It must precede the
+// handshake, because the library may close a connection before it reports the failure.
+func (l *Link) dialed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open++
+}
+
+func (l *Link) connected(host string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.wasUp, l.failure, l.attempts, l.rejectedAt = true, nil, 0, time.Time{}
 	if !l.up {
 		l.log.Info("Pulsar connected", "host", host)
@@ -101,7 +108,6 @@ func (l *Link) connected(host string) {
 func (l *Link) failed(f *core.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.open++
 	if l.up {
 		return
 	}

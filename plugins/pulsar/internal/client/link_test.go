@@ -12,15 +12,19 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 func TestLinkIsUpWhileAnyBrokerIsConnected(t *testing.T) {
 	l := newLink(slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
 	var got []bool
 	l.Watch(func(s pluginapi.LinkState) { got = append(got, s.Up) })
+	l.dialed()
 	l.connected("broker:6650")
+	l.dialed()
 	l.connected("broker:6650")
 	l.closed()
+	l.dialed()
 	l.failed(&core.Fault{Transient: true})
 	l.closed()
 	if !l.Up() {
@@ -36,6 +40,7 @@ func TestRejectedCredentialsGetTimeToBeRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ended error
 		l := newLink(slog.New(slog.DiscardHandler), func(err error) { ended = err })
+		l.dialed()
 		l.connected("broker:6650")
 		for _, want := range []bool{false, false, true} {
 			l.closed()
@@ -51,5 +56,21 @@ func TestBrokerErrorsAreClassifiedAndPrintable(t *testing.T) {
 	f := Explain("x", errors.New("server error: TopicNotFound: ConsumerBusy\n\x1b[2J"))
 	if want := "x: server error: TopicNotFound: ConsumerBusy [2J"; f.Code != core.FaultNotFound || f.Transient || f.Message != want {
 		t.Errorf("got %#v, want a permanent %q", f, want)
+	}
+}
+
+func TestLinkStaysUpWhenAnotherBrokerDiesInItsHandshake(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	o := &observer{settings: &settings.Settings{}, log: log, link: newLink(log, func(err error) { t.Error(err) })}
+	o.observe("TCP connection established", nil)
+	o.observe("Connection is ready", nil)
+	o.observe("TCP connection established", nil)
+	o.link.closed()
+	o.observe("Failed to perform initial handshake", nil)
+	if !o.link.Up() {
+		t.Error("the link is down, though one connection is open")
+	}
+	if o.link.closed(); o.link.Up() {
+		t.Error("the link is up without a connection")
 	}
 }

@@ -40,8 +40,12 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 	case text == "Connection is ready":
 		_, host, _ := strings.Cut(fmt.Sprint(fields["remote_addr"]), "://")
 		o.link.connected(host)
-	case hasPrefix(text, "Failed to connect to broker", "Failed to configure TLS", "Failed to load auth credentials",
-		"Failed to perform initial handshake", "Failed to establish connection"):
+	case text == "TCP connection established":
+		o.link.dialed()
+	case hasPrefix(text, "Failed to connect to broker", "Failed to configure TLS"):
+		o.link.dialed()
+		fallthrough
+	case hasPrefix(text, "Failed to load auth credentials", "Failed to perform initial handshake", "Failed to establish connection"):
 		err, ok := fields["error"].(error)
 		if !ok {
 			err = errors.New(text)
