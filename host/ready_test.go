@@ -35,7 +35,7 @@ func TestWaitReadyFollowsStartupReconnectAndShutdown(t *testing.T) {
 			t.Fatalf("after startup: got %v, %+v", err, x.Health())
 		}
 		x.Down()
-		eventually(t, "disconnected", func() bool { return !x.Host.Ready() })
+		eventually(t, "disconnected", func() bool { return !x.Ready() })
 		ready = blockedWaitReady(t, x.service)
 		x.Up()
 		if err := receive(t, ready); err != nil {

@@ -162,7 +162,7 @@ func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	go func() { ended <- h.Run(ctx) }()
 	if err := h.WaitReady(ctx); err != nil {
 		cancel()
-		<-ended
+		_ = <-ended
 		return nil, err
 	}
 	return func() {

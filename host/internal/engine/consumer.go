@@ -116,7 +116,7 @@ func (c *Consumer) Attach(a stream.Attachment) {
 			auto.MaxWaiting = max(creditMessagesNoAcks-c.o.Concurrency(), c.o.Concurrency())
 		}
 		if c.o.FixedWindow {
-			c.source.Resize(0, c.o.Concurrency() + auto.MaxWaiting)
+			c.source.Resize(0, c.o.Concurrency()+auto.MaxWaiting)
 		} else {
 			c.dispatcher.SizeWindow(auto)
 		}

@@ -80,7 +80,7 @@ func (d Detail) Text(now time.Time) string {
 type fields struct{ strings.Builder }
 
 func (b *fields) add(name string, value any) {
-	fmt.Fprintf(b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
+	_, _ = fmt.Fprintf(b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
 }
 
 // endWith adds a message and returns the whole view.

@@ -15,7 +15,7 @@ import (
 const partitionKey = "partition-key"
 
 // rules returns what a subscription declares.
-func rules(f *config.File, s *config.Subscription) []host.Rule {
+func rules(s *config.Subscription) []host.Rule {
 	rs := policy(&s.Policy)
 	if s.Forward != nil {
 		rs = append(rs, forward(s.Forward))
