@@ -40,6 +40,7 @@ func RetryAfter(d time.Duration, cause error) error {
 //
 // Snooze behaves like [RetryAfter] if [SnoozeLimit] is exceeded or the transport
 // does not allow holding a delivery for d. [Host.Explain] shows which applies.
+// During shutdown, a message that the transport redelivers is left unsettled instead.
 func Snooze(d time.Duration, cause error) error {
 	return &outcomeError{kind: core.OutcomeRetryAfter, after: max(d, 0), snooze: true, cause: cause}
 }

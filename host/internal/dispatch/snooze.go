@@ -23,7 +23,9 @@ type snooze struct {
 func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.HandlerResult) bool {
 	j.extra = cmp.Or(j.extra, new(jobExtra))
 	delay := max(r.Outcome.After, 0)
-	if !d.maySnooze(j, delay) {
+	// Shutdown ends the wait at once, so the limits must not turn it into an attempt.
+	yields := !d.running() && d.executor.Phase() < settlement.Cancelled && j.item.Void() == core.VoidLive && j.item.Returns()
+	if !yields && !d.maySnooze(j, delay) {
 		return false
 	}
 	s.Report(&r)

@@ -280,3 +280,17 @@ func handleSnoozing(handle func(context.Context, []*settlement.Delivery, []settl
 		return n
 	}
 }
+
+func TestSnoozeBeyondItsLimitGivesNoVerdictDuringShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
+			time.Sleep(time.Second)
+			return settlement.HandlerResult{Outcome: later(time.Second), Snooze: true}
+		}, func(s *setup) { s.o.SnoozeLimit, s.o.Policy.MaxAttempts = 0, 1 })
+		b.flood(1, 0, "x")
+		b.stop(t.Context())
+		if got := b.p.kinds(); len(got) != 0 {
+			t.Errorf("verdicts %v, want none", got)
+		}
+	})
+}
