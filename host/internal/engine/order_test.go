@@ -126,7 +126,7 @@ func TestBreaches(t *testing.T) {
 				b.now.end()
 				b.attach(newPlugin())
 				b.p.deliver(message("again"))
-				time.Sleep(2 * time.Minute)
+				time.Sleep(time.Hour) // a second for each message of the full window
 				synctest.Wait()
 				if b.p.unsettled() != 0 {
 					t.Error("the next generation does not work")
