@@ -156,7 +156,7 @@ func serve(ctx context.Context, h *host.Host) (stop func(), err error) {
 	go func() { ended <- h.Run(ctx) }()
 	if err := h.WaitReady(ctx); err != nil {
 		cancel()
-		_ = <-ended
+		<-ended //nolint:errcheck // WaitReady has the cause
 		return nil, err
 	}
 	return func() {

@@ -186,7 +186,7 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	defer cancel()
 	if err := h.WaitReady(connecting); errors.Is(connecting.Err(), context.DeadlineExceeded) {
 		stop()
-		_ = <-ran
+		<-ran //nolint:errcheck // the timeout is the cause
 		return &host.StartError{Findings: []host.Finding{{
 			Endpoint: c.target.Endpoint, Message: fmt.Sprintf("not connected after %v", timeout), Err: connecting.Err(),
 		}}}
