@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -49,7 +50,8 @@ func main() {
 		check(channel.Publish("orders", message.NewMessage("", payload)))
 	}
 	start, end, measured := <-readings, <-readings, float64(*n-warmUp)
-	fmt.Println(measured/end.at.Sub(start.at).Seconds(), float64(end.cpu-start.cpu)/measured)
+	_, err = fmt.Fprintln(os.Stdout, measured/end.at.Sub(start.at).Seconds(), float64(end.cpu-start.cpu)/measured)
+	check(err)
 }
 
 type reading struct {
