@@ -69,6 +69,9 @@ func (d *Dispatcher) resize() {
 
 // startCall notes that the worker is about to handle n deliveries.
 func (w *worker) startCall(n int) {
+	if w.d.auto.Max == 0 { // a fixed window needs no timing
+		return
+	}
 	if w.watch.handled == 0 {
 		w.watch.since = time.Now()
 	}
