@@ -133,10 +133,8 @@ func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (result 
 // done ends the handling of m. Under ReuseBuffers it returns m to the pool, unless
 // middleware or PublishWith may still refer to it.
 func (r *runner[T]) done(m *Message[T]) {
-	if shared := m.e.guard != nil || m.e.held.Load() != nil; shared || !r.rules.reuse {
-		if shared {
-			m.e.release()
-		}
+	if !r.rules.reuse || m.e.guard != nil || m.e.held.Load() != nil {
+		m.e.release()
 		m.e.delivery = nil
 		return
 	}

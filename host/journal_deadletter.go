@@ -81,7 +81,7 @@ func (r *run) checkStore() (found []Finding) {
 	return found
 }
 
-// deadLetterName is the dead-letter destination that the plugin is told of. To a plugin,
+// deadLetterName is the dead-letter destination reported to the plugin. To a plugin,
 // the store is another endpoint, and a collector is a handler that always succeeds.
 func (s *subscribed) deadLetterName() string {
 	if rules := s.rules(); !rules.store || rules.collect != nil {

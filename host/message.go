@@ -108,19 +108,12 @@ func (m *Message[T]) Clone() *Message[T] {
 	case []byte:
 		c.Value = any(cloneBytes(v)).(T)
 	case core.Message:
-		c.Value = any(cloneMessage(v)).(T)
+		c.Value = any(v.Clone()).(T)
 	}
 	return c
 }
 
 func (m *Message[T]) envelope() *envelope { return &m.e }
-
-// cloneMessage returns a copy of m that shares no bytes with it.
-func cloneMessage(m core.Message) core.Message {
-	r := received{message: m}
-	r.own()
-	return r.message
-}
 
 // cloneBytes returns a copy of b; nil stays nil.
 func cloneBytes(b []byte) []byte {

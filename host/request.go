@@ -182,7 +182,7 @@ func (q *request) send(ctx context.Context, o *Outgoing) (reply core.Message, ma
 		return reply, false, f
 	}
 	if q.bound.shares { // it may be cut off
-		out.Message = cloneMessage(out.Message)
+		out.Message = out.Message.Clone()
 	}
 	a := q.bound.on
 	size := int64(frame.Weight(&out.Message))
