@@ -66,11 +66,7 @@ func (c *pair) packets(d Direction, from *bufio.Reader) {
 			_, _ = c.ends[d].Write(packet[:(len(packet)+1)/2]) // it is cut in any case
 			return
 		}
-		if _, err := c.ends[d].Write(packet); err != nil {
-			return
-		}
-		c.p.passed(d, kind)
-		if ends {
+		if err := c.p.write(c.ends[d], d, kind, packet); err != nil || ends {
 			return
 		}
 	}

@@ -53,8 +53,9 @@ type Proxy struct {
 	done   sync.WaitGroup
 
 	mu       sync.Mutex
-	changed  chan struct{} // closed and replaced when anything below was changed
-	counts   [2]map[int]int
+	changed  chan struct{}  // closed and replaced when anything below was changed
+	counts   [2]map[int]int // packets written or being written
+	written  [2]map[int]int
 	accepted int
 	pairs    map[*pair]bool
 	cuts     []*cut
@@ -87,7 +88,7 @@ func Start(tb testing.TB, target string, read Protocol) *Proxy {
 		tb.Fatal(err)
 	}
 	p := &Proxy{tb: tb, l: l, target: target, read: read, changed: make(chan struct{}), pairs: make(map[*pair]bool)}
-	p.counts = [2]map[int]int{{}, {}}
+	p.counts, p.written = [2]map[int]int{{}, {}}, [2]map[int]int{{}, {}}
 	p.done.Go(p.accept)
 	tb.Cleanup(p.end)
 	return p
@@ -156,7 +157,7 @@ func (p *Proxy) serve(client net.Conn) {
 }
 
 // Count returns how many packets of a type have passed in a direction, over all
-// connections.
+// connections. It includes packets being written, whose answers may already be back.
 func (p *Proxy) Count(d Direction, kind int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -197,7 +198,11 @@ func (p *Proxy) Open() int {
 // Await waits until n packets of a type have passed in a direction.
 func (p *Proxy) Await(d Direction, kind, n int) {
 	p.tb.Helper()
-	p.AwaitThat("packets have passed", func() bool { return p.Count(d, kind) >= n })
+	p.AwaitThat("packets have passed", func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.written[d][kind] >= n
+	})
 }
 
 // AwaitThat waits until ok says so, which is asked whenever anything happens
@@ -293,8 +298,19 @@ func (p *Proxy) passing(d Direction, kind int) (at Place, ends bool) {
 	return at, ends
 }
 
-// passed counts a packet that has passed.
-func (p *Proxy) passed(d Direction, kind int) { p.change(func() { p.counts[d][kind]++ }) }
+// write forwards and counts a packet.
+func (p *Proxy) write(to net.Conn, d Direction, kind int, packet []byte) error {
+	p.change(func() { p.counts[d][kind]++ })
+	_, err := to.Write(packet)
+	p.change(func() {
+		if err != nil {
+			p.counts[d][kind]--
+		} else {
+			p.written[d][kind]++
+		}
+	})
+	return err
+}
 
 // waits blocks while a direction is stalled. It returns false if the connection ends
 // first, in which case the stalled packet must not pass.
