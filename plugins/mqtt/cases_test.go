@@ -197,8 +197,10 @@ func TestCutInTheMiddle(t *testing.T) {
 		s.put("t", payload, 2)
 	}
 	runs := s.Ran(n)
+	// The handler can finish before the cuts take effect.
+	p.AwaitThat("the plugin has reconnected twice", func() bool { return p.Accepted() >= 3 })
 	s.Stop()
-	if slices.Sort(runs); len(slices.Compact(runs)) != n || p.Accepted() < 3 {
+	if slices.Sort(runs); len(slices.Compact(runs)) != n {
 		t.Errorf("%d connections, runs %q", p.Accepted(), runs)
 	}
 }

@@ -75,11 +75,24 @@ func embedWith(t *testing.T, connack func(*packets.Properties)) *embedded {
 	}
 	e.address = l.Address()
 	t.Cleanup(func() {
-		if err := e.server.Close(); err != nil {
+		if err := closeBroker(e.server); err != nil {
 			t.Error(err)
 		}
 	})
 	return e
+}
+
+// closeBroker closes s and its listener "t". It stops the clients itself, because
+// Server.Close takes a read lock twice and deadlocks if a client leaves in between.
+func closeBroker(s *mochi.Server) error {
+	s.Listeners.Close("t", func(listener string) {
+		for _, c := range s.Clients.GetAll() {
+			if c.Net.Listener == listener {
+				c.Stop(packets.ErrServerShuttingDown)
+			}
+		}
+	})
+	return s.Close()
 }
 
 // publish publishes at QoS 1.

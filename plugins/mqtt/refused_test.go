@@ -94,7 +94,7 @@ func polite(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
+		if err := closeBroker(s); err != nil {
 			t.Error(err)
 		}
 	})

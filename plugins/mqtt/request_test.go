@@ -51,7 +51,7 @@ func TestRequests(t *testing.T) {
 	if last.Correlation != "mine" || !strings.HasPrefix(last.Topic, "longshore/replies/ask er___-") || last.Topic != all[0].Topic {
 		t.Errorf("the reply went to %s, correlation %q", last.Topic, last.Correlation)
 	}
-	if n := len(b.Lines("Received SUBSCRIBE from ask er")); n != 1 {
+	if n := len(b.Await(1, "Received SUBSCRIBE from ask er")); n != 1 {
 		t.Errorf("%d subscriptions", n)
 	}
 }

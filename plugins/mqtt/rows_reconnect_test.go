@@ -147,6 +147,7 @@ func TestS_MQT_25_late(t *testing.T) {
 	h := hold(t, nil, 1, host.Leave(), host.MaxAttempts(2), host.Workers(2))
 	h.lost()
 	h.back("lost")
+	h.b.Await(2, "Sending SUBACK to "+clientID) // the reconnect is logged before the broker has the subscription
 	h.put("t", "stranger", 1)
 	servicetest.Expect(t, "runs", h.Ran(1), "t 1 stranger")
 	h.goOn <- nil

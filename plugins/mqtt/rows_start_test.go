@@ -160,6 +160,7 @@ func TestS_MQT_28(t *testing.T) {
 					t.Errorf("subscription %d gets %q", i, got)
 				}
 			}
+			b.Await(n, "Sending PUBLISH to "+clientID) // logged after every SUBSCRIBE
 			if lines := b.Lines(clientID + " 1 " + wire); len(lines) != 1 {
 				t.Errorf("subscribed with %q", lines)
 			}

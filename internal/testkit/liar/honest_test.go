@@ -173,8 +173,11 @@ func TestDelaysAndRepeats(t *testing.T) {
 	late, twice, now := text("late"), text("twice"), text("now")
 	late.DeliverAfter = 300 * time.Millisecond
 	twice.DedupID = "one"
+	// A message that is due regains its place, so only a long delay is surely overtaken.
+	overtaken := text("overtaken")
+	overtaken.DeliverAfter = 30 * time.Minute
 	began := time.Now()
-	b.publish(late, twice, twice, now)
+	b.publish(overtaken, twice, twice, now, late)
 	b.publish(twice)
 	s := b.sub(100, plenty)
 	s.want(1, "twice", "now", "late")

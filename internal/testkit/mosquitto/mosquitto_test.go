@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -30,8 +31,14 @@ func TestMessages(t *testing.T) {
 		Properties: []mosquitto.Property{{Name: "B", Value: "1"}, {Name: "a", Value: "x: y z"}, {Name: "B", Value: "2"}}, Expiry: 60,
 	}
 	empty := mosquitto.Message{Topic: "a", Payload: []byte{}, QoS: 2}
+	began := time.Now()
 	b.Publish(sent, empty, mosquitto.Message{Topic: "b", Payload: []byte("x"), Retain: true})
-	if diff := cmp.Diff([]mosquitto.Message{sent, empty}, s.Messages(2)); diff != "" {
+	got := s.Messages(2)
+	// The broker lowers the expiry whenever its clock reaches a new second.
+	if lost := int(sent.Expiry) - int(got[0].Expiry); lost > 0 && lost <= 1+int(time.Since(began)/time.Second) {
+		sent.Expiry = got[0].Expiry
+	}
+	if diff := cmp.Diff([]mosquitto.Message{sent, empty}, got); diff != "" {
 		t.Errorf("the messages (-want +got):\n%s", diff)
 	}
 	expect(t, "the rest", s.Rest())

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )
 
@@ -31,7 +32,9 @@ func TestSocketsOfTwoProcesses(t *testing.T) {
 	}
 	push.Sees("HANDSHAKE_SUCCEEDED")
 	push.Send("last")
-	if got := pull.Rest(); len(got) != 1 || string(got[0][0]) != "last" {
+	var got [][][]byte
+	zmqtest.Until(t, "the last message arrives", func() bool { got = pull.Rest(); return len(got) > 0 })
+	if len(got) != 1 || string(got[0][0]) != "last" {
 		t.Errorf("the rest: %q", got)
 	}
 	pull.Close()

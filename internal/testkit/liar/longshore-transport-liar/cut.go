@@ -21,15 +21,17 @@ func (p *plugin) watchCut(path string) {
 		}
 		return 0
 	}
-	last := size()
-	look := time.NewTicker(cutEvery)
-	defer look.Stop()
-	for range look.C {
-		if now := size(); now != last {
-			last = now
-			p.cut()
+	last := size() // before returning, so that no later change is missed
+	go func() {
+		look := time.NewTicker(cutEvery)
+		defer look.Stop()
+		for range look.C {
+			if now := size(); now != last {
+				last = now
+				p.cut()
+			}
 		}
-	}
+	}()
 }
 
 // cut ends the connection of every subscription and makes it anew: all that is

@@ -158,7 +158,7 @@ func (p *plugin) connect(ctx context.Context, _ *pb.ConnectRequest) (*pb.Connect
 		leaveChild()
 	}
 	if s.cut != "" {
-		go p.watchCut(s.cut)
+		p.watchCut(s.cut)
 	}
 	p.link.set(&pb.LinkState{Up: true})
 	logf(levelInfo, "connected to %s", s.dir)

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -151,34 +153,38 @@ func TestCloseOfADeafServer(t *testing.T) {
 // A server that has the CONNECT and says nothing is left with a DISCONNECT, and its
 // end is waited for, but not for long.
 func TestCloseBeforeConnack(t *testing.T) {
-	for name, code := range map[string]byte{"deaf": packet.CodeSuccess, "ends": packet.CodeWithWill} {
-		t.Run(name, func(t *testing.T) {
-			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) {
-				if c.times.abort = 20 * time.Millisecond; name == "ends" {
-					c.times.abort = patience
-				}
-			})
-			started := s.start(t)
-			p := srv.accept()
-			p.expect(packets.CONNECT)
-			done := make(chan error, 1)
-			go func() { done <- s.close(context.WithoutCancel(t.Context()), code) }()
-			p.leaves(code)
-			if name == "ends" {
-				p.nc.Close()
-			}
-			if err := within(t, "the end", done); err != nil {
-				t.Error(err)
-			}
-			if err := within(t, "the start", started); !errors.Is(err, ErrClosed) {
-				t.Errorf("the start ends with %v", err)
-			}
-			if len(s.ups)+len(s.downs) > 0 {
-				t.Error("a link is told of")
-			}
-		})
+	check := func(t *testing.T, s *subject, accept func() *peer, code byte, ends bool) {
+		started := s.start(t)
+		p := accept()
+		p.expect(packets.CONNECT)
+		done := make(chan error, 1)
+		go func() { done <- s.close(context.WithoutCancel(t.Context()), code) }()
+		p.leaves(code)
+		if ends {
+			p.nc.Close()
+		}
+		if err := within(t, "the end", done); err != nil {
+			t.Error(err)
+		}
+		if err := within(t, "the start", started); !errors.Is(err, ErrClosed) {
+			t.Errorf("the start ends with %v", err)
+		}
+		if len(s.ups)+len(s.downs) > 0 {
+			t.Error("a link is told of")
+		}
 	}
+	t.Run("deaf", func(t *testing.T) {
+		// In real time, the timeout could cut the link before DISCONNECT is written.
+		synctest.Test(t, func(t *testing.T) {
+			s, peers := piped(t, paho.Connect{})
+			check(t, s, func() *peer { return <-peers }, packet.CodeSuccess, false)
+		})
+	})
+	t.Run("ends", func(t *testing.T) {
+		srv := serve(t)
+		s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) { c.times.abort = patience })
+		check(t, s, srv.accept, packet.CodeWithWill, true)
+	})
 }
 
 // A connection that is accepted while Close is called is left in good order.

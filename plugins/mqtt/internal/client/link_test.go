@@ -154,12 +154,17 @@ func TestEnd(t *testing.T) {
 
 // A server that does not close behind a DISCONNECT is left all the same.
 func TestEndOfADeafServer(t *testing.T) {
-	srv := serve(t)
-	s, l, p := up(t, srv, Config{}, func(c *Client) { c.times.linger = 30 * time.Millisecond })
-	l.abort(errors.New("enough"))
-	p.expect(packets.DISCONNECT)
-	within(t, "its end", s.downs)
-	srv.welcome()
+	synctest.Test(t, func(t *testing.T) {
+		s, peers := piped(t, paho.Connect{}, func(c *Client) { c.times.linger = 30 * time.Millisecond })
+		s.start(t)
+		p := <-peers
+		p.admit(connack)
+		within(t, "the link", s.ups).abort(errors.New("enough"))
+		p.expect(packets.DISCONNECT)
+		within(t, "its end", s.downs)
+		within(t, "the next connection", peers).admit(connack)
+		within(t, "the next link", s.ups)
+	})
 }
 
 // incoming encodes a PUBLISH with raw properties.

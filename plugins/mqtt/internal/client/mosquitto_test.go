@@ -66,7 +66,7 @@ func TestWillOfAnAttempt(t *testing.T) {
 		target, _ := of(t, "mqtt://"+p.Address())
 		s := subjectOf(t, Config{Addresses: []Address{target}, Connect: paho.Connect{
 			ClientID: name, CleanStart: true, WillMessage: &paho.WillMessage{Topic: "gone", Payload: []byte(name), QoS: 1},
-		}})
+		}}, func(c *Client) { c.times.abort = patience })
 		started := s.start(t)
 		p.Await(proxy.ToServer, proxy.Connect, 1)
 		if err := closed(s.Client, t.Context()); err != nil {

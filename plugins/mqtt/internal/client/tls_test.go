@@ -162,7 +162,7 @@ func TestTLS(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: config})
+			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: config}, func(c *Client) { c.times.abort = patience })
 			err = within(t, "the start", s.start(t))
 			if c.code != 0 {
 				faultWith(t, err, c.code, append(c.words, "mqtts://127.0.0.1")...)
