@@ -291,18 +291,17 @@ func TestS_FIL_29(t *testing.T) {
 
 // The cap comes first, at once.
 func TestS_FIL_30(t *testing.T) {
-	const d = 300 * time.Millisecond
-	s := live(t, host.RetryAfter(d, nil), host.MaxAttempts(2))
+	s := newService(t, settings.Settings{})
+	s.publishes("k")
+	s.Handle(s.read("k", settings.Subscription{}), func(m *host.Message[[]byte]) error {
+		if m.Attempt() == 1 {
+			return host.RetryAfter(300*time.Millisecond, nil)
+		}
+		return host.RetryAfter(time.Hour, nil) // the test times out if the host waits for this
+	}, host.MaxAttempts(2))
 	s.Start()
 	s.put("k", "x")
-	servicetest.Expect(t, "runs", s.Ran(2), "k 1 x", "k 2 x")
-	began := time.Now()
-	for range 2 {
-		s.Settlement()
-	}
-	if took := time.Since(began); took >= d {
-		t.Errorf("the last attempt ended after %v", took)
-	}
+	servicetest.Expect(t, "runs", s.Handled(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", s.stop(), "k x", copied("k", "x", 1, 1))
 	if s.Log.Coded("L-CAP-RJ") != 1 {
 		t.Errorf("log: %s", s.Log)
