@@ -22,17 +22,17 @@ const floodWindow = 1024
 
 // flood publishes numbered messages without a pause and keeps their receipts.
 type flood struct {
-	stop chan struct{}
 	done chan struct{}
 
 	mu       sync.Mutex
 	receipts []pluginapi.ReceiptStatus
 	waiting  int
+	stopped  bool
 	room     sync.Cond
 }
 
 func (b *bench) flood() *flood {
-	f := &flood{stop: make(chan struct{}), done: make(chan struct{})}
+	f := &flood{done: make(chan struct{})}
 	f.room.L = &f.mu
 	go f.run(b)
 	b.t.Cleanup(func() { b.end(); <-f.done })
@@ -45,16 +45,13 @@ func numbered(i int) string { return strconv.Itoa(i) + " " + strings.Repeat("x",
 func (f *flood) run(b *bench) {
 	defer close(f.done)
 	for i := 0; ; i++ {
-		select {
-		case <-f.stop:
-			return
-		case <-b.ctx.Done():
-			return
-		default:
-		}
 		f.mu.Lock()
-		for f.waiting >= floodWindow {
+		for f.waiting >= floodWindow && !f.stopped {
 			f.room.Wait()
+		}
+		if f.stopped || b.ctx.Err() != nil {
+			f.mu.Unlock()
+			return
 		}
 		f.waiting++
 		f.receipts = append(f.receipts, 0)
@@ -69,8 +66,14 @@ func (f *flood) run(b *bench) {
 	}
 }
 
-// end publishes no more.
-func (f *flood) end() { close(f.stop); <-f.done }
+// end stops publishing, even if the window is full and nobody reads.
+func (f *flood) end() {
+	f.mu.Lock()
+	f.stopped = true
+	f.room.Signal()
+	f.mu.Unlock()
+	<-f.done
+}
 
 // of counts receipts.
 func (f *flood) of(s pluginapi.ReceiptStatus) (n int) {
@@ -197,9 +200,11 @@ func stopInFlood(t *testing.T, network string, binding bool, stops int) {
 	}
 	f.end()
 	last := reader.subscribe("jobs")
-	for told += lost(t, reader.log); f.of(0) > 0 || len(had)+told < f.of(pluginapi.ReceiptConfirmed); {
+	sent := len(f.receipts) - f.of(pluginapi.ReceiptRefused) - f.of(pluginapi.ReceiptUnknown)
+	for told += lost(t, reader.log); len(had)+told < sent; {
 		had.some(reader, last, 1)
 	}
+	eventually(t, "every message has a receipt", func() bool { return f.of(0) == 0 })
 	reader.quiet(last)
 	confirmed, unknown, refused := f.of(pluginapi.ReceiptConfirmed), f.of(pluginapi.ReceiptUnknown), f.of(pluginapi.ReceiptRefused)
 	t.Logf("%d confirmed = %d handled + %d told lost; %d unknown, %d refused", confirmed, len(had), told, unknown, refused)

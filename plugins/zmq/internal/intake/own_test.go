@@ -101,6 +101,7 @@ func (b *bench) flood(peers int) {
 		}
 		all.Wait()
 	})
+	eventually(b.t, func() bool { return b.in.Ready() == peers })
 }
 
 // S-ZMQ-05 with every message failing for ever: a bound queue whose copies went

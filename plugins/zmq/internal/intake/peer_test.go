@@ -103,7 +103,10 @@ func TestThePeerEnds(t *testing.T) {
 	if got := b.texts(1, wide); got[0] != "whole" {
 		t.Errorf("got %q", got)
 	}
-	b.nothing(wide) // half a message is found out when somebody asks for the rest
+	eventually(t, func() bool {
+		b.nothing(wide) // half a message is found out when somebody asks for the rest
+		return len(b.ends) > 0
+	})
 	if err := b.ended(); err == nil {
 		t.Error("Serve returns nil where the peer has ended")
 	}

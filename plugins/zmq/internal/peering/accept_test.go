@@ -142,9 +142,11 @@ func TestMaxPeers(t *testing.T) {
 		}
 	})
 	t.Run("peers stay", func(t *testing.T) {
-		zmqtest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
+		zmqtest.Until(t, "no connections", func() bool { taken, _ := s.room.counts(); return taken == 0 })
 		there := []*zmtp.Conn{foreign(t, address, zmq4.Push), foreign(t, address, zmq4.Push), foreign(t, address, zmq4.Push)}
 		s.peers(t, 3)
+		// A peer can be evicted for as long as it also counts as a handshake.
+		zmqtest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
 		if !ends(raw(t, address), patience) {
 			t.Error("a fourth peer was taken")
 		}

@@ -61,13 +61,15 @@ func TestWithoutDescriptors(t *testing.T) {
 	}
 	began := time.Now()
 	var taken []net.Conn
-	for { // until this side finds none either
+	// A failed dial is not enough: accept briefly holds a descriptor even if nothing is pending.
+	zmqtest.Until(t, "both sides are out of descriptors", func() bool {
 		nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
 		if err != nil {
-			break
+			return s.Counters().AcceptErrors > 0
 		}
 		taken = append(taken, nc)
-	}
+		return false
+	})
 	if len(taken) == 0 {
 		t.Fatal("not one descriptor was left")
 	}

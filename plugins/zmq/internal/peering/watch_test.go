@@ -68,9 +68,9 @@ func TestHeldBackReadersDoNotMakePeersSilent(t *testing.T) {
 		}
 	}))
 	conn := foreign(t, s.Addresses()[0], zmq4.Push)
+	send(t, conn, "m1") // at once, because the heartbeat timeout is already running
 	s.peers(t, 1)
 	began := time.Now()
-	send(t, conn, "m1")
 	zmqtest.Until(t, "several times the limit", func() bool { return time.Since(began) > 5*silentIntervals*interval })
 	close(hold)
 	zmqtest.Until(t, "the message", func() bool { return s.have() == 1 })
