@@ -36,7 +36,9 @@ func ExampleWithDrainLimit() {
 	var cut *host.AbandonedError
 	if errors.As(err, &cut) {
 		for _, s := range cut.Subscriptions {
-			fmt.Printf("%s: %d handler did not return\n", s.Subscription, s.Handlers)
+			if s.Handlers > 0 {
+				fmt.Printf("%s: %d handler did not return\n", s.Subscription, s.Handlers)
+			}
 		}
 	}
 	// Output: orders: 1 handler did not return

@@ -343,6 +343,11 @@ func TestShutdownKillsAndReportsAFrozenPlugin(t *testing.T) {
 	c, err := b.Client(b.ctx, "in")
 	b.must(t, err)
 	b.must(t, c.Signal(syscall.SIGSTOP))
+	// The plugin can still answer until the signal has stopped all of its threads.
+	eventually(t, "the plugin is stopped", func() bool {
+		pid, _ := syscall.Wait4(c.PID(), nil, syscall.WUNTRACED|syscall.WNOHANG, nil)
+		return pid == c.PID()
+	})
 	s.stop()
 	wantUnresponsive(t, s.result(t))
 	b.nothingLeft(t, c.PID())

@@ -35,6 +35,7 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 		text := fmt.Sprint(i)
 		pending[text] = async(t, p, text)
 	}
+	eventually(t, "a publish has arrived", func() bool { return len(b.Published("out")) > 0 })
 	b.must(t, c.Kill())
 	release()
 	maybe := 0

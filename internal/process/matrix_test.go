@@ -79,6 +79,8 @@ func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release fu
 		setup.mode = "raw"
 	case "leash":
 		setup.config.NoClose = true
+		// The host must not kill the plugin before the test has signaled it.
+		setup.config.End = defaultEndLimit
 		visit = "Close" // of the transport, which the leash calls
 	}
 	var once atomic.Bool
