@@ -68,12 +68,14 @@ func acksWithTheBrokerAway(t *testing.T, b *pulsarbroker.Broker, back bool) {
 		s.Eventually("the connection is back", s.Ready)
 	}
 	s.left(0)
+	s.Handled(len(s.Runs()))
+	endAll(s)
+	_ = s.Rest() // late acks can empty the backlog while redeliveries are in flight
 	for i, times := range handled.of(n) {
 		if times < 1 || times > 2 {
 			t.Errorf("message %d was handled %d times", i, times)
 		}
 	}
-	s.Handled(len(s.Runs()))
 	s.stop(0)
 	if lines := s.Log.Lines("level=ERROR"); len(lines) > 0 {
 		t.Errorf("errors: %v", lines)

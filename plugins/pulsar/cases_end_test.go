@@ -70,12 +70,13 @@ func TestRetryAfterBeyondAckTimeout(t *testing.T) {
 	o := settings.SubscribeOptions{AckTimeout: core.Duration(limit)}
 	var c clock
 	s := row(t, o, c.of(until(1, host.RetryAfter(limit*6/5, nil))), nil)
+	began := time.Now() // the ack timeout starts before the handler does
 	s.put("t", texts("x")...)
 	s.ran(2, 1, "x", 2, "x")
-	if took := c.between(1, 2); took < limit*9/10 || took > 20*limit {
-		t.Errorf("it came after %v", took)
-	}
 	s.left(0)
 	s.stop(0)
+	if took := c.at[1].Sub(began); took < limit*9/10 || took > 20*limit {
+		t.Errorf("it came after %v", took)
+	}
 	s.codes(map[string]int{"L-DELAY": 1})
 }

@@ -194,12 +194,13 @@ func TestPUL33ReleaseWithAckTimeout(t *testing.T) {
 			t.Parallel()
 			const timeout = 3 * time.Second
 			k := open(t, broker.Broker(t), options{kind: kind, timeout: timeout})
+			began := time.Now() // the ack timeout starts before Receive returns
 			k.publish(0, 2, false)
 			ds := k.take(2)
 			k.inner.Release([]any{ds[0].handle})
 			k.ack(ds[1])
 			d := k.next()
-			if after := d.at.Sub(ds[0].at); d.text != "m0" || after < timeout || after > 20*timeout {
+			if after := d.at.Sub(began); d.text != "m0" || after < timeout || after > 20*timeout {
 				t.Errorf("%q came after %v, want %v", d.text, after, timeout)
 			}
 			if counts(kind) && d.attempt != 2 || !counts(kind) && d.attempt != 0 {
