@@ -235,10 +235,10 @@ func TestCountersAddUpUnderFaults(t *testing.T) {
 				w.cut()
 				feed()
 				w.killed()
-				feed()
 				heal := w.b.FailPublishes("graves", memory.PublishFault{
 					Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultUnavailable, Message: "disk is full", Transient: true},
 				})
+				feed()
 				eventually(t, "refused publishes are counted", func() bool { return w.endpoint().Published.Refused > 0 })
 				heal()
 				if t.Failed() {

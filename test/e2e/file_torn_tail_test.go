@@ -51,6 +51,7 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 			}
 			stored = append(stored, e.Payload)
 		}
+		eventually(t, "the plugin's pid is logged", func() bool { return writer.plugins()["file"] > 0 })
 		// Stopped, the host cannot start another plugin before it is killed too.
 		pid := writer.plugins()["file"]
 		writer.signal(syscall.SIGSTOP)

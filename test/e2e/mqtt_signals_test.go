@@ -108,13 +108,12 @@ func TestSignalOverMQTT(t *testing.T) {
 				b.Publish(mosquitto.Message{Topic: fmt.Sprintf("jobs/%d", i), Payload: []byte("x"), QoS: 1})
 			}
 			eventually(t, "all commands run", func() bool { return lineCount(began) == n })
-			signalled := time.Now()
 			p.signalGroup(tt.signal)
 			p.says("msg", "shutting down; send the signal again to abort")
 			want, acks := n+1, n
 			if tt.twice {
 				want, acks = 2*n+1, 0
-				until(signalled.Add(200 * time.Millisecond)) // another signal is a second one
+				until(time.Now().Add(200 * time.Millisecond)) // another signal is a second one
 				p.signalGroup(tt.signal)
 				if status := p.status(); status != 128+int(tt.signal) {
 					t.Errorf("status %d", status)

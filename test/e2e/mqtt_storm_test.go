@@ -160,15 +160,17 @@ func (x *mqttStorm) storms() {
 	}
 	x.rand.Shuffle(len(events), func(i, j int) { events[i], events[j] = events[j], events[i] })
 	step := int64(x.w.messages / len(x.again))
+	reserve := step - step*3/4
 	for i, e := range events {
 		done := int64(i) * step
 		if x.calm {
 			x.tap.Store(done + step*3/4)
 		} else {
-			x.tap.Store(done + 2*step)
+			// Keep messages in reserve, because a cut may wait for further packets.
+			x.tap.Store(min(done+2*step, int64(x.w.messages)-reserve))
 		}
 		x.moves(f, done+step/2)
-		x.disturbs(e, step-step*3/4)
+		x.disturbs(e, reserve)
 		if x.calm {
 			x.moves(f, done+step)
 		}

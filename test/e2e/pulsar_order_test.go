@@ -153,6 +153,9 @@ func TestExclusiveRewindsOverPulsar(t *testing.T) {
 		b.AwaitBacklog(topic, pulsarSub, 0)
 		s.stops()
 		want := append(slices.Clone(twoKeys[:at+2]), twoKeys[at:]...)
+		if runs.runs("b10") == 1 { // the rewind arrived before the worker took b10
+			want = slices.Delete(want, at+1, at+2)
+		}
 		if diff := cmp.Diff(want, seen.all); diff != "" {
 			t.Errorf("handled (-want +got):\n%s", diff)
 		}

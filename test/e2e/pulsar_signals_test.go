@@ -106,13 +106,12 @@ func TestSignalOverPulsar(t *testing.T) {
 			p.serves()
 			peer.put(lib.ProducerOptions{Topic: topic, DisableBatching: true}, numbers(n)...) // each is an entry of its own
 			eventually(t, "all commands run", func() bool { return lineCount(began) == n })
-			signalled := time.Now()
 			p.signalGroup(tt.signal)
 			p.says("msg", "shutting down; send the signal again to abort")
 			want, left := n, int64(0)
 			if tt.twice {
 				want, left = 2*n, n
-				until(signalled.Add(200 * time.Millisecond)) // another signal is a second one
+				until(time.Now().Add(200 * time.Millisecond)) // another signal is a second one
 				p.signalGroup(tt.signal)
 				if status := p.status(); status != 128+int(tt.signal) {
 					t.Errorf("status %d", status)

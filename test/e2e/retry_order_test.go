@@ -120,6 +120,7 @@ func TestOrderAroundARetry(t *testing.T) {
 			b.must(b.WaitDelivered(b.ctx, "orders", len(twoKeys))) // so that all of it is under way
 			close(there)
 			eventually(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
+			eventually(t, "all messages have run", func() bool { _, n := runs.total(); return n == len(twoKeys) })
 			b.must(b.WaitIdle(b.ctx, "orders"))
 			s.stops()
 			if diff := cmp.Diff([]uint64{1, 2, 3}, runs.attempts("a10")); diff != "" {

@@ -76,6 +76,7 @@ subscriptions:
 	}
 	for n := 1; n <= 3; n++ {
 		p, _ := start()
+		p.serves() // the previous host may already have published enough
 		b.must(b.WaitPublished(b.ctx, "done", n*messages/4))
 		p.kill()
 		if left := filesIn(dir); len(left) > 0 {
@@ -158,11 +159,10 @@ func TestSignalToTheGroup(t *testing.T) {
 			_, err = feed.WriteString("[orders] line\n")
 			b.must(err)
 			eventually(t, "all commands run", func() bool { return lineCount(began) == 2*each+1 })
-			signalled := time.Now()
 			p.signalGroup(tt.signal)
 			p.says("msg", "shutting down; send the signal again to abort")
 			if tt.twice {
-				until(signalled.Add(200 * time.Millisecond)) // another signal is a second one
+				until(time.Now().Add(200 * time.Millisecond)) // another signal is a second one
 				p.signalGroup(tt.signal)
 				if status := p.status(); status != 128+int(tt.signal) {
 					t.Errorf("status %d", status)

@@ -68,6 +68,7 @@ func TestVeryLongLine(t *testing.T) {
 			t.Errorf("line %d: %d bytes differ from %d", i+1, len(m.Payload), len(want[i]))
 		}
 	}
+	p.says("code", "L-STREAM", "subscription", "orders")
 	reports := p.log.of("L-STREAM", "orders")
 	if len(reports) != 1 || reports[0].text("position") != "line 7" || !strings.Contains(reports[0].text("error"), "67108864") {
 		t.Errorf("reports: %v, want one that names line 7 and the limit", reports)

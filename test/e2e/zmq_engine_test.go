@@ -131,6 +131,8 @@ func TestAttemptCountOverZeroMQ(t *testing.T) {
 	}
 	eventually(t, "attempt 2 runs", func() bool { return runs.runs("retry") == 1 })
 	p.kill()
+	// A copy written to the old connection would be lost.
+	eventually(t, "the disconnect is noticed", func() bool { return !b.Ready() })
 	close(go2)
 	p = startChild(t, c, inFolder(socketFolder(t)))
 	if e := p.next("run"); e.Attempt != 3 {

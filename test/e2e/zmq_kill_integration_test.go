@@ -42,10 +42,17 @@ func TestKillsUnderRetries(t *testing.T) {
 			s.serve()
 			address := s.at(in)
 			push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{address}})
+			killed := 0
+			restarted := func() bool { return s.pid(victim) != killed && s.Ready() }
 			for i := range n {
+				if i == n-1 { // the last message must not go to a dying plugin
+					eventually(t, "the plugin has restarted", restarted)
+				}
 				push.Send("jobs", "", fmt.Sprintf("m%04d", i))
 				if i%(n/kills) == n/kills/2 {
 					eventually(t, "some have run", func() bool { all, _ := runs.total(); return all > i/2 })
+					eventually(t, "the plugin has restarted", restarted)
+					killed = s.pid(victim)
 					killPlugin(t, s, victim)
 				}
 			}

@@ -77,6 +77,8 @@ func TestOneSlowReader(t *testing.T) { // alone, since it takes all there is of 
 	})
 	before, _ := all.total()
 	warm := more
+	first, _ := strconv.Atoi(some.keys()[0])
+	early := first - 900_000 // sent before the slow one had subscribed
 	began := time.Now()
 	put := func(from, to int) {
 		for i := from; i < to; i++ {
@@ -105,8 +107,8 @@ func TestOneSlowReader(t *testing.T) { // alone, since it takes all there is of 
 	p.stops()
 	fast.stops()
 	got, distinct := some.total()
-	if dropped := misses(p.log, "out"); got != distinct || got+dropped != total+more {
-		t.Errorf("the slow one has %d (%d of them different) and %d are told as dropped, of %d", got, distinct, dropped, total+more)
+	if dropped := misses(p.log, "out"); got != distinct || got+dropped != total+more-early {
+		t.Errorf("the slow one has %d (%d of them different) and %d are told as dropped, of %d", got, distinct, dropped, total+more-early)
 	}
 	if n, _ := all.total(); n != before+total+more-warm {
 		t.Errorf("the fast one has %d of %d", n-before, total+more-warm)
