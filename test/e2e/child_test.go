@@ -80,7 +80,7 @@ func childMain(text string) int {
 	syscall.CloseOnExec(3)
 	options := append(patient(),
 		host.WithLogger(slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))),
-		host.WithDrainLimit(c.Drain), host.WithPublishLimit(time.Second),
+		host.WithDrainLimit(c.Drain),
 	)
 	if c.Crashes > 0 {
 		options = append(options, host.WithBreaker(c.Crashes, time.Minute))
