@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -132,6 +133,10 @@ func TestHostGone(t *testing.T) {
 
 // A Close that is cut by its own limit still hands over what the next life needs.
 func TestCloseAtItsLimit(t *testing.T) {
+	synctest.Test(t, testCloseAtItsLimit)
+}
+
+func testCloseAtItsLimit(t *testing.T) {
 	tr := newQueueTransport(everything())
 	tr.closed = func(ctx context.Context) ([]byte, error) {
 		<-ctx.Done()

@@ -176,6 +176,10 @@ func TestHeldCloseHandsNothingBack(t *testing.T) {
 
 // Beyond its bound a requeue is held, and its credit stays until others leave.
 func TestHeldBound(t *testing.T) {
+	synctest.Test(t, testHeldBound)
+}
+
+func testHeldBound(t *testing.T) {
 	tr := newQueueTransport(requeueNow())
 	held := HeldCapabilities(requeueNow())
 	tr.spec.Ceilings = []core.Capabilities{held}

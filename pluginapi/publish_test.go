@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -70,7 +71,6 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 			for i := range msgs {
 				mu.Lock()
 				what := plan[next]
-				next++
 				mu.Unlock()
 				switch what {
 				case 0:
@@ -92,6 +92,9 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 					done(len(msgs), confirmed)
 					done(i, Receipt{})
 				}
+				mu.Lock()
+				next++ // last, so that later is complete once all messages are counted
+				mu.Unlock()
 			}
 		}
 		l, end := drive(t, tr)
@@ -250,6 +253,10 @@ func TestPublishPanics(t *testing.T) {
 // A transport that blocks holds up neither the reader nor a Close; what it never
 // got is refused, what it has is unknown.
 func TestPublishThatBlocks(t *testing.T) {
+	synctest.Test(t, testPublishThatBlocks)
+}
+
+func testPublishThatBlocks(t *testing.T) {
 	tr := newQueueTransport(everything())
 	entered, free := make(chan struct{}), make(chan struct{})
 	tr.publish = func(context.Context, []Outgoing, func(int, Receipt)) {

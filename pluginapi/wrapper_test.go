@@ -136,6 +136,10 @@ func TestWrappersOfAPlainSubscription(t *testing.T) {
 
 // What waits to be accepted is, in its order, as soon as another one leaves.
 func TestHeldAcceptsAsOthersLeave(t *testing.T) {
+	synctest.Test(t, testHeldAcceptsAsOthersLeave)
+}
+
+func testHeldAcceptsAsOthersLeave(t *testing.T) {
 	tr := newQueueTransport(HeldCapabilities(requeueNow()))
 	tr.offers = []core.Capabilities{requeueNow()}
 	tr.wrap = func(s Subscription) Subscription { return Held(s, 1) }
