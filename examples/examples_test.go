@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,20 +102,28 @@ func TestQuickstartProgram(t *testing.T) {
 	compare(t, "quickstart", out, log)
 }
 
+// A retry can overtake unread input, so the order of the lines varies.
+func TestFilter(t *testing.T) {
+	out, log := run(t, "..", "filter/words.txt", "longshore", "run", "examples/filter/filter.yaml")
+	want := slices.Sorted(strings.Lines(readText(t, "filter/expected.txt")))
+	if diff := cmp.Diff(want, slices.Sorted(strings.Lines(out))); diff != "" {
+		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
+	}
+}
+
 func TestExamples(t *testing.T) {
 	for _, tt := range []struct {
-		name, input string
-		args        []string
+		name string
+		args []string
 	}{
-		{"filter", "filter/words.txt", []string{"longshore", "run", "examples/filter/filter.yaml"}},
-		{"custom-transport", "", []string{"longshore", "run", "examples/custom-transport/service.yaml"}},
-		{"replay-a-day", "", []string{"replay-a-day", "examples/replay-a-day/harbour.ss", "2026-11-29"}},
-		{"queue-workers", "", []string{"queue-workers"}},
-		{"fan-out", "", []string{"fan-out"}},
-		{"rpc", "", []string{"rpc"}},
+		{"custom-transport", []string{"longshore", "run", "examples/custom-transport/service.yaml"}},
+		{"replay-a-day", []string{"replay-a-day", "examples/replay-a-day/harbour.ss", "2026-11-29"}},
+		{"queue-workers", []string{"queue-workers"}},
+		{"fan-out", []string{"fan-out"}},
+		{"rpc", []string{"rpc"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			out, log := run(t, "..", tt.input, tt.args...)
+			out, log := run(t, "..", "", tt.args...)
 			compare(t, tt.name, out, log)
 		})
 	}
