@@ -168,8 +168,8 @@ func TestPacedAndGuarded(t *testing.T) {
 	if got := keyed(t, r.out); r.status != 0 || len(got["done"]) != 20 {
 		t.Errorf("got status %d and %d done, want all:\n%s", r.status, len(got["done"]), r.err)
 	}
-	// 30 runs, of which the first 5 may begin at once.
-	if took := logged(t, r.err, "host stopped").Sub(logged(t, r.err, "host is ready")); took < 25*time.Second/40 {
+	// 30 runs, of which the first 5 may begin at once, even before "host is ready" is logged.
+	if took := logged(t, r.err, "host stopped").Sub(logged(t, r.err, "retry policy configured")); took < 25*time.Second/40 {
 		t.Errorf("it took %v, want 625ms at least", took)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 )
 
 // started is a service under way.
@@ -101,10 +100,9 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		pid, _ = strconv.Atoi(strings.TrimSpace(string(b)))
 		return pid != 0
 	})
-	s.signal(t, syscall.SIGTERM)
+	s.signal(t, syscall.SIGINT)
 	s.log.says(t, "send the signal again to abort")
-	time.Sleep(100 * time.Millisecond) // one that comes sooner is the same one
-	s.signal(t, syscall.SIGTERM)
+	s.signal(t, syscall.SIGTERM) // a repeated signal could be ignored as a duplicate
 	s.ends(t, 143)
 	eventually(t, "the command's child is gone", func() bool { return !alive(pid) })
 }

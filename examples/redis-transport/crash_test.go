@@ -142,8 +142,7 @@ func consumers(t *testing.T, s *server, stream string) map[string]int64 {
 // A consumer is deleted on close, or after its pending entries are claimed.
 func TestConsumersLeave(t *testing.T) {
 	s := startServer(t)
-	const more = `, "hold": "300ms"`
-	dead := s.connect(more)
+	dead := s.connect(`, "hold": "10m"`) // so that it never reclaims x itself
 	r := s.subscribe(dead, "s", "{}")
 	publish(dead, text("s", "x"), text("s", "y"))
 	r.next()
@@ -158,7 +157,7 @@ func TestConsumersLeave(t *testing.T) {
 	if got := consumers(t, s, "s"); len(got) != 1 {
 		t.Fatalf("consumers %v, want the one that has something", got)
 	}
-	live := s.connect(more)
+	live := s.connect(`, "hold": "300ms"`)
 	next := s.subscribe(live, "s", "{}")
 	want := map[string]uint32{"x": 2, "y": 3}
 	for range want {

@@ -125,8 +125,8 @@ func TestHoldEndsElsewhere(t *testing.T) {
 	a, b := s.connect(more), s.connect(more)
 	ra, rb := s.subscribe(a, "s", "{}"), s.subscribe(b, "s", "{}")
 	publish(a, text("s", "x"))
+	from := time.Now() // before the hold starts
 	first := ra.next()
-	from := time.Now()
 	second := rb.next()
 	if took := time.Since(from); took < 390*time.Millisecond || took > limit {
 		t.Errorf("it was claimed after %v, want the hold of 400ms and a poll", took)

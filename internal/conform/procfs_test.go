@@ -8,8 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -87,6 +89,12 @@ func TestFamily(t *testing.T) {
 		_ = parent.Process.Kill()
 		_ = parent.Wait()
 	}()
+	// A process has no readable environment in the middle of exec.
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if name, _ := os.ReadFile("/proc/" + strconv.Itoa(orphan) + "/comm"); string(name) == "sleep\n" && runDirOf(orphan) == dir {
+			break
+		}
+	}
 	all := family(parent.Process.Pid)
 	for _, pid := range []int{child, orphan} {
 		if !slices.Contains(all, pid) {

@@ -134,7 +134,7 @@ func serve(t testing.TB, g *grpc.Server) *grpc.ClientConn {
 			t.Error(err)
 		}
 		g.Stop()
-		if err := <-served; err != nil {
+		if err := <-served; err != nil && !errors.Is(err, grpc.ErrServerStopped) { // Stop may precede Serve
 			t.Error(err)
 		}
 	})
