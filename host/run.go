@@ -173,6 +173,16 @@ func (r *run) fail(err error) {
 	}
 }
 
+// failure returns an error passed to fail that nobody has read, or nil.
+func (r *run) failure() error {
+	select {
+	case err := <-r.failed:
+		return err
+	default:
+		return nil
+	}
+}
+
 // nudge makes the main loop and WaitReady look at the consumers again.
 func (r *run) nudge() {
 	r.host.changed.notify()
@@ -194,7 +204,7 @@ func (r *run) serve(ctx context.Context) error {
 		switch r.progress(ctx) {
 		case sourcesDone:
 			r.log.Info("all sources have ended")
-			return nil
+			return r.failure()
 		case sourcesQuieting:
 			if poll == nil {
 				poll = time.NewTimer(quietPoll)

@@ -291,6 +291,21 @@ func TestFailFastStopsTheService(t *testing.T) {
 	}
 }
 
+func TestFailFastDuringShutdownIsReturned(t *testing.T) {
+	q := newQueues()
+	q.put("orders", "one")
+	s := newService()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
+		stop()
+		panic(errBroken)
+	}, host.OnPanic(host.FailFast))
+	if err := s.Run(ctx); !errors.As(err, new(*host.HandlerError)) {
+		t.Errorf("got %v, want a *HandlerError", err)
+	}
+}
+
 func TestTimeoutEndsTheContext(t *testing.T) {
 	q := newQueues()
 	q.put("orders", "one")

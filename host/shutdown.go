@@ -82,6 +82,9 @@ func (r *run) stop(cause error) error {
 		}
 	}
 	err := errors.Join(cause, lost.err())
+	if failed, ok := errors.AsType[*HandlerError](r.failure()); ok && err == nil { // FailFast during the drain
+		err = failed
+	}
 	if err != nil {
 		r.log.Warn("host stopped", "error", err)
 	} else {
