@@ -217,7 +217,10 @@ func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) 
 		Since: latest(consumer.Since, on.Since, host.Since), Paused: consumer.Paused,
 	}
 	if s.hooks != nil {
-		out.Hooks = int(s.hooks.waiting()) //nolint:gosec // of what is in memory
+		if s.consumer.State().Reporting { // read after the counters, so that no call goes unseen
+			out.Hooks = 1
+		}
+		out.Hooks = max(out.Hooks, int(s.hooks.waiting())) //nolint:gosec // of what is in memory
 	}
 	down := func(since time.Time, reason string) {
 		out.State, out.Since, out.Reason = SubscriptionDown, since, shorten(reason)

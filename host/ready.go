@@ -21,8 +21,10 @@ const journalRecheck = 100 * time.Millisecond
 // and shutdown has not begun.
 func (h *Host) Ready() bool {
 	h.made("Ready")
-	r := h.run.Load()
-	return r != nil && r.ready()
+	h.mu.Lock()
+	state, r := h.state, h.shown
+	h.mu.Unlock()
+	return state == StateServing && r.ready()
 }
 
 // WaitReady blocks until [Host.Ready] is true. It may be called before [Host.Run], and

@@ -73,6 +73,7 @@ type State struct {
 	Circuit    dispatch.CircuitState
 	Regained   time.Time // when withheld credit was last restored
 	InWork     uint64
+	Reporting  bool   // see settlement.Executor.Reporting
 	Unacked    uint64 // see stream.Status
 	Position   string // of the newest delivery
 }
@@ -165,7 +166,7 @@ func (c *Consumer) State() State {
 	return State{
 		Since: source.Since, Attached: attached, Generation: generation,
 		Ended: source.Progress == stream.Ended, Fault: source.Fault, CaughtUp: source.Progress == stream.CaughtUp,
-		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(),
+		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
 	}
 }

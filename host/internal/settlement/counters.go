@@ -37,10 +37,11 @@ type Counters struct {
 
 // tally is the executor's part of Counters.
 type tally struct {
-	results [ResultStale + 1]uint64
-	ended   uint64
-	lost    uint64
-	waiting uint64
+	results   [ResultStale + 1]uint64
+	ended     uint64
+	lost      uint64
+	waiting   uint64
+	reporting int
 }
 
 func (t *tally) add(r Result, lost bool) {

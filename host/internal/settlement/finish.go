@@ -41,9 +41,7 @@ func (s *Settlement) finish() (reusable bool) {
 		e.abandoned.Lost++
 	}
 	if summary != nil { // while s is active, so that shutdown waits for the call
-		e.Lock.Unlock()
 		e.report(summary, result, isLost)
-		e.Lock.Lock()
 	}
 	e.deactivate(s)
 	e.Lock.Unlock()
@@ -94,10 +92,10 @@ func (e *Executor) onRetryDone(summary *Finished, o retry.Outcome) {
 	e.tally.waiting--
 	e.tally.add(result, isLost)
 	e.notifyIfIdle()
-	e.Lock.Unlock()
 	if summary != nil {
 		e.report(summary, result, isLost)
 	}
+	e.Lock.Unlock()
 }
 
 // observer returns a function that completes the trace of a handed-over plan with the
@@ -135,10 +133,19 @@ func (s *Settlement) summary() *Finished {
 	return &Finished{Delivery: s.Delivery, Handler: s.run.result, Over: !core.Admit(&s.e.o.Policy, &s.decision.Case)}
 }
 
+// report calls Options.Finished. It releases the caller's lock meanwhile.
 func (e *Executor) report(f *Finished, result Result, isLost bool) {
+	e.tally.reporting++
+	e.Lock.Unlock()
 	f.Result, f.Lost, f.Took = result, isLost, time.Since(f.Delivery.Received)
 	e.o.Finished(f)
+	e.Lock.Lock()
+	e.tally.reporting--
 }
+
+// Reporting reports whether a counted delivery is still on its way to Options.Finished.
+// The caller holds the lock.
+func (e *Executor) Reporting() bool { return e.tally.reporting > 0 }
 
 // dropBorrowed clears everything that points into the frame.
 func (s *Settlement) dropBorrowed() {
