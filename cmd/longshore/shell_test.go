@@ -182,3 +182,15 @@ func TestShellToolsEnforceTheLock(t *testing.T) {
 	expect(t, 3, "fail  lock file", "doctor", "service.yaml")
 	expect(t, 3, "plugin lock service.yaml", "pub", "service.yaml", "in", "orders", "x")
 }
+
+func TestMissingScriptFailsBeforeAnyDelivery(t *testing.T) {
+	file := service(t, `
+endpoints:
+  p: {transport: pipe, stdio: true, settings: {loopback: true}}
+subscriptions:
+  - {from: p, name: a, exec: {command: [sh, missing.sh]}, max_attempts: 3}
+`)
+	expect(t, 3, "missing.sh does not exist", "run", file)
+	expect(t, 3, "missing.sh does not exist", "doctor", file)
+	expect(t, 0, "Handler result", "explain", file)
+}

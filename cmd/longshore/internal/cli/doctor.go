@@ -71,7 +71,7 @@ func (a *App) diagnose(ctx context.Context, path string, timeout time.Duration, 
 	} else {
 		report.Add("lock file", "the installed plugins match it", err)
 	}
-	o := service.Options{Logger: log, Environ: a.Environ}
+	o := service.Options{Logger: log, Environ: a.Environ, Resources: new(service.Resources)}
 	if f.Journal != nil {
 		o.Host = []host.Option{host.WithJournal(unopenedJournal{})}
 	}

@@ -104,21 +104,38 @@ func (c *Command) CheckLineEndings() error {
 	return nil
 }
 
-// checkScript returns an ErrStart if a command such as "sh handler.sh" exited with
-// status because of its script file.
-func (c *Command) checkScript(status int) error {
+// script returns the file that a command such as "sh handler.sh" runs, or "".
+func (c *Command) script() string {
 	if len(c.Args) == 0 || !interpreters.MatchString(c.Path) || !scripts.MatchString(c.Args[0]) {
+		return ""
+	}
+	return c.Args[0]
+}
+
+// FindScript returns an error if the command passes a missing script to an interpreter.
+func (c *Command) FindScript() error {
+	script, dirs := c.script(), []string{""}
+	if shells.MatchString(c.Path) && !strings.Contains(script, "/") { // bash searches PATH too
+		dirs = append(dirs, filepath.SplitList(os.Getenv("PATH"))...)
+	}
+	if script == "" || slices.ContainsFunc(dirs, func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, script))
+		return !errors.Is(err, fs.ErrNotExist)
+	}) {
 		return nil
 	}
-	script := c.Args[0]
+	return fmt.Errorf("%w: %s does not exist; use a path relative to the working directory", ErrStart, script)
+}
+
+// checkScript returns an ErrStart if the command exited with status because of its script file.
+func (c *Command) checkScript(status int) error {
 	shellError := status == 2 || status == 126 || status == 127
-	if _, err := os.Stat(script); errors.Is(err, fs.ErrNotExist) && (shellError || !shells.MatchString(c.Path)) {
-		return fmt.Errorf("%w: %s does not exist; use a path relative to the working directory", ErrStart, script)
+	if shellError && c.script() != "" {
+		if err := c.CheckLineEndings(); err != nil {
+			return fmt.Errorf("%w: %w", ErrStart, err)
+		}
 	}
-	if err := c.CheckLineEndings(); err != nil && shellError {
-		return fmt.Errorf("%w: %w", ErrStart, err)
-	}
-	return nil
+	return c.FindScript()
 }
 
 // startError classifies an error of exec.Cmd.Start.

@@ -43,6 +43,9 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 		Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), Payload: s.Forward != nil,
 		Env: o.Environ, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
 	}
+	if err := c.FindScript(); err != nil && o.Resources != nil { // explain may run in another directory
+		return nil, err
+	}
 	if err := c.CheckLineEndings(); err != nil {
 		c.Logger.Warn(err.Error(), "code", core.LogCheck.String())
 	}
