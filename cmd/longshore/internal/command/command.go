@@ -14,6 +14,7 @@ package command
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os/exec"
@@ -91,7 +92,12 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 	if c.Payload {
 		stdout.max = maxPayload
 	}
-	cmd.Stdout, cmd.Stderr = stdout, stderr
+	pipe, err := newCapture(stdout)
+	if err != nil {
+		return nil, c.startError(err)
+	}
+	defer closeAll(pipe.r, pipe.w)
+	cmd.Stdout, cmd.Stderr = pipe.w, stderr
 	terminate := cmd.Cancel
 	var ended atomic.Bool // by us
 	cmd.Cancel = func() error {
@@ -101,7 +107,12 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, c.startError(err)
 	}
-	err := cmd.Wait()
+	err = cmd.Wait()
+	if ended.Load() || errors.Is(err, exec.ErrWaitDelay) { // the grace has been given
+		pipe.finish(0)
+	} else {
+		pipe.finish(endGrace)
+	}
 	// Nothing of the group may outlive the message. That it is gone already is
 	// the common case.
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"io"
+	"os"
+	"syscall"
+	"time"
+)
+
+// maxPipeBuffer is the most that an unprivileged process can leave in a pipe.
+const maxPipeBuffer = 1 << 20
+
+// capture reads a command's output through a pipe. os/exec would discard unread bytes
+// after WaitDelay, so a stalled host could forward a truncated payload.
+type capture struct {
+	r, w   *os.File
+	to     io.Writer
+	copied chan error
+}
+
+func newCapture(to io.Writer) (*capture, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	c := &capture{r: r, w: w, to: to, copied: make(chan error, 1)}
+	go func() {
+		_, err := io.Copy(to, r)
+		c.copied <- err
+	}()
+	return c, nil
+}
+
+// finish gives the command's children grace to close the pipe, then takes what it holds.
+func (c *capture) finish(grace time.Duration) {
+	closeAll(c.w)
+	_ = c.r.SetReadDeadline(time.Now().Add(grace)) // pipes support deadlines
+	if <-c.copied == nil {
+		return
+	}
+	if raw, err := c.r.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			rest := make([]byte, maxPipeBuffer)
+			n, _ := syscall.Read(int(fd), rest) // does not block; fails if the pipe is empty
+			_, _ = c.to.Write(rest[:max(n, 0)])
+		})
+	}
+}
