@@ -19,10 +19,14 @@ const (
 	otherErrors = "(other errors)"
 	// numbered is a word that contains a digit.
 	numbered = `[\pL_+-]*\d[\pL\w+-]*`
+	// status is an HTTP or exit status. It tells an outage from a bad message, so it is kept.
+	status = `\b(?:HTTP|status|status code) \d{1,3}\b`
 )
 
-// variablePart matches an email address, a number, time or ID, or a hash without digits.
-var variablePart = regexp.MustCompile(`[\w.+-]+@[\w-]+(?:\.[\w-]+)+|` + numbered + `(?:[.,:]` + numbered + `)*|\b[a-fA-F]{8,}\b`)
+var statusPart = regexp.MustCompile(`^` + status)
+
+// variablePart matches a status, an email address, a number, time or ID, or a hash without digits.
+var variablePart = regexp.MustCompile(status + `|[\w.+-]+@[\w-]+(?:\.[\w-]+)+|` + numbered + `(?:[.,:]` + numbered + `)*|\b[a-fA-F]{8,}\b`)
 
 // DeadLetterGroup counts the dead letters of one subscription whose errors differ only in
 // numbers and IDs.
@@ -67,7 +71,12 @@ func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (group
 type groupKey struct{ endpoint, subscription, pattern string }
 
 func groupKeyOf(l *dlq.Letter) groupKey {
-	return groupKey{l.Endpoint, l.Subscription, variablePart.ReplaceAllLiteralString(l.Error, "*")}
+	return groupKey{l.Endpoint, l.Subscription, variablePart.ReplaceAllStringFunc(l.Error, func(part string) string {
+		if statusPart.MatchString(part) {
+			return part
+		}
+		return "*"
+	})}
 }
 
 // groupID finds or creates a group.

@@ -81,6 +81,7 @@ func TestErrorPatternsHideNumbersAndIDs(t *testing.T) {
 		`no user "f47ac10b-abcd-4372-a567-0e02b2c3d479"`: `no user "*"`,
 		"dial 127.0.0.1:80: timeout after 1.5µs":         "dial *: timeout after *",
 		"GET /orders/ord_9Xk at 2026-01-02T03:04:05Z.":   "GET /orders/* at *.",
+		"HTTP 503: order 7, exit status 2, status 12345": "HTTP 503: order *, exit status 2, status *",
 		"commit deadbeef by ann@example.com failed":      "commit * by * failed",
 		"publish to orders@broker: bad field":            "publish to orders@broker: bad field",
 	} {
