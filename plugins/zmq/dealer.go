@@ -98,8 +98,12 @@ func (d *dealer) take(p *peering.Peer, decoder *message.Decoder, frames [][]byte
 		return
 	}
 	if !d.hand(p, string(id), &m) {
-		d.endpoint.log.Debug("reply skipped: no matching request", "peer", p.Remote, "correlation_id", string(id), "skipped", d.skipped.Add(1))
+		d.skip(p, string(id))
 	}
+}
+
+func (d *dealer) skip(p *peering.Peer, id string) {
+	d.endpoint.log.Debug("reply skipped: no matching request", "peer", p.Remote, "correlation_id", id, "skipped", d.skipped.Add(1))
 }
 
 // decode reads a reply into m and returns the id of its request.
@@ -208,6 +212,11 @@ func (d *dealer) given(r *request, p *peering.Peer) {
 	defer d.mu.Unlock()
 	r.peer = p
 	m, answered := r.early[p]
+	for other := range r.early {
+		if other != p {
+			d.skip(other, r.id)
+		}
+	}
 	r.early = nil
 	if answered {
 		d.answer(r, m)
