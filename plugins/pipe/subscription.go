@@ -158,7 +158,7 @@ func (s *subscription) take(room pluginapi.Room) (b pluginapi.Batch, err error) 
 	}
 	switch {
 	case i.settings.Loopback && i.cause == nil:
-		if !roomy(room) {
+		if !more() {
 			break // a copy that comes now is not delivered at once
 		}
 		b.CaughtUp = !s.caughtUp
