@@ -128,7 +128,7 @@ func work(h *host.Host, url pulsar.URL, name string) {
 	reports := host.To[Report](h, broker.To(done))
 	host.Handle(todo, func(ctx context.Context, m *host.Message[Job]) error {
 		select {
-		case <-time.After(20 * time.Millisecond): // simulate work
+		case <-time.After(200 * time.Millisecond): // simulate work
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -9,5 +9,5 @@ subscriptions:
     name: words
     exec: {command: [examples/filter/translate.sh], timeout: 5s, trim_newline: true}
     forward: {to: lines, name: out}
-    max_attempts: 3 # a failed line goes to the back of the queue
+    max_attempts: 3
     backoff: {first: 50ms, max: 1s}

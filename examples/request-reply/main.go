@@ -70,7 +70,7 @@ func run(ctx context.Context, url mqtt.URL) error {
 const berths = "harbour/berths"
 
 // slow is the duration of a simulated slow lookup.
-const slow = time.Second
+const slow = 4 * time.Second
 
 // answer registers the harbour office. Services in the same group share the requests.
 func answer(h *host.Host, url mqtt.URL) {
@@ -100,7 +100,7 @@ func answer(h *host.Host, url mqtt.URL) {
 
 // ask sends a request and describes the result.
 func ask(ctx context.Context, h *host.Host, to core.Destination, q Question) string {
-	a, err := host.Request[Question, Answer](ctx, h, to, q, host.WithTimeout(300*time.Millisecond))
+	a, err := host.Request[Question, Answer](ctx, h, to, q, host.WithTimeout(2*time.Second))
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return "no answer in time"

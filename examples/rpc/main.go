@@ -68,7 +68,7 @@ func run(ctx context.Context) error {
 }
 
 // slow is how long the bank takes for gold.
-const slow = time.Second
+const slow = 4 * time.Second
 
 // answer declares a bank and returns the endpoint that it listens on.
 func answer(h *host.Host) *host.Endpoint {
@@ -107,7 +107,7 @@ func answer(h *host.Host) *host.Endpoint {
 
 // ask sends a request and describes the result.
 func ask(ctx context.Context, h *host.Host, rates core.Destination, q Question) string {
-	a, err := host.Request[Question, Answer](ctx, h, rates, q, host.WithTimeout(300*time.Millisecond))
+	a, err := host.Request[Question, Answer](ctx, h, rates, q, host.WithTimeout(2*time.Second))
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return "no answer in time"
