@@ -84,7 +84,10 @@ func brokerWithOrder(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)
 	b := mochi.New(&mochi.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
-	t.Cleanup(func() { b.Close() })
+	t.Cleanup(func() {
+		b.Listeners.Close("test", func(string) {}) // Close alone can deadlock while the client leaves
+		b.Close()
+	})
 	check(b.AddHook(new(auth.AllowHook), nil))
 	check(b.AddListener(listeners.NewNet("test", l)))
 	check(b.Serve())

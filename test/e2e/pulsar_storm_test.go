@@ -240,6 +240,9 @@ func (x *pulsarStorm) die() {
 func (x *pulsarStorm) kill() {
 	x.t.Helper()
 	pid := x.hosts[1+x.rand.IntN(len(x.hosts)-1)].plugins()["in"]
+	if pid == 0 {
+		x.t.Fatal("the host has not logged its plugin")
+	}
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) { // the last one may have hit it just now
 		x.t.Fatal(err)
 	}

@@ -52,7 +52,15 @@ func newBroker() (*broker, error) {
 }
 
 // close ends the broker and all connections.
-func (b *broker) close() { _ = b.server.Close() } // it never fails
+func (b *broker) close() {
+	// Server.Close can deadlock on its client list if a client leaves at that moment.
+	b.server.Listeners.Close("demo", func(string) {
+		for _, c := range b.server.Clients.GetAll() {
+			c.Stop(packets.ErrServerShuttingDown)
+		}
+	})
+	_ = b.server.Close() // it never fails
+}
 
 // settings returns the settings of an endpoint that connects to the broker.
 func (b *broker) settings() mqtt.Settings {
