@@ -5,9 +5,14 @@ package envelope
 import (
 	"encoding/binary"
 	"sync"
+
+	"github.com/segmentio/asm/base64"
 )
 
 const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+
+// strict is vectorised, which speeds up a replay of messages with headers.
+var strict = base64.StdEncoding.Strict()
 
 // toText holds the two characters of twelve bits, the first one in the low
 // byte.
@@ -15,25 +20,6 @@ var toText = sync.OnceValue(func() *[1 << 12]uint16 {
 	t := new([1 << 12]uint16)
 	for i := range t {
 		t[i] = uint16(alphabet[i>>6]) | uint16(alphabet[i&63])<<8
-	}
-	return t
-})
-
-// noBits are the bits of two characters that are not both of the alphabet: more
-// than twelve.
-const noBits = 0xffff
-
-// toBits holds the twelve bits of two characters, the first one in the low
-// byte of the index. Text that decodes uses 14 KiB of it.
-var toBits = sync.OnceValue(func() *[1 << 16]uint16 {
-	t := new([1 << 16]uint16)
-	for i := range t {
-		t[i] = noBits
-	}
-	for i, c := range []byte(alphabet) {
-		for k, d := range []byte(alphabet) {
-			t[int(c)|int(d)<<8] = uint16(i<<6 | k)
-		}
 	}
 	return t
 })
@@ -89,59 +75,7 @@ func decodedLen(text []byte) (int, bool) {
 // of text is one that decodedLen takes, dst has decodeSlack bytes more than
 // decodedLen says.
 func decode(dst, text []byte) bool {
-	if len(text) == 0 {
-		return true
-	}
-	t := toBits()
-	last := text[len(text)-4:]
-	dst, text, ok := decodeLong(dst, text[:len(text)-4])
-	if !ok {
-		return false
-	}
-	dst, text, seen := decodeWords(t, dst, text)
-	if len(text) >= 4 {
-		a, b := uint32(t[binary.LittleEndian.Uint16(text)]), uint32(t[binary.LittleEndian.Uint16(text[2:])])
-		seen |= a | b
-		binary.BigEndian.PutUint32(dst, a<<20|b<<8)
-		dst = dst[3:]
-	}
-	return seen>>12 == 0 && decodeLast(t, dst, last)
-}
-
-// decodeWords decodes eight characters at a time and returns what is left, and
-// more than twelve bits where one was none of the alphabet. It stands alone so
-// that all it needs stays in registers.
-func decodeWords(t *[1 << 16]uint16, dst, text []byte) (restDst, restText []byte, seen uint32) {
-	for len(text) >= 8 && len(dst) >= 8 {
-		a, b := uint32(t[binary.LittleEndian.Uint16(text)]), uint32(t[binary.LittleEndian.Uint16(text[2:])])
-		c, d := uint32(t[binary.LittleEndian.Uint16(text[4:])]), uint32(t[binary.LittleEndian.Uint16(text[6:])])
-		seen |= a | b | c | d
-		binary.BigEndian.PutUint64(dst, uint64(a<<12|b)<<40|uint64(c<<12|d)<<16)
-		text, dst = text[8:], dst[6:]
-	}
-	return dst, text, seen
-}
-
-// decodeLast decodes the four characters that may be padded.
-func decodeLast(t *[1 << 16]uint16, dst, text []byte) bool {
-	first, second := t[binary.LittleEndian.Uint16(text)], uint16(0)
-	bytes := 3
-	switch {
-	case text[3] != '=':
-		second = t[binary.LittleEndian.Uint16(text[2:])]
-	case text[2] != '=':
-		bytes = 2
-		second = t[uint16(text[2])|'A'<<8]
-	default:
-		bytes = 1
-	}
-	if first == noBits || second == noBits {
-		return false
-	}
-	v := uint32(first)<<12 | uint32(second)
-	for i := range bytes {
-		dst[i] = byte(v >> 16)
-		v = v << 8 & 0xffffff
-	}
-	return v == 0
+	want, _ := decodedLen(text)
+	n, err := strict.Decode(dst, text)
+	return err == nil && n == want // the library skips line breaks
 }

@@ -43,7 +43,7 @@ func TestBase64(t *testing.T) {
 	}
 }
 
-// Every length, from every alignment, as the loop over words decodes it.
+// Every length, from every alignment.
 func TestBase64Lengths(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
 	data := make([]byte, 4096)
@@ -60,11 +60,6 @@ func TestBase64Lengths(t *testing.T) {
 		if len(text) < 4 {
 			continue
 		}
-		clear(dst)
-		words, rest, seen := decodeWords(toBits(), dst, text[:len(text)-4])
-		if done := len(dst) - len(words); seen>>12 != 0 || !bytes.Equal(dst[:done], data[:done]) || len(rest) >= 8 {
-			t.Fatalf("%d bytes are not decoded by words", n)
-		}
 		bad := text[int(random.Uint64()%uint64(len(text)))/4*4:]
 		bad[0] = byte(random.Uint64()) | 0x80
 		if decode(dst, text) {
@@ -75,7 +70,7 @@ func TestBase64Lengths(t *testing.T) {
 
 // Every character that is none of the alphabet is refused at every place.
 func TestBase64Refuses(t *testing.T) {
-	for _, n := range []int{1, 2, 3, 6, 7, 8, 9, 12, 23, 24} {
+	for _, n := range []int{1, 2, 3, 6, 7, 8, 9, 12, 23, 24, 100} {
 		text := []byte(base64.StdEncoding.EncodeToString(make([]byte, n)))
 		for at := range text {
 			for c := range 256 {
@@ -123,28 +118,4 @@ func FuzzBase64(f *testing.F) {
 			t.Errorf("%x encodes to %q, want %q", data, text, want)
 		}
 	})
-}
-
-func BenchmarkBase64(b *testing.B) {
-	plain := make([]byte, 622)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(plain)
-	text := []byte(base64.StdEncoding.EncodeToString(plain))
-	into := make([]byte, len(text))
-	strict := base64.StdEncoding.Strict()
-	for _, way := range []struct {
-		name string
-		run  func()
-	}{
-		{"decode", func() { decode(into, text) }},
-		{"decode std", func() { _, _ = strict.Decode(into, text) }},
-		{"encode", func() { encode(into, plain) }},
-		{"encode std", func() { base64.StdEncoding.Encode(into, plain) }},
-	} {
-		b.Run(way.name, func(b *testing.B) {
-			b.SetBytes(int64(len(text)))
-			for b.Loop() {
-				way.run()
-			}
-		})
-	}
 }

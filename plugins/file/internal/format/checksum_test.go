@@ -29,9 +29,6 @@ func TestChecksumIsTheDefinition(t *testing.T) {
 		if got, want := Extend(crc, p), bitwise(crc, p); got != want {
 			t.Errorf("got %04x, want %04x", got, want)
 		}
-		if got := extend(crc, p); got != bitwise(crc, p) {
-			t.Errorf("by look-ups: got %04x, want %04x", got, bitwise(crc, p))
-		}
 		cut := rapid.IntRange(0, len(p)).Draw(t, "cut")
 		if got, want := Extend(Extend(crc, p[:cut]), p[cut:]), Extend(crc, p); got != want {
 			t.Errorf("in two parts: got %04x, want %04x", got, want)
