@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// LingerTime is how long a Linger delays a signal.
-const LingerTime = time.Millisecond
+// LingerTime is how long a Linger delays a signal. It is less than a window reads ahead.
+const LingerTime = 4 * time.Millisecond
 
 // Linger wakes a writer late, so that it sends several things at once. A call to a plugin
 // costs more than many handlers do. The zero value is ready; callers hold a lock.
