@@ -93,7 +93,7 @@ func (c pulsarCase) libraryConsume(s *sample) {
 	m.report()
 }
 
-// libraryPublish uses the plugin's publish window and batch limits.
+// libraryPublish uses the host's in-flight limit and the plugin's batch limits.
 func (c pulsarCase) libraryPublish(s *sample) {
 	producer, err := c.library(s).CreateProducer(pulsar.ProducerOptions{
 		Topic: rand.Text(), MaxPendingMessages: inFlight,

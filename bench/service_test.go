@@ -17,8 +17,8 @@ import (
 )
 
 // inFlight is the number of unconfirmed publishes that every publisher allows.
-// It matches the host's default.
-const inFlight = 1024
+// It matches the default of host.InFlight.
+const inFlight = 256
 
 var payload = source.Payload(payloadSize)
 
