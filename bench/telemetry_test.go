@@ -13,7 +13,7 @@ import (
 )
 
 // BenchmarkMetrics measures the cost of metrics where it shows most: with a transport and a
-// handler that do no work, and a window that does not limit them.
+// handler that do no work.
 func BenchmarkMetrics(b *testing.B) {
 	offAndOn := func(f func(*service)) []variant {
 		return []variant{
@@ -22,7 +22,7 @@ func BenchmarkMetrics(b *testing.B) {
 		}
 	}
 	compare(b, "raw", 1_000_000, offAndOn(func(s *service) {
-		s.consume("orders", host.Options(source.Options{Size: payloadSize, Count: s.n}), host.Window(1024, 0)).report()
+		s.consume("orders", host.Options(source.Options{Size: payloadSize, Count: s.n})).report()
 	})...)
 	compare(b, "publish", 200_000, offAndOn(func(s *service) { s.publish("orders") })...)
 }
