@@ -33,10 +33,10 @@ func newCapture(to io.Writer) (*capture, error) {
 	return c, nil
 }
 
-// finish gives the command's children grace to close the pipe, then takes what it holds.
-func (c *capture) finish(grace time.Duration) {
+// finish gives the command's children until deadline to close the pipe, then takes what it holds.
+func (c *capture) finish(deadline time.Time) {
 	closeAll(c.w)
-	_ = c.r.SetReadDeadline(time.Now().Add(grace)) // pipes support deadlines
+	_ = c.r.SetReadDeadline(deadline) // pipes support deadlines
 	if <-c.copied == nil {
 		return
 	}

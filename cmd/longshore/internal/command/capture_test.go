@@ -18,7 +18,7 @@ func TestOutputSurvivesAReaderThatMissedItsDeadline(t *testing.T) {
 	_ = c.r.SetReadDeadline(time.Now())
 	c.copied <- <-c.copied
 	_, _ = c.w.WriteString("payload")
-	if c.finish(0); got.String() != "payload" {
+	if c.finish(time.Now()); got.String() != "payload" {
 		t.Errorf("got %q, want the payload", got.String())
 	}
 }

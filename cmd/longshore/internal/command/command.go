@@ -14,10 +14,10 @@ package command
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os/exec"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -92,26 +92,30 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 	if c.Payload {
 		stdout.max = maxPayload
 	}
-	pipe, err := newCapture(stdout)
-	if err != nil {
-		return nil, c.startError(err)
+	var pipes []*capture
+	for _, to := range []*output{stdout, stderr} {
+		pipe, err := newCapture(to)
+		if err != nil {
+			return nil, c.startError(err)
+		}
+		defer closeAll(pipe.r, pipe.w)
+		pipes = append(pipes, pipe)
 	}
-	defer closeAll(pipe.r, pipe.w)
-	cmd.Stdout, cmd.Stderr = pipe.w, stderr
+	cmd.Stdout, cmd.Stderr = pipes[0].w, pipes[1].w
 	terminate := cmd.Cancel
 	var ended atomic.Bool // by us
+	graceEnd := sync.OnceValue(func() time.Time { return time.Now().Add(endGrace) })
 	cmd.Cancel = func() error {
 		ended.Store(true)
+		graceEnd() // counts from now, not from the exit
 		return terminate()
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, c.startError(err)
 	}
-	err = cmd.Wait()
-	if ended.Load() || errors.Is(err, exec.ErrWaitDelay) { // the grace has been given
-		pipe.finish(0)
-	} else {
-		pipe.finish(endGrace)
+	err := cmd.Wait()
+	for _, pipe := range pipes {
+		pipe.finish(graceEnd())
 	}
 	// Nothing of the group may outlive the message. That it is gone already is
 	// the common case.

@@ -112,10 +112,16 @@ func (c *Command) script() string {
 	return c.Args[0]
 }
 
+// searchesPath reports whether the command is a shell that looks for scripts in PATH.
+func (c *Command) searchesPath() bool {
+	shell, _ := filepath.EvalSymlinks(c.Path) // sh is often a link to dash
+	return shells.MatchString(c.Path) && !slices.Contains([]string{"dash", "zsh", "busybox"}, filepath.Base(shell))
+}
+
 // FindScript returns an error if the command passes a missing script to an interpreter.
 func (c *Command) FindScript() error {
 	script, dirs := c.script(), []string{""}
-	if shells.MatchString(c.Path) && !strings.Contains(script, "/") { // bash searches PATH too
+	if c.searchesPath() && !strings.Contains(script, "/") {
 		dirs = append(dirs, filepath.SplitList(os.Getenv("PATH"))...)
 	}
 	if script == "" || slices.ContainsFunc(dirs, func(dir string) bool {
@@ -130,10 +136,11 @@ func (c *Command) FindScript() error {
 // checkScript returns an ErrStart if the command exited with status because of its script file.
 func (c *Command) checkScript(status int) error {
 	shellError := status == 2 || status == 126 || status == 127
-	if shellError && c.script() != "" {
-		if err := c.CheckLineEndings(); err != nil {
-			return fmt.Errorf("%w: %w", ErrStart, err)
-		}
+	if c.script() == "" || shells.MatchString(c.Path) && !shellError {
+		return nil
+	}
+	if err := c.CheckLineEndings(); err != nil {
+		return fmt.Errorf("%w: %w", ErrStart, err)
 	}
 	return c.FindScript()
 }
