@@ -82,7 +82,7 @@ var errRanBefore = errors.New("run host: Run was already called; create a new ho
 // Run returns nil after a clean shutdown. Otherwise it returns one or more of these
 // errors, joined:
 //   - [*StartError] if the host did not start
-//   - [*EndpointError] or [*HandlerError] if a failure caused the shutdown
+//   - [*EndpointError] or [*HandlerError] if a failure stopped the host
 //   - [*AbandonedError] if shutdown left work unfinished
 func (h *Host) Run(ctx context.Context) error {
 	h.made("Run")

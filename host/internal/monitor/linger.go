@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// LingerTime is how long a Linger delays a signal. It is less than a window reads ahead.
+// LingerTime is how long a Linger delays a signal. Keep it below dispatch.ReadAhead.
 const LingerTime = 4 * time.Millisecond
 
 // Linger wakes a writer late, so that it sends several things at once. A call to a plugin
