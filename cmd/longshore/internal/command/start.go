@@ -120,15 +120,18 @@ func (c *Command) searchesPath() bool {
 
 // FindScript returns an error if the command passes a missing script to an interpreter.
 func (c *Command) FindScript() error {
-	script, dirs := c.script(), []string{""}
-	if c.searchesPath() && !strings.Contains(script, "/") {
+	script := c.script()
+	if script == "" {
+		return nil
+	}
+	dirs := []string{""}
+	if !strings.Contains(script, "/") && c.searchesPath() {
 		dirs = append(dirs, filepath.SplitList(os.Getenv("PATH"))...)
 	}
-	if script == "" || slices.ContainsFunc(dirs, func(dir string) bool {
-		_, err := os.Stat(filepath.Join(dir, script))
-		return !errors.Is(err, fs.ErrNotExist)
-	}) {
-		return nil
+	for _, dir := range dirs {
+		if _, err := os.Stat(filepath.Join(dir, script)); !errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
 	}
 	return fmt.Errorf("%w: %s does not exist; use a path relative to the working directory", ErrStart, script)
 }
