@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
@@ -102,7 +104,7 @@ func TestCodecs(t *testing.T) {
 		t.Error(err)
 	}
 	want := []string{"pointer {1 2}", "pointer {3 }", "raw 1,2", "value {1 2}", "value {3 4}", "value {5 6}"}
-	eventually(t, "all are handled", func() bool { return len(told.all()) == len(want) && len(in.took("answers")) == 1 })
+	waittest.Until(t, "all are handled", func() bool { return len(told.all()) == len(want) && len(in.took("answers")) == 1 })
 	if diff := cmp.Diff(want, told.all()); diff != "" {
 		t.Errorf("handled (-want +got):\n%s", diff)
 	}
@@ -113,7 +115,7 @@ func TestCodecs(t *testing.T) {
 	if diff := cmp.Diff([]core.Message{{Name: "out", Payload: []byte("7,8"), Headers: header("text/csv")}}, in.took("out")); diff != "" {
 		t.Errorf("published (-want +got):\n%s", diff)
 	}
-	eventually(t, "the undecodable are told", func() bool { return len(s.log.lines("code=L-DEC")) == 2 })
+	waittest.Until(t, "the undecodable are told", func() bool { return len(s.log.lines("code=L-DEC")) == 2 })
 }
 
 // A codec takes the place of a built-in one, of protobuf messages as well.
@@ -126,9 +128,9 @@ func TestCodecsInPlaceOfBuiltInOnes(t *testing.T) {
 	host.Handle(e.Subscription("protos"), func(context.Context, *host.Message[*wrapperspb.StringValue]) error { return nil })
 	s.serve(t)
 	put(in, "structs", "application/json", "x")
-	eventually(t, "the first is read", func() bool { return len(in.verdicts("structs")) == 1 })
+	waittest.Until(t, "the first is read", func() bool { return len(in.verdicts("structs")) == 1 })
 	put(in, "protos", "application/protobuf", "x")
-	eventually(t, "the second is read", func() bool { return len(in.verdicts("protos")) == 1 })
+	waittest.Until(t, "the second is read", func() bool { return len(in.verdicts("protos")) == 1 })
 	if diff := cmp.Diff([]string{"*host_test.line", "*wrapperspb.StringValue"}, seen); diff != "" {
 		t.Errorf("read (-want +got):\n%s", diff)
 	}
@@ -155,7 +157,7 @@ func TestCodecsThatPanic(t *testing.T) {
 		func(context.Context, *host.Message[line]) error { return nil }, host.OnPanic(host.AsAck))
 	s.serve(t)
 	put(in, "values", "text/csv", "panic,1")
-	eventually(t, "it is acked", func() bool { return len(in.verdicts("values")) == 1 })
+	waittest.Until(t, "it is acked", func() bool { return len(in.verdicts("values")) == 1 })
 	if got := in.verdicts("values"); got[0] != "ack panic,1" {
 		t.Errorf("got %v, want what OnPanic says", got)
 	}

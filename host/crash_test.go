@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -329,9 +331,9 @@ func TestLostConnectionTurnsReadinessOff(t *testing.T) {
 	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA())).Subscription("orders"), acks)
 	s.serve(t)
 	b.Down()
-	eventually(t, "not ready without the broker", func() bool { return !s.Ready() })
+	waittest.Until(t, "not ready without the broker", func() bool { return !s.Ready() })
 	b.Up()
-	eventually(t, "ready again", s.Ready)
+	waittest.Until(t, "ready again", s.Ready)
 	b.Publish("orders", memory.Text("one"))
 	b.must(t, b.WaitSettled(b.ctx, "orders", 1))
 	if s.Generation("mem") != 1 {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
@@ -46,19 +48,19 @@ func testPause(t *testing.T) {
 	}
 	orders.Resume()
 	orders.Resume()
-	if got := receive(t, began); got != "one" || orders.Paused() {
+	if got := waittest.Receive(t, began); got != "one" || orders.Paused() {
 		t.Errorf("got %s, paused %v", got, orders.Paused())
 	}
 	orders.Pause() // while one is handled and the other has arrived
 	close(release)
-	eventually(t, "the one that was handled is acked", func() bool { return len(in.verdicts("orders")) == 1 })
+	waittest.Until(t, "the one that was handled is acked", func() bool { return len(in.verdicts("orders")) == 1 })
 	in.put("orders", "three")
 	synctest.Wait()
 	if len(began) > 0 {
 		t.Errorf("%s was begun while paused", <-began)
 	}
 	orders.Resume()
-	eventually(t, "all are acked", func() bool { return len(in.verdicts("orders")) == 3 })
+	waittest.Until(t, "all are acked", func() bool { return len(in.verdicts("orders")) == 3 })
 	orders.Pause()
 	s.stop()
 	if err := s.result(t); err != nil {
@@ -83,7 +85,7 @@ func TestPauseLosesNothing(t *testing.T) {
 	}, host.MaxAttempts(3))
 	in.put("orders", "one", "two", "three") // before startup, so that they arrive together
 	s.serve(t)
-	receive(t, began)
+	waittest.Receive(t, began)
 	orders.Pause()
 	close(release)
 	s.stop()
@@ -117,7 +119,7 @@ func TestWorkers(t *testing.T) {
 	for i := range 2 * workers {
 		in.put("orders", fmt.Sprint(i))
 	}
-	eventually(t, "all are acked", func() bool { return len(in.verdicts("orders")) == 2*workers })
+	waittest.Until(t, "all are acked", func() bool { return len(in.verdicts("orders")) == 2*workers })
 	if got := most.Load(); got != workers {
 		t.Errorf("%d ran at a time, want %d", got, workers)
 	}
@@ -200,7 +202,7 @@ func TestKeyFunctionsThatThrow(t *testing.T) {
 	}))
 	in.put("orders", "one", "panic", "exit", "two")
 	s.serve(t)
-	eventually(t, "all are settled", func() bool { return len(in.verdicts("orders")) == 4 })
+	waittest.Until(t, "all are settled", func() bool { return len(in.verdicts("orders")) == 4 })
 	if diff := cmp.Diff([]string{"ack one", "ack two", "reject exit", "reject panic"}, in.verdicts("orders")); diff != "" {
 		t.Errorf("verdicts (-want +got):\n%s", diff)
 	}

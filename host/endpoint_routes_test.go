@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -59,7 +60,7 @@ func TestHugeReplyTo(t *testing.T) {
 			{Name: "reply-to", Value: []byte(strings.Repeat("x", size) + strconv.Itoa(i))},
 		}}, nil)
 	}
-	eventually(t, "all are settled", func() bool { return len(q.verdicts("orders")) == n })
+	waittest.Until(t, "all are settled", func() bool { return len(q.verdicts("orders")) == n })
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	// The queues of the test keep what was read, and each reply under its name.

@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -211,9 +213,9 @@ func TestAbsurdVoids(t *testing.T) {
 				return nil
 			})
 			s.serve(t)
-			eventually(t, "the voids are read", func() bool { return len(s.log.lines("all voids are sent")) > 0 })
+			waittest.Until(t, "the voids are read", func() bool { return len(s.log.lines("all voids are sent")) > 0 })
 			close(voided)
-			eventually(t, "the rest is handled", func() bool { return len(runs) >= tt.ran })
+			waittest.Until(t, "the rest is handled", func() bool { return len(runs) >= tt.ran })
 			s.stop()
 			if err := s.result(t); err != nil || len(runs) != tt.ran {
 				t.Errorf("%d runs, want %d; %v", len(runs), tt.ran, err)
@@ -275,7 +277,7 @@ func TestReceiptsThatBreakTheProtocol(t *testing.T) {
 			defer cancel()
 			if tt.name == "never" {
 				go func() {
-					receive(t, reached)
+					waittest.Receive(t, reached)
 					cancel()
 				}()
 			}

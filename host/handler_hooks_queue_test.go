@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // While 1024 calls of hooks wait nothing more is begun.
@@ -28,12 +29,12 @@ func TestSlowHooksHoldUpTheSubscription(t *testing.T) {
 	}
 	// One is being told of, 1024 wait, and what had begun by then is within the
 	// window.
-	eventually(t, "nothing more is begun", func() bool { return len(in.verdicts("orders")) >= 1025 })
+	waittest.Until(t, "nothing more is begun", func() bool { return len(in.verdicts("orders")) >= 1025 })
 	if got := len(in.verdicts("orders")); got > 1025+64 {
 		t.Errorf("%d were settled while their hooks wait, want at most %d", got, 1025+64)
 	}
 	close(release)
-	eventually(t, "all are told", func() bool { return len(told.all()) == all })
+	waittest.Until(t, "all are told", func() bool { return len(told.all()) == all })
 }
 
 // Health counts the calls that wait or run.
@@ -46,7 +47,7 @@ func TestHealthCountsHooks(t *testing.T) {
 	hooks := func() int { return s.Health().Endpoints[0].Subscriptions[0].Hooks }
 	s.serve(t)
 	in.put("orders", "1", "2", "3")
-	eventually(t, "one runs and two wait", func() bool { return hooks() == 3 })
+	waittest.Until(t, "one runs and two wait", func() bool { return hooks() == 3 })
 	close(release)
-	eventually(t, "none is left", func() bool { return hooks() == 0 })
+	waittest.Until(t, "none is left", func() bool { return hooks() == 0 })
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
@@ -89,7 +91,7 @@ func TestHooks(t *testing.T) {
 		"settled retry 1 retry retried no",
 		"settled retry 2 retry dead-lettered no",
 	}
-	eventually(t, "all is told", func() bool { return len(told.all()) >= len(want) })
+	waittest.Until(t, "all is told", func() bool { return len(told.all()) >= len(want) })
 	if diff := cmp.Diff(want, told.all()); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
 	}
@@ -110,7 +112,7 @@ func TestFinalFailuresWithoutDeadLetter(t *testing.T) {
 	s.serve(t)
 	in.put("orders", "retry")
 	want := []string{"failed late 8 dropped <nil> ", "failed retry 2 dropped no "}
-	eventually(t, "both are told", func() bool { return len(told.all()) >= len(want) })
+	waittest.Until(t, "both are told", func() bool { return len(told.all()) >= len(want) })
 	if diff := cmp.Diff(want, told.all()); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
 	}
@@ -133,8 +135,8 @@ func TestHooksThatThrow(t *testing.T) {
 		}))
 	s.serve(t)
 	in.put("orders", "one", "two", "three")
-	eventually(t, "all are told", func() bool { return len(told.all()) == 3 })
-	eventually(t, "both are logged", func() bool {
+	waittest.Until(t, "all are told", func() bool { return len(told.all()) == 3 })
+	waittest.Until(t, "both are logged", func() bool {
 		return len(s.log.lines("level=ERROR", "hook panicked", "panic=ouch", "rule=AfterSettle", "subscription=orders")) == 1 &&
 			len(s.log.lines("level=ERROR", "runtime.Goexit")) == 1
 	})
@@ -163,10 +165,10 @@ func TestStopWaitsForHooks(t *testing.T) {
 		}))
 	s.serve(t)
 	in.put("orders", "one", "two")
-	receive(t, began)
-	eventually(t, "both are settled", func() bool { return len(in.verdicts("orders")) == 2 })
+	waittest.Receive(t, began)
+	waittest.Until(t, "both are settled", func() bool { return len(in.verdicts("orders")) == 2 })
 	s.stop()
-	eventually(t, "the stop has begun", func() bool { return !s.Ready() })
+	waittest.Until(t, "the stop has begun", func() bool { return !s.Ready() })
 	close(release)
 	if err := s.result(t); err != nil {
 		t.Errorf("the host stops with %v", err)
@@ -194,14 +196,14 @@ func testStopLeavesHooksBehind(t *testing.T) {
 		}))
 	s.serve(t)
 	in.put("orders", "one", "two", "three")
-	ctx := receive(t, began)
+	ctx := waittest.Receive(t, began)
 	synctest.Wait()
 	s.stop()
 	var e *host.AbandonedError
 	if err := s.result(t); !errors.As(err, &e) || len(e.Subscriptions) != 1 || e.Subscriptions[0].Hooks != 3 {
 		t.Errorf("got %v, want three hooks of one subscription", err)
 	}
-	receive(t, ctx.Done())
+	waittest.Receive(t, ctx.Done())
 }
 
 // S-GEN-66: a hook given twice is refused, with both places.

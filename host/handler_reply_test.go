@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -50,7 +52,7 @@ func TestReplies(t *testing.T) {
 	in.take(ask(`{"n":1}`, "Reply-To", "mine", "Correlation-ID", "c-1", "x-tenant", "t"), []byte("carry"))
 	in.take(ask(`{"n":2}`), []byte("carry"))
 	in.take(ask(`{"n":-1}`, "reply-to", "mine"), nil)
-	eventually(t, "all are settled", func() bool { return len(in.verdicts("ask")) == 3 })
+	waittest.Until(t, "all are settled", func() bool { return len(in.verdicts("ask")) == 3 })
 	if diff := cmp.Diff([]string{"ack " + `{"n":1}`, "ack " + `{"n":2}`, "reject " + `{"n":-1}`}, in.verdicts("ask")); diff != "" {
 		t.Errorf("verdicts (-want +got):\n%s", diff)
 	}
@@ -79,7 +81,7 @@ func TestRepliesCarry(t *testing.T) {
 	s.serve(t)
 	in.take(ask(`{"n":1}`, "reply-to", "mine"), []byte("carry"))
 	in.take(ask(`{"n":2}`), []byte("carry"))
-	eventually(t, "both are settled", func() bool { return len(in.verdicts("ask")) == 2 })
+	waittest.Until(t, "both are settled", func() bool { return len(in.verdicts("ask")) == 2 })
 	if string(sent.Carry) != "carry" || sent.Purpose != pluginapi.PurposeReply {
 		t.Errorf("got carry %q and purpose %v, want the delivery's own and a reply", sent.Carry, sent.Purpose)
 	}
@@ -94,7 +96,7 @@ func TestRepliesWithoutDestination(t *testing.T) {
 	host.HandleReply(attach(s.Host, "in", in).Subscription("ask"), twice)
 	s.serve(t)
 	in.take(ask(`{"n":1}`), nil)
-	eventually(t, "it is acked", func() bool { return len(in.verdicts("ask")) == 1 })
+	waittest.Until(t, "it is acked", func() bool { return len(in.verdicts("ask")) == 1 })
 	if got := s.log.lines("level=DEBUG", "reply discarded"); len(got) != 1 {
 		t.Errorf("%d lines tell of it, want one: %v", len(got), got)
 	}
@@ -143,7 +145,7 @@ func TestRepliesThatFail(t *testing.T) {
 				host.MaxAttempts(2), host.DeadLetterTo(dest("in", "dead")))
 			s.serve(t)
 			in.take(ask(`{"n":1}`, "reply-to", "mine"), nil)
-			eventually(t, "it is a dead letter", func() bool { return len(in.took("dead")) == 1 })
+			waittest.Until(t, "it is a dead letter", func() bool { return len(in.took("dead")) == 1 })
 			lines := s.log.lines("level=WARN", "code=L-REPLY", c.say, "subscription=ask", "reply=mine")
 			if len(lines) != 2 {
 				t.Errorf("got %d lines L-REPLY with %q, want 2", len(lines), c.say)
@@ -168,7 +170,7 @@ func TestRepliesBesideForward(t *testing.T) {
 	host.HandleReply(attach(s.Host, "in", in).Subscription("ask"), twice, host.Forward(dest("", "archive")))
 	s.serve(t)
 	in.take(ask(`{"n":1}`, "reply-to", "mine"), nil)
-	eventually(t, "it is acked", func() bool { return len(in.verdicts("ask")) == 1 })
+	waittest.Until(t, "it is acked", func() bool { return len(in.verdicts("ask")) == 1 })
 	if len(in.took("archive")) != 1 || len(in.took("mine")) != 1 {
 		t.Errorf("got %v and %v, want one of each", in.took("archive"), in.took("mine"))
 	}
@@ -181,7 +183,7 @@ func TestReplyOn(t *testing.T) {
 	host.HandleReply(attach(s.Host, "again", again).Subscription("ask"), twice, host.ReplyOn(attach(s.Host, "rpc", rpc)))
 	s.serve(t)
 	again.take(ask(`{"n":1}`, "reply-to", "mine", "correlation-id", "c-1"), nil)
-	eventually(t, "it is acked", func() bool { return len(again.verdicts("ask")) == 1 })
+	waittest.Until(t, "it is acked", func() bool { return len(again.verdicts("ask")) == 1 })
 	if len(rpc.took("mine")) != 1 || len(again.took("mine")) != 0 {
 		t.Errorf("got %v over the requests' endpoint and %v over its own", rpc.took("mine"), again.took("mine"))
 	}

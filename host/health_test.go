@@ -17,6 +17,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -318,13 +320,13 @@ func TestHealthOfARealProcess(t *testing.T) {
 	mem := func() host.EndpointHealth { return s.Health().Endpoints[0] }
 
 	b.Down()
-	eventually(t, "disconnected", func() bool { return mem().State == host.EndpointDisconnected })
+	waittest.Until(t, "disconnected", func() bool { return mem().State == host.EndpointDisconnected })
 	cut := mem()
 	if cut.Reason == "" || cut.Subscriptions[0].State != host.SubscriptionDown || cut.Subscriptions[0].Reason != cut.Reason {
 		t.Errorf("without a broker it is %+v", cut)
 	}
 	b.Up()
-	eventually(t, "connected", func() bool { return mem().State == host.EndpointUp })
+	waittest.Until(t, "connected", func() bool { return mem().State == host.EndpointUp })
 	if back := mem(); back.Reason != "" || !back.Since.After(cut.Since) || back.Subscriptions[0].State != host.SubscriptionOpen ||
 		back.Subscriptions[0].Since != back.Since {
 		t.Errorf("with the broker again it is %+v", back)
@@ -334,19 +336,19 @@ func TestHealthOfARealProcess(t *testing.T) {
 	b.must(t, err)
 	pause := b.PauseAt("", memory.AtExec) // until all is seen
 	b.must(t, c.Panic(b.ctx, memory.PanicGoroutine))
-	eventually(t, "restarting", func() bool { return mem().State == host.EndpointRestarting })
+	waittest.Until(t, "restarting", func() bool { return mem().State == host.EndpointRestarting })
 	down := mem()
 	if !strings.Contains(down.Reason, "exited with status 2") {
 		t.Errorf("reason %q, want how the process ended", down.Reason)
 	}
-	eventually(t, "its last words", func() bool {
+	waittest.Until(t, "its last words", func() bool {
 		return strings.Contains(strings.Join(mem().Stderr, "\n"), "panic: ")
 	})
 	if got := mem().Panic; !strings.HasPrefix(got, "panic: ") {
 		t.Errorf("got panic %q, want its first line", got)
 	}
 	pause.Release()
-	eventually(t, "up again", func() bool { return mem().State == host.EndpointUp })
+	waittest.Until(t, "up again", func() bool { return mem().State == host.EndpointUp })
 	if up := mem(); up.Generation != 2 || up.Restarts != 1 || up.Reason != "" || up.Panic != "" {
 		t.Errorf("after a restart it is %+v", up)
 	}

@@ -128,30 +128,6 @@ func (s *service) result(t *testing.T) error {
 	}
 }
 
-// eventually waits until ok says so.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
-		}
-		time.Sleep(time.Millisecond)
-	}
-}
-
-// receive waits for a value.
-func receive[T any](t *testing.T, c <-chan T) T {
-	t.Helper()
-	select {
-	case v := <-c:
-		return v
-	case <-time.After(patience):
-		t.Fatal("nothing comes")
-		panic("unreached")
-	}
-}
-
 // attach attaches queues in process.
 func attach(h *host.Host, name string, q *queues) *host.Endpoint {
 	return h.Endpoint(name, host.Plugin{InProcess: q}, nil)

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // The allowed growth between restarts 50 and 150.
@@ -45,7 +46,7 @@ func holding(t *testing.T) held {
 // that has not seen the last kill yet is ready as well.
 func upAgain(t *testing.T, s *service, n uint64) {
 	t.Helper()
-	eventually(t, "the host is up again", func() bool {
+	waittest.Until(t, "the host is up again", func() bool {
 		e := s.Health().Endpoints[0]
 		return e.Restarts >= n && e.State == host.EndpointUp && s.Ready()
 	})
@@ -80,7 +81,7 @@ func TestRestartsLeakNothing(t *testing.T) {
 		}
 	})
 	// Goroutines of the last restart may take a moment to end.
-	eventually(t, "goroutines and descriptors are as before", func() bool {
+	waittest.Until(t, "goroutines and descriptors are as before", func() bool {
 		at150 = holding(t)
 		return at150.goroutines <= at50.goroutines+moreGoroutines && at150.descriptors <= at50.descriptors+moreDescriptors
 	})

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
@@ -53,7 +55,7 @@ func TestMiddleware(t *testing.T) {
 	s.serve(t)
 	in.take(core.Message{Name: "orders", Payload: []byte(`{"id":7}`), Headers: core.Headers{{Name: "x-a", Value: []byte("1")}}}, nil)
 	put(in, "orders", "", "{") // undecodable: middleware does not run
-	eventually(t, "both are settled", func() bool { return len(in.verdicts("orders")) == 2 })
+	waittest.Until(t, "both are settled", func() bool { return len(in.verdicts("orders")) == 2 })
 	want := []string{
 		"one in", `orders 1 in/orders {"id":7} attempt 1 last false snoozes 0 published false`, "two in",
 		"handler 7 one two", "two out drop", "one out drop",
@@ -137,7 +139,7 @@ func TestMiddlewareDecides(t *testing.T) {
 			stranger <- &host.Message[[]byte]{}
 			s.serve(t)
 			in.put("orders", "x")
-			eventually(t, "it is settled", func() bool { return len(in.verdicts("orders")) == 1 })
+			waittest.Until(t, "it is settled", func() bool { return len(in.verdicts("orders")) == 1 })
 			if got := in.verdicts("orders")[0]; got != c.want {
 				t.Errorf("got %s, want %s", got, c.want)
 			}
@@ -156,7 +158,7 @@ func TestMiddlewareWithoutHandler(t *testing.T) {
 	host.Handle[[]byte](attach(s.Host, "in", in).Subscription("orders"), nil, host.Forward(dest("", "out")), host.Middleware(named(&told, "one")))
 	s.serve(t)
 	in.put("orders", "x")
-	eventually(t, "it is forwarded", func() bool { return len(in.took("out")) == 1 })
+	waittest.Until(t, "it is forwarded", func() bool { return len(in.took("out")) == 1 })
 	if diff := cmp.Diff([]string{"one in", "one out <nil>"}, told.lines); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
 	}

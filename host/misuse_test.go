@@ -16,6 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
@@ -317,5 +319,5 @@ func TestNeverRetryIsLoggedAsThat(t *testing.T) {
 	}, host.OnError(host.Is(os.ErrNotExist), host.NeverRetry))
 	s.serve(t)
 	q.put("orders", "x")
-	eventually(t, "it is logged", func() bool { return len(s.log.lines("code=L-ERR", "outcome=never-retry")) == 1 })
+	waittest.Until(t, "it is logged", func() bool { return len(s.log.lines("code=L-ERR", "outcome=never-retry")) == 1 })
 }

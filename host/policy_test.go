@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -35,7 +37,7 @@ func TestNeverRetry(t *testing.T) {
 		return errors.New("try again")
 	}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")), host.OnError(host.Is(errNoCustomer), host.NeverRetry))
 	s.serve(t)
-	eventually(t, "two dead letters", func() bool { return len(q.took("dead")) == 2 })
+	waittest.Until(t, "two dead letters", func() bool { return len(q.took("dead")) == 2 })
 	s.stop()
 	if err := s.result(t); err != nil {
 		t.Fatal(err)
@@ -105,7 +107,7 @@ func TestDefaultsOfAService(t *testing.T) {
 	host.Handle(in.Subscription("a"), fails)
 	host.Handle(in.Subscription("b"), fails, host.MaxAttempts(3))
 	s.serve(t)
-	eventually(t, "two dead letters", func() bool { return len(q.took("dead")) == 2 })
+	waittest.Until(t, "two dead letters", func() bool { return len(q.took("dead")) == 2 })
 	s.stop()
 	if err := s.result(t); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -73,7 +75,7 @@ func (b *bench) attach(h *host.Host, name string, s settings.Settings) *host.End
 func (b *bench) nothingLeft(t *testing.T, pids ...int) {
 	t.Helper()
 	for _, pid := range pids {
-		eventually(t, "the plugin is gone", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
+		waittest.Until(t, "the plugin is gone", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 	}
 	if files := b.files(t); len(files) > 0 {
 		t.Errorf("left behind: %v", files)
@@ -288,14 +290,14 @@ func TestStopOfARealPlugin(t *testing.T) {
 			}
 			s.serve(t)
 			for range n {
-				receive(t, started)
+				waittest.Receive(t, started)
 			}
 			c, err := b.Client(b.ctx, "mem")
 			b.must(t, err)
 			b.must(t, c.Signal(sig))
 			s.stop()
 			// Until a subscription's intake has stopped its lane may begin another.
-			eventually(t, "all intake has stopped", func() bool { return len(s.log.lines("code=L-END")) == n })
+			waittest.Until(t, "all intake has stopped", func() bool { return len(s.log.lines("code=L-END")) == n })
 			close(release)
 			if err := s.result(t); err != nil {
 				t.Error(err)
@@ -319,7 +321,7 @@ func TestHungPluginIsReplaced(t *testing.T) {
 	host.Handle(b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA())).Subscription("orders"), acks)
 	s.serve(t)
 	var c *memory.Client
-	eventually(t, "a plugin is stopped", func() bool {
+	waittest.Until(t, "a plugin is stopped", func() bool {
 		var err error
 		c, err = b.Client(b.ctx, "mem")
 		b.must(t, err)
@@ -344,7 +346,7 @@ func TestShutdownKillsAndReportsAFrozenPlugin(t *testing.T) {
 	b.must(t, err)
 	b.must(t, c.Signal(syscall.SIGSTOP))
 	// The plugin can still answer until the signal has stopped all of its threads.
-	eventually(t, "the plugin is stopped", func() bool {
+	waittest.Until(t, "the plugin is stopped", func() bool {
 		pid, _ := syscall.Wait4(c.PID(), nil, syscall.WUNTRACED|syscall.WNOHANG, nil)
 		return pid == c.PID()
 	})

@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -70,7 +72,7 @@ func TestPublishAsyncWaitsForRoomOnly(t *testing.T) {
 				default:
 				}
 				cancel()
-				if e := failure(t, receive(t, full)); e.MaybeSent || !errors.Is(e, context.Canceled) {
+				if e := failure(t, waittest.Receive(t, full)); e.MaybeSent || !errors.Is(e, context.Canceled) {
 					t.Errorf("got %v, want it unsent for its context", e)
 				}
 				if isDone(first) || isDone(second) {
@@ -87,7 +89,7 @@ func TestPublishAsyncWaitsForRoomOnly(t *testing.T) {
 					full <- err
 				}()
 				release()
-				if err := receive(t, full); err != nil {
+				if err := waittest.Receive(t, full); err != nil {
 					t.Error(err)
 				}
 				for _, p := range []*host.Pending{first, second} {
@@ -203,9 +205,9 @@ func TestPublishIsGivenUpInFlight(t *testing.T) {
 			_, err := p.Publish(ctx, []byte("m"))
 			told <- err
 		}()
-		eventually(t, "it is sent", func() bool { return len(x.Published("out")) > 0 })
+		waittest.Until(t, "it is sent", func() bool { return len(x.Published("out")) > 0 })
 		cancel()
-		if e := failure(t, receive(t, told)); !errors.Is(e, context.Canceled) {
+		if e := failure(t, waittest.Receive(t, told)); !errors.Is(e, context.Canceled) {
 			t.Errorf("got %v", e)
 		}
 	}
@@ -234,7 +236,7 @@ func TestOrderedReceipts(t *testing.T) {
 	last := async(t, p, "last")
 	x.held(t, "out", 3)
 	hold[1]()
-	eventually(t, "all but the first have their receipts", func() bool {
+	waittest.Until(t, "all but the first have their receipts", func() bool {
 		return x.Health().Endpoints[0].Published.Missing == 1
 	})
 	for i, q := range []*host.Pending{first, second, refused, last} {

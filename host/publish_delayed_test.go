@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
@@ -101,14 +103,14 @@ func TestDelayedPublishesArriveOnTimeWithTheirOptions(t *testing.T) {
 				}
 				clear(buffer)
 				q.put("orders", "handler")
-				eventually(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
+				waittest.Until(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
 				if c.crash {
 					s.Abort()
 					_ = s.result(t)
 					s, _ = serveDelaying(t, q, nil, withJournal())
 				}
 				for range 3 {
-					if got, want := receive(t, sent), `1m0s id {"priority":7} 0s ""`; got != want {
+					if got, want := waittest.Receive(t, sent), `1m0s id {"priority":7} 0s ""`; got != want {
 						t.Errorf("got %s, want %s", got, want)
 					}
 				}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -148,7 +150,7 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 			if diff := cmp.Diff([]string{c.now, c.later}, []string{now, later}); diff != "" {
 				t.Error(diff)
 			}
-			eventually(t, "all receipts are there", func() bool { return x.Health().Endpoints[0].Published.Missing == 0 })
+			waittest.Until(t, "all receipts are there", func() bool { return x.Health().Endpoints[0].Published.Missing == 0 })
 			if got := len(x.Published("out")); got != c.sent {
 				t.Errorf("%d messages left, want %d", got, c.sent)
 			}

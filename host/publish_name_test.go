@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -39,7 +40,7 @@ func TestWithNameChoosesTheDestinationOfOneMessage(t *testing.T) {
 			t.Fatal(err)
 		}
 		q.put("orders", "handler")
-		eventually(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
+		waittest.Until(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
 		if got, want := fmt.Sprint(q.left("a"), q.left("b"), q.left("c"), q.left("later")), "[async] [sync] [handler] [default]"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -72,7 +73,7 @@ func TestDelayedPublishesUseTheCapabilitiesOfTheirOwnName(t *testing.T) {
 				}
 			}
 			q.put("orders", "handler")
-			eventually(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
+			waittest.Until(t, "the order is acked", func() bool { return len(q.left("orders")) == 0 })
 			if c.crash {
 				s.Abort()
 				_ = s.result(t)
@@ -144,7 +145,7 @@ func TestForwardTemplateRoutesOrDeadLettersEachMessage(t *testing.T) {
 		q.take(core.Message{Name: "to/router", Payload: []byte(payload), Headers: core.Headers{{Name: "id", Value: []byte(id)}}}, nil)
 	}
 	q.put("to/router", "missing")
-	eventually(t, "all are settled", func() bool { return len(q.left("to/router")) == 0 })
+	waittest.Until(t, "all are settled", func() bool { return len(q.left("to/router")) == 0 })
 	got := fmt.Sprint(q.left("to/a"), q.left("to/b"), q.left("dead"), len(q.verdicts("to/router")))
 	if want := "[one two] [] [level loop missing] 5"; got != want {
 		t.Errorf("got %s, want %s", got, want)

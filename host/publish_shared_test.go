@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -47,7 +48,7 @@ func TestPublishDoesNotShareWhatItIsCutOffFrom(t *testing.T) {
 				copy(payload, "PAYLOAD")
 				copy(value, "VALUE")
 				close(release)
-				if got := receive(t, read); got != "payload value" {
+				if got := waittest.Receive(t, read); got != "payload value" {
 					t.Errorf("the transport read %q", got)
 				}
 				// What is published in the meantime does not change it either.

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // TestAKilledPluginAnswersAllPending kills the plugin with a thousand publishes
@@ -35,7 +36,7 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 		text := fmt.Sprint(i)
 		pending[text] = async(t, p, text)
 	}
-	eventually(t, "a publish has arrived", func() bool { return len(b.Published("out")) > 0 })
+	waittest.Until(t, "a publish has arrived", func() bool { return len(b.Published("out")) > 0 })
 	b.must(t, c.Kill())
 	release()
 	maybe := 0
@@ -61,7 +62,7 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 	if maybe == 0 || maybe < len(arrived) {
 		t.Errorf("%d may have been sent, %d arrived", maybe, len(arrived))
 	}
-	eventually(t, "the next life publishes", func() bool {
+	waittest.Until(t, "the next life publishes", func() bool {
 		ctx, cancel := context.WithTimeout(b.ctx, 100*time.Millisecond)
 		defer cancel()
 		_, err := p.PublishAsync(ctx, []byte("next"))
@@ -123,7 +124,7 @@ func TestPublishesOverKills(t *testing.T) {
 		c, err := b.Client(b.ctx, "mem")
 		b.must(t, err)
 		before := sure.Load()
-		eventually(t, "publishes are confirmed", func() bool { return sure.Load() > before+50 })
+		waittest.Until(t, "publishes are confirmed", func() bool { return sure.Load() > before+50 })
 		b.must(t, c.Kill())
 	}
 	close(stop)
@@ -155,7 +156,7 @@ func TestAStopWaitsForPending(t *testing.T) {
 	q := async(t, p, "m")
 	x.held(t, "out", 1)
 	x.stop()
-	eventually(t, "it stops", func() bool { return len(x.log.lines("host is shutting down")) == 1 })
+	waittest.Until(t, "it stops", func() bool { return len(x.log.lines("host is shutting down")) == 1 })
 	if isDone(q) {
 		t.Error("it is done without its receipt")
 	}
@@ -201,7 +202,7 @@ func TestAnAbortAnswersPending(t *testing.T) {
 				t.Errorf("got %v", e)
 			}
 		}
-		if e := failure(t, receive(t, waits)); e.MaybeSent || !errors.Is(e, host.ErrEndpointDown) {
+		if e := failure(t, waittest.Receive(t, waits)); e.MaybeSent || !errors.Is(e, host.ErrEndpointDown) {
 			t.Errorf("got %v", e)
 		}
 		var abandoned *host.AbandonedError

@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -66,7 +68,7 @@ func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
 	}, host.Publishes(first, second), host.Forward(x.mem.To("third")), host.OnPanic(host.AsDrop))
 	x.Publish("orders", memory.Text("dropped"), memory.Text("panics"), memory.Text("acked"))
 	x.serve(t)
-	receive(t, returning)
+	waittest.Receive(t, returning)
 	x.held(t, "second", 3)
 	if got := x.All("orders")[2].State; got != memory.Outstanding {
 		t.Errorf("it is %v before all receipts are there", got)
@@ -152,7 +154,7 @@ func TestNothingLeavesWhereOneCannot(t *testing.T) {
 	}, host.Publishes(a, b), host.Backoff(host.Constant(20*time.Millisecond)))
 	x.serve(t)
 	x.Publish("orders", memory.Text("m"))
-	eventually(t, "PublishWith says that the endpoint is down", func() bool { return said.Load() != nil })
+	waittest.Until(t, "PublishWith says that the endpoint is down", func() bool { return said.Load() != nil })
 	if e := failure(t, said.Load().(error)); !errors.Is(e, host.ErrEndpointDown) || e.MaybeSent {
 		t.Errorf("got %v", e)
 	}
@@ -200,7 +202,7 @@ func TestPublishWithIsRefused(t *testing.T) {
 	}, host.Publishes(out, small, out))
 	x.Publish("orders", memory.Text("m"))
 	x.serve(t)
-	m := receive(t, kept)
+	m := waittest.Receive(t, kept)
 	x.settled(t, "orders")
 	want := []string{
 		"4 bytes of payload and headers exceed the destination's limit of 3",

@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // blockedWaitReady starts a WaitReady call and checks that it blocks.
@@ -31,14 +32,14 @@ func TestWaitReadyFollowsStartupReconnectAndShutdown(t *testing.T) {
 		host.To[[]byte](x.Host, x.mem.To("out"))
 		ready := blockedWaitReady(t, x.service)
 		x.run(t)
-		if err := receive(t, ready); err != nil || !x.Health().Ready {
+		if err := waittest.Receive(t, ready); err != nil || !x.Health().Ready {
 			t.Fatalf("after startup: got %v, %+v", err, x.Health())
 		}
 		x.Down()
-		eventually(t, "disconnected", func() bool { return !x.Ready() })
+		waittest.Until(t, "disconnected", func() bool { return !x.Ready() })
 		ready = blockedWaitReady(t, x.service)
 		x.Up()
-		if err := receive(t, ready); err != nil {
+		if err := waittest.Receive(t, ready); err != nil {
 			t.Fatalf("after a reconnect: %v", err)
 		}
 		x.stop()
@@ -60,7 +61,7 @@ func TestWaitReadyReturnsTheStartupOrContextError(t *testing.T) {
 		}
 		ready := blockedWaitReady(t, s)
 		want := startError(t, s)
-		if err := receive(t, ready); !errors.Is(err, want) || !errors.Is(err, host.ErrStopped) {
+		if err := waittest.Receive(t, ready); !errors.Is(err, want) || !errors.Is(err, host.ErrStopped) {
 			t.Errorf("got %v, want ErrStopped and %v", err, want)
 		}
 	})
@@ -72,10 +73,10 @@ func TestWaitReadyWaitsForTheJournalToRecover(t *testing.T) {
 		s, p := serveDelaying(t, newQueues(), nil, host.WithJournal(j))
 		j.broken.Store(true)
 		async(t, p, "one", host.WithDelay(time.Hour))
-		eventually(t, "not ready", func() bool { return !s.Ready() })
+		waittest.Until(t, "not ready", func() bool { return !s.Ready() })
 		ready := blockedWaitReady(t, s)
 		j.broken.Store(false)
-		if err := receive(t, ready); err != nil {
+		if err := waittest.Receive(t, ready); err != nil {
 			t.Error(err)
 		}
 	})

@@ -15,6 +15,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -206,16 +208,16 @@ func TestRequestsOfAKilledPlugin(t *testing.T) {
 			errs <- err
 		}()
 	}
-	eventually(t, "all are asked", func() bool { return asked.Load() == n })
+	waittest.Until(t, "all are asked", func() bool { return asked.Load() == n })
 	b.must(t, c.Kill())
 	for range n {
-		e := unanswered(t, receive(t, errs))
+		e := unanswered(t, waittest.Receive(t, errs))
 		if !e.MaybeSent || faultCode(t, e) != core.FaultUnavailable {
 			t.Fatalf("got %v", e)
 		}
 	}
 	close(release)
-	eventually(t, "the next life answers", func() bool {
+	waittest.Until(t, "the next life answers", func() bool {
 		reply, err := host.Request[[]byte, []byte](b.ctx, s.Host, mem.To("slow"), []byte("again"))
 		return err == nil && string(reply) == "again"
 	})
@@ -244,17 +246,17 @@ func TestAStopWaitsForRequests(t *testing.T) {
 					_, err := request(t.Context(), x, "slow", "m")
 					errs <- err
 				}()
-				receive(t, asked)
+				waittest.Receive(t, asked)
 				x.stop()
 				if limit > 0 {
-					if e := unanswered(t, receive(t, errs)); !e.MaybeSent {
+					if e := unanswered(t, waittest.Receive(t, errs)); !e.MaybeSent {
 						t.Errorf("got %v", e)
 					}
 					close(release)
 				} else {
-					eventually(t, "it stops", func() bool { return len(x.log.lines("host is shutting down")) == 1 })
+					waittest.Until(t, "it stops", func() bool { return len(x.log.lines("host is shutting down")) == 1 })
 					close(release)
-					if err := receive(t, errs); err != nil {
+					if err := waittest.Receive(t, errs); err != nil {
 						t.Error(err)
 					}
 				}
@@ -295,7 +297,7 @@ func testRequestsWaitForRoom(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "as many as may are asked", func() bool { return now.Load() == 1024 })
+	waittest.Until(t, "as many as may are asked", func() bool { return now.Load() == 1024 })
 	_, err := request(x.ctx, x, "slow", "m", host.WithTimeout(time.Millisecond))
 	if e := unanswered(t, err); e.MaybeSent || !errors.Is(e, context.DeadlineExceeded) {
 		t.Errorf("got %v", e)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -140,7 +142,7 @@ func TestForward(t *testing.T) {
 	out.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 		if m.Message.Name == "c-out" && refused.Add(1) == 1 {
 			// A CaughtUp that arrived after the requeue could stop the host before the redelivery.
-			eventually(t, "c has caught up", func() bool {
+			waittest.Until(t, "c has caught up", func() bool {
 				return s.Health().Endpoints[0].Subscriptions[2].State == host.SubscriptionCaughtUp
 			})
 			return &pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: &core.Fault{Code: core.FaultDenied, Message: "no"}}
@@ -449,7 +451,7 @@ func testPublishErrors(t *testing.T) {
 	if _, err := p.Publish(t.Context(), []byte("x")); !errors.Is(err, host.ErrEndpointDown) {
 		t.Errorf("at an endpoint that is down: got %v, want at once ErrEndpointDown", err)
 	}
-	eventually(t, "the endpoint comes back", func() bool {
+	waittest.Until(t, "the endpoint comes back", func() bool {
 		_, err := p.Publish(t.Context(), []byte("x"))
 		return err == nil
 	})

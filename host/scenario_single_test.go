@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -74,7 +75,7 @@ func TestReceiveErrorsAreLogged(t *testing.T) {
 	s := newService()
 	host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
 	s.serve(t)
-	eventually(t, "the next one is acked", func() bool { return len(q.verdicts("orders")) == 1 })
+	waittest.Until(t, "the next one is acked", func() bool { return len(q.verdicts("orders")) == 1 })
 	if got := s.log.lines("level=ERROR", "code=L-STREAM", "hiccup", "line 3", "subscription=orders"); len(got) != 1 {
 		t.Errorf("%d lines tell of it, want one", len(got))
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -65,7 +67,7 @@ func testAbandonedListIsComplete(t *testing.T) {
 		q.put(name, name)
 	}
 	for range 5 {
-		receive(t, entered)
+		waittest.Receive(t, entered)
 	}
 	for i := range 3 {
 		if _, err := p.PublishAsync(t.Context(), fmt.Append(nil, i)); err != nil {
@@ -73,8 +75,8 @@ func testAbandonedListIsComplete(t *testing.T) {
 		}
 	}
 	synctest.Wait()
-	eventually(t, "the copy waits", func() bool { return s.Health().Waiting == 1 })
-	eventually(t, "the publishes are under way", func() bool { return s.Health().Endpoints[1].Published.Missing == 4 })
+	waittest.Until(t, "the copy waits", func() bool { return s.Health().Waiting == 1 })
+	waittest.Until(t, "the publishes are under way", func() bool { return s.Health().Endpoints[1].Published.Missing == 4 })
 	s.stop()
 	err := s.result(t)
 	var e *host.AbandonedError
@@ -117,11 +119,11 @@ func TestHooksPublishDuringAStop(t *testing.T) {
 		failed <- err
 	}))
 	s.serve(t)
-	receive(t, began)
-	eventually(t, "both are settled", func() bool { return len(q.verdicts("orders")) == 2 })
+	waittest.Receive(t, began)
+	waittest.Until(t, "both are settled", func() bool { return len(q.verdicts("orders")) == 2 })
 	s.stop()
-	eventually(t, "the stop has begun", func() bool { return s.Health().State == host.StateStopping })
-	eventually(t, "intake has ended", func() bool {
+	waittest.Until(t, "the stop has begun", func() bool { return s.Health().State == host.StateStopping })
+	waittest.Until(t, "intake has ended", func() bool {
 		return len(s.log.lines("subscription ended")) > 0
 	})
 	close(release)
@@ -129,7 +131,7 @@ func TestHooksPublishDuringAStop(t *testing.T) {
 		t.Error(err)
 	}
 	for range 2 {
-		if err := receive(t, failed); err != nil {
+		if err := waittest.Receive(t, failed); err != nil {
 			t.Errorf("the hook could not publish: %v", err)
 		}
 	}

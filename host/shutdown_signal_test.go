@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -59,9 +61,9 @@ func TestFirstSignalStopsInOrder(t *testing.T) {
 				return nil
 			})
 			s.untilSignal(t, c.signals...)
-			receive(t, began)
+			waittest.Receive(t, began)
 			send(t, c.signal)
-			eventually(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
+			waittest.Until(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
 			close(release)
 			if err := s.result(t); err != nil {
 				t.Errorf("got %v", err)
@@ -79,7 +81,7 @@ func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
 		s := newService()
 		host.Handle(attach(s.Host, "in", newQueues()).Subscription("orders"), acks)
 		s.untilSignal(t)
-		eventually(t, "the host is ready", s.Ready)
+		waittest.Until(t, "the host is ready", s.Ready)
 		for _, sig := range sent {
 			send(t, sig)
 		}
@@ -107,9 +109,9 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		return ctx.Err()
 	})
 	s.untilSignal(t)
-	receive(t, began)
+	waittest.Receive(t, began)
 	send(t, syscall.SIGINT)
-	eventually(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
+	waittest.Until(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
 	send(t, syscall.SIGTERM)
 	err := s.result(t)
 	var ended *host.SignalError
@@ -185,7 +187,7 @@ func TestSignalDuringTheStart(t *testing.T) {
 	s := newService()
 	host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
 	s.untilSignal(t)
-	receive(t, connecting)
+	waittest.Receive(t, connecting)
 	send(t, syscall.SIGTERM)
 	if err := s.result(t); err != nil {
 		t.Errorf("got %v", err)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -264,7 +266,7 @@ func TestNothingIsDeliveredBeforeAllSubscriptionsAreOpen(t *testing.T) {
 	})
 	host.Handle(in.Subscription("second"), acks)
 	s.run(t)
-	eventually(t, "the first subscription is open", func() bool { return q.open() == 1 })
+	waittest.Until(t, "the first subscription is open", func() bool { return q.open() == 1 })
 	if s.Ready() {
 		t.Error("the host is ready before its second subscription is open")
 	}
@@ -327,7 +329,7 @@ func TestStartIsCutShort(t *testing.T) {
 				s := newService()
 				host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
 				s.run(t)
-				receive(t, reached)
+				waittest.Receive(t, reached)
 				cut(s)
 				err := s.result(t)
 				var e *host.StartError

@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // tally counts by payload.
@@ -80,7 +81,7 @@ func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	}
 	b.Publish("orders", ms...)
 	s.serve(t)
-	receive(t, half)
+	waittest.Receive(t, half)
 	before, _ := handled.now()
 	if err := orders.Seek(b.ctx, host.Earliest()); err != nil {
 		t.Fatal(err)

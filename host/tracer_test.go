@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -89,7 +91,7 @@ func TestTracer(t *testing.T) {
 		"published >orders: <nil>",
 		"published >orders: <nil>",
 	}
-	eventually(t, "all is told", func() bool { return len(told.all()) >= len(want) })
+	waittest.Until(t, "all is told", func() bool { return len(told.all()) >= len(want) })
 	s.stop()
 	if err := s.result(t); err != nil {
 		t.Error(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -37,7 +38,7 @@ func TestCloseCarriesOutGivenVerdicts(t *testing.T) {
 	st.settle(ack(1))
 	<-in
 	st.settle(ack(2), ack(3))
-	eventually(t, "the verdicts to be read", func() bool {
+	waittest.Until(t, "the verdicts to be read", func() bool {
 		b.server.mu.Lock()
 		x := b.server.subs[0]
 		b.server.mu.Unlock()

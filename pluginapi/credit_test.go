@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -96,7 +98,7 @@ func TestZeroWindowPauses(t *testing.T) {
 	st.got(2)
 	st.credit(0, 0)
 	// The pause is in force once a Receive without room has been asked.
-	eventually(t, "a Receive without room", func() bool {
+	waittest.Until(t, "a Receive without room", func() bool {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return q.rooms[len(q.rooms)-1].Messages == 0
@@ -125,12 +127,12 @@ func TestShrunkWindowCallsReceiveBack(t *testing.T) {
 			return len(q.rooms) > 0 && q.rooms[len(q.rooms)-1].Messages == n
 		}
 	}
-	eventually(t, "a Receive with room 100", room(100))
+	waittest.Until(t, "a Receive with room 100", room(100))
 	st.credit(3, 1<<20)
-	eventually(t, "a Receive with room 3", room(3))
+	waittest.Until(t, "a Receive with room 3", room(3))
 	q.fill(10, 1)
 	st.got(3)
-	eventually(t, "a Receive without room", room(0))
+	waittest.Until(t, "a Receive without room", room(0))
 	if n := len(st.got(3)); n != 3 {
 		t.Errorf("%d deliveries, want 3", n)
 	}

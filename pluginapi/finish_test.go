@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -151,7 +153,7 @@ func TestFinish(t *testing.T) {
 			st.credit(10, 1<<20)
 			st.got(2)
 			c.end(b, st, q)
-			eventually(t, "the subscription to be closed", func() bool {
+			waittest.Until(t, "the subscription to be closed", func() bool {
 				return strings.HasSuffix(strings.Join(s.noted(), " "), "close")
 			})
 			got := s.noted()

@@ -280,20 +280,6 @@ func (st *stream) finish() {
 	}
 }
 
-// eventually polls a condition that nothing signals.
-func eventually(tb testing.TB, what string, is func() bool) {
-	tb.Helper()
-	deadline := time.Now().Add(soon)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !is() {
-		if time.Now().After(deadline) {
-			tb.Fatalf("wait for %s", what)
-		}
-		<-tick.C
-	}
-}
-
 func ack(id uint64) frame.VerdictRun {
 	return frame.VerdictRun{First: id, Kind: core.VerdictAck, WantResult: true}
 }

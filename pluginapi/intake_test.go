@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -131,7 +133,7 @@ func TestIntakeStopped(t *testing.T) {
 			st.credit(10, 1<<20)
 			st.got(1)
 			c.end(b, st, q)
-			eventually(t, "the subscription to be closed", func() bool {
+			waittest.Until(t, "the subscription to be closed", func() bool {
 				return strings.HasSuffix(strings.Join(s.noted(), " "), "close")
 			})
 			if d := cmp.Diff(c.want, s.noted()); d != "" {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -80,9 +81,9 @@ func TestMemoryComesBackOnceWritten(t *testing.T) {
 			}
 		}
 		s.next <- struct{}{}
-		eventually(t, "memory", func() bool { return want.back == 0 || memory[want.back-1].times.Load() == 1 })
+		waittest.Until(t, "memory", func() bool { return want.back == 0 || memory[want.back-1].times.Load() == 1 })
 	}
-	eventually(t, "the last memory", func() bool { return memory[3].times.Load() == 1 })
+	waittest.Until(t, "the last memory", func() bool { return memory[3].times.Load() == 1 })
 	for i, n := range times(memory) {
 		if n != 1 {
 			t.Errorf("memory of batch %d came back %d times", i, n)

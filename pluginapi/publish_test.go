@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -139,7 +141,7 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 			}
 		}
 		read(now)
-		eventually(t, "all messages to be handed over", func() bool {
+		waittest.Until(t, "all messages to be handed over", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return next == int(id)
@@ -308,7 +310,7 @@ func TestPublishBeyondTheBound(t *testing.T) {
 	if r := p.receipts[id][0]; r.Status != frame.ReceiptRefused || r.Fault.Code != core.FaultExhausted || !r.Fault.Transient {
 		t.Errorf("receipt %+v", r)
 	}
-	eventually(t, "all frames to be handed over", func() bool {
+	waittest.Until(t, "all frames to be handed over", func() bool {
 		p := b.server.publish
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -340,7 +342,7 @@ func TestPublishesAreFlushedWhenTheHostIsGone(t *testing.T) {
 	for range 5 {
 		p.send(to("n", "x"))
 	}
-	eventually(t, "the frames to be read", func() bool {
+	waittest.Until(t, "the frames to be read", func() bool {
 		b.server.mu.Lock()
 		pub := b.server.publish
 		b.server.mu.Unlock()

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -79,7 +81,7 @@ func slowly(t *testing.T, tr *queueTransport, credit frame.Credit) (s *slow, x *
 	s.in <- frame.SubscribeRequest{Credit: &credit}
 	over := make(chan error, 1)
 	go func() { over <- b.server.Subscribe(s) }()
-	eventually(t, "the subscription", func() bool {
+	waittest.Until(t, "the subscription", func() bool {
 		b.server.mu.Lock()
 		defer b.server.mu.Unlock()
 		x = b.server.subs[0]
@@ -96,7 +98,7 @@ func slowly(t *testing.T, tr *queueTransport, credit frame.Credit) (s *slow, x *
 // has waits until n deliveries have ids.
 func (x *subscription) has(t *testing.T, n uint64) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%d deliveries", n), func() bool {
+	waittest.Until(t, fmt.Sprintf("%d deliveries", n), func() bool {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		return x.ledger.Next() == n+1
@@ -106,7 +108,7 @@ func (x *subscription) has(t *testing.T, n uint64) {
 // lacks waits until a delivery is settled or void.
 func (x *subscription) lacks(t *testing.T, id uint64) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the end of delivery %d", id), func() bool {
+	waittest.Until(t, fmt.Sprintf("the end of delivery %d", id), func() bool {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		return x.ledger.Find(id) == nil

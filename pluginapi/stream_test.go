@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -116,7 +118,7 @@ func TestCancelledStreamLeavesDeliveriesUnsettled(t *testing.T) {
 	<-in
 	st.settle(ack(2), ack(3))
 	st.cancel()
-	eventually(t, "the subscription to be closed", func() bool {
+	waittest.Until(t, "the subscription to be closed", func() bool {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return q.closes == 1
@@ -124,7 +126,7 @@ func TestCancelledStreamLeavesDeliveriesUnsettled(t *testing.T) {
 	if n := q.left(); n != 3 {
 		t.Errorf("%d unsettled, want 3", n)
 	}
-	eventually(t, "the registration to be free", func() bool {
+	waittest.Until(t, "the registration to be free", func() bool {
 		b.server.mu.Lock()
 		defer b.server.mu.Unlock()
 		return len(b.server.subs) == 0

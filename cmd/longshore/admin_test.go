@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 const adminService = `endpoints:
@@ -40,7 +42,7 @@ func startAdmin(t *testing.T, cmd *exec.Cmd) (url, token string, output *log) {
 		}
 	})
 	var m []string
-	eventually(t, "the link is printed", func() bool { m = consoleLink.FindStringSubmatch(output.String()); return m != nil })
+	waittest.Until(t, "the link is printed", func() bool { m = consoleLink.FindStringSubmatch(output.String()); return m != nil })
 	awaitResponse(t, m[1]+"readyz", "", `"ready":true`)
 	return m[1], m[2], output
 }
@@ -49,7 +51,7 @@ func awaitResponse(t *testing.T, url, token, want string) {
 	t.Helper()
 	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	r.Header.Set("Authorization", "Bearer "+token)
-	eventually(t, url+" shows "+want, func() bool {
+	waittest.Until(t, url+" shows "+want, func() bool {
 		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/conform/card"
 	"github.com/longshore-go/longshore/internal/testkit/liar/liartest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // plugin is the path of a plugin that was built.
@@ -207,7 +208,7 @@ func TestConformInterrupted(t *testing.T) {
 				t.Errorf("got files %q, want none", got)
 			}
 			for _, pid := range running {
-				eventually(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !alive(pid) })
+				waittest.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !alive(pid) })
 			}
 			if got := files(t, temp); got != "" {
 				t.Errorf("folders of cases are left: %s", got)
@@ -247,7 +248,7 @@ func interruptTwice(t *testing.T) (left bool, took time.Duration) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the injector runs", func() bool {
+	waittest.Until(t, "the injector runs", func() bool {
 		_, err := os.Stat(started)
 		return err == nil
 	})

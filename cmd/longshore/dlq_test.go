@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // storingService fails until the file "fixed" exists. Then it records each message, and
@@ -73,8 +74,8 @@ func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 	check(errors.Join(os.WriteFile("fixed", nil, 0o600), os.WriteFile("stall", nil, 0o600)))
 	expect(t, 0, "1 succeeded, 0 failed, 0 pending (done)", "dlq", "replay", file, "1")
 	expect(t, 0, "Replay 3", "dlq", "replay", file, "--group", "1", "--yes", "--no-wait")
-	eventually(t, "the replay reaches order-12", func() bool { _, err := os.Stat("stalled"); return err == nil })
-	eventually(t, "its progress is recorded", func() bool { return dlqJSON[retries.LetterPage](t, "list", file).Total == 8 })
+	waittest.Until(t, "the replay reaches order-12", func() bool { _, err := os.Stat("stalled"); return err == nil })
+	waittest.Until(t, "its progress is recorded", func() bool { return dlqJSON[retries.LetterPage](t, "list", file).Total == 8 })
 	check(cmd.Process.Kill())
 	_ = cmd.Wait()
 	expect(t, 0, "11 succeeded, 0 failed, 8 pending (waiting for the service to start)", "dlq", "replays", file)

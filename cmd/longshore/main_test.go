@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // bin is where the programs under test are: what a user has in one folder.
@@ -108,7 +109,7 @@ func gonePlugins(t *testing.T, log string) {
 	for _, m := range pids.FindAllStringSubmatch(log, -1) {
 		pid := 0
 		_, _ = fmt.Sscan(m[1], &pid)
-		eventually(t, fmt.Sprintf("plugin %d is gone", pid), func() bool { return !alive(pid) })
+		waittest.Until(t, fmt.Sprintf("plugin %d is gone", pid), func() bool { return !alive(pid) })
 	}
 }
 
@@ -119,16 +120,6 @@ func alive(pid int) bool {
 		return !strings.HasPrefix(rest, "Z")
 	}
 	return syscall.Kill(pid, 0) == nil
-}
-
-// eventually polls until a condition holds.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(limit); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("it did not come true within %v that %s", limit, what)
-		}
-	}
 }
 
 // lineForm is a line of the pipe transport.

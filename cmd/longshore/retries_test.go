@@ -15,6 +15,8 @@ import (
 	"github.com/creack/pty"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
@@ -75,10 +77,10 @@ func TestRetriesRunAndCancelBeforeAndAfterACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	errs.says(t, "L-ERR")
-	eventually(t, "four retries are stored", func() bool { return retryIDs(t, file) == "1 2 3 4" })
+	waittest.Until(t, "four retries are stored", func() bool { return retryIDs(t, file) == "1 2 3 4" })
 	expect(t, 0, "Cancelled 1 retry.", "retries", "cancel", file, "1")
 	expect(t, 0, "Made 1 retry due now.", "retries", "run-now", file, "2")
-	eventually(t, "two retries remain", func() bool { return retryIDs(t, file) == "3 4" })
+	waittest.Until(t, "two retries remain", func() bool { return retryIDs(t, file) == "3 4" })
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // forwarding is a service that passes on what it reads.
@@ -235,7 +237,7 @@ func TestCommandTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(b)))
-	eventually(t, "the command's child is gone", func() bool { return !alive(pid) })
+	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
 }
 
 // A start that is refused names the line, the field and the fix, has a status of

@@ -13,6 +13,8 @@ import (
 	mochi "github.com/mochi-mqtt/server/v2"
 	"github.com/mochi-mqtt/server/v2/hooks/auth"
 	"github.com/mochi-mqtt/server/v2/listeners"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 func TestForwardTemplateStopsAtTheKeyLimitOfAStreamFile(t *testing.T) {
@@ -79,7 +81,7 @@ subscriptions:
 	cmd.Env, cmd.Stderr = append(cmd.Env, "ADDRESS="+l.Addr().String(), "SECRET_FILE="+service(t, "hush-hush\n")), errs
 	check(cmd.Start())
 	errs.says(t, "host is ready")
-	eventually(t, "the command is retained", func() bool {
+	waittest.Until(t, "the command is retained", func() bool {
 		m, _ := broker.Topics.Retained.Get("devices/7/cmd")
 		return string(m.Payload) == "reboot"
 	})

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // started is a service under way.
@@ -78,7 +80,7 @@ func TestSignalWaitsForCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	there := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
-	eventually(t, "the command runs", func() bool { return there("begun") })
+	waittest.Until(t, "the command runs", func() bool { return there("begun") })
 	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 0)
 	if !there("finished") {
@@ -95,7 +97,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	pid := 0
-	eventually(t, "the command runs", func() bool {
+	waittest.Until(t, "the command runs", func() bool {
 		b, _ := os.ReadFile(pidFile)
 		pid, _ = strconv.Atoi(strings.TrimSpace(string(b)))
 		return pid != 0
@@ -104,7 +106,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	s.log.says(t, "send the signal again to abort")
 	s.signal(t, syscall.SIGTERM) // a repeated signal could be ignored as a duplicate
 	s.ends(t, 143)
-	eventually(t, "the command's child is gone", func() bool { return !alive(pid) })
+	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
 }
 
 // At the drain limit a stop cuts off the command that still
@@ -117,7 +119,7 @@ func TestDrainLimit(t *testing.T) {
 	if _, err := s.feed.Write([]byte("[orders] one\n[orders] two\n[orders] three\n")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the command runs", func() bool {
+	waittest.Until(t, "the command runs", func() bool {
 		_, err := os.Stat(filepath.Join(dir, "begun"))
 		return err == nil
 	})
@@ -154,13 +156,13 @@ func TestKillLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	pid := 0
-	eventually(t, "the command runs", func() bool {
+	waittest.Until(t, "the command runs", func() bool {
 		b, _ := os.ReadFile(pidFile)
 		pid, _ = strconv.Atoi(strings.TrimSpace(string(b)))
 		return pid != 0
 	})
 	s.signal(t, syscall.SIGKILL)
 	_ = s.cmd.Wait()
-	eventually(t, "the command is gone", func() bool { return !alive(pid) })
+	waittest.Until(t, "the command is gone", func() bool { return !alive(pid) })
 	gonePlugins(t, s.log.String())
 }

@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
@@ -29,15 +31,6 @@ func child(t *testing.T, path string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(cmd.Environ(), childEnv+"="+path)
 	return cmd
-}
-
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out waiting for ", what)
-		}
-	}
 }
 
 func TestKilledHostLeavesItsEntriesButNoLockOrLease(t *testing.T) {
@@ -118,7 +111,7 @@ func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 		want = append(want, strings.Repeat(letter, int(size)))
 		b.Deliver("orders", hosttest.Text(want[len(want)-1]))
 	}
-	eventually(t, "the host to become unready", func() bool { return !h.Ready() })
+	waittest.Until(t, "the host to become unready", func() bool { return !h.Ready() })
 	if reason := h.Health().Reason; !strings.Contains(reason, path) || !strings.Contains(reason, "full") {
 		t.Errorf("reason %q does not name the journal and a full disk", reason)
 	}
@@ -130,7 +123,7 @@ func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 	for _, v := range b.WaitVerdicts(t, "orders", len(want)) {
 		equal(t, v.Kind, core.VerdictAck)
 	}
-	eventually(t, "the host to recover", h.Ready)
+	waittest.Until(t, "the host to recover", h.Ready)
 	equal(t, must(a.RunNow(t.Context(), Filter{})), Result{Changed: len(want)})
 	var got []string
 	for _, m := range b.WaitPublished(t, "orders", len(want)) {

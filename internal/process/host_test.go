@@ -21,6 +21,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -355,7 +356,7 @@ func (h *hostProc) signal(s syscall.Signal) {
 func (h *hostProc) gone() {
 	h.t.Helper()
 	ends(h.t, "the host has ended", h.waited)
-	eventually(h.t, "nothing is left", func() bool {
+	waittest.Until(h.t, "nothing is left", func() bool {
 		for _, pid := range h.server.PIDs() {
 			if alive(pid) {
 				return false

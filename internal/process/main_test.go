@@ -104,16 +104,6 @@ func start(t *testing.T, o Options) *Process {
 	return p
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for until := time.Now().Add(patience); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
-}
-
 // ends waits until a channel is closed.
 func ends(t *testing.T, what string, done <-chan struct{}) {
 	t.Helper()

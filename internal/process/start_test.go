@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -232,7 +233,7 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 					t.Errorf("the end took %v", took)
 				}
 				if name == "grandchild" {
-					eventually(t, "the grandchild is gone", func() bool { return !alive(child) })
+					waittest.Until(t, "the grandchild is gone", func() bool { return !alive(child) })
 				}
 			})
 		}
@@ -242,7 +243,7 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 func readPID(t *testing.T, file string) int {
 	t.Helper()
 	var pid int
-	eventually(t, "the pid is written", func() bool {
+	waittest.Until(t, "the pid is written", func() bool {
 		text, _ := os.ReadFile(file)
 		pid, _ = strconv.Atoi(string(text))
 		return pid > 0
@@ -397,7 +398,7 @@ func suspend(t *testing.T, pid int) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the process is stopped", func() bool { return state(pid) == "T" })
+	waittest.Until(t, "the process is stopped", func() bool { return state(pid) == "T" })
 }
 
 // A plugin sees the allow-list, what is passed on by name, and what the

@@ -16,6 +16,8 @@ import (
 
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 const envJob = "LONGSHORE_TEST_JOB" // what envHost is for the shell's job
@@ -186,7 +188,7 @@ func TestTerminalBackground(t *testing.T) {
 	t.Cleanup(func() { _ = syscall.Kill(-group, syscall.SIGKILL) })
 	m.typed("hello\n")
 	for _, pid := range []int{group, up.PID} {
-		eventually(t, "the job is stopped", func() bool { return state(pid) == "T" })
+		waittest.Until(t, "the job is stopped", func() bool { return state(pid) == "T" })
 	}
 	time.Sleep(stopped)
 	h.signal(syscall.SIGUSR1)
@@ -263,7 +265,7 @@ func TestStdinEndsWithTheHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.signal(syscall.SIGKILL)
-	eventually(t, "the writer gets a broken pipe", func() bool {
+	waittest.Until(t, "the writer gets a broken pipe", func() bool {
 		_, err := inW.WriteString("more\n")
 		return errors.Is(err, syscall.EPIPE)
 	})

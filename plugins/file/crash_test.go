@@ -56,7 +56,7 @@ func TestCrashOfThePlugin(t *testing.T) {
 				}
 			}
 			put(100)
-			s.Handled(100)
+			s.Ran(100)
 			for range 3 {
 				s.kill()
 				put(10)

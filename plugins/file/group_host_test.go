@@ -38,7 +38,7 @@ func TestGroupOfAService(t *testing.T) {
 		return nil
 	}, host.MaxAttempts(5))
 	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Handled(7)), "orders 1 1", "orders 1 2", "orders 1 3", "orders 1 4", "orders 2 2", "orders 2 3", "orders 3 3")
+	servicetest.Expect(t, "runs", sorted(s.Ran(7)), "orders 1 1", "orders 1 2", "orders 1 3", "orders 1 4", "orders 2 2", "orders 2 3", "orders 3 3")
 	servicetest.Expect(t, "file", s.ended(), before...)
 	s.Log.Silent(t)
 
@@ -58,7 +58,7 @@ func TestGroupBesideAWriter(t *testing.T) {
 	s := newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", settings.Subscription{Group: "billing", Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2))
 	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Handled(4)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2")
+	servicetest.Expect(t, "runs", sorted(s.Ran(4)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2")
 	s.ended()
 }
 
@@ -70,7 +70,7 @@ func TestGroupAtItsCap(t *testing.T) {
 	s := newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Handled(6)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2", "orders 3 1", "orders 3 2")
+	servicetest.Expect(t, "runs", sorted(s.Ran(6)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2", "orders 3 1", "orders 3 2")
 	file := s.ended()
 	if n := strings.Count(strings.Join(file, "\n"), "dead "); n != 2 || len(file) != 4 {
 		t.Errorf("the file holds %q", file)
@@ -190,7 +190,7 @@ func TestGroupOfCountedRecords(t *testing.T) {
 		return nil
 	}, host.MaxAttempts(3), host.Backoff(host.Constant(time.Millisecond)))
 	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Handled(3)), "orders 1 1", "orders 2 1", "orders 3 2")
+	servicetest.Expect(t, "runs", sorted(s.Ran(3)), "orders 1 1", "orders 2 1", "orders 3 2")
 	s.ended()
 	s.Log.Silent(t)
 	w.put("orders", "3")

@@ -79,7 +79,7 @@ func TestGroupOverRestarts(t *testing.T) {
 	s := newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", o), servicetest.Always(nil), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 	s.Launch()
-	for _, r := range s.Handled(records - len(acked)) {
+	for _, r := range s.Ran(records - len(acked)) {
 		if acked[r] || !strings.HasPrefix(r, "orders 1 ") {
 			t.Errorf("ran %s", r)
 		}

@@ -78,7 +78,7 @@ func TestStartPositionsThroughAHost(t *testing.T) {
 			for i := tt.first; i <= n+1; i++ {
 				want = append(want, fmt.Sprintf("k 1 %d", i))
 			}
-			servicetest.Expect(t, "runs", s.Handled(len(want)), want...)
+			servicetest.Expect(t, "runs", s.Ran(len(want)), want...)
 			for i := tt.first; i <= n+1; i++ {
 				if got := <-sequences; got != fmt.Sprint(i) {
 					t.Errorf("record %d has the header %s", i, got)

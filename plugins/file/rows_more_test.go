@@ -26,7 +26,7 @@ func TestS_FIL_14(t *testing.T) {
 	s.Start()
 	payload := strings.Repeat("x", 600)
 	s.put("k", payload)
-	servicetest.Expect(t, "runs", s.Handled(1), "k 1 "+payload)
+	servicetest.Expect(t, "runs", s.Ran(1), "k 1 "+payload)
 	if s.Log.Coded("L-LOST") != 1 || !strings.Contains(s.Log.String(), "max_bytes") {
 		t.Errorf("log: %s", s.Log)
 	}
@@ -174,7 +174,7 @@ func TestS_FIL_22(t *testing.T) {
 		s := newService(t, settings.Settings{Path: path})
 		s.Handle(s.read("k", settings.Subscription{Start: settings.Sequence(4)}), servicetest.Always(nil))
 		s.Start()
-		servicetest.Expect(t, "runs", s.Handled(2), "k 1 4", "k 1 5")
+		servicetest.Expect(t, "runs", s.Ran(2), "k 1 4", "k 1 5")
 		servicetest.Expect(t, "file", s.stop(), five...)
 	}
 	s := newService(t, settings.Settings{Path: path})
@@ -182,7 +182,7 @@ func TestS_FIL_22(t *testing.T) {
 	s.Handle(s.read("k", settings.Subscription{Start: settings.Sequence(6)}), servicetest.Always(nil))
 	s.Start()
 	s.put("k", "6")
-	servicetest.Expect(t, "runs", s.Handled(1), "k 1 6")
+	servicetest.Expect(t, "runs", s.Ran(1), "k 1 6")
 	s.stop()
 }
 
@@ -233,7 +233,7 @@ func TestS_FIL_26(t *testing.T) {
 	s.Handle(s.read("k", settings.Subscription{}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(other.To("q")))
 	s.Start()
 	s.put("k", "x", "x-bin", "\x00\xff")
-	s.Handled(1)
+	s.Ran(1)
 	s.stop()
 	got := b.Published("q")
 	if len(got) != 1 {
@@ -253,7 +253,7 @@ func TestS_FIL_27(t *testing.T) {
 	})
 	s.Start()
 	s.put("k", "x")
-	s.Handled(1)
+	s.Ran(1)
 	servicetest.Expect(t, "file", s.stop(), "k x", copied("q", "x", 1, 1))
 	if s.Log.Coded("L-ERR") != 1 || s.Log.Coded("L-CAP-DL") != 1 {
 		t.Errorf("log: %s", s.Log)
@@ -282,7 +282,7 @@ func TestS_FIL_29(t *testing.T) {
 	s.Handle(s.read("q", settings.Subscription{}), servicetest.Always(nil))
 	s.Start()
 	s.put("a", "x")
-	servicetest.Expect(t, "runs", s.Handled(3), "a 1 x", "a 2 x", "q 3 x")
+	servicetest.Expect(t, "runs", s.Ran(3), "a 1 x", "a 2 x", "q 3 x")
 	servicetest.Expect(t, "file", s.stop(), "a x", copied("a", "x", 1, 1), copied("q", "x", 2, 2))
 	if s.Log.Coded("L-CAP-DL") != 1 {
 		t.Errorf("log: %s", s.Log)
@@ -301,7 +301,7 @@ func TestS_FIL_30(t *testing.T) {
 	}, host.MaxAttempts(2))
 	s.Start()
 	s.put("k", "x")
-	servicetest.Expect(t, "runs", s.Handled(2), "k 1 x", "k 2 x")
+	servicetest.Expect(t, "runs", s.Ran(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", s.stop(), "k x", copied("k", "x", 1, 1))
 	if s.Log.Coded("L-CAP-RJ") != 1 {
 		t.Errorf("log: %s", s.Log)

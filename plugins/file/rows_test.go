@@ -44,7 +44,7 @@ func TestS_FIL_01(t *testing.T) {
 			for range 20 {
 				s.put("k", "x")
 			}
-			s.Handled(20)
+			s.Ran(20)
 			if got := s.stop(); len(got) != 20 {
 				t.Errorf("the file holds %q", got)
 			}
@@ -60,7 +60,7 @@ func TestS_FIL_02(t *testing.T) {
 	s := live(t, host.Retry(nil))
 	s.Start()
 	s.put("k", "x")
-	servicetest.Expect(t, "runs", s.Handled(1), "k 1 x")
+	servicetest.Expect(t, "runs", s.Ran(1), "k 1 x")
 	servicetest.Expect(t, "file", s.stop(), "k x")
 	if s.Log.Coded("L-UNS") != 1 {
 		t.Errorf("log: %s", s.Log)
@@ -80,7 +80,7 @@ func TestS_FIL_03(t *testing.T) {
 	s.Start()
 	began := time.Now()
 	s.put("k", `{"id":7}`)
-	servicetest.Expect(t, "runs", s.Handled(2), `k 1 {"id":7}`, `k 2 {"id":7}`)
+	servicetest.Expect(t, "runs", s.Ran(2), `k 1 {"id":7}`, `k 2 {"id":7}`)
 	if took := time.Since(began); took < d {
 		t.Errorf("the copy came after %v", took)
 	}
@@ -98,7 +98,7 @@ func TestS_FIL_04(t *testing.T) {
 	}, host.MaxAttempts(2))
 	s.Start()
 	s.put("k", "x")
-	servicetest.Expect(t, "runs", s.Handled(2), "k 1 x", "k 2 x")
+	servicetest.Expect(t, "runs", s.Ran(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", s.stop(), "k x", copied("k", "x", 1, 1))
 }
 
@@ -106,7 +106,7 @@ func TestS_FIL_05(t *testing.T) {
 	s := live(t, host.Retry(nil), host.MaxAttempts(2))
 	s.Start()
 	s.put("k", "x")
-	servicetest.Expect(t, "runs", s.Handled(2), "k 1 x", "k 2 x")
+	servicetest.Expect(t, "runs", s.Ran(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", s.stop(), "k x", copied("k", "x", 1, 1))
 	if s.Log.Coded("L-CAP-RJ") != 1 || s.Log.Coded("L-UNS") != 0 {
 		t.Errorf("log: %s", s.Log)
@@ -119,7 +119,7 @@ func TestS_FIL_06(t *testing.T) {
 	})
 	s.Start()
 	s.put("k", "x")
-	servicetest.Expect(t, "runs", s.Handled(3), "k 1 x", "k 2 x", "k 3 x")
+	servicetest.Expect(t, "runs", s.Ran(3), "k 1 x", "k 2 x", "k 3 x")
 	servicetest.Expect(t, "file", s.stop(), "k x", copied("k", "x", 1, 1), copied("k", "x", 2, 2), copied("q", "x", 3, 3))
 	if s.Log.Coded("L-CAP-DL") != 1 {
 		t.Errorf("log: %s", s.Log)
@@ -133,7 +133,7 @@ func TestS_FIL_07(t *testing.T) {
 	s.Start()
 	s.put("k", "x")
 	s.put("k", "y")
-	s.Handled(2)
+	s.Ran(2)
 	servicetest.Expect(t, "file", sorted(s.stop()), "k x", "k y", copied("q", "x", 1, 1), copied("q", "y", 2, 1))
 	if s.Log.Coded("L-CAP-DL") != 0 {
 		t.Errorf("log: %s", s.Log)
@@ -159,7 +159,7 @@ func TestS_FIL_09(t *testing.T) {
 	})
 	s.Start()
 	s.put("k", "x")
-	servicetest.Expect(t, "runs", s.Handled(1), "k 1 x")
+	servicetest.Expect(t, "runs", s.Ran(1), "k 1 x")
 	servicetest.Expect(t, "file", s.stop(), "k x", copied("t", "x", 1, 1))
 }
 
@@ -182,14 +182,14 @@ func TestS_FIL_10(t *testing.T) {
 func TestS_FIL_11(t *testing.T) {
 	s := replay(t, nil, []string{"k 1", "other 2", "k 3"})
 	s.Launch()
-	servicetest.Expect(t, "runs", s.Handled(2), "k 1 1", "k 1 3")
+	servicetest.Expect(t, "runs", s.Ran(2), "k 1 1", "k 1 3")
 	servicetest.Expect(t, "file", s.ended(), "k 1", "other 2", "k 3")
 	// A host that stays up goes on; a seek is tried where it can be, see
 	// TestSeekOfReplay.
 	s = newService(t, settings.Settings{Path: s.path}, host.StayUp())
 	s.Handle(s.read("k", settings.Subscription{Replay: true}), servicetest.Always(nil))
 	s.Start()
-	s.Handled(2)
+	s.Ran(2)
 	s.stop()
 }
 
@@ -200,7 +200,7 @@ func TestS_FIL_12(t *testing.T) {
 	w := open(t, settings.Settings{Path: s.path, EndWithEOS: true}, writes("k"))
 	w.put("k", "1", "2")
 	w.end()
-	servicetest.Expect(t, "runs", s.Handled(2), "k 1 1", "k 1 2")
+	servicetest.Expect(t, "runs", s.Ran(2), "k 1 1", "k 1 2")
 	servicetest.Expect(t, "file", s.ended(), "k 1", "k 2", "END")
 }
 
@@ -220,6 +220,6 @@ func TestS_FIL_13(t *testing.T) {
 		return host.Retry(nil)
 	}, host.MaxAttempts(2))
 	s.Start()
-	servicetest.Expect(t, "runs", s.Handled(2), "k 1 x", "k 2 x")
+	servicetest.Expect(t, "runs", s.Ran(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", s.stop(), "k first", "k x Stream-Sequence=77 a=b", "k x stream-sequence=2 a=b x-ruststream-retry-count=1")
 }

@@ -59,8 +59,8 @@ func TestS_FIL_26OverZeroMQ(t *testing.T) {
 			s.Handle(s.read("k", settings.Subscription{}), servicetest.Always(host.Retry(nil)), tt.rules(queue)...)
 			s.Start()
 			s.put("k", "x", "x-bin", tt.header)
-			servicetest.Expect(t, "runs", s.Handled(1), "k 1 x")
-			servicetest.Expect(t, "runs over there", c.Handled(1), "q 2 x")
+			servicetest.Expect(t, "runs", s.Ran(1), "k 1 x")
+			servicetest.Expect(t, "runs over there", c.Ran(1), "q 2 x")
 			if text := <-got; !strings.Contains(text, tt.want) {
 				t.Errorf("%q came, without %q", text, tt.want)
 			}

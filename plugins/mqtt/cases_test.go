@@ -170,7 +170,7 @@ func TestSubscriptionsGone(t *testing.T) {
 		for _, topic := range []string{"a/x", "b/y/z"} {
 			s.b.PublishAll(mosquitto.Message{Topic: topic, QoS: 1}, numbers(n)...)
 		}
-		s.Handled(2 * n)
+		s.Ran(2 * n)
 	}
 	s.Stop()
 	if lost := s.Log.Lines("level=WARN", "onnection"); len(lost) != restarts {
@@ -275,14 +275,14 @@ func TestRetained(t *testing.T) {
 	}})
 	s.Handle(s.filters("r/#", ""), servicetest.Always(nil), host.RetryTo(s.in.To("b")))
 	s.Start()
-	servicetest.Expect(t, "runs", s.Handled(1), "r/1 1 x")
+	servicetest.Expect(t, "runs", s.Ran(1), "r/1 1 x")
 	b.Await(1, "Received PUBACK from "+clientID)
 	for i := range reconnects {
 		p.Cut()
 		s.Eventually("it is connected again", func() bool { return len(s.Log.Lines("session resumed")) == i+1 })
 	}
 	b.Publish(mosquitto.Message{Topic: "r/2", Payload: []byte("last"), QoS: 1})
-	servicetest.Expect(t, "runs", s.Handled(1), "r/2 1 last")
+	servicetest.Expect(t, "runs", s.Ran(1), "r/2 1 last")
 	s.stop()
 }
 
@@ -293,7 +293,7 @@ func TestNobodySubscribed(t *testing.T) {
 	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.in.To("dlq/x")))
 	s.Start()
 	s.put("t", "x", 1)
-	s.Handled(1)
+	s.Ran(1)
 	s.stop()
 	s.copiedFirst("t", "dlq/x", 1)
 	s.codes(map[string]int{"L-CAP-DL": 1})
@@ -310,7 +310,7 @@ func TestPacketSize(t *testing.T) {
 	s.Start()
 	s.put("t", strings.Repeat("x", 2<<20), 1)
 	s.put("t", "small", 1)
-	servicetest.Expect(t, "runs", s.Handled(1), "t 1 small")
+	servicetest.Expect(t, "runs", s.Ran(1), "t 1 small")
 	s.stop()
 	if lost := s.Log.Lines("no connection"); len(lost) > 0 {
 		t.Errorf("logged %q", lost)
@@ -334,7 +334,7 @@ func TestBeforeTheHandlerExists(t *testing.T) {
 			s.Handle(s.reads(topic, 1), servicetest.Always(nil))
 		}
 		s.Start()
-		s.Handled(want)
+		s.Ran(want)
 		if left > 0 {
 			s.Eventually("what is left over is told", func() bool { return s.Log.Coded("L-HELD") > 0 })
 		}

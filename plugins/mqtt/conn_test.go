@@ -15,6 +15,8 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
@@ -112,7 +114,7 @@ func TestLinkStates(t *testing.T) {
 	first, _ := d.receive(a, 1)
 	p.Refuse()
 	p.Cut()
-	eventually(t, "down", func() bool { return !s.last().Up })
+	waittest.Until(t, "down", func() bool { return !s.last().Up })
 	if l := s.last(); l.Reason == "" || strings.ContainsAny(l.Reason, "\n") {
 		t.Errorf("%+v", l)
 	}
@@ -128,7 +130,7 @@ func TestLinkStates(t *testing.T) {
 		t.Errorf("a late ack: %+v", r)
 	}
 	d.ack(a, again...)
-	eventually(t, "up", func() bool { return s.last().Up })
+	waittest.Until(t, "up", func() bool { return s.last().Up })
 	b.Await(1, "Received PUBACK from shop")
 	d.close()
 	if l := s.last(); !l.Up {
@@ -301,7 +303,7 @@ func TestWill(t *testing.T) {
 	cut := opened(t, set("cut"), pluginapi.Usage{})
 	link := cut.states()
 	p.Cut()
-	eventually(t, "down and up", func() bool { return len(link.all()) == 3 })
+	waittest.Until(t, "down and up", func() bool { return len(link.all()) == 3 })
 	cut.close()
 	abandoned(t, set("left"))
 	got := s.Got(2)

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
@@ -73,7 +74,7 @@ func TestCopyOfExpired(t *testing.T) {
 	x.Carry = carry.Append(nil, &life)
 	d.confirmed(copyOf(&x, "retry", pluginapi.PurposeRetry), copyOf(&x, "dead", pluginapi.PurposeDeadLetter))
 	servicetest.Expect(t, "messages", watch.Rest(), "dead x")
-	eventually(t, "the expired copy is logged", func() bool { return len(d.log.Lines("level=WARN", "expired")) > 0 })
+	waittest.Until(t, "the expired copy is logged", func() bool { return len(d.log.Lines("level=WARN", "expired")) > 0 })
 	if lines := d.log.Lines("level=WARN", "expired"); len(lines) != 1 || !strings.Contains(lines[0], "topic=retry") {
 		t.Errorf("log %v", lines)
 	}

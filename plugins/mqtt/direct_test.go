@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -220,22 +219,6 @@ func (d *direct) confirmed(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 		}
 	}
 	return rs
-}
-
-// eventually polls until ok says so.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	look := time.NewTicker(2 * time.Millisecond)
-	defer look.Stop()
-	limit := time.NewTimer(servicetest.Limit / 3)
-	defer limit.Stop()
-	for !ok() {
-		select {
-		case <-look.C:
-		case <-limit.C:
-			t.Fatalf("never: %s", what)
-		}
-	}
 }
 
 // states are the link states that an endpoint has told.

@@ -138,7 +138,7 @@ func TestGuideFirstSteps(t *testing.T) {
 	if line := order.line(); line != "" {
 		t.Errorf("order.sh prints %q", line)
 	}
-	servicetest.Expect(t, "runs", s.Handled(4), `orders 1 {"address": "Pier 4"}`, `orders 1 {"id": 7}`, `orders 2 {"id": 7}`, `orders 3 {"id": 7}`)
+	servicetest.Expect(t, "runs", s.Ran(4), `orders 1 {"address": "Pier 4"}`, `orders 1 {"id": 7}`, `orders 2 {"id": 7}`, `orders 3 {"id": 7}`)
 	if line, want := watch.line(), `addresses {"address": "Pier 4"} [x-tenant:acme]`; line != want {
 		t.Errorf("watch.sh prints %q, want %q", line, want)
 	}
@@ -197,7 +197,7 @@ func TestGuideShare(t *testing.T) {
 	b.Await(2, "Sending SUBACK")
 	b.PublishAll(mosquitto.Message{Topic: "orders", QoS: 1}, "1", "2", "3", "4")
 	got := []string{share.line(), share.line()}
-	for _, run := range s.Handled(2) {
+	for _, run := range s.Ran(2) {
 		got = append(got, strings.TrimPrefix(run, "orders 1 "))
 	}
 	slices.Sort(got)

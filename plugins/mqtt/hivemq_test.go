@@ -46,7 +46,7 @@ func TestHiveMQ(t *testing.T) {
 		dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 		s.Start()
 		peer.confirmed(servicetest.Message("latin", "caf\xe9", "content-type", "text/plain; charset=iso-8859-1"))
-		s.Handled(2)
+		s.Ran(2)
 		servicetest.Expect(t, "dead letter", []string{string(peer.one(dead).Message.Payload)}, "caf\xe9")
 		s.Stop()
 	})

@@ -12,6 +12,8 @@ import (
 	"github.com/mochi-mqtt/server/v2/listeners"
 	"github.com/mochi-mqtt/server/v2/packets"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -30,7 +32,7 @@ func TestUnreachable(t *testing.T) {
 		_, err := e.Connect(ctx, nil)
 		failed <- err
 	}()
-	eventually(t, "an attempt has failed", func() bool { return len(d.log.Lines("connection failed")) > 0 })
+	waittest.Until(t, "an attempt has failed", func() bool { return len(d.log.Lines("connection failed")) > 0 })
 	end()
 	err := <-failed
 	if f := fault(t, err); !f.Transient || !strings.Contains(f.Message, "127.0.0.1:1") || !strings.Contains(f.Message, "refused") {

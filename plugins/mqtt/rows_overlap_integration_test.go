@@ -20,7 +20,7 @@ func TestS_MQT_26(t *testing.T) {
 	s.Handle(s.filters("a/#", ""), servicetest.Always(nil), host.RetryTo(s.in.To("r")))
 	s.Start()
 	s.put("a/b", "x", 1)
-	servicetest.Expect(t, "runs", s.Handled(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs", s.Ran(2), "a/b 1 x", "a/b 1 x")
 	s.stop()
 	s.inOrder("in PUBLISH a/b q1 #1", "out PUBACK #1")
 	s.inOrder("in PUBLISH a/b q1 #2", "out PUBACK #2")
@@ -40,7 +40,7 @@ func TestS_MQT_39(t *testing.T) {
 	}, host.RetryTo(s.in.To("r")))
 	s.Start()
 	s.put("a/b", "x", 1)
-	servicetest.Expect(t, "runs", slices.Sorted(slices.Values(s.Handled(4))), "a/b 1 x", "a/b 1 x", "a/b 2 x", "a/b 2 x")
+	servicetest.Expect(t, "runs", slices.Sorted(slices.Values(s.Ran(4))), "a/b 1 x", "a/b 1 x", "a/b 2 x", "a/b 2 x")
 	s.stop()
 	servicetest.Expect(t, "what the filter reads", filter, "a/b x", copied("a/b", "x", 1))
 	if n := s.passed("out PUBLISH"); n != 1 {

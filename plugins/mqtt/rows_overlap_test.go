@@ -133,6 +133,6 @@ func TestS_MQT_27(t *testing.T) {
 	s := service("other")
 	s.Start()
 	far.publish("a/b", "x")
-	servicetest.Expect(t, "runs", s.Handled(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs", s.Ran(2), "a/b 1 x", "a/b 1 x")
 	s.Stop()
 }

@@ -192,7 +192,7 @@ func TestS_MQT_30(t *testing.T) {
 	next.Handle(next.reads("t", 1), servicetest.Always(nil))
 	next.Start()
 	next.put("t", "next", 1)
-	servicetest.Expect(t, "runs after a restart", next.Handled(1), "t 1 next")
+	servicetest.Expect(t, "runs after a restart", next.Ran(1), "t 1 next")
 	next.Stop()
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
@@ -41,9 +42,9 @@ func settled(t *testing.T, qos int, says error) {
 	for i := range n {
 		s.put("t", fmt.Sprint(i), qos, attempted(1+i%2)...)
 	}
-	s.Handled(n)
+	s.Ran(n)
 	if qos == 2 { // an end of the service does not wait for the broker's part of the last one
-		eventually(t, "all are complete", func() bool { return s.passed("out PUBCOMP") == n })
+		waittest.Until(t, "all are complete", func() bool { return s.passed("out PUBCOMP") == n })
 	}
 	s.stop()
 	s.acked(qos, n)
@@ -80,7 +81,7 @@ func TestS_MQT_04(t *testing.T) {
 			for range tt.n {
 				s.put("t", "x", 0)
 			}
-			s.Handled(tt.n)
+			s.Ran(tt.n)
 			s.stop()
 			s.sent()
 			servicetest.Expect(t, "elsewhere", s.q.Rest())
@@ -102,7 +103,7 @@ func again(t *testing.T, b *mosquitto.Broker, qos, n int) (runs []string, marks 
 		return nil
 	})
 	s.Start()
-	runs = s.Handled(n)
+	runs = s.Ran(n)
 	s.Stop()
 	return runs, marks
 }
@@ -121,9 +122,9 @@ func TestS_MQT_05(t *testing.T) {
 		})
 		s.Start()
 		s.put("t", "x", qos)
-		servicetest.Expect(t, "runs", s.Handled(1), "t 1 x")
+		servicetest.Expect(t, "runs", s.Ran(1), "t 1 x")
 		s.put("t", "next", qos)
-		servicetest.Expect(t, "runs", s.Handled(1), "t 1 next")
+		servicetest.Expect(t, "runs", s.Ran(1), "t 1 next")
 		s.stop()
 		s.inOrder(fmt.Sprintf("in PUBLISH t q%d #1", qos), fmt.Sprintf("in PUBLISH t q%d #2", qos), ackOf(qos)+" #2")
 		if n := s.passed(ackOf(qos) + " #1"); n > 0 {
@@ -146,10 +147,10 @@ func TestS_MQT_06(t *testing.T) {
 	for i := range places {
 		s.put("t", fmt.Sprint(i), 1)
 	}
-	servicetest.Expect(t, "runs", s.Handled(places), "t 1 0", "t 1 1", "t 1 2")
+	servicetest.Expect(t, "runs", s.Ran(places), "t 1 0", "t 1 1", "t 1 2")
 	s.put("t", "waits at the broker", 1)
 	s.put("t", "of QoS 0", 0)
-	servicetest.Expect(t, "runs", s.Handled(1), "t 1 of QoS 0")
+	servicetest.Expect(t, "runs", s.Ran(1), "t 1 of QoS 0")
 	s.stop()
 	if n := s.passed("in PUBLISH t q1"); n != places {
 		t.Errorf("%d deliveries", n)
@@ -232,7 +233,7 @@ func TestS_MQT_36(t *testing.T) {
 			again.Handle(again.reads("t", 0), servicetest.Always(nil))
 			again.Start()
 			s.put("t", "last", 0)
-			servicetest.Expect(t, "runs after a restart", again.Handled(1), "t 1 last")
+			servicetest.Expect(t, "runs after a restart", again.Ran(1), "t 1 last")
 			again.Stop()
 			return
 		}
@@ -277,7 +278,7 @@ func TestS_MQT_37(t *testing.T) {
 			next.Handle(next.reads("t", 1), servicetest.Always(nil))
 			next.Start()
 			s.put("t", "next", 1)
-			servicetest.Expect(t, "runs after a restart", next.Handled(1), "t 1 next")
+			servicetest.Expect(t, "runs after a restart", next.Ran(1), "t 1 next")
 			next.Stop()
 		})
 	}

@@ -72,7 +72,7 @@ func TestS_MQT_31_journal(t *testing.T) {
 	next := newServiceAt(t, b, rowOptions{host: []host.Option{host.WithJournal(j)}})
 	next.Handle(next.reads("t", 1), servicetest.Always(nil))
 	next.Start()
-	servicetest.Expect(t, "runs", next.Handled(1), "t 2 x")
+	servicetest.Expect(t, "runs", next.Ran(1), "t 2 x")
 	next.Stop()
 	servicetest.Expect(t, "beside", beside.Rest(), copied("t", "x", 1))
 	if n := j.count(); n != 0 {

@@ -38,7 +38,7 @@ func TestFailingMessageIsRetriedThenDeadLettered(t *testing.T) {
 			order := servicetest.Message("orders", "x", "tenant", "a")
 			order.Options = options(t, settings.PublishOptions{QoS: new(qos)})
 			peer.confirmed(order)
-			servicetest.Expect(t, "runs", s.Handled(3), "orders 1 x", "orders 2 x", "orders 3 x")
+			servicetest.Expect(t, "runs", s.Ran(3), "orders 1 x", "orders 2 x", "orders 3 x")
 			letter := peer.one(dead).Message
 			tenant, _ := letter.Headers.Get("tenant")
 			attempts, _ := letter.Headers.Get("x-longshore-attempts")
@@ -77,7 +77,7 @@ func TestDeadLetterKeepsBinaryCorrelationData(t *testing.T) {
 	dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 	s.Start()
 	peer.confirmed(servicetest.Message("orders", "x", "correlation-id", "\x00\x01\xff"))
-	s.Handled(2)
+	s.Ran(2)
 	if h := peer.one(dead).Message.Headers; h.Value("correlation-id") != "\x00\x01\xff" || h.Has(core.EncodedHeader) {
 		t.Errorf("got headers %q", h)
 	}

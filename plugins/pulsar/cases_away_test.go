@@ -68,7 +68,7 @@ func acksWithTheBrokerAway(t *testing.T, b *pulsarbroker.Broker, back bool) {
 		s.Eventually("the connection is back", s.Ready)
 	}
 	s.left(0)
-	s.Handled(len(s.Runs()))
+	s.Ran(len(s.Runs()))
 	endAll(s)
 	_ = s.Rest() // late acks can empty the backlog while redeliveries are in flight
 	for i, times := range handled.of(n) {

@@ -67,7 +67,7 @@ func TestPatternIsTheWholeName(t *testing.T) {
 			t.Errorf("orders%s is read: %+v", more, st)
 		}
 	}
-	servicetest.Expect(t, "runs", s.Handled(1), "persistent://public/default/"+s.topic("orders")+" 1 bad")
+	servicetest.Expect(t, "runs", s.Ran(1), "persistent://public/default/"+s.topic("orders")+" 1 bad")
 	s.Stop()
 }
 
@@ -120,7 +120,7 @@ func TestReplicasWithOneName(t *testing.T) {
 	}
 	for i, s := range []*service{first, second} {
 		runs := len(s.Runs())
-		s.Handled(runs)
+		s.Ran(runs)
 		s.Stop()
 		s.codes(map[string]int{"L-CAP-DL": runs})
 		if runs == 0 {

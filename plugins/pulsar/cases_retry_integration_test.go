@@ -73,7 +73,7 @@ func returns(t *testing.T, n int, every time.Duration, says error) (took, beside
 		texts = append(texts, text, "beside "+text)
 	}
 	s.spaced("t", every/2, texts...)
-	s.Handled(4 * n)
+	s.Ran(4 * n)
 	s.left(0)
 	s.stop(0)
 	s.codes(nil)

@@ -98,7 +98,7 @@ func TestTopicMadeAgain(t *testing.T) {
 			s.b.CreateTopic(full)
 			began := time.Now()
 			s.put("t", numbered(10)...)
-			s.Handled(10)
+			s.Ran(10)
 			if took := time.Since(began); took > limit {
 				t.Errorf("it took %v", took)
 			}

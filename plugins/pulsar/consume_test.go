@@ -172,7 +172,7 @@ func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 	if _, err := out.Publish(t.Context(), []byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	servicetest.Expect(t, "runs", s.Handled(3), name+" 1 x", name+" 2 x", name+" 3 x")
+	servicetest.Expect(t, "runs", s.Ran(3), name+" 1 x", name+" 2 x", name+" 3 x")
 	s.letters(1)
 	s.Stop()
 }
@@ -188,7 +188,7 @@ func TestPatternFollowsTopics(t *testing.T) {
 	for _, name := range []string{"parts", "plain"} {
 		s.put(name, texts("x", "x")...)
 		run := "persistent://" + s.run(name, 1, "x")
-		servicetest.Expect(t, "runs", s.Handled(2), run, run)
+		servicetest.Expect(t, "runs", s.Ran(2), run, run)
 	}
 	s.b.Delete(s.topic("plain"))
 	s.logs("topic is gone", s.topic("plain"))

@@ -85,7 +85,7 @@ func TestGuideScripts(t *testing.T) {
 	s.Handle(s.reads("t", settings.SubscribeOptions{Subscription: "shipping"}), servicetest.Always(nil))
 	s.Start()
 	s.put("t", numbered(8)...)
-	s.Handled(8)
+	s.Ran(8)
 	if out, err := tryScript(t, s.b, "grow.sh", name); err != nil && s.b.Partitions(name) != 8 {
 		t.Fatalf("grow.sh: %v:\n%s", err, out)
 	}
@@ -94,7 +94,7 @@ func TestGuideScripts(t *testing.T) {
 		return err == nil && len(st.Subscriptions["shipping"].Consumers) == 1
 	})
 	s.put("t", numbered(16)...)
-	s.Handled(16)
+	s.Ran(16)
 	s.Stop()
 
 	other := newService(t, rowOptions{})
@@ -103,7 +103,7 @@ func TestGuideScripts(t *testing.T) {
 	other.Start()
 	script(t, other.b, "unload.sh", single)
 	other.put("single", numbered(1)...)
-	other.Handled(1)
+	other.Ran(1)
 	other.b.AwaitBacklog(single, "shipping", 0)
 	other.Stop()
 	other.put("single", numbered(3)...)

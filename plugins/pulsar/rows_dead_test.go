@@ -117,10 +117,10 @@ func TestS_PUL_11(t *testing.T) {
 	id := s.put("t", &lib.ProducerMessage{
 		Payload: []byte{0, 0xff}, Key: "k", OrderingKey: "o", EventTime: event, Properties: maps.Clone(own),
 	})[0]
-	s.Handled(1)
+	s.Ran(1)
 	second := map[string]string{"REAL_TOPIC": "elsewhere", "ORIGIN_MESSAGE_ID": "1:2:3"}
 	s.put("t", &lib.ProducerMessage{Payload: []byte("y"), Properties: maps.Clone(second)})
-	s.Handled(1)
+	s.Ran(1)
 	s.left(0)
 	ls := s.letters(2)
 	if l := ls[0]; l.key != "k" || l.ordering != "o" || !l.event.Equal(event) {

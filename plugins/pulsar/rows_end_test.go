@@ -108,7 +108,7 @@ func TestS_PUL_23(t *testing.T) {
 	next := newService(t, rowOptions{base: s.base})
 	next.Handle(next.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	next.Start()
-	next.Handled(1)
+	next.Ran(1)
 	next.stop(0)
 }
 

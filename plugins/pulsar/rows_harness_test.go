@@ -225,7 +225,7 @@ func (s *service) run(short string, attempt int, payload string) string {
 // attempts and payloads.
 func (s *service) handled(n int, want ...any) {
 	s.t.Helper()
-	servicetest.Expect(s.t, "runs", s.Handled(n), s.runsOf(want)...)
+	servicetest.Expect(s.t, "runs", s.Ran(n), s.runsOf(want)...)
 }
 
 // ran waits for n runs of t, and compares them.

@@ -64,7 +64,7 @@ func TestS_PUL_32_dead_letter(t *testing.T) {
 	s.Start()
 	for _, headers := range [][]string{{"x-bin", "\x00\xff"}, {"a", "1", "a", "2"}} {
 		m.Publish("jobs", memory.Message{Payload: []byte("x"), Headers: servicetest.Headers(append(headers, "b", "3")...)})
-		s.Handled(1)
+		s.Ran(1)
 	}
 	s.Stop()
 	for i, want := range []string{"AAAABXgtYmluAAAAAgD/", "AAAAAWEAAAABMQ=="} {

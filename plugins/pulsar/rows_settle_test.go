@@ -38,7 +38,7 @@ func settled(t *testing.T, o settings.SubscribeOptions, says error) {
 	s.put("t", texts("waits", "a", "b")...)
 	s.left(1)
 	close(let)
-	s.Handled(3)
+	s.Ran(3)
 	s.stop(0)
 	if n := s.b.Backlog(s.topic("t"), "other"); n != 3 {
 		t.Errorf("another subscription has %d messages left", n)
@@ -267,7 +267,7 @@ func TestS_PUL_34(t *testing.T) {
 		next := newService(t, rowOptions{base: s.base})
 		next.Handle(next.reads("t", o), servicetest.Always(nil))
 		next.Start()
-		next.Handled(1)
+		next.Ran(1)
 		next.stop(0)
 	})
 }

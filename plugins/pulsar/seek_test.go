@@ -110,13 +110,13 @@ func TestSeekToPositions(t *testing.T) {
 			s.Start()
 			s.b.CreateSubscription(s.topic("t"), "keeps") // what all have acked would be deleted
 			s.put("t", keyed(0, 4)...)
-			s.Handled(4)
+			s.Ran(4)
 			between := time.Now()
 			tick := time.NewTicker(5 * time.Millisecond) // the broker's times are in milliseconds
 			defer tick.Stop()
 			<-tick.C
 			s.put("t", keyed(4, 8)...)
-			s.Handled(4)
+			s.Ran(4)
 			for _, step := range []struct {
 				to   host.Position
 				want []string
@@ -129,7 +129,7 @@ func TestSeekToPositions(t *testing.T) {
 					t.Fatalf("%v\n%s", err, s.Log)
 				}
 				var got []string
-				for _, run := range s.Handled(len(step.want)) {
+				for _, run := range s.Ran(len(step.want)) {
 					var topic, attempt, payload string
 					_, _ = fmt.Sscan(run, &topic, &attempt, &payload)
 					got = append(got, payload)

@@ -121,7 +121,7 @@ func TestCopiesWaitAtTheBroker(t *testing.T) {
 	s.b.CreateSubscription(s.topic("again"), sub)
 	s.Start()
 	m.Publish("jobs", memory.Message{Payload: []byte("x")})
-	s.Handled(1)
+	s.Ran(1)
 	s.b.AwaitBacklog(s.topic("again"), sub, 1)
 	s.Stop()
 	s.codes(nil)

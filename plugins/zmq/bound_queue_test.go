@@ -9,6 +9,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/poison"
@@ -24,7 +26,7 @@ func TestNoCredentialsAreTaken(t *testing.T) {
 			greeting := "\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f\x03\x00" + mechanism + strings.Repeat("\x00", 15+1+31)
 			p.raw(greeting + "\x04\x12\x05HELLO\x05admin\x06secret" + "\x01\x04jobs\x00\x05smile")
 			p.dropped(mechanism)
-			eventually(t, "it is told of", func() bool {
+			waittest.Until(t, "it is told of", func() bool {
 				return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), mechanism)) == 1
 			})
 			b.goesOn(t)
@@ -35,7 +37,7 @@ func TestNoCredentialsAreTaken(t *testing.T) {
 		p := reach(t, b.reader.address())
 		p.raw("\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f") // it hangs up at a greeting with another mechanism than its own
 		p.nc.Close()
-		eventually(t, "it is told of", func() bool {
+		waittest.Until(t, "it is told of", func() bool {
 			return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), "PLAIN, CURVE")) == 1
 		})
 		b.goesOn(t)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -60,7 +61,7 @@ func TestFanOut(t *testing.T) {
 				reader, sender := pair(t, settings.PatternFanOut, "events", readerBinds, address)
 				s := reader.subscribe("events")
 				if !readerBinds { // nobody waits for its subscription
-					eventually(t, "it has subscribed", func() bool { return !sender.publish(servicetest.Message("events", "0"))[0].Unrouted })
+					waittest.Until(t, "it has subscribed", func() bool { return !sender.publish(servicetest.Message("events", "0"))[0].Unrouted })
 					reader.take(s, 1)
 				}
 				if r := sender.publish(servicetest.Message("event", "nobody's")); !r[0].Unrouted || r[0].Status != pluginapi.ReceiptConfirmed {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -204,7 +205,7 @@ func stopInFlood(t *testing.T, network string, binding bool, stops int) {
 	for told += lost(t, reader.log); len(had)+told < sent; {
 		had.some(reader, last, 1)
 	}
-	eventually(t, "every message has a receipt", func() bool { return f.of(0) == 0 })
+	waittest.Until(t, "every message has a receipt", func() bool { return f.of(0) == 0 })
 	reader.quiet(last)
 	confirmed, unknown, refused := f.of(pluginapi.ReceiptConfirmed), f.of(pluginapi.ReceiptUnknown), f.of(pluginapi.ReceiptRefused)
 	t.Logf("%d confirmed = %d handled + %d told lost; %d unknown, %d refused", confirmed, len(had), told, unknown, refused)

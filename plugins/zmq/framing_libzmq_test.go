@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -75,7 +76,7 @@ func TestPlainPeers(t *testing.T) {
 
 			b, sub := open(settings.PatternFanOut, "SUB", pluginapi.Usage{})
 			sub.Subscribe("temp")
-			eventually(t, "it has subscribed", func() bool { return !b.publish(m)[0].Unrouted })
+			waittest.Until(t, "it has subscribed", func() bool { return !b.publish(m)[0].Unrouted })
 			expectFrames(t, sub, tt.frames...)
 
 			b, rep := open(settings.PatternRPC, "REP", pluginapi.Usage{})

@@ -99,7 +99,7 @@ func TestGuideSend(t *testing.T) {
 	}, host.MaxAttempts(2))
 	s.Start()
 	guidePeer(t, "send.py", jobs.Addresses()[0])
-	servicetest.Expect(t, "runs", s.Handled(1), `jobs 1 {"id": 7}`)
+	servicetest.Expect(t, "runs", s.Ran(1), `jobs 1 {"id": 7}`)
 	servicetest.Expect(t, "headers", []string{(<-got).String()}, `[content-type="application/json" x-tenant="acme"]`)
 	s.Stop()
 }
@@ -110,7 +110,7 @@ func TestGuideRawQueueCountsAttempts(t *testing.T) {
 	s.Handle(jobs.Subscription("jobs"), servicetest.Always(errHandler), host.MaxAttempts(2))
 	s.Start()
 	guidePeer(t, "send_json.py", jobs.Addresses()[0])
-	servicetest.Expect(t, "runs", s.Handled(2), `jobs 1 {"id": 7}`, `jobs 2 {"id": 7}`)
+	servicetest.Expect(t, "runs", s.Ran(2), `jobs 1 {"id": 7}`, `jobs 2 {"id": 7}`)
 	s.Stop()
 	if s.Log.Coded("L-CAP-RJ") != 1 {
 		t.Errorf("the attempt limit was not reached:\n%s", s.Log)
@@ -194,7 +194,7 @@ zmq.proxy(x, y)
 	if r, err := to.Publish(t.Context(), []byte("a draw")); err != nil || r.Unrouted {
 		t.Errorf("sport: %+v, %v", r, err)
 	}
-	servicetest.Expect(t, "runs", reader.Handled(1), "sport.chess 1 a draw")
+	servicetest.Expect(t, "runs", reader.Ran(1), "sport.chess 1 a draw")
 	writer.Stop()
 	reader.Stop()
 	p.Kill()

@@ -177,22 +177,6 @@ func (b *bench) put(msgs ...pluginapi.Outgoing) {
 	}
 }
 
-// eventually polls until ok says so.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	look := time.NewTicker(2 * time.Millisecond)
-	defer look.Stop()
-	limit := time.NewTimer(servicetest.Limit / 3)
-	defer limit.Stop()
-	for !ok() {
-		select {
-		case <-look.C:
-		case <-limit.C:
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
 // longestWait is the most that peer_wait may be: peers of tests may take long to
 // connect.
 const longestWait = core.Duration(10 * time.Second)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -38,7 +40,7 @@ func TestPeersThatAreSentToSayLittle(t *testing.T) {
 		if err := c.Reader().Fill(); err == nil {
 			t.Errorf("%s: something came", pattern)
 		}
-		eventually(t, "it is told", func() bool { return len(b.log.Lines("WARN", nc.LocalAddr().String(), "limit is 65537")) == 1 })
+		waittest.Until(t, "it is told", func() bool { return len(b.log.Lines("WARN", nc.LocalAddr().String(), "limit is 65537")) == 1 })
 	}
 }
 
@@ -85,7 +87,7 @@ func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
 	stolen := replyTo(two, "not asked")
 	stolen.Message.Headers = servicetest.Headers("correlation-id", header(one, "correlation-id"))
 	responders[by(two)].put(stolen)
-	eventually(t, "it is skipped", func() bool { return len(asker.log.Lines("reply skipped")) == 1 })
+	waittest.Until(t, "it is skipped", func() bool { return len(asker.log.Lines("reply skipped")) == 1 })
 	for _, m := range []core.Message{two, one} {
 		responders[by(m)].put(replyTo(m, "right"))
 		if got := <-answers; got != "right <nil>" {

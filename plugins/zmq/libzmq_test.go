@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -239,7 +240,7 @@ func (e *foreignEnd) read(msgs [][][]byte) []string {
 // askOnceThere asks as soon as a responder is there.
 func (b *bench) askOnceThere(ctx context.Context, name, payload string, headers ...string) (m core.Message, err error) {
 	b.t.Helper()
-	eventually(b.t, "a responder is there", func() bool {
+	waittest.Until(b.t, "a responder is there", func() bool {
 		m, err = b.ask(ctx, name, payload, headers...)
 		f, ok := errors.AsType[*core.Fault](err)
 		return !ok || f.Code != core.FaultNotFound
@@ -283,7 +284,7 @@ while True:
 		_, err := b.askOnceThere(ctx, "x", "2+2")
 		ended <- err
 	}()
-	eventually(t, "it is told of", func() bool {
+	waittest.Until(t, "it is told of", func() bool {
 		return len(b.log.Lines("level=WARN", "discarded an unreadable reply", "no correlation-id")) == 1
 	})
 	if len(ended) > 0 {

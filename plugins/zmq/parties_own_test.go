@@ -15,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -138,7 +139,7 @@ func (e *ownEnd) put(name, payload string, headers ...string) {
 		e.mu.Unlock()
 		m.Message.Name = string(to)
 	}
-	eventually(e.t, "somebody wants "+name, func() bool {
+	waittest.Until(e.t, "somebody wants "+name, func() bool {
 		r := e.publish(m)[0]
 		if r.Status != pluginapi.ReceiptConfirmed {
 			e.t.Fatalf("published %s: %v", payload, r.Fault)
@@ -155,7 +156,7 @@ func (e *ownEnd) try(name, payload string) {
 func (e *ownEnd) got(n int) []string {
 	e.t.Helper()
 	var texts []string
-	eventually(e.t, "messages have come", func() bool {
+	waittest.Until(e.t, "messages have come", func() bool {
 		texts = append(texts, e.take(n-len(texts))...)
 		return len(texts) == n
 	})
@@ -168,7 +169,7 @@ func (e *ownEnd) rest() []string {
 	const quiet = 150 * time.Millisecond
 	var texts []string
 	last := time.Now()
-	eventually(e.t, "nothing comes any more", func() bool {
+	waittest.Until(e.t, "nothing comes any more", func() bool {
 		if more := e.take(1 << 30); len(more) > 0 {
 			texts, last = append(texts, more...), time.Now()
 		}
@@ -179,7 +180,7 @@ func (e *ownEnd) rest() []string {
 
 func (e *ownEnd) loses() {
 	e.t.Helper()
-	eventually(e.t, "the peer is lost", func() bool {
+	waittest.Until(e.t, "the peer is lost", func() bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		return e.link.Reason != ""

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -146,7 +147,7 @@ func TestRequestRotates(t *testing.T) {
 	}
 	asker := connect(t, dials(settings.PatternRPC, places...), pluginapi.Usage{})
 	got := make(map[string]int)
-	eventually(t, "both answer", func() bool {
+	waittest.Until(t, "both answer", func() bool {
 		m, err := asker.ask(asker.ctx, "x", "")
 		if err != nil {
 			t.Fatal(err)
@@ -182,7 +183,7 @@ func TestRequestSkipsOtherReplies(t *testing.T) {
 			t.Errorf("got %s, %v", m.Payload, err)
 		}
 	}
-	eventually(t, "all others are skipped", func() bool { return len(asker.log.Lines("reply skipped", "skipped=9")) == 1 })
+	waittest.Until(t, "all others are skipped", func() bool { return len(asker.log.Lines("reply skipped", "skipped=9")) == 1 })
 }
 
 // A request ends with its context, which is a timeout where the responder is
@@ -195,7 +196,7 @@ func TestRequestTimeout(t *testing.T) {
 	go func() { <-got; cancel() }()
 	_, err := asker.ask(ctx, "x", "1")
 	fails(t, err, core.FaultCanceled, "request to x")
-	eventually(t, "one is sent in its time", func() bool {
+	waittest.Until(t, "one is sent in its time", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		_, err := asker.ask(ctx, "x", "2")
@@ -221,7 +222,7 @@ func TestRequestNobodyThere(t *testing.T) {
 	set = dials(settings.PatternRPC, closed)
 	b = connect(t, set, pluginapi.Usage{})
 	// Who waited until the time is over must think that somebody was asked.
-	eventually(t, "it is told before the time is over", func() bool {
+	waittest.Until(t, "it is told before the time is over", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		_, err := b.ask(ctx, "x", "1")
@@ -314,7 +315,7 @@ func TestReplyToPeerThatLeft(t *testing.T) {
 	cancel()
 	<-ended
 	asker.end()
-	eventually(t, "the peer is gone", func() bool {
+	waittest.Until(t, "the peer is gone", func() bool {
 		r := responder.publish(replyTo(m, "late"))[0]
 		if r.Status != pluginapi.ReceiptRefused {
 			return false

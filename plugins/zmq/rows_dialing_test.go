@@ -22,7 +22,7 @@ func copiesLeave(t *testing.T, from ...source) {
 		s.says(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
 		s.begin()
 		s.put("x")
-		servicetest.Expect(t, "runs", s.Handled(1), s.run(1, "x"))
+		servicetest.Expect(t, "runs", s.Ran(1), s.run(1, "x"))
 		servicetest.Expect(t, "elsewhere", shape(t, s.q.got(1)), copied("t", "x"+s.asked(), 1))
 		s.Stop()
 		servicetest.Expect(t, "elsewhere", s.q.rest())
@@ -41,7 +41,7 @@ func TestS_ZMQ_18(t *testing.T) {
 		s.says(host.Retry(nil), host.RetryTo(s.other.To("t")))
 		s.begin()
 		s.put("x")
-		servicetest.Expect(t, "runs", s.Handled(1), "jobs 1 x")
+		servicetest.Expect(t, "runs", s.Ran(1), "jobs 1 x")
 		s.Stop()
 		servicetest.Expect(t, "elsewhere", s.q.rest())
 		s.codes(map[string]int{"L-UNS": 1})
@@ -101,7 +101,7 @@ func TestS_ZMQ_32(t *testing.T) {
 				for range n {
 					s.put("x")
 				}
-				s.Handled(n)
+				s.Ran(n)
 				servicetest.Expect(t, "sent back", s.far.rest()) // who asks is left to time out
 				s.Stop()
 				servicetest.Expect(t, "elsewhere", s.q.rest())
@@ -129,7 +129,7 @@ func TestS_ZMQ_41(t *testing.T) {
 		}, host.MaxAttempts(4), host.AfterSettle(func(_ context.Context, d host.Settled) { settled <- d }))
 		first.begin()
 		first.put("x", "a", "b")
-		servicetest.Expect(t, "runs of what dials", first.Handled(1), "jobs 1 x")
+		servicetest.Expect(t, "runs of what dials", first.Ran(1), "jobs 1 x")
 		var runs []string
 		results := map[host.Result]int{}
 		for range 3 {
@@ -173,7 +173,7 @@ func TestS_ZMQ_45(t *testing.T) {
 		s.says(host.Retry(nil), host.MaxAttempts(2), host.RetryTo(s.other.To("t")), host.DeadLetterTo(s.other.To("q")))
 		s.begin()
 		s.put("x", "x-ruststream-retry-count", "1")
-		servicetest.Expect(t, "runs", s.Handled(1), s.run(2, "x"))
+		servicetest.Expect(t, "runs", s.Ran(1), s.run(2, "x"))
 		got := shape(t, s.q.got(1))
 		if !strings.HasPrefix(got[0], "q x ") || !strings.Contains(got[0], "x-ruststream-retry-count=2") || !strings.Contains(got[0], "x-longshore-attempts=2") {
 			t.Errorf("the dead letter: %q", got)
@@ -185,7 +185,7 @@ func TestS_ZMQ_45(t *testing.T) {
 		s.says(host.Retry(nil), host.MaxAttempts(2), host.RetryTo(s.other.To("t")))
 		s.begin()
 		s.put("x", "x-ruststream-retry-count", "1")
-		servicetest.Expect(t, "runs", s.Handled(1), s.run(2, "x"))
+		servicetest.Expect(t, "runs", s.Ran(1), s.run(2, "x"))
 		s.Stop()
 		servicetest.Expect(t, "elsewhere", s.q.rest())
 		s.codes(map[string]int{"L-CAP-RJ": 1})

@@ -22,7 +22,7 @@ func TestS_ZMQ_20(t *testing.T) {
 				for range 20 {
 					s.put("x")
 				}
-				s.Handled(20)
+				s.Ran(20)
 				s.Stop()
 				s.once("L-UNS")
 			})
@@ -34,7 +34,7 @@ func TestS_ZMQ_20(t *testing.T) {
 			s.says(host.Retry(nil))
 			s.begin()
 			s.put("x")
-			servicetest.Expect(t, "runs", s.Handled(1), "events 1 x")
+			servicetest.Expect(t, "runs", s.Ran(1), "events 1 x")
 			s.Stop()
 			s.codes(map[string]int{"L-UNS": 1})
 		})
@@ -115,7 +115,7 @@ func TestS_ZMQ_26(t *testing.T) {
 		s.says(host.Retry(errHandler), host.MaxAttempts(2), host.DeadLetterTo(s.other.To("q")))
 		s.begin()
 		s.put("x")
-		servicetest.Expect(t, "runs", s.Handled(2), "events 1 x", "events 2 x")
+		servicetest.Expect(t, "runs", s.Ran(2), "events 1 x", "events 2 x")
 		servicetest.Expect(t, "elsewhere", shape(t, s.q.got(1)),
 			s.deadLetter("q", "x", 2, 2, "")+" x-longshore-error=*errors.errorString x-longshore-reason=it failed")
 		s.Stop()

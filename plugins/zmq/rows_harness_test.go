@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -127,7 +128,7 @@ func (c *clock) noting(f func(*host.Message[[]byte]) error) func(*host.Message[[
 // is not enough: it returns before the handler is called.
 func (c *clock) run(t *testing.T, n int) (at time.Time) {
 	t.Helper()
-	eventually(t, "the handler has run", func() bool {
+	waittest.Until(t, "the handler has run", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if n < len(c.at) {

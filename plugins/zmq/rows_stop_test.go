@@ -17,6 +17,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -206,7 +208,7 @@ func TestS_ZMQ_39_crash(t *testing.T) {
 		servicetest.Expect(t, "runs of the child", []string{next()}, "x")
 		kill()
 		far.loses()
-		eventually(t, "its plugin is gone", func() bool {
+		waittest.Until(t, "its plugin is gone", func() bool {
 			nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
 			if err == nil {
 				nc.Close()

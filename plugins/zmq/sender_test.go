@@ -16,6 +16,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -51,7 +53,7 @@ func TestEachMessageGoesToOne(t *testing.T) {
 				return <-came
 			}
 			var seen [2]int
-			eventually(t, "both are there", func() bool {
+			waittest.Until(t, "both are there", func() bool {
 				seen[send()]++
 				return seen[0] > 0 && seen[1] > 0
 			})
@@ -88,12 +90,12 @@ func TestNobodyIsThere(t *testing.T) {
 					set.PeerWait = core.Duration(50 * time.Millisecond)
 					sender = connect(t, set, pluginapi.Usage{})
 				}
-				eventually(t, "a message arrives", func() bool {
+				waittest.Until(t, "a message arrives", func() bool {
 					r := sender.publish(servicetest.Message("jobs", "1"))[0]
 					return r.Status == pluginapi.ReceiptConfirmed && !r.Unrouted
 				})
 				reader.end()
-				eventually(t, "the end is seen without a message that is lost", func() bool {
+				waittest.Until(t, "the end is seen without a message that is lost", func() bool {
 					return sender.publish(servicetest.Message("jobs", "2"))[0].Status == pluginapi.ReceiptRefused
 				})
 				r := sender.publish(servicetest.Message("jobs", "3"))[0]
@@ -111,10 +113,10 @@ func TestEndsAreSeenWithoutSending(t *testing.T) {
 	leaves := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	sender := connect(t, dials(settings.PatternQueue, stays.address(), leaves.address()), pluginapi.Usage{})
 	s := stays.subscribe("jobs")
-	eventually(t, "both are connected", func() bool { return len(sender.log.Lines("connected to a peer")) == 2 })
+	waittest.Until(t, "both are connected", func() bool { return len(sender.log.Lines("connected to a peer")) == 2 })
 	place := leaves.address()
 	leaves.end()
-	eventually(t, "the end is told", func() bool { return len(sender.log.Lines("WARN", "lost connection", place)) == 1 })
+	waittest.Until(t, "the end is told", func() bool { return len(sender.log.Lines("WARN", "lost connection", place)) == 1 })
 	var want []string
 	for i := range 10 {
 		sender.put(servicetest.Message("jobs", fmt.Sprint(i)))
@@ -146,13 +148,13 @@ func TestDialsBesidePublishing(t *testing.T) {
 		}
 		second := connect(t, binds(settings.PatternQueue, places[1]), reading("jobs"))
 		got := second.deliveries(second.subscribe("jobs"))
-		eventually(t, "the other address has its share", func() bool {
+		waittest.Until(t, "the other address has its share", func() bool {
 			sender.put(servicetest.Message("jobs", "3"))
 			return len(got) > 0
 		})
 		first.end()
 		second.end()
-		eventually(t, fmt.Sprintf("both ends of round %d are seen", round), func() bool {
+		waittest.Until(t, fmt.Sprintf("both ends of round %d are seen", round), func() bool {
 			return len(sender.log.Lines("WARN", "lost connection")) == 2*(round+1)
 		})
 	}
@@ -166,10 +168,10 @@ func TestSlowSubscriber(t *testing.T) {
 	sender := connect(t, set, pluginapi.Usage{})
 	slow := meet(t, sender.address(), zmq4.Sub, "")
 	slow.say("\x01jobs")
-	eventually(t, "the slow one has subscribed", func() bool { return !sender.publish(servicetest.Message("jobs", ""))[0].Unrouted })
+	waittest.Until(t, "the slow one has subscribed", func() bool { return !sender.publish(servicetest.Message("jobs", ""))[0].Unrouted })
 	reader := connect(t, dials(settings.PatternFanOut, sender.address()), reading("jobs"))
 	got := reader.deliveries(reader.subscribe("jobs"))
-	eventually(t, "the reader has subscribed", func() bool {
+	waittest.Until(t, "the reader has subscribed", func() bool {
 		sender.publish(servicetest.Message("jobs", ""))
 		return len(got) > 0
 	})
@@ -185,7 +187,7 @@ func TestSlowSubscriber(t *testing.T) {
 	if missing != 0 {
 		t.Errorf("%d of %d messages did not reach the one that reads", missing, n)
 	}
-	eventually(t, "the drops are logged and counted", func() bool {
+	waittest.Until(t, "the drops are logged and counted", func() bool {
 		return len(sender.log.Lines("WARN", "slow subscriber", "peer=tcp://"+slow.nc.LocalAddr().String(), "dropped=")) > 0 && sender.lost.Total() > 0
 	})
 }
@@ -201,7 +203,7 @@ func TestEndpointsLeaveNothing(t *testing.T) {
 			sender.end()
 		}
 	}
-	eventually(t, "all goroutines have ended", func() bool { return runtime.NumGoroutine() <= before })
+	waittest.Until(t, "all goroutines have ended", func() bool { return runtime.NumGoroutine() <= before })
 }
 
 // Closing sends what was published.
@@ -340,7 +342,7 @@ func TestOneIdentityTwice(t *testing.T) {
 	first.expect("reply", "correlation-id: ", "calc 1")
 	second := meet(t, responder.address(), zmq4.Dealer, "same")
 	second.dropped("the second")
-	eventually(t, "it is told of", func() bool {
+	waittest.Until(t, "it is told of", func() bool {
 		return len(responder.log.Lines("WARN", fmt.Sprintf("%x", "same"), first.nc.LocalAddr().String(), second.nc.LocalAddr().String())) == 1
 	})
 	first.say("calc", "", "2")

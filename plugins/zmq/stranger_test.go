@@ -16,6 +16,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -216,7 +218,7 @@ func TestRulesBroken(t *testing.T) {
 			}
 			p.raw(c.bytes)
 			p.dropped(name)
-			eventually(t, "it is told of", func() bool {
+			waittest.Until(t, "it is told of", func() bool {
 				return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), c.want)) == 1
 			})
 			b.goesOn(t)
@@ -410,7 +412,7 @@ func TestUnreadableReply(t *testing.T) {
 	}()
 	p.expect("calc", "correlation-id: mine", "1")
 	p.say("reply", "correlation-id: mine\nno header", "1")
-	eventually(t, "it is told of", func() bool {
+	waittest.Until(t, "it is told of", func() bool {
 		return len(asker.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), "no header")) == 1
 	})
 	p.say("reply", "correlation-id: mine", "1")

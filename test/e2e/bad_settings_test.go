@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // nobody fails the test when a plugin is or was connected.
@@ -195,9 +196,9 @@ func TestOddDelaysOfHandlers(t *testing.T) {
 			}
 			b.Publish("orders", memory.Text("good"))
 			for _, p := range []string{"zero", "negative", "least"} {
-				eventually(t, "the second run of "+p, func() bool { return runs.runs(p) == 2 })
+				waittest.Until(t, "the second run of "+p, func() bool { return runs.runs(p) == 2 })
 			}
-			eventually(t, "the good one", func() bool { return runs.runs("good") == 1 })
+			waittest.Until(t, "the good one", func() bool { return runs.runs("good") == 1 })
 			if runs.runs("for ever") != 1 {
 				t.Errorf("what waits for ever ran %d times", runs.runs("for ever"))
 			}

@@ -134,19 +134,6 @@ func (r *tally) times(key string) []time.Time {
 	return slices.Clone(r.at[key])
 }
 
-// eventually polls until ok says so, less and less often.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	began, pause := time.Now(), pollFirst
-	for !ok() {
-		if time.Since(began) > patience {
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-		time.Sleep(pause)
-		pause = min(pollMost, pause+pause/8)
-	}
-}
-
 // The pauses of eventually: what comes at once is seen at once, and what takes a
 // while is not looked at all the time.
 const (

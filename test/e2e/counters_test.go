@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // Samples are taken in bursts; the pause leaves the machine to what is looked at.
@@ -112,7 +113,7 @@ func (w *workload) endpoint() host.EndpointHealth { return w.Health().Endpoints[
 func (w *workload) rests() {
 	w.t.Helper()
 	w.b.must(w.b.WaitIdle(w.b.ctx, "orders"))
-	eventually(w.t, "nothing is in work", func() bool { return w.counters().InWork == 0 })
+	waittest.Until(w.t, "nothing is in work", func() bool { return w.counters().InWork == 0 })
 }
 
 // ended is what a delivery can end in, and what has not ended.
@@ -189,7 +190,7 @@ func TestCountersMatchOutcomes(t *testing.T) {
 			w.feed(0, n)
 			w.b.must(w.b.WaitPublished(w.b.ctx, "graves", n/5))
 			// A source without acks looks idle while a copy is on its way.
-			eventually(t, "the retried messages succeed", func() bool { return w.acked.Load() >= n*7/10 })
+			waittest.Until(t, "the retried messages succeed", func() bool { return w.acked.Load() >= n*7/10 })
 			w.rests()
 			got, account := w.counters(), w.b.Account("orders")
 			want := host.Counters{
@@ -239,7 +240,7 @@ func TestCountersAddUpUnderFaults(t *testing.T) {
 					Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultUnavailable, Message: "disk is full", Transient: true},
 				})
 				feed()
-				eventually(t, "refused publishes are counted", func() bool { return w.endpoint().Published.Refused > 0 })
+				waittest.Until(t, "refused publishes are counted", func() bool { return w.endpoint().Published.Refused > 0 })
 				heal()
 				if t.Failed() {
 					break
@@ -270,7 +271,7 @@ func (w *workload) cut() {
 	began := time.Now()
 	w.b.Down()
 	var down host.EndpointHealth
-	eventually(w.t, "it is told that the connection is lost", func() bool {
+	waittest.Until(w.t, "it is told that the connection is lost", func() bool {
 		down = w.endpoint()
 		return down.State == host.EndpointDisconnected
 	})
@@ -280,7 +281,7 @@ func (w *workload) cut() {
 	}
 	began = time.Now()
 	w.b.Up()
-	eventually(w.t, "it is told that the connection is back", w.Ready)
+	waittest.Until(w.t, "it is told that the connection is back", w.Ready)
 	if up := w.endpoint(); up.State != host.EndpointUp || up.Since.Before(began) || up.Reason != "" {
 		w.t.Errorf("with the connection again it is %+v", up)
 	}
@@ -294,7 +295,7 @@ func (w *workload) killed() {
 	w.door.shut()
 	w.b.must(c.Kill())
 	var now host.EndpointHealth
-	eventually(w.t, "it is told that the plugin has died", func() bool {
+	waittest.Until(w.t, "it is told that the plugin has died", func() bool {
 		now = w.endpoint()
 		return now.State == host.EndpointRestarting
 	})
@@ -302,7 +303,7 @@ func (w *workload) killed() {
 		w.t.Errorf("without its plugin it is %+v", now)
 	}
 	w.door.open()
-	eventually(w.t, "it serves again", w.Ready)
+	waittest.Until(w.t, "it serves again", w.Ready)
 	if up := w.endpoint(); up.Generation <= former.Generation {
 		w.t.Errorf("the next plugin is %+v, and was %+v", up, former)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // exchangeable is a plugin file that can be replaced while it runs: a script
@@ -86,13 +87,13 @@ func TestCrashLoopRecovers(t *testing.T) {
 	c := b.client("mem")
 	e.becomes("echo cannot reach the licence server >&2; sleep 0.1; exit 3")
 	b.must(c.Kill())
-	eventually(t, "two bad starts", func() bool { return lineCount(e.starts) >= 3 })
+	waittest.Until(t, "two bad starts", func() bool { return lineCount(e.starts) >= 3 })
 	if s.Ready() {
 		t.Error("ready without a plugin")
 	}
 	e.becomes("exec " + b.Path)
 	b.Publish("orders", memory.Text("one"))
 	b.must(b.WaitSettled(b.ctx, "orders", 1))
-	eventually(t, "the host is ready again", s.Ready)
+	waittest.Until(t, "the host is ready again", s.Ready)
 	s.stops()
 }

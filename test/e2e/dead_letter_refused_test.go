@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -64,7 +66,7 @@ func TestDeadLetterRefused(t *testing.T) {
 				if !held {
 					code = "L-LOST"
 				}
-				eventually(t, "it is said", func() bool { return len(s.log.of(code, "orders")) > 0 })
+				waittest.Until(t, "it is said", func() bool { return len(s.log.of(code, "orders")) > 0 })
 				b.wait("the good ones are through", func(v memory.View) bool {
 					a := v.Account("orders")
 					return a.Acked+a.Sent >= 20
@@ -129,7 +131,7 @@ func TestDeadLetterToAnEndpointThatIsDown(t *testing.T) {
 	s.serve()
 	restart.shut()
 	b.must(b.client("far").Kill())
-	eventually(t, "the crash is noticed", func() bool { return !s.Ready() })
+	waittest.Until(t, "the crash is noticed", func() bool { return !s.Ready() })
 	b.Publish("orders", memory.Text("bad"))
 	for range 20 {
 		b.Publish("orders", memory.Text("good"))

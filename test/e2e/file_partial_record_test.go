@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // A record of 300 KiB comes in seven pieces, one of which ends at the place
@@ -48,9 +50,9 @@ func TestFileReaderWaitsForAPartialRecord(t *testing.T) {
 			time.Sleep(pause)
 		}
 	}
-	eventually(t, "the record is delivered", func() bool { return len(got.all()) > 0 })
+	waittest.Until(t, "the record is delivered", func() bool { return len(got.all()) > 0 })
 	write(end, int64(len(text)))
-	eventually(t, "the record behind it is delivered", func() bool { return len(got.all()) > 1 })
+	waittest.Until(t, "the record behind it is delivered", func() bool { return len(got.all()) > 1 })
 	if d := got.all(); len(d) != 2 || d[0].sequence != 2 || nameOf([]byte(d[0].payload)) != "large" || d[1].payload != "behind" {
 		t.Errorf("%d deliveries, the first of sequence %d is %s", len(d), d[0].sequence, nameOf([]byte(d[0].payload)))
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // Twenty records of the SeaStreamer client, read from each kind of start;
@@ -74,7 +75,7 @@ func TestFileStartPositions(t *testing.T) {
 	}
 	interop.Write(t, path, interop.WriteOptions{}, interop.Record{Key: "orders", Payload: interop.Bytes("record 21")})
 	for start, r := range readings {
-		eventually(t, "the new record is handled", func() bool {
+		waittest.Until(t, "the new record is handled", func() bool {
 			seen := r.got.sequences()
 			return len(seen) > 0 && seen[len(seen)-1] == records+1
 		})

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // The file of a live subscription is written anew in place, shorter or
@@ -36,7 +38,7 @@ func TestFileShrinksOrIsReplaced(t *testing.T) {
 			if err := os.Truncate(path, 0); err != nil {
 				return err
 			}
-			eventually(s.t, "it is told", func() bool { return len(s.reports()) > 0 })
+			waittest.Until(s.t, "it is told", func() bool { return len(s.reports()) > 0 })
 			return written(s, path, made)
 		}, []string{"shrunk"}},
 		"replaced": {20, func(_ *service, path, made string) error {
@@ -54,13 +56,13 @@ func TestFileShrinksOrIsReplaced(t *testing.T) {
 			if err := tt.change(s, path, made); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "the five records are handled", func() bool { return len(got.all()) >= 5 })
+			waittest.Until(t, "the five records are handled", func() bool { return len(got.all()) >= 5 })
 			for i, d := range got.all() {
 				if want := fmt.Sprint("new-", i); nameOf([]byte(d.payload)) != want || d.sequence != uint64(i+1) {
 					t.Errorf("record %d is %s with sequence %d", i+1, nameOf([]byte(d.payload)), d.sequence)
 				}
 			}
-			eventually(t, "it is told", func() bool { return len(s.reports()) > 0 })
+			waittest.Until(t, "it is told", func() bool { return len(s.reports()) > 0 })
 			said := s.reports()
 			says := func(word string) bool { return strings.Contains(said[0].text("error"), word) }
 			if len(said) != 1 || !slices.ContainsFunc(tt.says, says) || !says(path) {

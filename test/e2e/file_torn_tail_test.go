@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/testkit/interop"
 )
 
@@ -51,7 +53,7 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 			}
 			stored = append(stored, e.Payload)
 		}
-		eventually(t, "the plugin's pid is logged", func() bool { return writer.plugins()["file"] > 0 })
+		waittest.Until(t, "the plugin's pid is logged", func() bool { return writer.plugins()["file"] > 0 })
 		// Stopped, the host cannot start another plugin before it is killed too.
 		pid := writer.plugins()["file"]
 		writer.signal(syscall.SIGSTOP)

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
@@ -61,7 +62,7 @@ func (w *mqttWorkload) down() {
 	w.t.Helper()
 	began := time.Now()
 	var e host.EndpointHealth
-	eventually(w.t, "it is told that the connection is lost", func() bool {
+	waittest.Until(w.t, "it is told that the connection is lost", func() bool {
 		e = w.endpoint()
 		return e.State == host.EndpointDisconnected
 	})
@@ -74,7 +75,7 @@ func (w *mqttWorkload) down() {
 // up waits until it is up again.
 func (w *mqttWorkload) up() {
 	w.t.Helper()
-	eventually(w.t, "it is told that the connection is back", w.Ready)
+	waittest.Until(w.t, "it is told that the connection is back", w.Ready)
 	if e := w.endpoint(); e.State != host.EndpointUp || e.Reason != "" {
 		w.t.Errorf("with the connection again it is %+v", e)
 	}
@@ -104,7 +105,7 @@ func TestCountersOverMQTT(t *testing.T) {
 			cut := time.Now()
 			w.down()
 			w.feed()
-			eventually(t, "it was away for long", func() bool { return time.Since(cut) > away })
+			waittest.Until(t, "it was away for long", func() bool { return time.Since(cut) > away })
 			if e := w.endpoint(); e.State != host.EndpointDisconnected {
 				t.Errorf("after %v it is %+v", away, e)
 			}
@@ -117,7 +118,7 @@ func TestCountersOverMQTT(t *testing.T) {
 			w.up()
 			w.feed()
 			n := uint64(w.fed)
-			eventually(t, "all is handled", func() bool {
+			waittest.Until(t, "all is handled", func() bool {
 				c := w.counters()
 				return c.InWork == 0 && c.Acked >= n*7/10 && c.Dropped >= n/10 && c.DeadLettered >= n/5
 			})
@@ -186,7 +187,7 @@ func TestRightsAreTakenAwayOverMQTT(t *testing.T) {
 
 	w.broker.Reload(rights("topic readwrite orders"))
 	w.broker.PublishAll(mosquitto.Message{Topic: "orders", QoS: 1}, "4") // poison
-	eventually(t, "it is told", func() bool { return len(w.log.having("", "L-COPY", "graves@in", "orders", "not authorized")) > 0 })
+	waittest.Until(t, "it is told", func() bool { return len(w.log.having("", "L-COPY", "graves@in", "orders", "not authorized")) > 0 })
 	if c := w.counters(); c.DeadLettered != 0 || c.InWork != 1 || !w.Ready() {
 		t.Errorf("meanwhile: %+v, ready: %v", c, w.Ready())
 	}
@@ -194,13 +195,13 @@ func TestRightsAreTakenAwayOverMQTT(t *testing.T) {
 	if got := graves.Messages(1); string(got[0].Payload) != "4" {
 		t.Errorf("the dead letter is %v", got)
 	}
-	eventually(t, "it is counted", func() bool { return w.counters().DeadLettered == 1 })
+	waittest.Until(t, "it is counted", func() bool { return w.counters().DeadLettered == 1 })
 
 	w.broker.Reload(rights("topic write orders", "topic write graves"))
 	w.broker.PublishAll(mosquitto.Message{Topic: "orders", QoS: 1}, "5")
 	w.broker.Reload(all)
 	w.broker.PublishAll(mosquitto.Message{Topic: "orders", QoS: 1}, "6")
-	eventually(t, "what may be read again is handled", func() bool { return w.counters().Acked > 0 })
+	waittest.Until(t, "what may be read again is handled", func() bool { return w.counters().Acked > 0 })
 	close(over)
 	aside.Wait()
 	if c := w.counters(); c.Acked != 1 || !w.Ready() {

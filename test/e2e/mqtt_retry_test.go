@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
@@ -112,7 +114,7 @@ func TestDeadLetterRefusedOverMQTT(t *testing.T) {
 			if qos == 0 {
 				code, lost = "L-LOST", 1
 			}
-			eventually(t, "it is said, and the good ones are through", func() bool {
+			waittest.Until(t, "it is said, and the good ones are through", func() bool {
 				return len(s.log.of(code, "orders")) > 0 && s.counters("orders").Acked == 20
 			})
 			if l := s.log.of(code, "orders")[0]; l.text("endpoint") != "in" || l.text("destination") != "graves@in" || !strings.Contains(l.text("error"), "not authorized") {
@@ -123,7 +125,7 @@ func TestDeadLetterRefusedOverMQTT(t *testing.T) {
 				if got := graves.Messages(1); string(got[0].Payload) != "bad" {
 					t.Errorf("the dead letter is %v", got)
 				}
-				eventually(t, "it is settled", func() bool { return s.counters("orders").DeadLettered == 1 })
+				waittest.Until(t, "it is settled", func() bool { return s.counters("orders").DeadLettered == 1 })
 			}
 			s.stops()
 			if rest := graves.Rest(); len(rest) > 0 {
@@ -186,7 +188,7 @@ func TestHandlerThatNeverReturnsOverMQTT(t *testing.T) {
 			for _, name := range works {
 				b.Publish(mosquitto.Message{Topic: name, Payload: []byte("new"), QoS: 1})
 			}
-			eventually(t, "all that is left has come", func() bool { n, _ := again.total(); return n >= len(works)+len(want) })
+			waittest.Until(t, "all that is left has come", func() bool { n, _ := again.total(); return n >= len(works)+len(want) })
 			next.stops()
 			for _, name := range works {
 				n := 0

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
@@ -55,7 +57,7 @@ func TestSettlementAnswersOverMQTT(t *testing.T) {
 				if name == "retry_after" {
 					n = 2
 				}
-				eventually(t, "the runs of "+name, func() bool { return runs.runs(name) == n && s.counters(name).InWork == 0 })
+				waittest.Until(t, "the runs of "+name, func() bool { return runs.runs(name) == n && s.counters(name).InWork == 0 })
 			}
 			s.stops()
 			b.Await(1, "Received DISCONNECT from "+mqttClient)
@@ -106,7 +108,7 @@ func TestManyAcksOverMQTTAreFewLines(t *testing.T) {
 	})
 	s.serve()
 	b.PublishAll(mosquitto.Message{Topic: "t"}, numbered(n)...)
-	eventually(t, "all are handled", func() bool { c := s.counters("t"); return c.Acked+c.Dropped == n })
+	waittest.Until(t, "all are handled", func() bool { c := s.counters("t"); return c.Acked+c.Dropped == n })
 	s.stops()
 	if got := runs.runs("any"); got != n {
 		t.Errorf("%d runs", got)
@@ -167,10 +169,10 @@ func TestOrderOverMQTT(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			eventually(t, "all are there", func() bool { return s.counters("orders").Received == uint64(len(twoKeys)) })
+			waittest.Until(t, "all are there", func() bool { return s.counters("orders").Received == uint64(len(twoKeys)) })
 			close(there)
-			eventually(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
-			eventually(t, "all is done", func() bool { return s.counters("orders").InWork == 0 })
+			waittest.Until(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
+			waittest.Until(t, "all is done", func() bool { return s.counters("orders").InWork == 0 })
 			s.stops()
 			if diff := cmp.Diff([]uint64{1, 2, 3}, runs.attempts("a10")); diff != "" {
 				t.Errorf("attempts (-want +got):\n%s", diff)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // mqttServiceFile writes a service file with one endpoint, a kept session at a
@@ -107,7 +108,7 @@ func TestSignalOverMQTT(t *testing.T) {
 			for i := range n {
 				b.Publish(mosquitto.Message{Topic: fmt.Sprintf("jobs/%d", i), Payload: []byte("x"), QoS: 1})
 			}
-			eventually(t, "all commands run", func() bool { return lineCount(began) == n })
+			waittest.Until(t, "all commands run", func() bool { return lineCount(began) == n })
 			p.signalGroup(tt.signal)
 			p.says("msg", "shutting down; send the signal again to abort")
 			want, acks := n+1, n

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
@@ -266,7 +267,7 @@ func (x *mqttStorm) passed() {
 	x.t.Helper()
 	for n := range int64(2) {
 		x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte(stormMark), QoS: x.qos})
-		eventually(x.t, "what stands before a marker is handled", func() bool {
+		waittest.Until(x.t, "what stands before a marker is handled", func() bool {
 			return x.marks.Load() > n && x.s.counters("t").InWork == 0
 		})
 	}
@@ -282,7 +283,7 @@ func (x *mqttStorm) settled() {
 	runs := next.notes(next.mqtt("in", keptAt(x.p.URL())).Subscription("t", quality(x.qos)), acks)
 	next.serve()
 	x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte("new"), QoS: 1})
-	eventually(x.t, "what is new is handled", func() bool { return runs.runs("new") == 1 })
+	waittest.Until(x.t, "what is new is handled", func() bool { return runs.runs("new") == 1 })
 	if keys := runs.keys(); len(keys) != 1 {
 		x.t.Errorf("after the stop %d messages came again: %.200q", len(keys)-1, keys)
 	}

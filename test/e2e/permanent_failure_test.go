@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 )
@@ -55,7 +57,7 @@ func TestPermanentFailure(t *testing.T) {
 	s.serve()
 	for _, k := range kinds {
 		b.must(b.WaitPublished(b.ctx, "dead-"+k.name, 2))
-		eventually(t, "the last messages are handled", func() bool {
+		waittest.Until(t, "the last messages are handled", func() bool {
 			return runs.runs("orders-"+k.name+" good") > 0 && runs.runs("bare-"+k.name+" good") > 0
 		})
 	}

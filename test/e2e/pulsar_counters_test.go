@@ -14,6 +14,8 @@ import (
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory/settings"
@@ -55,7 +57,7 @@ func TestCountersOverPulsar(t *testing.T) {
 	p.Cut()
 	cut := time.Now()
 	var e host.EndpointHealth
-	eventually(t, "it is told that the connection is lost", func() bool {
+	waittest.Until(t, "it is told that the connection is lost", func() bool {
 		e = w.endpoint()
 		return e.State == host.EndpointDisconnected
 	})
@@ -63,18 +65,18 @@ func TestCountersOverPulsar(t *testing.T) {
 		t.Errorf("without a connection it is %+v", e)
 	}
 	feed()
-	eventually(t, "it was away for long", func() bool { return time.Since(cut) > away })
+	waittest.Until(t, "it was away for long", func() bool { return time.Since(cut) > away })
 	if e := w.endpoint(); e.State != host.EndpointDisconnected {
 		t.Errorf("after %v it is %+v", away, e)
 	}
 	p.Resume()
-	eventually(t, "it is told that the connection is back", w.Ready)
+	waittest.Until(t, "it is told that the connection is back", w.Ready)
 	if e := w.endpoint(); e.State != host.EndpointUp || e.Reason != "" {
 		t.Errorf("with the connection again it is %+v", e)
 	}
 	feed()
 	b.AwaitBacklog(base+"t", pulsarSub, 0)
-	eventually(t, "nothing is in work", func() bool { return w.counters().InWork == 0 })
+	waittest.Until(t, "nothing is in work", func() bool { return w.counters().InWork == 0 })
 	close(over)
 	aside.Wait()
 	c, all := w.counters(), uint64(fed)
@@ -122,9 +124,9 @@ func TestPermissionsAreTakenAwayOverPulsar(t *testing.T) {
 		b.Grant(space, "ann", "produce", "consume")
 		s, orders, _ := guarded(t, b, space, acks)
 		guardedPut(t, b, orders, "x")
-		eventually(t, "it is handled", func() bool { return s.counters(orders).Acked == 1 })
+		waittest.Until(t, "it is handled", func() bool { return s.counters(orders).Acked == 1 })
 		b.Revoke(space, "ann")
-		eventually(t, "the service ends", func() bool {
+		waittest.Until(t, "the service ends", func() bool {
 			b.Unload("persistent://" + orders) // else who is there stays
 			select {
 			case <-s.done:
@@ -154,7 +156,7 @@ func TestPermissionsAreTakenAwayOverPulsar(t *testing.T) {
 		b.Revoke(space, "ann")
 		b.GrantTopic(orders, "ann", "consume")
 		guardedPut(t, b, orders, "x")
-		eventually(t, "it is told", func() bool { return len(s.log.having("", "L-COPY", graves+"@in", orders)) > 0 })
+		waittest.Until(t, "it is told", func() bool { return len(s.log.having("", "L-COPY", graves+"@in", orders)) > 0 })
 		if c := s.counters(orders); c.DeadLettered+c.Acked+c.Lost != 0 || !s.Ready() {
 			t.Errorf("meanwhile: %+v, ready: %v", c, s.Ready())
 		}
@@ -162,7 +164,7 @@ func TestPermissionsAreTakenAwayOverPulsar(t *testing.T) {
 		s.stops() // it would be tried again when its minute is over
 		b.AwaitBacklog("persistent://"+orders, pulsarSub, 1)
 		next, _, _ := guarded(t, b, space, again)
-		eventually(t, "it is counted", func() bool { return next.counters(orders).DeadLettered == 1 })
+		waittest.Until(t, "it is counted", func() bool { return next.counters(orders).DeadLettered == 1 })
 		b.AwaitBacklog("persistent://"+graves, "longshore-dead-letters", 1)
 		next.stops()
 	})

@@ -11,6 +11,8 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -70,9 +72,9 @@ func TestOrderOverPulsar(t *testing.T) {
 				ms = append(ms, &lib.ProducerMessage{Payload: []byte(p), Key: p[:1]})
 			}
 			peer.put(lib.ProducerOptions{Topic: topic, DisableBatching: true}, ms...)
-			eventually(t, "all are there", func() bool { return s.counters(topic).Received == uint64(len(twoKeys)) })
+			waittest.Until(t, "all are there", func() bool { return s.counters(topic).Received == uint64(len(twoKeys)) })
 			close(there)
-			eventually(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
+			waittest.Until(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
 			b.AwaitBacklog(topic, pulsarSub, 0)
 			s.stops()
 			want, order := []uint64{1, 2, 3}, "comes back behind those under way"
@@ -145,10 +147,10 @@ func TestExclusiveRewindsOverPulsar(t *testing.T) {
 		})
 		s.serve()
 		peer.one(topic, twoKeys...)
-		eventually(t, "all are there", func() bool { return s.counters(topic).Received == n })
+		waittest.Until(t, "all are there", func() bool { return s.counters(topic).Received == n })
 		close(there)
 		at := slices.Index(twoKeys, "a10")
-		eventually(t, "a10 and what is behind it come again", func() bool { return s.counters(topic).Received == 2*n-uint64(at) })
+		waittest.Until(t, "a10 and what is behind it come again", func() bool { return s.counters(topic).Received == 2*n-uint64(at) })
 		close(back)
 		b.AwaitBacklog(topic, pulsarSub, 0)
 		s.stops()

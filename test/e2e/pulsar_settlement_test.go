@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -158,7 +160,7 @@ func TestManyAcksOverPulsarAreFewLines(t *testing.T) {
 	})
 	s.serve()
 	peer.one(topic, numbered(n)...)
-	eventually(t, "all are handled", func() bool { c := s.counters(topic); return c.Acked+c.Dropped == n })
+	waittest.Until(t, "all are handled", func() bool { c := s.counters(topic); return c.Acked+c.Dropped == n })
 	b.AwaitBacklog(topic, pulsarSub, 0)
 	s.stops()
 	if all := s.log.above(); len(all) > 10 {

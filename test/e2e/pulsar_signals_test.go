@@ -15,6 +15,8 @@ import (
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
@@ -57,7 +59,7 @@ func TestHostKilledOverPulsar(t *testing.T) {
 	for round := range kills {
 		p := startProgram(t, file, nil, inFolder(dir))
 		p.servesSoon()
-		eventually(t, "it is at work", func() bool { return arrived() >= int64((round+1)*messages/10) })
+		waittest.Until(t, "it is at work", func() bool { return arrived() >= int64((round+1)*messages/10) })
 		p.kill()
 		if left := filesIn(dir); len(left) > 0 {
 			t.Errorf("round %d: left behind: %v", round, left)
@@ -105,7 +107,7 @@ func TestSignalOverPulsar(t *testing.T) {
 			p := startProgram(t, file, []string{"--drain-limit", (2 * patience).String()}, inFolder(folder))
 			p.serves()
 			peer.put(lib.ProducerOptions{Topic: topic, DisableBatching: true}, numbers(n)...) // each is an entry of its own
-			eventually(t, "all commands run", func() bool { return lineCount(began) == n })
+			waittest.Until(t, "all commands run", func() bool { return lineCount(began) == n })
 			p.signalGroup(tt.signal)
 			p.says("msg", "shutting down; send the signal again to abort")
 			want, left := n, int64(0)
@@ -136,7 +138,7 @@ func TestSignalOverPulsar(t *testing.T) {
 			next := startProgram(t, file, nil, inFolder(folder))
 			next.serves()
 			peer.put(lib.ProducerOptions{Topic: topic}, numbers(1)...)
-			eventually(t, "what is new, and what was left, has run", func() bool { return lineCount(began) > want })
+			waittest.Until(t, "what is new, and what was left, has run", func() bool { return lineCount(began) > want })
 			b.AwaitBacklog(topic, pulsarSub, 0)
 			next.signal(syscall.SIGTERM)
 			if status := next.status(); status != 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // While one message waits for its retry, the 49 others are done, with one
@@ -58,7 +59,7 @@ func TestFailingMessageDoesNotBlockOthers(t *testing.T) {
 		}
 	}
 	for _, r := range all {
-		eventually(t, r.name+" has tried m01 five times", func() bool { return runs.runs(r.name+" m01") == 5 })
+		waittest.Until(t, r.name+" has tried m01 five times", func() bool { return runs.runs(r.name+" m01") == 5 })
 	}
 	s.stops()
 	for _, r := range all {

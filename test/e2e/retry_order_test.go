@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -119,8 +121,8 @@ func TestOrderAroundARetry(t *testing.T) {
 			s.serve()
 			b.must(b.WaitDelivered(b.ctx, "orders", len(twoKeys))) // so that all of it is under way
 			close(there)
-			eventually(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
-			eventually(t, "all messages have run", func() bool { _, n := runs.total(); return n == len(twoKeys) })
+			waittest.Until(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
+			waittest.Until(t, "all messages have run", func() bool { _, n := runs.total(); return n == len(twoKeys) })
 			b.must(b.WaitIdle(b.ctx, "orders"))
 			s.stops()
 			if diff := cmp.Diff([]uint64{1, 2, 3}, runs.attempts("a10")); diff != "" {

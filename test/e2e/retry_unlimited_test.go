@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // A handler that always fails does not make a hot loop: where the source
@@ -53,11 +54,11 @@ func TestRetriesWithoutADeadLetter(t *testing.T) {
 		}
 	}
 	for _, name := range names("capped-") {
-		eventually(t, name+" reaches its limit", func() bool { return len(s.log.of("L-CAP-RJ", name)) > 0 })
+		waittest.Until(t, name+" reaches its limit", func() bool { return len(s.log.of("L-CAP-RJ", name)) > 0 })
 	}
 	b.must(b.WaitIdle(b.ctx, names("capped-")...))
 	for _, name := range []string{"A", "C"} {
-		eventually(t, name+" comes again and again", func() bool {
+		waittest.Until(t, name+" comes again and again", func() bool {
 			return runs.runs("plain-"+name) >= enough && runs.runs("free-"+name) == hot
 		})
 	}

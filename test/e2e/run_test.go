@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -175,7 +176,7 @@ func (p *process) next(kind string) event {
 func (p *process) says(attrs ...string) line {
 	p.t.Helper()
 	var found []line
-	eventually(p.t, fmt.Sprintf("the log says %q", attrs), func() bool {
+	waittest.Until(p.t, fmt.Sprintf("the log says %q", attrs), func() bool {
 		found = p.log.with(attrs[1], func(l line) bool {
 			for i := 0; i < len(attrs); i += 2 {
 				if l.text(attrs[i]) != attrs[i+1] {

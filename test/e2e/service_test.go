@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // line is one line of a log.
@@ -161,7 +162,7 @@ func tail(text string) string {
 func (s *service) serve() {
 	s.t.Helper()
 	s.start()
-	eventually(s.t, "the host is ready", func() bool {
+	waittest.Until(s.t, "the host is ready", func() bool {
 		select {
 		case <-s.done:
 			s.t.Fatalf("the host does not start: %v", s.err)

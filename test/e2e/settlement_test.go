@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
@@ -64,9 +66,9 @@ func TestSettlementAnswers(t *testing.T) {
 			name := o + "-" + k.name
 			switch want[k.name][o] {
 			case "again, acked", "acked, copy 1", "sent, copy 1, L-UNS":
-				eventually(t, "the second run of "+name, func() bool { return runs.runs(name) == 2 })
+				waittest.Until(t, "the second run of "+name, func() bool { return runs.runs(name) == 2 })
 			default:
-				eventually(t, "the run of "+name, func() bool { return runs.runs(name) == 1 })
+				waittest.Until(t, "the run of "+name, func() bool { return runs.runs(name) == 1 })
 			}
 			if name != "retry-M" {
 				b.must(b.WaitIdle(b.ctx, name))
@@ -78,7 +80,7 @@ func TestSettlementAnswers(t *testing.T) {
 		got[k.name] = map[string]string{}
 		for o := range outcomes {
 			name := o + "-" + k.name
-			eventually(t, "what is said of "+name, func() bool {
+			waittest.Until(t, "what is said of "+name, func() bool {
 				all := b.All(name)
 				first := all[0]
 				text := first.State.String()

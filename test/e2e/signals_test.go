@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // socketFolder is a short folder of a process's own for the sockets of plugins.
@@ -158,7 +159,7 @@ func TestSignalToTheGroup(t *testing.T) {
 			_ = input.Close()
 			_, err = feed.WriteString("[orders] line\n")
 			b.must(err)
-			eventually(t, "all commands run", func() bool { return lineCount(began) == 2*each+1 })
+			waittest.Until(t, "all commands run", func() bool { return lineCount(began) == 2*each+1 })
 			p.signalGroup(tt.signal)
 			p.says("msg", "shutting down; send the signal again to abort")
 			if tt.twice {

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // The next stage does not read. Memory stays flat, the input is not read
@@ -58,7 +60,7 @@ subscriptions:
 	p.serves()
 	// Blocked is when nothing was taken for a while, beyond what its pipes hold.
 	last, since := int64(-1), time.Now()
-	eventually(t, "the input is not read on", func() bool {
+	waittest.Until(t, "the input is not read on", func() bool {
 		if n := fed.Load(); n != last {
 			last, since = n, time.Now()
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 )
@@ -57,7 +59,7 @@ func TestUndecodableMessageFollowsItsPolicy(t *testing.T) {
 	s.serve()
 	for _, k := range kinds {
 		b.wait("three dead letters of "+k.name, func(v memory.View) bool { return len(v.Published("dead-"+k.name)) >= len(badOrders) })
-		eventually(t, "the last messages are handled", func() bool {
+		waittest.Until(t, "the last messages are handled", func() bool {
 			return seen.runs("default-"+k.name+" 9") > 0 && seen.runs("retry-"+k.name+" 9") > 0
 		})
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -46,7 +47,7 @@ func steady(t *testing.T, runs *tally, n int) {
 	t.Helper()
 	for i := range n {
 		key := fmt.Sprintf("steady%04d", i)
-		eventually(t, key+" has run", func() bool { return runs.runs(key) == 1 })
+		waittest.Until(t, key+" has run", func() bool { return runs.runs(key) == 1 })
 	}
 }
 
@@ -60,7 +61,7 @@ func TestGarbageDoesNotDisturbOtherPeers(t *testing.T) {
 	runs := s.notes(in.Subscription("jobs"), acks)
 	s.serve()
 	stop := steadily(libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.at(in)}}), time.Second)
-	eventually(t, "the publisher is there", func() bool { n, _ := runs.total(); return n > 0 })
+	waittest.Until(t, "the publisher is there", func() bool { n, _ := runs.total(); return n > 0 })
 	before, began := openFiles(t, s.pid("in")), time.Now()
 	for range strangers {
 		c, err := net.Dial("tcp", strings.TrimPrefix(s.at(in), "tcp://"))
@@ -70,11 +71,11 @@ func TestGarbageDoesNotDisturbOtherPeers(t *testing.T) {
 		_, _ = io.WriteString(c, "GET / HTTP/1.1\r\n\r\n") // may be closed already
 		_ = c.Close()
 	}
-	eventually(t, "their connections are closed", func() bool { return openFiles(t, s.pid("in")) <= before+5 })
+	waittest.Until(t, "their connections are closed", func() bool { return openFiles(t, s.pid("in")) <= before+5 })
 	first, _ := runs.total()
-	eventually(t, "the publisher goes on", func() bool { n, _ := runs.total(); return n > first })
+	waittest.Until(t, "the publisher goes on", func() bool { n, _ := runs.total(); return n > first })
 	steady(t, runs, stop())
-	eventually(t, "they are logged", func() bool { return len(s.log.having("WARN", "handshake failed")) > 0 })
+	waittest.Until(t, "they are logged", func() bool { return len(s.log.having("WARN", "handshake failed")) > 0 })
 	lines := s.log.having("WARN", "handshake failed")
 	took := time.Since(began)
 	if n := len(lines); n > 2+int(took/time.Second) {
@@ -103,7 +104,7 @@ func TestOversizedFramesAreRefused(t *testing.T) {
 			runs := s.notes(in.Subscription("jobs"), acks)
 			s.serve()
 			stop := steadily(libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.at(in)}}), 10*time.Millisecond)
-			eventually(t, "the publisher is there", func() bool { n, _ := runs.total(); return n > 0 })
+			waittest.Until(t, "the publisher is there", func() bool { n, _ := runs.total(); return n > 0 })
 			pid, resident0 := s.pid("in"), resident(t, s.pid("in"))
 			c, err := net.Dial("tcp", strings.TrimPrefix(s.at(in), "tcp://"))
 			if err != nil {
@@ -123,7 +124,7 @@ func TestOversizedFramesAreRefused(t *testing.T) {
 			if tt.limit == 0 {
 				limit = fmt.Sprint(64 << 20)
 			}
-			eventually(t, "it is told", func() bool { return len(s.log.having("WARN", peer)) > 0 })
+			waittest.Until(t, "it is told", func() bool { return len(s.log.having("WARN", peer)) > 0 })
 			if text := s.log.having("WARN", peer)[0].text("reason"); !strings.Contains(text, limit) {
 				t.Errorf("%q does not name the limit %s", text, limit)
 			}
@@ -131,7 +132,7 @@ func TestOversizedFramesAreRefused(t *testing.T) {
 				push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.at(in)}})
 				push.Send("jobs", "", strings.Repeat("x", int(tt.limit)+1))
 				push.Send("jobs", "", "behind it")
-				eventually(t, "the one behind it has run", func() bool { return runs.runs("behind it") == 1 })
+				waittest.Until(t, "the one behind it has run", func() bool { return runs.runs("behind it") == 1 })
 				if dec := s.log.of("L-DEC", "jobs"); len(dec) != 1 || !strings.Contains(fmt.Sprint(dec), limit) {
 					t.Errorf("lines of L-DEC: %v", dec)
 				}

@@ -19,6 +19,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
@@ -54,14 +56,14 @@ subscriptions:
 			return
 		}
 		p.kill()
-		eventually(t, "the port is free", func() bool {
+		waittest.Until(t, "the port is free", func() bool {
 			l, err := net.Listen("tcp", strings.TrimPrefix(address, "tcp://"))
 			if err == nil {
 				_ = l.Close()
 			}
 			return err == nil
 		})
-		eventually(t, "no file is left behind", func() bool { return len(filesIn(dir)) == 0 })
+		waittest.Until(t, "no file is left behind", func() bool { return len(filesIn(dir)) == 0 })
 	}
 }
 
@@ -82,18 +84,18 @@ func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 		push.Sees("HANDSHAKE_SUCCEEDED")
 		push.Send("jobs", "", "x")
 		p.next("run")
-		eventually(t, "the plugin's pid is logged", func() bool { return p.plugins()["in"] > 0 })
+		waittest.Until(t, "the plugin's pid is logged", func() bool { return p.plugins()["in"] > 0 })
 		if err := syscall.Kill(p.plugins()["in"], syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 		push.Sees("DISCONNECTED") // else it would send to who is gone
 		push.Sees("HANDSHAKE_SUCCEEDED")
-		eventually(t, "its plugin is started again", func() bool { return len(p.log.having("INFO", "endpoint is up")) == 2 })
+		waittest.Until(t, "its plugin is started again", func() bool { return len(p.log.having("INFO", "endpoint is up")) == 2 })
 		push.Send("jobs", "", "y")
 		p.next("run")
 		p.kill()
 		push.Sees("DISCONNECTED")
-		eventually(t, "the file is gone", func() bool {
+		waittest.Until(t, "the file is gone", func() bool {
 			_, err := os.Stat(path)
 			return errors.Is(err, fs.ErrNotExist)
 		})
@@ -129,16 +131,16 @@ func TestAttemptCountOverZeroMQ(t *testing.T) {
 	if e := p.next("run"); e.Attempt != 1 {
 		t.Errorf("attempt %d", e.Attempt)
 	}
-	eventually(t, "attempt 2 runs", func() bool { return runs.runs("retry") == 1 })
+	waittest.Until(t, "attempt 2 runs", func() bool { return runs.runs("retry") == 1 })
 	p.kill()
 	// A copy written to the old connection would be lost.
-	eventually(t, "the disconnect is noticed", func() bool { return !b.Ready() })
+	waittest.Until(t, "the disconnect is noticed", func() bool { return !b.Ready() })
 	close(go2)
 	p = startChild(t, c, inFolder(socketFolder(t)))
 	if e := p.next("run"); e.Attempt != 3 {
 		t.Errorf("attempt %d after the kill", e.Attempt)
 	}
-	eventually(t, "attempt 4 was the last", func() bool { return b.counters("again").Dropped == 1 })
+	waittest.Until(t, "attempt 4 was the last", func() bool { return b.counters("again").Dropped == 1 })
 	if diff := cmp.Diff([]uint64{2, 4}, runs.attempts("retry")); diff != "" {
 		t.Errorf("attempts (-want +got):\n%s", diff)
 	}
@@ -181,8 +183,8 @@ func TestSettlementAnswersOverZeroMQ(t *testing.T) {
 			if tt.copies {
 				want *= 2
 			}
-			eventually(t, "all have run", func() bool { n, _ := runs.total(); return n == want })
-			eventually(t, "nothing is in work", func() bool { return s.counters("jobs").InWork == 0 })
+			waittest.Until(t, "all have run", func() bool { n, _ := runs.total(); return n == want })
+			waittest.Until(t, "nothing is in work", func() bool { return s.counters("jobs").InWork == 0 })
 			c := s.counters("jobs")
 			s.stops()
 			if n, _ := runs.total(); n != want {
@@ -229,10 +231,10 @@ func TestOrderOverZeroMQ(t *testing.T) {
 			for _, p := range twoKeys {
 				push.Send("orders", "partition-key: "+p[:1], p)
 			}
-			eventually(t, "all are there", func() bool { return s.counters("orders").Received == uint64(len(twoKeys)) })
+			waittest.Until(t, "all are there", func() bool { return s.counters("orders").Received == uint64(len(twoKeys)) })
 			close(there)
-			eventually(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
-			eventually(t, "all is done", func() bool { return s.counters("orders").InWork == 0 })
+			waittest.Until(t, "a10 is done", func() bool { return runs.runs("a10") == 3 })
+			waittest.Until(t, "all is done", func() bool { return s.counters("orders").InWork == 0 })
 			s.stops()
 			if diff := cmp.Diff([]uint64{1, 2, 3}, runs.attempts("a10")); diff != "" {
 				t.Errorf("attempts (-want +got):\n%s", diff)
@@ -299,7 +301,7 @@ func TestBridgeOverZeroMQ(t *testing.T) {
 			s.serve()
 			push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.at(near)}})
 			push.Send("near", tt.headers, "x")
-			eventually(t, "the far side is done", func() bool {
+			waittest.Until(t, "the far side is done", func() bool {
 				return len(runs.attempts("x")) == len(tt.runs) && s.counters("far").InWork == 0
 			})
 			s.stops()

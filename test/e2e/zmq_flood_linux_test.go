@@ -20,6 +20,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -73,7 +75,7 @@ func (w *wire) sends(n int) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	eventually(w.t, "all bytes are at the other side", func() bool {
+	waittest.Until(w.t, "all bytes are at the other side", func() bool {
 		left := -1
 		_ = raw.Control(func(fd uintptr) { left, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
 		return err == nil && left == 0
@@ -163,9 +165,9 @@ func TestStopInAFlood(t *testing.T) { // alone, since it takes all there is of t
 						w = wirePeer(t, c)
 					}
 					w.sends(n)
-					eventually(t, "the workers are busy", func() bool { return ends.Load() == 304 })
+					waittest.Until(t, "the workers are busy", func() bool { return ends.Load() == 304 })
 					s.stop()
-					eventually(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
+					waittest.Until(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
 					if limit == 0 {
 						close(release)
 					}

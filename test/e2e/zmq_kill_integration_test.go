@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -46,19 +47,19 @@ func TestKillsUnderRetries(t *testing.T) {
 			restarted := func() bool { return s.pid(victim) != killed && s.Ready() }
 			for i := range n {
 				if i == n-1 { // the last message must not go to a dying plugin
-					eventually(t, "the plugin has restarted", restarted)
+					waittest.Until(t, "the plugin has restarted", restarted)
 				}
 				push.Send("jobs", "", fmt.Sprintf("m%04d", i))
 				if i%(n/kills) == n/kills/2 {
-					eventually(t, "some have run", func() bool { all, _ := runs.total(); return all > i/2 })
-					eventually(t, "the plugin has restarted", restarted)
+					waittest.Until(t, "some have run", func() bool { all, _ := runs.total(); return all > i/2 })
+					waittest.Until(t, "the plugin has restarted", restarted)
 					killed = s.pid(victim)
 					killPlugin(t, s, victim)
 				}
 			}
-			eventually(t, "the last one has run three times", func() bool { return runs.runs(fmt.Sprintf("m%04d", n-1)) == 3 })
-			eventually(t, "nothing is in work", func() bool { return s.counters("jobs").InWork == 0 })
-			eventually(t, "the plugin is back", s.Ready)
+			waittest.Until(t, "the last one has run three times", func() bool { return runs.runs(fmt.Sprintf("m%04d", n-1)) == 3 })
+			waittest.Until(t, "nothing is in work", func() bool { return s.counters("jobs").InWork == 0 })
+			waittest.Until(t, "the plugin is back", s.Ready)
 			if got := s.at(in); got != address {
 				t.Errorf("it listens at %s now, and did at %s", got, address)
 			}
@@ -157,7 +158,7 @@ func TestPeersThatComeLate(t *testing.T) {
 	in := s.zmq("in", dialing(settings.PatternQueue, address))
 	runs := s.notes(in.Subscription("jobs"), acks, s.elsewhere())
 	s.serves()
-	eventually(t, "the health says what is missing", func() bool {
+	waittest.Until(t, "the health says what is missing", func() bool {
 		for _, e := range s.Health().Endpoints {
 			if e.Name == "in" && strings.Contains(e.Reason, address) {
 				return true
@@ -170,8 +171,8 @@ func TestPeersThatComeLate(t *testing.T) {
 	}
 	push := libzmq.Start(t).Open("PUSH", libzmq.Options{Bind: []string{address}})
 	push.Send("jobs", "", "x")
-	eventually(t, "it is ready", s.Ready)
-	eventually(t, "x has run", func() bool { return runs.runs("x") == 1 })
+	waittest.Until(t, "it is ready", s.Ready)
+	waittest.Until(t, "x has run", func() bool { return runs.runs("x") == 1 })
 	s.stops()
 
 	first := taken.zmq("in", bound(settings.PatternQueue, freeAddress(t)))
@@ -184,13 +185,13 @@ func TestPeersThatComeLate(t *testing.T) {
 	more := o.notes(other.Subscription("jobs"), acks)
 	o.serves()
 	libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{o.at(other)}}).Send("jobs", "", "x")
-	eventually(t, "the other endpoint serves", func() bool { return more.runs("x") == 1 })
-	eventually(t, "health names the address in use", func() bool { return strings.Contains(o.Health().Endpoints[0].Reason, taken.at(first)) })
+	waittest.Until(t, "the other endpoint serves", func() bool { return more.runs("x") == 1 })
+	waittest.Until(t, "health names the address in use", func() bool { return strings.Contains(o.Health().Endpoints[0].Reason, taken.at(first)) })
 	if o.Ready() {
 		t.Error("it is ready")
 	}
 	taken.stops()
-	eventually(t, "the address is free and taken", o.Ready)
+	waittest.Until(t, "the address is free and taken", o.Ready)
 	o.stops()
 }
 

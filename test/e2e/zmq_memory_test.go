@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -28,7 +30,7 @@ func TestFanOutMemoryIsBounded(t *testing.T) { // alone, since it takes all ther
 	sub := stalled.Open("SUB", libzmq.Options{Connect: []string{s.at(out)}, Subscribe: []string{"events"}})
 	pull := libzmq.Start(t).Open("PULL", libzmq.Options{Connect: []string{s.at(jobs)}})
 	pull.Sees("HANDSHAKE_SUCCEEDED")
-	eventually(t, "it has subscribed", func() bool {
+	waittest.Until(t, "it has subscribed", func() bool {
 		r, err := events.Publish(t.Context(), []byte("x"))
 		return err == nil && !r.Unrouted
 	})
@@ -60,7 +62,7 @@ func TestFanOutMemoryIsBounded(t *testing.T) { // alone, since it takes all ther
 	}
 	stalled.Kill()
 	kept := 64 + 8 // the queue, and what the kernel has
-	eventually(t, "the drops are told", func() bool { return misses(s.log, "out") >= messages-kept })
+	waittest.Until(t, "the drops are told", func() bool { return misses(s.log, "out") >= messages-kept })
 	s.stops()
 	if n := misses(s.log, "out"); n > messages {
 		t.Errorf("%d of %d are told as dropped", n, messages)

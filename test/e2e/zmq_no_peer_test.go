@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -37,7 +39,7 @@ func TestQueueWithoutPeer(t *testing.T) {
 		t.Errorf("it took %v", took)
 	}
 	pull := libzmq.Start(t).Open("PULL", libzmq.Options{Bind: []string{address}})
-	eventually(t, "it has reconnected", s.Ready)
+	waittest.Until(t, "it has reconnected", s.Ready)
 	s.sends(t.Context(), jobs, "y")
 	if diff := cmp.Diff([][]string{{"jobs", "", "y"}}, frames(pull.Receive(1))); diff != "" {
 		t.Errorf("received (-want +got):\n%s", diff)

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -54,11 +55,11 @@ func TestOwnPublishesThatGrow(t *testing.T) { // alone, since it takes all there
 		}, host.Workers(workers))
 		s.serve()
 		libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.at(in)}}).Send("jobs", "", "x")
-		eventually(t, "publishes are refused", func() bool { return refused.Load() > 100 || odd.Load() > 0 })
+		waittest.Until(t, "publishes are refused", func() bool { return refused.Load() > 100 || odd.Load() > 0 })
 		before := handled.Load()
-		eventually(t, "workers go on", func() bool { return handled.Load() > before+100 })
+		waittest.Until(t, "workers go on", func() bool { return handled.Load() > before+100 })
 		stop.Store(true)
-		eventually(t, "all are handled", func() bool { return handled.Load() == taken.Load()+1 })
+		waittest.Until(t, "all are handled", func() bool { return handled.Load() == taken.Load()+1 })
 		s.stops()
 		if handled.Load() != taken.Load()+1 {
 			t.Errorf("%d handled, %d taken", handled.Load(), taken.Load())
@@ -91,7 +92,7 @@ func TestOwnPublishWith(t *testing.T) {
 	push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.at(in)}})
 	push.Send("jobs", "", "bad")
 	push.Send("jobs", "", "first")
-	eventually(t, "the second has run", func() bool { return runs.runs("second") == 1 })
+	waittest.Until(t, "the second has run", func() bool { return runs.runs("second") == 1 })
 	s.stops()
 	if runs.runs("never") > 0 {
 		t.Error("what was held back for a message that was dropped has left")
@@ -116,9 +117,9 @@ func TestForwardFromQueueToQueue(t *testing.T) {
 		t.Errorf("forwarded %q", got)
 	}
 	pull.Close()
-	eventually(t, "the loss is seen", func() bool { return len(s.log.having("WARN", "no connection")) == 1 })
+	waittest.Until(t, "the loss is seen", func() bool { return len(s.log.having("WARN", "no connection")) == 1 })
 	push.Send("jobs", "", "two")
-	eventually(t, "two has run three times", func() bool { return runs.runs("two") == 3 && s.counters("jobs").InWork == 0 })
+	waittest.Until(t, "two has run three times", func() bool { return runs.runs("two") == 3 && s.counters("jobs").InWork == 0 })
 	if n := len(s.log.of("L-CAP-RJ", "jobs")); n != 1 {
 		t.Errorf("%d lines of L-CAP-RJ", n)
 	}
@@ -140,7 +141,7 @@ func TestDeadLetterNobodyReads(t *testing.T) {
 	far := libzmq.Start(t)
 	push := far.Open("PUSH", libzmq.Options{Connect: []string{s.at(in)}})
 	push.Send("jobs", "", "one")
-	eventually(t, "it has run", func() bool { return runs.runs("one") == 1 && s.counters("jobs").InWork == 0 })
+	waittest.Until(t, "it has run", func() bool { return runs.runs("one") == 1 && s.counters("jobs").InWork == 0 })
 	if c := s.counters("jobs"); c.Lost != 1 {
 		t.Errorf("counters %+v", c)
 	}
@@ -149,11 +150,11 @@ func TestDeadLetterNobodyReads(t *testing.T) {
 	}
 	sub := far.Open("SUB", libzmq.Options{Connect: []string{s.at(news)}, Subscribe: []string{"graves"}})
 	probe := 0
-	eventually(t, "it has subscribed", func() bool {
+	waittest.Until(t, "it has subscribed", func() bool {
 		probe++
 		lost := s.counters("jobs").Lost
 		push.Send("jobs", "", "probe")
-		eventually(t, "it has run", func() bool { return runs.runs("probe") == probe && s.counters("jobs").InWork == 0 })
+		waittest.Until(t, "it has run", func() bool { return runs.runs("probe") == probe && s.counters("jobs").InWork == 0 })
 		return s.counters("jobs").Lost == lost
 	})
 	if got := frames(sub.Receive(1)); got[0][0] != "graves" || got[0][2] != "probe" {

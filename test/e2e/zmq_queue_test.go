@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -26,7 +27,7 @@ func TestQueueDistributesMessages(t *testing.T) {
 		s.serve()
 	}
 	warm := 0
-	eventually(t, "all readers are attached", func() bool {
+	waittest.Until(t, "all readers are attached", func() bool {
 		p.sends(t.Context(), jobs, fmt.Sprintf("warm%d", warm))
 		warm++
 		for _, r := range runs {
@@ -37,7 +38,7 @@ func TestQueueDistributesMessages(t *testing.T) {
 		return true
 	})
 	p.sends(t.Context(), jobs, want...)
-	eventually(t, "all of them have run", func() bool {
+	waittest.Until(t, "all of them have run", func() bool {
 		n := 0
 		for _, r := range runs {
 			one, _ := r.total()

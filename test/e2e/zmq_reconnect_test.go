@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -107,7 +108,7 @@ func TestDialingSideReconnects(t *testing.T) {
 	in := s.zmq("in", dialing(settings.PatternFanOut, address))
 	runs := s.notes(in.Subscription("events"), acks, s.elsewhere())
 	s.serves()
-	eventually(t, "the first dial has failed", func() bool { return len(s.log.having("WARN", "no connection")) == 1 })
+	waittest.Until(t, "the first dial has failed", func() bool { return len(s.log.having("WARN", "no connection")) == 1 })
 	for r := range rounds {
 		p := startChild(t, childConfig{
 			Endpoints: []childEndpoint{{Name: "out", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternFanOut, address)}},
@@ -118,14 +119,14 @@ func TestDialingSideReconnects(t *testing.T) {
 				t.Errorf("round %d: %s", r, e.Error)
 			}
 		}
-		eventually(t, fmt.Sprintf("round %d has come", r), func() bool { n, _ := runs.total(); return n == (r+1)*each })
+		waittest.Until(t, fmt.Sprintf("round %d has come", r), func() bool { n, _ := runs.total(); return n == (r+1)*each })
 		if r%2 == 0 {
 			p.signal(syscall.SIGTERM)
 			p.status()
 		} else {
 			p.kill()
 		}
-		eventually(t, "the loss is told", func() bool { return len(s.log.having("WARN", "no connection")) == r+2 })
+		waittest.Until(t, "the loss is told", func() bool { return len(s.log.having("WARN", "no connection")) == r+2 })
 	}
 	if ended := s.log.of("L-END", ""); len(ended) > 0 {
 		t.Errorf("the subscription ended: %v", ended)

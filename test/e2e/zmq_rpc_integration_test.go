@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -86,10 +88,10 @@ func TestRepliesAtTheStop(t *testing.T) {
 	for i := range n {
 		dealer.Send("ask", "", fmt.Sprintf("q%03d", i))
 	}
-	eventually(t, "the workers are busy", func() bool { all, _ := runs.total(); return all == workers })
-	eventually(t, "the window is full", func() bool { return s.counters("ask").Received == 64 })
+	waittest.Until(t, "the workers are busy", func() bool { all, _ := runs.total(); return all == workers })
+	waittest.Until(t, "the window is full", func() bool { return s.counters("ask").Received == 64 })
 	s.stop()
-	eventually(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
+	waittest.Until(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
 	close(gate)
 	err := s.ends()
 	var cut host.Abandoned

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -84,7 +85,7 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "half of them are answered", func() bool { return len(half) > workers*each/4 })
+	waittest.Until(t, "half of them are answered", func() bool { return len(half) > workers*each/4 })
 	killPlugin(t, one, "rpc")
 	all.Wait()
 	t.Logf("failed, by deadline: %v", failed)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -63,7 +64,7 @@ func TestOneSlowReader(t *testing.T) { // alone, since it takes all there is of 
 	more := 0 // messages beside the total
 	marks := func(what string, ok func() bool) {
 		t.Helper()
-		eventually(t, what, func() bool {
+		waittest.Until(t, what, func() bool {
 			p.sends(t.Context(), events, string(mebibyte(900_000+more)))
 			more++
 			until(time.Now().Add(100 * time.Millisecond))
@@ -88,7 +89,7 @@ func TestOneSlowReader(t *testing.T) { // alone, since it takes all there is of 
 		}
 	}
 	has := func(n int) {
-		eventually(t, fmt.Sprintf("the fast one has %d", n), func() bool { got, _ := all.total(); return got >= before+n })
+		waittest.Until(t, fmt.Sprintf("the fast one has %d", n), func() bool { got, _ := all.total(); return got >= before+n })
 	}
 	put(0, burst)
 	has(burst)
@@ -99,10 +100,10 @@ func TestOneSlowReader(t *testing.T) { // alone, since it takes all there is of 
 		put(at, at+20)
 		has(at + 20)
 	}
-	eventually(t, "the drops are told", func() bool { return misses(p.log, "out") > 0 })
+	waittest.Until(t, "the drops are told", func() bool { return misses(p.log, "out") > 0 })
 	close(release)
 	marks("the slow one has what it is to have", func() bool { return last(some) })
-	eventually(t, "so has the fast one", func() bool { return last(all) })
+	waittest.Until(t, "so has the fast one", func() bool { return last(all) })
 	slow.stops()
 	p.stops()
 	fast.stops()

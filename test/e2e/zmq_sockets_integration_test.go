@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -35,8 +37,8 @@ func TestMalformedZeroMQMessages(t *testing.T) {
 	} {
 		push.Send(m...)
 	}
-	eventually(t, "the good one is handled", func() bool { return runs.runs("jobs|good") == 1 })
-	eventually(t, "all are settled", func() bool { c := s.counters("jobs"); return c.Received == 7 && c.InWork == 0 })
+	waittest.Until(t, "the good one is handled", func() bool { return runs.runs("jobs|good") == 1 })
+	waittest.Until(t, "all are settled", func() bool { c := s.counters("jobs"); return c.Received == 7 && c.InWork == 0 })
 	if diff := cmp.Diff([]string{"alone|", "jobs|five", "jobs|good", "|"}, runs.keys()); diff != "" {
 		t.Errorf("handled (-want +got):\n%s", diff)
 	}
@@ -72,7 +74,7 @@ func TestLibzmqHeartbeatsAreAnswered(t *testing.T) {
 	push.Sees("HANDSHAKE_SUCCEEDED")
 	until(time.Now().Add(patient + 2*every))
 	push.Send("jobs", "", "m2")
-	eventually(t, "m2 has come", func() bool { return runs.runs("m2") == 1 })
+	waittest.Until(t, "m2 has come", func() bool { return runs.runs("m2") == 1 })
 	if events := push.Events(); len(events) > 0 {
 		t.Errorf("the peer saw %v", events)
 	}
@@ -112,7 +114,7 @@ func TestStopWhileASendIsBlocked(t *testing.T) {
 		}
 	}()
 	n, since := 0, time.Now()
-	eventually(t, "a publish waits", func() bool {
+	waittest.Until(t, "a publish waits", func() bool {
 		if len(began) != n {
 			n, since = len(began), time.Now()
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -38,7 +40,7 @@ func TestRollingRestart(t *testing.T) {
 	p.serve()
 	want := numbered(10)
 	p.sends(t.Context(), jobs, want...)
-	eventually(t, "all have run", func() bool { n, _ := runs.total(); return n == len(want) })
+	waittest.Until(t, "all have run", func() bool { n, _ := runs.total(); return n == len(want) })
 	if diff := cmp.Diff(want, runs.keys()); diff != "" {
 		t.Errorf("handled (-want +got):\n%s", diff)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -77,7 +78,7 @@ func (x *storm) run() (end func() error) {
 		x.h.Abort()
 		<-x.done
 	})
-	eventually(x.t, "the host is ready", func() bool {
+	waittest.Until(x.t, "the host is ready", func() bool {
 		select {
 		case <-x.done:
 			x.t.Fatalf("the host does not start: %v", x.err)

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -87,7 +88,7 @@ func (s *service) elsewhere() host.Rule {
 func (s *service) serves() {
 	s.t.Helper()
 	s.start()
-	eventually(s.t, "the host serves", func() bool {
+	waittest.Until(s.t, "the host serves", func() bool {
 		select {
 		case <-s.done:
 			s.t.Fatalf("the host does not start: %v", s.err)

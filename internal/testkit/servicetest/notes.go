@@ -13,19 +13,12 @@ type notes[T any] struct {
 	mu    sync.Mutex
 	list  []T
 	taken int
-	more  chan struct{} // something was added
 }
-
-func newNotes[T any]() notes[T] { return notes[T]{more: make(chan struct{}, 1)} }
 
 func (n *notes[T]) add(v T) {
 	n.mu.Lock()
+	defer n.mu.Unlock()
 	n.list = append(n.list, v)
-	n.mu.Unlock()
-	select {
-	case n.more <- struct{}{}:
-	default:
-	}
 }
 
 // next takes at most most of what was not taken yet.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // Limit bounds a test on a busy machine, with the race detector on.
@@ -31,6 +32,7 @@ type Service struct {
 
 	t       *testing.T
 	runs    notes[string]
+	started int // runs that the test has waited for
 	settled notes[host.Settled]
 	closes  []io.Closer
 	done    chan struct{} // closed when Run has returned
@@ -48,20 +50,25 @@ func New(t *testing.T, opts ...host.Option) *Service {
 	return &Service{
 		Host: host.New(append(ours, opts...)...),
 		Log:  log, t: t, done: make(chan struct{}),
-		runs: newNotes[string](), settled: newNotes[host.Settled](),
 	}
 }
 
 // Closes takes what is closed when the host has ended.
 func (s *Service) Closes(cs ...io.Closer) { s.closes = append(s.closes, cs...) }
 
-// Handle sets the handler of a subscription: each run is noted as "name attempt
-// payload", then f says what becomes of it.
+// Handle sets the handler of a subscription. Each run is recorded as "name attempt
+// payload" before f is called. It adds no rule, so a success takes the fast ack path.
 func (s *Service) Handle(sub *host.Subscription, f func(m *host.Message[[]byte]) error, rules ...host.Rule) {
 	host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
 		s.runs.add(fmt.Sprintf("%s %d %s", m.Name(), m.Attempt(), m.Value))
 		return f(m)
-	}, append(rules, host.AfterSettle(func(_ context.Context, d host.Settled) { s.settled.add(d) }))...)
+	}, rules...)
+}
+
+// RecordSettlements returns the rule that [Service.Settlement] needs. It is a hook,
+// which turns off the fast ack path.
+func (s *Service) RecordSettlements() host.Rule {
+	return host.AfterSettle(func(_ context.Context, d host.Settled) { s.settled.add(d) })
 }
 
 // Always returns a handler that says the same each time.
@@ -90,67 +97,75 @@ func (s *Service) Start() {
 	s.Eventually("the host serves", s.Ready)
 }
 
-// Eventually polls until ok says so, or the host has ended.
+// Eventually waits until ok returns true. It fails the test, with the log, if the
+// host ends first.
 func (s *Service) Eventually(what string, ok func() bool) {
 	s.t.Helper()
-	look := time.NewTicker(2 * time.Millisecond)
-	defer look.Stop()
-	limit := time.NewTimer(Limit / 3)
-	defer limit.Stop()
-	for !ok() {
+	s.await(ok, func() string { return what })
+}
+
+func (s *Service) await(ok func() bool, what func() string) {
+	s.t.Helper()
+	var ended, holds bool
+	waittest.Within(waittest.Timeout, func() bool {
 		select {
-		case <-look.C:
-		case <-s.done:
-			s.t.Fatalf("the host ended with %v before %s\n%s", s.err, what, s.Log)
-		case <-limit.C:
-			s.t.Fatalf("never: %s\n%s", what, s.Log)
+		case <-s.done: // checked first, so that ok sees the final state
+			ended = true
+		default:
 		}
+		holds = ok()
+		return holds || ended
+	})
+	switch {
+	case holds:
+	case ended:
+		s.t.Fatalf("the host ended with %v before: %s\n%s", s.err, what(), s.Log)
+	default:
+		s.t.Fatalf("timed out waiting until: %s\n%s", what(), s.Log)
 	}
 }
 
-// Ran waits for n further runs and returns them.
-func (s *Service) Ran(n int) []string {
+// Started waits until n more runs have begun, and returns them. Use it only for a
+// handler or a settlement that the test holds up.
+func (s *Service) Started(n int) []string {
 	s.t.Helper()
+	s.started += n
 	return take(s, &s.runs, n, "runs")
 }
 
-// Handled waits for n further runs and as many settlements, and returns the
-// runs.
-func (s *Service) Handled(n int) []string {
+// Ran waits until n more runs have ended and the host has settled them, and returns
+// them. The last verdicts can still be on their way to the broker.
+func (s *Service) Ran(n int) []string {
 	s.t.Helper()
-	runs := s.Ran(n)
-	take(s, &s.settled, n, "settlements")
+	runs := s.Started(n)
+	s.Eventually("the runs are settled", func() bool {
+		var settled, inFlight uint64
+		for _, e := range s.Health().Endpoints {
+			for _, sub := range e.Subscriptions {
+				c := sub.Counters
+				inFlight += c.InWork - c.Waiting
+				settled += c.Received - c.Stale - (c.InWork - c.Waiting) // a stale delivery may never have run
+			}
+		}
+		return inFlight == 0 || settled >= uint64(s.started)
+	})
 	return runs
 }
 
-// Settlement waits for the next one.
+// Settlement returns the next settlement of a handler with [Service.RecordSettlements].
 func (s *Service) Settlement() host.Settled {
 	s.t.Helper()
 	return take(s, &s.settled, 1, "settlements")[0]
 }
 
-// take waits for n further notes. A host that has ended writes none.
-func take[T any](s *Service, of *notes[T], n int, what string) []T {
+// take waits for n more notes.
+func take[T any](s *Service, of *notes[T], n int, what string) (got []T) {
 	s.t.Helper()
-	limit := time.NewTimer(Limit / 3)
-	defer limit.Stop()
-	done := s.done
-	var got []T
-	for {
-		if got = append(got, of.next(n-len(got))...); len(got) == n {
-			return got
-		}
-		if done == nil {
-			s.t.Fatalf("the host ended with %v after %d of %d %s: %v\n%s", s.err, len(got), n, what, got, s.Log)
-		}
-		select {
-		case <-of.more:
-		case <-done:
-			done = nil // look once more
-		case <-limit.C:
-			s.t.Fatalf("%d of %d %s: %v\n%s", len(got), n, what, got, s.Log)
-		}
-	}
+	s.await(func() bool {
+		got = append(got, of.next(n-len(got))...)
+		return len(got) == n
+	}, func() string { return fmt.Sprintf("%d %s; got %v", n, what, got) })
+	return got
 }
 
 // Runs returns all runs so far.

@@ -11,8 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )
 
@@ -33,7 +34,7 @@ func TestSocketsOfTwoProcesses(t *testing.T) {
 	push.Sees("HANDSHAKE_SUCCEEDED")
 	push.Send("last")
 	var got [][][]byte
-	zmqtest.Until(t, "the last message arrives", func() bool { got = pull.Rest(); return len(got) > 0 })
+	waittest.Until(t, "the last message arrives", func() bool { got = pull.Rest(); return len(got) > 0 })
 	if len(got) != 1 || string(got[0][0]) != "last" {
 		t.Errorf("the rest: %q", got)
 	}

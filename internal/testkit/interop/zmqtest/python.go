@@ -2,6 +2,7 @@
 
 //go:build integration
 
+// Package zmqtest runs pyzmq scripts as peers in ZeroMQ tests.
 package zmqtest
 
 import (
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // prelude stands before every script.
@@ -116,7 +118,7 @@ func (p *Peer) Say(line string) {
 // Line returns the next line that the script says.
 func (p *Peer) Line() string {
 	p.t.Helper()
-	timer := time.NewTimer(Patience)
+	timer := time.NewTimer(waittest.Timeout)
 	defer timer.Stop()
 	select {
 	case line, ok := <-p.lines:
@@ -128,7 +130,7 @@ func (p *Peer) Line() string {
 		defer p.mu.Unlock()
 		p.t.Fatalf("the script has ended: %s", &p.err)
 	case <-timer.C:
-		p.t.Fatalf("the script says nothing for %v", Patience)
+		p.t.Fatalf("the script says nothing for %v", waittest.Timeout)
 	}
 	return ""
 }

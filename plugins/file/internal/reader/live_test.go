@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -26,23 +27,11 @@ func appendTo(t testing.TB, path string, b []byte) {
 // waiting returns when somebody waits for the reader's next wake.
 func waiting(t testing.TB, r *Reader) {
 	t.Helper()
-	eventually(t, "nobody waits", func() bool {
+	waittest.Until(t, "nobody waits", func() bool {
 		r.watch.mu.Lock()
 		defer r.watch.mu.Unlock()
 		return r.watch.changed != nil
 	})
-}
-
-// eventually polls a condition.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatal(what)
-		}
-		time.Sleep(time.Millisecond)
-	}
 }
 
 // ways are how a reader hears of changes.

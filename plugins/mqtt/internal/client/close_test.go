@@ -13,6 +13,8 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -31,7 +33,7 @@ func TestClose(t *testing.T) {
 		s.mustClose(t)
 		close(done)
 	}()
-	eventually(t, "the link is closing", l.out.closing.Load)
+	waittest.Until(t, "the link is closing", l.out.closing.Load)
 	if l.Ack(puback) {
 		t.Error("more is taken")
 	}

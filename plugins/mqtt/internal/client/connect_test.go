@@ -19,6 +19,8 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -335,7 +337,7 @@ func (s *subject) fails(t *testing.T) error {
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- s.Start(ctx) }()
-	eventually(t, "an attempt has failed", func() bool { return strings.Contains(s.log.String(), "connection failed") })
+	waittest.Until(t, "an attempt has failed", func() bool { return strings.Contains(s.log.String(), "connection failed") })
 	cancel()
 	return within(t, "the start", result)
 }

@@ -27,18 +27,6 @@ import (
 // patience is how long a test waits for what must come.
 const patience = 2 * time.Minute
 
-// eventually waits until something is so.
-func eventually(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); !so(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain: %s", what)
-		}
-	}
-}
-
 // within takes one value out of a channel.
 func within[T any](t *testing.T, what string, c <-chan T) T {
 	t.Helper()

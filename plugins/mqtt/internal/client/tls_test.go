@@ -24,6 +24,8 @@ import (
 
 	"github.com/eclipse/paho.golang/packets"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 )
 
@@ -175,7 +177,7 @@ func TestTLS(t *testing.T) {
 			within(t, "a packet", s.packets)
 			mark, _ := l.Publish(outgoing(make([]byte, 2<<20)))
 			l.Flush()
-			eventually(t, "it is written", func() bool { return l.Written() == mark })
+			waittest.Until(t, "it is written", func() bool { return l.Written() == mark })
 			s.mustClose(t)
 		})
 	}

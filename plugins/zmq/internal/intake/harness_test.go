@@ -15,6 +15,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -122,7 +124,7 @@ func (b *bench) ended() error {
 func (b *bench) served(n int) []*peering.Peer {
 	b.t.Helper()
 	var peers []*peering.Peer
-	eventually(b.t, func() bool {
+	waittest.Until(b.t, "the peers are served", func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		peers = b.peers
@@ -263,20 +265,4 @@ func inOrder(t testing.TB, got []string) map[string]int {
 		next[who]++
 	}
 	return next
-}
-
-// eventually waits for a condition.
-func eventually(t testing.TB, ok func() bool) {
-	t.Helper()
-	limit := time.NewTimer(testLimit)
-	defer limit.Stop()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-limit.C:
-			t.Fatal("it does not happen")
-		}
-	}
 }

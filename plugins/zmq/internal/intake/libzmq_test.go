@@ -11,6 +11,8 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -179,7 +181,7 @@ func TestHeartbeatsWithoutRoom(t *testing.T) {
 	const many = 500
 	p.Say(fmt.Sprint(many))
 	p.Expect("sent")
-	eventually(t, func() bool { return b.in.Ready() == 1 })
+	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	p.Say("idle")
 	p.Expect("idled")
 	if got := b.texts(many, pluginapi.Room{Messages: 10, Bytes: 1 << 20}); len(got) != many || inOrder(t, got)["p"] != many {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/poison"
@@ -101,7 +103,7 @@ func (b *bench) flood(peers int) {
 		}
 		all.Wait()
 	})
-	eventually(b.t, func() bool { return b.in.Ready() == peers })
+	waittest.Until(b.t, "the peers have messages ready", func() bool { return b.in.Ready() == peers })
 }
 
 // S-ZMQ-05 with every message failing for ever: a bound queue whose copies went
@@ -212,7 +214,7 @@ func TestNewMessagesAmongCopiesThatFailForEver(t *testing.T) {
 func TestManyCopiesKeepNewMessagesOut(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	b.dial(zmq4.Push, "").send("jobs", "new")
-	eventually(t, func() bool { return b.in.Ready() == 1 })
+	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	for _, text := range numbers("fails", 5000) {
 		own(t, b.in, text, pluginapi.PurposeRetry)
 	}
@@ -229,7 +231,7 @@ func TestCopiesComeFirst(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	p := b.dial(zmq4.Push, "")
 	p.send("jobs", numbers("peer", 3)...)
-	eventually(t, func() bool { return b.in.Ready() == 1 })
+	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	for _, text := range numbers("service", 2) {
 		own(t, b.in, text, pluginapi.PurposeApplication)
 	}
@@ -262,7 +264,7 @@ func TestOwnMessagesTakeTurns(t *testing.T) {
 	}
 	share := func(batches int) (service, all int) {
 		for range batches {
-			eventually(t, func() bool { return b.in.Ready() == 2 })
+			waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 2 })
 			for _, text := range b.texts(1, wide) {
 				all++
 				if strings.HasPrefix(text, "service ") {

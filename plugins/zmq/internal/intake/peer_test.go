@@ -11,6 +11,8 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -103,7 +105,7 @@ func TestThePeerEnds(t *testing.T) {
 	if got := b.texts(1, wide); got[0] != "whole" {
 		t.Errorf("got %q", got)
 	}
-	eventually(t, func() bool {
+	waittest.Until(t, "the partial message is noticed", func() bool {
 		b.nothing(wide) // half a message is found out when somebody asks for the rest
 		return len(b.ends) > 0
 	})

@@ -17,6 +17,8 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
@@ -81,7 +83,7 @@ func TestReceiveEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(ended)
 	p.send("jobs", "m1")
-	eventually(t, func() bool { return len(b.served(1)) == 1 })
+	waittest.Until(t, "the peer is served", func() bool { return len(b.served(1)) == 1 })
 	batch, err := b.in.Receive(ctx, wide)
 	if len(batch.Deliveries) > 0 || !errors.Is(err, ended) {
 		t.Errorf("got %d deliveries and %v, want none and the cause", len(batch.Deliveries), err)
@@ -162,7 +164,7 @@ func TestPeersTakeTurns(t *testing.T) {
 			for range others {
 				b.dial(zmq4.Push, "").send("lone", "m")
 			}
-			eventually(t, func() bool { return b.in.Ready() == others+1 })
+			waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == others+1 })
 			var names []string
 			for lone := 0; lone < others; {
 				batch := b.receive(wide)
@@ -209,7 +211,7 @@ func TestBusyPeersShare(t *testing.T) {
 	var got []string
 	bytes := map[string]int{}
 	for len(got) < peers*each/4 {
-		eventually(t, func() bool { return b.in.Ready() == peers }) // the host is slower than all of them
+		waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == peers }) // the host is slower than all of them
 		batch := b.receive(wide)
 		for i := range batch.Deliveries {
 			text := string(batch.Deliveries[i].Message.Payload)

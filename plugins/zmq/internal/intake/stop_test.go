@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
@@ -26,7 +28,7 @@ func TestWhatAStopLeavesIsCounted(t *testing.T) {
 	b.served(2)
 	p.send("jobs", "m0", "m1", "m2", "m3")
 	b.texts(1, pluginapi.Room{Messages: 1, Bytes: 1 << 20})
-	eventually(t, func() bool { return b.in.Ready() == 1 })
+	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	raw := message.Append(nil, &core.Message{Payload: make([]byte, 1000)}, "jobs")
 	p.write(raw) // nobody reads it before the stop
 	own(t, b.in, "own", pluginapi.PurposeApplication)
@@ -67,7 +69,7 @@ func TestAPeerThatStaysIsCutOff(t *testing.T) {
 	b.served(1)
 	b.in.Stop()
 	p.send("jobs", "m0")
-	eventually(t, func() bool { return b.in.Left().Messages == 1 })
+	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Left().Messages == 1 })
 	b.served(1)[0].Close(peering.ErrClosed)
 	if err := b.ended(); err != nil {
 		t.Errorf("Serve returns %v, want nil", err)
@@ -99,7 +101,7 @@ func TestPeersWithRepliesStay(t *testing.T) {
 	p, late := b.dial(zmq4.Dealer, "a"), b.dial(zmq4.Dealer, "b")
 	b.served(2)
 	p.send("sum", "m0", "m1")
-	eventually(t, func() bool { return b.in.Ready() == 1 })
+	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	b.in.Stop()
 	p.send("sum", "m2")
 	p.write(zmtp.AppendPing(nil, 0, []byte("there?")))
@@ -125,7 +127,7 @@ func TestPeersWithRepliesStay(t *testing.T) {
 	late.nc.Close()
 	// One that comes now is served like them.
 	b.dial(zmq4.Dealer, "c").send("sum", "m3")
-	eventually(t, func() bool { return b.in.Left().Messages == 4 })
+	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Left().Messages == 4 })
 }
 
 // With many peers that all have something, and one that waits to be read.
@@ -138,7 +140,7 @@ func TestStopWithManyPeers(t *testing.T) {
 		p.send("jobs", "m0", "m1")
 		all = append(all, p)
 	}
-	eventually(t, func() bool { return b.in.Ready() == peers })
+	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == peers })
 	received := make(chan int)
 	go func() {
 		n := 0
@@ -150,7 +152,7 @@ func TestStopWithManyPeers(t *testing.T) {
 			}
 		}
 	}()
-	eventually(t, func() bool { return b.in.Counters().Messages > 100 })
+	waittest.Until(t, "messages are flowing", func() bool { return b.in.Counters().Messages > 100 })
 	b.in.Stop()
 	for _, p := range all {
 		p.nc.Close()

@@ -14,8 +14,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
@@ -37,7 +38,7 @@ func TestPartlyWrittenIsNotSent(t *testing.T) {
 			t.Fatal("no room")
 		}
 	}
-	zmqtest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
+	waittest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
 	left := q.Abort(errors.New("the cable is cut"))
 	for i := range 3 {
 		if len(left) != 3 || left[i].Ticket().I != i || left[i].Size() < len(big.Payload) {
@@ -85,7 +86,7 @@ func TestFates(t *testing.T) {
 			}
 		}
 		if rapid.Bool().Draw(rt, "wait") {
-			zmqtest.Until(t, "something is written", func() bool {
+			waittest.Until(t, "something is written", func() bool {
 				n, _ := q.Depth()
 				return q.begunBytes() > 0 || n == 0 || r.count(pluginapi.ReceiptConfirmed) > 0
 			})
@@ -137,7 +138,7 @@ func TestWriteFails(t *testing.T) {
 			far.Close()
 			r := newReceipts()
 			n := 0
-			zmqtest.Until(t, "the write fails", func() bool {
+			waittest.Until(t, "the write fails", func() bool {
 				if q.Push(text("x"), "jobs", nil, r.ticket(n)) {
 					n++
 				}
@@ -211,7 +212,7 @@ func TestBoundMessagesStay(t *testing.T) {
 	bound := r.ticket(1)
 	bound.Bound = true
 	q.Push(text("x"), "jobs", nil, bound)
-	zmqtest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
+	waittest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
 	if left := q.Abort(nil); len(left) != 1 || left[0].Ticket().I != 0 {
 		t.Errorf("handed back %v, want the one that is not bound", left)
 	}

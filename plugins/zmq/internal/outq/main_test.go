@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // limit is how long a test waits for what must happen.
-const limit = zmqtest.Patience
+const limit = waittest.Timeout
 
 // connected returns the two ends of a connection of the network.
 func connected(tb testing.TB, network string) (near, far net.Conn) {

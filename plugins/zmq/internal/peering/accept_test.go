@@ -12,7 +12,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -29,9 +30,9 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 			for range many {
 				raw(t, address)
 			}
-			zmqtest.Until(t, "500 handshakes", func() bool { return s.Counters().Handshakes == many })
+			waittest.Until(t, "500 handshakes", func() bool { return s.Counters().Handshakes == many })
 			send(t, foreign(t, address, zmq4.Push), "m1")
-			zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
+			waittest.Until(t, "a message", func() bool { return s.have() == 1 })
 			if n := s.Counters().Handshakes; n != many {
 				t.Errorf("a peer was heard beside %d silent connections of %d", n, many)
 			}
@@ -50,7 +51,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 					t.Fatalf("silent connection %d is still open", i)
 				}
 			}
-			zmqtest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
+			waittest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
 			s.peers(t, 1)
 			if n := s.Counters(); n.Peers != 1 || n.Failed != int64(len(silent)) {
 				t.Errorf("counters: %+v", n)
@@ -64,7 +65,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 func warned(t *testing.T, s *served, since time.Time, words ...string) {
 	t.Helper()
 	words = append(words, "level=WARN")
-	zmqtest.Until(t, fmt.Sprintf("a line with %q", words), func() bool { return len(s.log.with(words...)) > 0 })
+	waittest.Until(t, fmt.Sprintf("a line with %q", words), func() bool { return len(s.log.with(words...)) > 0 })
 	found := s.log.with(words...)
 	most := int(time.Since(since)/time.Second) + 1
 	if len(found) > most {
@@ -89,7 +90,7 @@ func descriptors(t *testing.T) int {
 func TestProbesOfPortsAreNotToldOf(t *testing.T) {
 	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
 	raw(t, s.Addresses()[0]).Close()
-	zmqtest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
+	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
 	if got := s.log.with("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
@@ -104,7 +105,7 @@ func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
 	if !ends(nc, patience) {
 		t.Error("the connection is still open")
 	}
-	zmqtest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
+	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
 	warned(t, s, began, "SUB", "PULL", fmt.Sprintf("(process %d)", os.Getpid()))
 }
 
@@ -121,16 +122,16 @@ func TestMaxPeers(t *testing.T) {
 	t.Run("silent ones give way once they are lazy", func(t *testing.T) {
 		after(patience)
 		first := raw(t, address)
-		zmqtest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
+		waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
 		others := []net.Conn{raw(t, address), raw(t, address)}
-		zmqtest.Until(t, "three handshakes", func() bool { return s.Counters().Handshakes == 3 })
+		waittest.Until(t, "three handshakes", func() bool { return s.Counters().Handshakes == 3 })
 		if !ends(raw(t, address), patience) {
 			t.Error("a fourth connection was taken")
 		}
 		warned(t, s, began, "max_peers reached", "max_peers=3")
 		after(0)
 		send(t, foreign(t, address, zmq4.Push), "m1")
-		zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
+		waittest.Until(t, "a message", func() bool { return s.have() == 1 })
 		if !ends(first, patience) {
 			t.Error("the oldest silent connection is still there")
 		}
@@ -142,22 +143,22 @@ func TestMaxPeers(t *testing.T) {
 		}
 	})
 	t.Run("peers stay", func(t *testing.T) {
-		zmqtest.Until(t, "no connections", func() bool { taken, _ := s.room.counts(); return taken == 0 })
+		waittest.Until(t, "no connections", func() bool { taken, _ := s.room.counts(); return taken == 0 })
 		there := []*zmtp.Conn{foreign(t, address, zmq4.Push), foreign(t, address, zmq4.Push), foreign(t, address, zmq4.Push)}
 		s.peers(t, 3)
 		// A peer can be evicted for as long as it also counts as a handshake.
-		zmqtest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
+		waittest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
 		if !ends(raw(t, address), patience) {
 			t.Error("a fourth peer was taken")
 		}
 		for _, conn := range there {
 			send(t, conn, "more")
 		}
-		zmqtest.Until(t, "messages", func() bool { return s.have() == 4 })
+		waittest.Until(t, "messages", func() bool { return s.have() == 4 })
 		there[0].NetConn().Close()
-		zmqtest.Until(t, "its place is free", func() bool { taken, _ := s.room.counts(); return taken == 2 })
+		waittest.Until(t, "its place is free", func() bool { taken, _ := s.room.counts(); return taken == 2 })
 		send(t, foreign(t, address, zmq4.Push), "again")
-		zmqtest.Until(t, "a message of the new peer", func() bool { return s.have() == 5 })
+		waittest.Until(t, "a message of the new peer", func() bool { return s.have() == 5 })
 	})
 	if got := s.Counters().TooMany; got != 2 {
 		t.Errorf("%d connections were too many, want 2", got)

@@ -13,7 +13,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
@@ -38,7 +39,7 @@ func TestCloseLingers(t *testing.T) {
 	if took := time.Since(began); took > patience/2 {
 		t.Errorf("Close took %v: it does not see that the other side has all and has hung up", took)
 	}
-	zmqtest.Until(t, "all messages", func() bool { return other.have() == messages })
+	waittest.Until(t, "all messages", func() bool { return other.have() == messages })
 	if got := other.log.with("level=WARN"); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
@@ -102,7 +103,7 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 	shaking, there := raw(t, s.Addresses()[0]), foreign(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
 	peer := s.Peers()[0]
-	zmqtest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
+	waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
 	var all sync.WaitGroup
 	for range 3 {
 		all.Go(func() { s.end(t) })
@@ -119,7 +120,7 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 	}
 	shaking.Close()
 	there.NetConn().Close()
-	zmqtest.Until(t, "as many descriptors as before", func() bool { return descriptors(t) <= before })
+	waittest.Until(t, "as many descriptors as before", func() bool { return descriptors(t) <= before })
 }
 
 // A Serve that does not end is named, and the call returns all the same.
@@ -156,7 +157,7 @@ func TestWhyPeersEnd(t *testing.T) {
 	if !ends(bad.NetConn(), patience) {
 		t.Error("the connection is still open")
 	}
-	zmqtest.Until(t, "a line", func() bool {
+	waittest.Until(t, "a line", func() bool {
 		return len(s.log.with("level=WARN", "peer=tcp://"+bad.NetConn().LocalAddr().String(), "limit")) == 1
 	})
 	if got := s.Counters(); got.Dropped != 1 {
@@ -179,7 +180,7 @@ func TestHungUp(t *testing.T) {
 			t.Errorf("%s: it is there and has hung up", address)
 		}
 		conn.NetConn().Close()
-		zmqtest.Until(t, "it has hung up", peer.HungUp)
+		waittest.Until(t, "it has hung up", peer.HungUp)
 		peer.Close(nil)
 		if !peer.HungUp() {
 			t.Errorf("%s: it is closed and has not hung up", address)
@@ -198,7 +199,7 @@ func TestHandshakesThatComeTooLate(t *testing.T) {
 	if !ends(conn.NetConn(), patience) {
 		t.Error("the connection is still open")
 	}
-	zmqtest.Until(t, "no place is taken", func() bool { taken, _ := s.room.counts(); return taken == 0 })
+	waittest.Until(t, "no place is taken", func() bool { taken, _ := s.room.counts(); return taken == 0 })
 	if got := s.Counters(); got.Peers != 0 || got.Attached != 0 {
 		t.Errorf("counters: %+v", got)
 	}

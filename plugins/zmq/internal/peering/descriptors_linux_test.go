@@ -15,7 +15,8 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"golang.org/x/sys/unix"
 
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
 
@@ -62,7 +63,7 @@ func TestWithoutDescriptors(t *testing.T) {
 	began := time.Now()
 	var taken []net.Conn
 	// A failed dial is not enough: accept briefly holds a descriptor even if nothing is pending.
-	zmqtest.Until(t, "both sides are out of descriptors", func() bool {
+	waittest.Until(t, "both sides are out of descriptors", func() bool {
 		nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
 		if err != nil {
 			return s.Counters().AcceptErrors > 0
@@ -73,7 +74,7 @@ func TestWithoutDescriptors(t *testing.T) {
 	if len(taken) == 0 {
 		t.Fatal("not one descriptor was left")
 	}
-	zmqtest.Until(t, "a second line", func() bool {
+	waittest.Until(t, "a second line", func() bool {
 		return len(s.log.with("cannot accept connections", "too many open files", "raise the limit")) >= 2
 	})
 	warned(t, s, began, "cannot accept connections")
@@ -81,13 +82,13 @@ func TestWithoutDescriptors(t *testing.T) {
 		t.Errorf("%d tries in %v: it does not pause", n, time.Since(began))
 	}
 	send(t, early, "m1")
-	zmqtest.Until(t, "a message of the peer that is there", func() bool { return s.have() == 1 })
+	waittest.Until(t, "a message of the peer that is there", func() bool { return s.have() == 1 })
 	for _, nc := range taken {
 		nc.Close()
 	}
 	late := foreign(t, address, zmq4.Push)
 	send(t, late, "m2")
-	zmqtest.Until(t, "a message of a later peer", func() bool { return s.have() == 2 })
+	waittest.Until(t, "a message of a later peer", func() bool { return s.have() == 2 })
 }
 
 // A machine that goes without a word is found by what it does not acknowledge.
@@ -112,7 +113,7 @@ func TestMachinesThatAreGone(t *testing.T) {
 	defer s.end(t)
 	foreign(t, s.Addresses()[0], zmq4.Pull)
 	s.peers(t, 1)
-	zmqtest.Until(t, "the handshake is acknowledged", func() bool {
+	waittest.Until(t, "the handshake is acknowledged", func() bool {
 		_, outstanding := unanswered(s.Peers()[0].Conn.NetConn())
 		return !outstanding
 	})
@@ -120,7 +121,7 @@ func TestMachinesThatAreGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	zmqtest.Until(t, "nothing happens to what is idle", func() bool { return time.Since(began) > limit*3/2 })
+	waittest.Until(t, "nothing happens to what is idle", func() bool { return time.Since(began) > limit*3/2 })
 	if s.Counters().Peers != 1 {
 		t.Fatal("a peer that was sent nothing is gone")
 	}
@@ -130,7 +131,7 @@ func TestMachinesThatAreGone(t *testing.T) {
 	if took := time.Since(began); took < limit || took > patience/2 {
 		t.Errorf("the peer went after %v, want %v", took, limit)
 	}
-	zmqtest.Until(t, "a line", func() bool {
+	waittest.Until(t, "a line", func() bool {
 		return len(s.log.with("level=WARN", "no TCP acknowledgement from the peer for 900ms")) == 1
 	})
 }

@@ -20,9 +20,10 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 )
 
 func TestRedialDelayLimitDependsOnTheNetwork(t *testing.T) {
@@ -138,7 +139,7 @@ func TestDialedSilence(t *testing.T) {
 		}
 		nc.Close()
 	}
-	zmqtest.Until(t, "failures", func() bool { return s.Counters().Failed >= 3 })
+	waittest.Until(t, "failures", func() bool { return s.Counters().Failed >= 3 })
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], "deadline") {
 		t.Errorf("links: %q", got)
 	}
@@ -158,11 +159,11 @@ func TestPeersThatRestart(t *testing.T) {
 			for round := range 4 {
 				s.peers(t, 1)
 				want = append(want, "true")
-				zmqtest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
+				waittest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
 				if !push(s.Peers()[0], "m", ticket(t)) {
 					t.Fatal("no room")
 				}
-				zmqtest.Until(t, "a message", func() bool { return other.have() == 1 })
+				waittest.Until(t, "a message", func() bool { return other.have() == 1 })
 				other.end(t)
 				s.peers(t, 0)
 				want = append(want, "false "+address+": "+ErrLeft.Error())
@@ -170,7 +171,7 @@ func TestPeersThatRestart(t *testing.T) {
 					other = serve(t, zmq4.Pull, bound(t, address))
 				}
 			}
-			zmqtest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
+			waittest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
 			if d := cmp.Diff(trim(s.links()), want); d != "" {
 				t.Errorf("links (-got +want):\n%s", d)
 			}
@@ -196,7 +197,7 @@ func TestSeveralAddresses(t *testing.T) {
 	two := serve(t, zmq4.Pull, bound(t, second))
 	s := serve(t, zmq4.Push, connected(t, first, second))
 	s.peers(t, 2)
-	zmqtest.Until(t, "both links are up", func() bool {
+	waittest.Until(t, "both links are up", func() bool {
 		l := s.Peering.links
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -213,15 +214,15 @@ func TestSeveralAddresses(t *testing.T) {
 		t.Errorf("addresses: %q", got)
 	}
 	one.end(t)
-	zmqtest.Until(t, "a line", func() bool { return len(s.log.with("level=WARN", "lost", "peer="+first)) == 1 })
+	waittest.Until(t, "a line", func() bool { return len(s.log.with("level=WARN", "lost", "peer="+first)) == 1 })
 	if got := s.links(); len(got) != 1 {
 		t.Errorf("with one of two lost, links: %q", got)
 	}
 	one = serve(t, zmq4.Pull, bound(t, first))
-	zmqtest.Until(t, "a line", func() bool { return len(s.log.with("level=INFO", "reconnected", "peer="+first)) == 1 })
+	waittest.Until(t, "a line", func() bool { return len(s.log.with("level=INFO", "reconnected", "peer="+first)) == 1 })
 	one.end(t)
 	two.end(t)
-	zmqtest.Until(t, "the link is down", func() bool { return len(s.links()) == 2 && len(s.log.with("level=")) >= 4 })
+	waittest.Until(t, "the link is down", func() bool { return len(s.links()) == 2 && len(s.log.with("level=")) >= 4 })
 	if got := s.log.with("level="); len(got) != 4 {
 		t.Errorf("%d lines, want 4:\n%s", len(got), strings.Join(got, "\n"))
 	}
@@ -231,7 +232,7 @@ func TestSeveralAddresses(t *testing.T) {
 func TestPeersThatRefuse(t *testing.T) {
 	other := serve(t, zmq4.Pub, bound(t, "tcp://127.0.0.1:0"))
 	s := serve(t, zmq4.Push, connected(t, other.Addresses()[0]))
-	zmqtest.Until(t, "three dials", func() bool { return s.Counters().DialErrors >= 3 })
+	waittest.Until(t, "three dials", func() bool { return s.Counters().DialErrors >= 3 })
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], "PUB") || !strings.Contains(got[0], "PUSH") {
 		t.Errorf("links: %q", got)
 	}
@@ -244,7 +245,7 @@ func TestPeersThatRefuse(t *testing.T) {
 func TestPathsThatAppear(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	s := serve(t, zmq4.Push, connected(t, "ipc://"+path))
-	zmqtest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
+	waittest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], syscall.ENOENT.Error()) {
 		t.Errorf("links: %q", got)
 	}

@@ -17,15 +17,16 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
 // patience is how long a test waits for what takes moments.
-const patience = zmqtest.Patience
+const patience = waittest.Timeout
 
 // lines is a log that a test reads.
 type lines struct {
@@ -167,7 +168,7 @@ func (s *served) links() []string {
 // peers waits for a number of peers.
 func (s *served) peers(t *testing.T, n int) {
 	t.Helper()
-	zmqtest.Until(t, fmt.Sprintf("%d peers", n), func() bool { return s.Counters().Peers == n })
+	waittest.Until(t, fmt.Sprintf("%d peers", n), func() bool { return s.Counters().Peers == n })
 }
 
 // end closes the Peering, as often as it is called.

@@ -14,8 +14,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 )
 
 // leave makes the socket's file of a process that was killed.
@@ -49,7 +50,7 @@ func TestStaleFilesAreReplaced(t *testing.T) {
 	leave(t, path)
 	s := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
 	send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
-	zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
+	waittest.Until(t, "a message", func() bool { return s.have() == 1 })
 	if got := entries(t, folder); len(got) != 1 {
 		t.Errorf("there is %q", got)
 	}
@@ -93,7 +94,7 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 			t.Fatal("none has the path")
 		}
 		send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
-		zmqtest.Until(t, "a message", func() bool { return winner.have() == 1 })
+		waittest.Until(t, "a message", func() bool { return winner.have() == 1 })
 		winner.end(t)
 		if got := entries(t, folder); len(got) != 0 {
 			t.Fatalf("in the end there is %q", got)
@@ -109,7 +110,7 @@ func TestLiveFilesAreAConflict(t *testing.T) {
 		t.Errorf("the fault is %d: %v", f.Code, f)
 	}
 	send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
-	zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
+	waittest.Until(t, "a message", func() bool { return s.have() == 1 })
 	if got := s.log.with("level="); len(got) != 0 {
 		t.Errorf("lines of the one that is there: %q", got)
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 )
 
@@ -42,12 +44,12 @@ hear()
 		fmt.Fprint(nc, "GET / HTTP/1.1\r\n\r\n")
 		nc.Close()
 	}
-	zmqtest.Until(t, "2000 failed handshakes", func() bool { n := s.Counters(); return n.Failed == 2000 && n.Handshakes == 0 })
+	waittest.Until(t, "2000 failed handshakes", func() bool { n := s.Counters(); return n.Failed == 2000 && n.Handshakes == 0 })
 	if now := descriptors(t); now > before+1 {
 		t.Errorf("%d descriptors, %d before", now, before)
 	}
 	warned(t, s, began, "handshake failed", "peer=tcp://127.0.0.1:", "HTTP", "times=")
-	zmqtest.Until(t, "all messages", func() bool { return s.have() == messages })
+	waittest.Until(t, "all messages", func() bool { return s.have() == messages })
 	for i, m := range s.got {
 		if want := fmt.Sprintf("m%04d", i); m != want {
 			t.Fatalf("message %d is %q, want %q", i, m, want)
@@ -83,7 +85,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	young := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
 	send(t, kept, "of the old one")
-	zmqtest.Until(t, "a message", func() bool { return old.have() == 1 })
+	waittest.Until(t, "a message", func() bool { return old.have() == 1 })
 	old.end(t)
 	if got := entries(t, folder); len(got) != 1 || got[0] != "s" {
 		t.Fatalf("after the old one's end there is %q", got)
@@ -95,7 +97,7 @@ for i in range(10):
     s.send_multipart([b"jobs", b"m%02d" % i])
 hear()
 `, "ipc://"+path)
-	zmqtest.Until(t, "ten messages", func() bool { return young.have() == 10 })
+	waittest.Until(t, "ten messages", func() bool { return young.have() == 10 })
 	if got := old.log.with("level=WARN"); len(got) != 0 {
 		t.Errorf("lines of the old one: %q", got)
 	}
@@ -143,10 +145,10 @@ hear()
 	if took := time.Since(began); took < silentIntervals*interval || took > patience/2 {
 		t.Errorf("a silent peer was closed after %v, want %v", took, silentIntervals*interval)
 	}
-	zmqtest.Until(t, "a line", func() bool {
+	waittest.Until(t, "a line", func() bool {
 		return len(s.log.with("level=WARN", "peer=tcp://"+silent.NetConn().LocalAddr().String(), "heartbeat timed out after 3s")) == 1
 	})
-	zmqtest.Until(t, "several times that", func() bool { return time.Since(began) > 2*silentIntervals*interval })
+	waittest.Until(t, "several times that", func() bool { return time.Since(began) > 2*silentIntervals*interval })
 	if got := s.Counters(); got.Peers != 1 || got.Dropped != 1 {
 		t.Errorf("counters: %+v", got)
 	}
@@ -175,7 +177,7 @@ say("lost", lost)
 hear()
 `, s.Addresses()[0])
 	p.Expect("lost 0")
-	zmqtest.Until(t, "both messages", func() bool { return s.have() == 2 })
+	waittest.Until(t, "both messages", func() bool { return s.have() == 2 })
 	if got := s.Counters(); got.Accepted != 1 || got.Peers != 1 {
 		t.Errorf("counters: %+v", got)
 	}

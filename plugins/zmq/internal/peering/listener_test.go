@@ -11,9 +11,10 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 )
 
 // A port that the system chose is told, and kept over restarts.
@@ -50,7 +51,7 @@ func TestChosenPortsAreKept(t *testing.T) {
 	}
 	for _, s := range []*served{second, third} {
 		send(t, foreign(t, s.Addresses()[0], zmq4.Push), "m1")
-		zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
+		waittest.Until(t, "a message", func() bool { return s.have() == 1 })
 	}
 }
 
@@ -112,7 +113,7 @@ func TestAllInterfaces(t *testing.T) {
 		t.Fatalf("it listens on %s", address)
 	}
 	send(t, foreign(t, strings.Replace(address, "*", "127.0.0.1", 1), zmq4.Push), "m1")
-	zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
+	waittest.Until(t, "a message", func() bool { return s.have() == 1 })
 }
 
 // Peers stay when no others are taken.
@@ -122,7 +123,7 @@ func TestStopListening(t *testing.T) {
 		conn := foreign(t, s.Addresses()[0], zmq4.Push)
 		s.peers(t, 1)
 		shaking := raw(t, s.Addresses()[0])
-		zmqtest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
+		waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
 		s.StopListening()
 		s.StopListening()
 		if !ends(shaking, patience) {
@@ -134,7 +135,7 @@ func TestStopListening(t *testing.T) {
 			t.Errorf("%s: it still listens", address)
 		}
 		send(t, conn, "m1")
-		zmqtest.Until(t, "a message", func() bool { return s.have() == 1 })
+		waittest.Until(t, "a message", func() bool { return s.have() == 1 })
 		if got := s.log.with("level=WARN"); len(got) != 0 {
 			t.Errorf("%s: lines: %q", address, got)
 		}

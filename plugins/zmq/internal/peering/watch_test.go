@@ -10,7 +10,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -71,9 +72,9 @@ func TestHeldBackReadersDoNotMakePeersSilent(t *testing.T) {
 	send(t, conn, "m1") // at once, because the heartbeat timeout is already running
 	s.peers(t, 1)
 	began := time.Now()
-	zmqtest.Until(t, "several times the limit", func() bool { return time.Since(began) > 5*silentIntervals*interval })
+	waittest.Until(t, "several times the limit", func() bool { return time.Since(began) > 5*silentIntervals*interval })
 	close(hold)
-	zmqtest.Until(t, "the message", func() bool { return s.have() == 1 })
+	waittest.Until(t, "the message", func() bool { return s.have() == 1 })
 	if !ends(conn.NetConn(), patience) {
 		t.Error("the peer stays although it is silent and read")
 	}
@@ -98,7 +99,7 @@ func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
 		t.Error("timed out after our own pause")
 	}
 	push(peer, "x", outq.Ticket{})
-	zmqtest.Until(t, "it is written", func() bool { n, _ := peer.Out.Depth(); return n == 0 })
+	waittest.Until(t, "it is written", func() bool { n, _ := peer.Out.Depth(); return n == 0 })
 	if timesOut(10, time.Second) {
 		t.Error("timed out with an unread message")
 	}
@@ -149,7 +150,7 @@ func TestPeersThatDoNotReadStay(t *testing.T) {
 	for push(peer, strings.Repeat("x", 1<<20), outq.Ticket{}) {
 	}
 	began := time.Now()
-	zmqtest.Until(t, "its window is closed", func() bool { return time.Since(began) > 3*time.Second })
+	waittest.Until(t, "its window is closed", func() bool { return time.Since(began) > 3*time.Second })
 	for range 100 {
 		if age, outstanding := unanswered(peer.Conn.NetConn()); outstanding && age > time.Second {
 			t.Fatalf("nothing is acknowledged for %v", age)

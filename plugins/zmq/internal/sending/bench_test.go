@@ -9,8 +9,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
@@ -43,7 +44,7 @@ func BenchmarkPush(b *testing.B) {
 			push := NewPush(Config{})
 			l := listen(b, zmq4.Push, outq.Limits{}, push.Serve)
 			go io.Copy(io.Discard, join(b, l.address, zmq4.Pull, "").conn.NetConn())
-			zmqtest.Until(b, "it is attached", func() bool { return push.peers() == 1 })
+			waittest.Until(b, "it is attached", func() bool { return push.peers() == 1 })
 			paced(b, size, push.Publish)
 			push.Close(b.Context())
 		})

@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -23,7 +25,7 @@ func TestPushToLibzmq(t *testing.T) {
 	p := libzmq.Start(t)
 	one := p.Open("PULL", libzmq.Options{Connect: []string{b.address}})
 	two := p.Open("PULL", libzmq.Options{Connect: []string{b.address}})
-	zmqtest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
+	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
 	r := newReceipts()
 	for i := range 4 {
 		push.Publish(text("jobs", fmt.Sprint(i)), r.ticket(i))
@@ -52,7 +54,7 @@ func TestPushLibzmqKilled(t *testing.T) {
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	p := libzmq.Start(t)
 	p.Open("PULL", libzmq.Options{Connect: []string{b.address}, Set: map[string]int{"RCVHWM": 1}, Deaf: true})
-	zmqtest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	r := newReceipts()
 	const n = 60
 	body := strings.Repeat("x", 1<<20)
@@ -62,7 +64,7 @@ func TestPushLibzmqKilled(t *testing.T) {
 	r.await(t, 1)
 	before := r.count(pluginapi.ReceiptConfirmed)
 	p.Kill()
-	zmqtest.Until(t, "its end is seen", func() bool { return push.peers() == 0 })
+	waittest.Until(t, "its end is seen", func() bool { return push.peers() == 0 })
 	got := join(t, b.address, zmq4.Pull, "").drain()
 	r.await(t, n)
 	if confirmed := r.count(pluginapi.ReceiptConfirmed); confirmed != n || before == n {
@@ -84,7 +86,7 @@ func TestPubToLibzmq(t *testing.T) {
 	b := listen(t, zmq4.Pub, outq.Limits{}, pub.Serve)
 	p := libzmq.Start(t)
 	s := p.Open("SUB", libzmq.Options{Connect: []string{b.address}, Subscribe: []string{"events"}})
-	zmqtest.Until(t, "it has subscribed", func() bool { return pub.heardFrom() == 1 })
+	waittest.Until(t, "it has subscribed", func() bool { return pub.heardFrom() == 1 })
 	pub.Publish(text("other", "x"), outq.Ticket{})
 	pub.Publish(text("events.eu", "y"), outq.Ticket{})
 	if f := s.Receive(1)[0]; string(f[0]) != "events.eu" || string(f[2]) != "y" {
@@ -125,7 +127,7 @@ else:
 hear()
 `, b.address, fmt.Sprint(row.n))
 			p.Expect("subscribed")
-			zmqtest.Until(t, "it has subscribed", func() bool { return pub.heardFrom() == 2 })
+			waittest.Until(t, "it has subscribed", func() bool { return pub.heardFrom() == 2 })
 			burst(pub, "events", row.n, row.size)
 			p.Expect("all")
 			pub.Close(t.Context())

@@ -13,8 +13,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 func at(address string) func() string { return func() string { return address } }
 
 // limit is how long a test waits for what must happen.
-const limit = zmqtest.Patience
+const limit = waittest.Timeout
 
 // receipts collects what became of messages.
 type receipts struct {
@@ -65,7 +66,7 @@ func (r *receipts) count(s pluginapi.ReceiptStatus) (n int) {
 // await waits for n receipts.
 func (r *receipts) await(tb testing.TB, n int) {
 	tb.Helper()
-	zmqtest.Until(tb, "the receipts", func() bool {
+	waittest.Until(tb, "the receipts", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return r.n >= n
@@ -82,7 +83,7 @@ func (r *receipts) of(i int) []pluginapi.Receipt {
 // one returns the only receipt of message i.
 func (r *receipts) one(tb testing.TB, i int) pluginapi.Receipt {
 	tb.Helper()
-	zmqtest.Until(tb, "the receipt", func() bool {
+	waittest.Until(tb, "the receipt", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return len(r.got[i]) > 0

@@ -14,8 +14,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -53,7 +54,7 @@ func subscriberOf(tb testing.TB, p *Pub, address string, prefixes ...string) *re
 	if _, err := r.conn.NetConn().Write(all); err != nil {
 		tb.Fatal(err)
 	}
-	zmqtest.Until(tb, "it has subscribed", func() bool { return p.heardFrom() > n })
+	waittest.Until(tb, "it has subscribed", func() bool { return p.heardFrom() > n })
 	return r
 }
 
@@ -75,7 +76,7 @@ func TestPubByPrefix(t *testing.T) {
 	subscribe(t, eu, "events.eu", false)
 	subscribe(t, eu, "news", false)
 	subscribe(t, eu, "unknown", false)
-	zmqtest.Until(t, "it has ended one", func() bool {
+	waittest.Until(t, "it has ended one", func() bool {
 		pub.mu.Lock()
 		defer pub.mu.Unlock()
 		return !pub.subscribers[1].filter.matches("news")
@@ -84,7 +85,7 @@ func TestPubByPrefix(t *testing.T) {
 	pub.Publish(text("events.eu", "again"), r.ticket(5))
 	eu.expect(t, "again")
 	all.close()
-	zmqtest.Until(t, "the other is gone", func() bool { return pub.heardFrom() == 1 })
+	waittest.Until(t, "the other is gone", func() bool { return pub.heardFrom() == 1 })
 	pub.Publish(text("events.us", "x"), r.ticket(6))
 	if x := r.one(t, 6); x.Status != pluginapi.ReceiptConfirmed || !x.Unrouted {
 		t.Errorf("nobody wants it: %v", x)

@@ -14,8 +14,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
@@ -38,7 +39,7 @@ func TestPushTwoPeersFourMessages(t *testing.T) {
 	push := newPush(Config{})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	one, two := join(t, b.address, zmq4.Pull, ""), join(t, b.address, zmq4.Pull, "")
-	zmqtest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
+	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
 	r := newReceipts()
 	for i := range 4 {
 		push.Publish(text("jobs", fmt.Sprint(i)), r.ticket(i))
@@ -75,7 +76,7 @@ func TestThreePeersShare(t *testing.T) {
 	for range 3 {
 		ends = append(ends, join(t, b.address, zmq4.Pull, "").drain())
 	}
-	zmqtest.Until(t, "all are attached", func() bool { return push.peers() == 3 })
+	waittest.Until(t, "all are attached", func() bool { return push.peers() == 3 })
 	r := newReceipts()
 	for i := range n {
 		push.Publish(text("jobs", fmt.Sprintf("m%04d", i)), r.ticket(i))
@@ -147,14 +148,14 @@ func TestWorksOnceAPeerAppears(t *testing.T) {
 		t.Fatalf("receipt %v", x)
 	}
 	peer := join(t, b.address, zmq4.Pull, "")
-	zmqtest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	push.Publish(text("jobs", "kept"), r.ticket(1))
 	peer.expect(t, "kept")
 	if x := r.one(t, 1); x.Status != pluginapi.ReceiptConfirmed {
 		t.Errorf("receipt %v", x)
 	}
 	peer.close()
-	zmqtest.Until(t, "its end is seen without a write", func() bool { return push.peers() == 0 })
+	waittest.Until(t, "its end is seen without a write", func() bool { return push.peers() == 0 })
 	push.Publish(text("jobs", "nobody"), r.ticket(2))
 	if x := r.one(t, 2); x.Status != pluginapi.ReceiptRefused {
 		t.Errorf("receipt with the peer gone: %v", x)
@@ -184,7 +185,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 	push := newPush(Config{Wait: limit})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	dead := join(t, b.address, zmq4.Pull, "")
-	zmqtest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	r := newReceipts()
 	const n = 40
 	body := strings.Repeat("x", 1<<20)
@@ -193,7 +194,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 	}
 	r.await(t, 1)
 	alive := join(t, b.address, zmq4.Pull, "")
-	zmqtest.Until(t, "the other is attached", func() bool { return push.peers() == 2 })
+	waittest.Until(t, "the other is attached", func() bool { return push.peers() == 2 })
 	push.Publish(text("jobs", "last"), r.ticket(n))
 	alive.expect(t, "last")
 	came := alive.drain()
@@ -224,7 +225,7 @@ func TestCloseWithABlockedPeer(t *testing.T) {
 	push := NewPush(Config{Linger: 50 * time.Millisecond})
 	b := listen(t, zmq4.Push, outq.Limits{Messages: 20}, push.Serve)
 	join(t, b.address, zmq4.Pull, "") // and never reads
-	zmqtest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	r := newReceipts()
 	const n = 60
 	body := strings.Repeat("x", 1<<20)
@@ -258,7 +259,7 @@ func TestSend(t *testing.T) {
 		t.Fatalf("without a peer: %v, %v", p, f)
 	}
 	peer := join(t, b.address, zmq4.Pull, "")
-	zmqtest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	if p, f := push.Send(t.Context(), text("rpc", strings.Repeat("x", 16<<20)), r.ticket(1)); p == nil {
 		t.Fatal(f)
 	}
@@ -286,7 +287,7 @@ func TestEmptyMessages(t *testing.T) {
 	push := newPush(Config{})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	peer := join(t, b.address, zmq4.Pull, "")
-	zmqtest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	push.Publish(&core.Message{}, outq.Ticket{})
 	m, err := peer.next()
 	if err != nil || m.Name != "" || len(m.Headers) != 0 || len(m.Payload) != 0 {
@@ -303,7 +304,7 @@ func TestPushStoppedPeerHoldsNothingUp(t *testing.T) {
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	join(t, b.address, zmq4.Pull, "") // and never reads
 	got := join(t, b.address, zmq4.Pull, "").drain()
-	zmqtest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
+	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
 	r := newReceipts()
 	const n = 60
 	body := strings.Repeat("x", 1<<20)
@@ -332,7 +333,7 @@ func TestPushAllocations(t *testing.T) {
 	for range 2 {
 		go io.Copy(io.Discard, join(t, b.address, zmq4.Pull, "").conn.NetConn())
 	}
-	zmqtest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
+	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
 	const batch = 500
 	done := make(chan struct{}, batch)
 	ticket := outq.Ticket{Done: func(int, pluginapi.Receipt) { done <- struct{}{} }}

@@ -11,8 +11,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -56,7 +57,7 @@ func newRouted(tb testing.TB, watch bool, limits outq.Limits) *routed {
 // came returns the identity of the n-th peer.
 func (r *routed) came(tb testing.TB, n int) (id []byte) {
 	tb.Helper()
-	zmqtest.Until(tb, "a peer is attached", func() bool {
+	waittest.Until(tb, "a peer is attached", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if len(r.come) > n {
@@ -95,7 +96,7 @@ func TestRouterByIdentity(t *testing.T) {
 
 	r.Publish([]byte("nobody"), nil, text("zmq-reply:6e6f", "x"), got.ticket(2))
 	named.close()
-	zmqtest.Until(t, "it is gone", func() bool {
+	waittest.Until(t, "it is gone", func() bool {
 		r.Router.mu.Lock()
 		defer r.Router.mu.Unlock()
 		return len(r.peers) == 1
@@ -141,7 +142,7 @@ func TestRouterHandsOver(t *testing.T) {
 	former := join(t, r.address, zmq4.Dealer, "same")
 	r.came(t, 0)
 	former.close()
-	zmqtest.Until(t, "its end has arrived", func() bool {
+	waittest.Until(t, "its end has arrived", func() bool {
 		for _, p := range r.peering.Peers() {
 			return p.HungUp()
 		}
@@ -149,7 +150,7 @@ func TestRouterHandsOver(t *testing.T) {
 	})
 	later := join(t, r.address, zmq4.Dealer, "same")
 	r.came(t, 1)
-	zmqtest.Until(t, "the former one is closed", func() bool { return len(r.peering.Peers()) == 1 })
+	waittest.Until(t, "the former one is closed", func() bool { return len(r.peering.Peers()) == 1 })
 	got := newReceipts()
 	r.Publish([]byte("same"), nil, text("zmq-reply:1", "x"), got.ticket(0))
 	later.expect(t, "x")
@@ -198,11 +199,11 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	reader.expect(t, "y")
 
 	deaf.close()
-	zmqtest.Until(t, "what it was not sent is counted", func() bool { return r.Lost() > 0 })
+	waittest.Until(t, "what it was not sent is counted", func() bool { return r.Lost() > 0 })
 	if lost := int(r.Lost()); lost > 10 || lost > confirmed {
 		t.Errorf("%d lost of %d", lost, confirmed)
 	}
-	zmqtest.Until(t, "it is told", func() bool { return strings.Contains(log.text(), "replies were not sent") })
+	waittest.Until(t, "it is told", func() bool { return strings.Contains(log.text(), "replies were not sent") })
 	if text := log.text(); strings.Count(text, "\n") != 1 || !strings.Contains(text, deaf.conn.NetConn().LocalAddr().String()) {
 		t.Errorf("logged %s", text)
 	}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package waittest lets a test wait for a condition or a value, with one timeout.
+package waittest
+
+import (
+	"testing"
+	"time"
+)
+
+// Timeout ends a wait for something that never happens. It is long enough for a
+// busy machine, so reaching it means a fault, and staying under it proves nothing.
+const Timeout = 2 * time.Minute
+
+// The interval grows, so that a short wait ends promptly and a long one is cheap.
+const (
+	firstInterval = time.Millisecond
+	maxInterval   = 20 * time.Millisecond
+)
+
+// Until waits until done returns true. After [Timeout] it fails the test with what,
+// which describes the condition.
+func Until(tb testing.TB, what string, done func() bool) {
+	tb.Helper()
+	if !Within(Timeout, done) {
+		tb.Fatalf("timed out after %v waiting until: %s", Timeout, what)
+	}
+}
+
+// Within reports whether done returns true before the timeout. It is for callers
+// that report the failure themselves.
+func Within(timeout time.Duration, done func() bool) bool {
+	deadline := time.Now().Add(timeout)
+	for interval := firstInterval; !done(); interval = min(interval+interval/8, maxInterval) {
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(interval)
+	}
+	return true
+}
+
+// Receive returns the next value from c, or the zero value once c is closed. It
+// fails the test after [Timeout].
+func Receive[T any](tb testing.TB, c <-chan T) (v T) {
+	tb.Helper()
+	timer := time.NewTimer(Timeout)
+	defer timer.Stop()
+	select {
+	case v = <-c:
+	case <-timer.C:
+		tb.Fatalf("timed out after %v waiting for a %T", Timeout, v)
+	}
+	return v
+}
