@@ -137,19 +137,7 @@ func (l *killLoad) run(t *testing.T) {
 		l.must(t, err)
 		l.must(t, c.Kill())
 	}
-	if l.source.Unsettled != core.UnsettledLost {
-		// The broker alone cannot tell: copies may still wait in the host, and tries
-		// that failed in a kill are spaced out by now.
-		deadline := time.Now().Add(patience)
-		for len(l.missing()) > 0 && time.Now().Before(deadline) {
-			time.Sleep(100 * time.Millisecond) // a look at all of them costs time
-		}
-		if len(l.missing()) > 0 {
-			l.account(t, s)
-			return
-		}
-	}
-	l.must(t, l.WaitIdle(ctx, "orders"))
+	l.WaitIdle(t, s.Host)
 	s.stop()
 	if err := s.result(t); err != nil {
 		t.Error(err)

@@ -86,7 +86,7 @@ func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	if err := orders.Seek(b.ctx, host.Earliest()); err != nil {
 		t.Fatal(err)
 	}
-	b.must(t, b.WaitIdle(b.ctx, "orders"))
+	b.WaitIdle(t, s.Host)
 	after, _ := handled.now()
 	for i := range n {
 		if p := fmt.Sprint(i); after[p] <= before[p] {

@@ -36,7 +36,7 @@ type consumer struct {
 	batch              []wire.Item
 	batchSize          int
 	caughtUp, ended    bool
-	forgotten          map[uint64]*record // deliveries without acks, by id; only with KeepVerdicts
+	forgotten          map[uint64]*record // deliveries without acks that the host has not released, by id
 	handedOn           uint64             // of count, as far as the plugin has told
 	deaf               bool               // it takes nothing more
 	early              []earlyReceipt
@@ -251,9 +251,7 @@ func (b *Broker) deliver(c *consumer, r *record) {
 		return
 	}
 	if profile.Ack == core.AckNone {
-		if b.keeps {
-			c.forgotten[r.delivery] = r
-		}
+		c.forgotten[r.delivery] = r
 		b.finish(r, Sent, "")
 		c.sent = append(c.sent, sent{r: r, number: c.count + 1})
 	} else {

@@ -192,9 +192,9 @@ func (b *Broker) Resume(queue string) {
 	b.pump()
 }
 
-// Void ends deliveries of a queue that are under way, all of them or those
-// whose message only selects, without a verdict: they come back or are lost.
-// It returns how many.
+// Void expires the leases of a queue's unacked deliveries now, as if their MaxHold
+// had run out, and returns how many it expired. The messages are delivered again
+// if returns is set, and lost otherwise. A non-nil only selects the messages.
 func (b *Broker) Void(queue string, returns bool, only func(Message) bool) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -24,9 +24,8 @@ type Verdict struct {
 	At      time.Time
 }
 
-// KeepVerdicts makes the broker keep every verdict but extensions. A release is
-// among them where the transport tells of it. It is called before a plugin
-// connects.
+// KeepVerdicts makes the broker keep every verdict but extensions, including
+// releases. It is called before a plugin connects.
 func (b *Broker) KeepVerdicts() { b.keeps = true }
 
 // Verdicts returns what plugins said about the deliveries of a subscription, in
@@ -49,8 +48,7 @@ func (b *Broker) Verdicts(subscription string) []Verdict {
 }
 
 // Pending counts what is still to be delivered or settled in queues that are
-// read, or were; with KeepVerdicts also what a source without acks has
-// delivered and the host has not released.
+// read, or were. A delivery without acks counts until the host releases it.
 func (v View) Pending() int {
 	n := 0
 	for _, name := range v.b.names {

@@ -231,14 +231,8 @@ func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 	})
 }
 
-// WaitIdle waits until the queues, all of them when none is named, have nothing
-// queued and nothing outstanding.
-func (b *Broker) WaitIdle(ctx context.Context, queues ...string) error {
-	return b.Wait(ctx, "the broker to become idle", func(v View) bool {
-		a := v.Account(queues...)
-		return a.Queued == 0 && a.Outstanding == 0
-	})
-}
+// Pending returns [View.Pending].
+func (b *Broker) Pending() int { return see(b, View.Pending) }
 
 // WaitSubscribed waits until n subscriptions read a queue.
 func (b *Broker) WaitSubscribed(ctx context.Context, queue string, n int) error {

@@ -117,7 +117,8 @@ func (s *subscription) overtaken(ctx context.Context) {
 	}
 }
 
-// Release forgets deliveries; the broker is told where it wants to know.
+// Release forgets deliveries and reports them to the broker, which stops counting
+// them as pending.
 func (s *subscription) Release(handles []any) {
 	f := &wire.Frame{Kind: wire.Released, Sub: s.number}
 	s.mu.Lock()
@@ -128,9 +129,6 @@ func (s *subscription) Release(handles []any) {
 		}
 	}
 	s.mu.Unlock()
-	if !s.link.transport.tells {
-		return
-	}
 	for items := range slices.Chunk(f.Items, wire.MaxItems) {
 		f.Items = items
 		_ = s.link.tell(f) // without a connection nobody wants to know

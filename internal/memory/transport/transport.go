@@ -41,8 +41,7 @@ func Match(match func(subscription, name string) bool) Option {
 	return func(t *Transport) { t.match = match }
 }
 
-// Telling makes the transport tell the broker what it has handed on to the host
-// and what was released.
+// Telling makes the transport report how many deliveries it has passed to the host.
 func Telling() Option { return func(t *Transport) { t.tells = true } }
 
 // Transport is the memory transport.

@@ -123,7 +123,7 @@ func TestSeek(t *testing.T) {
 	}
 }
 
-func TestReleaseTellsTheBrokerNothing(t *testing.T) {
+func TestReleaseLeavesTheMessageUnacked(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m"))
 	c := connect(t, b, settings.Settings{})

@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // Bench is a broker with what a test needs to attach its plugin.
@@ -38,6 +40,32 @@ func Start(tb testing.TB) *Bench {
 		tb.Fatal(err)
 	}
 	return &Bench{Broker: b, Path: Plugin(tb), Address: address, Settings: settings.Settings{Address: address}}
+}
+
+// WaitIdle waits until the broker and the host have both finished: every message of
+// a subscribed queue is settled, and the host has no delivery, delayed retry, publish
+// or hook in flight. The host's counters are then final.
+func (b *Bench) WaitIdle(tb testing.TB, h *host.Host) {
+	tb.Helper()
+	idle := func() bool { return b.Pending() == 0 && hostIsIdle(h.Health()) }
+	// The second check finds a message that moved between the two during the first.
+	if !waittest.Within(waittest.Timeout, func() bool { return idle() && idle() }) { //nolint:staticcheck // the calls can differ
+		tb.Fatalf("timed out waiting until the broker and the host are idle\nbroker: %v\nhost: %+v", b.Account(), h.Health())
+	}
+}
+
+func hostIsIdle(h host.Health) bool {
+	for _, e := range h.Endpoints {
+		if e.Published.Missing > 0 {
+			return false
+		}
+		for _, sub := range e.Subscriptions {
+			if sub.Counters.InWork > 0 || sub.Hooks > 0 {
+				return false
+			}
+		}
+	}
+	return h.Waiting == 0
 }
 
 // Broker returns a broker for transports in the test's own process.
