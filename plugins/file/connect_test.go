@@ -4,6 +4,7 @@ package file_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/settings"
@@ -233,4 +235,33 @@ func TestEndMark(t *testing.T) {
 	more, _ := b.toEnd(s)
 	servicetest.Expect(t, "deliveries", servicetest.Texts(append(ds, more...)), "k 2 stream-sequence=2")
 	servicetest.Expect(t, "file", contents(t, path), "k 1", "k 2", "END")
+}
+
+func TestTwoEndpointsCannotWriteOnePath(t *testing.T) {
+	s := newService(t, settings.Settings{})
+	other := s.Endpoint("other", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: s.path})
+	s.publishes("k")
+	host.To[[]byte](s.Host, other.To("k"))
+	s.Launch()
+	err := s.Wait()
+	if err == nil {
+		t.Fatal("it was not refused")
+	}
+	for _, text := range []string{"endpoint in", "endpoint other", s.path} {
+		if !strings.Contains(err.Error(), text) {
+			t.Errorf("%q does not name %s", err, text)
+		}
+	}
+}
+
+func TestExistingOnlyCreatesNothing(t *testing.T) {
+	for name, u := range map[string]pluginapi.Usage{"read": reads("k"), "write": writes("k")} {
+		path := newPath(t)
+		_, err := connect(t, settings.Settings{Path: path, ExistingOnly: true}, u)
+		f := faulted(err)
+		if f == nil || f.Code != core.FaultNotFound || !strings.Contains(f.Error(), path) || !strings.Contains(fmt.Sprint(f.Diagnostics), "existing_only") {
+			t.Errorf("%s: connected with %+v", name, err)
+		}
+		only(t, path)
+	}
 }

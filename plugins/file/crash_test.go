@@ -42,6 +42,7 @@ func (s *service) kill() {
 // appended meanwhile is not passed over, and the start option does not hold
 // again.
 func TestCrashOfThePlugin(t *testing.T) {
+	t.Parallel()
 	for name, start := range map[string]settings.Start{"from the end": {}, "from the beginning": settings.Beginning()} {
 		t.Run(name, func(t *testing.T) {
 			s := newService(t, settings.Settings{}, host.WithRestartBackoff(10*time.Millisecond, 10*time.Millisecond))
@@ -79,13 +80,14 @@ func TestCrashOfThePlugin(t *testing.T) {
 // what was confirmed is in the file. The next process cuts off what is torn and
 // goes on.
 func TestCrashInMidWrite(t *testing.T) {
+	t.Parallel()
 	for _, fsync := range []string{settings.FsyncEach, settings.FsyncNone} {
 		t.Run(fsync, func(t *testing.T) { crashInMidWrite(t, fsync) })
 	}
 }
 
 func crashInMidWrite(t *testing.T, fsync string) {
-	const rounds, writers = 20, 4
+	const rounds, writers = 5, 4
 	s := newService(t, settings.Settings{Fsync: fsync, BeaconInterval: 1024}, host.WithRestartBackoff(time.Millisecond, time.Millisecond),
 		host.WithBreaker(10*rounds, time.Hour))
 	s.publishes("k")

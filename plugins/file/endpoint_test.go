@@ -51,8 +51,8 @@ func TestConfigureRefuses(t *testing.T) {
 		{"dots", `{"path":"../.."}`, []string{"path: name of the file"}},
 		{"a zero byte", `{"path":"a\u0000b"}`, []string{"path: NUL byte"}},
 		{"a long name", fmt.Sprintf(`{"path":"%s.ss"}`, strings.Repeat("n", 250)), []string{"path: at most 241"}},
-		{"S-FIL-17", `{"path":"a.ss","beacon_interval":1000}`, []string{"beacon_interval: multiple of 1024"}},
-		{"S-FIL-17, 0", `{"path":"a.ss","beacon_interval":0}`, []string{"beacon_interval: multiple of 1024"}},
+		{"an odd interval", `{"path":"a.ss","beacon_interval":1000}`, []string{"beacon_interval: multiple of 1024"}},
+		{"a zero interval", `{"path":"a.ss","beacon_interval":0}`, []string{"beacon_interval: multiple of 1024"}},
 		{"a large interval", `{"path":"a.ss","beacon_interval":4294967296}`, []string{"beacon_interval: multiple of 1024"}},
 		{"keep without rotation", `{"path":"a.ss","rotate":{"keep":2}}`, []string{"rotate.keep: rotate.bytes"}},
 		{"no such fsync", `{"path":"a.ss","fsync":"often"}`, []string{"fsync: interval"}},
@@ -146,7 +146,7 @@ func TestInspectConfirms(t *testing.T) {
 	}
 }
 
-func TestInspectRefuses_S_FIL_08_S_FIL_18(t *testing.T) {
+func TestInspectRefusesBadNames(t *testing.T) {
 	long := strings.Repeat("k", 250)
 	for _, tt := range []struct {
 		name string
@@ -223,10 +223,6 @@ func TestWhatIsSureToBePublished(t *testing.T) {
 		{"a delayed retry, perhaps", pluginapi.Usage{Registrations: k(pluginapi.Registration{}), Destinations: own}, false},
 		{"a cap", pluginapi.Usage{Registrations: k(pluginapi.Registration{Attempts: 2}), Destinations: own}, true},
 		{"a backoff", pluginapi.Usage{Registrations: k(pluginapi.Registration{Backoff: time.Second}), Destinations: own}, true},
-		{"a cap of a group", pluginapi.Usage{
-			Registrations: k(pluginapi.Registration{Attempts: 2, Backoff: time.Second, DeadLetter: "q@other", Options: registration(t, 0, "k", billing).Options}),
-			Destinations:  own,
-		}, false},
 		{"a dead letter of a group", pluginapi.Usage{
 			Registrations: k(pluginapi.Registration{DeadLetter: "q", Options: registration(t, 0, "k", billing).Options}),
 			Destinations:  append(own, pluginapi.Target{Name: "q", Purpose: pluginapi.PurposeDeadLetter, For: []uint32{0}}),

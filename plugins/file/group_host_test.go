@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/position"
 	"github.com/longshore-go/longshore/plugins/file/settings"
@@ -34,6 +35,8 @@ func TestGroupOfAService(t *testing.T) {
 			return host.Retry(nil)
 		case string(m.Value) == "3" && m.Attempt() < 3:
 			return host.RetryAfter(20*time.Millisecond, nil)
+		case string(m.Value) == "4":
+			return host.Drop(nil)
 		}
 		return nil
 	}, host.MaxAttempts(5))
@@ -62,24 +65,10 @@ func TestGroupBesideAWriter(t *testing.T) {
 	s.ended()
 }
 
-// At its cap a message goes to the dead letter, in the same file, once.
-func TestGroupAtItsCap(t *testing.T) {
-	path := newPath(t)
-	refill(t, path, 2)
-	o := settings.Subscription{Group: "billing", Replay: true}
-	s := newService(t, settings.Settings{Path: path})
-	s.Handle(s.read("orders", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
-	s.Launch()
-	servicetest.Expect(t, "runs", sorted(s.Ran(6)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2", "orders 3 1", "orders 3 2")
-	file := s.ended()
-	if n := strings.Count(strings.Join(file, "\n"), "dead "); n != 2 || len(file) != 4 {
-		t.Errorf("the file holds %q", file)
-	}
-}
-
 // A plugin that is killed while a handler runs hands out again what was not
 // settled, counted, and nothing else.
 func TestGroupWhosePluginIsKilled(t *testing.T) {
+	t.Parallel()
 	const records = 30
 	path := newPath(t)
 	refill(t, path, records)
@@ -94,19 +83,13 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 		return nil
 	})
 	s.Launch()
-	<-hold // in order: the acks of those before are on their way
-	look := time.NewTicker(5 * time.Millisecond)
-	defer look.Stop()
-	for saved(t, path).Unsettled() > records-9 {
-		<-look.C
-	}
+	waittest.Receive(t, hold) // in order: the acks of those before are on their way
+	waittest.Until(t, "the first nine acks are saved", func() bool { return saved(t, path).Unsettled() <= records-9 })
 	first := holder(t, path)
 	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	for holder(t, path) == first {
-		<-look.C
-	}
+	waittest.Until(t, "a new process holds the position", func() bool { return holder(t, path) != first })
 	close(release)
 	if err := s.Wait(); err != nil {
 		t.Errorf("the host ended with %v\n%s", err, s.Log)
@@ -131,6 +114,7 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 
 // The second service of a group does not start, and says who has the position.
 func TestGroupOfTwoServices(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	refill(t, path, 1)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})

@@ -179,7 +179,9 @@ func (w *witness) round(path string, lines int, meanwhile func(pid int)) {
 // Readers that are killed at any moment lose nothing and get nothing again that
 // they acked; attempts count every delivery.
 func TestGroupThatIsKilled(t *testing.T) {
-	const records, rounds = 40_000, 20
+	t.Parallel()
+	// A child can run about 2,000 records ahead before its output pipe is full.
+	const records, rounds = 16_000, 6
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, writes("orders"))
 	var msgs []pluginapi.Outgoing

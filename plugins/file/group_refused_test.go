@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
@@ -157,6 +157,7 @@ func TestGroupWithoutAFolder(t *testing.T) {
 // The position of a group that finds nothing for it moves on all the same, over
 // rotations, without being closed.
 func TestGroupMovesOn(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	set := settings.Settings{Path: path}
 	set.Rotate.Bytes = 2048
@@ -175,11 +176,7 @@ func TestGroupMovesOn(t *testing.T) {
 	for range 20 {
 		b.put("others", strings.Repeat("x", 500))
 	}
-	look := time.NewTicker(20 * time.Millisecond)
-	defer look.Stop()
-	for saved(t, path).Next().Created == first.Created {
-		<-look.C
-	}
+	waittest.Until(t, "the position is in a later file", func() bool { return saved(t, path).Next().Created != first.Created })
 	cancel()
 	<-done
 	b.closeSub(s)
@@ -187,6 +184,7 @@ func TestGroupMovesOn(t *testing.T) {
 
 // One reader has a position at a time; who has it is said.
 func TestGroupIsHeld(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	refill(t, path, 1)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})

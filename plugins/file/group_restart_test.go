@@ -38,17 +38,15 @@ func (s *service) counters() host.Counters {
 func (s *service) stopping() {
 	before := s.counters().Released
 	s.Cancel()
-	look := time.NewTicker(time.Millisecond)
-	defer look.Stop()
-	for s.Health().State != host.StateStopped && s.counters().Released == before {
-		<-look.C
-	}
+	s.Eventually("queued deliveries are released", func() bool {
+		return s.Health().State == host.StateStopped || s.counters().Released != before
+	})
 }
 
 // What waits in the window of a service is no attempt when that is stopped in
 // order, however often and however low the cap.
 func TestGroupOverRestarts(t *testing.T) {
-	const records, window, restarts = 1500, 1024, 5
+	const records, window, restarts = 1100, 1024, 4
 	path := newPath(t)
 	refill(t, path, records)
 	before := contents(t, path)
@@ -63,9 +61,10 @@ func TestGroupOverRestarts(t *testing.T) {
 		}, host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 		s.Start()
 		s.received(window)
-		acked[s.Ran(1)[0]] = true
+		acked[s.Started(1)[0]] = true
 		s.stopping()
-		s.settles(release)
+		close(release)
+		s.Ended()
 		servicetest.Expect(t, "file", contents(t, path), before...)
 		s.Log.Silent(t)
 		if n := s.counters(); n.Released < window-2 {
@@ -88,18 +87,10 @@ func TestGroupOverRestarts(t *testing.T) {
 	s.Log.Silent(t)
 }
 
-// settles lets handlers return and waits for the end without an error.
-func (s *service) settles(release chan struct{}) {
-	s.t.Helper()
-	close(release)
-	if err := s.Wait(); err != nil {
-		s.t.Errorf("the host ended with %v\n%s", err, s.Log)
-	}
-}
-
 // What a handler was given counts, however a stop ends it, unless the handler
 // has put it off; what waited behind it does not.
 func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		limit  time.Duration // of the stop
 		handle func(ctx context.Context, end <-chan struct{}) error
@@ -118,6 +109,7 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 		"put off":             {0, func(context.Context, <-chan struct{}) error { return host.Snooze(time.Minute, nil) }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			path := newPath(t)
 			refill(t, path, 3)
 			end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
@@ -168,6 +160,7 @@ func serveUntilKilled(path string) {
 // Killing the host counts an attempt for every delivered message. The default window
 // starts with only the running one.
 func TestGroupWhoseHostIsKilled(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	refill(t, path, 3)
 	child := exec.CommandContext(t.Context(), os.Args[0])

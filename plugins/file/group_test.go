@@ -67,6 +67,7 @@ func (b *bench) wants(s pluginapi.Subscription, want ...string) []pluginapi.Deli
 // What is acked is done with, what is not comes again, and is counted, over
 // requeues and lives.
 func TestGroup(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, writes("orders"))
 	b.put("orders", "1", "2", "3", "4", "5")
@@ -108,6 +109,7 @@ func TestGroup(t *testing.T) {
 
 // A start holds as long as the group has no position.
 func TestGroupStart(t *testing.T) {
+	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
 	b.put("orders", "1", "2", "3")
 	for name, tt := range map[string]struct {
@@ -142,6 +144,7 @@ func TestGroupStart(t *testing.T) {
 
 // A time in the future holds until there is something behind it.
 func TestGroupStartsLater(t *testing.T) {
+	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
 	o := settings.Subscription{Group: "later", Start: settings.After(time.Now().Add(time.Hour))}
 	for range 2 {
@@ -155,6 +158,7 @@ func TestGroupStartsLater(t *testing.T) {
 // A replay has caught up when all it handed out is settled, and what is handed
 // back until then comes in this run.
 func TestGroupCatchesUp(t *testing.T) {
+	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
 	b.put("orders", "1", "2", "3")
 	o := billing
@@ -195,6 +199,7 @@ func TestGroupCatchesUp(t *testing.T) {
 // A stream that has ended ends when what was handed out is settled, and goes on
 // when somebody writes behind the mark.
 func TestGroupEnds(t *testing.T) {
+	t.Parallel()
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path, EndWithEOS: true}, writes("orders"))
 	s := b.subscribe("orders", billing)
@@ -281,6 +286,7 @@ func isFault(err error, code core.FaultCode, text string) bool {
 // Without room nothing is handed out, and without credit a Receive ends with its
 // context.
 func TestGroupKeepsToItsRoom(t *testing.T) {
+	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writes("orders"))
 	b.put("orders", "1", "2", "3")
 	s := b.subscribe("orders", billing)

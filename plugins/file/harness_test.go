@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 		serveUntilKilled(path)
 		return
 	}
+	paralleltest.AtMost(8)
 	leaktest.Main(m)
 }
 

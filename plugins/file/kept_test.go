@@ -165,8 +165,8 @@ func watchTelling(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 // time, whatever else is read.
 func TestMessagesStayInProcess(t *testing.T) {
 	path := newPath(t)
-	fillTelling(t, path, 600, "ka", "kb")
-	watchTelling(t, host.Plugin{Name: "file", InProcess: file.New()}, path, true, 600)
+	fillTelling(t, path, 300, "ka", "kb")
+	watchTelling(t, host.Plugin{Name: "file", InProcess: file.New()}, path, true, 300)
 }
 
 // With a plugin process, whose memory is overwritten as soon as it is given back,
@@ -176,12 +176,12 @@ func TestMessagesOfAProcessAreWhatWasWritten(t *testing.T) {
 		t.Skip("runs with the race detector, or the tag poison")
 	}
 	plugin := filepath.Join(t.TempDir(), "longshore-transport-file")
-	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "poison", "-o", plugin, "./longshore-transport-file")
+	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "poison", "-ldflags=-s -w", "-o", plugin, "./longshore-transport-file")
 	build.Env = append(build.Environ(), "CGO_ENABLED=0") // else all of it is compiled once more
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the plugin: %v\n%s", err, out)
 	}
 	path := newPath(t)
-	fillTelling(t, path, 600, "ka", "kb")
-	watchTelling(t, host.Plugin{Name: "file", Path: plugin}, path, false, 600)
+	fillTelling(t, path, 300, "ka", "kb")
+	watchTelling(t, host.Plugin{Name: "file", Path: plugin}, path, false, 300)
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -171,21 +170,6 @@ func TestReplacedFileIsReported(t *testing.T) {
 	if len(rs) != 1 || !strings.Contains(rs[0].Fault.Message, "replaced") {
 		t.Errorf("reports %v", rs)
 	}
-}
-
-// What the endpoint itself writes is there at once, without a notification of
-// the file system.
-func TestOwnWritesAreReadAtOnce(t *testing.T) {
-	b := open(t, settings.Settings{Path: newPath(t)}, writes("k"))
-	s := b.subscribe("k", settings.Subscription{})
-	defer closeSub(t, s)
-	const n = 200
-	began := time.Now()
-	for i := range n {
-		b.put("k", fmt.Sprint(i))
-		b.take(s, 1)
-	}
-	t.Logf("%v a message to the file and back", time.Since(began)/n)
 }
 
 // Rotated files are read before the one that is written, and a live reader

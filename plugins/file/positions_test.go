@@ -3,6 +3,7 @@
 package file_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -190,5 +191,30 @@ func TestSeekRefused(t *testing.T) {
 	ds, _ = b.take(s, 4)
 	if got := string(ds[3].Message.Payload); got != "6" {
 		t.Errorf("the last one is %s", got)
+	}
+}
+
+// A seek beyond the end is refused. It ends a live subscription, but not a replay.
+func TestSeekBeyondTheEnd(t *testing.T) {
+	for name, o := range map[string]settings.Subscription{"live": {}, "replay": {Replay: true}} {
+		t.Run(name, func(t *testing.T) {
+			b := open(t, settings.Settings{Path: written(t, "k 1", "k 2")}, pluginapi.Usage{})
+			s := b.subscribe("k", o)
+			defer closeSub(t, s)
+			err := s.(pluginapi.Seeker).Seek(b.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("sequence 9")})
+			f, ok := errors.AsType[*core.Fault](err)
+			if !ok || f.Code != core.FaultInvalid || !strings.Contains(f.Error(), "sequence 9") {
+				t.Fatalf("sought with %v", err)
+			}
+			if o.Replay {
+				ds, _ := b.toEnd(s)
+				servicetest.Expect(t, "deliveries", servicetest.Texts(ds), "k 1 stream-sequence=1", "k 2 stream-sequence=2")
+				return
+			}
+			_, err = s.Receive(b.ctx, servicetest.Plenty)
+			if again, ok := errors.AsType[*core.Fault](err); !ok || again.Message != f.Message {
+				t.Errorf("received with %v", err)
+			}
+		})
 	}
 }

@@ -97,7 +97,7 @@ func TestServiceSeeksInVain(t *testing.T) {
 		t.Errorf("beyond the end: %v", err)
 	}
 	var e *host.EndpointError
-	if err := s.Wait(); !errors.As(err, &e) || e.Subscription != "orders" { // S-FIL-19
+	if err := s.Wait(); !errors.As(err, &e) || e.Subscription != "orders" {
 		t.Errorf("the host ended with %v", err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,6 +24,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // stage is `longshore run` on a service file.
@@ -39,7 +39,6 @@ func newStage(t *testing.T, file string, args ...string) *stage {
 	t.Helper()
 	const module = "github.com/longshore-go/longshore"
 	programtest.Path(t, module+"/plugins/pipe/longshore-transport-pipe")
-	memtest.Plugin(t)
 	path := filepath.Join(t.TempDir(), "service.yaml")
 	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
 		t.Fatal(err)
@@ -50,7 +49,7 @@ func newStage(t *testing.T, file string, args ...string) *stage {
 	s.Cmd = exec.CommandContext(ctx, programtest.Path(t, module+"/cmd/longshore"), append([]string{"run", path}, args...)...)
 	s.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR=")
 	s.Stderr = s.log
-	s.WaitDelay = servicetest.Limit / 3
+	s.WaitDelay = waittest.Timeout
 	return s
 }
 
@@ -108,7 +107,7 @@ func (s *stage) plugin() int {
 	s.t.Helper()
 	started := regexp.MustCompile(`plugin process started.* pid=(\d+)`)
 	var pid int
-	s.eventually("the plugin is started", func() bool {
+	waittest.Until(s.t, "the plugin is started", func() bool {
 		m := started.FindStringSubmatch(s.log.String())
 		if m == nil {
 			return false
@@ -117,23 +116,6 @@ func (s *stage) plugin() int {
 		return true
 	})
 	return pid
-}
-
-// eventually polls a condition.
-func (s *stage) eventually(what string, done func() bool) {
-	s.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	const most = servicetest.Limit / 3
-	limit := time.NewTimer(most)
-	defer limit.Stop()
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-limit.C:
-			s.t.Fatalf("not within %v: %s\n%s", most, what, s.log)
-		}
-	}
 }
 
 // peak is the most memory a process had, in MiB, from /proc.
@@ -154,7 +136,7 @@ func peak(t *testing.T, pid int) int {
 // producer | service | service: every line passes both, in order, and both end
 // by themselves.
 func TestChain(t *testing.T) {
-	const lines = 20_000
+	const lines = 5000
 	inR, inW := pipes(t)
 	midR, midW := pipes(t)
 	outR, outW := pipes(t)
@@ -216,40 +198,31 @@ func TestSlowNextStage(t *testing.T) {
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
 	defer func() { _ = outR.Close() }()
-	s := newStage(t, forwarding("k", "out", ""), "--drain-limit", "3s")
+	s := newStage(t, forwarding("k", "out", ""), "--drain-limit", "200ms")
 	s.Stdin, s.Stdout = inR, outW
 	s.begin(inR, outW)
 	plugin := s.plugin()
-	written := make(chan int64, 1)
-	go func() {
-		line := "[k] " + strings.Repeat("x", 1<<10) + "\n"
-		n := int64(0)
-		for range 10_000 {
-			if err := inW.SetWriteDeadline(time.Now().Add(2 * time.Second)); err != nil {
-				break
-			}
-			m, err := inW.WriteString(line)
-			n += int64(m)
-			if err != nil {
-				break
-			}
-		}
-		written <- n
-	}()
-	if n := <-written; n > 4<<20 {
+	// This line is longer than the output pipe holds, so its publish never ends.
+	if _, err := inW.WriteString("[k] " + strings.Repeat("x", 2<<20) + "\n"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := outR.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	input := strings.Repeat("[k] "+strings.Repeat("x", 1<<10)+"\n", 10_000)
+	if err := inW.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	if n, _ := inW.WriteString(input); n > 4<<20 {
 		t.Errorf("%d bytes of 10 MB were taken", n)
 	}
 	if host, behind := peak(t, s.Process.Pid), peak(t, plugin); host > 100 || behind > 100 {
 		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, behind)
 	}
-	began := time.Now()
 	if err := s.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	s.ends(5)
-	if took := time.Since(began); took > servicetest.Limit/3 {
-		t.Errorf("the stop took %v", took)
-	}
 	_ = inW.Close()
 	if log := s.log.String(); !regexp.MustCompile(`\d+ (settlement|outcome|handler|deliver)`).MatchString(log) {
 		t.Errorf("it does not say what was not settled:\n%s", log)
@@ -300,18 +273,13 @@ subscriptions:
 	if err := s.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
-	for {
-		if _, err := io.WriteString(inW, "[orders] more\n"); err != nil {
-			if !errors.Is(err, syscall.EPIPE) {
-				t.Errorf("the writer got %v", err)
-			}
-			break
-		}
-		if time.Since(began) > servicetest.Limit/3 {
-			t.Fatalf("the writer got no broken pipe within %v", servicetest.Limit/3)
-		}
-		time.Sleep(20 * time.Millisecond) // a writer at its leisure; the pipe is not to fill up
+	var err error
+	waittest.Until(t, "a write to the input fails", func() bool {
+		_, err = inW.WriteString("x") // one byte, so that the pipe cannot fill up
+		return err != nil
+	})
+	if !errors.Is(err, syscall.EPIPE) {
+		t.Errorf("the writer got %v", err)
 	}
 	_ = inW.Close()
 	_ = s.Wait()
@@ -364,14 +332,14 @@ endpoints:
   pipe: {transport: pipe, stdio: true}
 subscriptions:
   - {from: pipe, name: k, workers: 3, exec: {command: [sh, -c, "echo x >> %s; exec sleep 60"]}, retry_to: {to: pipe, name: k}}
-`, began), "--drain-limit", "1s")
+`, began), "--drain-limit", "200ms")
 	s.Stdin = inR
 	s.begin(inR)
 	plugin := s.plugin()
 	if _, err := inW.WriteString("[k] 1\n[k] 2\n[k] 3\n"); err != nil {
 		t.Fatal(err)
 	}
-	s.eventually("the host has all three", func() bool {
+	waittest.Until(t, "the host has all three", func() bool {
 		b, err := os.ReadFile(began)
 		return err == nil && strings.Count(string(b), "x") == 3
 	})

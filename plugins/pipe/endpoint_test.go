@@ -63,9 +63,8 @@ func TestConfigureNeedsStdio(t *testing.T) {
 	}
 }
 
-// S-STD-02 and S-STD-15 rest on what Inspect says: no address and nothing that
-// returns without loopback, both with it.
-func TestInspect_S_STD_02_S_STD_15(t *testing.T) {
+// Only with loopback does a subscription have an address that copies return to.
+func TestInspect(t *testing.T) {
 	usage := pluginapi.Usage{
 		Registrations: []pluginapi.Registration{{ID: 0, Name: "orders"}, {ID: 1, Name: "dead"}, {ID: 2, Name: "orders"}},
 		Destinations: []pluginapi.Target{

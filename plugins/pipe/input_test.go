@@ -49,7 +49,7 @@ func TestReadsTheSample(t *testing.T) {
 	}
 }
 
-// The forms of a line that RustStream accepts. S-STD-12.
+// The forms of a line that RustStream accepts.
 func TestLineForms(t *testing.T) {
 	for _, tt := range []struct {
 		name, in, want string
@@ -94,9 +94,9 @@ func TestLineForms(t *testing.T) {
 	}
 }
 
-// S-STD-09: a line that is none is reported with its number and reason,
+// A malformed line is reported with its number and reason,
 // and the next line is read. The counters add up to the number of lines.
-func TestBadLines_S_STD_09(t *testing.T) {
+func TestBadLines(t *testing.T) {
 	bad := []string{
 		`["a"]`, `[1,2]`, `[Jan 1, 2022] x`, `[ ] x`, `[orders | x] y`, `[orders | 1 | 2 | 3] y`, `[orders | ] y`,
 		`[orders | 18446744073709551616] y`, `[orders | -1] y`, "[\xff] y", `[a b] y`, `[` + strings.Repeat("k", 250) + `] y`,
@@ -143,9 +143,9 @@ func TestSequences(t *testing.T) {
 	}
 }
 
-// S-STD-12: a line without a key reaches every subscription, other keys only
+// A line without a key reaches every subscription, other keys only
 // their own.
-func TestSubscriptionsShareTheReader_S_STD_12(t *testing.T) {
+func TestSubscriptionsShareTheReader(t *testing.T) {
 	b := open(t, settings.Settings{})
 	keys := []string{"a", "b", "a"}
 	got := make([][]string, len(keys))
@@ -218,9 +218,9 @@ func TestLastLineWithoutNewline(t *testing.T) {
 	}
 }
 
-// S-STD-10: the end of the input ends every subscription, also one that is
+// The end of the input ends every subscription, also one that is
 // asked for nothing.
-func TestEndOfInput_S_STD_10(t *testing.T) {
+func TestEndOfInput(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s, idle := b.subscribe("k"), b.subscribe("idle")
 	b.feed("[k] x\n")
@@ -246,23 +246,15 @@ func TestReadsOnlyAsCreditAllows(t *testing.T) {
 	}
 	written := make(chan int, 1)
 	go func() {
-		n := 0
-		for chunk := range strings.SplitAfterSeq(in.String(), "\n") {
-			if err := b.in.SetWriteDeadline(time.Now().Add(500 * time.Millisecond)); err != nil {
-				break
-			}
-			m, err := b.in.WriteString(chunk)
-			n += m
-			if err != nil {
-				break
-			}
-		}
+		n, _ := b.in.WriteString(in.String()) // ends at the deadline below
 		written <- n
-		_ = b.in.Close()
 	}()
 	batch, err := s.Receive(b.ctx, pluginapi.Room{Messages: 10, Bytes: 1 << 20})
 	if err != nil || len(batch.Deliveries) == 0 || len(batch.Deliveries) > 10 {
 		t.Fatalf("%d deliveries, %v", len(batch.Deliveries), err)
+	}
+	if err := b.in.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
+		t.Fatal(err)
 	}
 	// A pipe of 64 KiB and one read of 64 KiB are all that is taken.
 	if n := <-written; n > 200<<10 {

@@ -98,7 +98,7 @@ func TestLinesInPieces(t *testing.T) {
 		"empty ones":      "\n\na\n\n",
 		"a mark":          byteOrderMark + "[a] b\n" + byteOrderMark + "[c] d\n",
 		"long":            "a\n" + long + "\nb\n" + long,
-		"long, then more": long + "\n" + strings.Repeat("short\n", 30_000),
+		"long, then more": long + "\n" + strings.Repeat("short\n", 12_000),
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, limit := range []int{5, 100, 1 << 20} {

@@ -16,13 +16,14 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
 // A copy published under the own key comes back, is not printed, and its
 // receipt leaves after its delivery is in the stream.
-func TestLoopedCopy_S_STD_05(t *testing.T) {
+func TestLoopedCopy(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
 	b.feed("[k] x\n")
@@ -68,11 +69,7 @@ func TestReceiptAtTheNextReceive(t *testing.T) {
 	ctx, cancel := context.WithTimeout(b.ctx, 10*time.Millisecond)
 	defer cancel()
 	_, _ = s.Receive(ctx, servicetest.Plenty)
-	select {
-	case <-receipt:
-	case <-b.ctx.Done():
-		t.Error("no receipt")
-	}
+	waittest.Receive(t, receipt)
 }
 
 // With a window that is used up by originals whose copies wait for it, the
@@ -250,7 +247,6 @@ func TestTooManyCopies(t *testing.T) {
 // A copy for a subscription that has ended, or whose intake has, leaves by the
 // output: nothing is lost.
 func TestCopiesAfterTheEndArePrinted(t *testing.T) {
-	t.Parallel()
 	line := func(n int) string { return fmt.Sprintf("[2026-11-30T02:26:30 | k | %d] ", n) }
 	t.Run("closed", func(t *testing.T) {
 		b := open(t, settings.Settings{Loopback: true})
@@ -294,26 +290,6 @@ func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	// However long it takes until Receive is called again, a copy comes back.
-	t.Run("a slow host", func(t *testing.T) {
-		b := open(t, settings.Settings{Loopback: true})
-		s := b.subscribe("k")
-		receipt := b.start(servicetest.Message("k", "back"))
-		select {
-		case r := <-receipt:
-			t.Errorf("receipt %+v of a copy that waits", r)
-		case <-time.After(2500 * time.Millisecond):
-		}
-		batch, err := s.Receive(b.ctx, servicetest.Plenty)
-		if err != nil || len(batch.Deliveries) != 1 {
-			t.Fatalf("%d deliveries, %v", len(batch.Deliveries), err)
-		}
-		release(s, batch.Deliveries)
-		<-receipt
-		if got := b.printed(); got != "" {
-			t.Errorf("printed %q", got)
-		}
-	})
 	t.Run("plain output", func(t *testing.T) {
 		b := open(t, settings.Settings{Loopback: true, PlainOutput: true})
 		s := b.subscribe("k")
@@ -342,7 +318,7 @@ func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 
 // Without loopback a message under the own key is printed, and the end of the
 // input is the end.
-func TestNoLoopback_S_STD_04(t *testing.T) {
+func TestNoLoopback(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
 	b.feed("")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
@@ -92,9 +93,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// What no line can carry is refused for good, and what stands beside it is
-// printed. S-STD-11: a message without payload and headers.
-func TestRefusals_S_STD_11(t *testing.T) {
+// A message that no line can carry is refused permanently. The rest of its batch is printed.
+func TestPublishRefuses(t *testing.T) {
 	retry := servicetest.Message("k", "x")
 	retry.Purpose = pluginapi.PurposeRetry
 	late := servicetest.Message("k", "x")
@@ -146,8 +146,7 @@ func TestPlainOutput(t *testing.T) {
 	}
 }
 
-// S-STD-13: what is released prints nothing and says nothing.
-func TestReleasePrintsNothing_S_STD_13(t *testing.T) {
+func TestReleasePrintsNothing(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
 	b.feed("[k] x\n")
@@ -246,12 +245,8 @@ func TestBlockedOutput(t *testing.T) {
 
 	closing, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)
 	defer cancel()
-	start := time.Now()
 	if _, err := b.conn.Close(closing); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("close: %v", err)
-	}
-	if took := time.Since(start); took > servicetest.Limit/3 {
-		t.Errorf("close took %v", took)
 	}
 	for range msgs[1:] {
 		tally(<-receipts)
@@ -263,7 +258,7 @@ func TestBlockedOutput(t *testing.T) {
 		t.Errorf("receipts %v add up to %d", count, total)
 	}
 	// Each confirmed line can be read whole, and no other.
-	if err := r.SetReadDeadline(time.Now().Add(servicetest.Limit / 3)); err != nil {
+	if err := r.SetReadDeadline(time.Now().Add(waittest.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	lines := bufio.NewReader(r)

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pipe"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
@@ -43,13 +44,8 @@ func TestReceiptsWithoutRoom(t *testing.T) {
 		if !early {
 			receipt = b.start(servicetest.Message("k", "y"))
 		}
-		select {
-		case r := <-receipt:
-			if r.r.Status != pluginapi.ReceiptConfirmed {
-				t.Errorf("receipt %+v", r.r)
-			}
-		case <-b.ctx.Done():
-			t.Fatalf("no receipt, published before: %v", early)
+		if r := waittest.Receive(t, receipt).r; r.Status != pluginapi.ReceiptConfirmed {
+			t.Errorf("receipt %+v, published early: %v", r, early)
 		}
 		stop()
 	}
@@ -92,7 +88,7 @@ func TestPublishToAPausedSubscription(t *testing.T) {
 		if round != 1 { // once with room
 			sub.Pause()
 		}
-		if _, err := own.Publish(t.Context(), want, host.WithTimeout(servicetest.Limit/3)); err != nil {
+		if _, err := own.Publish(t.Context(), want, host.WithTimeout(waittest.Timeout)); err != nil {
 			t.Error(err)
 		}
 		sub.Resume()

@@ -120,8 +120,9 @@ func TestFullDiskThatStaysFull(t *testing.T) {
 		p.put(t, "three")
 		start := time.Now()
 		f := <-p.broke
-		if took := time.Since(start); took < retryLimit || took > retryLimit+2*retryMost {
-			t.Errorf("given up after %v", took)
+		// The delays double from 50 ms to 1 s, until their sum passes 30 s.
+		if took, want := time.Since(start), 30550*time.Millisecond; took != want {
+			t.Errorf("gave up after %v, want %v", took, want)
 		}
 		if f.Code != core.FaultUnavailable || f.Transient || !strings.Contains(f.Error(), "no space left") {
 			t.Errorf("fault %+v", f)

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -31,11 +30,11 @@ type service struct {
 }
 
 // newService returns a host whose handler of the key "k" is still to be set.
-func newService(t *testing.T, set settings.Settings, opts ...host.Option) *service {
+func newService(t *testing.T, set settings.Settings) *service {
 	t.Helper()
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
-	s := wire(t, set, inR, outW, opts...)
+	s := wire(t, set, inR, outW)
 	s.stdin = inW
 	s.Closes(inW)
 	s.collect(outR)
@@ -43,9 +42,9 @@ func newService(t *testing.T, set settings.Settings, opts ...host.Option) *servi
 }
 
 // wire returns a host between two given pipes, which it takes over.
-func wire(t *testing.T, set settings.Settings, in, out *os.File, opts ...host.Option) *service {
+func wire(t *testing.T, set settings.Settings, in, out *os.File) *service {
 	t.Helper()
-	s := &service{Service: servicetest.New(t, opts...), t: t}
+	s := &service{Service: servicetest.New(t), t: t}
 	s.in = s.Endpoint("in", host.Plugin{
 		Name:  "pipe",
 		Path:  programtest.Path(t, "github.com/longshore-go/longshore/plugins/pipe/longshore-transport-pipe"),
@@ -97,13 +96,6 @@ func (s *service) ended() []string {
 	return <-s.read
 }
 
-// refused runs a host whose start is refused for an option of the key "k".
-func (s *service) refused(option string, texts ...string) {
-	s.t.Helper()
-	s.Refused("k", option, texts...)
-	<-s.read
-}
-
 // outputLine is the form of every line that may be printed.
 var outputLine = regexp.MustCompile(`^\[(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d) \| ([A-Za-z0-9._-]{1,249}) \| (\d+)\] (.+)$`)
 
@@ -135,6 +127,3 @@ func parsed(t *testing.T, lines []string) []string {
 func copied(key, payload string, sequence, count int) string {
 	return fmt.Sprintf("%s %s stream-sequence=%d x-ruststream-retry-count=%d", key, payload, sequence, count)
 }
-
-// to is a destination on the endpoint.
-func (s *service) to(name string) core.Destination { return s.in.To(name) }
