@@ -38,7 +38,7 @@ func TestCloseCarriesOutGivenVerdicts(t *testing.T) {
 	st.settle(ack(1))
 	<-in
 	st.settle(ack(2), ack(3))
-	waittest.Until(t, "the verdicts to be read", func() bool {
+	waittest.Until(t, "the verdicts are read", func() bool {
 		b.server.mu.Lock()
 		x := b.server.subs[0]
 		b.server.mu.Unlock()
@@ -70,47 +70,45 @@ func TestCloseCarriesOutGivenVerdicts(t *testing.T) {
 
 // A Close that hangs is given up at its limit.
 func TestCloseThatHangs(t *testing.T) {
-	tr := newQueueTransport(everything())
-	free := make(chan struct{})
-	tr.closed = func(context.Context) ([]byte, error) { <-free; return nil, nil }
-	b := serve(t, tr).connect()
-	_, err := b.link.Close(b.ctx, &transportpb.CloseRequest{Limit: int64(20 * time.Millisecond)})
-	if faultOf("", err).Code != core.FaultTimeout {
-		t.Errorf("Close: %v", err)
-	}
-	close(free)
+	synctest.Test(t, func(t *testing.T) {
+		tr := newQueueTransport(everything())
+		free := make(chan struct{})
+		tr.closed = func(context.Context) ([]byte, error) { <-free; return nil, nil }
+		b := serve(t, tr).connect()
+		began := time.Now()
+		_, err := b.link.Close(b.ctx, &transportpb.CloseRequest{Limit: int64(time.Second)})
+		if took, want := time.Since(began), time.Second+closeGrace; faultOf("", err).Code != core.FaultTimeout || took != want {
+			t.Errorf("got %v after %v, want a timeout after %v", err, took, want)
+		}
+		close(free)
+	})
 }
 
 // A host that dies during Close does not cut the flush short.
 func TestHostDiesDuringClose(t *testing.T) {
-	tr := newQueueTransport(everything())
-	in, free := make(chan struct{}), make(chan struct{})
-	var cut error
-	tr.closed = func(ctx context.Context) ([]byte, error) {
-		close(in)
-		select {
-		case <-free:
-		case <-ctx.Done():
-			cut = ctx.Err()
+	synctest.Test(t, func(t *testing.T) {
+		tr := newQueueTransport(everything())
+		in, free := make(chan struct{}), make(chan struct{})
+		var cut error
+		tr.closed = func(ctx context.Context) ([]byte, error) {
+			close(in)
+			select {
+			case <-free:
+			case <-ctx.Done():
+				cut = ctx.Err()
+			}
+			return nil, nil
 		}
-		return nil, nil
-	}
-	b := serve(t, tr).connect()
-	go func() { _, _ = b.link.Close(b.ctx, &transportpb.CloseRequest{}) }()
-	<-in
-	b.link.Break(nil)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		ctx, cancel := context.WithTimeout(context.Background(), soon)
-		defer cancel()
-		b.server.abandon(ctx)
-	}()
-	close(free)
-	<-done
-	if cut != nil {
-		t.Errorf("the flush was cut: %v", cut)
-	}
+		b := serve(t, tr).connect()
+		go func() { _, _ = b.link.Close(b.ctx, &transportpb.CloseRequest{}) }()
+		<-in
+		b.link.Break(nil)
+		time.AfterFunc(time.Second, func() { close(free) })
+		b.server.abandon(t.Context())
+		if cut != nil {
+			t.Errorf("the flush was cut: %v", cut)
+		}
+	})
 }
 
 // The transport is told whether a host has closed the endpoint, or is gone.

@@ -14,9 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -109,10 +108,8 @@ func TestFinish(t *testing.T) {
 		},
 		"the host is gone": {
 			end: func(b *bench, _ *stream, _ *queue) {
-				gone, cancel := context.WithTimeout(context.Background(), soon)
-				defer cancel()
 				b.link.Break(nil)
-				b.server.abandon(gone)
+				b.server.abandon(b.ctx)
 			},
 			want: []string{"received", "stop", "close"},
 		},
@@ -153,7 +150,7 @@ func TestFinish(t *testing.T) {
 			st.credit(10, 1<<20)
 			st.got(2)
 			c.end(b, st, q)
-			waittest.Until(t, "the subscription to be closed", func() bool {
+			waittest.Until(t, "the subscription is closed", func() bool {
 				return strings.HasSuffix(strings.Join(s.noted(), " "), "close")
 			})
 			got := s.noted()
@@ -169,27 +166,29 @@ func TestFinish(t *testing.T) {
 
 // A Receive that does not come back may hand out more: nobody knows what the
 // host has.
-func TestNoFinishWithAReceiveUnderWay(t *testing.T) {
-	tr := newQueueTransport(everything())
-	in, free, closed := make(chan struct{}, 1), make(chan struct{}), make(chan []string, 1)
-	defer close(free)
-	tr.receive = func(context.Context, *queue, Room) (Batch, error) {
-		in <- struct{}{}
-		<-free
-		return Batch{}, io.EOF
-	}
-	tr.wrap = func(inner Subscription) Subscription {
-		q, _ := inner.(*queue)
-		return &closing{finishing{&told{queue: q}}, closed}
-	}
-	b := serveWithin(t, tr, 300*time.Millisecond).connect()
-	st := b.subscribe("q")
-	st.credit(1, 1)
-	<-in
-	st.finish()
-	if d := cmp.Diff([]string{"close"}, <-closed); d != "" {
-		t.Errorf("calls (-want +got):\n%s", d)
-	}
+func TestNoFinishWithAReceiveInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr := newQueueTransport(everything())
+		in, free, closed := make(chan struct{}, 1), make(chan struct{}), make(chan []string, 1)
+		defer close(free)
+		tr.receive = func(context.Context, *queue, Room) (Batch, error) {
+			in <- struct{}{}
+			<-free
+			return Batch{}, io.EOF
+		}
+		tr.wrap = func(inner Subscription) Subscription {
+			q, _ := inner.(*queue)
+			return &closing{finishing{&told{queue: q}}, closed}
+		}
+		b := serveWithin(t, tr, authorLimit).connect()
+		st := b.subscribe("q")
+		st.credit(1, 1)
+		<-in
+		st.finish()
+		if d := cmp.Diff([]string{"close"}, <-closed); d != "" {
+			t.Errorf("calls (-want +got):\n%s", d)
+		}
+	})
 }
 
 // closing tells the calls there were when it is closed.

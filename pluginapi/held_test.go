@@ -225,7 +225,7 @@ func TestHeldVoidBeforeItIsAccepted(t *testing.T) {
 	st.credit(2, 1<<20)
 	st.got(2)
 	st.settle(frame.VerdictRun{First: 1, Count: 2, Kind: core.VerdictRequeue, Delay: time.Hour})
-	waittest.Until(t, "the verdicts to be held", func() bool {
+	waittest.Until(t, "the verdicts are held", func() bool {
 		b.server.mu.Lock()
 		x := b.server.subs[0]
 		b.server.mu.Unlock()

@@ -12,13 +12,11 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
-
-// soon is how long a test waits for what has to come.
-const soon = 2 * time.Minute
 
 // bench is a server behind a local link, driven the way a host does.
 type bench struct {
@@ -33,7 +31,7 @@ type bench struct {
 // the test ends.
 func serve(tb testing.TB, t Transport) *bench {
 	tb.Helper()
-	return serveWithin(tb, t, soon)
+	return serveWithin(tb, t, waittest.Timeout)
 }
 
 // serveWithin is serve with a limit for the author's code.
@@ -46,7 +44,7 @@ func serveWithin(tb testing.TB, t Transport, limit time.Duration) *bench {
 	tb.Cleanup(func() {
 		b.link.Break(errors.New("test has ended"))
 		cancel()
-		wait, done := context.WithTimeout(context.Background(), soon)
+		wait, done := context.WithTimeout(context.Background(), waittest.Timeout)
 		defer done()
 		gone, end := context.WithCancel(context.Background())
 		end()
@@ -74,7 +72,7 @@ func (b *bench) connect() *bench {
 // cannot wait for the test's.
 func drive(tb testing.TB, t Transport) (*link.LocalLink, func()) {
 	tb.Helper()
-	s := newServer(t, serverOptions{AuthorLimit: soon})
+	s := newServer(t, serverOptions{AuthorLimit: waittest.Timeout})
 	l := link.Local(s)
 	if _, err := l.Configure(tb.Context(), &transportpb.ConfigureRequest{}); err != nil {
 		tb.Fatalf("Configure: %v", err)
@@ -188,7 +186,7 @@ func (st *stream) read() {
 // wait waits for what has to come.
 func (st *stream) wait(what string, is func() bool) {
 	st.tb.Helper()
-	limit := time.NewTimer(soon)
+	limit := time.NewTimer(waittest.Timeout)
 	defer limit.Stop()
 	for {
 		st.mu.Lock()

@@ -133,7 +133,7 @@ func TestIntakeStopped(t *testing.T) {
 			st.credit(10, 1<<20)
 			st.got(1)
 			c.end(b, st, q)
-			waittest.Until(t, "the subscription to be closed", func() bool {
+			waittest.Until(t, "the subscription is closed", func() bool {
 				return strings.HasSuffix(strings.Join(s.noted(), " "), "close")
 			})
 			if d := cmp.Diff(c.want, s.noted()); d != "" {

@@ -81,9 +81,9 @@ func TestMemoryComesBackOnceWritten(t *testing.T) {
 			}
 		}
 		s.next <- struct{}{}
-		waittest.Until(t, "memory", func() bool { return want.back == 0 || memory[want.back-1].times.Load() == 1 })
+		waittest.Until(t, "the buffer is released", func() bool { return want.back == 0 || memory[want.back-1].times.Load() == 1 })
 	}
-	waittest.Until(t, "the last memory", func() bool { return memory[3].times.Load() == 1 })
+	waittest.Until(t, "the last buffer is released", func() bool { return memory[3].times.Load() == 1 })
 	for i, n := range times(memory) {
 		if n != 1 {
 			t.Errorf("memory of batch %d came back %d times", i, n)

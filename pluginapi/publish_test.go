@@ -141,7 +141,7 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 			}
 		}
 		read(now)
-		waittest.Until(t, "all messages to be handed over", func() bool {
+		waittest.Until(t, "all messages are handed over", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return next == int(id)
@@ -270,13 +270,10 @@ func testPublishThatBlocks(t *testing.T) {
 	p.send(to("n", "1"))
 	<-entered
 	p.send(to("n", "2"), to("n", "3"))
-	closed := make(chan error, 1)
-	go func() {
-		_, err := b.link.Close(b.ctx, &transportpb.CloseRequest{Limit: int64(50 * time.Millisecond)})
-		closed <- err
-	}()
-	if err := <-closed; err != nil {
-		t.Errorf("Close: %v", err)
+	began := time.Now()
+	_, err := b.link.Close(b.ctx, &transportpb.CloseRequest{Limit: int64(time.Second)})
+	if took := time.Since(began); err != nil || took != time.Second {
+		t.Errorf("got %v after %v, want no error after 1s", err, took)
 	}
 	p.send(to("n", "4"))
 	want := map[uint64]frame.ReceiptStatus{
@@ -310,7 +307,7 @@ func TestPublishBeyondTheBound(t *testing.T) {
 	if r := p.receipts[id][0]; r.Status != frame.ReceiptRefused || r.Fault.Code != core.FaultExhausted || !r.Fault.Transient {
 		t.Errorf("receipt %+v", r)
 	}
-	waittest.Until(t, "all frames to be handed over", func() bool {
+	waittest.Until(t, "all frames are handed over", func() bool {
 		p := b.server.publish
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -324,48 +321,33 @@ func TestPublishBeyondTheBound(t *testing.T) {
 
 // What was accepted is handed over although the host is gone.
 func TestPublishesAreFlushedWhenTheHostIsGone(t *testing.T) {
-	tr := newQueueTransport(everything())
-	gate := make(chan struct{})
-	first := true
-	tr.publish = func(_ context.Context, msgs []Outgoing, done func(int, Receipt)) {
-		if first {
-			first = false
-			<-gate
+	synctest.Test(t, func(t *testing.T) {
+		tr := newQueueTransport(everything())
+		gate := make(chan struct{})
+		first := true
+		tr.publish = func(_ context.Context, msgs []Outgoing, done func(int, Receipt)) {
+			if first {
+				first = false
+				<-gate
+			}
+			for i := range msgs {
+				tr.queue("n").put(Delivery{})
+				done(i, Receipt{Status: ReceiptConfirmed})
+			}
 		}
-		for i := range msgs {
-			tr.queue("n").put(Delivery{})
-			done(i, Receipt{Status: ReceiptConfirmed})
+		b := serve(t, tr).connect()
+		p := b.publish()
+		for range 5 {
+			p.send(to("n", "x"))
 		}
-	}
-	b := serve(t, tr).connect()
-	p := b.publish()
-	for range 5 {
-		p.send(to("n", "x"))
-	}
-	waittest.Until(t, "the frames to be read", func() bool {
-		b.server.mu.Lock()
-		pub := b.server.publish
-		b.server.mu.Unlock()
-		if pub == nil {
-			return false
+		synctest.Wait() // the server has read the frames
+		b.link.Break(nil)
+		time.AfterFunc(time.Second, func() { close(gate) })
+		b.server.abandon(t.Context())
+		if n := len(tr.queue("n").ready); n != 5 {
+			t.Errorf("%d messages arrived, want 5", n)
 		}
-		pub.mu.Lock()
-		defer pub.mu.Unlock()
-		return pub.missing == 5
 	})
-	b.link.Break(nil)
-	gone := make(chan struct{})
-	go func() {
-		defer close(gone)
-		ctx, cancel := context.WithTimeout(context.Background(), soon)
-		defer cancel()
-		b.server.abandon(ctx)
-	}()
-	close(gate)
-	<-gone
-	if n := len(tr.queue("n").ready); n != 5 {
-		t.Errorf("%d messages arrived, want 5", n)
-	}
 }
 
 func TestOnePublishStream(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -74,7 +75,7 @@ func (p *sender) send(ms ...frame.Outgoing) []uint64 {
 
 func (p *sender) wait(what string, is func() bool) {
 	p.tb.Helper()
-	limit := time.NewTimer(soon)
+	limit := time.NewTimer(waittest.Timeout)
 	defer limit.Stop()
 	for {
 		p.mu.Lock()

@@ -81,7 +81,7 @@ func slowly(t *testing.T, tr *queueTransport, credit frame.Credit) (s *slow, x *
 	s.in <- frame.SubscribeRequest{Credit: &credit}
 	over := make(chan error, 1)
 	go func() { over <- b.server.Subscribe(s) }()
-	waittest.Until(t, "the subscription", func() bool {
+	waittest.Until(t, "the subscription is open", func() bool {
 		b.server.mu.Lock()
 		defer b.server.mu.Unlock()
 		x = b.server.subs[0]
@@ -98,7 +98,7 @@ func slowly(t *testing.T, tr *queueTransport, credit frame.Credit) (s *slow, x *
 // has waits until n deliveries have ids.
 func (x *subscription) has(t *testing.T, n uint64) {
 	t.Helper()
-	waittest.Until(t, fmt.Sprintf("%d deliveries", n), func() bool {
+	waittest.Until(t, fmt.Sprintf("%d deliveries are queued", n), func() bool {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		return x.ledger.Next() == n+1
@@ -108,7 +108,7 @@ func (x *subscription) has(t *testing.T, n uint64) {
 // lacks waits until a delivery is settled or void.
 func (x *subscription) lacks(t *testing.T, id uint64) {
 	t.Helper()
-	waittest.Until(t, fmt.Sprintf("the end of delivery %d", id), func() bool {
+	waittest.Until(t, fmt.Sprintf("delivery %d has ended", id), func() bool {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		return x.ledger.Find(id) == nil

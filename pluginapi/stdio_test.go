@@ -65,7 +65,7 @@ func flags(t *testing.T, fd int) int {
 }
 
 // bothWays runs a test on descriptors that came blocking and non-blocking, and
-// checks that they leave as they came (TG-19).
+// checks that they leave as they came.
 func bothWays(t *testing.T, test func(t *testing.T, in, out int)) {
 	for name, nonblock := range map[string]bool{"blocking": false, "non-blocking": true} {
 		t.Run(name, func(t *testing.T) {
@@ -209,13 +209,16 @@ func TestStdioWritesAll(t *testing.T) {
 func TestStdioWriteIsCut(t *testing.T) {
 	bothWays(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer cancel()
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			defer cancel()
+			_, _ = s.In.Read(t.Context(), make([]byte, 1)) // the write has begun
+		}()
 		n, err := s.Out.Write(ctx, make([]byte, 1<<20))
-		if !errors.Is(err, context.DeadlineExceeded) || n == 0 || n >= 1<<20 {
+		if !errors.Is(err, context.Canceled) || n == 0 || n >= 1<<20 {
 			t.Fatalf("got %d, %v", n, err)
 		}
-		read := 0
+		read := 1
 		buf := make([]byte, 64<<10)
 		for read < n {
 			m, err := s.In.Read(t.Context(), buf)

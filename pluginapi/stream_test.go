@@ -118,7 +118,7 @@ func TestCancelledStreamLeavesDeliveriesUnsettled(t *testing.T) {
 	<-in
 	st.settle(ack(2), ack(3))
 	st.cancel()
-	waittest.Until(t, "the subscription to be closed", func() bool {
+	waittest.Until(t, "the subscription is closed", func() bool {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return q.closes == 1
@@ -126,7 +126,7 @@ func TestCancelledStreamLeavesDeliveriesUnsettled(t *testing.T) {
 	if n := q.left(); n != 3 {
 		t.Errorf("%d unsettled, want 3", n)
 	}
-	waittest.Until(t, "the registration to be free", func() bool {
+	waittest.Until(t, "the registration is free", func() bool {
 		b.server.mu.Lock()
 		defer b.server.mu.Unlock()
 		return len(b.server.subs) == 0
@@ -208,27 +208,30 @@ func TestAuthorPanics(t *testing.T) {
 
 // A transport that ignores its context does not hold up a stop.
 func TestReceiveThatNeverReturns(t *testing.T) {
-	tr := newQueueTransport(everything())
-	entered, free := make(chan struct{}), make(chan struct{})
-	tr.receive = func(context.Context, *queue, Room) (Batch, error) {
-		close(entered)
-		<-free
-		return Batch{Deliveries: []Delivery{{Handle: 1, Attempt: 1}}}, nil
-	}
-	b := serveWithin(t, tr, 300*time.Millisecond).connect()
-	st := b.subscribe("q")
-	st.credit(1, 1<<20)
-	<-entered
-	st.send(&frame.SubscribeRequest{Stop: true})
-	st.wait("Ended", func() bool { return len(st.ended) == 1 })
-	if f := st.ended[0].GetFault(); f.GetCode() != transportpb.FaultCode_FAULT_CODE_TIMEOUT {
-		t.Errorf("ended with %v", f)
-	}
-	close(free) // it returns after all, with a delivery
-	st.finish()
-	if n := len(st.items); n != 0 {
-		t.Errorf("%d deliveries after the end", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		tr := newQueueTransport(everything())
+		entered, free := make(chan struct{}), make(chan struct{})
+		tr.receive = func(context.Context, *queue, Room) (Batch, error) {
+			close(entered)
+			<-free
+			return Batch{Deliveries: []Delivery{{Handle: 1, Attempt: 1}}}, nil
+		}
+		b := serveWithin(t, tr, authorLimit).connect()
+		st := b.subscribe("q")
+		st.credit(1, 1<<20)
+		<-entered
+		began := time.Now()
+		st.send(&frame.SubscribeRequest{Stop: true})
+		st.wait("Ended", func() bool { return len(st.ended) == 1 })
+		if f, took := st.ended[0].GetFault(), time.Since(began); f.GetCode() != transportpb.FaultCode_FAULT_CODE_TIMEOUT || took != authorLimit {
+			t.Errorf("ended with %v after %v, want a timeout after %v", f, took, authorLimit)
+		}
+		close(free) // it returns after all, with a delivery
+		st.finish()
+		if n := len(st.items); n != 0 {
+			t.Errorf("%d deliveries after the end", n)
+		}
+	})
 }
 
 func TestCaughtUpComesBehindWhatWaitsForCredit(t *testing.T) {
@@ -287,7 +290,7 @@ func TestSubscribeAndCloseRounds(t *testing.T) {
 		}
 		<-done
 	}
-	wait, cancel := context.WithTimeout(t.Context(), soon)
+	wait, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	if err := b.link.Wait(wait); err != nil {
 		t.Errorf("calls still run: %v", err)

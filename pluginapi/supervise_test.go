@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -51,21 +52,16 @@ func (b *bench) supervise() *watcher {
 
 func (w *watcher) next() string {
 	w.tb.Helper()
-	select {
-	case r, ok := <-w.in:
-		switch p := r.GetPart().(type) {
-		case *transportpb.SuperviseResponse_Beat:
-			return fmt.Sprint("beat ", p.Beat)
-		case *transportpb.SuperviseResponse_Link:
-			return fmt.Sprintf("link %v %s", p.Link.GetUp(), p.Link.GetReason())
-		case *transportpb.SuperviseResponse_Resume:
-			return "resume " + string(p.Resume)
-		}
-		return fmt.Sprint("end ", !ok)
-	case <-time.After(soon):
-		w.tb.Fatal("nothing comes")
-		return ""
+	r := waittest.Receive(w.tb, w.in)
+	switch p := r.GetPart().(type) {
+	case *transportpb.SuperviseResponse_Beat:
+		return fmt.Sprint("beat ", p.Beat)
+	case *transportpb.SuperviseResponse_Link:
+		return fmt.Sprintf("link %v %s", p.Link.GetUp(), p.Link.GetReason())
+	case *transportpb.SuperviseResponse_Resume:
+		return "resume " + string(p.Resume)
 	}
+	return fmt.Sprint("end ", r == nil)
 }
 
 func (w *watcher) beat(n uint64) {

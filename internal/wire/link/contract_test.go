@@ -294,15 +294,13 @@ func TestWhatWasSentBeforeAnErrorArrives(t *testing.T) {
 		}
 		checkFault(t, "end", &core.Fault{Code: core.FaultConflict, Message: "taken"}, s.Recv(&r))
 		// The sender learns that the stream is over, not why.
-		within(t, "send", func() {
-			for {
-				if err := s.Send(&frame.SubscribeRequest{Stop: true}); err != nil {
-					if !errors.Is(err, io.EOF) {
-						t.Errorf("got %v, want io.EOF", err)
-					}
-					return
+		for {
+			if err := s.Send(&frame.SubscribeRequest{Stop: true}); err != nil {
+				if !errors.Is(err, io.EOF) {
+					t.Errorf("got %v, want io.EOF", err)
 				}
+				return
 			}
-		})
+		}
 	})
 }

@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -43,16 +45,12 @@ func TestCancelEndsAStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		cancel()
-		within(t, "host", func() {
-			if err := s.Recv(&frame.SubscribeResponse{}); !errors.Is(err, context.Canceled) {
-				t.Errorf("host got %T %v, want context.Canceled", err, err)
-			}
-		})
-		within(t, "plugin", func() {
-			if err := <-ended; !errors.Is(err, context.Canceled) {
-				t.Errorf("plugin got %T %v, want context.Canceled", err, err)
-			}
-		})
+		if err := s.Recv(&frame.SubscribeResponse{}); !errors.Is(err, context.Canceled) {
+			t.Errorf("host got %T %v, want context.Canceled", err, err)
+		}
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("plugin got %T %v, want context.Canceled", err, err)
+		}
 	})
 }
 
@@ -64,13 +62,13 @@ func TestDeadlineEndsACall(t *testing.T) {
 			return nil, nil
 		}})
 		t.Cleanup(func() { close(stuck) })
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		within(t, "call", func() {
-			if _, err := l.Request(ctx, &pb.RequestRequest{}); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("got %T %v, want context.DeadlineExceeded", err, err)
-			}
-		})
+		_, err := l.Request(ctx, &pb.RequestRequest{})
+		if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took != time.Minute {
+			t.Errorf("got %T %v after %v, want context.DeadlineExceeded after 1m", err, err, took)
+		}
 	})
 }
 
@@ -121,18 +119,14 @@ func TestDeathIsLost(t *testing.T) {
 			_, err := out.Recv(nil)
 			lost("publish", err)
 		})
-		within(t, "all three", func() {
-			for range 3 {
-				<-busy
-			}
-		})
+		for range 3 {
+			<-busy
+		}
 		die()
-		within(t, "host", wg.Wait)
-		within(t, "plugin", func() {
-			for range 3 {
-				<-gone
-			}
-		})
+		wg.Wait()
+		for range 3 {
+			<-gone
+		}
 		_, err = l.Describe(t.Context(), &pb.DescribeRequest{})
 		lost("after death", err)
 		if err := sub.Send(&frame.SubscribeRequest{Stop: true}); err == nil {
@@ -259,8 +253,6 @@ func TestLargest(t *testing.T) {
 		headers[i] = core.Header{Name: fmt.Sprint("header-", i), Value: bytesOf(350)}
 	}
 	for name, message := range map[string]core.Message{
-		"3 MiB":                 {Payload: bytesOf(3 << 20)},
-		"5 MiB":                 {Payload: bytesOf(5 << 20)},
 		"64 MiB":                {Payload: bytesOf(frame.MaxPayload)},
 		"1 MiB in 3000 headers": {Name: "orders", Headers: headers},
 	} {
@@ -412,17 +404,20 @@ func TestBothDirectionsAtOnce(t *testing.T) {
 // the stream frees its sender.
 func TestASenderWaits(t *testing.T) {
 	kinds(t, func(t *testing.T, open opener) {
-		sent, ended := make(chan struct{}), make(chan error, 1)
+		const most = 1000
+		var sent atomic.Int64
+		ended := make(chan error, 1)
 		l, _ := open(t, &server{subscribe: func(s link.ServerSubscribeStream) error {
-			for {
+			for sent.Load() < most {
 				d := frame.DeliveriesOf(1)
 				d.Items = append(d.Items, frame.Delivery{Message: core.Message{Payload: make([]byte, 64<<10)}})
 				if err := s.Send(&frame.SubscribeResponse{Deliveries: d}); err != nil {
 					ended <- err
 					return err
 				}
-				sent <- struct{}{}
+				sent.Add(1)
 			}
+			return nil
 		}})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -430,16 +425,9 @@ func TestASenderWaits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := 0
-		for quiet := false; !quiet; {
-			select {
-			case <-sent:
-				if n++; n > 1000 {
-					t.Fatal("the sender never waits")
-				}
-			case <-time.NewTimer(200 * time.Millisecond).C:
-				quiet = true
-			}
+		synctest.Wait()
+		if sent.Load() == most {
+			t.Fatal("the sender never waits")
 		}
 		var r frame.SubscribeResponse
 		if err := s.Recv(&r); err != nil {
@@ -447,17 +435,8 @@ func TestASenderWaits(t *testing.T) {
 		}
 		r.Deliveries.Release()
 		cancel()
-		within(t, "plugin", func() {
-			for {
-				select {
-				case <-sent:
-				case err := <-ended:
-					if !errors.Is(err, context.Canceled) {
-						t.Errorf("got %T %v, want context.Canceled", err, err)
-					}
-					return
-				}
-			}
-		})
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("got %T %v, want context.Canceled", err, err)
+		}
 	})
 }

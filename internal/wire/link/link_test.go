@@ -6,12 +6,12 @@ import (
 	"context"
 	"errors"
 	"net"
-	"path/filepath"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
@@ -86,11 +86,14 @@ func (s *server) Supervise(st link.ServerSuperviseStream) error {
 // opener opens a link to s and returns what breaks it as a death would.
 type opener func(t testing.TB, s link.Server) (l link.Link, die func())
 
-// kinds are the links that the contract is tested over.
+// kinds runs test over each kind of link, in a synctest bubble: a wait that never
+// ends is reported as a deadlock.
 func kinds(t *testing.T, test func(t *testing.T, open opener)) {
 	t.Helper()
 	for name, open := range map[string]opener{"grpc": overGRPC, "local": overLocal} {
-		t.Run(name, func(t *testing.T) { test(t, open) })
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, open) })
+		})
 	}
 }
 
@@ -98,16 +101,14 @@ func overLocal(t testing.TB, s link.Server) (link.Link, func()) {
 	l := link.Local(s)
 	t.Cleanup(func() {
 		l.Break(errors.New("end of test"))
-		ctx, cancel := context.WithTimeout(context.Background(), limit)
-		defer cancel()
-		if err := l.Wait(ctx); err != nil {
+		if err := l.Wait(context.Background()); err != nil {
 			t.Errorf("server goes on after the end: %v", err)
 		}
 	})
 	return l, func() { l.Break(errors.New("killed")) }
 }
 
-// overGRPC serves s on a Unix socket.
+// overGRPC serves s on an in-memory connection.
 func overGRPC(t testing.TB, s link.Server) (link.Link, func()) {
 	g := grpc.NewServer(link.ServerOptions()...)
 	link.Register(g, s)
@@ -118,14 +119,11 @@ func overGRPC(t testing.TB, s link.Server) (link.Link, func()) {
 // serve serves g and connects to it.
 func serve(t testing.TB, g *grpc.Server) *grpc.ClientConn {
 	t.Helper()
-	socket := filepath.Join(t.TempDir(), "s")
-	l, err := (&net.ListenConfig{}).Listen(t.Context(), "unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := bufconn.Listen(256 << 10)
 	served := make(chan error, 1)
 	go func() { served <- g.Serve(l) }()
-	conn, err := grpc.NewClient("unix:"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }
+	conn, err := grpc.NewClient("passthrough:///plugin", grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,22 +137,4 @@ func serve(t testing.TB, g *grpc.Server) *grpc.ClientConn {
 		}
 	})
 	return conn
-}
-
-// limit bounds every wait of the tests.
-const limit = 2 * time.Minute
-
-// within fails the test when f takes longer than the limit.
-func within(t *testing.T, what string, f func()) {
-	t.Helper()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f()
-	}()
-	select {
-	case <-done:
-	case <-time.NewTimer(limit).C:
-		t.Fatalf("%s: no end after %v", what, limit)
-	}
 }
