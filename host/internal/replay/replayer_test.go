@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replay
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+func TestReplayProgress(t *testing.T) {
+	const running, done, stopped = dlq.ReplayRunning, dlq.ReplayDone, dlq.ReplayStopped
+	type options = dlq.ReplayOptions
+	keepGoing := options{KeepGoing: true}
+	waits := always(outcome{core.VerdictRequeue, time.Hour})
+	everyFifthSucceeds := func(letter, _ int) outcome {
+		if letter%5 == 0 {
+			return succeeds
+		}
+		return fails
+	}
+	// Each replay has 1,000 letters and runs for 10.5 s.
+	for name, tt := range map[string]struct {
+		size    int
+		options options
+		handle  func(letter, attempt int) outcome
+		want    counts
+	}{
+		"deletes the letters that succeed":       {0, options{}, always(succeeds), counts{1000, 0, 0, done}},
+		"starts only the trial at first":         {0, options{}, always(outcome{}), counts{5, 1000, 0, running}},
+		"counts waiting letters as in the trial": {0, options{}, waits, counts{5, 1000, 0, running}},
+		"stops when the trial fails":             {0, options{Trial: 3}, always(fails), counts{3, 997, 3, stopped}},
+		"counts only failures in a row":          {0, options{}, everyFifthSucceeds, counts{1000, 0, 800, done}},
+		"keeps going if asked":                   {0, keepGoing, always(fails), counts{1000, 0, 1000, done}},
+		"queues twice the workers' capacity":     {0, keepGoing, always(outcome{}), counts{20, 1000, 0, running}},
+		"holds at most 16 MiB":                   {1 << 20, keepGoing, waits, counts{16, 1000, 0, running}},
+		"frees the bytes of finished letters":    {1 << 20, keepGoing, always(succeeds), counts{1000, 0, 0, done}},
+		"keeps to its rate":                      {0, options{Rate: 1}, always(succeeds), counts{11, 989, 0, running}},
+		// It reads 20 at a time, so 260 is the first total that reaches the limit of 256.
+		"reads no more while 256 wait for a retry": {0, keepGoing, waits, counts{260, 1000, 0, running}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(1000, tt.size, tt.options, tt.handle)
+				r, _ := f.start(t, 0)
+				time.Sleep(10500 * time.Millisecond)
+				f.expect(t, tt.want)
+				if r.Busy() != (tt.want.state == running) {
+					t.Errorf("busy: %t", r.Busy())
+				}
+			})
+		})
+	}
+}
+
+func TestFailedLetterIsRetriedOnTimeAndKeepsItsHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 1234 * time.Millisecond
+		f := newFixture(1, 0, dlq.ReplayOptions{}, func(_, attempt int) outcome {
+			return []outcome{{core.VerdictRequeue, delay}, fails}[attempt-1]
+		})
+		f.start(t, 0)
+		time.Sleep(delay - 1)
+		f.expect(t, counts{1, 1, 0, dlq.ReplayRunning})
+		time.Sleep(1)
+		f.expect(t, counts{2, 0, 1, dlq.ReplayDone})
+		want := []dlq.Attempt{{Number: 1, Error: "still broken", Replay: "r"}, {Number: 2, Error: "still broken", Replay: "r"}}
+		if l := f.failed[0]; l.Replays != 1 || l.Error != "still broken" || !slices.Equal(l.History, want) {
+			t.Errorf("got %+v", l)
+		}
+	})
+}
+
+func TestCancelledReplayWithdrawsItsQueuedLetters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(10, 0, dlq.ReplayOptions{}, always(outcome{}))
+		r, _ := f.start(t, 0)
+		f.do(func() { f.replay.State = dlq.ReplayCancelled })
+		time.Sleep(2 * time.Second)
+		f.expect(t, counts{5, 10, 0, dlq.ReplayCancelled})
+		if len(f.queued) > 0 || r.Busy() {
+			t.Errorf("%d letters are queued, busy: %t", len(f.queued), r.Busy())
+		}
+	})
+}
+
+func TestReplayWaitsForAFailingStoreAndResumesAfterShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(10, 0, dlq.ReplayOptions{Rate: 1}, always(succeeds))
+		f.broken = true
+		_, stop := f.start(t, 0)
+		time.Sleep(1500 * time.Millisecond)
+		f.expect(t, counts{0, 10, 0, dlq.ReplayRunning}) // a crash could not be counted
+		f.do(func() { f.broken = false })
+		time.Sleep(1501 * time.Millisecond)
+		stop()
+		f.expect(t, counts{2, 8, 0, dlq.ReplayRunning})
+		f.start(t, 0)
+		time.Sleep(10 * time.Second)
+		f.expect(t, counts{10, 0, 0, dlq.ReplayDone})
+	})
+}
+
+func TestStartIsRecordedUntilACleanShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(1, 0, dlq.ReplayOptions{}, always(outcome{}))
+		f.replay.Starts = 2
+		r, stop := f.start(t, 0)
+		f.expect(t, counts{1, 1, 0, dlq.ReplayRunning})
+		if f.replay.Starts != 3 {
+			t.Errorf("while a handler runs: got %d starts, want 3", f.replay.Starts)
+		}
+		r.Stop()
+		if stop(); f.replay.Starts != 0 {
+			t.Errorf("after shutdown: got %d starts, want 0", f.replay.Starts)
+		}
+	})
+}
+
+func TestReplayThatCannotRunStopsWithTheReason(t *testing.T) {
+	for reason, change := range map[string]func(*dlq.Replay){
+		"crashed 3 times": func(p *dlq.Replay) { p.Starts = 3 },
+		"no handler":      func(p *dlq.Replay) { p.Subscription = "renamed" },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(1, 0, dlq.ReplayOptions{}, always(succeeds))
+			change(&f.replay)
+			f.start(t, 0)
+			f.expect(t, counts{0, 1, 0, dlq.ReplayStopped})
+			if !strings.Contains(f.replay.Reason, reason) {
+				t.Errorf("got %q, want %q", f.replay.Reason, reason)
+			}
+		})
+	}
+}
+
+func TestRetentionIsAppliedAtStartupAndEveryMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		forever, hour := new(fixture), new(fixture)
+		forever.start(t, 0)
+		hour.start(t, time.Hour)
+		first := time.Now().Add(-time.Hour)
+		second := first.Add(time.Minute)
+		time.Sleep(2*time.Minute - 1)
+		synctest.Wait()
+		if !slices.EqualFunc(hour.expired, []time.Time{first, first, second, second}, time.Time.Equal) || len(forever.expired) > 0 {
+			t.Errorf("got %v, and %v without a retention", hour.expired, forever.expired)
+		}
+	})
+}
