@@ -118,6 +118,22 @@ func TestFailuresNameTheCauseButNoSecret(t *testing.T) {
 	}
 }
 
+func TestResponseOverThePayloadLimitIsAnError(t *testing.T) {
+	const limit = 64 << 20
+	response := make([]byte, limit+1)
+	c := client(t, func(w http.ResponseWriter, r *http.Request) {
+		extra, _ := io.Copy(io.Discard, r.Body)
+		w.Write(response[:limit+extra])
+	})
+	if body, err := c.Post(t.Context(), core.Message{}, 1); err != nil || len(body) != limit {
+		t.Errorf("at the limit: got %d bytes, %v", len(body), err)
+	}
+	body, err := c.Post(t.Context(), core.Message{Payload: []byte("x")}, 1)
+	if body != nil || err == nil || !strings.Contains(err.Error(), "limit of 67108864 bytes") {
+		t.Errorf("one byte more: got %d bytes, %v", len(body), err)
+	}
+}
+
 func TestRetryAfter(t *testing.T) {
 	for value, want := range map[string]time.Duration{
 		"": 0, "soon": 0, "-1": 0, "NaN": 0, "120": 2 * time.Minute, "0.5": time.Second / 2, "99999999999999999999": 24 * time.Hour,
