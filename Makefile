@@ -4,7 +4,7 @@
 SHELL   := /bin/bash
 GO      ?= go
 BIN     := bin
-TOOLS   := .cache/tools
+CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/longshore
 PROTO   := pluginapi/proto
 IMAGE   := $(PROTO)/image.binpb
 FUZZTIME ?= 15s
@@ -17,16 +17,27 @@ export CGO_CFLAGS ?= -O0
 # A race-enabled program sleeps for a second at exit to catch late goroutines.
 # The tests leave none running.
 export GORACE ?= atexit_sleep_ms=0
+# Property tests draw the same cases in every run. RAPID_SEED=0 draws new ones.
+export RAPID_SEED ?= 1
 
-PROGRAMS := ./cmd/longshore ./plugins/pipe/longshore-transport-pipe ./plugins/file/longshore-transport-file ./plugins/zmq/longshore-transport-zmq ./plugins/mqtt/longshore-transport-mqtt ./plugins/pulsar/longshore-transport-pulsar
+plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
+PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar)
 # Separate Go modules.
-MODULES := bench/watermill examples/custom-transport examples/redis-transport
+EXAMPLES := ./examples/custom-transport ./examples/redis-transport
+MODULES  := ./bench/watermill $(EXAMPLES)
 
-# RACE is -race if cgo is enabled and a C compiler works. Set RACE= to turn it off.
-RACE ?= $(shell [ "$$($(GO) env CGO_ENABLED)" = 1 ] && $$($(GO) env CC) -E -include stdlib.h - </dev/null >/dev/null 2>&1 && echo -race)
-# `make lint` runs vet.
-GOTEST = $(if $(RACE),,env $(PURE)) $(GO) test $(RACE) -vet=off -timeout 40m
-NORACE = env $(PURE) $(GO) test -vet=off -timeout 40m
+# `make lint` runs vet. Results are never cached, because Go's test cache does not
+# notice a change in the programs that tests build.
+TESTFLAGS := -vet=off -count=1 -timeout 20m
+
+# $(call tool,NAME[,MODULE]) is the path of a pinned tool. Go keeps it in its build
+# cache, which all checkouts share. actionlint has a module of its own, so that its
+# dependencies do not change those of the other tools.
+tool   = "$$($(PURE) $(GO) -C $(or $(2),tools) tool -n $(1))"
+BUF    = $(call tool,buf)
+RUFF   := 0.17.8
+MYPY   := 2.5.0
+PYTHON := $(CACHE)/python/ruff-$(RUFF)-mypy-$(MYPY)/bin
 
 .PHONY: help
 help: ## list the targets
@@ -50,23 +61,24 @@ dist: ## build release archives and checksums for PLATFORMS into bin/dist/
 	@GO='$(GO)' ./tools/dist.sh '$(DIST)' '$(PLATFORMS)' $(DISTFLAGS) $(PROGRAMS)
 
 .PHONY: demo
-demo: build ## run one handler on three transports, with a plugin crash
+demo: ## run one handler on three transports, with a plugin crash
+	@mkdir -p $(BIN)
+	$(PURE) $(GO) build -o $(BIN)/ ./cmd/longshore $(call plugins,file zmq mqtt)
 	$(BIN)/longshore demo
 
 # Four packages run at once even on two cores, because their tests mostly wait.
 .PHONY: test
-test: ## run the tests that need only Go
-	$(if $(RACE),,@echo "Testing without the race detector, which needs cgo and a C compiler.")
-	$(GOTEST) -p 4 ./...
-	cd examples/custom-transport && $(GOTEST) ./...
-	$(if $(RACE),./tools/select-tests.sh norace $(NORACE))
+test: ## run the quick tests, which need only Go
+	$(PURE) $(GO) test $(TESTFLAGS) -p 4 $(or $(PKG),./...)
+
+RACETEST = $(GO) test -race -tags integration $(TESTFLAGS) -p 4
+MAIN_PKG = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)
 
 .PHONY: test-integration
-test-integration: needs ## install brokers and clients, then run the integration tests and make cards
-	./tools/select-tests.sh integration $(GOTEST) -tags integration
-	cd examples/redis-transport && $(GOTEST) -tags integration ./...
-	$(if $(RACE),./tools/select-tests.sh integration-norace $(NORACE) -tags integration)
-	@$(MAKE) --no-print-directory -o needs cards
+test-integration: needs ## run all tests under the race detector, then make cards; PKG=./plugins/mqtt/... runs a part
+	$(if $(MAIN_PKG),$(RACETEST) $(MAIN_PKG))
+	@set -ex; for m in $(filter $(or $(PKG),%),$(EXAMPLES)); do (cd $$m && $(RACETEST) ./...); done
+	$(if $(PKG),,@$(MAKE) --no-print-directory -o needs cards)
 
 .PHONY: needs
 needs: ## install the programs that integration tests need (uses apt-get and sudo)
@@ -82,16 +94,16 @@ cards: needs build ## write a conformance report for each transport to bin/cards
 check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: lint-web lint-python $(TOOLS)/golangci-lint $(TOOLS)/buf $(TOOLS)/actionlint ## run golangci-lint (on integration tests too), actionlint and buf lint
-	$(PURE) $(TOOLS)/golangci-lint run ./...
-	@set -e; for m in $(MODULES); do (cd $$m && $(PURE) $(CURDIR)/$(TOOLS)/golangci-lint run -c $(CURDIR)/.golangci.yml ./...); done
-	$(TOOLS)/buf lint
-	$(TOOLS)/actionlint .github/workflows/*.yml
+lint: lint-web lint-python ## run golangci-lint (on integration tests too), actionlint and buf lint
+	@set -e; lint=$(call tool,golangci-lint); for m in . $(MODULES); do \
+		echo "golangci-lint $$m"; (cd $$m && $(PURE) "$$lint" run -c $(CURDIR)/.golangci.yml ./...); done
+	$(BUF) lint
+	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
 
 .PHONY: lint-python
-lint-python: $(TOOLS)/python/bin/mypy ## the part of lint that checks the Python worker (needs python3 with venv)
-	$(TOOLS)/python/bin/ruff check --no-cache examples/python-worker
-	$(TOOLS)/python/bin/mypy --strict --cache-dir .cache/mypy examples/python-worker
+lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python worker (needs python3 with venv)
+	$(PYTHON)/ruff check --no-cache examples/python-worker
+	$(PYTHON)/mypy --strict --cache-dir .cache/mypy examples/python-worker
 
 .PHONY: lint-web
 lint-web: ## the part of lint that checks the web console (needs Node.js 20 and npm)
@@ -100,22 +112,22 @@ lint-web: ## the part of lint that checks the web console (needs Node.js 20 and 
 	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console
 
 .PHONY: fresh
-fresh: $(TOOLS)/buf ## check that generated code is current and the protocol is compatible
-	$(TOOLS)/buf breaking --against $(IMAGE)
-	@./tools/fresh.sh
+fresh: ## check that generated code is current and the protocol is compatible
+	$(BUF) breaking --against $(IMAGE)
+	@./tools/fresh.sh $(BUF)
 
 .PHONY: vuln
-vuln: $(TOOLS)/govulncheck ## run govulncheck, if its database is reachable
-	@./tools/vuln.sh
+vuln: ## run govulncheck, if its database is reachable
+	@./tools/vuln.sh $(call tool,govulncheck)
 
 .PHONY: generate
-generate: $(TOOLS)/buf build ## regenerate protocol code, the schema and generated docs
-	$(PURE) $(TOOLS)/buf generate
+generate: build ## regenerate protocol code, the schema and generated docs
+	$(PURE) $(BUF) generate
 	$(PURE) $(GO) generate ./...
 
 .PHONY: image
-image: $(TOOLS)/buf ## make the current protocol the baseline for compatibility checks
-	$(TOOLS)/buf build --exclude-source-info -o $(IMAGE)
+image: ## make the current protocol the baseline for compatibility checks
+	$(BUF) build --exclude-source-info -o $(IMAGE)
 
 RUNS ?= 50
 
@@ -139,7 +151,7 @@ UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ MQTT Pulsar,$(or $(TRANSPORTS
 .PHONY: crash
 crash: $(if $(filter MQTT Pulsar,$(TRANSPORTS)),needs) ## kill hosts and plugins KILLS times across TRANSPORTS and check explain's guarantees
 	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use Pipe, File, ZeroMQ, MQTT or Pulsar))
-	set -o pipefail; $(NORACE) -tags integration -count=1 -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
+	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
 		-seed $(SEED) -kills $$(($(KILLS) / $(words $(TRANSPORTS)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
 BENCH  ?= .
@@ -147,12 +159,12 @@ ROUNDS ?= 6
 SCALE  ?= 1
 
 .PHONY: bench
-bench: $(TOOLS)/benchstat ## run the benchmarks that match BENCH (see docs/performance.md)
+bench: ## run the benchmarks that match BENCH (see docs/performance.md)
 	@mkdir -p $(BIN)
 	$(PURE) $(GO) test -vet=off -tags integration -timeout 0 -bench '$(BENCH)' -benchtime 1x ./bench -rounds $(ROUNDS) -scale $(SCALE) | tee $(BIN)/bench.txt
 	@grep -q '^ok' $(BIN)/bench.txt
 	@grep -q '^Benchmark' $(BIN)/bench.txt || { echo "no benchmark matches BENCH: see docs/performance.md" >&2; exit 1; }
-	$(TOOLS)/benchstat -table .name -row /case -col /variant -ignore /round $(BIN)/bench.txt
+	$(call tool,benchstat) -table .name -row /case -col /variant -ignore /round $(BIN)/bench.txt
 
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME
@@ -162,22 +174,6 @@ fuzz: ## run each fuzz target for FUZZTIME
 clean: ## remove build output
 	rm -rf $(BIN) .cache
 
-$(TOOLS)/golangci-lint: tools/go.sum
-	@mkdir -p $(TOOLS)
-	cd tools && $(GO) build -o ../$(TOOLS)/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-$(TOOLS)/buf: tools/go.sum
-	@mkdir -p $(TOOLS)
-	cd tools && $(GO) build -o ../$(TOOLS)/buf github.com/bufbuild/buf/cmd/buf
-$(TOOLS)/govulncheck: tools/go.sum
-	@mkdir -p $(TOOLS)
-	cd tools && $(GO) build -o ../$(TOOLS)/govulncheck golang.org/x/vuln/cmd/govulncheck
-$(TOOLS)/benchstat: tools/go.sum
-	@mkdir -p $(TOOLS)
-	cd tools && $(PURE) $(GO) build -o ../$(TOOLS)/benchstat golang.org/x/perf/cmd/benchstat
-# A module of its own keeps its dependencies from changing those of the other tools.
-$(TOOLS)/actionlint: tools/actionlint/go.sum
-	@mkdir -p $(TOOLS)
-	cd tools/actionlint && $(PURE) $(GO) build -o ../../$(TOOLS)/actionlint github.com/rhysd/actionlint/cmd/actionlint
-$(TOOLS)/python/bin/mypy:
-	python3 -m venv $(TOOLS)/python
-	$(TOOLS)/python/bin/pip install --quiet --no-compile --disable-pip-version-check ruff==0.17.8 mypy==2.5.0
+$(PYTHON)/mypy:
+	python3 -m venv $(dir $(PYTHON))
+	$(PYTHON)/pip install --quiet --no-compile --disable-pip-version-check ruff==$(RUFF) mypy==$(MYPY)

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Fails if the generated protocol code is stale. Tests check the generated docs
-# and the schema.
+# fresh.sh BUF fails if the generated protocol code is stale. Tests check the
+# generated docs and the schema.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 made=$(mktemp -d)
 trap 'rm -rf "$made"' EXIT
-CGO_ENABLED=0 .cache/tools/buf generate -o "$made"
+CGO_ENABLED=0 "$1" generate -o "$made"
 if ! diff -rq "$made/internal/wire/transportpb" internal/wire/transportpb; then
 	echo "generated code is stale: run make generate and commit the result" >&2
 	exit 1
