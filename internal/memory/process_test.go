@@ -10,7 +10,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
@@ -18,14 +17,12 @@ import (
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
-
-// limit bounds a test on a busy machine.
-const limit = 2 * time.Minute
 
 // lines is a log's text.
 type lines struct {
@@ -50,13 +47,13 @@ func start(ctx context.Context, t *testing.T, b *memtest.Bench, log *lines) (*pr
 	t.Helper()
 	p, err := process.Start(ctx, 1, process.Options{
 		Name: "memory", Path: b.Path, Env: []string{memory.EnvAddress}, Endpoint: "mem",
-		Logger: slog.New(slog.NewTextHandler(log, nil)), StartLimit: limit,
+		Logger: slog.New(slog.NewTextHandler(log, nil)), StartLimit: waittest.Timeout,
 	})
 	if err != nil {
 		return nil, err
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), limit)
+		ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 		defer cancel()
 		if err := p.End(ctx); err != nil {
 			t.Errorf("end the plugin: %v", err)
@@ -90,7 +87,7 @@ func connect(ctx context.Context, t *testing.T, p *process.Process, set settings
 func TestPausesBeforeTheHandshake(t *testing.T) {
 	b := memtest.Start(t)
 	t.Setenv(memory.EnvAddress, b.Address)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	exec, describe := b.PauseAt("", memory.AtExec), b.PauseAt("", memory.AtDescribe)
 	var log lines
@@ -154,7 +151,7 @@ func TestEndsOnCommand(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			b := memtest.Start(t)
-			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 			defer cancel()
 			var log lines
 			p, err := start(ctx, t, b, &log)
@@ -172,11 +169,7 @@ func TestEndsOnCommand(t *testing.T) {
 			if err := tt.end(ctx, c); err != nil {
 				t.Fatal(err)
 			}
-			select {
-			case <-p.Done():
-			case <-ctx.Done():
-				t.Fatal("it lives on")
-			}
+			waittest.Receive(t, p.Done())
 			e := p.Exit()
 			if signal, _ := e.Signal.(syscall.Signal); e.Code != tt.code || signal != tt.signal {
 				t.Errorf("exit %+v", e)
@@ -194,7 +187,7 @@ func TestEndsOnCommand(t *testing.T) {
 // Noise on every stream reaches the host's log and disturbs nothing.
 func TestNoise(t *testing.T) {
 	b := memtest.Start(t)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	var log lines
 	p, err := start(ctx, t, b, &log)
@@ -211,7 +204,7 @@ func TestNoise(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := p.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)}); err != nil {
+	if _, err := p.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(waittest.Timeout)}); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.End(ctx); err != nil {
@@ -227,7 +220,7 @@ func TestNoise(t *testing.T) {
 // Settings that the plugin refuses name their field.
 func TestRefusedSettings(t *testing.T) {
 	b := memtest.Start(t)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	var log lines
 	p, err := start(ctx, t, b, &log)

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
@@ -27,7 +26,6 @@ const killsPerRound = 20
 var (
 	killCount = flag.Int("kills", 16, "kills for each transport")
 	seed      = flag.Uint64("seed", 1, "seed for the kill points")
-	patience  = flag.Duration("patience", 2*time.Minute, "timeout for each step of a round")
 )
 
 type object = map[string]any
@@ -81,6 +79,7 @@ func TestGuaranteesHoldOnZeroMQ(t *testing.T) {
 
 // testGuarantees divides the kills into rounds, each with a new source and one victim.
 func testGuarantees(t *testing.T, newSource func(*testing.T) source) {
+	t.Parallel()
 	victims := []core.Party{core.PartyHost, core.PartySourcePlugin, core.PartyHost, core.PartyTargetPlugin}
 	if *killCount < len(victims) {
 		t.Fatalf("%d kills are too few: use at least %d for each transport", *killCount, len(victims))

@@ -4,6 +4,7 @@ package crash
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/tied"
 )
 
@@ -102,7 +104,7 @@ func (r *round) run(kills int) {
 
 // newPeer returns a host that reads the dead letters, and a function that sends a message.
 func (r *round) newPeer() (*host.Host, func(context.Context, int) error) {
-	h := host.New(append(patientOptions(slog.DiscardHandler), host.WithDrainLimit(*patience))...)
+	h := host.New(append(patientOptions(slog.DiscardHandler), host.WithDrainLimit(waittest.Timeout))...)
 	dead := r.service.deadLetters(h).Subscription("dead", host.Options(object{"start": "beginning"}))
 	host.Handle(dead, func(_ context.Context, m *host.Message[int]) error {
 		r.locked(func() { r.record(eventFinished, m.Value) })
@@ -213,10 +215,14 @@ func (r *round) runProcess(ctx context.Context, s service) error {
 // await waits for a condition, which it checks with the lock held.
 func (r *round) await(ctx context.Context, what string, condition func() bool) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, *patience)
-	defer cancel()
-	if !poll(ctx, func() (ok bool) { r.locked(func() { ok = condition() }); return ok }) {
-		r.t.Fatalf("waiting for %s: %v", what, context.Cause(ctx))
+	var ok bool
+	waittest.Within(waittest.Timeout, func() bool {
+		ended := ctx.Err() != nil // checked first, so that the condition sees the final state
+		r.locked(func() { ok = condition() })
+		return ok || ended
+	})
+	if !ok {
+		r.t.Fatalf("waiting for %s: %v", what, cmp.Or(context.Cause(ctx), context.DeadlineExceeded))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	file "github.com/longshore-go/longshore/plugins/file/settings"
 )
 
@@ -76,7 +77,7 @@ func (s *service) newHost(j host.BatchJournal, k *killer, log slog.Handler) *hos
 // patientOptions keep a host from mistaking a slow machine for a hung plugin.
 func patientOptions(log slog.Handler) []host.Option {
 	return []host.Option{
-		host.WithLogger(slog.New(log)), host.WithStartLimit(*patience), host.WithHeartbeat(*patience, 2),
+		host.WithLogger(slog.New(log)), host.WithStartLimit(waittest.Timeout), host.WithHeartbeat(waittest.Timeout, 2),
 	}
 }
 
@@ -99,10 +100,13 @@ func runService(config string) error {
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM)
 	go func() {
-		poll(ctx, h.Ready)
+		if h.WaitReady(ctx) != nil {
+			return
+		}
 		k.report(eventReady, 0)
 		<-term
-		poll(ctx, func() bool {
+		// This outlasts the round's own timeout, so a journal that never empties fails the test.
+		waittest.Within(2*waittest.Timeout, func() bool {
 			health := h.Health()
 			return health.Waiting+health.Parked == 0 && health.Endpoints[0].Subscriptions[0].Counters.InWork == 0
 		})
@@ -112,17 +116,4 @@ func runService(config string) error {
 		return fmt.Errorf("run service: %w", err)
 	}
 	return nil
-}
-
-// poll reports whether done became true before ctx ended.
-func poll(ctx context.Context, done func() bool) bool {
-	tick := time.Tick(10 * time.Millisecond)
-	for !done() {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
 }

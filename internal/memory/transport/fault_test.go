@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -165,7 +165,9 @@ func TestSettingsAreChecked(t *testing.T) {
 	}
 }
 
-func TestHangs(t *testing.T) {
+func TestHangs(t *testing.T) { synctest.Test(t, testHangs) }
+
+func testHangs(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m"))
 	c := connect(t, b, settings.Settings{})
@@ -182,24 +184,23 @@ func TestHangs(t *testing.T) {
 			s.Settle(ctx, []pluginapi.Verdict{{Handle: d.Handle, Kind: core.VerdictAck}})
 		}},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			if err := tt.hang(c.ctx, true); err != nil {
-				t.Fatal(err)
-			}
-			ctx, cancel := context.WithCancel(t.Context())
-			cancel()
-			back := make(chan struct{})
-			go func() { tt.call(ctx); close(back) }()
-			select {
-			case <-back:
-				t.Error("it came back with its context")
-			case <-time.After(20 * time.Millisecond):
-			}
-			if err := tt.hang(c.ctx, false); err != nil {
-				t.Fatal(err)
-			}
-			<-back
-		})
+		if err := tt.hang(c.ctx, true); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		back := make(chan struct{})
+		go func() { tt.call(ctx); close(back) }()
+		synctest.Wait()
+		select {
+		case <-back:
+			t.Errorf("%s returned when its context ended", tt.name)
+		default:
+		}
+		if err := tt.hang(c.ctx, false); err != nil {
+			t.Fatal(err)
+		}
+		<-back
 	}
 }
 

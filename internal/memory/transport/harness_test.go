@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -22,9 +23,6 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // plenty is a window that no test uses up.
 var plenty = pluginapi.Room{Messages: 1000, Bytes: 1 << 20}
-
-// limit bounds what a test waits for on a busy machine.
-const limit = 2 * time.Minute
 
 // client is a transport in this process, called directly.
 type client struct {
@@ -46,7 +44,7 @@ func resume(t *testing.T, b *memory.Broker, set settings.Settings, bytes []byte)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	t.Cleanup(cancel)
 	conn, err := e.Connect(ctx, bytes)
 	if err != nil {
@@ -73,7 +71,7 @@ func (c *client) close() []byte {
 	if c.conn == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	bytes, err := c.conn.Close(ctx)
 	if err != nil {
@@ -158,13 +156,8 @@ func (c *client) wait(done chan indexed) []pluginapi.Receipt {
 	n := cap(done) - 1
 	rs = make([]pluginapi.Receipt, n)
 	for left := n + 1; left > 0; left-- {
-		select {
-		case d := <-done:
-			if d.i < n {
-				rs[d.i] = d.r
-			}
-		case <-c.ctx.Done():
-			c.t.Fatalf("%d receipts missing: %v", left, context.Cause(c.ctx))
+		if d := waittest.Receive(c.t, done); d.i < n {
+			rs[d.i] = d.r
 		}
 	}
 	return rs

@@ -255,7 +255,9 @@ func TestPublishOverADisconnect(t *testing.T) {
 	}
 }
 
-func TestCloseWaitsForReceipts(t *testing.T) {
+func TestCloseWaitsForReceipts(t *testing.T) { synctest.Test(t, testCloseWaitsForReceipts) }
+
+func testCloseWaitsForReceipts(t *testing.T) {
 	b := broker(t)
 	c := connect(t, b, settings.Settings{})
 	release := b.HoldReceipts("q")
@@ -270,10 +272,11 @@ func TestCloseWaitsForReceipts(t *testing.T) {
 		t.Fatal(err)
 	}
 	pause.Release()
+	synctest.Wait()
 	select {
 	case <-closed:
 		t.Error("closed with a receipt missing")
-	case <-time.After(20 * time.Millisecond):
+	default:
 	}
 	release()
 	<-closed
