@@ -9,13 +9,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -23,9 +21,8 @@ import (
 const envChild = "LONGSHORE_CASES_CHILD"
 
 // scriptHeader tells the child's handler what to do with a message: a step for
-// each attempt, separated by semicolons; the last one stays. A step is a list of
-// words: "until NAME" waits for the test to open the gate of that name, then
-// follows what the handler says. Without the header the payload is the script.
+// each attempt, separated by semicolons. The last step repeats. Without the header
+// the payload is the script.
 const scriptHeader = "x-script"
 
 // childConfig is what a child runs.
@@ -33,9 +30,7 @@ type childConfig struct {
 	Endpoints     []childEndpoint
 	Subscriptions []childSubscription
 	Publish       *childPublish
-	Drain         time.Duration
-	Gates         string // folder of opened gates
-	Crashes       int    // of a plugin within a minute that end the host; 0 = the default
+	Crashes       int // of a plugin within a minute that end the host; 0 = the default
 }
 
 type childEndpoint struct {
@@ -47,12 +42,12 @@ type childEndpoint struct {
 type childSubscription struct {
 	From, Name string
 	Cap        int
-	Dead       string // on the same endpoint, or NAME@ENDPOINT
+	Dead       string // on the same endpoint
 	RetryTo    string // likewise
 	Forward    string // likewise
 	PanicDrops bool
 	Tells      bool   // all are acked, whatever they say
-	Waits      string // likewise, when the gate of that name is open
+	HangsAt    uint64 // the attempt whose handler never returns; 0 = none
 	Options    any
 	Bodies     bool // payloads are made by body; they are acked and told by their names
 	Workers    int  // 0 = the default
@@ -62,7 +57,7 @@ type childSubscription struct {
 
 // event is what a child tells on descriptor 3.
 type event struct {
-	Kind         string // ready, run, stored, end
+	Kind         string // ready, run, stored
 	Subscription string
 	Payload      string
 	Attempt      uint64
@@ -80,7 +75,7 @@ func childMain(text string) int {
 	syscall.CloseOnExec(3)
 	options := append(patient(),
 		host.WithLogger(slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))),
-		host.WithDrainLimit(c.Drain),
+		host.WithDrainLimit(0),
 	)
 	if c.Crashes > 0 {
 		options = append(options, host.WithBreaker(c.Crashes, time.Minute))
@@ -95,13 +90,7 @@ func childMain(text string) int {
 		byName[e.Name] = h.Endpoint(e.Name, p, e.Settings)
 	}
 	for _, s := range c.Subscriptions {
-		to := func(text string) core.Destination {
-			name, endpoint, elsewhere := strings.Cut(text, "@")
-			if !elsewhere {
-				endpoint = s.From
-			}
-			return byName[endpoint].To(name)
-		}
+		to := byName[s.From].To
 		var rules []host.Rule
 		if s.Cap > 0 {
 			rules = append(rules, host.MaxAttempts(s.Cap))
@@ -136,48 +125,37 @@ func childMain(text string) int {
 			if s.Tells {
 				return nil
 			}
-			if s.Waits != "" {
-				return waited(ctx, c.Gates, s.Waits)
+			if m.Attempt() == s.HangsAt {
+				<-ctx.Done()
 			}
-			if s.Takes > 0 {
-				time.Sleep(s.Takes)
-			}
-			return followed(ctx, c.Gates, m)
+			time.Sleep(s.Takes)
+			return followed(m)
 		}, rules...)
 	}
 	publish := c.Publish.prepare(h, byName)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
-		events.tellWhen(ctx, h.Ready)
-		publish(ctx, events)
+		if h.WaitReady(ctx) == nil {
+			events.tell(event{Kind: "ready"})
+			publish(ctx, events)
+		}
 	}()
-	err := host.RunUntilSignal(ctx, h)
-	last := event{Kind: "end"}
-	if err != nil {
-		last.Error = err.Error()
-	}
-	events.tell(last)
-	if err != nil {
+	if err := host.RunUntilSignal(ctx, h); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return 0
 }
 
 // followed does what the message's script says for this attempt.
-func followed(ctx context.Context, gates string, m *host.Message[[]byte]) error {
+func followed(m *host.Message[[]byte]) error {
 	script := m.Header(scriptHeader)
 	if script == "" {
 		script = string(m.Value)
 	}
 	step := stepOf(script, m.Attempt())
 	words := strings.Fields(step)
-	if len(words) > 1 && words[0] == "until" {
-		if err := waited(ctx, gates, words[1]); err != nil {
-			return err
-		}
-		words = words[2:]
-	}
 	if len(words) == 0 {
 		return nil
 	}
@@ -192,8 +170,6 @@ func followed(ctx context.Context, gates string, m *host.Message[[]byte]) error 
 			return fmt.Errorf("step %q: %w", step, err)
 		}
 		return host.RetryAfter(after, errors.New("told to"))
-	case "drop":
-		return host.Drop(errors.New("told to"))
 	case "panic":
 		panic("told to")
 	case "exit": // and after how much
@@ -215,20 +191,6 @@ func stepOf(script string, attempt uint64) string {
 	return steps[min(int(max(attempt, 1)), len(steps))-1]
 }
 
-// waited waits until a gate is open.
-func waited(ctx context.Context, gates, name string) error {
-	for {
-		if _, err := os.Stat(filepath.Join(gates, name)); err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(2 * time.Millisecond):
-		}
-	}
-}
-
 // teller writes events.
 type teller struct {
 	mu  sync.Mutex
@@ -239,21 +201,4 @@ func (t *teller) tell(e event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_ = t.enc.Encode(e)
-}
-
-// tellWhen tells that the host is ready.
-func (t *teller) tellWhen(ctx context.Context, ready func() bool) {
-	for !ready() {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Millisecond):
-		}
-	}
-	t.tell(event{Kind: "ready"})
-}
-
-// scripted is the header that a message's script travels in.
-func scripted(steps string) core.Headers {
-	return core.Headers{{Name: scriptHeader, Value: []byte(steps)}}
 }

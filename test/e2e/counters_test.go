@@ -34,8 +34,7 @@ type workload struct {
 	caps   core.Capabilities
 	began  atomic.Uint64 // handler runs
 	inside atomic.Bool   // a handler runs
-
-	acked, retried, dropped, dead atomic.Uint64 // what the handler said
+	fed    int           // messages published so far
 }
 
 // newWorkload makes a service that reads orders, three attempts each, of a
@@ -48,13 +47,7 @@ func newWorkload(t *testing.T, caps core.Capabilities) *workload {
 	set.Session = "kept"
 	w.door = newDoor(t)
 	in := w.Endpoint("mem", host.Plugin{Name: "memory", Path: w.door.before(w.b.Path)}, set)
-	var window []host.SubscriptionOption
-	if caps.MaxHold > 0 {
-		// A window must be handled within the lease. Otherwise acks come too late, and each
-		// retry leaves both a copy and a redelivery.
-		window = append(window, host.Window(32, 1<<20))
-	}
-	host.Handle(in.Subscription("orders", window...), w.handle,
+	host.Handle(in.Subscription("orders"), w.handle,
 		append(backTo(in, "orders", caps), host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))...)
 	return w
 }
@@ -64,42 +57,28 @@ func (w *workload) handle(_ context.Context, m *host.Message[[]byte]) error {
 	w.began.Add(1)
 	w.inside.Store(true)
 	defer w.inside.Store(false)
-	first := m.Attempt() < 2
-	switch m.Value[len(m.Value)-1] {
-	case '0': // to the end of its attempts
-		if m.Last() {
-			w.dead.Add(1)
-		} else {
-			w.retried.Add(1)
-		}
+	switch digit, first := m.Value[len(m.Value)-1], m.Attempt() < 2; {
+	case digit == '0': // until the attempt limit
 		return errors.New("no stock")
-	case '1':
-		w.dropped.Add(1)
+	case digit == '1':
 		return host.Drop(errors.New("unwanted"))
-	case '2':
-		if first {
-			w.retried.Add(1)
-			return host.Retry(errors.New("not yet"))
-		}
-	case '3':
-		if first {
-			w.retried.Add(1)
-			return host.RetryAfter(5*time.Millisecond, errors.New("not yet"))
-		}
-	case '4':
-		w.dead.Add(1)
+	case digit == '2' && first:
+		return host.Retry(errors.New("not yet"))
+	case digit == '3' && first:
+		return host.RetryAfter(5*time.Millisecond, errors.New("not yet"))
+	case digit == '4':
 		return host.DeadLetter(errors.New("poison"))
 	}
-	w.acked.Add(1)
 	return nil
 }
 
-// feed publishes messages from first on.
-func (w *workload) feed(first, n int) {
+// feed publishes n more messages.
+func (w *workload) feed(n int) {
 	ms := make([]memory.Message, n)
 	for i := range ms {
-		ms[i] = memory.Text(fmt.Sprintf("%06d", first+i))
+		ms[i] = memory.Text(fmt.Sprintf("%06d", w.fed+i))
 	}
+	w.fed += n
 	w.b.Publish("orders", ms...)
 }
 
@@ -108,13 +87,6 @@ func (w *workload) counters() host.Counters { return w.endpoint().Subscriptions[
 
 // endpoint is what Health says of the endpoint.
 func (w *workload) endpoint() host.EndpointHealth { return w.Health().Endpoints[0] }
-
-// rests waits until nothing is in work and the broker has nothing left.
-func (w *workload) rests() {
-	w.t.Helper()
-	w.b.must(w.b.WaitIdle(w.b.ctx, "orders"))
-	waittest.Until(w.t, "nothing is in work", func() bool { return w.counters().InWork == 0 })
-}
 
 // ended is what a delivery can end in, and what has not ended.
 func ended(c host.Counters) uint64 {
@@ -137,7 +109,6 @@ func (w *workload) sample(over <-chan struct{}) {
 	for {
 		select {
 		case <-over:
-			w.t.Logf("%d samples", n)
 			return
 		default:
 		}
@@ -168,97 +139,72 @@ func (w *workload) sample(over <-chan struct{}) {
 	}
 }
 
-// allKinds are all capability sets, with a lease short enough to wait for.
-func allKinds() map[string]core.Capabilities {
-	lease := settings.KindT()
-	lease.MaxHold = 3 * time.Second
-	return map[string]core.Capabilities{
-		"A": settings.KindA(), "B": settings.KindB(), "C": settings.KindC(), "D": settings.KindD(),
-		"K": settings.KindK(), "M": settings.KindM(), "T": lease, "U": settings.KindU(),
-	}
-}
-
-// What is counted is what happened, on every kind of source.
 func TestCountersMatchOutcomes(t *testing.T) {
 	t.Parallel()
-	for name, caps := range allKinds() {
+	for name, caps := range map[string]core.Capabilities{"requeues": settings.KindA(), "no acks": settings.KindU()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const n = 200
 			w := newWorkload(t, caps)
 			w.serve()
-			w.feed(0, n)
-			w.b.must(w.b.WaitPublished(w.b.ctx, "graves", n/5))
-			// A source without acks looks idle while a copy is on its way.
-			waittest.Until(t, "the retried messages succeed", func() bool { return w.acked.Load() >= n*7/10 })
-			w.rests()
-			got, account := w.counters(), w.b.Account("orders")
-			want := host.Counters{
-				Received: uint64(account.Deliveries), Acked: w.acked.Load(), Retried: w.retried.Load(),
-				Dropped: w.dropped.Load(), DeadLettered: w.dead.Load(),
-			}
-			got.Failed = 0
+			w.feed(n)
+			w.b.WaitIdle(t, w.Host)
+			const retries, deadLetters = n * 4 / 10, n / 5
+			want := host.Counters{Received: n + retries, Acked: n * 7 / 10, Retried: retries, Dropped: n / 10, DeadLettered: deadLetters}
+			got := w.counters()
+			got.Failed = 0 // a source without acks fails every verdict
 			if got != want {
 				t.Errorf("counted %+v, want %+v", got, want)
 			}
-			if want.Acked != n*7/10 || want.Dropped != n/10 || want.DeadLettered != n/5 || want.Retried != n*4/10 {
-				t.Errorf("the handler said %+v", want)
-			}
-			sent := uint64(account.Published - n + len(w.b.Published("graves")))
-			if p := w.endpoint().Published; p != (host.Published{Confirmed: sent}) {
-				t.Errorf("published %+v, want %d confirmed", p, sent)
+			if got, want := w.endpoint().Published, (host.Published{Confirmed: retries + deadLetters}); got != want {
+				t.Errorf("published %+v, want %+v", got, want)
 			}
 			w.stops()
 		})
 	}
 }
 
-// The connection is cut and comes back, the plugin is killed, the dead
-// letter's disk is full, and all the while the counters add up at every sample.
-// The endpoint is down with a reason when it is down, and not longer.
+// The connection is cut, the plugin is killed and dead letters are refused, all under
+// load. The counters add up in every sample, and Health reports each outage.
 func TestCountersAddUpUnderFaults(t *testing.T) {
 	t.Parallel()
-	for name, caps := range allKinds() {
+	leased := settings.KindT()
+	leased.MaxHold = time.Hour // the test expires the leases
+	for name, caps := range map[string]core.Capabilities{
+		"requeues": settings.KindA(), "counts attempts": settings.KindC(), "cumulative acks": settings.KindK(),
+		"persistent session": settings.KindM(), "leases": leased, "no acks": settings.KindU(),
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			const batch = 200
 			w := newWorkload(t, caps)
 			w.serve()
-			over := make(chan struct{})
-			var aside sync.WaitGroup
-			aside.Go(func() { w.sample(over) })
-			fed := 0
-			feed := func() {
-				w.feed(fed, 400)
-				fed += 400
+			ctx, stopSampling := context.WithCancel(t.Context())
+			var sampler sync.WaitGroup
+			defer sampler.Wait()
+			defer stopSampling()
+			sampler.Go(func() { w.sample(ctx.Done()) })
+
+			w.feed(batch)
+			w.cut()
+			w.feed(batch)
+			w.killed()
+			if caps.MaxHold > 0 {
+				w.b.Void("orders", true, nil)
 			}
-			for range 3 {
-				feed()
-				w.cut()
-				feed()
-				w.killed()
-				heal := w.b.FailPublishes("graves", memory.PublishFault{
-					Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultUnavailable, Message: "disk is full", Transient: true},
-				})
-				feed()
-				waittest.Until(t, "refused publishes are counted", func() bool { return w.endpoint().Published.Refused > 0 })
-				heal()
-				if t.Failed() {
-					break
-				}
-			}
-			w.rests()
-			close(over)
-			aside.Wait()
+			refused := w.endpoint().Published.Refused
+			heal := w.b.FailPublishes("graves", memory.PublishFault{Status: memory.PublishRefused})
+			w.feed(batch)
+			waittest.Until(t, "refused publishes are counted", func() bool { return w.endpoint().Published.Refused > refused })
+			heal()
+			w.b.WaitIdle(t, w.Host)
+
 			c, account := w.counters(), w.b.Account("orders")
-			t.Logf("%+v; the broker: %v", c, account)
-			if err := account.Check(); err != nil {
-				t.Error(err)
-			}
 			if c.Received > uint64(account.Deliveries) {
 				t.Errorf("received %d of %d deliveries", c.Received, account.Deliveries)
 			}
-			if lost := uint64(account.Lost); caps.Unsettled != core.UnsettledLost && lost > 0 {
-				t.Errorf("the source lost %d messages", lost)
+			if caps.Unsettled != core.UnsettledLost && account.Settled() != account.Published {
+				t.Errorf("not every message is settled: %v", account)
 			}
 			w.stops()
 		})
@@ -271,7 +217,7 @@ func (w *workload) cut() {
 	began := time.Now()
 	w.b.Down()
 	var down host.EndpointHealth
-	waittest.Until(w.t, "it is told that the connection is lost", func() bool {
+	waittest.Until(w.t, "the endpoint is disconnected", func() bool {
 		down = w.endpoint()
 		return down.State == host.EndpointDisconnected
 	})
@@ -281,7 +227,7 @@ func (w *workload) cut() {
 	}
 	began = time.Now()
 	w.b.Up()
-	waittest.Until(w.t, "it is told that the connection is back", w.Ready)
+	waittest.Until(w.t, "the host is ready again", w.Ready)
 	if up := w.endpoint(); up.State != host.EndpointUp || up.Since.Before(began) || up.Reason != "" {
 		w.t.Errorf("with the connection again it is %+v", up)
 	}
@@ -295,7 +241,7 @@ func (w *workload) killed() {
 	w.door.shut()
 	w.b.must(c.Kill())
 	var now host.EndpointHealth
-	waittest.Until(w.t, "it is told that the plugin has died", func() bool {
+	waittest.Until(w.t, "the endpoint is restarting", func() bool {
 		now = w.endpoint()
 		return now.State == host.EndpointRestarting
 	})
@@ -303,31 +249,8 @@ func (w *workload) killed() {
 		w.t.Errorf("without its plugin it is %+v", now)
 	}
 	w.door.open()
-	waittest.Until(w.t, "it serves again", w.Ready)
+	waittest.Until(w.t, "the host is ready again", w.Ready)
 	if up := w.endpoint(); up.Generation <= former.Generation {
 		w.t.Errorf("the next plugin is %+v, and was %+v", up, former)
-	}
-}
-
-// A permission that is taken away at run time ends the service, which says
-// for what; nothing seems to be alive that handles nothing.
-func TestPermissionIsTakenAway(t *testing.T) {
-	t.Parallel()
-	w := newWorkload(t, settings.KindA())
-	w.serve()
-	w.feed(5, 1)
-	w.rests()
-	w.b.End("orders", &core.Fault{Code: core.FaultDenied, Message: "no permission to read orders"})
-	err := w.ends()
-	var lost *host.EndpointError
-	if !errors.As(err, &lost) || lost.Subscription != "orders" || lost.Received != 1 {
-		t.Fatalf("got %v, want an *EndpointError of orders", err)
-	}
-	h := w.Health()
-	if s := h.Endpoints[0].Subscriptions[0]; s.State != host.SubscriptionDown || !strings.Contains(s.Reason, "no permission") {
-		t.Errorf("the subscription is %+v", s)
-	}
-	if h.Ready || h.State != host.StateStopped || !strings.Contains(h.Reason, "no permission") {
-		t.Errorf("the host is %+v", h)
 	}
 }

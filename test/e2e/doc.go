@@ -2,8 +2,11 @@
 
 // Package e2e tests a real host with real plugin processes.
 //
-// Tests of the engine use the memory transport. Its broker runs inside the test
-// and can switch each capability on or off. Files that start with file, mqtt,
-// pulsar, stdio or zmq test that transport. Tests that need an outside program
-// have the integration build tag.
+// It holds what needs several processes or packages: signals, kills, storms, bridges
+// and standard I/O. Retry policy is tested in core and host, and each transport's
+// settlement in its own package.
+//
+// Files that start with file, mqtt, pulsar, stdio or zmq use that transport. The rest
+// use the memory transport, whose broker runs inside the test. Stress tests and tests
+// that need an outside program have the integration build tag.
 package e2e

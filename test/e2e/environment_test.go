@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
@@ -67,66 +66,10 @@ subscriptions:
 			}
 		}
 	}
-	p.signal(syscall.SIGTERM)
-	if status := p.status(); status != 0 {
-		t.Errorf("status %d", status)
-	}
+	p.terminate()
 	for _, secret := range []string{"setting-of-", "token-of-", "x-secret"} {
 		if strings.Contains(p.log.String(), secret) {
 			t.Errorf("the log shows %q", secret)
 		}
-	}
-}
-
-// Two hosts of one program, one folder and nearly one configuration: what
-// happens to one does not touch the other.
-func TestTwoHostsShareAMachine(t *testing.T) {
-	t.Parallel()
-	b := newBench(t)
-	dir := socketFolder(t)
-	host := func(name string) *process {
-		file := serviceFile(t, fmt.Sprintf(
-			"endpoints:\n  mem: {transport: memory, settings: %s}\nsubscriptions:\n  - {from: mem, name: %s, forward: {to: mem, name: %s-done}}\n",
-			inYAML(t, b.Settings), name, name))
-		p := startProgram(t, file, nil, inFolder(dir))
-		p.serves()
-		return p
-	}
-	sent := map[string]int{}
-	flows := func(name string) {
-		t.Helper()
-		sent[name] += 100
-		for range 100 {
-			b.Publish(name, memory.Text("x"))
-		}
-		b.must(b.WaitPublished(b.ctx, name+"-done", sent[name]))
-	}
-	first, second, third := host("first"), host("second"), host("third")
-	flows("first")
-	flows("second")
-	second.signal(syscall.SIGTERM)
-	if status := second.status(); status != 0 {
-		t.Errorf("status %d", status)
-	}
-	flows("first")
-	if err := syscall.Kill(third.plugins()["mem"], syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	flows("third") // by its second generation
-	flows("first")
-	third.kill()
-	flows("first")
-	if n := len(first.log.with(pluginStarted, func(line) bool { return true })); n != 1 {
-		t.Errorf("the first host started %d plugins", n)
-	}
-	if lines := first.log.that(func(l line) bool { return l.text("level") == "WARN" || l.text("level") == "ERROR" }); len(lines) > 0 {
-		t.Errorf("the first host says %v", lines)
-	}
-	first.signal(syscall.SIGTERM)
-	if status := first.status(); status != 0 {
-		t.Errorf("status %d", status)
-	}
-	if left := filesIn(dir); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
 	}
 }

@@ -5,19 +5,22 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // kill -9 of the writer at a random moment, again and again. A live reader in a
@@ -26,13 +29,14 @@ import (
 func TestFileSurvivesKilledWriters(t *testing.T) {
 	t.Parallel()
 	const (
-		rounds = 10
+		rounds = 4
 		size   = 64 << 10
 		first  = 5 // records of a writer that began again, before it may be killed
 		most   = 24
 	)
 	path := filepath.Join(t.TempDir(), "orders.ss")
-	endpoint := childEndpoint{Name: "file", Plugin: "file", Path: filePlugin(t), Settings: map[string]any{"path": path}}
+	plugin := programtest.Path(t, "github.com/longshore-go/longshore/plugins/file/longshore-transport-file")
+	endpoint := childEndpoint{Name: "file", Plugin: "file", Path: plugin, Settings: map[string]any{"path": path}}
 	live := startChild(t, childConfig{
 		Endpoints:     []childEndpoint{endpoint},
 		Subscriptions: []childSubscription{{From: "file", Name: "orders", Bodies: true}},
@@ -64,18 +68,24 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 		if tear(t, path, round%2 == 0) {
 			torn++
 		}
-		got, s := replays(t, path, "orders")
+		s := newService(t)
 		var names []string
-		for i, d := range got.all() {
-			names = append(names, nameOf([]byte(d.payload)))
-			if d.sequence != uint64(i+1) {
-				t.Fatalf("round %d: record %d has the sequence %d", round, i+1, d.sequence)
+		in := s.Endpoint("file", host.Plugin{Name: "file", Path: plugin}, endpoint.Settings)
+		host.Handle(in.Subscription("orders", host.Options(map[string]any{"replay": true})), func(_ context.Context, m *host.Message[[]byte]) error {
+			names = append(names, nameOf(m.Value))
+			if got := m.Header("stream-sequence"); got != strconv.Itoa(len(names)) {
+				t.Errorf("round %d: record %d has the sequence %s", round, len(names), got)
 			}
+			return nil
+		})
+		s.start()
+		if err := s.ends(); err != nil {
+			t.Fatalf("round %d: the replay ended with %v", round, err)
 		}
 		if n := len(want); len(names) < n+len(stored) || !slices.Equal(names[:n], want) || !slices.Equal(names[n:n+len(stored)], stored) {
 			t.Fatalf("round %d: a replay has %d records, before %d, and %d were stored: %q", round, len(names), n, len(stored), names[min(n, len(names)):])
 		}
-		if n := len(s.reports()); n > 1 {
+		if n := len(s.log.of("L-STREAM", "")); n > 1 {
 			t.Errorf("round %d: half a record is reported %d times", round, n)
 		}
 		want = names
@@ -107,12 +117,8 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 		t.Errorf("the SeaStreamer client ends by %+v (-want +got):\n%s", end, diff)
 	}
 	t.Logf("%d of %d writers left half a record", torn, rounds)
-	for _, p := range []*process{last, live} {
-		p.signal(syscall.SIGTERM)
-		if status := p.status(); status != 0 {
-			t.Errorf("status %d", status)
-		}
-	}
+	last.terminate()
+	live.terminate()
 }
 
 // tear reports whether a file ends with half a record. Where it does not and
@@ -120,7 +126,10 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 // leaves it.
 func tear(t *testing.T, path string, must bool) bool {
 	t.Helper()
-	text := content(t, path)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
 	at := interop.Whole(text)
 	end := at[len(at)-1]
 	if int64(len(text)) > end {

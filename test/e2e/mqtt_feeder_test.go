@@ -15,6 +15,8 @@ import (
 
 	"github.com/eclipse/paho.golang/autopaho"
 	"github.com/eclipse/paho.golang/paho"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // tryHeader numbers the publishes of one message, from 1: what the broker has had
@@ -25,26 +27,26 @@ const tryHeader = "x-try"
 // feeder publishes with a client that is not ours until the broker has all of it,
 // however often that restarts.
 type feeder struct {
-	t    *testing.T
-	cm   *autopaho.ConnectionManager
-	sent atomic.Int64 // messages that the broker has
-	more atomic.Int64 // publishes beyond the first of a message
-	done sync.WaitGroup
+	ids     chan int64 // of messages to publish
+	allowed int64
+	cm      *autopaho.ConnectionManager
+	more    atomic.Int64 // publishes beyond the first of a message
+	done    sync.WaitGroup
 }
 
 // feeders is how many publishes wait for their answers at a time.
 const feeders = 64
 
-// feed publishes n messages to a topic, each with name as its payload, while may
-// allows the next one. All ends with the test, or with ctx.
-func feed(ctx context.Context, t *testing.T, server, topic string, qos byte, n int, name func(i int) string, may func(sent int64) bool) *feeder {
+// newFeeder returns a feeder of up to n messages to the topic "t". Their payloads are
+// their numbers.
+func newFeeder(t *testing.T, server string, qos byte, n int) *feeder {
 	t.Helper()
 	u, err := url.Parse(server)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	f := &feeder{t: t}
+	ctx, cancel := context.WithCancel(t.Context())
+	f := &feeder{ids: make(chan int64, n)}
 	f.cm, err = autopaho.NewConnection(ctx, autopaho.ClientConfig{
 		ServerUrls: []*url.URL{u}, KeepAlive: 30, CleanStartOnInitialConnection: true,
 		ReconnectBackoff: autopaho.NewConstantBackoff(20 * time.Millisecond),
@@ -53,39 +55,42 @@ func feed(ctx context.Context, t *testing.T, server, topic string, qos byte, n i
 	if err != nil {
 		t.Fatal(err)
 	}
-	var next atomic.Int64
 	for range feeders {
 		f.done.Go(func() {
-			for i := next.Add(1) - 1; i < int64(n) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				for look := time.NewTicker(time.Millisecond); !may(i) && ctx.Err() == nil; {
-					<-look.C
-				}
-				f.publish(ctx, topic, qos, name(int(i)))
+			for i := range f.ids {
+				f.publish(ctx, qos, strconv.FormatInt(i, 10))
 			}
 		})
 	}
 	t.Cleanup(func() {
 		cancel()
+		close(f.ids)
 		f.done.Wait()
 		<-f.cm.Done()
 	})
 	return f
 }
 
+// allow starts publishing the messages below n.
+func (f *feeder) allow(n int64) {
+	for ; f.allowed < n; f.allowed++ {
+		f.ids <- f.allowed
+	}
+}
+
 // publish publishes one message until the broker has it.
-func (f *feeder) publish(ctx context.Context, topic string, qos byte, payload string) {
+func (f *feeder) publish(ctx context.Context, qos byte, payload string) {
 	for try := 1; ctx.Err() == nil; try++ {
 		if f.cm.AwaitConnection(ctx) != nil {
 			return
 		}
-		limited, cancel := context.WithTimeout(ctx, patience)
+		limited, cancel := context.WithTimeout(ctx, waittest.Timeout)
 		_, err := f.cm.Publish(limited, &paho.Publish{
-			Topic: topic, QoS: qos, Payload: []byte(payload),
+			Topic: "t", QoS: qos, Payload: []byte(payload),
 			Properties: &paho.PublishProperties{User: paho.UserProperties{{Key: tryHeader, Value: strconv.Itoa(try)}}},
 		})
 		cancel()
 		if err == nil {
-			f.sent.Add(1)
 			return
 		}
 		f.more.Add(1)

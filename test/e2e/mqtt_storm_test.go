@@ -8,6 +8,7 @@ import (
 	"context"
 	"flag"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,7 +32,7 @@ type weather struct {
 
 // The storms of a test run, and those of make soak-mqtt.
 var (
-	gust = weather{2_000, 5, 2, 2}
+	gust = weather{1_200, 3, 1, 1}
 	gale = weather{100_000, 50, 20, 20}
 )
 
@@ -53,10 +54,11 @@ type mqttStorm struct {
 	out  int                   // of what is forwarded, -1 = nothing is
 	calm bool                  // what was disturbed has come again before the next event
 
-	tap      atomic.Int64 // messages that may be published
-	handled  atomic.Int64 // messages whose handler has acked
-	event    atomic.Int64 // how many there were
-	marks    atomic.Int64 // markers that were handled
+	feeder   *feeder
+	progress chan struct{} // signalled when handled grows
+	handled  atomic.Int64  // messages whose handler has acked
+	event    atomic.Int64  // how many there were
+	marks    atomic.Int64  // markers that were handled
 	mu       sync.Mutex
 	runs     map[mqttRun]int
 	again    []int // runs too many, by the event before them
@@ -79,7 +81,7 @@ func newMQTTStorm(t *testing.T, w weather, qos, out int) *mqttStorm {
 	}
 	t.Logf("%+v, seed %d", w, seed)
 	x := &mqttStorm{
-		t: t, w: w, qos: qos, out: out, rand: rand.New(rand.NewPCG(seed, 0)),
+		t: t, w: w, qos: qos, out: out, rand: rand.New(rand.NewPCG(seed, 0)), progress: make(chan struct{}, 1),
 		b:    mosquitto.Start(t, mosquitto.Config{Persistent: true, Quiet: true}),
 		runs: map[mqttRun]int{}, again: make([]int, 1+w.cuts+w.stops+w.kills), acked: make([]bool, w.messages),
 	}
@@ -145,6 +147,10 @@ func (x *mqttStorm) acks(message int) {
 	if !x.acked[message] {
 		x.acked[message] = true
 		x.handled.Add(1)
+		select {
+		case x.progress <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -152,48 +158,35 @@ func (x *mqttStorm) acks(message int) {
 func (x *mqttStorm) storms() {
 	x.t.Helper()
 	began := time.Now()
-	f := feed(x.t.Context(), x.t, x.b.URL(), "t", byte(x.qos), x.w.messages, strconv.Itoa, func(i int64) bool { return i < x.tap.Load() })
-	events := make([]func(), 0, len(x.again)-1)
-	for kind, n := range map[*func()]int{new(x.cut): x.w.cuts, new(x.stop): x.w.stops, new(x.kill): x.w.kills} {
-		for range n {
-			events = append(events, *kind)
-		}
-	}
+	x.feeder = newFeeder(x.t, x.b.URL(), byte(x.qos), x.w.messages)
+	events := slices.Concat(slices.Repeat([]func(){x.cut}, x.w.cuts), slices.Repeat([]func(){x.stop}, x.w.stops), slices.Repeat([]func(){x.kill}, x.w.kills))
 	x.rand.Shuffle(len(events), func(i, j int) { events[i], events[j] = events[j], events[i] })
 	step := int64(x.w.messages / len(x.again))
 	reserve := step - step*3/4
 	for i, e := range events {
 		done := int64(i) * step
 		if x.calm {
-			x.tap.Store(done + step*3/4)
+			x.feeder.allow(done + step*3/4)
 		} else {
 			// Keep messages in reserve, because a cut may wait for further packets.
-			x.tap.Store(min(done+2*step, int64(x.w.messages)-reserve))
+			x.feeder.allow(min(done+2*step, int64(x.w.messages)-reserve))
 		}
-		x.moves(f, done+step/2)
+		x.moves(done + step/2)
 		x.disturbs(e, reserve)
 		if x.calm {
-			x.moves(f, done+step)
+			x.moves(done + step)
 		}
 	}
-	x.tap.Store(int64(x.w.messages))
-	x.moves(f, int64(x.w.messages))
-	x.t.Logf("%d messages, %d of them published more than once, %v", x.w.messages, f.more.Load(), time.Since(began).Round(100*time.Millisecond))
+	x.feeder.allow(int64(x.w.messages))
+	x.moves(int64(x.w.messages))
+	x.t.Logf("%d messages, %d of them published more than once, %v", x.w.messages, x.feeder.more.Load(), time.Since(began).Round(100*time.Millisecond))
 }
 
-// moves waits until so many messages are handled, as long as there are more and
-// more.
-func (x *mqttStorm) moves(f *feeder, n int64) {
+// moves waits until n messages are handled.
+func (x *mqttStorm) moves(n int64) {
 	x.t.Helper()
-	last, since := int64(-1), time.Now()
-	for look := time.NewTicker(time.Millisecond); x.handled.Load() < n; <-look.C {
-		if now := x.handled.Load(); now != last {
-			last, since = now, time.Now()
-		}
-		if time.Since(since) > 2*patience {
-			x.t.Fatalf("it stands still after %d of %d, %d published, at event %d: %+v",
-				last, n, f.sent.Load(), x.event.Load(), x.s.Health().Endpoints[0])
-		}
+	for x.handled.Load() < n {
+		waittest.Receive(x.t, x.progress)
 	}
 }
 
@@ -244,7 +237,7 @@ func (x *mqttStorm) stop() {
 // kill kills the plugin.
 func (x *mqttStorm) kill() {
 	x.t.Helper()
-	killPlugin(x.t, x.s, "in")
+	x.s.killPlugin("in")
 }
 
 // disturbs does one of these, and waits until the service is connected again. There
@@ -254,7 +247,7 @@ func (x *mqttStorm) disturbs(how func(), more int64) {
 	x.event.Add(1)
 	before := x.p.Count(proxy.ToClient, proxy.Connack)
 	how()
-	x.tap.Add(more)
+	x.feeder.allow(x.feeder.allowed + more)
 	x.p.AwaitThat("the service is back", func() bool { return x.p.Count(proxy.ToClient, proxy.Connack) > before })
 }
 
@@ -284,8 +277,8 @@ func (x *mqttStorm) settled() {
 	next.serve()
 	x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte("new"), QoS: 1})
 	waittest.Until(x.t, "what is new is handled", func() bool { return runs.runs("new") == 1 })
-	if keys := runs.keys(); len(keys) != 1 {
-		x.t.Errorf("after the stop %d messages came again: %.200q", len(keys)-1, keys)
+	if _, n := runs.total(); n != 1 {
+		x.t.Errorf("after the stop %d messages came again", n-1)
 	}
 	next.stops()
 }
@@ -342,6 +335,7 @@ func (x *mqttStorm) arrived() (doubles int) {
 // flight. What is forwarded on the way arrives, and so does what is retried by
 // copies.
 func TestStormOverMQTT(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name  string
 		qos   int

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
-	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // inFlight is how many publishes of a child wait for their receipts.
@@ -38,10 +38,12 @@ func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint
 			defer close(sent)
 			for i := 0; i < p.Count && ctx.Err() == nil; i++ {
 				name := fmt.Sprintf("%s-%d", p.Prefix, i)
-				pending, err := to.PublishAsync(ctx, body(name, p.Size))
-				for p.Routed && i == 0 && err == nil && unrouted(ctx, pending) {
+				var pending *host.Pending
+				var err error
+				waittest.Within(waittest.Timeout, func() bool {
 					pending, err = to.PublishAsync(ctx, body(name, p.Size))
-				}
+					return !p.Routed || i > 0 || err != nil || !unrouted(ctx, pending)
+				})
 				sent <- func() {
 					if err == nil {
 						_, err = pending.Receipt(ctx)
@@ -60,15 +62,10 @@ func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint
 	}
 }
 
-// unrouted reports that a message has gone to nobody, after a while that it is not
-// published again in.
+// unrouted reports whether a message reached no subscriber.
 func unrouted(ctx context.Context, pending *host.Pending) bool {
 	r, err := pending.Receipt(ctx)
-	if err != nil || !r.Unrouted {
-		return false
-	}
-	<-time.After(pollMost)
-	return true
+	return err == nil && r.Unrouted
 }
 
 // body is a payload of a size that can be told whole from spoiled: its name, and

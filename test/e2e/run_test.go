@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
@@ -32,15 +31,14 @@ type process struct {
 	log    *book
 	events chan event // of a child
 	ended  chan struct{}
-	began  time.Time
 }
 
 // started starts a command in a process group of its own.
 func started(t *testing.T, cmd *exec.Cmd, change func(*exec.Cmd)) *process {
 	t.Helper()
-	p := &process{t: t, cmd: cmd, log: &book{}, events: make(chan event, 10_000), ended: make(chan struct{}), began: time.Now()}
+	p := &process{t: t, cmd: cmd, log: &book{}, events: make(chan event, 10_000), ended: make(chan struct{})}
 	cmd.Stderr = p.log
-	cmd.WaitDelay = late
+	cmd.WaitDelay = waittest.Timeout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if change != nil {
 		change(cmd)
@@ -155,19 +153,12 @@ func asMap(t *testing.T, set settings.Settings) map[string]any {
 // next waits for the next event of a kind and drops those before it.
 func (p *process) next(kind string) event {
 	p.t.Helper()
-	limit := time.NewTimer(patience)
-	defer limit.Stop()
 	for {
-		select {
-		case e, ok := <-p.events:
-			if !ok {
-				p.t.Fatalf("the child ended before it told %q", kind)
-			}
-			if e.Kind == kind {
-				return e
-			}
-		case <-limit.C:
-			p.t.Fatalf("the child does not tell %q", kind)
+		switch e := waittest.Receive(p.t, p.events); e.Kind {
+		case kind:
+			return e
+		case "":
+			p.t.Fatalf("the child ended before it reported %q", kind)
 		}
 	}
 }
@@ -192,15 +183,6 @@ func (p *process) says(attrs ...string) line {
 
 // serves waits until the host of a program serves.
 func (p *process) serves() { p.t.Helper(); p.says("msg", "host is ready") }
-
-// servesSoon is serves of a host that nothing of a former one keeps from it.
-func (p *process) servesSoon() {
-	p.t.Helper()
-	p.serves()
-	if took := time.Since(p.began); took > 10*time.Second+late {
-		p.t.Errorf("it serves after %v", took)
-	}
-}
 
 // signal sends a signal to the host alone.
 func (p *process) signal(s syscall.Signal) {
@@ -229,47 +211,28 @@ func (p *process) kill() {
 // status waits for the end and returns the exit status, -1 after a signal.
 func (p *process) status() int {
 	p.t.Helper()
-	select {
-	case <-p.ended:
-		p.pluginsGo()
-		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
-		p.t.Fatalf("process %d does not end", p.cmd.Process.Pid)
-		return -1
+	waittest.Receive(p.t, p.ended)
+	p.pluginsGo()
+	return p.cmd.ProcessState.ExitCode()
+}
+
+// terminate sends SIGTERM and checks that the process exits with status 0.
+func (p *process) terminate() {
+	p.t.Helper()
+	p.signal(syscall.SIGTERM)
+	if status := p.status(); status != 0 {
+		p.t.Errorf("exit status %d after SIGTERM, want 0", status)
 	}
 }
 
-// plugins returns the pids of the plugins that the log tells of, by endpoint.
-func (p *process) plugins() map[string]int {
-	pids := map[string]int{}
-	for _, l := range p.log.with(pluginStarted, func(l line) bool { return l.text("msg") == pluginStarted }) {
-		if pid, ok := l["pid"].(float64); ok {
-			pids[l.text("endpoint")] = int(pid)
-		}
-	}
-	return pids
-}
+func (p *process) plugins() map[string]int { return p.log.plugins() }
 
 // pluginsGo checks that no plugin outlives its host.
 func (p *process) pluginsGo() {
 	p.t.Helper()
 	for endpoint, pid := range p.plugins() {
-		for deadline := time.Now().Add(late); alive(pid); time.Sleep(2 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				p.t.Errorf("plugin %d of %s outlives its host", pid, endpoint)
-				break
-			}
-		}
-	}
-}
-
-// gate returns a folder of gates, and what opens one.
-func gates(t *testing.T) (dir string, open func(name string)) {
-	dir = t.TempDir()
-	return dir, func(name string) {
-		t.Helper()
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
-			t.Fatal(err)
+		if !waittest.Within(waittest.Timeout, func() bool { return !alive(pid) }) {
+			p.t.Errorf("plugin %d of %s outlives its host", pid, endpoint)
 		}
 	}
 }
@@ -278,4 +241,13 @@ func gates(t *testing.T) (dir string, open func(name string)) {
 func lineCount(path string) int {
 	text, _ := os.ReadFile(path)
 	return strings.Count(string(text), "\n")
+}
+
+// alive reports whether a process runs; one that nobody has waited for does not.
+func alive(pid int) bool {
+	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil {
+		_, rest, _ := strings.Cut(string(stat), ") ")
+		return !strings.HasPrefix(rest, "Z")
+	}
+	return syscall.Kill(pid, 0) == nil
 }

@@ -6,12 +6,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -69,9 +70,6 @@ func (b *book) of(code, subscription string) []line {
 	})
 }
 
-// that returns the lines that ok says.
-func (b *book) that(ok func(line) bool) []line { return b.with("", ok) }
-
 // with returns those of the lines with a word that ok says.
 func (b *book) with(word string, ok func(line) bool) []line {
 	b.mu.Lock()
@@ -94,9 +92,31 @@ func (b *book) with(word string, ok func(line) bool) []line {
 	return out
 }
 
-// above returns the lines above level debug.
-func (b *book) above() []line {
-	return b.that(func(l line) bool { return l.text("level") != "DEBUG" })
+// having returns the lines of a level, "" = any, that have all of words in them.
+func (b *book) having(level string, words ...string) []line {
+	return b.with(level, func(l line) bool {
+		if level != "" && l.text("level") != level {
+			return false
+		}
+		text := fmt.Sprint(map[string]any(l))
+		for _, w := range words {
+			if !strings.Contains(text, w) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// plugins returns the latest logged process ID of each endpoint's plugin.
+func (b *book) plugins() map[string]int {
+	pids := map[string]int{}
+	for _, l := range b.with(pluginStarted, func(l line) bool { return l.text("msg") == pluginStarted }) {
+		if pid, ok := l["pid"].(float64); ok {
+			pids[l.text("endpoint")] = int(pid)
+		}
+	}
+	return pids
 }
 
 func (b *book) String() string {
@@ -112,8 +132,7 @@ type service struct {
 	log  *book
 	stop context.CancelFunc
 	done chan struct{}
-	err  error     // valid once done
-	end  time.Time // likewise
+	err  error // valid once done
 }
 
 func newService(t *testing.T, opts ...host.Option) *service {
@@ -126,7 +145,10 @@ func newService(t *testing.T, opts ...host.Option) *service {
 
 // patient are limits of a host that a plugin keeps on a busy machine.
 func patient() []host.Option {
-	return []host.Option{host.WithStartLimit(patience), host.WithHeartbeat(time.Second, int(patience/time.Second))}
+	return []host.Option{
+		host.WithStartLimit(waittest.Timeout), host.WithConnectLimit(waittest.Timeout),
+		host.WithHeartbeat(time.Second, int(waittest.Timeout/time.Second)),
+	}
 }
 
 // start runs the host; the end of the test aborts it.
@@ -137,7 +159,6 @@ func (s *service) start() {
 	go func() {
 		defer close(s.done)
 		s.err = s.Run(ctx)
-		s.end = time.Now()
 	}()
 	s.t.Cleanup(func() {
 		cancel()
@@ -161,27 +182,34 @@ func tail(text string) string {
 // serve runs the host until it is ready.
 func (s *service) serve() {
 	s.t.Helper()
+	s.startUntil("the host is ready", s.Ready)
+}
+
+// serveWithoutPeers runs the host until startup has finished, even if an endpoint
+// is not connected.
+func (s *service) serveWithoutPeers() {
+	s.t.Helper()
+	s.startUntil("the host serves", func() bool { return s.Health().State == host.StateServing })
+}
+
+func (s *service) startUntil(what string, done func() bool) {
+	s.t.Helper()
 	s.start()
-	waittest.Until(s.t, "the host is ready", func() bool {
+	waittest.Until(s.t, what, func() bool {
 		select {
 		case <-s.done:
 			s.t.Fatalf("the host does not start: %v", s.err)
 		default:
 		}
-		return s.Ready()
+		return done()
 	})
 }
 
 // ends waits for the end of Run and returns what it returned.
 func (s *service) ends() error {
 	s.t.Helper()
-	select {
-	case <-s.done:
-		return s.err
-	case <-time.After(patience):
-		s.t.Fatal("the host does not stop")
-		return nil
-	}
+	waittest.Receive(s.t, s.done)
+	return s.err
 }
 
 // stops stops the host, which must end in order.
@@ -193,15 +221,78 @@ func (s *service) stops() {
 	}
 }
 
-// refused runs the host, which must not start.
-func (s *service) refused() *host.StartError {
+// killPlugin sends SIGKILL to the latest plugin process of an endpoint.
+func (s *service) killPlugin(endpoint string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	err := s.Run(ctx)
-	var e *host.StartError
-	if !errors.As(err, &e) || len(e.Findings) == 0 {
-		s.t.Fatalf("got %v, want a *StartError with findings", err)
+	pid := s.log.plugins()[endpoint]
+	if pid == 0 {
+		s.t.Fatalf("no plugin of %s was started", endpoint)
 	}
-	return e
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// counters returns those of a subscription.
+func (s *service) counters(subscription string) host.Counters {
+	s.t.Helper()
+	for _, e := range s.Health().Endpoints {
+		for _, sub := range e.Subscriptions {
+			if sub.Name == subscription {
+				return sub.Counters
+			}
+		}
+	}
+	s.t.Fatalf("there is no subscription %s", subscription)
+	return host.Counters{}
+}
+
+// to publishes to a name of an endpoint.
+func (s *service) to(e *host.Endpoint, name string) *host.Publisher[[]byte] {
+	return host.To[[]byte](s.Host, e.To(name))
+}
+
+// notes handles a subscription with f, and records each run.
+func (s *service) notes(sub *host.Subscription, f func(m *host.Message[[]byte]) error, rules ...host.Rule) *tally {
+	runs := &tally{}
+	host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
+		runs.ran(m)
+		return f(m)
+	}, rules...)
+	return runs
+}
+
+func acks(*host.Message[[]byte]) error { return nil }
+
+// tally records the attempt number of each handler run, by payload.
+type tally struct {
+	mu        sync.Mutex
+	byPayload map[string][]uint64
+}
+
+func (r *tally) ran(m *host.Message[[]byte]) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPayload == nil {
+		r.byPayload = map[string][]uint64{}
+	}
+	r.byPayload[string(m.Value)] = append(r.byPayload[string(m.Value)], m.Attempt())
+}
+
+func (r *tally) attempts(payload string) []uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.byPayload[payload])
+}
+
+func (r *tally) runs(payload string) int { return len(r.attempts(payload)) }
+
+// total returns the number of runs and of distinct payloads.
+func (r *tally) total() (runs, distinct int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, attempts := range r.byPayload {
+		runs += len(attempts)
+	}
+	return runs, len(r.byPayload)
 }

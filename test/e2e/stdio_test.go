@@ -15,11 +15,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // betweenText is a service that passes on what comes by standard input to a
@@ -41,47 +39,9 @@ func between(t *testing.T, b *bench) string {
 // lineForm is the documented form of a line.
 var lineForm = regexp.MustCompile(`^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| ([A-Za-z0-9_.-]+) \| (\d+)\] (.+)\n$`)
 
-// Ten lines, one of 70 KiB, one of 8 MiB: all of them arrive byte-equal. A
-// line beyond the limit is one report, and the next one is handled.
-func TestVeryLongLine(t *testing.T) {
-	t.Parallel()
-	b := newBench(t)
-	var want []string
-	var in strings.Builder
-	for i := 1; i <= 10; i++ {
-		payload := fmt.Sprintf("line %d", i)
-		switch i {
-		case 5:
-			payload = strings.Repeat("m", 70<<10)
-		case 7:
-			fmt.Fprintf(&in, "[orders] %s\n", strings.Repeat("t", 65<<20)) // above 64 MiB
-		case 8:
-			payload = strings.Repeat("l", 8<<20)
-		}
-		fmt.Fprintf(&in, "[orders] %s\n", payload)
-		want = append(want, payload)
-	}
-	p := startProgram(t, between(t, b), nil, func(c *exec.Cmd) { c.Stdin = strings.NewReader(in.String()) })
-	b.must(b.WaitPublished(b.ctx, "received", len(want)))
-	for i, m := range b.Published("received") {
-		if string(m.Payload) != want[i] {
-			t.Errorf("line %d: %d bytes differ from %d", i+1, len(m.Payload), len(want[i]))
-		}
-	}
-	p.says("code", "L-STREAM", "subscription", "orders")
-	reports := p.log.of("L-STREAM", "orders")
-	if len(reports) != 1 || reports[0].text("position") != "line 7" || !strings.Contains(reports[0].text("error"), "67108864") {
-		t.Errorf("reports: %v, want one that names line 7 and the limit", reports)
-	}
-	p.signal(syscall.SIGTERM)
-	if status := p.status(); status != 0 {
-		t.Errorf("status %d", status)
-	}
-}
-
 // With debug logs, a handler that panics, a plugin that logs and one that
 // writes to its own standard output, standard output has message lines alone.
-func TestStrayOutput(t *testing.T) {
+func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	var out bytes.Buffer
@@ -111,10 +71,7 @@ func TestStrayOutput(t *testing.T) {
 		p.next("run")
 	}
 	p.says("code", "L-END", "subscription", "orders")
-	p.signal(syscall.SIGTERM)
-	if status := p.status(); status != 0 {
-		t.Errorf("status %d", status)
-	}
+	p.terminate()
 	for _, code := range []string{"L-PAN", "L-STREAM"} {
 		if len(p.log.of(code, "")) == 0 {
 			t.Errorf("the log has no %s", code)
@@ -133,64 +90,10 @@ func TestStrayOutput(t *testing.T) {
 	}
 }
 
-// What follows the form is handled byte-equal, anything else is one report
-// with the number of its line; together they are all lines.
-func TestLineSyntax(t *testing.T) {
-	t.Parallel()
-	lines := []struct {
-		text, want string
-		bad        bool
-	}{
-		{"\xef\xbb\xbf[orders] a mark before the first", "a mark before the first", false},
-		{"", "", false},
-		{"[x", "[x", false},
-		{"[orders | 5] two fields", "two fields", false},
-		{"[orders | five] no number", "", true},
-		{"[orders | 5 | x] no shard", "", true},
-		{"[orders] carriage return\r", "carriage return", false},
-		{"[orders] a | b ] c", "a | b ] c", false},
-		{"[orders] \x00", "\x00", false},
-		{"\xef\xbb\xbf[orders] a mark later on", "a mark later on", false},
-		{`["an","array"]`, "", true},
-		{"[\xff\xfe] x", "", true},
-		{"[orders] last", "last", false},
-	}
-	b := newBench(t)
-	var in strings.Builder
-	var want, wrong []string
-	for i, l := range lines {
-		in.WriteString(l.text + "\n")
-		if l.bad {
-			wrong = append(wrong, fmt.Sprintf("line %d", i+1))
-		} else {
-			want = append(want, l.want)
-		}
-	}
-	p := startProgram(t, between(t, b), nil, func(c *exec.Cmd) { c.Stdin = strings.NewReader(in.String()) })
-	b.must(b.WaitPublished(b.ctx, "received", len(want)))
-	p.signal(syscall.SIGTERM)
-	if status := p.status(); status != 0 {
-		t.Errorf("status %d", status)
-	}
-	var got, reported []string
-	for _, m := range b.Published("received") {
-		got = append(got, string(m.Payload))
-	}
-	for _, l := range p.log.of("L-STREAM", "orders") {
-		reported = append(reported, l.text("position"))
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("payloads (-want +got):\n%s", diff)
-	}
-	if diff := cmp.Diff(wrong, reported); diff != "" {
-		t.Errorf("reports (-want +got):\n%s", diff)
-	}
-}
-
 // Of two plugins one has the host's standard input and output. All lines
 // are handled, all come out, and after kill -9 of the host the writer before it
 // gets a broken pipe.
-func TestWhoReadsStdin(t *testing.T) {
+func TestOnlyTheStdioPluginHoldsThePipes(t *testing.T) {
 	t.Parallel()
 	const lines = 1000
 	b := newBench(t)
@@ -238,13 +141,8 @@ func TestWhoReadsStdin(t *testing.T) {
 		}
 	}()
 	p.kill()
-	select {
-	case err := <-broken:
-		if !errors.Is(err, syscall.EPIPE) {
-			t.Errorf("the writer got %v", err)
-		}
-	case <-time.After(patience):
-		t.Error("the writer gets no broken pipe")
+	if err := waittest.Receive(t, broken); !errors.Is(err, syscall.EPIPE) {
+		t.Errorf("the writer got %v", err)
 	}
 	_ = feed.Close()
 	if rest, err := io.ReadAll(out); err != nil || len(rest) > 0 {

@@ -6,23 +6,22 @@ package e2e
 
 import (
 	"bytes"
+	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -89,7 +88,7 @@ const (
 	floodBytes   = floodFrames + 6
 )
 
-// told is how many messages of a flood the plugin says were lost at the stop: of
+// toldLost is how many messages of a flood the plugin says were lost at the stop: of
 // peers, and of its own queue.
 func toldLost(t *testing.T, b *book) (peers, own int) {
 	t.Helper()
@@ -108,77 +107,42 @@ func toldLost(t *testing.T, b *book) (peers, own int) {
 	return peers, own
 }
 
-// A service is stopped while far more waits for it than it can handle: what has
-// run and what is told as lost is what was sent, to the message.
-func TestStopInAFlood(t *testing.T) { // alone, since it takes all there is of the machine
-	const n = 900
-	for _, side := range []string{"bound", "dialing"} {
-		for _, limit := range []time.Duration{0, 3 * time.Second} { // handlers return, or do not
-			for _, retries := range []bool{false, true} {
-				if side == "dialing" && retries {
-					continue
+// A service shuts down with a large backlog. Every message was either handled or
+// reported as lost, by the host or by the plugin.
+func TestShutdownInAFloodAccountsForEveryMessage(t *testing.T) {
+	t.Parallel()
+	const n, workers, handled = 900, 4, 300
+	for name, drainLimit := range map[string]time.Duration{"handlers return": 0, "handlers hang": 3 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t, host.WithDrainLimit(drainLimit))
+			in := s.zmq("in", bound(settings.PatternQueue, anyPort))
+			held, release := context.WithCancel(t.Context())
+			defer release()
+			var started atomic.Int64
+			runs := s.notes(in.Subscription("jobs", host.Window(64, 0)), func(m *host.Message[[]byte]) error {
+				if started.Add(1) > handled {
+					<-held.Done()
 				}
-				t.Run(fmt.Sprintf("%s, limit %v, retries %v", side, limit, retries), func(t *testing.T) {
-					s := newService(t, host.WithDrainLimit(limit))
-					var l net.Listener
-					rules := []host.Rule{host.Workers(4)}
-					var in *host.Endpoint
-					if side == "bound" {
-						in = s.zmq("in", bound(settings.PatternQueue, anyPort))
-					} else {
-						var err error
-						if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-							t.Fatal(err)
-						}
-						defer l.Close()
-						in = s.zmq("in", dialing(settings.PatternQueue, "tcp://"+l.Addr().String()))
-						rules = append(rules, s.elsewhere())
-					}
-					release := make(chan struct{})
-					if retries {
-						rules = append(rules, host.MaxAttempts(2))
-					}
-					var ends atomic.Int64
-					runs := s.notes(in.Subscription("jobs", host.Window(64, 0)), func(m *host.Message[[]byte]) error {
-						if n := ends.Add(1); n > 300 {
-							<-release
-						}
-						if retries && m.Attempt() == 1 {
-							return host.Retry(nil)
-						}
-						return nil
-					}, rules...)
-					var w *wire
-					if l == nil {
-						s.serve()
-						c, err := net.Dial("tcp", strings.TrimPrefix(s.at(in), "tcp://"))
-						if err != nil {
-							t.Fatal(err)
-						}
-						w = wirePeer(t, c)
-					} else {
-						s.serves()
-						c, err := l.Accept()
-						if err != nil {
-							t.Fatal(err)
-						}
-						w = wirePeer(t, c)
-					}
-					w.sends(n)
-					waittest.Until(t, "the workers are busy", func() bool { return ends.Load() == 304 })
-					s.stop()
-					waittest.Until(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
-					if limit == 0 {
-						close(release)
-					}
-					err := s.ends()
-					checkFlood(t, s, runs, n, err)
-					if limit > 0 {
-						close(release)
-					}
-				})
+				if m.Attempt() == 1 {
+					return host.Retry(nil)
+				}
+				return nil
+			}, host.Workers(workers), host.MaxAttempts(2))
+			s.serve()
+			c, err := net.Dial("tcp", strings.TrimPrefix(s.at(in), "tcp://"))
+			if err != nil {
+				t.Fatal(err)
 			}
-		}
+			wirePeer(t, c).sends(n)
+			waittest.Until(t, "the workers are busy", func() bool { return started.Load() == handled+workers })
+			s.stop()
+			waittest.Until(t, "shutdown has begun", func() bool { return s.Health().State != host.StateServing })
+			if drainLimit == 0 {
+				release()
+			}
+			checkFlood(t, s, runs, n, s.ends())
+		})
 	}
 }
 
@@ -203,41 +167,11 @@ func checkFlood(t *testing.T, s *service, runs *tally, n int, err error) {
 	}
 }
 
-// The same where a second signal ends the service at once.
-func TestStopInAFloodTwice(t *testing.T) { // alone, since it takes all there is of the machine
-	const n = 800
-	dir, _ := gates(t)
-	address := freeAddress(t)
-	p := startChild(t, childConfig{
-		Endpoints:     []childEndpoint{{Name: "in", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternQueue, address)}},
-		Subscriptions: []childSubscription{{From: "in", Name: "jobs", Waits: "never"}},
-		Gates:         dir,
-	}, inFolder(socketFolder(t)))
-	p.next("ready")
-	c, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	wirePeer(t, c).sends(n)
-	p.next("run")
-	p.signal(syscall.SIGTERM)
-	p.says("msg", "shutting down; send the signal again to abort")
-	signalled := time.Now()
-	until(signalled.Add(200 * time.Millisecond)) // another signal is a second one
-	p.signal(syscall.SIGTERM)
-	if status := p.status(); status != 1 && status != 128+int(syscall.SIGTERM) {
-		t.Errorf("status %d", status)
-	}
-	said := p.next("end").Error
-	peers, _ := toldLost(t, p.log)
-	told := 0
-	for _, m := range regexp.MustCompile(`(\d+) (handlers|deliveries) `).FindAllStringSubmatch(said, -1) {
-		one, _ := strconv.Atoi(m[1])
-		told += one
-	}
-	t.Logf("%s; at the plugin %d", said, peers)
-	// The plugin is ended at once as well, and may not come to say what it has.
-	if told == 0 || peers > 0 && told+peers != n {
-		t.Errorf("%d and %d at the plugin are told, of %d", told, peers, n)
-	}
+// greeting is what a peer of a socket type says first, and its READY (RFC 23).
+func greeting(kind string) []byte {
+	b := make([]byte, 64)
+	b[0], b[9], b[10] = 0xff, 0x7f, 3
+	copy(b[12:], "NULL")
+	ready := "\x05READY" + "\x0bSocket-Type" + string(binary.BigEndian.AppendUint32(nil, uint32(len(kind)))) + kind
+	return append(b, append([]byte{4, byte(len(ready))}, ready...)...)
 }

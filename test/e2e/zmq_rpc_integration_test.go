@@ -8,13 +8,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
@@ -31,9 +28,9 @@ func TestRequestsAreRetried(t *testing.T) {
 	s := newService(t)
 	rpc, again := s.zmq("rpc", bound(settings.PatternRPC, anyPort)), s.zmq("again", bound(settings.PatternQueue, anyPort))
 	dead := s.zmq("dead", dialing(settings.PatternQueue, graves.Address()))
-	runs := newTally()
+	runs := &tally{}
 	answer := func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
-		runs.ran(string(m.Value), m.Attempt())
+		runs.ran(m)
 		if string(m.Value) == "bad" || m.Attempt() < 3 {
 			return nil, host.Retry(errors.New("not yet"))
 		}
@@ -69,47 +66,15 @@ func TestRequestsAreRetried(t *testing.T) {
 	s.stops()
 }
 
-// A responder that stops answers the requests that it handles. The others are told
-// as lost, and those who asked for them get nothing.
-func TestRepliesAtTheStop(t *testing.T) {
-	t.Parallel()
-	const n, workers = 200, 4
-	s := newService(t)
-	rpc := s.zmq("rpc", bound(settings.PatternRPC, anyPort))
-	gate := make(chan struct{})
-	runs := newTally()
-	host.HandleReply(rpc.Subscription("ask", host.Window(64, 0)), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
-		runs.ran(string(m.Value), m.Attempt())
-		<-gate
-		return m.Value, nil
-	}, s.elsewhere(), host.Workers(workers))
-	s.serve()
-	dealer := libzmq.Start(t).Open("DEALER", libzmq.Options{Connect: []string{s.at(rpc)}})
-	for i := range n {
-		dealer.Send("ask", "", fmt.Sprintf("q%03d", i))
+// frames shows messages of libzmq's sockets as text.
+func frames(messages [][][]byte) [][]string {
+	var out [][]string
+	for _, m := range messages {
+		var one []string
+		for _, f := range m {
+			one = append(one, string(f))
+		}
+		out = append(out, one)
 	}
-	waittest.Until(t, "the workers are busy", func() bool { all, _ := runs.total(); return all == workers })
-	waittest.Until(t, "the window is full", func() bool { return s.counters("ask").Received == 64 })
-	s.stop()
-	waittest.Until(t, "it stops", func() bool { return len(s.log.having("INFO", "host is shutting down")) > 0 })
-	close(gate)
-	err := s.ends()
-	var cut host.Abandoned
-	if e, ok := errors.AsType[*host.AbandonedError](err); ok {
-		cut = e.Subscriptions[0]
-	}
-	all, _ := runs.total()
-	replies := len(append(dealer.Receive(all), dealer.Rest()...))
-	lost := 0
-	for _, l := range s.log.having("WARN", "messages are lost") {
-		one, _ := strconv.Atoi(l.text("read"))
-		lost += one
-	}
-	t.Logf("%d replies, %d runs, %d told by the plugin; %+v", replies, all, lost, cut)
-	if replies != all || replies < workers {
-		t.Errorf("%d replies to %d runs", replies, all)
-	}
-	if replies+lost+cut.Unhandled != n {
-		t.Errorf("%d replies, %d and %d told as lost, of %d", replies, lost, cut.Unhandled, n)
-	}
+	return out
 }

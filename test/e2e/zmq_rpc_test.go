@@ -19,7 +19,7 @@ import (
 
 // A queue that takes the copies of requests and would reply over itself is warned
 // of at the start.
-func TestRepliesOverTheWrongEndpoint(t *testing.T) {
+func TestRetriedRequestsWithoutReplyOnAreWarnedAbout(t *testing.T) {
 	t.Parallel()
 	for _, right := range []bool{false, true} {
 		s := newService(t)
@@ -33,7 +33,7 @@ func TestRepliesOverTheWrongEndpoint(t *testing.T) {
 		host.HandleReply(again.Subscription("again"), answer, rules...)
 		s.serve()
 		s.stops()
-		lines := s.log.that(func(l line) bool { return l.text("code") == "L-CHECK" && l.text("option") == "ReplyOn" })
+		lines := s.log.with("L-CHECK", func(l line) bool { return l.text("code") == "L-CHECK" && l.text("option") == "ReplyOn" })
 		if right == (len(lines) > 0) || !right && !strings.Contains(fmt.Sprint(lines), "ask of endpoint rpc") {
 			t.Errorf("with the rule %v: %v", right, lines)
 		}
@@ -65,13 +65,13 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	failed := map[string]int{}
-	half := make(chan struct{}, workers*each)
+	returned := make(chan struct{}, workers*each)
 	for w := range workers {
 		all.Go(func() {
 			for i := range each {
 				text := fmt.Sprintf("%d-%d", w, i)
-				got, err := host.Request[[]byte, []byte](t.Context(), s.Host, out.To("ask"), []byte(text), host.WithTimeout(patience))
-				half <- struct{}{}
+				got, err := host.Request[[]byte, []byte](t.Context(), s.Host, out.To("ask"), []byte(text), host.WithTimeout(waittest.Timeout))
+				returned <- struct{}{}
 				switch e := new(host.RequestError); {
 				case err == nil && string(got) != "re "+text:
 					t.Errorf("%s is answered %q", text, got)
@@ -85,8 +85,8 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 			}
 		})
 	}
-	waittest.Until(t, "half of them are answered", func() bool { return len(half) > workers*each/4 })
-	killPlugin(t, one, "rpc")
+	waittest.Until(t, "a quarter of the requests have returned", func() bool { return len(returned) > workers*each/4 })
+	one.killPlugin("rpc")
 	all.Wait()
 	t.Logf("failed, by deadline: %v", failed)
 	if n := failed["true, maybe sent true"] + failed["true, maybe sent false"]; n > 0 {

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package e2e
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/zmq/settings"
+)
+
+// IPC sockets: their files are gone soon after kill -9 of the host,
+// though nobody has closed them. After kill -9 of its plugin the next one takes
+// the file that it has left.
+func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(socketFolder(t), "s.sock")
+	c := childConfig{
+		Endpoints:     []childEndpoint{{Name: "in", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternQueue, "ipc://"+path)}},
+		Subscriptions: []childSubscription{{From: "in", Name: "jobs", Tells: true}},
+	}
+	push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{"ipc://" + path}})
+	p := startChild(t, c, inFolder(socketFolder(t)))
+	p.next("ready")
+	push.Sees("HANDSHAKE_SUCCEEDED")
+	push.Send("jobs", "", "x")
+	p.next("run")
+	waittest.Until(t, "the plugin's pid is logged", func() bool { return p.plugins()["in"] > 0 })
+	if err := syscall.Kill(p.plugins()["in"], syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	push.Sees("DISCONNECTED") // else it would send to who is gone
+	push.Sees("HANDSHAKE_SUCCEEDED")
+	waittest.Until(t, "its plugin is started again", func() bool { return len(p.log.having("INFO", "endpoint is up")) == 2 })
+	push.Send("jobs", "", "y")
+	p.next("run")
+	p.kill()
+	push.Sees("DISCONNECTED")
+	waittest.Until(t, "the file is gone", func() bool {
+		_, err := os.Stat(path)
+		return errors.Is(err, fs.ErrNotExist)
+	})
+}
