@@ -115,7 +115,9 @@ func TestAdminErrorsNameTheFix(t *testing.T) {
 }
 
 func TestDemoConsoleHasLiveTraffic(t *testing.T) {
-	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
-	url, token, _ := startAdmin(t, command(t, "demo", "--console"))
+	t.Parallel()
+	cmd := command(t, "demo", "--console")
+	cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_TOKEN=")
+	url, token, _ := startAdmin(t, cmd)
 	awaitResponse(t, url+"api/v1/dead-letters/groups", token, "unknown address")
 }

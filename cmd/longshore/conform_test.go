@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package main
 
 import (
@@ -20,9 +22,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/liar/liartest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
-
-// plugin is the path of a plugin that was built.
-func plugin(name string) string { return filepath.Join(bin, "longshore-transport-"+name) }
 
 // settingsOf writes a settings file.
 func settingsOf(t *testing.T, text string) string {
@@ -72,6 +71,7 @@ var caseLine = regexp.MustCompile(`(?m)^(ok  |FAIL|-   )  ([a-z]+/[a-z0-9-]+) `)
 // An honest plugin passes, on the screen and on the cards; the host that one
 // case kills is the command itself.
 func TestConform(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cmd := command(t, "conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest+"token: hunter2\n"), "--run", "^(kill/host|settle/|honesty/)",
 		"--card", filepath.Join(dir, "card.json"), "--card", filepath.Join(dir, "card.md"))
@@ -116,6 +116,7 @@ func TestConform(t *testing.T) {
 
 // Other forms of the output are the cards; a stable one is the same again.
 func TestConformOutput(t *testing.T) {
+	t.Parallel()
 	args := []string{"conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest), "--run", "^credit/messages$", "--stable", "-o"}
 	first := finish(t, command(t, append(args, "json")...))
 	again := finish(t, command(t, append(args, "json")...))
@@ -133,6 +134,7 @@ func TestConformOutput(t *testing.T) {
 
 // A lie turns the card red.
 func TestConformLiar(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "card.json")
 	r := finish(t, command(t, "conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest+"lie: ignores-credit\n"),
 		"--run", "^(credit/messages|settle/ack)$", "--card", path))
@@ -217,55 +219,6 @@ func TestConformInterrupted(t *testing.T) {
 	}
 }
 
-// A second signal ends at once, whatever the first one waits for: here an
-// injector that is killed two seconds after it. A machine that takes that long for
-// the second one shows nothing.
-func TestConformInterruptedTwice(t *testing.T) {
-	const killed, tries = 2 * time.Second, 10
-	for range tries {
-		left, took := interruptTwice(t)
-		if left {
-			return
-		}
-		if took < killed {
-			t.Fatalf("the folder of the case is removed, %v behind the first signal: the end waited for the injector", took)
-		}
-	}
-	t.Fatalf("in %d tries the second signal came too late", tries)
-}
-
-// interruptTwice reports whether a folder of a case is left, and if not what
-// passed between before the first signal and behind the second.
-func interruptTwice(t *testing.T) (left bool, took time.Duration) {
-	t.Helper()
-	started := filepath.Join(t.TempDir(), "started")
-	cmd := command(t, "conform", plugin("pipe"), "--collect", "cat", "--run", "^credit/messages$", "--log-level", "info",
-		"--inject", fmt.Sprintf(`sh -c 'trap "" TERM; echo >%s; exec sleep 30'`, started))
-	temp := t.TempDir()
-	cmd.Env = append(cmd.Env, "TMPDIR="+temp)
-	var out, errs log
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	waittest.Until(t, "the injector runs", func() bool {
-		_, err := os.Stat(started)
-		return err == nil
-	})
-	first := time.Now()
-	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
-		t.Fatal(err)
-	}
-	errs.says(t, "shutting down; send the signal again to abort")
-	_ = cmd.Process.Signal(syscall.SIGINT) // it may have ended
-	took = time.Since(first)
-	_ = cmd.Wait()
-	if got := cmd.ProcessState.ExitCode(); got != 130 {
-		t.Errorf("got status %d, want 130: %s", got, errs.String())
-	}
-	return files(t, temp) != "", took
-}
-
 // children are the processes that a process started; none where they cannot be
 // seen.
 func children(pid int) (pids []int) {
@@ -290,9 +243,16 @@ const (
 	collectorWord = "conform-collector"
 )
 
+func init() {
+	if len(os.Args) > 1 && (os.Args[1] == injectorWord || os.Args[1] == collectorWord) {
+		os.Exit(outsideMain(os.Args[1]))
+	}
+}
+
 // An injector and a collector that are commands reach the other ends of a
 // plugin's standard input and output.
 func TestConformCommands(t *testing.T) {
+	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -352,7 +312,8 @@ func collectLines(end *os.File) error {
 	if err := lines.Err(); err != nil {
 		return err
 	}
-	select {} // until it is ended
+	time.Sleep(waittest.Timeout) // a collector runs until it gets SIGTERM
+	return nil
 }
 
 func TestConformReportsSetupMistakesBeforeAnyCase(t *testing.T) {

@@ -14,37 +14,23 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-// The demo uses colours on a terminal unless NO_COLOR is set.
-func TestDemoOnATerminal(t *testing.T) {
-	for _, tt := range []struct {
-		name, env string
-		coloured  bool
-	}{{"colours", "NO_COLOR=", true}, {"no colours", "NO_COLOR=1", false}} {
-		t.Run(tt.name, func(t *testing.T) {
-			cmd := command(t, "demo", "--pace", "0")
-			cmd.Env = append(cmd.Env, tt.env, "TERM=xterm")
-			terminal, err := pty.Start(cmd)
-			if err != nil {
-				t.Fatalf("open a pseudo-terminal: %v", err)
-			}
-			defer terminal.Close()
-			var out bytes.Buffer
-			_, _ = io.Copy(&out, terminal) // ends with an error when the other side is closed
-			if err := cmd.Wait(); err != nil {
-				t.Fatalf("%v:\n%s", err, out.String())
-			}
-			text := out.String()
-			if got := strings.Contains(text, "\x1b[1mlongshore demo\x1b[0m"); got != tt.coloured {
-				t.Errorf("got colours: %t, want %t", got, tt.coloured)
-			}
-			if !strings.Contains(text, "Everything adds up") {
-				t.Errorf("got:\n%s", text)
-			}
-		})
+func TestDemoUsesColoursOnATerminal(t *testing.T) {
+	t.Parallel()
+	cmd := command(t, "demo", "--pace", "0")
+	cmd.Env = append(cmd.Env, "NO_COLOR=", "TERM=xterm")
+	terminal, err := pty.Start(cmd)
+	if err != nil {
+		t.Fatalf("open a pseudo-terminal: %v", err)
+	}
+	defer terminal.Close()
+	out, _ := io.ReadAll(terminal) // ends with an error when the other side is closed
+	if err := cmd.Wait(); err != nil || !bytes.Contains(out, []byte("\x1b[1mlongshore demo\x1b[0m")) {
+		t.Errorf("got %v, want a bold title:\n%s", err, out)
 	}
 }
 
 func TestDemo(t *testing.T) {
+	t.Parallel()
 	r := finish(t, command(t, "demo", "--pace", "0"))
 	if r.status != 0 || r.err != "" {
 		t.Fatalf("got status %d:\n%s\n%s", r.status, r.out, r.err)

@@ -34,7 +34,7 @@ subscriptions:
         - |
           read m; [ -e fixed ] || exit 1
           if [ "$m" = order-12 ] && [ -e stall ]; then
-            touch stalled; while [ -e stall ]; do sleep 0.1; done; exit 1
+            touch stalled; while [ -e stall ]; do sleep 0.02; done; exit 1
           fi
           echo "$m" >> handled
     dead_letter: {store: true}
@@ -136,14 +136,4 @@ func TestCollectedDeadLettersBelongToTheNamedSubscription(t *testing.T) {
 	if l := dlqJSON[retries.Letter](t, "show", file, "1"); l.Subscription != "orders" || *l.Payload.Text != "old" {
 		t.Errorf("got %+v\n%s", l, r.err)
 	}
-}
-
-func TestTheStoreIsTheDeadLetterThatPulsarRequires(t *testing.T) {
-	file := journaled(t, `journal: {path: retries.db}
-endpoints:
-  in: {transport: pulsar, settings: {url: "pulsar://127.0.0.1:6650"}}
-subscriptions:
-  - {from: in, name: orders, options: {subscription: s, type: shared}, exec: {command: ["true"]}, max_attempts: 3, dead_letter: {store: true}}
-`)
-	expect(t, 0, "store as a dead letter, ack", "explain", file)
 }

@@ -31,6 +31,7 @@ subscriptions:
 `
 
 func TestExplain(t *testing.T) {
+	t.Parallel()
 	file := service(t, explained)
 	t.Run("text", func(t *testing.T) {
 		r := finish(t, command(t, "explain", file))
@@ -112,8 +113,8 @@ subscriptions:
 func TestPluginList(t *testing.T) {
 	r := finish(t, command(t, "plugin", "list"))
 	lines := strings.Split(r.out, "\n")
-	for i, name := range []string{"file", "mqtt", "pipe", "pulsar", "zmq"} {
-		want := []string{name, filepath.Join(bin, "longshore-transport-"+name), "beside", "the", "executable"}
+	for i, name := range slices.Sorted(slices.Values(transports)) {
+		want := []string{name, plugin(name), "beside", "the", "executable"}
 		if r.status != 0 || len(lines) < i+2 || !slices.Equal(strings.Fields(lines[i+1]), want) {
 			t.Errorf("got status %d, want a line of %q:\n%s", r.status, want, r.out)
 		}
@@ -130,7 +131,7 @@ func TestPluginList(t *testing.T) {
 		Name, Path, Found string
 		Hidden            bool
 	}
-	if err := json.Unmarshal([]byte(r.out), &list); err != nil || len(list) != 6 {
+	if err := json.Unmarshal([]byte(r.out), &list); err != nil || len(list) != len(transports)+1 {
 		t.Fatalf("got %q: %v", r.out, err)
 	}
 	if list[0].Hidden || list[0].Path != filepath.Join(dir, "longshore-transport-pipe") || list[1].Name != "file" || list[1].Hidden || list[3].Name != "pipe" || !list[3].Hidden {

@@ -12,13 +12,11 @@ import (
 
 // The guides of transports name every setting and option, with its default.
 func TestGuidesHaveEverySetting(t *testing.T) {
-	for _, tt := range []struct {
-		transport string
-		least     int // minimum number of fields
-	}{{"pipe", 3}, {"file", 15}, {"zmq", 12}, {"mqtt", 30}, {"pulsar", 30}} {
-		t.Run(tt.transport, func(t *testing.T) {
-			page, guide := transportPage(tt.transport), readTransportPage(t, tt.transport)
-			r := finish(t, command(t, "plugin", "describe", tt.transport, "-o", "json"))
+	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30}
+	for _, transport := range transports {
+		t.Run(transport, func(t *testing.T) {
+			page, guide := transportPage(transport), readTransportPage(t, transport)
+			r := finish(t, command(t, "plugin", "describe", transport, "-o", "json"))
 			var told struct {
 				Schemas struct{ Settings, Subscription property }
 			}
@@ -27,7 +25,7 @@ func TestGuidesHaveEverySetting(t *testing.T) {
 			}
 			fields := told.Schemas.Settings.fields("")
 			fields = append(fields, told.Schemas.Subscription.fields("")...)
-			if len(fields) < tt.least {
+			if len(fields) < minFields[transport] {
 				t.Fatalf("got %v, want the settings of the transport", fields)
 			}
 			for _, f := range fields {
@@ -44,7 +42,8 @@ func TestGuidesHaveEverySetting(t *testing.T) {
 }
 
 func TestGuidesHaveValidServiceFiles(t *testing.T) {
-	for transport := range transportSetups {
+	t.Parallel()
+	for _, transport := range transports {
 		blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(readTransportPage(t, transport), -1)
 		if len(blocks) == 0 {
 			t.Errorf("the %s page has no service file", transport)

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -23,10 +23,15 @@ import (
 // bin is where the programs under test are: what a user has in one folder.
 var bin string
 
+// transports are the plugins in bin. The integration tier adds Pulsar, which is slow to link.
+var transports = []string{"file", "mqtt", "pipe", "zmq"}
+
 // TestMain builds the programs as a user does.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == injectorWord || os.Args[1] == collectorWord) {
-		os.Exit(outsideMain(os.Args[1]))
+	paralleltest.AtMost(4)
+	programs := []string{"./cmd/longshore"}
+	for _, name := range transports {
+		programs = append(programs, "./plugins/"+name+"/longshore-transport-"+name)
 	}
 	os.Exit(func() int {
 		dir, err := os.MkdirTemp("", "longshore-cmd")
@@ -35,10 +40,7 @@ func TestMain(m *testing.M) {
 			return 1
 		}
 		defer os.RemoveAll(dir)
-		if err := programtest.Folder(dir,
-			"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file",
-			"./plugins/zmq/longshore-transport-zmq", "./plugins/mqtt/longshore-transport-mqtt",
-			"./plugins/pulsar/longshore-transport-pulsar"); err != nil {
+		if err := programtest.Folder(dir, programs...); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
@@ -47,18 +49,17 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// limit is what any run or wait here may take; all of them end by themselves
-// long before.
-const limit = 2 * time.Minute
+// plugin returns the path of a plugin in bin.
+func plugin(name string) string { return filepath.Join(bin, "longshore-transport-"+name) }
 
 // command returns longshore with arguments, in an environment of its own.
 func command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), args...)
 	cmd.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR=", "HOME="+t.TempDir(), "XDG_DATA_HOME=")
-	cmd.WaitDelay = limit
+	cmd.WaitDelay = waittest.Timeout
 	return cmd
 }
 
@@ -163,14 +164,10 @@ func (l *log) String() string {
 	return l.text.String()
 }
 
-// says waits until a text is in the log.
+// says waits until the log contains text.
 func (l *log) says(t *testing.T, text string) {
 	t.Helper()
-	deadline := time.Now().Add(limit)
-	for !strings.Contains(l.String(), text) {
-		if time.Now().After(deadline) {
-			t.Fatalf("the log does not say %q:\n%s", text, l.String())
-		}
-		time.Sleep(5 * time.Millisecond)
+	if !waittest.Within(waittest.Timeout, func() bool { return strings.Contains(l.String(), text) }) {
+		t.Fatalf("the log does not say %q:\n%s", text, l)
 	}
 }

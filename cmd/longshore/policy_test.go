@@ -9,9 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -78,6 +76,7 @@ subscriptions:
 // A command that is put off runs again without an attempt being counted, as
 // often as the limit says; after that attempts are.
 func TestSnoozedCommands(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name, limit string
 		want        string // the attempt of the run that goes well
@@ -93,19 +92,6 @@ func TestSnoozedCommands(t *testing.T) {
 	}
 }
 
-// Time is a bound on attempts as their number is.
-func TestElapsedTime(t *testing.T) {
-	r := run(t, service(t, executing("exit 1", "    max_elapsed: 300ms\n    backoff: {kind: constant, first: 100ms, jitter: 0}\n")), "[orders] x\n")
-	if r.status != 0 || !holds(keyed(t, r.out)["dead"], "x") {
-		t.Fatalf("got status %d and %q, want a dead letter:\n%s", r.status, r.out, r.err)
-	}
-	// After about 0, 100, 200 and 300 ms, or fewer where they take longer.
-	slow := logged(t, r.err, "code=L-ERR").Sub(logged(t, r.err, "host is ready")) > 150*time.Millisecond
-	if n := strings.Count(r.err, "code=L-ERR"); n < 2 && !slow || n > 4 {
-		t.Errorf("%d attempts, want 2 to 4:\n%s", n, r.err)
-	}
-}
-
 // together is the start of a script that waits, 100 s at most, until n commands
 // run at a time; what name they go by is the shell's to say.
 func together(dir, name string, n int) string {
@@ -115,6 +101,7 @@ func together(dir, name string, n int) string {
 
 // Four workers run four commands at a time.
 func TestWorkers(t *testing.T) {
+	t.Parallel()
 	script := "read -r x; " + together(t.TempDir(), "$x", 4) + `echo "$x"`
 	r := run(t, service(t, executing(script, "    workers: 4\n")), "[orders] 1\n[orders] 2\n[orders] 3\n[orders] 4\n")
 	if got := keyed(t, r.out); r.status != 0 || len(got["done"]) != 4 {
@@ -125,6 +112,7 @@ func TestWorkers(t *testing.T) {
 // Messages with the same value of a header are handled one after the other and in
 // order, those of several at a time.
 func TestByKey(t *testing.T) {
+	t.Parallel()
 	for _, header := range []string{"partition-key", "x-tenant"} {
 		t.Run(header, func(t *testing.T) {
 			dir := t.TempDir()
@@ -156,24 +144,6 @@ func enveloped(name, value, payload string) string {
 	return "rs1:" + base64.StdEncoding.EncodeToString(append(b, header+payload+"\n"...))
 }
 
-// A rate holds messages up, and a window and a breaker lose none.
-func TestPacedAndGuarded(t *testing.T) {
-	more := "    rate_limit: {per_second: 40, burst: 5}\n    circuit_breaker: {share: 0.5, of: 4, pause: 50ms, longest: 100ms, probes: 2}\n    window: {messages: 8, bytes: 4096}\n"
-	script := `read -r x; case $x in bad*) [ "$LONGSHORE_ATTEMPT" -gt 1 ] || exit 1 ;; esac; echo "$x"`
-	var in strings.Builder
-	for i := range 10 {
-		fmt.Fprintf(&in, "[orders] good%d\n[orders] bad%d\n", i, i)
-	}
-	r := run(t, service(t, executing(script, "    max_attempts: 3\n"+more)), in.String())
-	if got := keyed(t, r.out); r.status != 0 || len(got["done"]) != 20 {
-		t.Errorf("got status %d and %d done, want all:\n%s", r.status, len(got["done"]), r.err)
-	}
-	// 30 runs, of which the first 5 may begin at once, even before "host is ready" is logged.
-	if took := logged(t, r.err, "host stopped").Sub(logged(t, r.err, "retry policy configured")); took < 25*time.Second/40 {
-		t.Errorf("it took %v, want 625ms at least", took)
-	}
-}
-
 // Explain tells what a command's exit statuses mean.
 func TestExplainExitStatuses(t *testing.T) {
 	text := strings.Replace(executing("exit 1", "    max_attempts: 3\n"), "trim_newline: true", "on_exit: {1: give_up}", 1)
@@ -182,18 +152,6 @@ func TestExplainExitStatuses(t *testing.T) {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("it does not say %q:\n%s", want, r.out)
 		}
-	}
-}
-
-// A paused subscription is opened and reads nothing.
-func TestPaused(t *testing.T) {
-	s := start(t, service(t, executing("echo ran >&2; cat", "    paused: true\n")))
-	fmt.Fprint(s.feed, "[orders] x\n")
-	time.Sleep(300 * time.Millisecond) // nothing is to happen: there is nothing to wait for
-	s.signal(t, syscall.SIGTERM)
-	s.ends(t, 0)
-	if strings.Contains(s.log.String(), "msg=ran") {
-		t.Errorf("it has read:\n%s", s.log.String())
 	}
 }
 

@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,10 +20,7 @@ import (
 type started struct {
 	cmd  *exec.Cmd
 	log  *log
-	feed interface {
-		Write([]byte) (int, error)
-		Close() error
-	}
+	feed io.Writer
 }
 
 // start starts a service and waits until it serves.
@@ -60,6 +58,24 @@ func (s *started) signal(t *testing.T, sig syscall.Signal) {
 	}
 }
 
+func (s *started) send(t *testing.T, lines string) {
+	t.Helper()
+	if _, err := io.WriteString(s.feed, lines); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// awaitPID waits until a command has written a process id to the file.
+func awaitPID(t *testing.T, file string) (pid int) {
+	t.Helper()
+	waittest.Until(t, "the command runs", func() bool {
+		b, _ := os.ReadFile(file)
+		pid, _ = strconv.Atoi(strings.TrimSpace(string(b)))
+		return pid != 0
+	})
+	return pid
+}
+
 // SIGTERM and SIGINT stop an idle service whose input stays open.
 func TestSignalStops(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
@@ -71,19 +87,18 @@ func TestSignalStops(t *testing.T) {
 	}
 }
 
-// What is in work when the signal comes is finished.
 func TestSignalWaitsForCommands(t *testing.T) {
-	dir := t.TempDir()
-	script := fmt.Sprintf(`touch %s/begun; sleep 1; touch %s/finished`, dir, dir)
-	s := start(t, service(t, executing(script, "")))
-	if _, err := s.feed.Write([]byte("[orders] x\n")); err != nil {
+	t.Chdir(t.TempDir())
+	s := start(t, service(t, executing(`echo $$ > pid; until [ -e release ]; do sleep 0.02; done; touch finished`, "")), "--drain-limit", "1h")
+	s.send(t, "[orders] x\n")
+	awaitPID(t, "pid")
+	s.signal(t, syscall.SIGTERM)
+	s.log.says(t, "host is shutting down")
+	if err := os.WriteFile("release", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	there := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
-	waittest.Until(t, "the command runs", func() bool { return there("begun") })
-	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 0)
-	if !there("finished") {
+	if _, err := os.Stat("finished"); err != nil {
 		t.Error("the command was cut off")
 	}
 }
@@ -92,16 +107,9 @@ func TestSignalWaitsForCommands(t *testing.T) {
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	script := fmt.Sprintf(`sleep 600 & echo $! > %s; wait`, pidFile)
-	s := start(t, service(t, executing(script, "")))
-	if _, err := s.feed.Write([]byte("[orders] x\n")); err != nil {
-		t.Fatal(err)
-	}
-	pid := 0
-	waittest.Until(t, "the command runs", func() bool {
-		b, _ := os.ReadFile(pidFile)
-		pid, _ = strconv.Atoi(strings.TrimSpace(string(b)))
-		return pid != 0
-	})
+	s := start(t, service(t, executing(script, "")), "--drain-limit", "1h")
+	s.send(t, "[orders] x\n")
+	pid := awaitPID(t, pidFile)
 	s.signal(t, syscall.SIGINT)
 	s.log.says(t, "send the signal again to abort")
 	s.signal(t, syscall.SIGTERM) // a repeated signal could be ignored as a duplicate
@@ -113,16 +121,12 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 // runs and what has not begun, says how much that is, and has its own status.
 // Nothing is dead-lettered for a stop.
 func TestDrainLimit(t *testing.T) {
-	dir := t.TempDir()
-	script := fmt.Sprintf(`touch %s/begun; sleep 600`, dir)
+	t.Parallel()
+	pidFile := filepath.Join(t.TempDir(), "pid")
+	script := fmt.Sprintf(`echo $$ > %s; sleep 600`, pidFile)
 	s := start(t, service(t, executing(script, "    max_attempts: 1\n")), "--drain-limit", "1s")
-	if _, err := s.feed.Write([]byte("[orders] one\n[orders] two\n[orders] three\n")); err != nil {
-		t.Fatal(err)
-	}
-	waittest.Until(t, "the command runs", func() bool {
-		_, err := os.Stat(filepath.Join(dir, "begun"))
-		return err == nil
-	})
+	s.send(t, "[orders] one\n[orders] two\n[orders] three\n")
+	awaitPID(t, pidFile)
 	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 5)
 	if !strings.Contains(s.log.String(), "longshore: shutdown left work unfinished: subscription orders of endpoint pipe: ") {
@@ -137,9 +141,7 @@ func TestDrainLimit(t *testing.T) {
 // their own.
 func TestAbandonedCopies(t *testing.T) {
 	s := start(t, service(t, executing(`exit 75`, "    max_attempts: 5\n    backoff: {first: 1h, max: 1h}\n")), "--drain-limit", "2s")
-	if _, err := s.feed.Write([]byte("[orders] x\n")); err != nil {
-		t.Fatal(err)
-	}
+	s.send(t, "[orders] x\n")
 	s.log.says(t, "L-ERR")
 	s.signal(t, syscall.SIGTERM)
 	s.ends(t, 5)
@@ -152,15 +154,8 @@ func TestAbandonedCopies(t *testing.T) {
 func TestKillLeavesNothing(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	s := start(t, service(t, executing(fmt.Sprintf(`echo $$ > %s; exec sleep 600`, pidFile), "")))
-	if _, err := s.feed.Write([]byte("[orders] x\n")); err != nil {
-		t.Fatal(err)
-	}
-	pid := 0
-	waittest.Until(t, "the command runs", func() bool {
-		b, _ := os.ReadFile(pidFile)
-		pid, _ = strconv.Atoi(strings.TrimSpace(string(b)))
-		return pid != 0
-	})
+	s.send(t, "[orders] x\n")
+	pid := awaitPID(t, pidFile)
 	s.signal(t, syscall.SIGKILL)
 	_ = s.cmd.Wait()
 	waittest.Until(t, "the command is gone", func() bool { return !alive(pid) })

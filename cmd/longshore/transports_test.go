@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-//go:generate go test . -run ^TestTransportPages$ -update
+//go:generate go test -tags integration . -run ^TestTransportPages$ -update
 
 // transportSetup is a configuration with its own retry behavior, and a row in its
 // transport's page.
@@ -72,8 +71,8 @@ func (s transportSetup) limitedPolicy() []host.Rule {
 // explain describes a subscription on the real plugin. Nothing is connected.
 func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rule, opts ...host.Option) core.Table {
 	t.Helper()
-	plugin := func(name string) host.Plugin {
-		p := host.Plugin{Name: name, Path: filepath.Join(bin, "longshore-transport-"+name)}
+	built := func(name string) host.Plugin {
+		p := host.Plugin{Name: name, Path: plugin(name)}
 		if name == "pipe" {
 			p.Stdio = &host.Stdio{}
 		}
@@ -87,8 +86,8 @@ func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rul
 		return m
 	}
 	h := host.New(append(opts, host.WithLogger(slog.New(slog.DiscardHandler)))...)
-	in := h.Endpoint("in", plugin(transport), object(s.settings))
-	disk := h.Endpoint("disk", plugin("file"), object(`{"path": "disk.ss"}`))
+	in := h.Endpoint("in", built(transport), object(s.settings))
+	disk := h.Endpoint("disk", built("file"), object(`{"path": "disk.ss"}`))
 	if s.retryTo {
 		rules = append(rules, host.RetryTo(disk.To("retries")))
 	}
@@ -103,10 +102,10 @@ func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rul
 
 func TestTransportPages(t *testing.T) {
 	const begin, end = "<!-- begin generated: make generate -->\n", "<!-- end generated -->\n"
-	for transport, setups := range transportSetups {
+	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			table := "| Subscription | Error, attempts 1-2 | Error, attempt 3 | If the host crashes |\n|---|---|---|---|\n"
-			for _, s := range setups {
+			for _, s := range transportSetups[transport] {
 				o := s.explain(t, transport, s.limitedPolicy()).Profiles[0].Overview
 				rows := slices.DeleteFunc(o.Results, func(r core.OverviewRow) bool { return !strings.Contains(r.Result, "error") })
 				table += fmt.Sprintf("| %s | %s | %s | %s |\n",
@@ -123,10 +122,11 @@ func TestTransportPages(t *testing.T) {
 }
 
 func TestSummaryFitsOnEveryTransport(t *testing.T) {
+	t.Parallel()
 	journal := host.WithJournal(struct{ host.Journal }{}) // Explain never calls it
-	for transport, setups := range transportSetups {
+	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
-			for _, s := range setups {
+			for _, s := range transportSetups[transport] {
 				checkSummaries(t, s.explain(t, transport, nil).Summary())
 				checkSummaries(t, s.explain(t, transport, s.limitedPolicy()).Summary())
 				summary := s.explain(t, transport, s.limitedPolicy(), journal).Summary()

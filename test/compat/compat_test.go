@@ -17,7 +17,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -25,14 +24,18 @@ import (
 
 	"github.com/longshore-go/longshore/internal/conform/card"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // bin is the directory that holds today's CLI and plugins.
 var bin string
 
+// transports are the plugins in bin. The integration tier adds Pulsar, which is slow to link.
+var transports = []string{"file", "mqtt", "pipe", "zmq"}
+
 func TestMain(m *testing.M) {
 	programs := []string{"./cmd/longshore"}
-	for _, name := range []string{"file", "mqtt", "pipe", "pulsar", "zmq"} {
+	for _, name := range transports {
 		programs = append(programs, "./plugins/"+name+"/longshore-transport-"+name)
 	}
 	var err error
@@ -85,6 +88,9 @@ func TestServiceFilesLoadWithEverySubscription(t *testing.T) {
 		Name     string `json:"subscription" yaml:"name"`
 	}
 	each(t, "services/*.yaml", func(t *testing.T, path string) {
+		if filepath.Base(path) == "pulsar.yaml" && !slices.Contains(transports, "pulsar") {
+			t.Skip("runs in the integration tier")
+		}
 		var want struct{ Subscriptions []subscription }
 		if err := yaml.Unmarshal(read(t, path), &want); err != nil {
 			t.Fatal(err)
@@ -163,7 +169,7 @@ func run(t *testing.T, stream, service, stdin string) string {
 
 func longshore(t *testing.T, stream, stdin string, args ...string) []byte {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), args...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "STREAM=" + stream}

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -197,5 +198,17 @@ func TestExplainErrors(t *testing.T) {
 	other := errors.New("x")
 	if got := p.explain(other); !errors.Is(got, other) {
 		t.Errorf("got %v, want it as it is", got)
+	}
+}
+
+func TestSecondSignalDoesNotWaitForTheSuite(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "longshore-transport-stuck")
+	if err := os.WriteFile(path, []byte("#!/bin/sh\nexec sleep 3600\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	caught := &signals{again: make(chan struct{})}
+	close(caught.again)
+	if _, err := new(App).runSuite(t.Context(), &proof{subject: conform.Subject{Path: path}}, caught); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want cancellation", err)
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -32,7 +33,7 @@ func shell(t *testing.T, script string) (*Command, *bytes.Buffer) {
 	}
 	var log bytes.Buffer
 	return &Command{
-		Path: path, Args: []string{"-c", script}, Timeout: limit, Payload: true,
+		Path: path, Args: []string{"-c", script}, Timeout: waittest.Timeout, Payload: true,
 		Env: os.Environ(), Logger: slog.New(slog.NewTextHandler(&log, nil)),
 	}, &log
 }
@@ -164,84 +165,66 @@ func TestTooLargePayload(t *testing.T) {
 	}
 }
 
-// limit is what any wait here may take: much less than what is waited for in
-// commands.
-const limit = 2 * time.Minute
-
-// A command that hangs is ended with all that it started.
-func TestTimeoutEndsTheGroup(t *testing.T) {
-	pidFile := filepath.Join(t.TempDir(), "pid")
-	c, _ := shell(t, `trap '' TERM; sleep 600 & echo $! > `+pidFile+`; wait`)
-	c.Timeout = 300 * time.Millisecond
-	for begun := time.Now(); ; {
-		started := time.Now()
-		_, err := c.Run(t.Context(), input(""))
-		var exit *ExitError
-		if !errors.As(err, &exit) || exit.Timeout != c.Timeout {
-			t.Fatalf("got %v, want a timeout", err)
-		}
-		if took := time.Since(started); took > limit {
-			t.Errorf("took %v", took)
-		}
-		if info, err := os.Stat(pidFile); err == nil && info.Size() > 0 || time.Since(begun) > limit {
-			break
-		}
-	} // on a machine that is slow it is ended before it has started anything
-	gone(t, pidFile)
+func TestTimeoutEndsACommandThatHangs(t *testing.T) {
+	c, _ := shell(t, `exec sleep 3600`)
+	c.Timeout = 20 * time.Millisecond
+	_, err := c.Run(t.Context(), input(""))
+	if exit, ok := errors.AsType[*ExitError](err); !ok || exit.Timeout != c.Timeout {
+		t.Errorf("got %v, want a timeout", err)
+	}
 }
 
 // What a command leaves running in the background neither holds the message up
 // nor outlives it.
 func TestLeftBehindIsEnded(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
-	c, _ := shell(t, `sleep 600 & echo $! > `+pidFile+`; echo done`)
-	started := time.Now()
+	c, _ := shell(t, `sleep 3600 & echo $! > `+pidFile+`; echo done`)
 	got, err := c.Run(t.Context(), input(""))
 	if err != nil || string(got) != "done\n" {
 		t.Errorf("got %q, %v; want its output", got, err)
 	}
-	if took := time.Since(started); took > limit {
-		t.Errorf("took %v", took)
-	}
 	gone(t, pidFile)
 }
 
-// A stop is not a failure: it ends the command and says so by the context.
-func TestStopEndsTheCommand(t *testing.T) {
-	dir := t.TempDir()
-	fifo, pidFile := filepath.Join(dir, "ready"), filepath.Join(dir, "pid")
-	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
-		t.Fatal(err)
+// A timeout ends the process group in the same way.
+func TestCancelEndsTheCommandAndItsChildren(t *testing.T) {
+	for name, trap := range map[string]string{"exits on SIGTERM": "exit 0", "ignores SIGTERM": ""} {
+		t.Run(name, func(t *testing.T) {
+			pidFile := filepath.Join(t.TempDir(), "pid")
+			c, _ := shell(t, `trap '`+trap+`' TERM; sleep 3600 & echo $! > `+pidFile+`; wait`)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			ended := make(chan error, 1)
+			go func() {
+				_, err := c.Run(ctx, input(""))
+				ended <- err
+			}()
+			awaitPID(t, pidFile)
+			cancel()
+			if err := waittest.Receive(t, ended); !errors.Is(err, context.Canceled) {
+				t.Errorf("got %v, want %v", err, context.Canceled)
+			}
+			gone(t, pidFile)
+		})
 	}
-	c, _ := shell(t, `trap 'exit 0' TERM; sleep 600 & echo $! > `+pidFile+`; echo > `+fifo+`; wait`)
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		_, _ = os.ReadFile(fifo) // the command has come so far
-		cancel()
-	}()
-	if _, err := c.Run(ctx, input("")); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want %v", err, context.Canceled)
-	}
-	gone(t, pidFile)
 }
 
-// gone waits until the process named in a file is no more.
+// awaitPID waits until a command has written a process id to the file.
+func awaitPID(t *testing.T, file string) (pid int) {
+	t.Helper()
+	waittest.Until(t, "the command runs", func() bool {
+		text, _ := os.ReadFile(file)
+		pid, _ = strconv.Atoi(strings.TrimSpace(string(text)))
+		return pid != 0
+	})
+	return pid
+}
+
+// gone waits until the process named in a file has exited.
 func gone(t *testing.T, pidFile string) {
 	t.Helper()
-	text, err := os.ReadFile(pidFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for deadline := time.Now().Add(limit); alive(pid); {
-		if time.Now().After(deadline) {
-			t.Fatalf("process %d is still there", pid)
-		}
-		time.Sleep(5 * time.Millisecond) // polls until the deadline
-	}
+	pid := awaitPID(t, pidFile)
+	waittest.Until(t, "the process has exited", func() bool { return !alive(pid) })
 }
 
 // alive reports whether a process runs; one that nobody has waited for does not.

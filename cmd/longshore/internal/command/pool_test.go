@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // prelude defines the shell functions next, which reads a request, and reply, which
@@ -70,13 +71,13 @@ func TestFailedWorkerIsReplaced(t *testing.T) {
 		payload string
 		timeout time.Duration
 		want    string
-	}{{"crash", limit, "exit status 3: oops"}, {"hang", 20 * time.Millisecond, "timed out after 20ms"}} {
+	}{{"crash", waittest.Timeout, "exit status 3: oops"}, {"hang", 20 * time.Millisecond, "timed out after 20ms"}} {
 		before := workerPID(t, p)
 		p.Command.Timeout = tt.timeout
 		if _, err := p.Run(t.Context(), input(tt.payload)); err == nil || errors.Is(err, ErrStart) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("got %v, want %s", err, tt.want)
 		}
-		if p.Command.Timeout = limit; workerPID(t, p) == before {
+		if p.Command.Timeout = waittest.Timeout; workerPID(t, p) == before {
 			t.Errorf("%s: the process was not replaced", tt.payload)
 		}
 	}

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package scaffold
 
 import (
@@ -21,13 +23,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// limit is what any command here may take.
-const limit = 5 * time.Minute
-
 // command returns a command in a folder.
 func command(t *testing.T, dir, name string, args ...string) *exec.Cmd {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // allows for a cold build
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
@@ -86,11 +85,12 @@ func TestWrittenModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, bin := written(t, root), t.TempDir()
+	dir := written(t, root)
+	bin := filepath.Join(dir, "bin")
+	output(t, command(t, dir, "go", "build", "-ldflags=-s", "-o", "bin/", ".")) // named by the module's path
 	if err := programtest.Folder(bin, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"); err != nil {
 		t.Fatal(err)
 	}
-	output(t, command(t, dir, "go", "build", "-o", bin+"/", ".")) // named by the module's path
 	longshore := filepath.Join(bin, "longshore")
 	t.Run("vet", func(t *testing.T) { output(t, command(t, dir, "go", "vet", "./...")) })
 	t.Run("describe", func(t *testing.T) {
@@ -113,7 +113,7 @@ var needMore = []string{"publish/stalled", "settle/identity", "unsettled/disconn
 
 // passSuite runs the module's own test: every case that applies has passed.
 func passSuite(t *testing.T, dir string) {
-	out := output(t, command(t, dir, "go", "test", "-v", "./..."))
+	out := output(t, command(t, dir, "go", "test", "-vet=off", "-v", "./..."))
 	cases := regexp.MustCompile(`(?m)^ +plugintest\.go:\d+: (passed|not run) +(\S+)$`).FindAllStringSubmatch(out, -1)
 	passed := 0
 	for _, c := range cases {
@@ -131,7 +131,6 @@ func passSuite(t *testing.T, dir string) {
 
 // writeCard runs the line of the workflow that writes the card, with few cases.
 func writeCard(t *testing.T, dir string) {
-	output(t, command(t, dir, "go", "build", "-o", "bin/", "."))
 	workflow, err := os.ReadFile(filepath.Join(dir, ".github", "workflows", "ci.yml"))
 	if err != nil {
 		t.Fatal(err)

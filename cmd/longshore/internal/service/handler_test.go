@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // handlerService runs one subscription that forwards to "out" and dead-letters to "dead".
@@ -169,15 +170,12 @@ func TestCommandKilledOutsideShutdownFails(t *testing.T) {
 func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
 	// Each handler creates "begun", and dies when "stop" exists.
 	const wait = `touch begun; until [ -e stop ]; do sleep 0.02; done; `
-	poll := func(done func() bool) {
-		for deadline := time.Now().Add(time.Minute); !done() && time.Now().Before(deadline); {
-			time.Sleep(5 * time.Millisecond)
-		}
+	exists := func(name string) func() bool {
+		return func() bool { _, err := os.Stat(name); return err == nil }
 	}
-	awaitFile := func(name string) { poll(func() bool { _, err := os.Stat(name); return err == nil }) }
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		os.WriteFile("begun", nil, 0o600)
-		awaitFile("stop")
+		waittest.Within(waittest.Timeout, exists("stop"))
 		panic(http.ErrAbortHandler)
 	}))
 	defer server.Close()
@@ -201,9 +199,11 @@ func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			s := startHandler(t, tt.source, tt.fields, "x")
-			awaitFile("begun")
+			waittest.Until(t, "the handler runs", exists("begun"))
 			go func() {
-				poll(func() bool { return s.host.Health().Endpoints[0].Subscriptions[0].State == host.SubscriptionStopped })
+				waittest.Within(waittest.Timeout, func() bool {
+					return s.host.Health().Endpoints[0].Subscriptions[0].State == host.SubscriptionStopped
+				})
 				os.WriteFile("stop", nil, 0o600)
 			}()
 			if err := s.Stop(); err != nil {
