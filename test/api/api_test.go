@@ -10,6 +10,7 @@ import (
 	"go/types"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,7 +36,7 @@ func TestAPIOnlyGrows(t *testing.T) {
 		return os.Open(files[path])
 	})
 	var current []string
-	for _, path := range publicPackages(t) {
+	for _, path := range slices.Sorted(maps.Keys(files)) {
 		pkg, err := imports.Import(path)
 		if err != nil {
 			t.Fatalf("import %s: %v", path, err)
@@ -108,47 +109,22 @@ func readSources(t *testing.T) {
 	}
 }
 
-// publicPackages returns the paths of the packages that people import.
-func publicPackages(t *testing.T) []string {
-	t.Helper()
-	var paths []string
-	for line := range strings.Lines(list(t, append([]string{"-f", "{{.Name}} {{.ImportPath}}"}, public...)...)) {
-		name, path, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if name != "main" && !slices.Contains(strings.Split(path, "/"), "internal") {
-			paths = append(paths, path)
-		}
-	}
-	if len(paths) == 0 {
-		t.Fatal("go list knows no public package")
-	}
-	return paths
-}
-
-// exportFiles maps the public packages, and all that they import, to the files
-// in which the compiler keeps what they export.
+// exportFiles maps each public package to the file that holds its export data.
 func exportFiles(t *testing.T) map[string]string {
 	t.Helper()
-	files := make(map[string]string)
-	args := append([]string{"-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}"}, publicPackages(t)...)
-	for line := range strings.Lines(list(t, args...)) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		files[path] = file
-	}
-	return files
-}
-
-// list runs go list for Linux, so that the files are the same wherever the test
-// runs.
-func list(t *testing.T, args ...string) string {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...)
-	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "GOFLAGS=", "CGO_ENABLED=0")
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
+	args := []string{"list", "-export", "-f", `{{if ne .Name "main"}}{{.ImportPath}} {{.Export}}{{end}}`}
+	cmd := exec.CommandContext(t.Context(), "go", append(args, public...)...)
+	cmd.Dir, cmd.Stderr = root, t.Output()
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // share the build cache with make build
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, stderr.String())
+		t.Fatalf("go list: %v", err)
 	}
-	return string(out)
+	files := make(map[string]string)
+	for line := range strings.Lines(string(out)) {
+		if path, file, _ := strings.Cut(strings.TrimSpace(line), " "); !slices.Contains(strings.Split(path, "/"), "internal") {
+			files[path] = file
+		}
+	}
+	return files
 }
