@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"os/exec"
 	"strings"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // Message is a message as the far ends see it.
@@ -44,8 +46,8 @@ func (m Message) String() string {
 }
 
 // args are the arguments of mosquitto_pub.
-func (m Message) args() []string {
-	args := []string{"-t", m.Topic, "-q", fmt.Sprint(m.QoS)}
+func (b *Broker) args(m Message) []string {
+	args := []string{"-t", b.Name(m.Topic), "-q", fmt.Sprint(m.QoS)}
 	if m.Retain {
 		args = append(args, "-r")
 	}
@@ -73,7 +75,7 @@ func (b *Broker) Publish(ms ...Message) {
 		if len(m.Payload) == 0 {
 			how = "-n"
 		}
-		b.pub(m.Payload, append(m.args(), how)...)
+		b.pub(m.Payload, append(b.args(m), how)...)
 	}
 }
 
@@ -81,12 +83,12 @@ func (b *Broker) Publish(ms ...Message) {
 // order; the last of them is on the broker when it returns.
 func (b *Broker) PublishAll(m Message, payloads ...string) {
 	b.tb.Helper()
-	b.pub([]byte(strings.Join(payloads, "\n")), append(m.args(), "-l")...)
+	b.pub([]byte(strings.Join(payloads, "\n")), append(b.args(m), "-l")...)
 }
 
 func (b *Broker) pub(stdin []byte, args ...string) {
 	b.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program(b.tb, "mosquitto_pub"), append(b.client(b.name("pub")), args...)...)
 	cmd.Stdin = bytes.NewReader(stdin)

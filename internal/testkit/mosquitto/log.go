@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // log is what one life of a broker has logged.
@@ -25,15 +27,21 @@ type log struct {
 
 func newLog(tb testing.TB) *log { return &log{tb: tb, more: make(chan struct{})} }
 
-// take adds lines until the end.
-func (l *log) take(from io.Reader) {
+// take adds the lines of from, except those that divert takes. divert may be nil.
+func (l *log) take(from io.Reader, divert func(line string) bool) {
 	for lines := bufio.NewScanner(from); lines.Scan(); {
-		l.mu.Lock()
-		l.lines = append(l.lines, strings.Clone(lines.Text()))
-		l.wake()
-		l.mu.Unlock()
+		if line := lines.Text(); divert == nil || !divert(line) {
+			l.add(line)
+		}
 	}
 	_, _ = io.Copy(io.Discard, from) // behind a line too long: it may not block
+}
+
+func (l *log) add(line string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, line)
+	l.wake()
 }
 
 func (l *log) end() {
@@ -60,12 +68,12 @@ func (l *log) String() string {
 func (l *log) Lines(words ...string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.with(words)
+	return with(l.lines, words)
 }
 
-func (l *log) with(words []string) []string {
+func with(lines, words []string) []string {
 	var out []string
-	for _, line := range l.lines {
+	for _, line := range lines {
 		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
 			out = append(out, line)
 		}
@@ -87,13 +95,14 @@ func (l *log) Await(n int, words ...string) []string {
 
 // wait says whether the lines came.
 func (l *log) wait(n int, words ...string) bool {
-	timer := time.NewTimer(limit)
+	timer := time.NewTimer(waittest.Timeout)
 	defer timer.Stop()
-	for {
+	for seen, got := 0, 0; ; {
 		l.mu.Lock()
-		got, more, over := len(l.with(words)), l.more, l.over
+		added, more, over := l.lines[seen:], l.more, l.over
 		l.mu.Unlock()
-		if got >= n {
+		seen += len(added)
+		if got += len(with(added, words)); got >= n {
 			return true
 		}
 		if over {

@@ -2,9 +2,9 @@
 
 //go:build integration
 
-// Package mosquitto runs Mosquitto, the MQTT broker, for tests: each broker on
-// a port of its own of this machine and in a folder of its own. Its command line
-// clients are the far ends.
+// Package mosquitto runs Mosquitto, the MQTT broker, and its command line clients
+// for tests. Most tests use a [Shared] broker. A test that restarts or configures
+// the broker calls [Start].
 package mosquitto
 
 import (
@@ -23,11 +23,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/tied"
 )
-
-// limit is how long a test waits for anything, on a busy machine.
-const limit = 2 * time.Minute
 
 // install is what a test says that finds a program missing.
 const install = "run apt-get install mosquitto mosquitto-clients"
@@ -57,6 +55,9 @@ type Config struct {
 	ClientCertificates bool
 	// Quiet leaves the packets out of its log, for load.
 	Quiet bool
+	// DefaultLimits keeps Mosquitto's own limits on queued and in-flight messages.
+	// Tests of message loss set it, because users run with those limits.
+	DefaultLimits bool
 }
 
 // Broker is a broker, which ends with the test. Its methods are called by the
@@ -72,6 +73,9 @@ type Broker struct {
 	cmd    *exec.Cmd
 	tls    *certificates
 	names  atomic.Int64 // of clients and markers so far
+
+	prefix string                 // the namespace of a view of a shared broker
+	divert func(line string) bool // takes lines out of a shared broker's log
 }
 
 // Start starts a broker that serves when it returns. Where Mosquitto is missing,
@@ -81,7 +85,10 @@ func Start(tb testing.TB, c Config) *Broker {
 	b := &Broker{tb: tb, folder: tb.TempDir(), port: freeport.Hold(tb)}
 	b.Configure(c)
 	b.Start()
-	tb.Cleanup(b.end)
+	tb.Cleanup(func() {
+		b.kill()
+		b.logIfFailed()
+	})
 	return b
 }
 
@@ -114,8 +121,10 @@ func (b *Broker) configuration() []string {
 		fmt.Sprintf("listener %d 127.0.0.1", b.port),
 		"user root", // else root's broker could not read its folder
 		"log_dest stderr", "log_timestamp false",
-		"max_inflight_messages 0", "max_queued_messages 0",
 		fmt.Sprintf("persistence %t", b.c.Persistent),
+	}
+	if !b.c.DefaultLimits {
+		lines = append(lines, "max_inflight_messages 0", "max_queued_messages 0")
 	}
 	if b.c.Persistent {
 		lines = append(lines, "persistence_location "+b.folder+"/")
@@ -192,7 +201,7 @@ func (b *Broker) Start() {
 		err := cmd.Start()
 		started <- err
 		if err == nil {
-			read.take(stderr)
+			read.take(stderr, b.divert)
 			_ = cmd.Wait() // it is told to end
 		}
 		read.end()
@@ -235,7 +244,7 @@ func (b *Broker) Reload(c Config) {
 // start is lost on it, since it says that it runs before it looks at signals.
 func (b *Broker) signal(s os.Signal) {
 	b.tb.Helper()
-	timer, again := time.NewTimer(limit), time.NewTicker(100*time.Millisecond)
+	timer, again := time.NewTimer(waittest.Timeout), time.NewTicker(100*time.Millisecond)
 	defer timer.Stop()
 	defer again.Stop()
 	for {
@@ -253,10 +262,12 @@ func (b *Broker) signal(s os.Signal) {
 	}
 }
 
-// end ends the broker with the test.
-func (b *Broker) end() {
+func (b *Broker) kill() {
 	_ = b.cmd.Process.Kill() // it may have ended
 	<-b.ended
+}
+
+func (b *Broker) logIfFailed() {
 	if b.tb.Failed() {
 		_, _ = io.WriteString(b.tb.Output(), "the broker's log:\n"+b.String())
 	}
@@ -291,7 +302,7 @@ func (b *Broker) name(kind string) string { return fmt.Sprintf("kit-%s-%d", kind
 
 // client returns what a client's command begins with.
 func (b *Broker) client(id string) []string {
-	args := []string{"-V", "mqttv5", "-h", "127.0.0.1", "-p", fmt.Sprint(b.port), "-i", id}
+	args := []string{"-V", "mqttv5", "-h", "127.0.0.1", "-p", fmt.Sprint(b.port), "-i", b.Name(id)}
 	if b.private() {
 		args = append(args, "-u", kitUser, "-P", kitPassword)
 	}

@@ -12,11 +12,13 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/tied"
 )
 
@@ -47,14 +49,16 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 	for i, arg := range args {
 		if arg == "-i" {
 			id = args[i+1]
+			args = slices.Concat(args[:i], args[i+2:])
+			break
 		}
 	}
 	s := &Subscriber{b: b, marker: markers + b.name("rest"), ended: make(chan struct{}), more: make(chan struct{}, 1)}
 	// The broker sends more than a receive maximum allows once it has a backlog, and
 	// the client ends at that: this one takes all that there may be.
-	all := append(b.client(id), "-D", "connect", "receive-maximum", "65535", "-q", fmt.Sprint(qos), "-F", `%x\t%j`, "-t", s.marker)
+	all := append(b.client(id), "-D", "connect", "receive-maximum", "65535", "-q", fmt.Sprint(qos), "-F", `%x\t%j`, "-t", b.Name(s.marker))
 	for _, f := range filters {
-		all = append(all, "-t", f)
+		all = append(all, "-t", b.Name(f))
 	}
 	s.cmd = exec.Command(program(b.tb, "mosquitto_sub"), append(all, args...)...)
 	s.cmd.SysProcAttr = tied.Attributes()
@@ -100,6 +104,7 @@ func (s *Subscriber) take(tb testing.TB, out io.Reader) {
 			tb.Errorf("mosquitto_sub says %q: %v", lines.Text(), err)
 			break
 		}
+		m.Topic = strings.TrimPrefix(m.Topic, s.b.prefix)
 		s.mu.Lock()
 		s.came = append(s.came, m)
 		s.mu.Unlock()
@@ -211,7 +216,7 @@ func texts(ms []Message) []string {
 // until passes messages on until enough says that it is.
 func (s *Subscriber) until(enough func(Message) bool, done bool) {
 	s.b.tb.Helper()
-	timer := time.NewTimer(limit)
+	timer := time.NewTimer(waittest.Timeout)
 	defer timer.Stop()
 	ended := s.ended
 	for !done {

@@ -6,16 +6,14 @@ import (
 	"bufio"
 	"net"
 	"sync"
-	"sync/atomic"
 )
 
 // pair is a connection of a client, and the one to the broker for it.
 type pair struct {
-	p        *Proxy
-	ends     [2]net.Conn // by the direction of what is written to them
-	gone     chan struct{}
-	once     sync.Once
-	vanished atomic.Bool // for the client, the broker's machine
+	p    *Proxy
+	ends [2]net.Conn // by the direction of what is written to them
+	gone chan struct{}
+	once sync.Once
 }
 
 // close closes both ends.
@@ -26,28 +24,10 @@ func (c *pair) close() {
 	}
 }
 
-// vanish closes the broker's end only.
-func (c *pair) vanish() {
-	c.vanished.Store(true)
-	_ = c.ends[ToServer].Close()
-}
-
-// pass passes packets on in one direction until an end is closed.
+// pass forwards packets in one direction until the connection is closed or cut.
 func (c *pair) pass(d Direction) {
-	from := c.ends[1-d]
-	c.packets(d, bufio.NewReader(from))
-	if c.vanished.Load() {
-		if d == ToServer {
-			discard(from)
-			c.close()
-		}
-		return // the client's end stays open
-	}
-	c.close()
-}
-
-// packets passes packets on, until an end is closed or is to be.
-func (c *pair) packets(d Direction, from *bufio.Reader) {
+	defer c.close()
+	from := bufio.NewReader(c.ends[1-d])
 	for {
 		packet, kind, err := c.p.read(from, c.p.Address())
 		if err != nil {

@@ -8,16 +8,14 @@ package tcpproxy
 import (
 	"bufio"
 	"context"
-	"io"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
 	"testing"
-	"time"
-)
 
-// limit is how long a test waits for anything, on a busy machine.
-const limit = 2 * time.Minute
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
 
 // Direction is where a packet goes.
 type Direction int
@@ -136,7 +134,7 @@ func (p *Proxy) serve(client net.Conn) {
 	if refusing {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	server, err := new(net.Dialer).DialContext(ctx, "tcp4", p.target)
 	cancel()
 	if err != nil {
@@ -198,32 +196,17 @@ func (p *Proxy) Open() int {
 // Await waits until n packets of a type have passed in a direction.
 func (p *Proxy) Await(d Direction, kind, n int) {
 	p.tb.Helper()
-	p.AwaitThat("packets have passed", func() bool {
+	waittest.Until(p.tb, fmt.Sprintf("%d packets of type %d have passed", n, kind), func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.written[d][kind] >= n
 	})
 }
 
-// AwaitThat waits until ok says so, which is asked whenever anything happens
-// here.
+// AwaitThat waits until ok returns true. what describes the condition.
 func (p *Proxy) AwaitThat(what string, ok func() bool) {
 	p.tb.Helper()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	for {
-		p.mu.Lock()
-		changed := p.changed
-		p.mu.Unlock()
-		if ok() {
-			return
-		}
-		select {
-		case <-changed:
-		case <-timer.C:
-			p.tb.Fatalf("never: %s", what)
-		}
-	}
+	waittest.Until(p.tb, what, ok)
 }
 
 // Cut closes all connections. New ones are served.
@@ -259,16 +242,6 @@ func (p *Proxy) Stall(ds ...Direction) {
 	p.change(func() {
 		for _, d := range ds {
 			p.stalled[d] = true
-		}
-	})
-}
-
-// HalfOpen ends all connections for the broker only: the client's ends stay open,
-// and what they bring goes nowhere, as where a machine has vanished.
-func (p *Proxy) HalfOpen() {
-	p.change(func() {
-		for c := range p.pairs {
-			c.vanish()
 		}
 	})
 }
@@ -329,6 +302,3 @@ func (p *Proxy) waits(d Direction, gone <-chan struct{}) bool {
 		}
 	}
 }
-
-// discard reads what goes nowhere.
-func discard(from net.Conn) { _, _ = io.Copy(io.Discard, from) }

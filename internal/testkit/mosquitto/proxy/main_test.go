@@ -5,9 +5,13 @@
 package proxy_test
 
 import (
+	"os"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+var shared mosquitto.Shared
+
+func TestMain(m *testing.M) { os.Exit(leaktest.Run(m, shared.Close)) }

@@ -14,17 +14,22 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Packets of a client "c" that keeps no session, of MQTT 5.0.
 var (
-	connect = []byte{0x10, 14, 0, 4, 'M', 'Q', 'T', 'T', 5, 2, 0, 60, 0, 0, 1, 'c'}
 	ping    = []byte{0xc0, 0}
 	publish = []byte{0x32, 9, 0, 1, 't', 0, 1, 0, 'x', 'y', 'z'}
 )
 
-// patience is how long a test waits for what must come.
-const patience = 2 * time.Minute
+// start returns a proxy, and the MQTT 5 CONNECT of a client "c" with a clean session.
+func start(t *testing.T) (b *mosquitto.Broker, p *proxy.Proxy, connect []byte) {
+	t.Helper()
+	b = shared.For(t)
+	id := b.Name("c")
+	connect = append([]byte{0x10, byte(13 + len(id)), 0, 4, 'M', 'Q', 'T', 'T', 5, 2, 0, 60, 0, 0, byte(len(id))}, id...)
+	return b, proxy.Start(t, b.Address()), connect
+}
 
 // dial connects through the proxy.
 func dial(t *testing.T, p *proxy.Proxy) net.Conn {
@@ -34,7 +39,7 @@ func dial(t *testing.T, p *proxy.Proxy) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() })
-	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(waittest.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	return nc
@@ -71,14 +76,8 @@ func over(t *testing.T, nc net.Conn) {
 	}
 }
 
-func start(t *testing.T) (*mosquitto.Broker, *proxy.Proxy) {
-	t.Helper()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	return b, proxy.Start(t, b.Address())
-}
-
 func TestCounts(t *testing.T) {
-	_, p := start(t)
+	_, p, connect := start(t)
 	nc := dial(t, p)
 	says(t, nc, connect, 0x20)
 	says(t, nc, ping, 0xd0)
@@ -93,7 +92,7 @@ func TestCounts(t *testing.T) {
 	if p.Accepted() != 2 {
 		t.Errorf("%d connections", p.Accepted())
 	}
-	p.AwaitThat("one is left", func() bool { return p.Open() == 1 })
+	p.AwaitThat("one connection is open", func() bool { return p.Open() == 1 })
 }
 
 func TestCutAt(t *testing.T) {
@@ -102,7 +101,7 @@ func TestCutAt(t *testing.T) {
 		arrives int
 	}{"behind": {proxy.Behind, 1}, "before": {proxy.Before, 0}, "inside": {proxy.Inside, 0}} {
 		t.Run(name, func(t *testing.T) {
-			b, p := start(t)
+			b, p, connect := start(t)
 			nc := dial(t, p)
 			says(t, nc, connect, 0x20)
 			p.CutAt(proxy.ToServer, proxy.Publish, 2, tt.at)
@@ -122,7 +121,7 @@ func TestCutAt(t *testing.T) {
 }
 
 func TestStall(t *testing.T) {
-	_, p := start(t)
+	_, p, connect := start(t)
 	nc := dial(t, p)
 	says(t, nc, connect, 0x20)
 	p.Stall()
@@ -133,33 +132,15 @@ func TestStall(t *testing.T) {
 	if n, err := nc.Read(make([]byte, 1)); n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("read %d, %v", n, err)
 	}
-	_ = nc.SetReadDeadline(time.Now().Add(patience))
+	_ = nc.SetReadDeadline(time.Now().Add(waittest.Timeout))
 	p.Resume()
 	if got := answer(t, nc); got != 0xd0 {
 		t.Errorf("the answer is of %#x", got)
 	}
 }
 
-func TestHalfOpen(t *testing.T) {
-	b, p := start(t)
-	nc := dial(t, p)
-	says(t, nc, connect, 0x20)
-	p.HalfOpen()
-	b.Await(1, "Client c ", "closed its connection")
-	for range 3 { // goes nowhere, without an error
-		if _, err := nc.Write(ping); err != nil {
-			t.Fatal(err)
-		}
-	}
-	_ = nc.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-	if n, err := nc.Read(make([]byte, 1)); n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("read %d, %v", n, err)
-	}
-	says(t, dial(t, p), connect, 0x20)
-}
-
 func TestRefuse(t *testing.T) {
-	_, p := start(t)
+	_, p, connect := start(t)
 	p.Refuse()
 	over(t, dial(t, p))
 	p.Resume()

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package mosquitto
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+)
+
+// namespace begins the topics and client ids of each test on a shared broker.
+const namespace = "test-"
+
+// Shared is one broker with Mosquitto's default limits for all tests of a package.
+// The zero value is ready to use. TestMain must call Close.
+type Shared struct {
+	start   sync.Once
+	broker  *Broker
+	release func() error // frees the port
+	tests   atomic.Int64
+	logs    sync.Map // prefix -> *log
+}
+
+// For returns a test's view of the broker, which is started on first use. The view
+// cannot be stopped or reconfigured.
+//
+// The view's Publish and Subscribe stay within a namespace, and its log has only the
+// lines about that namespace. Other clients must pass their client ids and topics
+// through [Broker.Name].
+func (s *Shared) For(tb testing.TB) *Broker {
+	tb.Helper()
+	s.start.Do(func() { s.launch(tb) })
+	if s.broker == nil {
+		tb.Fatal("the shared broker did not start: see the first test that failed")
+	}
+	b := &Broker{log: newLog(tb), tb: tb, port: s.broker.port, prefix: fmt.Sprint(namespace, s.tests.Add(1), "/")}
+	s.logs.Store(b.prefix, b.log)
+	tb.Cleanup(func() {
+		s.logs.Delete(b.prefix)
+		b.logIfFailed()
+	})
+	return b
+}
+
+func (s *Shared) launch(tb testing.TB) {
+	tb.Helper()
+	b := &Broker{tb: tb, divert: s.divert}
+	var err error
+	if b.port, s.release, err = freeport.Reserve(); err != nil {
+		tb.Fatal(err)
+	}
+	if b.folder, err = os.MkdirTemp("", "mosquitto"); err != nil {
+		tb.Fatal(err)
+	}
+	defer func() { _ = os.RemoveAll(b.folder) }() // it holds only the configuration, which is read once
+	// Nagle's algorithm would add 40 ms to many round trips.
+	b.Configure(Config{DefaultLimits: true, Lines: []string{"set_tcp_nodelay true"}})
+	b.Start()
+	s.broker = b
+}
+
+// divert moves a line to the log of the test that it names, and reports whether it did.
+func (s *Shared) divert(line string) bool {
+	_, rest, _ := strings.Cut(line, namespace)
+	number, _, _ := strings.Cut(rest, "/")
+	prefix := namespace + number + "/"
+	l, ok := s.logs.Load(prefix)
+	if ok {
+		l.(*log).add(strings.ReplaceAll(line, prefix, ""))
+	}
+	return ok
+}
+
+// Close stops the broker if it was started.
+func (s *Shared) Close() {
+	if s.broker != nil {
+		s.broker.kill()
+		_ = s.release()
+	}
+}
+
+// Name returns the test's own version of a client id, topic or filter. It changes
+// nothing on a broker that is not shared.
+func (b *Broker) Name(name string) string {
+	if rest, ok := strings.CutPrefix(name, "$share/"); ok {
+		group, filter, _ := strings.Cut(rest, "/")
+		return "$share/" + group + "/" + b.prefix + filter
+	}
+	return b.prefix + name
+}
