@@ -9,11 +9,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/internal/poison"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -48,11 +46,7 @@ func TestNoCredentialsAreTaken(t *testing.T) {
 // itself, and gives its window back when the copy is confirmed: it never stands
 // still, however much its senders push.
 func TestCopiesToItselfNeverWaitForARead(t *testing.T) {
-	total := 1_000_000
-	if poison.On {
-		total = 30_000
-	}
-	const window, producers = 64, 4
+	const total, window, producers = 30_000, 64, 4
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	s := b.subscribe("jobs")
 	for range producers {

@@ -18,6 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
+// Bound queues and fan-outs are checked by `make cards`.
+
 // A queue that dials reads what a sender pushes. All cases share that sender, so
 // they run one after the other. What it writes to a plugin that has just ended is
 // refused at once by a local socket, and lost by TCP.

@@ -8,14 +8,16 @@ import (
 	"context"
 	"net"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -100,20 +102,12 @@ func untilEnd(c *zmtp.Conn) {
 }
 
 // dialSocket waits until somebody listens.
-func dialSocket(ctx context.Context, path string) (net.Conn, error) {
-	look := time.NewTicker(5 * time.Millisecond)
-	defer look.Stop()
-	for {
-		nc, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
-		if err == nil {
-			return nc, nil
-		}
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			return nil, err
-		}
-	}
+func dialSocket(ctx context.Context, path string) (nc net.Conn, err error) {
+	waittest.Within(waittest.Timeout, func() bool {
+		nc, err = (&net.Dialer{}).DialContext(ctx, "unix", path)
+		return err == nil || ctx.Err() != nil
+	})
+	return nc, err
 }
 
 // close ends all connections.
@@ -142,4 +136,26 @@ func TestConformanceResponder(t *testing.T) {
 			return a.ask(ctx, at, messages)
 		},
 	})
+}
+
+// An endpoint that asks gets the replies of a responder that echoes.
+func TestConformanceRequests(t *testing.T) {
+	responder := connect(t, binds(settings.PatternRPC, anyPort), reading("echo"))
+	responder.responder("echo", func(m core.Message) []pluginapi.Outgoing {
+		if m.Name != "echo" {
+			return nil
+		}
+		return []pluginapi.Outgoing{replyTo(m, string(m.Payload))}
+	})
+	plugintest.Run(t, plugintest.Subject{
+		Path:     pluginPath(t),
+		Settings: dials(settings.PatternRPC, responder.address()),
+		SendOnly: true,
+		Echo:     "echo",
+		Collect: func(ctx context.Context, _ plugintest.Place, ready func(), _ func(core.Message)) error {
+			ready()
+			<-ctx.Done() // nothing but requests is sent
+			return nil
+		},
+	}, plugintest.Only(regexp.MustCompile(`^(describe|settings|inspect|request|process/link)`)))
 }

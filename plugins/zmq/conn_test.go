@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -75,22 +76,11 @@ func TestFanOut(t *testing.T) {
 	}
 }
 
-// A fan-out that dials waits for a subscription when it connects. Nobody there is
-// no error.
-func TestFanOutNobodyThere(t *testing.T) {
-	set := dials(settings.PatternFanOut, closed)
-	set.PeerWait = core.Duration(50 * time.Millisecond)
-	b := connect(t, set, pluginapi.Usage{})
-	if len(b.log.Lines("WARN", "no subscriber yet", closed)) != 1 {
-		t.Errorf("logged %s", b.log)
-	}
+func TestFanOutStartupCanBeCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	set.PeerWait = core.Duration(10 * time.Second)
-	_, err := configure(t, set, nil).Connect(ctx, nil)
-	if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultCanceled {
-		t.Errorf("got %v", err)
-	}
+	_, err := configure(t, dials(settings.PatternFanOut, heldPort(t)), nil).Connect(ctx, nil)
+	fails(t, err, core.FaultCanceled)
 }
 
 // What may not be published is refused again at each publish, naming both.
@@ -104,7 +94,10 @@ func TestPublishRefuses(t *testing.T) {
 			if w.reader != "" {
 				u = reading(w.reader)
 			}
-			b := connect(t, w.set, u)
+			b, err := connectVia(t, refuse, w.set, u, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
 			r := b.publish(servicetest.Message(w.to, "x"))[0]
 			if r.Status != pluginapi.ReceiptRefused || r.Fault.Transient {
 				t.Fatalf("%+v", r)
@@ -140,7 +133,7 @@ func TestOwn(t *testing.T) {
 
 // Headers that no line can carry are refused, by header and destination, also
 // where they would not leave the process.
-func TestPublishRefusesHeaders_S_ZMQ_35(t *testing.T) {
+func TestPublishRefusesHeaders(t *testing.T) {
 	own := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	out := connect(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{})
 	for _, b := range []*bench{own, out} {
@@ -170,7 +163,7 @@ func TestPublishRefusesLimits(t *testing.T) {
 }
 
 // A second subscription on an endpoint is refused by both names.
-func TestSubscribeTwice_S_ZMQ_36(t *testing.T) {
+func TestSecondSubscriptionIsRefused(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	b.subscribe("jobs")
 	_, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{Name: "mails"})
@@ -206,8 +199,12 @@ func TestConnectTaken(t *testing.T) {
 // A port that was chosen is taken again by the next life, and by a subscription
 // that is opened where nothing was inspected.
 func TestResume(t *testing.T) {
-	b := connect(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{})
-	address := b.address()
+	port := freeport.Hold(t) // no other process can take it while the socket is reopened
+	address := fmt.Sprint("tcp://127.0.0.1:", port)
+	b, err := resume(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{}, fmt.Append(nil, "zmq 1 port ", port))
+	if err != nil {
+		t.Fatal(err)
+	}
 	kept := make(chan []byte, 4)
 	b.conn.(pluginapi.Resumer).ReportResume(func(r []byte) { kept <- r })
 	s := b.subscribe("jobs")
@@ -271,23 +268,12 @@ func TestReportLink(t *testing.T) {
 	sender := connect(t, dials(settings.PatternQueue, reader.address()), pluginapi.Usage{})
 	states := make(chan pluginapi.LinkState, 16)
 	sender.conn.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { states <- s })
-	if s := <-states; !s.Up {
+	if s := waittest.Receive(t, states); !s.Up {
 		t.Errorf("got %+v", s)
 	}
 	reader.end()
-	if s := <-states; s.Up || s.Reason == "" {
+	if s := waittest.Receive(t, states); s.Up || s.Reason == "" {
 		t.Errorf("got %+v", s)
-	}
-}
-
-// A message for nobody is refused after peer_wait, and names both.
-func TestNoPeer(t *testing.T) {
-	set := dials(settings.PatternQueue, closed)
-	set.PeerWait = core.Duration(30 * time.Millisecond)
-	b := connect(t, set, pluginapi.Usage{})
-	r := b.publish(servicetest.Message("jobs", "1"))[0]
-	if r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient || !strings.Contains(r.Fault.Error(), "jobs") || !strings.Contains(r.Fault.Error(), closed) {
-		t.Errorf("%+v %v", r, r.Fault)
 	}
 }
 

@@ -3,7 +3,9 @@
 package zmq
 
 import (
+	"context"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 
@@ -19,6 +21,7 @@ type endpoint struct {
 	settings settings.Settings
 	bind     *peering.Address // nil: it dials
 	connect  []peering.Address
+	dial     func(context.Context, peering.Address) (net.Conn, error) // nil except in tests
 	log      *slog.Logger
 	readers  []pluginapi.Registration // of the last Inspect
 	framing  message.Framing

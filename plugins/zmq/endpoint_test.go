@@ -42,10 +42,10 @@ func TestConfigureRefuses(t *testing.T) {
 	}{
 		{"nothing", `{}`, []string{"pattern: queue"}},
 		{"no such pattern", `{"pattern":"pubsub","bind":"tcp://*:0"}`, []string{"pattern: pubsub; fan-out"}},
-		{"S-ZMQ-37, none", `{"pattern":"queue"}`, []string{"bind: neither bind nor connect; tcp or ipc"}},
-		{"S-ZMQ-37, inproc", `{` + queue + `"bind":"inproc://x"}`, []string{"bind: inproc://x; tcp; ipc"}},
-		{"S-ZMQ-37, udp", `{` + queue + `"bind":"udp://127.0.0.1:5555"}`, []string{"bind: udp://127.0.0.1:5555; tcp; ipc"}},
-		{"S-ZMQ-37, dialed", `{` + queue + `"connect":["tcp://a:1","pgm://b:2","inproc://c"]}`,
+		{"no address", `{"pattern":"queue"}`, []string{"bind: neither bind nor connect; tcp or ipc"}},
+		{"inproc", `{` + queue + `"bind":"inproc://x"}`, []string{"bind: inproc://x; tcp; ipc"}},
+		{"udp", `{` + queue + `"bind":"udp://127.0.0.1:5555"}`, []string{"bind: udp://127.0.0.1:5555; tcp; ipc"}},
+		{"other schemes dialed", `{` + queue + `"connect":["tcp://a:1","pgm://b:2","inproc://c"]}`,
 			[]string{"connect[1]: pgm://b:2; tcp; ipc", "connect[2]: inproc://c; tcp; ipc"}},
 		{"a bare port", `{` + queue + `"bind":"5555"}`, []string{"bind: 5555; tcp"}},
 		{"port 0 dialed", `{` + queue + `"connect":["tcp://127.0.0.1:0"]}`, []string{"connect[0]: tcp://127.0.0.1:0; port"}},
@@ -98,7 +98,7 @@ func TestConfigureTakes(t *testing.T) {
 
 // sides are the settings of the two sides of a pattern.
 func sides(pattern string) (bind, dial settings.Settings) {
-	return settings.Settings{Pattern: pattern, Bind: anyPort}, settings.Settings{Pattern: pattern, Connect: []string{closed}}
+	return settings.Settings{Pattern: pattern, Bind: anyPort}, settings.Settings{Pattern: pattern, Connect: []string{undialed}}
 }
 
 // registrations are those with these names.
@@ -115,7 +115,7 @@ func registrations(names ...string) []pluginapi.Registration {
 func TestInspectProfiles(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut, settings.PatternRPC} {
 		bind, dial := sides(pattern)
-		several := settings.Settings{Pattern: pattern, Connect: []string{closed, "tcp://127.0.0.1:2"}}
+		several := settings.Settings{Pattern: pattern, Connect: []string{undialed, "tcp://127.0.0.1:2"}}
 		bound := core.Capabilities{Address: "jobs"}
 		if pattern == settings.PatternRPC {
 			bound.Address = ""
@@ -133,12 +133,12 @@ func TestInspectProfiles(t *testing.T) {
 }
 
 // Copies of what has no address need a destination: the engine refuses the rest.
-func TestInspectWithoutAddress_S_ZMQ_15_S_ZMQ_27_S_ZMQ_29(t *testing.T) {
+func TestRetriesNeedADestinationWithoutOwnQueue(t *testing.T) {
 	_, queue := sides(settings.PatternQueue)
 	_, fanout := sides(settings.PatternFanOut)
 	rpc, _ := sides(settings.PatternRPC)
-	for row, set := range map[string]settings.Settings{"S-ZMQ-15": queue, "S-ZMQ-27": fanout, "S-ZMQ-29": rpc} {
-		t.Run(row, func(t *testing.T) {
+	for name, set := range map[string]settings.Settings{"dialed queue": queue, "dialed fan-out": fanout, "rpc": rpc} {
+		t.Run(name, func(t *testing.T) {
 			got := configure(t, set, nil).Inspect(pluginapi.Usage{Registrations: registrations("jobs")}).Registrations[0]
 			for _, p := range []core.Policy{{}, {MaxAttempts: 3}} {
 				found := core.Check(p, got.Profiles, core.Route{}, core.Route{}, core.Declared{Cap: p.MaxAttempts > 0})
@@ -175,10 +175,10 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		rs    []pluginapi.Registration
 		words string // of the last one's finding
 	}{
-		{"S-ZMQ-36", bind, registrations("jobs", "mails"), "jobs; mails; endpoint in; " + anyPort + "; another endpoint"},
-		{"S-ZMQ-36, one name", bind, registrations("jobs", "jobs"), "jobs; endpoint in; another endpoint"},
-		{"S-ZMQ-36, dialing", dial, registrations("jobs", "mails"), "jobs; mails; endpoint in; " + closed},
-		{"S-ZMQ-38", rpc, batch, "HandleBatch; calc; HandleReply"},
+		{"second subscription", bind, registrations("jobs", "mails"), "jobs; mails; endpoint in; " + anyPort + "; another endpoint"},
+		{"same subscription twice", bind, registrations("jobs", "jobs"), "jobs; endpoint in; another endpoint"},
+		{"second subscription, dialing", dial, registrations("jobs", "mails"), "jobs; mails; endpoint in; " + undialed},
+		{"batch of requests", rpc, batch, "HandleBatch; calc; HandleReply"},
 		{"no name", bind, registrations(""), "no name"},
 		{"a long name", bind, registrations(strings.Repeat("n", 1<<16+1)), "65537 bytes; 65536"},
 	} {

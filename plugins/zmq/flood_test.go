@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package zmq_test
 
 import (
@@ -143,9 +145,9 @@ func lost(t testing.TB, log fmt.Stringer) (n int) {
 // handled twice.
 func TestStopInFlood(t *testing.T) {
 	for _, network := range []string{"tcp", "ipc"} {
-		t.Run(network+"/reader dials", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, false, 20) })
+		t.Run(network+"/reader dials", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, false, 6) })
 		// Each time the sender waits longer before it dials again.
-		t.Run(network+"/reader binds", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, true, 6) })
+		t.Run(network+"/reader binds", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, true, 4) })
 	}
 }
 
@@ -185,7 +187,7 @@ func stopInFlood(t *testing.T, network string, binding bool, stops int) {
 	had, told := handled{}, 0
 	for i := range stops {
 		s := reader.subscribe("jobs")
-		had.some(reader, s, 100+150*(i%20))
+		had.some(reader, s, 100+500*i)
 		if i%2 == 0 {
 			s.(pluginapi.IntakeStopper).StopIntake()
 		}

@@ -87,7 +87,7 @@ func TestPlainPeers(t *testing.T) {
 			}()
 			expectFrames(t, rep, tt.frames...)
 			rep.Send(tt.frames...)
-			servicetest.Expect(t, "reply", []string{next(t, replies)}, tt.payload+" <nil>")
+			servicetest.Expect(t, "reply", []string{waittest.Receive(t, replies)}, tt.payload+" <nil>")
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq"
@@ -39,8 +41,14 @@ func heldPort(t testing.TB) string {
 	return fmt.Sprintf("tcp://127.0.0.1:%d", freeport.Hold(t))
 }
 
-// closed is an address that nobody listens on.
-const closed = "tcp://127.0.0.1:1"
+// undialed is an address for endpoints that never open a socket to it.
+const undialed = "tcp://127.0.0.1:1"
+
+// pluginPath builds the plugin.
+func pluginPath(t *testing.T) string {
+	t.Helper()
+	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/zmq/longshore-transport-zmq")
+}
 
 // configure configures an endpoint that logs to log, nil = nowhere.
 func configure(t testing.TB, set settings.Settings, log io.Writer) pluginapi.Endpoint {
@@ -87,8 +95,17 @@ func connect(t testing.TB, set settings.Settings, u pluginapi.Usage) *bench {
 // resume is connect with what another life handed over.
 func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte) (*bench, error) {
 	t.Helper()
+	return connectVia(t, nil, set, u, state)
+}
+
+// connectVia is resume through dial, or through real sockets if dial is nil.
+func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settings, u pluginapi.Usage, state []byte) (*bench, error) {
+	t.Helper()
 	b := &bench{t: t, log: &servicetest.Log{}}
 	e := servicetest.Configure(t, counting{zmq.New(), &b.lost}, set, nil, b.log)
+	if dial != nil {
+		zmq.SetDial(e, dial)
+	}
 	e.Inspect(u)
 	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Limit)
 	b.ctx = ctx

@@ -10,10 +10,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"

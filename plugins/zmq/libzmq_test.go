@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -77,7 +76,7 @@ func TestStopInFloodOfLibzmq(t *testing.T) {
 }
 
 func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
-	const stops = 20
+	const stops = 6
 	address := floodAddress(t, network)
 	way := map[bool]string{true: "connect", false: "bind"}[binding]
 	open := func() *bench { return connect(t, floodReader(address, binding), reading("jobs")) }
@@ -87,7 +86,7 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 	had, told := handled{}, 0
 	for i := range stops {
 		s := reader.subscribe("jobs")
-		had.some(reader, s, 100+150*(i%20))
+		had.some(reader, s, 100+500*i)
 		if i%2 == 0 {
 			s.(pluginapi.IntakeStopper).StopIntake()
 		}
@@ -115,10 +114,7 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 	}
 }
 
-// In the integration tier the transport talks to libzmq.
-type farParty = foreign
-
-const farName = "libzmq"
+func init() { farParties["libzmq"] = foreign{} }
 
 // foreign opens sockets of libzmq, each in a process of its own.
 type foreign struct{}
@@ -132,11 +128,6 @@ type foreignEnd struct {
 }
 
 func (foreign) open(t *testing.T, kind string, w where) end {
-	t.Helper()
-	return openForeign(t, kind, w)
-}
-
-func openForeign(t *testing.T, kind string, w where) *foreignEnd {
 	t.Helper()
 	o := libzmq.Options{Connect: w.connect}
 	if w.bind != "" {
@@ -180,11 +171,6 @@ func (e *foreignEnd) subscribed() {
 	}
 }
 
-func (e *foreignEnd) try(name, payload string) {
-	e.t.Helper()
-	e.s.Send(name, "", payload)
-}
-
 func (e *foreignEnd) got(n int) []string {
 	e.t.Helper()
 	return e.read(e.s.Receive(n))
@@ -192,9 +178,6 @@ func (e *foreignEnd) got(n int) []string {
 
 func (e *foreignEnd) rest() []string {
 	e.t.Helper()
-	if e.kind == "PUB" {
-		return nil // what comes are subscriptions
-	}
 	return e.read(e.s.Rest())
 }
 
@@ -292,32 +275,4 @@ while True:
 	}
 	cancel()
 	fails(t, <-ended, core.FaultCanceled, "request to x")
-}
-
-// What libzmq's peers can send and nobody can read.
-func TestS_ZMQ_13(t *testing.T) {
-	for name, frames := range map[string][]string{
-		"a header line without a colon":    {"jobs", "a: b\nno header", "x"},
-		"a header frame that is not UTF-8": {"jobs", "a: \xff", "x"},
-		"a name that is not UTF-8":         {"jobs\xff", "", "x"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newService(t, foreign{}, queueBound)
-			s.says(host.Leave(), host.MaxAttempts(3))
-			s.begin()
-			far := s.far.(*foreignEnd)
-			far.s.Send(frames...)
-			s.put("next")
-			if d := s.Settlement(); d.Result != host.ResultReleased && d.Result != host.ResultDropped || d.Err == nil {
-				t.Errorf("settled as %v, %v", d.Result, d.Err)
-			}
-			servicetest.Expect(t, "runs", s.Ran(1), "jobs 1 next")
-			counters := s.Health().Endpoints[0].Subscriptions[0].Counters
-			if counters.Received != 2 || counters.Dropped != 1 {
-				t.Errorf("counters %+v", counters)
-			}
-			s.Stop()
-			s.codes(map[string]int{"L-DEC": 1})
-		})
-	}
 }

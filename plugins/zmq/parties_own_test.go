@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build !integration
-
 package zmq_test
 
 import (
@@ -19,11 +17,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
-
-// In the default tier the transport talks to itself.
-type farParty = own
-
-const farName = "longshore"
 
 // own opens endpoints of this transport, without a host.
 type own struct{}
@@ -146,11 +139,6 @@ func (e *ownEnd) put(name, payload string, headers ...string) {
 		}
 		return !r.Unrouted
 	})
-}
-
-func (e *ownEnd) try(name, payload string) {
-	e.t.Helper()
-	e.publish(servicetest.Message(name, payload))
 }
 
 func (e *ownEnd) got(n int) []string {

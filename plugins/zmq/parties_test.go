@@ -24,17 +24,22 @@ type end interface {
 	// put sends a message; a DEALER's is a request, a ROUTER's a reply to the
 	// request that it got last. A PUB's is sent once somebody wants it.
 	put(name, payload string, headers ...string)
-	try(name, payload string) // sends a message, whether or not somebody wants it
-	got(n int) []string       // waits for n further messages
-	rest() []string           // waits until nothing comes any more
-	loses()                   // waits until one that dials has seen the end of its peer
+	got(n int) []string // waits for n further messages
+	rest() []string     // waits until nothing comes any more
+	loses()             // waits until one that dials has seen the end of its peer
 	close()
 }
 
-// parties runs a test against the far end of this tier: see farParty.
+// farParties are the peers to test against. The integration tier adds libzmq.
+var farParties = map[string]party{"longshore": own{}}
+
+// parties runs f against each kind of peer, in parallel.
 func parties(t *testing.T, f func(t *testing.T, p party)) {
-	t.Run(farName, func(t *testing.T) {
-		t.Parallel()
-		f(t, farParty{})
-	})
+	t.Parallel()
+	for name, p := range farParties {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f(t, p)
+		})
+	}
 }

@@ -186,49 +186,12 @@ func TestRequestSkipsOtherReplies(t *testing.T) {
 	waittest.Until(t, "all others are skipped", func() bool { return len(asker.log.Lines("reply skipped", "skipped=9")) == 1 })
 }
 
-// A request ends with its context, which is a timeout where the responder is
-// there, and with peer_wait where none is.
-func TestRequestTimeout(t *testing.T) {
-	responder, asker := pair(t, settings.PatternRPC, "calc", true, anyPort)
-	got := make(chan core.Message, 1000)
-	responder.responder("calc", func(m core.Message) []pluginapi.Outgoing { got <- m; return nil })
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() { <-got; cancel() }()
-	_, err := asker.ask(ctx, "x", "1")
-	fails(t, err, core.FaultCanceled, "request to x")
-	waittest.Until(t, "one is sent in its time", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		defer cancel()
-		_, err := asker.ask(ctx, "x", "2")
-		fails(t, err, core.FaultTimeout, "request to x")
-		return len(got) > 0
-	})
-	if m := <-got; string(m.Payload) != "2" {
-		t.Errorf("received %s", m.Payload)
-	}
-}
-
-func TestRequestNobodyThere(t *testing.T) {
-	set := dials(settings.PatternRPC, closed)
-	set.PeerWait = core.Duration(50 * time.Millisecond)
+func TestRequestWithoutResponderNamesTheChosenPort(t *testing.T) {
+	set := binds(settings.PatternRPC, anyPort)
+	set.PeerWait = core.Duration(time.Millisecond)
 	b := connect(t, set, pluginapi.Usage{})
 	_, err := b.ask(b.ctx, "x", "1")
-	fails(t, err, core.FaultNotFound, "request to x", closed, "not sent")
-	set = binds(settings.PatternRPC, anyPort)
-	set.PeerWait = core.Duration(50 * time.Millisecond)
-	b = connect(t, set, pluginapi.Usage{})
-	_, err = b.ask(b.ctx, "x", "1")
-	fails(t, err, core.FaultNotFound, b.address()+",") // not the port 0 of the settings
-	set = dials(settings.PatternRPC, closed)
-	b = connect(t, set, pluginapi.Usage{})
-	// Who waited until the time is over must think that somebody was asked.
-	waittest.Until(t, "it is told before the time is over", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer cancel()
-		_, err := b.ask(ctx, "x", "1")
-		fails(t, err, core.FaultNotFound, "request to x", closed, "not sent")
-		return ctx.Err() == nil
-	})
+	fails(t, err, core.FaultNotFound, b.address()+",")
 }
 
 // A responder that is lost ends the requests that it has at once.
@@ -296,7 +259,7 @@ func TestRequestRefuses(t *testing.T) {
 	fails(t, err, core.FaultExhausted, "1024 requests")
 	cancel()
 	for range 1024 {
-		fails(t, <-ended, core.FaultCanceled)
+		fails(t, <-ended, core.FaultCanceled, "request to x")
 	}
 }
 

@@ -54,7 +54,7 @@ func openSocket(ctx context.Context, e *endpoint, reader string, resume []byte, 
 	memory := &outq.Memory{}
 	s.build(memory)
 	c := peering.Config{
-		Bind: e.bind, Connect: e.connect, Resume: resume,
+		Bind: e.bind, Connect: e.connect, Dial: e.dial, Resume: resume,
 		Handshake:        zmtp.Options{Type: s.kind, MaxMessage: s.readLimit()},
 		HandshakeTimeout: time.Duration(e.settings.HandshakeTimeout),
 		MaxPeers:         e.settings.MaxPeers,

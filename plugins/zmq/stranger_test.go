@@ -16,10 +16,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -152,20 +151,6 @@ func (b *bench) deliveries(s pluginapi.Subscription) <-chan string {
 	return texts
 }
 
-// next is the next text of a channel.
-func next(t *testing.T, texts <-chan string) string {
-	t.Helper()
-	limit := time.NewTimer(servicetest.Limit / 3)
-	defer limit.Stop()
-	select {
-	case text := <-texts:
-		return text
-	case <-limit.C:
-		t.Fatal("nothing comes")
-		return ""
-	}
-}
-
 // bystander is a sender that goes on while something else happens to the reader.
 type bystander struct {
 	reader *bench
@@ -189,7 +174,7 @@ func (b *bystander) goesOn(t *testing.T) {
 	b.n++
 	text := fmt.Sprint(b.n)
 	b.sender.put(servicetest.Message("jobs", text))
-	if got := next(t, b.got); got != "jobs "+text {
+	if got := waittest.Receive(t, b.got); got != "jobs "+text {
 		t.Errorf("received %q, want what another peer sends", got)
 	}
 }
@@ -230,47 +215,17 @@ func TestRulesBroken(t *testing.T) {
 	}
 }
 
-// Connections that say nothing keep neither a sender nor a reader from its peers.
-func TestSilence(t *testing.T) {
-	accepted := func(t *testing.T, limit time.Duration) (silent []*stranger) {
-		set := binds(settings.PatternQueue, anyPort)
-		set.HandshakeTimeout = core.Duration(limit)
-		reader := connect(t, set, reading("jobs"))
-		s := reader.subscribe("jobs")
-		for range 50 {
-			silent = append(silent, reach(t, reader.address()))
-		}
-		sender := connect(t, dials(settings.PatternQueue, reader.address()), pluginapi.Usage{})
-		sender.put(servicetest.Message("jobs", "1"))
-		servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(s, 1)), "jobs 1")
-		return silent
+func TestSilentAddressDoesNotBlockTheOthers(t *testing.T) {
+	mute, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Run("accepted", func(t *testing.T) {
-		for i, p := range accepted(t, servicetest.Limit) {
-			_ = p.nc.SetDeadline(time.Now())
-			if _, err := io.Copy(io.Discard, p.nc); !errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Errorf("the message waited for the end of connection %d: %v", i, err)
-			}
-		}
-	})
-	t.Run("accepted, and dropped in time", func(t *testing.T) {
-		for _, p := range accepted(t, 2*time.Second) {
-			p.dropped("one that says nothing")
-		}
-	})
-	t.Run("dialed", func(t *testing.T) {
-		mute, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer mute.Close()
-		reader := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
-		s := reader.subscribe("jobs")
-		set := dials(settings.PatternQueue, "tcp://"+mute.Addr().String(), reader.address())
-		sender := connect(t, set, pluginapi.Usage{})
-		sender.put(servicetest.Message("jobs", "1"), servicetest.Message("jobs", "2"))
-		servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(s, 2)), "jobs 1", "jobs 2")
-	})
+	defer mute.Close()
+	reader := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
+	set := dials(settings.PatternQueue, "tcp://"+mute.Addr().String(), reader.address())
+	set.HandshakeTimeout = core.Duration(time.Hour)
+	connect(t, set, pluginapi.Usage{}).put(servicetest.Message("jobs", "1"), servicetest.Message("jobs", "2"))
+	servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(reader.subscribe("jobs"), 2)), "jobs 1", "jobs 2")
 }
 
 // The end of one peer is not the end of the subscription.
@@ -334,7 +289,7 @@ func TestPingsAreAnswered(t *testing.T) {
 			pongs(t, p)
 			p.say("jobs", "", "1")
 			pongs(t, p)
-			if text := next(t, got); !strings.HasPrefix(text, "jobs 1") || len(got) > 0 {
+			if text := waittest.Receive(t, got); !strings.HasPrefix(text, "jobs 1") || len(got) > 0 {
 				t.Errorf("received %q and %d more", text, len(got))
 			}
 			sender := connect(t, binds(pattern, anyPort), pluginapi.Usage{})

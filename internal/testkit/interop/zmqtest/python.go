@@ -2,7 +2,6 @@
 
 //go:build integration
 
-// Package zmqtest runs pyzmq scripts as peers in ZeroMQ tests.
 package zmqtest
 
 import (

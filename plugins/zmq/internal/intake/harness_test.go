@@ -15,10 +15,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
@@ -28,9 +27,6 @@ import (
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
-
-// testLimit bounds a test on a busy machine, with the race detector on.
-const testLimit = 2 * time.Minute
 
 const maxMessage = 1 << 20
 
@@ -74,7 +70,7 @@ func listen(t testing.TB, own zmq4.SocketType, o intake.Options, loop func(*peer
 }
 
 func (b *bench) serve(nc net.Conn, own zmq4.SocketType, n int, loop func(*peering.Peer, []byte) error) {
-	ctx, cancel := context.WithTimeout(context.Background(), testLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	conn, err := zmtp.Open(ctx, nc, zmtp.Options{Type: own, MaxMessage: maxMessage})
 	if err != nil {
@@ -108,18 +104,6 @@ func (b *bench) close() {
 	b.all.Wait()
 }
 
-// ended returns how the next peer's loop has ended.
-func (b *bench) ended() error {
-	b.t.Helper()
-	select {
-	case err := <-b.ends:
-		return err
-	case <-time.After(testLimit):
-		b.t.Fatal("no loop ends")
-		return nil
-	}
-}
-
 // served waits until n peers have had their handshake.
 func (b *bench) served(n int) []*peering.Peer {
 	b.t.Helper()
@@ -136,7 +120,7 @@ func (b *bench) served(n int) []*peering.Peer {
 // receive returns one batch.
 func (b *bench) receive(room pluginapi.Room) pluginapi.Batch {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), testLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	batch, err := b.in.Receive(ctx, room)
 	if err != nil {
@@ -191,7 +175,7 @@ func (b *bench) dial(kind zmq4.SocketType, identity string) *remote {
 		b.t.Fatal(err)
 	}
 	b.t.Cleanup(func() { nc.Close() })
-	ctx, cancel := context.WithTimeout(context.Background(), testLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	c, err := zmtp.Open(ctx, nc, zmtp.Options{Type: kind, Identity: []byte(identity), MaxMessage: maxMessage})
 	if err != nil {
@@ -220,7 +204,7 @@ func (r *remote) send(name string, payloads ...string) {
 // next reads one message or command.
 func (r *remote) next(f *zmtp.Frames) {
 	r.t.Helper()
-	_ = r.nc.SetReadDeadline(time.Now().Add(testLimit))
+	_ = r.nc.SetReadDeadline(time.Now().Add(waittest.Timeout))
 	for {
 		ok, err := r.c.Reader().Next(f)
 		if err == nil && !ok {

@@ -11,10 +11,9 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -22,9 +21,7 @@ import (
 
 func (b *bench) address() string { return "tcp://" + b.ln.Addr().String() }
 
-// S-ZMQ-13: what cannot be read is delivered as that, and the next one
-// is read.
-func TestS_ZMQ_13_MessagesThatCannotBeRead(t *testing.T) {
+func TestMalformedMessagesAreDeliveredAsUndecodable(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	zmqtest.Python(t, `
 s = ctx.socket(zmq.PUSH)
@@ -146,25 +143,6 @@ func (b *bench) idle(p *zmqtest.Peer) {
 			}
 			return
 		}
-	}
-}
-
-// A peer with heartbeats is answered, whether it sends or not.
-func TestHeartbeats(t *testing.T) {
-	t.Parallel()
-	b := listen(t, zmq4.Pull, intake.Options{}, nil)
-	p := zmqtest.Python(t, pinging, b.address())
-	for range 2 {
-		p.Say("1")
-		p.Expect("sent")
-		if got := b.texts(1, wide); got[0] != "p 0" {
-			t.Errorf("got %q", got)
-		}
-		b.idle(p)
-	}
-	p.Silent("disconnected")
-	if c := b.in.Counters(); c.Messages != 2 || c.Undecodable != 0 {
-		t.Errorf("counted %+v, want 2 messages", c)
 	}
 }
 

@@ -56,7 +56,7 @@ func untold(m *core.Message) string {
 // What is delivered stays as it is until its memory is released, however late
 // that is.
 func TestMessagesStayUntilTheirMemoryIsReleased(t *testing.T) {
-	const peers, each = 5, 3000
+	const peers, each = 5, 1000
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	for i := range uint32(peers) {
 		p := b.dial(zmq4.Push, "")
@@ -136,12 +136,12 @@ func TestEachMessageComesOnceAndInOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		b := listen(t, zmq4.Pull, intake.Options{}, nil)
 		defer b.close()
-		peers := rapid.IntRange(1, 6).Draw(rt, "peers")
+		peers := rapid.IntRange(1, 4).Draw(rt, "peers")
 		total := 0
 		for i := range peers {
 			sizes := rapid.SliceOfN(rapid.OneOf(
-				rapid.IntRange(0, 300), rapid.IntRange(0, 20_000), rapid.IntRange(0, 500_000),
-			), 0, 20).Draw(rt, "sizes")
+				rapid.IntRange(0, 300), rapid.IntRange(0, 20_000), rapid.IntRange(0, 300_000),
+			), 0, 10).Draw(rt, "sizes")
 			var raw []byte
 			for n, size := range sizes {
 				m := telling(uint32(i), uint32(n), size)

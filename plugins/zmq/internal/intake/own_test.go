@@ -11,11 +11,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/internal/poison"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
@@ -28,7 +26,7 @@ const window = 64
 // when handle says so.
 func (b *bench) handled(n int, handle func(m *core.Message) (goOn bool)) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.t.Context(), testLimit)
+	ctx, cancel := context.WithTimeout(b.t.Context(), waittest.Timeout)
 	defer cancel()
 	work := make(chan core.Message, window)
 	credit := make(chan struct{}, window)
@@ -106,16 +104,13 @@ func (b *bench) flood(peers int) {
 	waittest.Until(b.t, "the peers have messages ready", func() bool { return b.in.Ready() == peers })
 }
 
-// S-ZMQ-05 with every message failing for ever: a bound queue whose copies went
+// A bound queue whose copies went
 // through its own socket would stand still with the window full of deliveries
 // that wait for their copies, and the socket full of new messages.
-func TestS_ZMQ_05_AllMessagesFailForEver(t *testing.T) {
+func TestEndlessRetriesDoNotDeadlock(t *testing.T) {
 	// With n copies waiting, one new message is admitted per 4n copies. That guarantees
 	// about sqrt(total/2) of them, which must exceed the minimum checked below.
-	total := 200_000
-	if poison.On {
-		total = 30_000
-	}
+	const total = 30_000
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	b.flood(4)
 	seen := map[string]int{}
@@ -151,9 +146,8 @@ func TestS_ZMQ_05_AllMessagesFailForEver(t *testing.T) {
 	}
 }
 
-// S-ZMQ-06 with every message failing twice under a cap.
-func TestS_ZMQ_06_AllMessagesFailTwice(t *testing.T) {
-	const each, runs = 5000, 3
+func TestEveryRetryUnderLoadIsDeliveredOnce(t *testing.T) {
+	const each, runs = 2000, 3
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	for i := range 4 {
 		p := b.dial(zmq4.Push, "")

@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -37,17 +36,11 @@ func TestAnAbsurdLength(t *testing.T) {
 			// Whoever takes the next one finds it, at the latest.
 			good.send("jobs", "good 1")
 			got = append(got, b.texts(1, wide)...)
-			done := make(chan error, 1)
-			go func() { done <- b.ended() }()
-			var err error
-			for n := 2; err == nil; n++ {
+			for n := 2; len(b.ends) == 0; n++ {
 				good.send("jobs", fmt.Sprint("good ", n))
 				got = append(got, b.texts(1, wide)...)
-				select {
-				case err = <-done:
-				default:
-				}
 			}
+			err := <-b.ends
 			var p *zmtp.ProtocolError
 			if isPing := strings.HasPrefix(c.name, "PING"); errors.As(err, &p) == isPing || !strings.Contains(err.Error(), c.reason) {
 				t.Errorf("Serve returns %v, want a protocol error with %q", err, c.reason)
@@ -95,7 +88,7 @@ func TestThePeerEnds(t *testing.T) {
 	p.nc.Close()
 	inOrder(t, b.texts(1000, wide))
 	b.nothing(wide)
-	if err := b.ended(); err == nil {
+	if err := waittest.Receive(t, b.ends); err == nil {
 		t.Error("Serve returns nil where the peer has ended")
 	}
 	p = b.dial(zmq4.Push, "")
@@ -109,7 +102,7 @@ func TestThePeerEnds(t *testing.T) {
 		b.nothing(wide) // half a message is found out when somebody asks for the rest
 		return len(b.ends) > 0
 	})
-	if err := b.ended(); err == nil {
+	if err := waittest.Receive(t, b.ends); err == nil {
 		t.Error("Serve returns nil where the peer has ended")
 	}
 }

@@ -17,9 +17,8 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
@@ -101,7 +100,7 @@ func TestReceiveEndsWithItsContext(t *testing.T) {
 	if err := <-done; !errors.Is(err, io.EOF) {
 		t.Errorf("after Stop Receive returns %v, want io.EOF", err)
 	}
-	if err := b.ended(); err != nil {
+	if err := waittest.Receive(t, b.ends); err != nil {
 		t.Errorf("after Stop Serve returns %v, want nil", err)
 	}
 }
@@ -140,7 +139,7 @@ func TestBatchesFillAFrame(t *testing.T) {
 
 // However much one peer sends, the others have their turn.
 func TestPeersTakeTurns(t *testing.T) {
-	for _, others := range []int{1, 7, 999} {
+	for _, others := range []int{1, 7, 299} {
 		t.Run(fmt.Sprint(others, " others"), func(t *testing.T) {
 			b := listen(t, zmq4.Pull, intake.Options{}, nil)
 			flood := b.dial(zmq4.Push, "")

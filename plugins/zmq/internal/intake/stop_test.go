@@ -10,9 +10,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
@@ -44,7 +43,7 @@ func TestWhatAStopLeavesIsCounted(t *testing.T) {
 	p.write(raw[:700])
 	for _, r := range []*remote{p, idle} {
 		r.nc.Close()
-		if err := b.ended(); err != nil {
+		if err := waittest.Receive(t, b.ends); err != nil {
 			t.Errorf("Serve returns %v, want nil", err)
 		}
 	}
@@ -71,7 +70,7 @@ func TestAPeerThatStaysIsCutOff(t *testing.T) {
 	p.send("jobs", "m0")
 	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Left().Messages == 1 })
 	b.served(1)[0].Close(peering.ErrClosed)
-	if err := b.ended(); err != nil {
+	if err := waittest.Receive(t, b.ends); err != nil {
 		t.Errorf("Serve returns %v, want nil", err)
 	}
 	if got := b.in.Left(); got.Cut != 1 {
@@ -86,7 +85,7 @@ func TestAPeerAfterTheStop(t *testing.T) {
 	p := b.dial(zmq4.Push, "")
 	p.send("jobs", "m0", "m1")
 	p.nc.Close()
-	if err := b.ended(); err != nil {
+	if err := waittest.Receive(t, b.ends); err != nil {
 		t.Errorf("Serve returns %v, want nil", err)
 	}
 	if got := b.in.Left(); got.Messages != 2 {
@@ -110,7 +109,7 @@ func TestPeersWithRepliesStay(t *testing.T) {
 		t.Errorf("a PING is answered with %s %q", f.Command, f.Body)
 	}
 	p.nc.Close()
-	if err := b.ended(); !errors.Is(err, io.EOF) {
+	if err := waittest.Receive(t, b.ends); !errors.Is(err, io.EOF) {
 		t.Errorf("the loop of a peer that has left returns %v, want io.EOF", err)
 	}
 	if got := b.in.Left(); got.Messages != 3 {
@@ -121,7 +120,7 @@ func TestPeersWithRepliesStay(t *testing.T) {
 			peer.Close(errors.New("closed"))
 		}
 	}
-	if err := b.ended(); err == nil {
+	if err := waittest.Receive(t, b.ends); err == nil {
 		t.Error("the loop of a peer that was closed returns nil")
 	}
 	late.nc.Close()
@@ -156,7 +155,7 @@ func TestStopWithManyPeers(t *testing.T) {
 	b.in.Stop()
 	for _, p := range all {
 		p.nc.Close()
-		if err := b.ended(); err != nil {
+		if err := waittest.Receive(t, b.ends); err != nil {
 			t.Errorf("Serve returns %v", err)
 		}
 	}

@@ -60,7 +60,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// What cannot be read is told once, with what can be had (S-ZMQ-13).
+// What cannot be read is told once, with what can be had.
 func TestDecodeUndecodable(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frames [][]byte

@@ -58,9 +58,9 @@ func read(t testing.TB, b []byte) [][]byte {
 	}
 }
 
-// S-ZMQ-35: what would not come back from its line as it was is refused, naming
+// What would not come back from its line as it was is refused, naming
 // header and destination.
-func TestS_ZMQ_35_Check(t *testing.T) {
+func TestHeadersThatDoNotFitOnALineAreRefused(t *testing.T) {
 	for name, h := range map[string]core.Header{
 		"LF in a value":          {Name: "x-a", Value: []byte("a\nb")},
 		"CR in a value":          {Name: "x-a", Value: []byte("a\rb")},

@@ -10,13 +10,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
@@ -159,23 +159,21 @@ func TestWriteFails(t *testing.T) {
 	}
 }
 
-func TestFinishIsBounded(t *testing.T) {
-	near, _ := connected(t, "tcp")
-	q := New(near, Limits{})
-	r := newReceipts()
-	q.Push(&core.Message{Payload: make([]byte, 16<<20)}, "", nil, r.ticket(0))
-	q.Push(text("behind"), "jobs", nil, r.ticket(1))
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	start := time.Now()
-	q.Finish(ctx)
-	left := q.Abort(nil)
-	if d := time.Since(start); d > limit/2 {
-		t.Errorf("a peer that does not read holds Finish for %v", d)
-	}
-	if len(left) != 2 || len(r.got) != 0 {
-		t.Errorf("%d unsent, receipts %v", len(left), r.got)
-	}
+func TestFinishEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, _ := net.Pipe()
+		q := New(near, Limits{})
+		r := newReceipts()
+		q.Push(text("unread"), "jobs", nil, r.ticket(0))
+		q.Push(text("behind"), "jobs", nil, r.ticket(1))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		start := time.Now()
+		q.Finish(ctx)
+		if left := q.Abort(nil); len(left) != 2 || len(r.got) != 0 || time.Since(start) != time.Second {
+			t.Errorf("%d unsent and receipts %v after %v, want 2 and none after 1s", len(left), r.got, time.Since(start))
+		}
+	})
 }
 
 func TestFinishWaitsForThePeersEnd(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
@@ -16,9 +15,6 @@ import (
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
-
-// limit is how long a test waits for what must happen.
-const limit = waittest.Timeout
 
 // connected returns the two ends of a connection of the network.
 func connected(tb testing.TB, network string) (near, far net.Conn) {
@@ -46,23 +42,18 @@ func connected(tb testing.TB, network string) (near, far net.Conn) {
 
 // receipts collects what became of messages.
 type receipts struct {
-	mu    sync.Mutex
-	got   map[int][]pluginapi.Receipt
-	fresh chan struct{}
+	mu  sync.Mutex
+	got map[int][]pluginapi.Receipt
 }
 
 func newReceipts() *receipts {
-	return &receipts{got: make(map[int][]pluginapi.Receipt), fresh: make(chan struct{}, 1)}
+	return &receipts{got: make(map[int][]pluginapi.Receipt)}
 }
 
 func (r *receipts) done(i int, x pluginapi.Receipt) {
 	r.mu.Lock()
 	r.got[i] = append(r.got[i], x)
 	r.mu.Unlock()
-	select {
-	case r.fresh <- struct{}{}:
-	default:
-	}
 }
 
 func (r *receipts) ticket(i int) Ticket { return Ticket{Done: r.done, I: i} }
@@ -81,27 +72,14 @@ func (r *receipts) count(s pluginapi.ReceiptStatus) int {
 	return n
 }
 
-// await waits for n receipts.
+// await waits until n messages have a receipt.
 func (r *receipts) await(tb testing.TB, n int) {
 	tb.Helper()
-	t := time.NewTimer(limit)
-	defer t.Stop()
-	for {
+	waittest.Until(tb, "the receipts arrive", func() bool {
 		r.mu.Lock()
-		have := 0
-		for _, xs := range r.got {
-			have += len(xs)
-		}
-		r.mu.Unlock()
-		if have >= n {
-			return
-		}
-		select {
-		case <-r.fresh:
-		case <-t.C:
-			tb.Fatalf("%d receipts, want %d", have, n)
-		}
-	}
+		defer r.mu.Unlock()
+		return len(r.got) >= n
+	})
 }
 
 func text(s string) *core.Message {

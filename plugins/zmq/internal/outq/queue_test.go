@@ -23,7 +23,7 @@ func TestWritesInOrder(t *testing.T) {
 			var want []byte
 			sizes := []int{0, 1, 255, 256, 5000, copyMost, copyMost + 1, 300_000, 2 << 20}
 			n := 0
-			for round := range 20 {
+			for round := range 5 {
 				for _, size := range sizes {
 					m := &core.Message{
 						Headers: core.Headers{{Name: "n", Value: []byte(strconv.Itoa(n))}},

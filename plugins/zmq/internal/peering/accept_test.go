@@ -8,55 +8,46 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// A connection that says nothing keeps no peer out, and is closed in the end.
 func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
-	for _, c := range []struct{ name, address string }{
-		{"tcp", "tcp://127.0.0.1:0"},
-		{"ipc", "ipc://" + t.TempDir() + "/s"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			const many = 500
-			s := serve(t, zmq4.Pull, bound(t, c.address, func(c *Config) { c.HandshakeTimeout = patience }))
-			address := s.Addresses()[0]
-			for range many {
-				raw(t, address)
-			}
-			waittest.Until(t, "500 handshakes", func() bool { return s.Counters().Handshakes == many })
-			send(t, foreign(t, address, zmq4.Push), "m1")
-			waittest.Until(t, "a message", func() bool { return s.have() == 1 })
-			if n := s.Counters().Handshakes; n != many {
-				t.Errorf("a peer was heard beside %d silent connections of %d", n, many)
-			}
-			s.end(t)
+	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + t.TempDir() + "/s"} {
+		const many = 100
+		s := serve(t, zmq4.Pull, bound(t, address, func(c *Config) { c.HandshakeTimeout = time.Hour }))
+		for range many {
+			raw(t, s.Addresses()[0])
+		}
+		waittest.Until(t, "all are in their handshake", func() bool { return s.Counters().Handshakes == many })
+		send(t, foreign(t, s.Addresses()[0], zmq4.Push), "m1")
+		waittest.Until(t, "a message arrives", func() bool { return s.have() == 1 })
+		if n := s.Counters().Handshakes; n != many {
+			t.Errorf("%s: %d silent connections are left, want %d", address, n, many)
+		}
+	}
+}
 
-			s = serve(t, zmq4.Pull, bound(t, c.address, func(c *Config) { c.HandshakeTimeout = time.Second }))
-			address = s.Addresses()[0]
+func TestSilentConnectionIsClosedAfterHandshakeTimeout(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{0: 10 * time.Second, time.Minute: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := piped(t, func(c *Config) { c.HandshakeTimeout = timeout })
 			began := time.Now()
-			silent := make([]net.Conn, 50)
-			for i := range silent {
-				silent[i] = raw(t, address)
-			}
-			foreign(t, address, zmq4.Push)
-			for i, nc := range silent {
-				if !ends(nc, patience) {
-					t.Fatalf("silent connection %d is still open", i)
-				}
-			}
-			waittest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
-			s.peers(t, 1)
-			if n := s.Counters(); n.Peers != 1 || n.Failed != int64(len(silent)) {
-				t.Errorf("counters: %+v", n)
+			near, silent := zmqtest.Pipe(t)
+			s.arrive(near)
+			if !ends(silent) || time.Since(began) != want {
+				t.Errorf("closed after %v, want %v", time.Since(began), want)
 			}
 			warned(t, s, began, "handshake failed", "deadline")
+			if n := s.Counters(); n.Peers != 1 || n.Failed != 1 {
+				t.Errorf("counters: %+v", n)
+			}
 		})
 	}
 }
@@ -87,7 +78,7 @@ func descriptors(t *testing.T) int {
 }
 
 // A connection that ends without a word, as probes of ports do, is no line.
-func TestProbesOfPortsAreNotToldOf(t *testing.T) {
+func TestPortProbesAreNotLogged(t *testing.T) {
 	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
 	raw(t, s.Addresses()[0]).Close()
 	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
@@ -102,7 +93,7 @@ func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
 	nc := raw(t, s.Addresses()[0])
 	began := time.Now()
 	_, _ = zmtp.Open(t.Context(), nc, zmtp.Options{Type: zmq4.Sub, MaxMessage: 1})
-	if !ends(nc, patience) {
+	if !ends(nc) {
 		t.Error("the connection is still open")
 	}
 	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
@@ -120,23 +111,23 @@ func TestMaxPeers(t *testing.T) {
 	}
 
 	t.Run("silent ones give way once they are lazy", func(t *testing.T) {
-		after(patience)
+		after(time.Hour)
 		first := raw(t, address)
 		waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
 		others := []net.Conn{raw(t, address), raw(t, address)}
 		waittest.Until(t, "three handshakes", func() bool { return s.Counters().Handshakes == 3 })
-		if !ends(raw(t, address), patience) {
+		if !ends(raw(t, address)) {
 			t.Error("a fourth connection was taken")
 		}
 		warned(t, s, began, "max_peers reached", "max_peers=3")
 		after(0)
 		send(t, foreign(t, address, zmq4.Push), "m1")
 		waittest.Until(t, "a message", func() bool { return s.have() == 1 })
-		if !ends(first, patience) {
+		if !ends(first) {
 			t.Error("the oldest silent connection is still there")
 		}
 		for i, nc := range others {
-			if ends(nc, 10*time.Millisecond) {
+			if endsWithin(nc, 10*time.Millisecond) {
 				t.Errorf("silent connection %d gave way as well", i+1)
 			}
 			nc.Close()
@@ -148,7 +139,7 @@ func TestMaxPeers(t *testing.T) {
 		s.peers(t, 3)
 		// A peer can be evicted for as long as it also counts as a handshake.
 		waittest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
-		if !ends(raw(t, address), patience) {
+		if !ends(raw(t, address)) {
 			t.Error("a fourth peer was taken")
 		}
 		for _, conn := range there {

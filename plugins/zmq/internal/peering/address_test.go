@@ -58,7 +58,7 @@ func TestAddresses(t *testing.T) {
 		}
 		var refused *AddressError
 		if !errors.As(err, &refused) {
-			t.Errorf("ParseAddress(%q, %t): %v, %v, want it refused (S-ZMQ-37)", c.text, c.bind, a, err)
+			t.Errorf("ParseAddress(%q, %t): %v, %v, want it refused", c.text, c.bind, a, err)
 			continue
 		}
 		if refused.Text != c.text || refused.Fix == "" || !strings.Contains(refused.Reason, c.says) {

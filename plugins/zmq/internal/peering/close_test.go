@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
@@ -24,20 +24,20 @@ func TestCloseLingers(t *testing.T) {
 	other := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
 	s := serve(t, zmq4.Push, func(c *Config) {
 		connected(t, other.Addresses()[0])(c)
-		c.Linger = patience
+		c.Linger = time.Hour // Close must return as soon as the peer hangs up
 		c.Limits = outq.Limits{Messages: 10_000}
 	})
 	s.peers(t, 1)
-	const messages = 2000
+	const messages = 1000
 	for i := range messages {
 		if !push(s.Peers()[0], fmt.Sprint(i, strings.Repeat("x", 10_000)), ticket(t)) {
 			t.Fatalf("no room for message %d", i)
 		}
 	}
-	began := time.Now()
-	s.end(t)
-	if took := time.Since(began); took > patience/2 {
-		t.Errorf("Close took %v: it does not see that the other side has all and has hung up", took)
+	closed := make(chan error, 1)
+	go func() { closed <- s.Close(t.Context()) }()
+	if err := waittest.Receive(t, closed); err != nil {
+		t.Errorf("Close: %v", err)
 	}
 	waittest.Until(t, "all messages", func() bool { return other.have() == messages })
 	if got := other.log.with("level=WARN"); len(got) != 0 {
@@ -45,52 +45,30 @@ func TestCloseLingers(t *testing.T) {
 	}
 }
 
-// A peer that does not read holds Close up for as long as it may, and what
-// was not written is answered.
-func TestCloseIsBounded(t *testing.T) {
+func TestCloseWaitsLingerForPeerThatDoesNotRead(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		linger time.Duration
-		grace  time.Duration
+		name                  string
+		linger, timeout, want time.Duration
 	}{
-		{"by the linger", 100 * time.Millisecond, patience},
-		{"by the context", time.Hour, 500 * time.Millisecond},
-		{"without a linger", 0, patience},
+		{"linger", time.Second, time.Hour, time.Second},
+		{"context ends first", time.Hour, time.Second, 900 * time.Millisecond},
+		{"no linger", 0, time.Hour, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := serve(t, zmq4.Push, bound(t, "tcp://127.0.0.1:0", func(x *Config) { x.Linger = c.linger }))
-			foreign(t, s.Addresses()[0], zmq4.Pull) // never reads
-			s.peers(t, 1)
-			var mu sync.Mutex
-			answered, pushed := 0, 0
-			payload := strings.Repeat("x", 1<<20)
-			for range 40 {
-				if push(s.Peers()[0], payload, outq.Ticket{Done: func(int, pluginapi.Receipt) {
-					mu.Lock()
-					answered++
-					mu.Unlock()
-				}}) {
-					pushed++
+			synctest.Test(t, func(t *testing.T) {
+				s, _ := piped(t, func(x *Config) { x.Linger = c.linger })
+				var got []pluginapi.ReceiptStatus
+				push(s.Peers()[0], "x", outq.Ticket{Done: func(_ int, r pluginapi.Receipt) { got = append(got, r.Status) }})
+				ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+				defer cancel()
+				began := time.Now()
+				if err := s.Close(ctx); err != nil || time.Since(began) != c.want {
+					t.Errorf("Close returned %v after %v, want nil after %v", err, time.Since(began), c.want)
 				}
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), c.grace)
-			defer cancel()
-			began := time.Now()
-			err := s.Close(ctx)
-			if took := time.Since(began); took > patience/2 {
-				t.Errorf("Close: %v after %v", err, took)
-			}
-			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
-				err = s.Close(t.Context()) // the machine was slower than what is kept of the time
-			}
-			if err != nil {
-				t.Errorf("Close: %v", err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if answered != pushed || pushed == 0 {
-				t.Errorf("%d messages were taken and %d answered", pushed, answered)
-			}
+				if len(got) != 1 || got[0] != pluginapi.ReceiptRefused {
+					t.Errorf("receipts %v, want one refusal", got)
+				}
+			})
 		})
 	}
 }
@@ -109,7 +87,7 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 		all.Go(func() { s.end(t) })
 	}
 	all.Wait()
-	if !ends(shaking, patience) || !ends(there.NetConn(), patience) {
+	if !ends(shaking) || !ends(there.NetConn()) {
 		t.Error("a connection is still open")
 	}
 	if err := peer.Cause(); !errors.Is(err, ErrClosed) || peer.Context().Err() == nil {
@@ -154,7 +132,7 @@ func TestWhyPeersEnd(t *testing.T) {
 	if _, err := bad.NetConn().Write([]byte{0x02, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}); err != nil { // an oversized frame
 		t.Fatal(err)
 	}
-	if !ends(bad.NetConn(), patience) {
+	if !ends(bad.NetConn()) {
 		t.Error("the connection is still open")
 	}
 	waittest.Until(t, "a line", func() bool {
@@ -196,7 +174,7 @@ func TestHandshakesThatComeTooLate(t *testing.T) {
 	s.closing = true
 	s.Peering.mu.Unlock()
 	conn := foreign(t, s.Addresses()[0], zmq4.Push)
-	if !ends(conn.NetConn(), patience) {
+	if !ends(conn.NetConn()) {
 		t.Error("the connection is still open")
 	}
 	waittest.Until(t, "no place is taken", func() bool { taken, _ := s.room.counts(); return taken == 0 })

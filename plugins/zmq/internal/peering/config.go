@@ -3,7 +3,9 @@
 package peering
 
 import (
+	"context"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
@@ -31,6 +33,9 @@ type Config struct {
 
 	Log *slog.Logger // nil = nothing is logged
 
+	// Dial opens a connection; nil = a real socket. Tests set it to run on a fake clock.
+	Dial func(ctx context.Context, a Address) (net.Conn, error)
+
 	// Serve runs on the peer's own goroutine and returns when the peer has ended
 	// or its Context has. It takes what its queue never wrote by Out.Abort, if
 	// that is to be sent elsewhere. An error says why the peer has ended, nil and
@@ -49,6 +54,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MaxPeers <= 0 {
 		c.MaxPeers = DefaultMaxPeers
+	}
+	if c.Dial == nil {
+		c.Dial = dial
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

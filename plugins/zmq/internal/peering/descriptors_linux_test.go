@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
 
@@ -24,6 +23,7 @@ import (
 // has. It reports whether this is that process.
 func alone(t *testing.T, change func(*exec.Cmd)) bool {
 	t.Helper()
+	t.Parallel()
 	const mark = "LONGSHORE_TEST_ALONE"
 	if os.Getenv(mark) == t.Name() {
 		return true
@@ -120,16 +120,15 @@ func TestMachinesThatAreGone(t *testing.T) {
 	if err := loopback(false); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
-	waittest.Until(t, "nothing happens to what is idle", func() bool { return time.Since(began) > limit*3/2 })
+	time.Sleep(limit * 3 / 2) // an idle peer must outlast the limit
 	if s.Counters().Peers != 1 {
 		t.Fatal("a peer that was sent nothing is gone")
 	}
 	push(s.Peers()[0], "m1", outq.Ticket{})
-	began = time.Now()
+	began := time.Now()
 	s.peers(t, 0)
-	if took := time.Since(began); took < limit || took > patience/2 {
-		t.Errorf("the peer went after %v, want %v", took, limit)
+	if took := time.Since(began); took < limit {
+		t.Errorf("the peer went after %v, want at least %v", took, limit)
 	}
 	waittest.Until(t, "a line", func() bool {
 		return len(s.log.with("level=WARN", "no TCP acknowledgement from the peer for 900ms")) == 1

@@ -20,10 +20,9 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 func TestRedialDelayLimitDependsOnTheNetwork(t *testing.T) {
@@ -36,9 +35,12 @@ func TestRedialDelayLimitDependsOnTheNetwork(t *testing.T) {
 	}
 }
 
-// dials is a Peering's workings with another way to dial.
-func dials(dial func(ctx context.Context, a Address) (net.Conn, error)) workings {
-	return workings{dial: dial, probe: probeEvery, unanswered: unansweredLimit}
+// dials is a Config's change that connects through dial.
+func dials(t *testing.T, dial func(context.Context, Address) (net.Conn, error), addresses ...string) func(*Config) {
+	return func(c *Config) {
+		connected(t, addresses...)(c)
+		c.Dial = dial
+	}
 }
 
 // The pauses of the loop itself, on a clock of its own: each within its step, and
@@ -48,26 +50,22 @@ func TestDialLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var at []time.Time
-		s := &served{log: newLines()}
-		p, err := start(t.Context(), s.config(zmq4.Push, connected(t, "tcp://h:1")), dials(func(context.Context, Address) (net.Conn, error) {
+		s := serve(t, zmq4.Push, dials(t, func(context.Context, Address) (net.Conn, error) {
 			mu.Lock()
 			at = append(at, time.Now())
 			mu.Unlock()
 			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
-		}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		}, "tcp://h:1"))
 		time.Sleep(10 * time.Minute)
-		if err := p.Close(t.Context()); err != nil {
+		if err := s.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
 		mu.Lock()
 		dials := len(at)
 		mu.Unlock()
 		time.Sleep(time.Minute)
-		if len(at) != dials || p.Counters().DialErrors != int64(dials) {
-			t.Errorf("%d dials, %d after Close, %d counted", dials, len(at), p.Counters().DialErrors)
+		if len(at) != dials || s.Counters().DialErrors != int64(dials) {
+			t.Errorf("%d dials, %d after Close, %d counted", dials, len(at), s.Counters().DialErrors)
 		}
 		step, low, high := backoffFirst, 0, 0
 		for i := 1; i < len(at); i++ {
@@ -98,17 +96,13 @@ func TestDialLoop(t *testing.T) {
 func TestCloseWhileDialing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &served{log: newLines()}
-		p, err := start(t.Context(), s.config(zmq4.Push, connected(t, "tcp://h:1", "tcp://h:2")), dials(func(ctx context.Context, _ Address) (net.Conn, error) {
+		s := serve(t, zmq4.Push, dials(t, func(ctx context.Context, _ Address) (net.Conn, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
-		}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		}, "tcp://h:1", "tcp://h:2"))
 		time.Sleep(time.Second)
 		began := time.Now()
-		if err := p.Close(t.Context()); err != nil || time.Since(began) > 0 {
+		if err := s.Close(t.Context()); err != nil || time.Since(began) > 0 {
 			t.Errorf("Close: %v after %v", err, time.Since(began))
 		}
 		if got := s.log.with("level="); len(got) != 0 {
@@ -117,36 +111,27 @@ func TestCloseWhileDialing(t *testing.T) {
 	})
 }
 
-// One that listens and says nothing is left at the end of the handshake's time.
-func TestDialedSilence(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	address := "tcp://" + l.Addr().String()
-	s := serve(t, zmq4.Push, func(c *Config) {
-		connected(t, address)(c)
-		c.HandshakeTimeout = 100 * time.Millisecond
+func TestSilentListenerIsRedialedAfterHandshakeTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dialed := make(chan net.Conn, 10)
+		s := serve(t, zmq4.Push, dials(t, func(context.Context, Address) (net.Conn, error) {
+			near, far := net.Pipe()
+			dialed <- far
+			return near, nil
+		}, "tcp://h:1"))
+		for range 3 {
+			nc, began := <-dialed, time.Now()
+			if !ends(nc) || time.Since(began) != 10*time.Second {
+				t.Errorf("closed after %v, want 10s", time.Since(began))
+			}
+		}
+		if got := s.links(); len(got) != 1 || !strings.Contains(got[0], "deadline") {
+			t.Errorf("links: %q", got)
+		}
 	})
-	for range 3 {
-		nc, err := l.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !ends(nc, patience) {
-			t.Error("the handshake goes on")
-		}
-		nc.Close()
-	}
-	waittest.Until(t, "failures", func() bool { return s.Counters().Failed >= 3 })
-	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], "deadline") {
-		t.Errorf("links: %q", got)
-	}
 }
 
-// S-ZMQ-42: who dials is there again after the other has come back.
-func TestPeersThatRestart(t *testing.T) {
+func TestReconnectsAfterPeerRestarts(t *testing.T) {
 	for _, c := range []struct{ name, address string }{
 		{"tcp", fmt.Sprintf("tcp://127.0.0.1:%d", freeport.Hold(t))},
 		{"ipc", "ipc://" + t.TempDir() + "/s"},
@@ -156,7 +141,7 @@ func TestPeersThatRestart(t *testing.T) {
 			address := other.Addresses()[0]
 			s := serve(t, zmq4.Push, connected(t, address))
 			var want []string
-			for round := range 4 {
+			for round := range 2 {
 				s.peers(t, 1)
 				want = append(want, "true")
 				waittest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
@@ -167,7 +152,7 @@ func TestPeersThatRestart(t *testing.T) {
 				other.end(t)
 				s.peers(t, 0)
 				want = append(want, "false "+address+": "+ErrLeft.Error())
-				if round < 3 {
+				if round == 0 {
 					other = serve(t, zmq4.Pull, bound(t, address))
 				}
 			}

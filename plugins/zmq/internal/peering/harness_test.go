@@ -13,20 +13,18 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
-
-// patience is how long a test waits for what takes moments.
-const patience = waittest.Timeout
 
 // lines is a log that a test reads.
 type lines struct {
@@ -174,7 +172,7 @@ func (s *served) peers(t *testing.T, n int) {
 // end closes the Peering, as often as it is called.
 func (s *served) end(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	if err := s.Close(ctx); err != nil {
 		t.Errorf("Close: %v", err)
@@ -200,7 +198,7 @@ func raw(t *testing.T, text string) net.Conn {
 // foreign dials an address and does the handshake as a socket of a type.
 func foreign(t *testing.T, text string, typ zmq4.SocketType) *zmtp.Conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	conn, err := zmtp.Open(ctx, raw(t, text), zmtp.Options{Type: typ, MaxMessage: 1 << 20})
 	if err != nil {
@@ -218,9 +216,10 @@ func send(t *testing.T, conn *zmtp.Conn, payload string) {
 	}
 }
 
-// ends reports whether the other side closes a connection in time; what it sends
-// before is skipped.
-func ends(nc net.Conn, within time.Duration) bool {
+// ends reads until the other side closes the connection, and reports whether it did.
+func ends(nc net.Conn) bool { return endsWithin(nc, waittest.Timeout) }
+
+func endsWithin(nc net.Conn, within time.Duration) bool {
 	_ = nc.SetReadDeadline(time.Now().Add(within))
 	b := make([]byte, 4096)
 	for {
@@ -261,4 +260,18 @@ func ticket(t *testing.T) outq.Ticket {
 			t.Errorf("a message was not sent: %+v", r)
 		}
 	}}
+}
+
+// piped accepts a PULL peer over an in-memory connection, for tests in a synctest bubble.
+func piped(t *testing.T, change func(*Config)) (*served, *zmtp.Conn) {
+	t.Helper()
+	s := serve(t, zmq4.Push, change)
+	near, far := zmqtest.Pipe(t)
+	s.arrive(near)
+	conn, err := zmtp.Open(t.Context(), far, zmtp.Options{Type: zmq4.Pull, MaxMessage: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	return s, conn
 }

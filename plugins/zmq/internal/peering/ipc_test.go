@@ -14,9 +14,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // leave makes the socket's file of a process that was killed.
@@ -201,5 +200,33 @@ func TestMissingFoldersAreNamed(t *testing.T) {
 	f := startFault(t, bound(t, "ipc://"+folder+"/s"))
 	if f.Code != core.FaultNotFound || !strings.Contains(f.Message, folder+" does not exist") {
 		t.Errorf("the fault is %d: %v", f.Code, f)
+	}
+}
+
+// The old instance leaves alone what the new one has put in its place.
+func TestRollingRestart(t *testing.T) {
+	folder := t.TempDir()
+	path := filepath.Join(folder, "s")
+	old := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
+	kept := foreign(t, "ipc://"+path, zmq4.Push)
+	old.peers(t, 1)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	young := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
+	send(t, kept, "of the old one")
+	waittest.Until(t, "a message", func() bool { return old.have() == 1 })
+	old.end(t)
+	if got := entries(t, folder); len(got) != 1 || got[0] != "s" {
+		t.Fatalf("after the old one's end there is %q", got)
+	}
+	send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
+	waittest.Until(t, "a message arrives", func() bool { return young.have() == 1 })
+	if got := old.log.with("level=WARN"); len(got) != 0 {
+		t.Errorf("lines of the old one: %q", got)
+	}
+	young.end(t)
+	if got := entries(t, folder); len(got) != 0 {
+		t.Errorf("after the young one's end there is %q", got)
 	}
 }

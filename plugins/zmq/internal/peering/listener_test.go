@@ -11,21 +11,20 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // A port that the system chose is told, and kept over restarts.
 func TestChosenPortsAreKept(t *testing.T) {
 	first := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:*"))
-	address, resume := first.Addresses()[0], first.Resume()
-	if strings.HasSuffix(address, ":0") || len(resume) == 0 {
-		t.Fatalf("it listens on %s and resumes by %q", address, resume)
+	if _, port, _ := strings.Cut(first.Addresses()[0], "127.0.0.1:"); port == "0" || string(first.Resume()) != "zmq 1 port "+port {
+		t.Fatalf("it listens on %s and resumes by %q", first.Addresses(), first.Resume())
 	}
-	first.end(t)
 
+	port := freeport.Hold(t) // another process could take the first one's port once it is free
+	address, resume := fmt.Sprint("tcp://127.0.0.1:", port), fmt.Append(nil, "zmq 1 port ", port)
 	again := func(c *Config) { c.Resume = resume }
 	second := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:*", again))
 	if got := second.Addresses()[0]; got != address {
@@ -95,8 +94,8 @@ func TestAddressesOfOthersAreRefused(t *testing.T) {
 		address string
 		want    core.FaultCode
 	}{
-		{"tcp://192.0.2.1:0", core.FaultInvalid},        // TEST-NET-1 (RFC 5737)
-		{"tcp://nowhere.invalid:0", core.FaultNotFound}, // RFC 2606
+		{"tcp://192.0.2.1:0", core.FaultInvalid},         // TEST-NET-1 (RFC 5737)
+		{"tcp://nowhere..invalid:0", core.FaultNotFound}, // the empty label fails without a DNS query
 	} {
 		f := startFault(t, bound(t, c.address))
 		if f.Code != c.want || !strings.Contains(f.Message, c.address) {
@@ -126,7 +125,7 @@ func TestStopListening(t *testing.T) {
 		waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
 		s.StopListening()
 		s.StopListening()
-		if !ends(shaking, patience) {
+		if !ends(shaking) {
 			t.Errorf("%s: a handshake goes on", address)
 		}
 		a, _ := ParseAddress(s.Addresses()[0], false)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"sync"
 	"time"
 )
@@ -47,12 +46,11 @@ type Peering struct {
 // Start listens, or begins to dial; it waits for no peer. ctx bounds the call
 // alone. Errors are *core.Fault, those of Bind with its path.
 func Start(ctx context.Context, c Config) (*Peering, error) {
-	return start(ctx, c, workings{dial: dial, probe: probeEvery, unanswered: unansweredLimit})
+	return start(ctx, c, workings{probe: probeEvery, unanswered: unansweredLimit})
 }
 
 // workings are what tests do otherwise.
 type workings struct {
-	dial       func(ctx context.Context, a Address) (net.Conn, error)
 	probe      time.Duration // between two looks at what is not acknowledged
 	unanswered time.Duration // for how long that may be
 }

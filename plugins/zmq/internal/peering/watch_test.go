@@ -4,107 +4,145 @@ package peering
 
 import (
 	"encoding/binary"
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// What a PING asks for: the PONG with its context, and the end of the connection
-// when nothing follows.
-func TestPingsOfPeers(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
-	conn := foreign(t, s.Addresses()[0], zmq4.Push)
-	s.peers(t, 1)
-	const ttl = 300 * time.Millisecond
-	began := time.Now()
-	if _, err := conn.NetConn().Write(zmtp.AppendPing(nil, ttl, []byte("context"))); err != nil {
-		t.Fatal(err)
-	}
-	var f zmtp.Frames
-	for ok := false; !ok; {
-		if err := conn.Reader().Fill(); err != nil {
-			t.Fatal(err)
-		}
-		var err error
-		if ok, err = conn.Reader().Next(&f); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if f.Command != zmtp.CommandPong || string(f.Body) != "context" {
-		t.Errorf("the answer is %q %q", f.Command, f.Body)
-	}
-	if !ends(conn.NetConn(), patience) {
-		t.Fatal("the connection stays beyond its time to live")
-	}
-	if took := time.Since(began); took < ttl || took > patience/2 {
-		t.Errorf("it ended after %v, want %v", took, ttl)
-	}
+// ping is a PING command with a TTL in tenths of a second, as RFC 37 encodes it.
+func ping(tenths byte, context string) string {
+	return string([]byte{4, byte(7 + len(context))}) + "\x04PING" + string([]byte{0, tenths}) + context
+}
 
-	bad := foreign(t, s.Addresses()[0], zmq4.Push)
-	if _, err := bad.NetConn().Write(zmtp.AppendPing(nil, ttl, make([]byte, zmtp.MaxContext+1))); err != nil {
-		t.Fatal(err)
-	}
-	if !ends(bad.NetConn(), patience) {
-		t.Error("a PING that is none is taken")
+// hears checks the next bytes that a peer receives.
+func hears(t *testing.T, conn *zmtp.Conn, want string) {
+	t.Helper()
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(conn.NetConn(), got); err != nil || string(got) != want {
+		t.Fatalf("got %q, %v, want %q", got, err, want)
 	}
 }
 
-// A reader that is held back is no reason to close a peer whose bytes wait.
-func TestHeldBackReadersDoNotMakePeersSilent(t *testing.T) {
-	const interval = 50 * time.Millisecond
-	hold := make(chan struct{})
-	var s *served
-	s = serve(t, zmq4.Pull, bound(t, "ipc://"+t.TempDir()+"/s", func(c *Config) {
-		c.Heartbeat = interval
-		c.Serve = func(p *Peer) error {
-			<-hold
-			return s.read(p)
+func TestSilentPeerIsClosedAfterItsTTLOrThreeHeartbeats(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		tenths          byte
+		heartbeat, want time.Duration
+	}{
+		{"TTL", 3, 0, 300 * time.Millisecond},
+		{"heartbeat", 0, time.Second, 3 * time.Second},
+		{"shorter TTL", 25, time.Second, 2500 * time.Millisecond},
+		{"longer TTL", 50, time.Second, 3 * time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, conn := piped(t, func(x *Config) { x.Heartbeat = c.heartbeat })
+				says(t, conn, ping(c.tenths, "context"))
+				hears(t, conn, "\x04\x0c\x04PONGcontext")
+				time.Sleep(c.want - time.Millisecond)
+				send(t, conn, "restarts the timeout")
+				began := time.Now()
+				if !ends(conn.NetConn()) || time.Since(began) != c.want {
+					t.Errorf("closed after %v, want %v", time.Since(began), c.want)
+				}
+				warned(t, s, began, "heartbeat timed out after "+c.want.String())
+			})
+		})
+	}
+}
+
+func TestSilentPeerStaysByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, conn := piped(t, nil)
+		says(t, conn, ping(0, ""))
+		if endsWithin(conn.NetConn(), 24*time.Hour) {
+			t.Error("closed without a TTL or a heartbeat")
 		}
+	})
+}
+
+func TestPingsGoOutEveryHeartbeatWithTTLOfThree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, conn := piped(t, func(c *Config) { c.Heartbeat = 2 * time.Second })
+		for range 10 {
+			began := time.Now()
+			hears(t, conn, ping(60, "\x00"))
+			if got := time.Since(began); got != 2*time.Second {
+				t.Fatalf("PING after %v, want 2s", got)
+			}
+			says(t, conn, "\x04\x06\x04PONG\x00")
+		}
+	})
+}
+
+func TestPeerWithUnreadBytesDoesNotTimeOut(t *testing.T) {
+	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0", func(c *Config) {
+		c.Serve = func(p *Peer) error { <-p.Context().Done(); return nil }
 	}))
 	conn := foreign(t, s.Addresses()[0], zmq4.Push)
-	send(t, conn, "m1") // at once, because the heartbeat timeout is already running
 	s.peers(t, 1)
-	began := time.Now()
-	waittest.Until(t, "several times the limit", func() bool { return time.Since(began) > 5*silentIntervals*interval })
-	close(hold)
-	waittest.Until(t, "the message", func() bool { return s.have() == 1 })
-	if !ends(conn.NetConn(), patience) {
-		t.Error("the peer stays although it is silent and read")
+	peer := s.Peers()[0]
+	send(t, conn, "m1")
+	waittest.Until(t, "the bytes arrive", func() bool { return len(peer.Peek(make([]byte, 1))) > 0 })
+	w := newWatch(peer)
+	if w.timesOut(10, time.Second) {
+		t.Error("timed out with unread bytes")
 	}
+	if err := peer.Conn.Reader().Fill(); err != nil {
+		t.Fatal(err)
+	}
+	defer peer.Conn.Reader().Close()
+	if !w.timesOut(silentIntervals, time.Second) {
+		t.Error("no timeout after the bytes were read")
+	}
+}
+
+// watch checks a peer with a heartbeat of one second, on a clock that the test advances.
+type watch struct {
+	watched
+	peer *Peer
+	now  time.Time
+}
+
+func newWatch(peer *Peer) *watch {
+	now := time.Now()
+	return &watch{watched{pinged: now, probed: now.Add(time.Hour)}, peer, now} // no TCP probes
+}
+
+func (w *watch) timesOut(looks int, step time.Duration) bool {
+	for range looks {
+		w.now = w.now.Add(step)
+		if _, err := w.look(w.peer, time.Second, workings{}, w.now); err != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
 	s := serve(t, zmq4.Push, bound(t, "tcp://127.0.0.1:0"))
 	foreign(t, s.Addresses()[0], zmq4.Pull)
 	s.peers(t, 1)
-	peer, now := s.Peers()[0], time.Now()
-	w := watched{pinged: now, probed: now.Add(time.Hour)} // no TCP probes
-	timesOut := func(looks int, step time.Duration) bool {
-		for range looks {
-			now = now.Add(step)
-			if _, err := w.look(peer, time.Second, dials(nil), now); err != nil {
-				return true
-			}
-		}
-		return false
-	}
-	if timesOut(1, time.Minute) {
+	peer := s.Peers()[0]
+	w := newWatch(peer)
+	if w.timesOut(1, time.Minute) {
 		t.Error("timed out after our own pause")
 	}
 	push(peer, "x", outq.Ticket{})
 	waittest.Until(t, "it is written", func() bool { n, _ := peer.Out.Depth(); return n == 0 })
-	if timesOut(10, time.Second) {
+	if w.timesOut(10, time.Second) {
 		t.Error("timed out with an unread message")
 	}
 	peer.Pong(binary.AppendUvarint(nil, peer.Out.Written()))
-	if !timesOut(silentIntervals, time.Second) {
+	if !w.timesOut(silentIntervals, time.Second) {
 		t.Error("no timeout after it has read everything")
 	}
 }
@@ -149,8 +187,7 @@ func TestPeersThatDoNotReadStay(t *testing.T) {
 	peer := s.Peers()[0]
 	for push(peer, strings.Repeat("x", 1<<20), outq.Ticket{}) {
 	}
-	began := time.Now()
-	waittest.Until(t, "its window is closed", func() bool { return time.Since(began) > 3*time.Second })
+	time.Sleep(3 * time.Second) // the kernel's clock: its window probes must grow more than a second apart
 	for range 100 {
 		if age, outstanding := unanswered(peer.Conn.NetConn()); outstanding && age > time.Second {
 			t.Fatalf("nothing is acknowledged for %v", age)

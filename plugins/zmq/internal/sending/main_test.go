@@ -13,10 +13,9 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
@@ -28,9 +27,6 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // at is an address as a Config has it.
 func at(address string) func() string { return func() string { return address } }
-
-// limit is how long a test waits for what must happen.
-const limit = waittest.Timeout
 
 // receipts collects what became of messages.
 type receipts struct {
@@ -131,7 +127,7 @@ func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits
 }
 
 func (b *bound) close(tb testing.TB) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	if err := b.peering.Close(ctx); err != nil {
 		tb.Error(err)
@@ -196,7 +192,7 @@ func (r *remote) next() (core.Message, error) {
 // expect reads one message and compares its payload.
 func (r *remote) expect(tb testing.TB, payload string) {
 	tb.Helper()
-	_ = r.conn.NetConn().SetReadDeadline(time.Now().Add(limit))
+	_ = r.conn.NetConn().SetReadDeadline(time.Now().Add(waittest.Timeout))
 	m, err := r.next()
 	if err != nil || string(m.Payload) != payload {
 		tb.Fatalf("%q came, %v, want %q", m.Payload, err, payload)

@@ -3,11 +3,9 @@
 package sending
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,6 +14,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -59,34 +58,11 @@ func numbered(name string, i, size int) *core.Message {
 
 func number(payload []byte) int { return int(binary.BigEndian.Uint32(payload)) }
 
-// talker is a connection whose writer does not wait for the reader.
-type talker struct {
-	net.Conn
-	said chan []byte
-}
-
-func newTalker(nc net.Conn) *talker {
-	t := &talker{Conn: nc, said: make(chan []byte, 10)}
-	go func() {
-		for b := range t.said {
-			_, _ = nc.Write(b) // the other end may be gone
-		}
-	}()
-	return t
-}
-
-func (t *talker) Write(b []byte) (int, error) {
-	t.said <- bytes.Clone(b)
-	return len(b), nil
-}
-
 // attach gives a Pub in a bubble a subscriber to a prefix, over a connection that
 // holds no byte: what it does not read lies in its queue.
 func attach(t *testing.T, p *Pub, name string, limits outq.Limits, prefix string) *remote {
 	t.Helper()
-	near, silent := net.Pipe()
-	far := newTalker(silent)
-	t.Cleanup(func() { close(far.said); far.Close() })
+	near, far := zmqtest.Pipe(t)
 	ends := make(chan *zmtp.Conn, 1)
 	go func() {
 		c, err := zmtp.Open(t.Context(), far, zmtp.Options{Type: zmq4.Sub, MaxMessage: 64 << 20})
@@ -276,9 +252,7 @@ func TestPubCloseSendsWhatWaits(t *testing.T) {
 	})
 }
 
-// TestPubClosesBesideOneThatStopped closes while messages wait for a subscriber
-// that does not read: they are refused after the linger.
-func TestPubClosesBesideOneThatStopped(t *testing.T) {
+func TestPubCloseRefusesBacklogAfterLinger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const linger, n = 20 * time.Millisecond, 1000
 		pub := NewPub(Config{Linger: linger})

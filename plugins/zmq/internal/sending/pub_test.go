@@ -14,9 +14,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -174,8 +173,8 @@ func TestMemoryOfAStoppedSubscriber(t *testing.T) {
 }
 
 func TestPubCloseWritesWhatIsQueued(t *testing.T) {
-	pub := NewPub(Config{Linger: limit})
-	b := listenFor(t, limit, zmq4.Pub, outq.Limits{}, pub.Serve)
+	pub := NewPub(Config{Linger: waittest.Timeout})
+	b := listenFor(t, waittest.Timeout, zmq4.Pub, outq.Limits{}, pub.Serve)
 	sub := subscriberOf(t, pub, b.address, "")
 	const n = 500
 	body := strings.Repeat("x", 50_000)
@@ -237,7 +236,7 @@ func TestPubThatDialsLosesNothingAtFirst(t *testing.T) {
 		p.Conn.Reader().Close()
 		return nil
 	})
-	pub := dialing(t, Config{Wait: limit}, b.address)
+	pub := dialing(t, Config{Wait: time.Hour}, b.address)
 	r := newReceipts()
 	pub.Publish(text("events", "first"), r.ticket(0))
 	peer := <-peers
@@ -261,21 +260,23 @@ func TestPubThatDialsLosesNothingAtFirst(t *testing.T) {
 	}
 }
 
-func TestPubThatDialsNobody(t *testing.T) {
-	b := listen(t, zmq4.Sub, outq.Limits{}, func(*peering.Peer) error { return nil })
-	b.close(t) // its port is free
-	pub := dialing(t, Config{Wait: 20 * time.Millisecond}, b.address)
-	r := newReceipts()
-	pub.Publish(text("events", "x"), r.ticket(0))
-	x := r.one(t, 0)
-	if x.Status != pluginapi.ReceiptRefused || !x.Fault.Transient || !strings.Contains(x.Fault.Message, b.address) ||
-		!strings.Contains(x.Fault.Message, `"events"`) {
-		t.Errorf("receipt %v", x)
-	}
-	var f *core.Fault
-	if err := pub.Ready(t.Context()); !errors.As(err, &f) || !strings.Contains(f.Message, b.address) {
-		t.Errorf("Ready: %v", err)
-	}
+func TestPubThatDialsRefusesAfterWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const address = "tcp://there:1"
+		pub := NewPub(Config{Dials: 1, Address: at(address)})
+		defer pub.Close(t.Context())
+		receipts, start := make(chan pluginapi.Receipt, 1), time.Now()
+		pub.Publish(text("events", "x"), outq.Ticket{Done: func(_ int, r pluginapi.Receipt) { receipts <- r }})
+		if x := <-receipts; x.Status != pluginapi.ReceiptRefused || !x.Fault.Transient || !strings.Contains(x.Fault.Message, address) ||
+			!strings.Contains(x.Fault.Message, `"events"`) || time.Since(start) != 5*time.Second {
+			t.Errorf("receipt %v after %v, want a refusal after 5s", x, time.Since(start))
+		}
+		start = time.Now()
+		var f *core.Fault
+		if err := pub.Ready(t.Context()); !errors.As(err, &f) || !strings.Contains(f.Message, address) || time.Since(start) != 5*time.Second {
+			t.Errorf("Ready returned %v after %v, want a fault after 5s", err, time.Since(start))
+		}
+	})
 }
 
 func TestPrefixesAreBounded(t *testing.T) {

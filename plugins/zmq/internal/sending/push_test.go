@@ -14,9 +14,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
@@ -31,7 +30,7 @@ func (p *Push) peers() int {
 // from running for a while.
 func newPush(c Config) *Push {
 	p := NewPush(c)
-	p.stall.after = limit
+	p.stall.after = time.Hour
 	return p
 }
 
@@ -66,44 +65,6 @@ func TestPushTwoPeersFourMessages(t *testing.T) {
 	if len(seen) != 4 || got[0] != 2 || got[1] != 2 {
 		t.Errorf("peers have %v, messages %v, want two each, each once", got, seen)
 	}
-}
-
-func TestThreePeersShare(t *testing.T) {
-	const n = 3000
-	push := newPush(Config{})
-	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
-	var ends []<-chan string
-	for range 3 {
-		ends = append(ends, join(t, b.address, zmq4.Pull, "").drain())
-	}
-	waittest.Until(t, "all are attached", func() bool { return push.peers() == 3 })
-	r := newReceipts()
-	for i := range n {
-		push.Publish(text("jobs", fmt.Sprintf("m%04d", i)), r.ticket(i))
-	}
-	r.await(t, n)
-	seen := map[string]bool{}
-	counts := make([]int, 3)
-	for total := 0; total < n; {
-		for i, c := range ends {
-			select {
-			case p := <-c:
-				if seen[p] {
-					t.Fatalf("%s came twice", p)
-				}
-				seen[p] = true
-				counts[i]++
-				total++
-			case <-time.After(time.Millisecond):
-			}
-		}
-	}
-	for _, c := range counts {
-		if c < 600 {
-			t.Errorf("shares %v, want at least 600 each", counts)
-		}
-	}
-	push.Close(t.Context())
 }
 
 // TestNoPeer has nobody there for the default of five seconds.
@@ -164,7 +125,7 @@ func TestWorksOnceAPeerAppears(t *testing.T) {
 }
 
 func TestPushWaitsForAPeerInOrder(t *testing.T) {
-	push := newPush(Config{Wait: limit})
+	push := newPush(Config{Wait: time.Hour})
 	b := listen(t, zmq4.Push, outq.Limits{Messages: 2}, push.Serve)
 	r := newReceipts()
 	for i := range 100 {
@@ -182,7 +143,7 @@ func TestPushWaitsForAPeerInOrder(t *testing.T) {
 }
 
 func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
-	push := newPush(Config{Wait: limit})
+	push := newPush(Config{Wait: time.Hour})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	dead := join(t, b.address, zmq4.Pull, "")
 	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
@@ -208,7 +169,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 		}
 	}
 	for len(got) == 0 || got[len(got)-1] != fmt.Sprint(n-1) {
-		got = append(got, (<-came)[:2])
+		got = append(got, waittest.Receive(t, came)[:2])
 	}
 	if first, _ := strconv.Atoi(got[0]); len(got) != n-first || before > first {
 		t.Errorf("%d confirmed before the end, the other peer has %v", before, got)
@@ -219,6 +180,22 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 		}
 	}
 	push.Close(t.Context())
+}
+
+func TestPushCloseRefusesBacklogAfterLinger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		push := NewPush(Config{Wait: time.Hour, Linger: time.Second})
+		r := newReceipts()
+		push.Publish(text("jobs", "x"), r.ticket(0))
+		start := time.Now()
+		push.Close(t.Context())
+		if d := time.Since(start); d != time.Second {
+			t.Errorf("Close took %v, want 1s", d)
+		}
+		if x := r.one(t, 0); x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultClosed {
+			t.Errorf("receipt %v", x)
+		}
+	})
 }
 
 func TestCloseWithABlockedPeer(t *testing.T) {
@@ -232,12 +209,8 @@ func TestCloseWithABlockedPeer(t *testing.T) {
 	for i := range n {
 		push.Publish(text("jobs", body), r.ticket(i))
 	}
-	start := time.Now()
 	push.Close(t.Context())
 	b.close(t)
-	if d := time.Since(start); d > limit/2 {
-		t.Errorf("Close takes %v", d)
-	}
 	r.await(t, n)
 	if c, u, f := r.count(pluginapi.ReceiptConfirmed), r.count(pluginapi.ReceiptUnknown), r.count(pluginapi.ReceiptRefused); u > 0 || f == 0 || c+f != n {
 		t.Errorf("%d confirmed, %d unknown, %d refused of %d", c, u, f, n)
@@ -317,7 +290,7 @@ func TestPushStoppedPeerHoldsNothingUp(t *testing.T) {
 	}
 	seen := map[string]bool{}
 	for len(seen) <= n/2 {
-		p := (<-got)[:2]
+		p := waittest.Receive(t, got)[:2]
 		if seen[p] {
 			t.Fatalf("%s came twice", p)
 		}

@@ -9,11 +9,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -162,25 +164,22 @@ func TestHandshakeTolerates(t *testing.T) {
 func TestHandshakeSilentPeer(t *testing.T) {
 	for name, send := range map[string][]byte{"silent": nil, "half a greeting": greeting(3, 0, "NULL")[:30], "no READY": greeting(3, 0, "NULL")} {
 		t.Run(name, func(t *testing.T) {
-			ours, peer := pair(t)
-			if _, err := peer.Write(send); err != nil {
-				t.Fatal(err)
-			}
-			const wait = 100 * time.Millisecond
-			ctx, cancel := context.WithTimeout(t.Context(), wait)
-			defer cancel()
-			start := time.Now()
-			_, err := zmtp.Open(ctx, ours, zmtp.Options{Type: zmq4.Pull, MaxMessage: mib})
-			var fault *zmtp.HandshakeError
-			if !errors.As(err, &fault) || !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("error %v", err)
-			}
-			if took := time.Since(start); took < wait/2 || took > limit/2 {
-				t.Errorf("given up after %v", took)
-			}
-			if _, err := ours.Write([]byte{0}); !errors.Is(err, net.ErrClosed) {
-				t.Errorf("the connection is still open: %v", err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				ours, peer := zmqtest.Pipe(t)
+				_, _ = peer.Write(send)
+				go io.Copy(io.Discard, peer)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				start := time.Now()
+				_, err := zmtp.Open(ctx, ours, zmtp.Options{Type: zmq4.Pull, MaxMessage: mib})
+				var fault *zmtp.HandshakeError
+				if !errors.As(err, &fault) || !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != time.Second {
+					t.Errorf("got %v after %v, want a timeout after 1s", err, time.Since(start))
+				}
+				if _, err := ours.Write([]byte{0}); !errors.Is(err, io.ErrClosedPipe) {
+					t.Errorf("the connection is still open: %v", err)
+				}
+			})
 		})
 	}
 }
@@ -206,30 +205,24 @@ func TestHandshakeCancelled(t *testing.T) {
 	}
 }
 
-// A deadline of the handshake does not stay.
 func TestHandshakeClearsItsDeadline(t *testing.T) {
-	for most := 200 * time.Millisecond; ; most *= 2 { // a busy machine may need more
-		ours, peer := pair(t)
-		ctx, cancel := context.WithTimeout(t.Context(), most)
+	synctest.Test(t, func(t *testing.T) {
+		ours, peer := zmqtest.Pipe(t)
+		_, _ = peer.Write(hello("Socket-Type", "PUSH"))
+		go io.Copy(io.Discard, peer)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := peer.Write(hello("Socket-Type", "PUSH")); err != nil {
-			t.Fatal(err)
-		}
 		c, err := zmtp.Open(ctx, ours, zmtp.Options{Type: zmq4.Pull, MaxMessage: mib})
-		if err != nil && most < limit {
-			continue
-		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		<-ctx.Done()
-		go func() { _, _ = peer.Write([]byte{0, 1, 'x'}) }()
+		time.Sleep(time.Hour)
+		_, _ = peer.Write([]byte{0, 1, 'x'})
 		var f zmtp.Frames
 		if err := next(c.Reader(), &f); err != nil {
 			t.Error(err)
 		}
-		return
-	}
+	})
 }
 
 // Options that the library would panic at, or cut off, are refused.

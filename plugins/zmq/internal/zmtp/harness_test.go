@@ -16,13 +16,11 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
-
-// limit bounds a test on a busy machine, with the race detector on.
-const limit = time.Minute
 
 const mib = 1 << 20
 
@@ -43,15 +41,15 @@ func pair(t testing.TB) (a, b net.Conn) {
 		t.Fatal(err)
 	}
 	for _, c := range []net.Conn{a, b} {
-		_ = c.SetDeadline(time.Now().Add(limit))
+		_ = c.SetDeadline(time.Now().Add(waittest.Timeout))
 	}
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
 	return a, b
 }
 
-// open opens nc within the limit of a test.
+// open opens nc with a timeout.
 func open(nc net.Conn, o zmtp.Options) (*zmtp.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	if o.MaxMessage == 0 {
 		o.MaxMessage = mib

@@ -34,9 +34,7 @@ func (s *service) lostTwice() {
 	}
 }
 
-// What dials is connected again when its peer comes back, whatever its socket:
-// PULL, SUB and ROUTER here.
-func TestS_ZMQ_42(t *testing.T) {
+func TestSubscriptionReconnects(t *testing.T) {
 	each(t, []source{queueDialing, fanOutDialing, rpcDialing}, func(t *testing.T, p party, from source) {
 		s := newService(t, p, from)
 		other := s.attach("other", binds(settings.PatternQueue, anyPort)) // nobody reads it
@@ -54,8 +52,8 @@ func TestS_ZMQ_42(t *testing.T) {
 	})
 }
 
-// And PUSH and PUB here.
-func TestS_ZMQ_42_senders(t *testing.T) {
+func TestPublisherReconnects(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ pattern, far string }{{settings.PatternQueue, "PULL"}, {settings.PatternFanOut, "SUB"}} {
 		t.Run(tt.pattern, func(t *testing.T) {
 			parties(t, func(t *testing.T, p party) {
@@ -84,8 +82,7 @@ func TestS_ZMQ_42_senders(t *testing.T) {
 	}
 }
 
-// And DEALER.
-func TestS_ZMQ_42_requests(t *testing.T) {
+func TestRequesterReconnects(t *testing.T) {
 	parties(t, func(t *testing.T, p party) {
 		s := &service{Service: servicetest.New(t, host.StayUp()), t: t, p: p}
 		s.q = p.open(t, "ROUTER", where{bind: heldPort(t)})

@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -34,13 +32,11 @@ var (
 	fanOutDialing = source{"fan-out dialing", settings.PatternFanOut, false, "PUB", "events"}
 	rpcBound      = source{"rpc bound", settings.PatternRPC, true, "DEALER", "ask"}
 	rpcDialing    = source{"rpc dialing", settings.PatternRPC, false, "DEALER", "ask"}
-
-	// elsewhere are those whose copies need another destination.
-	elsewhere = []source{queueDialing, fanOutDialing, rpcBound, rpcDialing}
 )
 
 // each runs a test with each source and each kind of far end.
 func each(t *testing.T, sources []source, f func(t *testing.T, p party, from source)) {
+	t.Parallel()
 	for _, from := range sources {
 		t.Run(from.name, func(t *testing.T) {
 			parties(t, func(t *testing.T, p party) { f(t, p, from) })
@@ -84,9 +80,9 @@ func newService(t *testing.T, p party, from source, opts ...host.Option) *servic
 }
 
 // withOther is newService with "other".
-func withOther(t *testing.T, p party, from source, opts ...host.Option) *service {
+func withOther(t *testing.T, p party, from source) *service {
 	t.Helper()
-	s := newService(t, p, from, opts...)
+	s := newService(t, p, from)
 	s.q = p.open(t, "PULL", where{bind: anyPort})
 	s.other = s.attach("other", dials(settings.PatternQueue, s.q.address()))
 	return s
@@ -105,45 +101,6 @@ func untilAttempt(n uint64, err error) func(*host.Message[[]byte]) error {
 			return host.Leave()
 		}
 		return err
-	}
-}
-
-// clock notes when the handler ran.
-type clock struct {
-	mu sync.Mutex
-	at []time.Time
-}
-
-// noting makes a handler note when it runs.
-func (c *clock) noting(f func(*host.Message[[]byte]) error) func(*host.Message[[]byte]) error {
-	return func(m *host.Message[[]byte]) error {
-		c.mu.Lock()
-		c.at = append(c.at, time.Now())
-		c.mu.Unlock()
-		return f(m)
-	}
-}
-
-// run waits for the handler's nth run, from 0, and returns its time. Service.Ran
-// is not enough: it returns before the handler is called.
-func (c *clock) run(t *testing.T, n int) (at time.Time) {
-	t.Helper()
-	waittest.Until(t, "the handler has run", func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if n < len(c.at) {
-			at = c.at[n]
-		}
-		return !at.IsZero()
-	})
-	return at
-}
-
-// delayed checks that a copy did not come before it was due.
-func delayed(t *testing.T, took, d time.Duration) {
-	t.Helper()
-	if took < d-20*time.Millisecond {
-		t.Errorf("the copy came after %v", took)
 	}
 }
 
@@ -194,14 +151,6 @@ func (s *service) codes(want map[string]int) {
 	}
 }
 
-// once checks the lines of what is warned of once and then summed up.
-func (s *service) once(code string) {
-	s.t.Helper()
-	if n := s.Log.Coded(code); n < 1 || n > 2+int(time.Since(s.Began)/time.Second) {
-		s.t.Errorf("%d lines of %s\n%s", n, code, s.Log)
-	}
-}
-
 // copied is what a copy looks like.
 func copied(name, payload string, count int) string {
 	return fmt.Sprintf("%s %s x-ruststream-retry-count=%d", name, payload, count)
@@ -228,13 +177,6 @@ func shape(t *testing.T, texts []string) []string {
 		out = append(out, text)
 	}
 	return out
-}
-
-// deadLetter is what a dead letter of the service looks like in shape; carried are
-// further headers, as " name=value".
-func (s *service) deadLetter(name, payload string, attempts, count int, carried string) string {
-	return fmt.Sprintf("%s %s%s x-ruststream-retry-count=%d x-longshore-endpoint=in x-longshore-subscription=%s x-longshore-attempts=%d",
-		name, payload, carried, count, s.from.reads, attempts)
 }
 
 // asked are the headers that a delivery has which is a request.

@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package zmq_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/zmq/settings"
+)
+
+// ZeroMQ has no acks, so these results publish nothing and the message is gone.
+func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		result   error
+		warnings int
+	}{"ack": {nil, 1}, "drop": {host.Drop(errHandler), 1}, "retry": {host.Retry(nil), 1}, "leave": {host.Leave(), 0}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t, own{}, queueBound)
+			s.Handle(s.sub, func(m *host.Message[[]byte]) error {
+				if string(m.Value) == "next" {
+					return host.Leave()
+				}
+				return tt.result
+			})
+			s.begin()
+			for _, payload := range []string{"x", "next"} { // a copy of x would come before next
+				s.put(payload)
+				servicetest.Expect(t, "runs", s.Ran(1), s.run(1, payload))
+			}
+			s.Stop()
+			s.codes(map[string]int{"L-UNS": tt.warnings})
+		})
+	}
+}
+
+func TestRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T) {
+	parties(t, func(t *testing.T, p party) {
+		s := withOther(t, p, queueBound)
+		var seen []string
+		s.Handle(s.sub, func(m *host.Message[[]byte]) error {
+			seen = append(seen, servicetest.Text(m.Name(), m.Payload(), m.Headers()))
+			return host.Retry(nil)
+		}, host.MaxAttempts(3), host.DeadLetterTo(s.other.To("q")))
+		s.begin()
+		s.put("x", "Tenant", "a", "tenant", "b")
+		servicetest.Expect(t, "runs", s.Ran(3), "jobs 1 x", "jobs 2 x", "jobs 3 x")
+		const sent = "x Tenant=a tenant=b"
+		servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter(sent, 3))
+		s.Stop()
+		servicetest.Expect(t, "deliveries", seen, "jobs "+sent, copied("jobs", sent, 1), copied("jobs", sent, 2))
+		servicetest.Expect(t, "further dead letters", s.q.rest())
+		s.codes(map[string]int{"L-CAP-DL": 1})
+	})
+}
+
+// deadLetter is how shape shows a dead letter of queueBound that was sent to q.
+func deadLetter(payload string, attempts int) string {
+	return fmt.Sprintf("%s x-longshore-endpoint=in x-longshore-subscription=jobs x-longshore-attempts=%d", copied("q", payload, attempts), attempts)
+}
+
+func TestRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T) {
+	parties(t, func(t *testing.T, p party) {
+		s := newService(t, p, queueBound)
+		s.says(host.Retry(nil), host.MaxAttempts(3))
+		s.begin()
+		s.put("x", "X-RustStream-Retry-Count", "2")
+		servicetest.Expect(t, "runs", s.Ran(1), "jobs 3 x")
+		s.Stop()
+		s.codes(map[string]int{"L-CAP-RJ": 1})
+	})
+}
+
+func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
+	t.Parallel()
+	const delay = 200 * time.Millisecond
+	s := newService(t, own{}, queueBound)
+	s.Handle(s.sub, untilAttempt(2, host.RetryAfter(delay, nil)))
+	s.begin()
+	began := time.Now()
+	s.put("x")
+	servicetest.Expect(t, "runs", s.Ran(2), "jobs 1 x", "jobs 2 x")
+	if took := time.Since(began); took < delay {
+		t.Errorf("the retry came after %v, want at least %v", took, delay)
+	}
+	s.Stop()
+	s.codes(nil)
+}
+
+func TestFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T) {
+	parties(t, func(t *testing.T, p party) {
+		s := newService(t, p, fanOutBound)
+		s.Handle(s.sub, untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
+		s.begin()
+		s.far.put("events.eu", "x")
+		servicetest.Expect(t, "runs", s.Ran(2), "events.eu 1 x", "events 2 x")
+		s.Stop()
+		s.codes(nil)
+	})
+}
+
+// The copy of a request keeps its reply-to and correlation-id headers.
+func TestRetryGoesToAnotherEndpoint(t *testing.T) {
+	each(t, []source{queueDialing, rpcBound}, func(t *testing.T, p party, from source) {
+		s := withOther(t, p, from)
+		s.says(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
+		s.begin()
+		s.put("x")
+		servicetest.Expect(t, "runs", s.Ran(1), s.run(1, "x"))
+		servicetest.Expect(t, "copy", shape(t, s.q.got(1)), copied("t", "x"+s.asked(), 1))
+		s.Stop()
+		s.codes(nil)
+	})
+}
+
+func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
+	t.Parallel()
+	odd := host.Middleware(func(next host.Next) host.Next {
+		return func(ctx context.Context, m host.Incoming) error {
+			m.Headers()[0] = core.Header{Name: "x-odd", Value: []byte("a\nb")}
+			return next(ctx, m)
+		}
+	})
+	s := newService(t, own{}, queueBound)
+	s.says(host.Retry(nil), host.MaxAttempts(2), odd)
+	s.begin()
+	s.put("x", "a", "b")
+	s.Ran(1)
+	s.Stop()
+	if len(s.Log.Lines("code=L-LOST", "jobs", "x-odd")) != 1 {
+		t.Errorf("no loss is logged with its header and destination:\n%s", s.Log)
+	}
+
+	s = withOther(t, own{}, queueBound)
+	s.says(host.Retry(nil), host.MaxAttempts(1), host.DeadLetterTo(s.other.To("q")), odd)
+	s.begin()
+	s.put("x", "a", "b")
+	s.Ran(1)
+	encoded := base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x05x-odd\x00\x00\x00\x03a\nb"))
+	servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter("x", 1)+" x-longshore-headers="+encoded)
+	s.Stop()
+	s.codes(map[string]int{"L-CAP-DL": 1})
+}
+
+func TestReplyToDisconnectedRequesterIsLogged(t *testing.T) {
+	parties(t, func(t *testing.T, p party) {
+		s := withOther(t, p, rpcBound)
+		asked, gone := make(chan string, 10), make(chan struct{})
+		host.HandleReply(s.sub, func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
+			asked <- strings.Clone(m.Header("reply-to"))
+			<-gone
+			return []byte("too late"), nil
+		}, host.RetryTo(s.other.To("t")))
+		s.begin()
+		s.put("x")
+		to := waittest.Receive(t, asked)
+		s.far.close()
+		s.Eventually("the disconnect is seen", func() bool { return len(s.Log.Lines("endpoint=in", "peer disconnected")) > 0 })
+		close(gone)
+		s.Eventually("the failed reply is logged", func() bool { return len(s.Log.Lines("code=L-REPLY", to)) > 0 })
+		s.Stop()
+		if n := len(asked); n > 0 {
+			t.Errorf("%d more runs", n)
+		}
+		s.codes(map[string]int{"L-REPLY": 1, "L-UNS": 1})
+	})
+}
+
+// Only this process would read the retries, so shutdown neither waits for them nor
+// sends them early.
+func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
+	t.Parallel()
+	const n = 3
+	s := newService(t, own{}, queueBound, host.WithDrainLimit(2*time.Hour))
+	s.says(host.RetryAfter(time.Hour, nil))
+	s.begin()
+	for i := range n {
+		s.put(fmt.Sprint(i))
+	}
+	s.Ran(n)
+	s.Cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- s.Wait() }()
+	err := waittest.Receive(t, ended)
+	e, ok := errors.AsType[*host.AbandonedError](err)
+	if !ok {
+		t.Fatalf("the host ended with %v\n%s", err, s.Log)
+	}
+	if diff := cmp.Diff([]host.Abandoned{{Endpoint: "in", Subscription: "jobs", Copies: n}}, e.Subscriptions); diff != "" {
+		t.Errorf("abandoned (-want +got):\n%s", diff)
+	}
+	if lost := s.Health().Endpoints[0].Subscriptions[0].Counters.Lost; lost != n {
+		t.Errorf("%d lost, want %d", lost, n)
+	}
+	s.NoMoreRuns()
+	s.codes(map[string]int{"L-ABND": 1})
+}
+
+// hostChild says to a child process where it reads jobs until it is killed.
+const hostChild = "LONGSHORE_TEST_ZMQ_HOST_CHILD"
+
+// serveUntilKilled reads jobs and never ends with one. It says where it listens,
+// and what it was given.
+func serveUntilKilled(address, plugin string) {
+	h := host.New()
+	in := h.Endpoint("in", host.Plugin{Name: "zmq", Path: plugin}, settings.Settings{Pattern: settings.PatternQueue, Bind: address})
+	host.Handle(in.Subscription("jobs"), func(ctx context.Context, m *host.Message[[]byte]) error {
+		fmt.Println(string(m.Value))
+		<-ctx.Done()
+		return nil
+	}, host.MaxAttempts(2))
+	go func() {
+		waittest.Within(waittest.Timeout, func() bool { return len(in.Addresses()) > 0 })
+		fmt.Println(in.Addresses()[0])
+	}()
+	fmt.Println(h.Run(context.Background()))
+}
+
+// What a host had when it was killed is gone, and its plugin with it: the next
+// one on the same port reads what is sent from then on.
+func TestCrashLosesMessagesInFlightAndFreesThePort(t *testing.T) {
+	parties(t, func(t *testing.T, p party) {
+		self, err := os.Executable()
+		if err != nil {
+			t.Fatal(err)
+		}
+		child := exec.Command(self)
+		child.Env = append(os.Environ(), hostChild+"="+heldPort(t)+" "+pluginPath(t))
+		out, err := child.StdoutPipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := child.Start(); err != nil {
+			t.Fatal(err)
+		}
+		kill := sync.OnceFunc(func() {
+			_ = child.Process.Kill()
+			_ = child.Wait()
+		})
+		defer kill()
+		defer time.AfterFunc(servicetest.Limit, kill).Stop()
+		lines := bufio.NewScanner(out)
+		next := func() string {
+			if !lines.Scan() {
+				t.Fatal("the child has ended")
+			}
+			return lines.Text()
+		}
+		address := next()
+		far := p.open(t, "PUSH", where{connect: []string{address}})
+		far.put("jobs", "x")
+		servicetest.Expect(t, "runs of the child", []string{next()}, "x")
+		kill()
+		far.loses()
+		waittest.Until(t, "its plugin is gone", func() bool {
+			nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
+			if err == nil {
+				nc.Close()
+			}
+			return err != nil
+		})
+
+		s := &service{Service: servicetest.New(t), t: t, p: p, from: queueBound, far: far}
+		s.in = s.attach("in", settings.Settings{Pattern: settings.PatternQueue, Bind: address})
+		s.sub = s.in.Subscription("jobs")
+		s.says(host.Leave(), host.MaxAttempts(2))
+		s.Start()
+		far.put("jobs", "next")
+		servicetest.Expect(t, "runs", s.Ran(1), "jobs 1 next")
+		servicetest.Expect(t, "sent back", far.rest())
+		s.Stop()
+		s.Log.Silent(t)
+	})
+}

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package zmq_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-zeromq/zmq4"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
+	"github.com/longshore-go/longshore/plugins/zmq/settings"
+)
+
+// These tests run an endpoint on a fake clock, so they check each duration exactly,
+// from the setting or its default to its effect.
+
+func refuse() (net.Conn, error) { return nil, syscall.ECONNREFUSED }
+
+// connectToNobody connects an endpoint whose dials are all refused.
+func connectToNobody(t *testing.T, set settings.Settings) *bench {
+	t.Helper()
+	set.Connect = []string{undialed}
+	b, err := connectVia(t, refuse, set, pluginapi.Usage{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// connectToPipe connects an endpoint to an in-memory peer of the given kind, which reads
+// only when the test does. With no kind, the peer does not start the handshake.
+func connectToPipe(t *testing.T, set settings.Settings, u pluginapi.Usage, kind zmq4.SocketType) (*bench, *stranger) {
+	t.Helper()
+	near, far := zmqtest.Pipe(t)
+	p := &stranger{t: t, nc: far}
+	var handshake sync.WaitGroup
+	if kind != "" {
+		handshake.Go(func() {
+			var err error
+			if p.conn, err = zmtp.Open(t.Context(), far, zmtp.Options{Type: kind, MaxMessage: 1 << 20}); err != nil {
+				t.Error(err)
+			} else if kind == zmq4.Sub {
+				_, _ = far.Write(zmtp.AppendSubscribe(nil, "", true))
+			}
+		})
+	}
+	set.Connect = []string{undialed}
+	dialed := false
+	b, err := connectVia(t, func() (net.Conn, error) {
+		if dialed {
+			return refuse()
+		}
+		dialed = true
+		return near, nil
+	}, set, u, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	handshake.Wait()
+	synctest.Wait()
+	return b, p
+}
+
+// withDurations runs f in a bubble for each value of a setting, where 0 is the default.
+func withDurations(t *testing.T, name string, wants map[time.Duration]time.Duration, f func(t *testing.T, set core.Duration, want time.Duration)) {
+	for set, want := range wants {
+		value := set.String()
+		if set == 0 {
+			value = "default"
+		}
+		t.Run(name+"/"+value, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { f(t, core.Duration(set), want) })
+		})
+	}
+}
+
+func takes(t *testing.T, want time.Duration, f func()) {
+	t.Helper()
+	began := time.Now()
+	f()
+	if got := time.Since(began); got != want {
+		t.Errorf("took %v, want %v", got, want)
+	}
+}
+
+// post publishes a message without waiting for its receipt.
+func (b *bench) post() <-chan pluginapi.Receipt {
+	receipt := make(chan pluginapi.Receipt, 1)
+	b.conn.Publish(b.ctx, []pluginapi.Outgoing{servicetest.Message("jobs", "1")}, func(_ int, r pluginapi.Receipt) { receipt <- r })
+	return receipt
+}
+
+var lingers = map[time.Duration]time.Duration{0: time.Second, 50 * time.Millisecond: 50 * time.Millisecond}
+
+func TestShutdownWaitsLingerForAPeerToConnect(t *testing.T) {
+	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
+		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
+			b := connectToNobody(t, settings.Settings{Pattern: pattern, Linger: linger})
+			receipt := b.post()
+			takes(t, want, func() { b.end() })
+			if r := <-receipt; r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultClosed {
+				t.Errorf("receipt %+v, %v", r, r.Fault)
+			}
+		})
+	}
+}
+
+func TestShutdownWaitsLingerForAPeerToRead(t *testing.T) {
+	for pattern, kind := range map[string]zmq4.SocketType{settings.PatternQueue: zmq4.Pull, settings.PatternFanOut: zmq4.Sub} {
+		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
+			b, _ := connectToPipe(t, settings.Settings{Pattern: pattern, Linger: linger}, pluginapi.Usage{}, kind)
+			b.post()
+			takes(t, want, func() { b.end() })
+		})
+	}
+}
+
+func TestShutdownWaitsLingerAndAtLeast200msForSendersToDisconnect(t *testing.T) {
+	wants := map[time.Duration]time.Duration{0: time.Second, 50 * time.Millisecond: 200 * time.Millisecond}
+	withDurations(t, "linger", wants, func(t *testing.T, linger core.Duration, want time.Duration) {
+		b, _ := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue, Linger: linger}, reading("jobs"), zmq4.Push)
+		takes(t, want, func() { b.end() })
+	})
+}
+
+func TestShutdownDoesNotWaitForAHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, pluginapi.Usage{}, "")
+		takes(t, 0, func() { b.end() })
+	})
+}
+
+func TestSilentSenderIsDisconnectedAfterItsTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, reading("jobs"), zmq4.Push)
+		b.deliveries(b.subscribe("jobs"))
+		p.raw("\x04\x07\x04PING\x00\x19") // 25 tenths of a second
+		takes(t, 2500*time.Millisecond, func() { p.dropped("silent peer") })
+	})
+}
+
+func TestSilentPeerIsDisconnectedAfterThreeHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue, Heartbeat: core.Duration(time.Second)}, pluginapi.Usage{}, zmq4.Pull)
+		takes(t, 3*time.Second, func() { p.dropped("silent peer") })
+	})
+}
+
+func TestHandshakeTimesOut(t *testing.T) {
+	wants := map[time.Duration]time.Duration{0: 10 * time.Second, time.Second: time.Second}
+	withDurations(t, "handshake_timeout", wants, func(t *testing.T, timeout core.Duration, want time.Duration) {
+		_, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue, HandshakeTimeout: timeout}, pluginapi.Usage{}, "")
+		takes(t, want, func() { p.dropped("silent peer") })
+	})
+}
+
+var peerWaits = map[time.Duration]time.Duration{0: 5 * time.Second, time.Second: time.Second}
+
+func TestPublishWithoutPeerIsRefusedAfterPeerWait(t *testing.T) {
+	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
+		withDurations(t, pattern, peerWaits, func(t *testing.T, wait core.Duration, want time.Duration) {
+			b := connectToNobody(t, settings.Settings{Pattern: pattern, PeerWait: wait})
+			var r pluginapi.Receipt
+			takes(t, want, func() { r = <-b.post() })
+			if r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient {
+				t.Fatalf("receipt %+v, %v", r, r.Fault)
+			}
+			fails(t, r.Fault, core.FaultUnavailable, "jobs", undialed)
+		})
+	}
+}
+
+func TestFanOutWaitsPeerWaitForASubscriberAtStartup(t *testing.T) {
+	withDurations(t, "peer_wait", peerWaits, func(t *testing.T, wait core.Duration, want time.Duration) {
+		var b *bench
+		takes(t, want, func() { b = connectToNobody(t, settings.Settings{Pattern: settings.PatternFanOut, PeerWait: wait}) })
+		if len(b.log.Lines("WARN", "no subscriber yet", undialed)) != 1 {
+			t.Errorf("logged %s", b.log)
+		}
+	})
+}
+
+// The request fails just before its deadline, so the caller knows that it was not sent.
+func TestRequestWithoutResponderFailsAsNotSent(t *testing.T) {
+	wants := map[time.Duration]time.Duration{
+		time.Hour:              5 * time.Second, // peer_wait
+		3 * time.Second:        2900 * time.Millisecond,
+		100 * time.Millisecond: 90 * time.Millisecond,
+	}
+	withDurations(t, "timeout", wants, func(t *testing.T, timeout core.Duration, want time.Duration) {
+		b := connectToNobody(t, settings.Settings{Pattern: settings.PatternRPC})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(timeout))
+		defer cancel()
+		takes(t, want, func() {
+			_, err := b.ask(ctx, "x", "1")
+			fails(t, err, core.FaultNotFound, "request to x", undialed, "not sent")
+		})
+	})
+}
+
+func TestUnansweredRequestTimesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternRPC}, pluginapi.Usage{}, zmq4.Router)
+		go io.Copy(io.Discard, p.nc)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		takes(t, time.Minute, func() {
+			_, err := b.ask(ctx, "x", "1")
+			fails(t, err, core.FaultTimeout, "request to x")
+		})
+	})
+}
