@@ -93,7 +93,7 @@ func TestStopWithABatchThatDoesNotReturn(t *testing.T) {
 				time.Sleep(time.Hour)
 				return len(ds)
 			}
-		})
+		}, fixedWindow)
 		synctest.Wait()
 		deliverAll(b.p, "1", "2", "3", "4", "5", "6", "7", "8")
 		synctest.Wait()
@@ -107,7 +107,7 @@ func TestStopWithABatchThatDoesNotReturn(t *testing.T) {
 
 // What is void and returns leaves the batch that gathers; what is void and gone
 // stays in it.
-func TestVoidWhileABatchGathers(t *testing.T) { // S-GEN-98
+func TestVoidWhileABatchGathers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 10, time.Minute))

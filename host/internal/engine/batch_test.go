@@ -150,7 +150,7 @@ func TestBatchRunsWhenNothingMoreCanCome(t *testing.T) {
 
 func TestWindowOfBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, nil, inBatches(&batches{}, 200, time.Second), func(s *setup) { s.o.Workers = 4 })
+		b := newFixture(t, kindA, nil, inBatches(&batches{}, 200, time.Second), func(s *setup) { s.o.Workers = 4 }, fixedWindow)
 		synctest.Wait()
 		if got := creditOf(b.p).Messages; got != 1600 {
 			t.Errorf("window %d, want twice what all workers can hold", got)
@@ -158,7 +158,7 @@ func TestWindowOfBatches(t *testing.T) {
 	})
 }
 
-// S-GEN-53 to 59: what each element comes to, and what is settled before the
+// What each element comes to, and what is settled before the
 // handler runs.
 func TestBatchOutcomes(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -169,32 +169,32 @@ func TestBatchOutcomes(t *testing.T) {
 		line     string
 		lines    int
 	}{
-		"S-GEN-53": {
+		"each result settles its message": {
 			func(s *setup) { s.o.Policy.MaxAttempts = 2 }, []string{"ack", "retry", "drop"},
 			[]string{"ACK", "PUBLISH(own,1); ACK", "REJECT"}, []string{"0s ack retry drop"}, "L-LEN", 0,
 		},
-		"S-GEN-54": {
+		"a missing result is a retry": {
 			func(s *setup) { // the host makes a retry of what is missing
 				batchReturning(2)(s)
 				s.o.NoFloor = true // the source gives no identity
 			}, []string{"ack", "drop", "retry"},
 			[]string{"ACK", "REJECT", "REQUEUE"}, nil, "L-LEN", 1,
 		},
-		"S-GEN-55": {
+		"extra results are ignored": {
 			batchReturning(3), []string{"ack", "ack"}, []string{"ACK", "ACK"}, nil, "L-LEN", 1,
 		},
 		"no list": {
 			batchReturning(-1), []string{"ack", "ack"}, []string{"ACK", "ACK"}, nil, "L-LEN", 0,
 		},
-		"S-GEN-56": {
+		"an undecodable message is left out": {
 			func(*setup) {}, []string{"1", "bad", "3", "4"},
 			[]string{"NORUN; WARN(L-DEC); REJECT", "ACK", "ACK", "ACK"}, []string{"0s 1 3 4"}, "L-DEC", 1,
 		},
-		"S-GEN-57": {
+		"no call if all are undecodable": {
 			func(*setup) {}, []string{"bad", "bad"},
 			[]string{"NORUN; WARN(L-DEC); REJECT", "NORUN; WARN(L-DEC); REJECT"}, nil, "L-DEC", 2,
 		},
-		"S-GEN-58": {
+		"a panic fails every message": {
 			func(s *setup) {
 				s.o.Policy.MaxAttempts = 3
 				s.o.Batch.Handle = func(_ context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) int {
@@ -206,7 +206,7 @@ func TestBatchOutcomes(t *testing.T) {
 			}, []string{"1", "2", "3"},
 			slices.Repeat([]string{"ERROR(L-PAN); PUBLISH(own,1); ACK"}, 3), nil, "L-PAN", 1,
 		},
-		"S-GEN-59": {
+		"each message has its own delayed retry": {
 			func(*setup) {}, []string{"later", "later", "later"},
 			slices.Repeat([]string{"ACK; PUBLISH+1s(own,1)"}, 3), nil, "L-DELAY", 0,
 		},
@@ -214,7 +214,7 @@ func TestBatchOutcomes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				calls := &batches{}
-				b := newFixture(t, kindA, nil, inBatches(calls, 3, time.Second), c.change)
+				b := newFixture(t, kindA, nil, inBatches(calls, 3, time.Second), c.change, observe)
 				synctest.Wait()
 				deliverAll(b.p, c.messages...)
 				time.Sleep(time.Hour)
@@ -247,7 +247,7 @@ func batchReturning(n int) func(*setup) {
 	}
 }
 
-// Over-cap deliveries of a counting source are no part of a batch (S-GEN-34).
+// Over-cap deliveries of a counting source are no part of a batch.
 func TestBatchWithoutOverCap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}

@@ -54,7 +54,7 @@ func (x *stageOf) times() []string {
 
 func TestCircuitOpensProbesAndCloses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newStage(t, kindA)
+		x := newStage(t, kindA, fixedWindow)
 		x.down.Store(true)
 		deliverAll(x.p, "1", "2", "3", "4", "5", "6", "7", "8")
 		synctest.Wait()
@@ -94,7 +94,7 @@ func TestCircuitOpensProbesAndCloses(t *testing.T) {
 // What is no failure opens nothing: drops, and errors that no retry cures.
 func TestCircuitCountsFailuresAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newStage(t, kindA)
+		x := newStage(t, kindA, fixedWindow)
 		for range 5 {
 			deliverAll(x.p, "drop", "ack", "retry", "never")
 		}
@@ -153,7 +153,7 @@ func TestCircuitOfBatches(t *testing.T) {
 // A stop does not wait for a breaker: what would be lost is handled.
 func TestStopWithAnOpenCircuit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newStage(t, kindU)
+		x := newStage(t, kindU, fixedWindow)
 		x.down.Store(true)
 		deliverAll(x.p, "1", "2", "3", "4", "5", "6")
 		synctest.Wait()
@@ -186,7 +186,7 @@ func TestPace(t *testing.T) {
 						allowed++
 						return 0
 					}
-				})
+				}, fixedWindow)
 				synctest.Wait()
 				deliverAll(b.p, "1", "2", "3", "4", "5", "6", "7", "8", "9")
 				time.Sleep(5500 * time.Millisecond)

@@ -11,11 +11,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-func TestLaneAcks(t *testing.T) {
+func TestSuccessIsAcked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
 		synctest.Wait()
-		if got, want := b.p.credit.Messages, uint64(creditMessages); got != want {
+		if got, want := b.p.credit.Messages, uint64(1); got != want {
 			t.Errorf("credit of %d messages, want %d", got, want)
 		}
 		b.p.deliver(message("1"), message("2"), message("3"))
@@ -34,9 +34,9 @@ func TestLaneAcks(t *testing.T) {
 	})
 }
 
-func TestLaneRetriesByCopy(t *testing.T) { // S-GEN-04
+func TestRetryPublishesACopyAndThenAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
+		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
 		synctest.Wait()
 		b.p.deliver(message("x", "X-Tenant", "a", "x-tenant", "b"))
 		synctest.Wait()

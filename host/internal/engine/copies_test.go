@@ -27,7 +27,7 @@ func pairs(h core.Headers) []string {
 
 // A copy has the headers as received, the count, the carry and its purpose, and
 // none of the dead letter's headers.
-func TestCopy(t *testing.T) { // S-GEN-97
+func TestCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
 		synctest.Wait()
@@ -53,7 +53,7 @@ func TestCopy(t *testing.T) { // S-GEN-97
 }
 
 // The handler sees the message without the journal's header, and its attempt.
-func TestDelivery(t *testing.T) { // S-GEN-19, 20, 118
+func TestDelivery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []settlement.Delivery
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
@@ -87,7 +87,7 @@ func TestDelivery(t *testing.T) { // S-GEN-19, 20, 118
 }
 
 // The attempt is unknown where nothing counts and no copy can be made.
-func TestDeliveryUnknownAttempt(t *testing.T) { // S-PUL-04, 36
+func TestDeliveryUnknownAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		exclusive := core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnDisconnect}
 		number := uint64(99)
@@ -104,7 +104,7 @@ func TestDeliveryUnknownAttempt(t *testing.T) { // S-PUL-04, 36
 	})
 }
 
-func TestDeadLetter(t *testing.T) { // S-GEN-93, S-FIL-26, 27
+func TestDeadLetter(t *testing.T) {
 	native, text, enveloped := stored, stored, stored
 	text.Headers, text.Repeats = core.HeadersNativeText, false
 	enveloped.Headers = core.HeadersEnveloped
@@ -169,7 +169,7 @@ func TestDeadLetter(t *testing.T) { // S-GEN-93, S-FIL-26, 27
 
 // A destination computed for one delivery that nothing can carry: the delivery
 // is dropped with a warning that says why.
-func TestComputedDestination(t *testing.T) { // S-MQT-23, S-GEN-61, 71
+func TestComputedDestination(t *testing.T) {
 	tests := map[string]struct {
 		attempt string
 		fn      func(d *settlement.Delivery) (core.Route, error)
@@ -193,7 +193,7 @@ func TestComputedDestination(t *testing.T) { // S-MQT-23, S-GEN-61, 71
 					s.o.Dead = open("q", stored)
 					s.o.RetryTo = core.Route{}
 					s.o.RetryFunc = func(d *settlement.Delivery) (core.Route, error) { calls++; return tt.fn(d) }
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("x", core.CountHeader, tt.attempt))
 				synctest.Wait()

@@ -35,7 +35,7 @@ func tried(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Rece
 				return receipt(n)
 			}
 		}
-	})
+	}, observe)
 	synctest.Wait()
 	m := message("x")
 	m.Attempt = 1
@@ -48,7 +48,7 @@ func tried(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Rece
 }
 
 // A transient fault is tried again with growing waits and heals unseen.
-func TestTriesHeal(t *testing.T) { // S-GEN-85
+func TestTriesHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, at := tried(t, kindA, func(n int) (frame.Receipt, bool) {
 			if n < 5 {
@@ -107,7 +107,7 @@ func TestTriesAfterWhatTheFaultSays(t *testing.T) {
 
 // Tries end at the publish limit, and earlier where the source takes the
 // delivery back before.
-func TestTriesEnd(t *testing.T) { // S-GEN-79
+func TestTriesEnd(t *testing.T) {
 	lease := core.Capabilities{Ack: core.AckSingle, Address: "own", Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second}
 	extended := lease
 	extended.Extend = true
@@ -155,7 +155,7 @@ func TestTriesEnd(t *testing.T) { // S-GEN-79
 
 // A try that is out at the publish limit is waited for where what it came to would
 // else be taken for sent: a destination that has no peer says so after a while.
-func TestTriesWaitForTheLastAnswer(t *testing.T) { // S-ZMQ-19
+func TestTriesWaitForTheLastAnswer(t *testing.T) {
 	for name, tt := range map[string]struct {
 		answer time.Duration
 		want   string
@@ -180,7 +180,7 @@ func TestTriesWaitForTheLastAnswer(t *testing.T) { // S-ZMQ-19
 							return frame.Receipt{}, false
 						}
 					}
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				time.Sleep(2 * outbox.DefaultTimeout)
@@ -202,7 +202,7 @@ func TestTriesWaitForTheLastAnswer(t *testing.T) { // S-ZMQ-19
 
 // A dead letter that cannot be written is kept where the source can hold it, and
 // written later.
-func TestKeptUntilItIsWritten(t *testing.T) { // S-GEN-80
+func TestKeptUntilItIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		healed := atomic.Bool{}
 		b, _ := tried(t, kindM, func(int) (frame.Receipt, bool) {
@@ -263,11 +263,11 @@ func TestKeptUntilTheStop(t *testing.T) {
 }
 
 // A hold is prolonged where the source can.
-func TestHoldIsExtended(t *testing.T) { // S-GEN-90
+func TestHoldIsExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caps := kindC
 		caps.MaxHold, caps.Extend = 30*time.Second, true
-		b := newFixture(t, caps, returning(later(100*time.Second)), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
+		b := newFixture(t, caps, returning(later(100*time.Second)), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
 		synctest.Wait()
 		m := message("x")
 		m.Attempt = 1
@@ -322,7 +322,7 @@ func TestCrashBeforeTheAnswer(t *testing.T) {
 							p.deaf = make(chan struct{})
 						}
 					}
-				})
+				}, observe, fixedWindow)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
@@ -360,7 +360,7 @@ func TestVoidBeforeTheCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) {
 			s.plugin = func(p *plugin) { p.mute = true }
-		})
+		}, observe)
 		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
@@ -380,7 +380,7 @@ func TestVoidBeforeTheCrash(t *testing.T) {
 // copy.
 func TestVoidAfterTheAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, returning(later(time.Second)))
+		b := newFixture(t, kindA, returning(later(time.Second)), observe)
 		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()

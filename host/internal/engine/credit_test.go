@@ -18,7 +18,6 @@ func TestVerdictsThatNobodyReads(t *testing.T) {
 		const window = 16
 		deaf := make(chan struct{})
 		b := newFixture(t, kindA, acks, func(s *setup) {
-			s.blind = true
 			s.o.Window = frame.Credit{Messages: window, Bytes: 1 << 20}
 			s.plugin = func(p *plugin) { p.deaf = deaf }
 		})
@@ -59,7 +58,6 @@ func TestVerdictsThatAreReadLate(t *testing.T) {
 		const window = 16
 		deaf := make(chan struct{})
 		b := newFixture(t, kindA, acks, func(s *setup) {
-			s.blind = true
 			s.o.Window = frame.Credit{Messages: window, Bytes: 1 << 20}
 			s.plugin = func(p *plugin) { p.deaf = deaf }
 		})

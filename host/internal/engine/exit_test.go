@@ -47,7 +47,7 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, kindA, exits, func(s *setup) {
 					s.o.Exited, s.o.Policy.MaxAttempts = c.exited, 3
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("1"), message("exit"), message("exit"), message("2"))
 				synctest.Wait()

@@ -60,11 +60,11 @@ func TestAFloodDoesNotStarveOthers(t *testing.T) {
 		flood := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(10 * time.Millisecond)
 			return settlement.HandlerResult{Outcome: retryNow()}
-		}, func(s *setup) { s.o.Policy.MaxAttempts = 3; s.o.Workers = 16; s.blind = true })
+		}, func(s *setup) { s.o.Policy.MaxAttempts = 3; s.o.Workers = 16 }, fixedWindow)
 		calm := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
 			s.o.Outboxes = func(string) *outbox.Outbox { return flood.box } // of one endpoint
 			s.o.Policy.MaxAttempts = 3
-		})
+		}, fixedWindow)
 		synctest.Wait()
 		for range 1000 {
 			flood.p.deliver(message("x"))

@@ -31,8 +31,10 @@ type plugin struct {
 	mute    bool                                                       // verdicts are carried out and not answered
 	deaf    chan struct{}                                              // requests are not read until it is closed
 	caps    []core.Capabilities                                        // profiles; where they count an attempt of 0 is sent as 1
+	paced   bool                                                       // the window is automatic, so deliver waits for credit
 
 	mu        sync.Mutex
+	backlog   []frame.Delivery // waiting for credit
 	down      chan frame.SubscribeResponse
 	receipts  chan frame.Receipt
 	next      uint64
@@ -111,11 +113,13 @@ func (p *plugin) Subscribe(s link.ServerSubscribeStream) error {
 func (p *plugin) take(r *frame.SubscribeRequest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer p.flush()
 	switch {
 	case r.Credit != nil:
 		p.credit = *r.Credit
 	case r.Seek != nil:
 		p.seeks++
+		p.needNoBacklog("the seek")
 		if p.sought == nil {
 			p.move(r.Seek)
 			return
@@ -123,6 +127,7 @@ func (p *plugin) take(r *frame.SubscribeRequest) {
 		p.sought(p, r.Seek)
 	case r.Stop:
 		p.stops++
+		p.needNoBacklog("shutdown")
 		if !p.noEnd {
 			p.down <- frame.SubscribeResponse{Ended: &transportpb.Ended{}}
 		}
@@ -238,7 +243,7 @@ func (p *plugin) sent(o *frame.Outgoing) {
 		r, ok = p.receipt(o, len(p.published))
 	}
 	if p.looped && r.Status == frame.ReceiptConfirmed && o.Message.Name == "own" {
-		p.push(frame.Delivery{Message: o.Message.Clone()})
+		p.offer(frame.Delivery{Message: o.Message.Clone()})
 	}
 	if ok {
 		r.ID = o.ID
@@ -246,11 +251,38 @@ func (p *plugin) sent(o *frame.Outgoing) {
 	}
 }
 
-// deliver sends items as one frame, numbered.
+// deliver sends items as one frame, numbered. With an automatic window, items that
+// exceed the credit follow when there is room.
 func (p *plugin) deliver(items ...frame.Delivery) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.push(items...)
+	p.offer(items...)
+}
+
+func (p *plugin) offer(items ...frame.Delivery) {
+	if !p.paced {
+		p.push(items...)
+		return
+	}
+	p.backlog = append(p.backlog, items...)
+	p.flush()
+}
+
+// flush sends as much of the backlog as the credit allows. p.mu is held.
+func (p *plugin) flush() {
+	if n := min(len(p.backlog), int(p.credit.Messages)-len(p.owed)); n > 0 {
+		p.push(p.backlog[:n]...)
+		p.backlog = p.backlog[n:]
+	}
+}
+
+// needNoBacklog fails a test that would otherwise pass because the host never saw its
+// messages. p.mu is held.
+func (p *plugin) needNoBacklog(event string) {
+	if n := len(p.backlog); n > 0 {
+		p.backlog = nil
+		p.breaches = append(p.breaches, fmt.Sprintf("%d messages had no credit before %s; pass fixedWindow to newFixture", n, event))
+	}
 }
 
 func (p *plugin) push(items ...frame.Delivery) *frame.Deliveries {
@@ -283,6 +315,7 @@ func counted(caps []core.Capabilities, item *frame.Delivery) uint32 {
 func (p *plugin) void(v *transportpb.Void) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.needNoBacklog("the void")
 	for id := range p.owed {
 		if v.GetAll() || id >= v.GetFirst() && id < v.GetFirst()+v.GetCount() {
 			delete(p.owed, id)

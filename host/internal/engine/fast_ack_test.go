@@ -51,11 +51,11 @@ func TestDirectAcksEndAsPlans(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						var b *fixture
 						b = newFixture(t, kind, func(d *settlement.Delivery) settlement.HandlerResult { return after(b, d) }, func(s *setup) {
-							s.blind, s.o.Policy.MaxAttempts = true, 3
+							s.o.Policy.MaxAttempts = 3
 							if !direct { // it counts outcomes, and never opens
 								s.o.Circuit = &dispatch.Circuit{Share: 1, Of: 1000, Pause: time.Second, Longest: time.Second, Probes: 1}
 							}
-						})
+						}, fixedWindow)
 						synctest.Wait()
 						b.p.deliver(message("1"), message("2"), message("3"), message("4"))
 						time.Sleep(time.Minute)
@@ -88,7 +88,7 @@ func TestDeliveryInheritsNothingFromThePreviousOne(t *testing.T) {
 					got = *d
 					got.Message = d.Message.Clone()
 					return settlement.HandlerResult{Outcome: outcome}
-				}, func(s *setup) { s.blind, s.caps = true, []core.Capabilities{kindC, kindA} })
+				}, func(s *setup) { s.caps = []core.Capabilities{kindC, kindA} }, fixedWindow)
 				synctest.Wait()
 				full, bare := message("1", core.CountHeader, "2", "a", "b"), message("2")
 				full.Identity, full.Position, full.Scope, full.PublishedAt, full.Attempt = []byte("id"), []byte("at"), "scope", 1, 7

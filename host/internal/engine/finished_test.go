@@ -136,13 +136,13 @@ func TestFinished(t *testing.T) {
 		"held": {
 			caps: kindA, result: settlement.HandlerResult{Outcome: retryNow(), Err: broken},
 			change: func(s *setup) { s.o.Policy.MaxAttempts = 3; s.plugin = refuse },
-			want:   []string{"x 1 in 1s"}, // S-GEN-74
+			want:   []string{"x 1 in 1s"},
 		},
 		"lost": {
 			caps: kindA, result: settlement.HandlerResult{Outcome: later(time.Minute), Err: broken}, change: func(s *setup) { s.plugin = refuse },
-			want: []string{"x 2 in 1m0s, lost"}, // S-GEN-40
+			want: []string{"x 2 in 1m0s, lost"},
 		},
-		"over the cap": { // S-GEN-96
+		"over the cap": {
 			caps: kindC, change: func(s *setup) { s.o.Policy.MaxAttempts = 3 }, want: []string{"x 2 in 0s, over"},
 		},
 		"void": {
@@ -158,7 +158,7 @@ func TestFinished(t *testing.T) {
 			change: func(s *setup) { s.o.RetryTo.Caps.Retains = core.RetainNothing },
 			caps:   kindA, result: settlement.HandlerResult{Outcome: later(time.Minute), Err: broken},
 			do:   func(b *fixture) { b.stop(limited(b.t, time.Second)) },
-			want: []string{"x 2 in 1s, lost"}, // S-GEN-42
+			want: []string{"x 2 in 1s, lost"},
 		},
 		"publishes cut": {
 			caps: kindA, result: settlement.HandlerResult{
@@ -177,7 +177,7 @@ func TestFinished(t *testing.T) {
 				if tt.change != nil {
 					change = tt.change
 				}
-				b := newFixture(t, tt.caps, func(*settlement.Delivery) settlement.HandlerResult { return tt.result }, change)
+				b := newFixture(t, tt.caps, func(*settlement.Delivery) settlement.HandlerResult { return tt.result }, change, observe)
 				synctest.Wait()
 				m := message("x")
 				m.Attempt = 4
@@ -205,7 +205,7 @@ func TestFinishedKeepsTheMessage(t *testing.T) {
 				b := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
 					s.o.Policy.MaxAttempts = 3
 					s.o.Keep = func(_ *settlement.HandlerResult, p *core.Plan) bool { return kept && p.Steps[0].To == core.TargetRetry }
-				})
+				}, observe)
 				synctest.Wait()
 				m := message("payload", "x-a", "1")
 				m.Scope, m.Identity, m.Position = "s", []byte("i"), []byte("p")

@@ -72,18 +72,26 @@ type fixture struct {
 
 // setup is what a test changes before the consumer is made.
 type setup struct {
-	o       Options
-	waiting retry.Options
-	box     outbox.Options
-	journal retry.Journal
-	caps    []core.Capabilities
-	plugin  func(p *plugin)
-	blind   bool // no Observe, no Finished
-	auto    bool // the window sizes itself
+	o        Options
+	waiting  retry.Options
+	box      outbox.Options
+	journal  retry.Journal
+	caps     []core.Capabilities
+	plugin   func(p *plugin)
+	observed bool // see observe
+	fixed    bool // see fixedWindow
 }
 
+// observe records every plan and settlement. Like a hook, it turns off the fast ack path.
+func observe(s *setup) { s.observed = true }
+
+// fixedWindow replaces the automatic window with the largest one. It is for tests that
+// need deliveries to be queued in the host before any handler has returned.
+func fixedWindow(s *setup) { s.fixed = true }
+
 // newFixture makes a consumer of the given kind with one generation attached and the
-// credit granted. It must be called in a synctest bubble, or end by itself.
+// credit granted. By default it has the automatic window and the fast ack path, as a
+// user's subscription does. It must be called in a synctest bubble, or end by itself.
 func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.Delivery) settlement.HandlerResult, change ...func(*setup)) *fixture {
 	t.Helper()
 	b := &fixture{t: t, logs: &logs{}}
@@ -109,7 +117,7 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	for _, f := range change {
 		f(&s)
 	}
-	if !s.auto { // most scripts deliver without waiting for credit
+	if s.fixed {
 		s.o.Window = MaxWindow(s.o.Window, &s.o.Config)
 	}
 	b.caps = s.caps
@@ -129,14 +137,12 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	s.waiting.Route = func(*retry.Record) core.Route { return s.o.RetryTo }
 	b.waiting = retry.New(s.waiting)
 	s.o.Retries = b.waiting
-	if !s.blind {
+	if s.observed {
 		s.o.Observe = func(c *core.Case, p *core.Plan, trace []core.Done) {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.plans = append(b.plans, observed{*c, *p, trace})
 		}
-	}
-	if !s.blind {
 		b.tally(&s.o)
 	}
 	b.consumer = NewConsumer(s.o)
@@ -149,7 +155,7 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 // attach attaches a generation that p serves.
 func (b *fixture) attach(p *plugin) {
 	b.p = p
-	p.caps = b.caps
+	p.caps, p.paced = b.caps, b.consumer.o.Window.Messages == 0
 	b.gen++
 	l := link.Local(p)
 	b.now = &life{p: p, link: l}
@@ -193,6 +199,11 @@ func (s coded) Recv(r *frame.SubscribeResponse) error {
 
 // crash ends the generation as the death of its process does.
 func (b *fixture) crash() {
+	b.p.mu.Lock()
+	if n := len(b.p.backlog); n > 0 {
+		b.t.Errorf("%d messages had no credit before the crash; pass fixedWindow to newFixture", n)
+	}
+	b.p.mu.Unlock()
 	b.now.end()
 	b.consumer.Detach(&link.LostError{})
 	b.box.Detach(&link.LostError{})
@@ -208,6 +219,7 @@ func (b *fixture) close() {
 	b.now.end()
 	b.p.mu.Lock()
 	defer b.p.mu.Unlock()
+	b.p.needNoBacklog("the end of the test")
 	for _, text := range b.p.breaches {
 		b.t.Error(text)
 	}
@@ -231,6 +243,9 @@ func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []retry.Count
 
 // observed returns the plans so far.
 func (b *fixture) observed() []observed {
+	if b.consumer.o.Observe == nil {
+		b.t.Fatal("no plans were recorded; pass observe to newFixture")
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return append([]observed(nil), b.plans...)

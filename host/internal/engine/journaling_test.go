@@ -19,7 +19,7 @@ import (
 
 // A copy that only this process reads is stored, carries its row, and the row
 // goes when the copy's own delivery is settled by an outcome other than none.
-func TestJournalOfCopiesThatOnlyThisProcessReads(t *testing.T) { // S-GEN-118
+func TestJournalOfCopiesThatOnlyThisProcessReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJournal()
 		outcomes := []core.Outcome{
@@ -83,7 +83,7 @@ func TestJournalKeepsTheRowOfWhatIsLeft(t *testing.T) {
 
 // Stored copies of former runs are published when they are due; a row goes at
 // the receipt, or stays until the copy's own delivery is settled.
-func TestRestore(t *testing.T) { // S-GEN-86, 94
+func TestRestore(t *testing.T) {
 	process := stored
 	process.Retains = core.RetainProcess
 	tests := map[string]struct {

@@ -87,18 +87,15 @@ func TestWorkersHandleAtOnce(t *testing.T) {
 		if bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("dispatch.(*worker)")) {
 			t.Error("workers run before anything was delivered")
 		}
-		start := time.Now()
 		b.p.deliver(message("0"))
 		synctest.Wait()
 		for i := 1; i < 40; i++ {
 			b.p.deliver(message(fmt.Sprint(i)))
 		}
-		for b.consumer.Counters().Acked < 40 {
-			time.Sleep(100 * time.Millisecond)
-		}
+		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if took := time.Since(start); took > 11*time.Second {
-			t.Errorf("40 handlers of 1 s took %v with 4 workers", took)
+		if n := b.consumer.Counters().Acked; n != 40 {
+			t.Errorf("4 workers finished %d handlers of 1 s in 10 s, want 40", n)
 		}
 		if at.most != 4 {
 			t.Errorf("%d at a time, want 4", at.most)
@@ -165,7 +162,7 @@ func keyStorm(t *testing.T, kind string, workers, batch int, header bool, seed u
 	d := newDice(seed)
 	at := newTurns()
 	b := newFixture(t, kinds[kind], nil, func(s *setup) {
-		s.o.Workers, s.o.Key, s.blind = workers, byHeader, true
+		s.o.Workers, s.o.Key = workers, byHeader
 		if header {
 			s.o.Key, s.o.KeyHeader = nil, "Key"
 		}
@@ -326,7 +323,7 @@ func TestStopWithWorkers(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(time.Hour)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-		}, func(s *setup) { s.o.Workers, s.o.Key = 3, byHeader })
+		}, func(s *setup) { s.o.Workers, s.o.Key = 3, byHeader }, fixedWindow)
 		synctest.Wait()
 		for i := range 12 {
 			b.p.deliver(message(fmt.Sprint(i), "key", []string{"a", "b", "c", ""}[i%4]))
@@ -353,7 +350,7 @@ func TestStopWithWorkersOfALossySource(t *testing.T) {
 			defer at.begin(d)()
 			time.Sleep(time.Second)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-		}, func(s *setup) { s.o.Workers, s.o.Key, s.o.Paused = 3, byHeader, true })
+		}, func(s *setup) { s.o.Workers, s.o.Key, s.o.Paused = 3, byHeader, true }, fixedWindow)
 		synctest.Wait()
 		b.consumer.Resume()
 		synctest.Wait()

@@ -90,7 +90,7 @@ func TestLongHandlerKeepsItsLease(t *testing.T) {
 				b := newFixture(t, tt.caps, func(*settlement.Delivery) settlement.HandlerResult {
 					time.Sleep(tt.each)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-				}, func(s *setup) { s.blind = true })
+				}, fixedWindow)
 				synctest.Wait()
 				l := lease(b.p, hold, 3)
 				b.p.deliver(message("1"), message("2"), message("3"))
@@ -159,7 +159,6 @@ func TestAnswerOfAStrayExtend(t *testing.T) {
 					time.Sleep(20 * time.Second)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				}, func(s *setup) {
-					s.blind = true
 					s.plugin = func(p *plugin) { p.mute = true }
 				})
 				synctest.Wait()

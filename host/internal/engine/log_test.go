@@ -38,7 +38,7 @@ func TestAcksAreSaidOnce(t *testing.T) {
 				return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop}}
 			}
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-		}, func(s *setup) { s.blind = true })
+		})
 		synctest.Wait()
 		b.logs.level.Set(slog.LevelDebug)
 		const all = 10_000
@@ -77,9 +77,9 @@ func TestAcksAreSaidOnce(t *testing.T) {
 
 // A plain retry that the source cannot carry out is always said: at most one
 // line a second, the later ones with the number since.
-func TestRetriesAreAlwaysSaid(t *testing.T) { // S-GEN-91
+func TestRetriesAreAlwaysSaid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindU, returning(retryNow()))
+		b := newFixture(t, kindU, returning(retryNow()), observe)
 		synctest.Wait()
 		for range 20 {
 			var items []frame.Delivery
@@ -106,7 +106,7 @@ func TestRetriesAreAlwaysSaid(t *testing.T) { // S-GEN-91
 
 // An ack that fails after its plan has ended is said and counted; one that
 // comes too late is counted.
-func TestLateAnswers(t *testing.T) { // S-GEN-100
+func TestLateAnswers(t *testing.T) {
 	tests := map[string]struct {
 		status frame.SettleStatus
 		lines  int
@@ -120,7 +120,6 @@ func TestLateAnswers(t *testing.T) { // S-GEN-100
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, kindA, acks, func(s *setup) {
-					s.blind = true
 					s.plugin = func(p *plugin) {
 						p.answer = func(frame.VerdictRun) (frame.SettleStatus, *core.Fault) {
 							return tt.status, &core.Fault{Message: "no connection"}
@@ -193,7 +192,7 @@ func TestLinesOfCauses(t *testing.T) {
 }
 
 // Fail fast stops the host with the first failure.
-func TestFailFast(t *testing.T) { // S-GEN-45
+func TestFailFast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
@@ -202,7 +201,7 @@ func TestFailFast(t *testing.T) { // S-GEN-45
 				Outcome: core.Outcome{Kind: core.OutcomeFailFast, Cause: core.CausePanic},
 				Err:     fmt.Errorf("failure %d", n),
 			}
-		})
+		}, fixedWindow)
 		synctest.Wait()
 		b.p.deliver(message("1"), message("2"))
 		synctest.Wait()
@@ -217,7 +216,7 @@ func TestFailFast(t *testing.T) { // S-GEN-45
 
 // A plain retry without a cap comes back at once, then behind a floor that
 // grows to a second.
-func TestFloor(t *testing.T) { // S-GEN-76, S-PUL-03
+func TestFloor(t *testing.T) {
 	returns := func(n uint32) frame.Delivery {
 		m := message("x")
 		m.Identity, m.Attempt = []byte("id"), n
@@ -250,7 +249,7 @@ func TestFloor(t *testing.T) { // S-GEN-76, S-PUL-03
 					if tt.change != nil {
 						tt.change(s)
 					}
-				})
+				}, observe)
 				synctest.Wait()
 				for n := range tt.want {
 					b.p.deliver(tt.item(uint32(n) + 1))
@@ -275,7 +274,7 @@ func TestFloorForgets(t *testing.T) {
 				return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 			}
 			return settlement.HandlerResult{Outcome: retryNow()}
-		})
+		}, observe)
 		synctest.Wait()
 		m := message("x")
 		m.Identity = []byte("id")

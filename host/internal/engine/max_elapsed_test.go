@@ -41,7 +41,7 @@ func TestBudgetTravelsWithCopies(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(400*time.Millisecond)), within(time.Second), func(s *setup) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", stored)
 			s.plugin = func(p *plugin) { p.looped = true }
-		})
+		}, observe)
 		synctest.Wait()
 		start := time.Now()
 		b.p.deliver(message("x", "x-longshore-first-failure", "never"))
@@ -71,7 +71,7 @@ func TestBudgetTravelsWithCopies(t *testing.T) {
 // brings along is not read.
 func TestNoBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
+		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
 		synctest.Wait()
 		b.p.deliver(message("x"), message("y", "x-longshore-first-failure", "2001-01-01T00:00:00Z"))
 		synctest.Wait()
@@ -87,7 +87,7 @@ func TestNoBudget(t *testing.T) {
 // A dead letter's attempts, and their time, begin anew where it is read.
 func TestBudgetOfADeadLetterBeginsAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, returning(retryNow()), within(time.Hour))
+		b := newFixture(t, kindA, returning(retryNow()), within(time.Hour), observe)
 		synctest.Wait()
 		for _, failed := range []string{"1999-12-01T00:00:00Z", "1999-12-31T00:30:00.5Z"} {
 			b.p.deliver(message("x", core.TimeHeader, "1999-12-31T00:00:00Z", core.FirstFailureHeader, failed))
@@ -128,7 +128,7 @@ func TestBudgetByIdentity(t *testing.T) {
 		result := retryNow()
 		b := newFixture(t, kindC, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: result} }, within(time.Minute), func(s *setup) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", stored)
-		})
+		}, observe)
 		synctest.Wait()
 		returns := func(n uint32) {
 			m := message("x")
@@ -167,7 +167,7 @@ func TestBudgetByIdentity(t *testing.T) {
 // that is said once.
 func TestBudgetWithoutIdentity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindC, returning(retryNow()), within(time.Second))
+		b := newFixture(t, kindC, returning(retryNow()), within(time.Second), observe)
 		synctest.Wait()
 		for range 3 {
 			b.p.deliver(message("x"))
@@ -217,7 +217,7 @@ func TestSpent(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, tt.caps, func(*settlement.Delivery) settlement.HandlerResult {
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: errors.New("no such customer"), Spent: true}
-				}, tt.change)
+				}, tt.change, observe)
 				synctest.Wait()
 				b.p.deliver(frame.Delivery{Message: message("x").Message, Attempt: 1})
 				synctest.Wait()

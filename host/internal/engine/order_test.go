@@ -18,7 +18,7 @@ import (
 
 // A copy that leaves at once is in its outbox before the consumer's next delivery
 // starts, and its receipt holds nobody up.
-func TestCopyHandedOverBeforeTheNext(t *testing.T) { // S-GEN-04
+func TestCopyHandedOverBeforeTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *fixture
 		var missing []int
@@ -28,7 +28,7 @@ func TestCopyHandedOverBeforeTheNext(t *testing.T) { // S-GEN-04
 		}, func(s *setup) {
 			s.o.Policy.MaxAttempts = 3
 			s.plugin = func(p *plugin) { p.receipt = none }
-		})
+		}, fixedWindow)
 		var items []frame.Delivery
 		for i := range 5 {
 			items = append(items, message(fmt.Sprint(i)))
@@ -78,7 +78,7 @@ func TestOneFailingMessageBlocksNone(t *testing.T) {
 				b.p.deliver(items...)
 				time.Sleep(time.Second)
 				synctest.Wait()
-				if done != 49 || others > time.Second {
+				if done != 49 || others != 0 {
 					t.Errorf("%d others done, the last after %v", done, others)
 				}
 			})
@@ -110,7 +110,7 @@ func TestBreaches(t *testing.T) {
 				b := newFixture(t, kindU, func(*settlement.Delivery) settlement.HandlerResult {
 					time.Sleep(time.Second)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-				})
+				}, fixedWindow)
 				synctest.Wait()
 				do(b.p)
 				synctest.Wait()
@@ -179,7 +179,7 @@ func TestUnansweredVerdicts(t *testing.T) {
 		b := newFixture(t, kindA, acks, func(s *setup) {
 			s.o.Window = frame.Credit{Messages: 16, Bytes: 1 << 20}
 			s.plugin = func(p *plugin) { p.mute = true }
-		})
+		}, observe)
 		synctest.Wait()
 		for range 100 {
 			b.p.deliver(message("x"))
@@ -202,7 +202,7 @@ func TestStopCutsASend(t *testing.T) {
 				var failures []error
 				b := newFixture(t, caps, sending(&failures), func(s *setup) {
 					s.plugin = func(p *plugin) { p.receipt = none }
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()

@@ -30,7 +30,7 @@ func TestPause(t *testing.T) {
 		}, func(s *setup) {
 			s.o.Paused = true
 			s.o.Changed = func() { changed.Add(1) }
-		})
+		}, fixedWindow)
 		synctest.Wait()
 		if c := creditOf(b.p); c != (frame.Credit{}) || !b.consumer.State().Paused {
 			t.Errorf("paused from the beginning: credit %+v", c)
@@ -78,7 +78,7 @@ func TestPause(t *testing.T) {
 // end with theirs.
 func TestPauseOverACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, acks)
+		b := newFixture(t, kindA, acks, fixedWindow)
 		synctest.Wait()
 		b.consumer.Pause()
 		b.p.deliver(message("1"), message("2"))
@@ -112,7 +112,7 @@ func TestStopWhilePaused(t *testing.T) {
 				b := newFixture(t, caps, func(*settlement.Delivery) settlement.HandlerResult {
 					handled.Add(1)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-				})
+				}, fixedWindow)
 				synctest.Wait()
 				b.consumer.Pause()
 				b.p.deliver(message("1"), message("2"))

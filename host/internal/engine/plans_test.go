@@ -25,7 +25,7 @@ const leastTrials = 500
 // Every row is carried out from the delivery to the last receipt, with the
 // results that it names. What was carried out is what the row says, and what
 // the plan prints for the same results.
-func TestRows(t *testing.T) {
+func TestExecutorFollowsTheSettlementTable(t *testing.T) {
 	all, err := rows.Read("../../../core/testdata/rows.tsv")
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +42,8 @@ func TestRows(t *testing.T) {
 		}
 		for _, x := range trials {
 			ran++
-			t.Run(r.ID+","+x.Name, func(t *testing.T) {
+			t.Run(r.Outcome+" with "+r.Declaration+","+x.Name, func(t *testing.T) {
+				t.Log("row", r.ID)
 				synctest.Test(t, func(t *testing.T) { runTrial(t, x) })
 			})
 		}
@@ -81,7 +82,7 @@ func runTrial(t *testing.T, x rows.Trial) {
 		}
 		s.waiting.Messages = 10
 		s.plugin = steps.script
-	})
+	}, observe)
 	if c.Full {
 		for range 10 {
 			b.waiting.Reserve(b.consumer.executor.Origin, 1)

@@ -28,7 +28,7 @@ func shown(t *testing.T, what, text string, most int) {
 }
 
 // What a plugin says is cut before it gets into a line or an error.
-func TestForeignTexts(t *testing.T) { // S-STD-09
+func TestForeignTexts(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: enormous}
 	wire := &transportpb.Fault{Code: transportpb.FaultCode(core.FaultInvalid), Message: enormous}
 	refused := func(*frame.Outgoing, int) (frame.Receipt, bool) {

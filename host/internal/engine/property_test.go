@@ -31,8 +31,9 @@ type storm struct {
 	policy   core.Policy
 	journal  bool
 	process  bool
-	blind    bool
-	failures int // of 10: how often something fails
+	observed bool
+	fixed    bool // the window
+	failures int  // of 10: how often something fails
 	crashes  int
 	room     int
 	limit    time.Duration
@@ -59,7 +60,8 @@ func TestEveryDeliveryEndsOnce(t *testing.T) {
 			},
 			journal:  rapid.Bool().Draw(rt, "journal"),
 			process:  rapid.Bool().Draw(rt, "process"),
-			blind:    rapid.Bool().Draw(rt, "blind"),
+			observed: rapid.Bool().Draw(rt, "observed"),
+			fixed:    rapid.Bool().Draw(rt, "fixed window"),
 			failures: rapid.IntRange(0, 9).Draw(rt, "failures"),
 			crashes:  rapid.IntRange(0, 3).Draw(rt, "crashes"),
 			room:     rapid.IntRange(1, 20).Draw(rt, "room"),
@@ -128,7 +130,7 @@ func (s storm) run(t *testing.T) string {
 			x.journal = j
 		}
 		x.waiting.Messages = s.room
-		x.blind = s.blind
+		x.observed, x.fixed = s.observed, s.fixed
 		x.plugin = func(p *plugin) { s.shake(p, d) }
 	})
 	first := b.p
@@ -191,7 +193,7 @@ func (s storm) run(t *testing.T) string {
 	if early := s.early(all); early > 0 {
 		return fmt.Sprintf("%d deliveries were acked before their publishes had left", early)
 	}
-	for _, o := range b.observed() {
+	for _, o := range b.plans {
 		checkPrinted(t, o)
 	}
 	b.mu.Lock()

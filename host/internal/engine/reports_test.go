@@ -13,8 +13,7 @@ import (
 )
 
 // A flood of reports is 64 lines, then one a second that says how many it stands
-// for; no error is hidden behind warnings, and the sum is what was reported
-// (S-GEN-67).
+// for; no error is hidden behind warnings, and the sum is what was reported.
 func TestReportsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -80,7 +81,7 @@ func newFilled(o Options) *filled {
 }
 
 // fill adds n copies with payloads of the given size and one header.
-func (f *filled) fill(n, size int) {
+func (f *filled) fill(tb testing.TB, n, size int) {
 	payload := make([]byte, size)
 	for end := f.sent + n; f.sent < end; {
 		n := max(min(end-f.sent, frame.MaxItems, 4<<20/max(size, 1)), 1)
@@ -92,9 +93,7 @@ func (f *filled) fill(n, size int) {
 		}
 		f.stream.frames <- d
 		f.sent += n
-		for f.waiting.Len() < f.sent {
-			time.Sleep(10 * time.Microsecond)
-		}
+		waittest.Until(tb, "the copies are scheduled", func() bool { return f.waiting.Len() == f.sent })
 	}
 }
 
@@ -113,8 +112,7 @@ func (f *filled) close(tb testing.TB) {
 	f.consumer.o.Clock.Close()
 }
 
-// What a waiting copy of 100 B with one header takes in memory, and how long it
-// takes to lay it by:
+// What a waiting copy of 100 B with one header takes in memory:
 //
 //	go test -run xxx -bench WaitingCopies -benchtime 1000000x ./host/internal/engine
 func BenchmarkWaitingCopies(b *testing.B) {
@@ -122,7 +120,7 @@ func BenchmarkWaitingCopies(b *testing.B) {
 		return settlement.HandlerResult{Outcome: later(time.Hour)}
 	}}})
 	b.ResetTimer()
-	f.fill(b.N, 100)
+	f.fill(b, b.N, 100)
 	b.StopTimer()
 	heap, counted := f.each()
 	b.ReportMetric(heap, "heap-B/copy")
@@ -132,7 +130,7 @@ func BenchmarkWaitingCopies(b *testing.B) {
 
 // What a waiting copy is counted as is what it takes, or somewhat more.
 func TestWaitingIsCountedHonestly(t *testing.T) {
-	if raceEnabled || testing.Short() {
+	if raceEnabled {
 		t.Skip("it measures memory")
 	}
 	told := func(*settlement.Finished) {}
@@ -165,7 +163,7 @@ func TestWaitingIsCountedHonestly(t *testing.T) {
 					}
 				}
 				f := newFilled(o)
-				f.fill(min(20_000, 64<<20/max(size, 1)), size)
+				f.fill(t, min(10_000, 32<<20/max(size, 1)), size)
 				heap, counted := f.each()
 				t.Logf("heap %.0f, counted %.0f", heap, counted)
 				if heap > counted {

@@ -23,7 +23,7 @@ import (
 // Waiting copies leave in the order of their times, whatever their number, and
 // cost what is stated at most.
 func TestManyWaitingCopies(t *testing.T) {
-	if raceEnabled || testing.Short() {
+	if raceEnabled {
 		t.Skip("100,000 copies take their time")
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -33,7 +33,7 @@ func TestManyWaitingCopies(t *testing.T) {
 			var n int
 			_, _ = fmt.Sscan(string(d.Message.Payload), &n)
 			return settlement.HandlerResult{Outcome: later(delay(n))}
-		}, func(s *setup) { s.blind = true })
+		})
 		synctest.Wait()
 		before := heapInUse()
 		for n := 0; n < all; n += 200 {
@@ -91,12 +91,12 @@ func heapInUse() int64 {
 }
 
 // The bound of bytes counts payload and headers.
-func TestWaitingBytes(t *testing.T) { // S-GEN-87
+func TestWaitingBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Minute)), func(s *setup) {
 			s.waiting.Bytes = 100_000
 			s.o.Keep = func(*settlement.HandlerResult, *core.Plan) bool { return false }
-		})
+		}, observe)
 		synctest.Wait()
 		for range 3 {
 			b.p.deliver(message(strings.Repeat("x", 60_000)))
@@ -181,7 +181,6 @@ func TestDueCopiesWaitForRoom(t *testing.T) {
 			n++
 			return settlement.HandlerResult{Outcome: later(time.Hour - time.Duration(n)*time.Millisecond)}
 		}, func(s *setup) {
-			s.blind = true
 			s.waiting.Bytes = all * 600
 			s.plugin = func(p *plugin) { p.receipt = none }
 		})
@@ -227,12 +226,12 @@ func TestLongestDelay(t *testing.T) {
 }
 
 // A stop that cuts waiting copies counts them alike, whether or not somebody is
-// told of each (S-GEN-42).
+// told of each.
 func TestStopCutsWaitingCopies(t *testing.T) {
-	for name, blind := range map[string]bool{"told": false, "not told": true} {
+	for name, observed := range map[string]bool{"with a hook": true, "without a hook": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) { s.blind, s.o.RetryTo.Caps.Retains = blind, core.RetainNothing })
+				b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) { s.observed, s.o.RetryTo.Caps.Retains = observed, core.RetainNothing })
 				synctest.Wait()
 				for range 5 {
 					b.p.deliver(message("x"))

@@ -96,7 +96,7 @@ func TestSeekDropsWhatIsQueued(t *testing.T) {
 				if change == nil {
 					change = func(*setup) {}
 				}
-				b := newFixture(t, tt.caps, got.slow(tt.result), change)
+				b := newFixture(t, tt.caps, got.slow(tt.result), change, observe, fixedWindow)
 				synctest.Wait()
 				if tt.want != nil {
 					b.p.deliver(message("1", "k", "x"), message("2", "k", "x"), message("3"))
@@ -169,7 +169,7 @@ func TestSeekUnderWay(t *testing.T) {
 func TestSeeksAreOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got seen
-		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } })
+		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } }, fixedWindow)
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -88,7 +88,7 @@ func TestSendMany(t *testing.T) {
 							return confirmed, true
 						}
 					}
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
@@ -135,7 +135,7 @@ func TestSendNothingWhereOneCannotLeave(t *testing.T) {
 				var failures []error
 				b := newFixture(t, kindA, sendsAll(func(err error) { failures = append(failures, err) }, tt.to...), func(s *setup) {
 					s.o.Policy.MaxAttempts = 3
-				})
+				}, observe)
 				down := outbox.New(outbox.Options{Endpoint: "down"})
 				defer down.Close()
 				b.boxes["down"] = down
@@ -203,7 +203,7 @@ func TestSendManyWithoutAReceipt(t *testing.T) {
 					return frame.Receipt{Status: frame.ReceiptConfirmed}, o.Message.Name != "b"
 				}
 			}
-		})
+		}, observe)
 		synctest.Wait()
 		b.p.deliver(message("x"))
 		time.Sleep(outbox.DefaultTimeout + time.Second)
@@ -220,8 +220,8 @@ func TestSendManyWithoutAReceipt(t *testing.T) {
 	})
 }
 
-// Without Failed a reply that fails is a retry with L-REPLY, which names it (1.15,
-// S-GEN-52), and the delivery's carry goes with the reply.
+// Without Failed a reply that fails is a retry with L-REPLY, which names it,
+// and the delivery's carry goes with the reply.
 func TestSendReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
@@ -242,7 +242,7 @@ func TestSendReply(t *testing.T) {
 					return frame.Receipt{Status: frame.ReceiptConfirmed}, true
 				}
 			}
-		})
+		}, observe)
 		synctest.Wait()
 		m := message("x")
 		m.Carry = []byte("origin")

@@ -63,7 +63,7 @@ func TestSend(t *testing.T) {
 							return tt.receipt, true
 						}
 					}
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				time.Sleep(2 * time.Second)
@@ -126,7 +126,7 @@ func TestSendInOrderAndPipelined(t *testing.T) {
 func TestSendWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
-		b := newFixture(t, kindA, sending(&failures), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
+		b := newFixture(t, kindA, sending(&failures), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
 		synctest.Wait()
 		b.box.Detach(nil)
 		b.p.deliver(message("x"))
@@ -153,7 +153,7 @@ func TestSendWithoutAReceipt(t *testing.T) {
 		var failures []error
 		b := newFixture(t, kindC, sending(&failures), func(s *setup) {
 			s.plugin = func(p *plugin) { p.receipt = none }
-		})
+		}, observe)
 		synctest.Wait()
 		m := message("x")
 		m.Attempt = 1

@@ -97,7 +97,7 @@ func TestStopReleasesWhatHandlersWereGiven(t *testing.T) {
 					if tt.change != nil {
 						tt.change(s)
 					}
-				})
+				}, fixedWindow)
 				synctest.Wait()
 				for range 3 {
 					m := message("x")

@@ -31,7 +31,7 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 	process.Retains = core.RetainProcess
 	fleeting := stored
 	fleeting.Retains = core.RetainNothing
-	tests := map[string]struct { // S-GEN-41, 42, 94, S-ZMQ-34, S-FIL-20
+	tests := map[string]struct {
 		caps    core.Capabilities
 		to      core.Publishing
 		journal bool
@@ -60,7 +60,7 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 					if tt.journal {
 						s.journal = j
 					}
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
@@ -150,7 +150,7 @@ func TestStopWithHandlers(t *testing.T) {
 					b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 						time.Sleep(d) // deaf to its context
 						return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-					})
+					}, fixedWindow)
 					benches = append(benches, b)
 					m := message("x")
 					m.Position = []byte("line 7")
@@ -158,14 +158,16 @@ func TestStopWithHandlers(t *testing.T) {
 					b.p.deliver(m, message("queued"))
 				}
 				synctest.Wait()
+				began := time.Now()
 				for i, b := range benches {
 					start := time.Now()
+					want := min(limit, time.Until(began.Add(takes[i])))
 					ctx, cancel := context.WithTimeout(t.Context(), limit)
 					b.consumer.StopIntake()
 					left := b.consumer.Drain(ctx)
 					cancel()
-					if took := time.Since(start); took > limit+500*time.Millisecond {
-						t.Errorf("handler of %v: the stop took %v", takes[i], took)
+					if took := time.Since(start); took != want {
+						t.Errorf("handler of %v: shutdown took %v, want %v", takes[i], took, want)
 					}
 					wants := 0
 					if takes[i] > limit {
@@ -187,7 +189,7 @@ func TestStopWithHandlers(t *testing.T) {
 }
 
 // What a handler says that a stop has cancelled is no verdict.
-func TestStopIsNoFailure(t *testing.T) { // S-GEN-69
+func TestStopIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *fixture
 		cancelledAt := atomic.Int64{}
@@ -200,7 +202,7 @@ func TestStopIsNoFailure(t *testing.T) { // S-GEN-69
 				cancelledAt.Store(int64(time.Since(start)))
 				return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: ctx.Err()}
 			}
-		})
+		}, fixedWindow)
 		synctest.Wait()
 		for range 20 {
 			b.p.deliver(message("x"))
@@ -242,7 +244,7 @@ func TestStopWithHolds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newFixture(t, tt.caps, returning(later(10*time.Minute)), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
+				b := newFixture(t, tt.caps, returning(later(10*time.Minute)), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
 				synctest.Wait()
 				m := message("x")
 				m.Attempt = 1
@@ -273,7 +275,7 @@ func TestStopCutsTries(t *testing.T) {
 							return frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Transient: true}}, true
 						}
 					}
-				})
+				}, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
@@ -302,7 +304,7 @@ func TestStopWithADeafPlugin(t *testing.T) {
 		synctest.Wait()
 		start := time.Now()
 		left, _, _ := b.stop(t.Context())
-		if took := time.Since(start); took > 2*endTimeout || !left.Empty() {
+		if took := time.Since(start); took != endTimeout || !left.Empty() {
 			t.Errorf("took %v, left %+v", took, left)
 		}
 	})
@@ -310,13 +312,13 @@ func TestStopWithADeafPlugin(t *testing.T) {
 
 // A source that ends by itself: its last verdicts are given, the stream is
 // half-closed, and its end is orderly.
-func TestEnd(t *testing.T) { // S-GEN-68
+func TestEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		changed := atomic.Int32{}
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(time.Second)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-		}, func(s *setup) { s.o.Changed = func() { changed.Add(1) } })
+		}, func(s *setup) { s.o.Changed = func() { changed.Add(1) } }, fixedWindow)
 		synctest.Wait()
 		b.p.deliver(message("1"), message("2"))
 		b.p.say(frame.SubscribeResponse{Ended: ended()})
@@ -368,7 +370,7 @@ func TestCaughtUp(t *testing.T) {
 
 // A receive error that is bound to no delivery is said, and the next delivery
 // is read.
-func TestReport(t *testing.T) { // S-GEN-67, S-STD-09
+func TestReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
 		synctest.Wait()

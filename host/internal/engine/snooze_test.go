@@ -44,7 +44,7 @@ func TestSnooze(t *testing.T) {
 				return snoozes(2, time.Minute)(d)
 			}
 			return acks(d)
-		}, snoozable, func(s *setup) { s.o.Policy.MaxAttempts = 1 })
+		}, snoozable, func(s *setup) { s.o.Policy.MaxAttempts = 1 }, observe)
 		synctest.Wait()
 		b.p.deliver(message("busy"), message("2"))
 		time.Sleep(time.Hour)
@@ -90,7 +90,7 @@ func TestSnoozeBeyondItsBounds(t *testing.T) {
 				b := newFixture(t, c.caps, func(d *settlement.Delivery) settlement.HandlerResult {
 					ran = time.Since(start)
 					return snoozes(1000, 10*time.Second)(d)
-				}, snoozable, c.change)
+				}, snoozable, c.change, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				time.Sleep(time.Hour)
@@ -151,7 +151,7 @@ func TestStopWithSnoozes(t *testing.T) {
 }
 
 // A handler that puts a delivery off while its consumer stops says nothing of it.
-func TestSnoozeDuringAStop(t *testing.T) { // S-GEN-69
+func TestSnoozeDuringAStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(time.Second)
@@ -253,7 +253,7 @@ func TestSnoozesLetGoOfTheirFrames(t *testing.T) {
 				return snoozes(2, time.Minute)(d)
 			}
 			return acks(d)
-		}, snoozable)
+		}, snoozable, fixedWindow)
 		synctest.Wait()
 		x := message("x", "n", "1")
 		x.Identity, x.Scope = []byte("id"), "s"

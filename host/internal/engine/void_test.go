@@ -26,7 +26,7 @@ func (b *fixture) texts() []string {
 
 // A handler whose delivery ended behind its back is not answered with a
 // verdict. What returns is not copied as well.
-func TestVoidWhileTheHandlerRuns(t *testing.T) { // S-GEN-98
+func TestVoidWhileTheHandlerRuns(t *testing.T) {
 	lostM := kindM
 	lostM.Unsettled = core.UnsettledLost
 	tests := map[string]struct {
@@ -59,7 +59,7 @@ func TestVoidWhileTheHandlerRuns(t *testing.T) { // S-GEN-98
 				b := newFixture(t, tt.caps, func(*settlement.Delivery) settlement.HandlerResult {
 					time.Sleep(time.Second)
 					return settlement.HandlerResult{Outcome: retryNow()}
-				}, func(s *setup) { s.o.Policy.MaxAttempts = 3 })
+				}, func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
 				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
@@ -94,7 +94,7 @@ func TestVoidBeforeTheHandlerRuns(t *testing.T) {
 					ran++
 					time.Sleep(time.Second)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-				})
+				}, fixedWindow)
 				synctest.Wait()
 				b.p.deliver(message("1"), message("2"), message("3"))
 				synctest.Wait()
@@ -154,7 +154,7 @@ func TestVoidBetweenSteps(t *testing.T) {
 				b := newFixture(t, tt.caps, returning(tt.result), func(s *setup) {
 					s.o.Policy.MaxAttempts = 3
 					s.plugin = tt.plugin
-				})
+				}, observe)
 				synctest.Wait()
 				m := message("x")
 				m.Attempt = 1

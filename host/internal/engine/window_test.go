@@ -16,8 +16,6 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-func autoWindow(s *setup) { s.auto = true }
-
 // flood delivers n messages as fast as the credit allows, looking again after each step.
 func (b *fixture) flood(n int, step time.Duration, payload string, headers ...string) {
 	b.t.Helper()
@@ -63,8 +61,8 @@ func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newFixture(t, kindA, sleeps, autoWindow, func(s *setup) {
-					s.blind, s.o.Workers, s.o.Window.Messages = true, tt.workers, tt.fixed
+				b := newFixture(t, kindA, sleeps, func(s *setup) {
+					s.o.Workers, s.o.Window.Messages = tt.workers, tt.fixed
 				})
 				for _, d := range tt.takes {
 					b.flood(1100, 20*d, d.String())
@@ -82,7 +80,7 @@ func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
 func TestShutdownUnderARateLimitWaitsForOneMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := rate.NewLimiter(0.2, 1)
-		b := newFixture(t, kindU, acks, autoWindow, func(s *setup) {
+		b := newFixture(t, kindU, acks, func(s *setup) {
 			s.o.Rate = 0.2
 			s.o.Pace = func(now time.Time) time.Duration {
 				if limit.AllowN(now, 1) {
@@ -119,7 +117,7 @@ func TestWindowMakesRoomBesideWaitingMessages(t *testing.T) {
 						return settlement.HandlerResult{Outcome: later(time.Hour), Snooze: true}
 					}
 					return sleeps(d)
-				}, autoWindow, func(s *setup) {
+				}, func(s *setup) {
 					s.o.Workers, s.o.KeyHeader, s.o.SnoozeLimit, s.o.SnoozeTotal = 2, "key", 1, time.Hour
 				})
 				b.flood(tt.n, time.Second, tt.payload, "key", "hot")
@@ -135,7 +133,7 @@ func TestWindowMakesRoomBesideWaitingMessages(t *testing.T) {
 
 func TestAcksLingerOnlyBehindABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, sleeps, autoWindow, func(s *setup) { s.blind = true })
+		b := newFixture(t, kindA, sleeps)
 		b.flood(100, time.Millisecond, "100us")
 		time.Sleep(time.Hour)
 		unsettled := func(when string, want int) {
@@ -163,7 +161,7 @@ func TestWindowShrinksWhenFastHandlersLeaveMessagesWaiting(t *testing.T) {
 				return settlement.HandlerResult{Outcome: later(time.Hour), Snooze: true}
 			}
 			return acks(d)
-		}, autoWindow, func(s *setup) { s.o.SnoozeLimit, s.o.SnoozeTotal = 1, time.Hour })
+		}, func(s *setup) { s.o.SnoozeLimit, s.o.SnoozeTotal = 1, time.Hour })
 		b.flood(100, 0, "x")
 		time.Sleep(time.Second)
 		b.flood(1, 0, "x")
