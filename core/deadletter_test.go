@@ -20,7 +20,6 @@ var (
 	textTo  = core.Publishing{Headers: core.HeadersNativeText, Repeats: true}
 )
 
-// S-GEN-93.
 func TestForDeadLetter(t *testing.T) {
 	at := time.Date(2026, 11, 30, 8, 22, 1, 5e8, time.FixedZone("x", 3600))
 	h := headers("a", "1", "X-Longshore-Reason", "an older one", "x-longshore-stack", "an older one", "x-longshore-journal", "r")
@@ -102,7 +101,6 @@ func TestForDeadLetterFitsItsDestination(t *testing.T) {
 	}
 }
 
-// S-FIL-26, S-ZMQ-35, S-PUL-32, S-PUL-39.
 func TestForDeadLetterEncodes(t *testing.T) {
 	once := textTo
 	once.Repeats = false

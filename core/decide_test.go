@@ -94,7 +94,6 @@ func BenchmarkDecideAndWalk(b *testing.B) {
 	}
 }
 
-// S-GEN-25, 72, S-PUL-04, 36.
 func TestAttemptNumber(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -164,7 +163,7 @@ func TestFloorTakesWhatTheSourceOffers(t *testing.T) {
 }
 
 // What no row shows: the limits are reached in the ladder too.
-func TestPlansBesideTheRows(t *testing.T) {
+func TestPlansOutsideTheSettlementTable(t *testing.T) {
 	held := rows.Kinds()["A"]
 	held.MaxHold = 30 * time.Second
 	lease := rows.Kinds()["B"]

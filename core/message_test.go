@@ -20,7 +20,7 @@ func headers(pairs ...string) core.Headers {
 	return h
 }
 
-// S-GEN-97: lookups ignore case, the last one counts.
+// Lookups ignore case, the last one counts.
 func TestHeadersGet(t *testing.T) {
 	h := headers("X-Tenant", "a", "x-tenant", "b", "x-straße", "ß", "empty", "")
 	for _, tt := range []struct {
@@ -110,7 +110,6 @@ func TestMessageSize(t *testing.T) {
 	}
 }
 
-// S-GEN-20 to 22, 72.
 func TestCount(t *testing.T) {
 	for _, tt := range []struct {
 		name string

@@ -15,7 +15,7 @@ import (
 
 // Every row is a plan that Decide makes, a finding of Check, or one of the
 // rows listed with the reason why it is neither.
-func TestRows(t *testing.T) {
+func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 	counts := map[string]int{}
 	seen := map[string]bool{}
 	all, err := rows.Read(filepath.Join("testdata", "rows.tsv"))
@@ -27,6 +27,7 @@ func TestRows(t *testing.T) {
 		seen[r.ID] = true
 		reason, other := others[r.ID]
 		check := checkRows[r.ID]
+		name := r.Outcome + " on " + r.Source + " with " + r.Declaration
 		switch {
 		case other:
 			counts["other"]++
@@ -36,10 +37,10 @@ func TestRows(t *testing.T) {
 			t.Logf("%s is no decision: %s", r.ID, reason)
 		case check != nil:
 			counts["check"]++
-			t.Run(r.ID, func(t *testing.T) { check(t) })
+			t.Run(name, check)
 		default:
 			counts["plan"]++
-			t.Run(r.ID, func(t *testing.T) { testPlanRow(t, r) })
+			t.Run(name, func(t *testing.T) { testPlanRow(t, r) })
 		}
 	}
 	for id := range others {
