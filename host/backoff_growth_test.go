@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 )
 
 // A backoff grows on every source that can bring a message back, by whoever
@@ -33,7 +34,7 @@ func TestBackoffGrows(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
 					b.Source("orders", kind)
-					h := host.New(b.Replace(), hosttest.Logger(t))
+					h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 					in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, nil)
 					begun := time.Now()
 					var runs []time.Duration

@@ -12,16 +12,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// TestPluginDiesWhileAHandlerRuns is S-GEN-98: the handler runs on, its verdict
-// is stale, and what returns is not copied as well.
+// The handler keeps running, its verdict is stale, and the redelivered message is not
+// also copied.
 func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
 	for name, c := range map[string]struct {
 		unsettled core.Unsettled

@@ -24,8 +24,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 )
 
 // hostStorm is one host under random rules, failures and stops.
@@ -112,13 +111,7 @@ func (s *hostStorm) judge(m *host.Message[[]byte]) error {
 }
 
 func (s *hostStorm) register(kind string, source core.Capabilities) {
-	p := s.b.Plugin(source)
-	// The wrapper hides hosttest from the host, which then sizes the window as in production.
-	p.InProcess = struct {
-		pluginapi.Transport
-		process.Watched
-	}{p.InProcess, p.InProcess.(process.Watched)}
-	in := s.h.Endpoint("in", p, nil)
+	in := s.h.Endpoint("in", host.Plugin{Name: "memory"}, nil)
 	s.b.Source("orders", source)
 	var options []host.SubscriptionOption
 	if w := one(s, 0, 1, 3, 50); w > 0 {
@@ -245,7 +238,7 @@ func (s *hostStorm) run(kind string, source core.Capabilities) {
 	limit := one(s, 0, 100*time.Millisecond, 10*time.Second)
 	s.note("kind %s limit %v", kind, limit)
 	s.b = hosttest.NewBroker()
-	s.h = host.New(host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second))
+	s.h = host.New(windowtest.Automatic(s.b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second))
 	s.register(kind, source)
 	if s.n(3) == 0 {
 		s.orders.Pause()

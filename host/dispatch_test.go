@@ -16,10 +16,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 func TestPause(t *testing.T) {
@@ -71,30 +70,32 @@ func testPause(t *testing.T) {
 
 // Of a paused subscription a stop handles what would be lost.
 func TestPauseLosesNothing(t *testing.T) {
-	in := newQueues()
-	in.source = core.Capabilities{Unsettled: core.UnsettledLost, Address: "own"}
-	s := newService()
-	began, release := make(chan struct{}, 10), make(chan struct{})
-	var told tale
-	orders := attach(s.Host, "in", in).Subscription("orders", host.Window(1024, 0))
-	host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
-		told.add("%s", m.Value)
-		began <- struct{}{}
-		<-release
-		return nil
-	}, host.MaxAttempts(3))
-	in.put("orders", "one", "two", "three") // before startup, so that they arrive together
-	s.serve(t)
-	waittest.Receive(t, began)
-	orders.Pause()
-	close(release)
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
-	if diff := cmp.Diff([]string{"one", "three", "two"}, told.all()); diff != "" {
-		t.Errorf("handled (-want +got):\n%s", diff)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		in := newQueues()
+		in.source = core.Capabilities{Unsettled: core.UnsettledLost, Address: "own"}
+		s := newService()
+		began, release := make(chan struct{}, 10), make(chan struct{})
+		var told tale
+		orders := attach(s.Host, "in", in).Subscription("orders", host.Window(1024, 0))
+		host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
+			told.add("%s", m.Value)
+			began <- struct{}{}
+			<-release
+			return nil
+		}, host.MaxAttempts(3))
+		in.put("orders", "one", "two", "three") // before startup, so that they arrive together
+		s.serve(t)
+		waittest.Receive(t, began)
+		orders.Pause()
+		close(release)
+		s.stop()
+		if err := s.result(t); err != nil {
+			t.Error(err)
+		}
+		if diff := cmp.Diff([]string{"one", "three", "two"}, told.all()); diff != "" {
+			t.Errorf("handled (-want +got):\n%s", diff)
+		}
+	})
 }
 
 func TestWorkers(t *testing.T) {
@@ -161,13 +162,11 @@ func TestKeys(t *testing.T) {
 					return nil
 				}, host.Workers(3), rule)
 				keyed(in, "orders", "a1", "b1", "a2", "c1", "a3", "b2", "c2", "a4")
-				began := time.Now()
-				s.serve(t)
-				for len(in.verdicts("orders")) < 8 {
-					time.Sleep(100 * time.Millisecond)
-				}
-				if took := time.Since(began); took > 7*time.Second {
-					t.Errorf("it took %v, want what the slowest key takes: the others go on meanwhile", took)
+				s.run(t)
+				time.Sleep(6 * time.Second) // what the slowest key takes
+				synctest.Wait()
+				if got := in.verdicts("orders"); len(got) != 8 {
+					t.Errorf("settled %v, want all 8: other keys must not wait for the slowest", got)
 				}
 				want := map[byte][]string{'a': {"a1", "a2", "a3", "a4"}, 'b': {"b1", "b2"}, 'c': {"c1", "c2"}}
 				if diff := cmp.Diff(want, order); diff != "" {

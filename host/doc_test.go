@@ -15,6 +15,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/listeners"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt"
 )
 
@@ -26,7 +27,7 @@ func TestPackageExampleHandlesAnOrder(t *testing.T) {
 		settings.(map[string]any)["url"] = "mqtt://" + address
 		return host.Plugin{InProcess: mqtt.New()}, settings
 	})}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	type Order struct{ ID int }
 	var shipped Order

@@ -5,7 +5,6 @@ package host_test
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
@@ -18,14 +17,15 @@ func ExampleSubscription_Pause() {
 	h := host.New(b.Replace(), quiet())
 	shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	orders := shop.Subscription("orders")
+	baked := make(chan struct{})
 	host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
 		fmt.Printf("baked %s\n", m.Value)
+		close(baked)
 		return nil
 	})
 
 	orders.Pause()
 	b.Deliver("orders", hosttest.Text("bread"))
-	b.CatchUp()
 	stop, err := hosttest.Serve(h)
 	if err != nil {
 		fmt.Println(err)
@@ -33,10 +33,7 @@ func ExampleSubscription_Pause() {
 	}
 	fmt.Println("ready:", h.Ready(), "paused:", orders.Paused())
 	orders.Resume()
-	limit := time.Now().Add(10 * time.Second)
-	for h.Health().State == host.StateServing && time.Now().Before(limit) {
-		time.Sleep(time.Millisecond)
-	}
+	<-baked
 	fmt.Println(stop())
 	// Output:
 	// ready: true paused: true

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 )
 
 // brittle is an error that cannot be read where it is nil, or says so.
@@ -34,7 +35,7 @@ func onBroker(t *testing.T, register func(h *host.Host, in *host.Endpoint), test
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(append(opts, b.Replace(), hosttest.Logger(t))...)
+		h := host.New(append(opts, windowtest.Automatic(b), hosttest.Logger(t))...)
 		register(h, h.Endpoint("in", host.Plugin{Name: "queues"}, nil))
 		test(b, hosttest.Start(t, h, b))
 	})

@@ -17,10 +17,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -269,7 +268,7 @@ func TestReceiptsThatBreakTheProtocol(t *testing.T) {
 			host.Handle(e.Subscription("q"), acks)
 			out := host.To[[]byte](s.Host, e.To("out"))
 			s.serve(t)
-			limit := patience
+			limit := waittest.Timeout
 			if tt.name == "nobody reads" { // nor says when it is on its way
 				limit = time.Second
 			}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -30,7 +31,7 @@ type hostile struct {
 	publish   func(grpc.ServerStream) error
 	addresses []string // where it says that it listens
 
-	connectLimit, drainLimit time.Duration // of the host; 0 = the tests' patience
+	connectLimit, drainLimit time.Duration // of the host; 0 = waittest.Timeout
 }
 
 // hostileStream is one subscription's stream.
@@ -254,6 +255,6 @@ func (h *hostile) serve(t *testing.T) {
 func (h *hostile) attach(t *testing.T) (*service, *host.Endpoint) {
 	t.Helper()
 	h.serve(t)
-	s := newService(host.WithBreaker(1, time.Minute), host.WithConnectLimit(cmp.Or(h.connectLimit, patience)), host.WithDrainLimit(cmp.Or(h.drainLimit, patience)))
+	s := newService(host.WithBreaker(1, time.Minute), host.WithConnectLimit(cmp.Or(h.connectLimit, waittest.Timeout)), host.WithDrainLimit(cmp.Or(h.drainLimit, waittest.Timeout)))
 	return s, s.Endpoint("evil", host.Plugin{Name: "hostile"}, nil)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -13,28 +14,30 @@ import (
 
 // While 1024 calls of hooks wait nothing more is begun.
 func TestSlowHooksHoldUpTheSubscription(t *testing.T) {
-	in := newQueues()
-	s := newService()
-	release := make(chan struct{})
-	var told tale
-	host.Handle(attach(s.Host, "in", in).Subscription("orders", host.Window(64, 0)), does,
-		host.AfterSettle(func(ctx context.Context, x host.Settled) {
-			<-release
-			told.settled(ctx, x)
-		}))
-	s.serve(t)
-	const all = 3000
-	for i := range all {
-		in.put("orders", fmt.Sprint(i))
-	}
-	// One is being told of, 1024 wait, and what had begun by then is within the
-	// window.
-	waittest.Until(t, "nothing more is begun", func() bool { return len(in.verdicts("orders")) >= 1025 })
-	if got := len(in.verdicts("orders")); got > 1025+64 {
-		t.Errorf("%d were settled while their hooks wait, want at most %d", got, 1025+64)
-	}
-	close(release)
-	waittest.Until(t, "all are told", func() bool { return len(told.all()) == all })
+	synctest.Test(t, func(t *testing.T) {
+		in := newQueues()
+		s := newService()
+		release := make(chan struct{})
+		var told tale
+		host.Handle(attach(s.Host, "in", in).Subscription("orders", host.Window(64, 0)), does,
+			host.AfterSettle(func(ctx context.Context, x host.Settled) {
+				<-release
+				told.settled(ctx, x)
+			}))
+		s.serve(t)
+		const all = 3000
+		for i := range all {
+			in.put("orders", fmt.Sprint(i))
+		}
+		// One is being told of, 1024 wait, and what had begun by then is within the
+		// window.
+		synctest.Wait()
+		if got := len(in.verdicts("orders")); got < 1025 || got > 1025+64 {
+			t.Errorf("%d were settled while their hooks wait, want 1025 to %d", got, 1025+64)
+		}
+		close(release)
+		waittest.Until(t, "all are told", func() bool { return len(told.all()) == all })
+	})
 }
 
 // Health counts the calls that wait or run.

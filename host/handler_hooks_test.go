@@ -15,10 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // tale collects what hooks are told.
@@ -68,8 +67,8 @@ func does(_ context.Context, m *host.Message[[]byte]) error {
 	}
 }
 
-// S-GEN-01, S-GEN-66: each hook runs once, after the settle, and not for what was
-// left unsettled (S-GEN-45, 69).
+// Each hook runs once, after the settle, and not for what was
+// left unsettled.
 func TestHooks(t *testing.T) {
 	in := newQueues()
 	s := newService()
@@ -97,8 +96,8 @@ func TestHooks(t *testing.T) {
 	}
 }
 
-// A message that is refused for its attempts without a run is given up as well
-// (S-GEN-96), and so is one that its source rejects (S-GEN-06).
+// A message that is refused for its attempts without a run is given up as well,
+// and so is one that its source rejects.
 func TestFinalFailuresWithoutDeadLetter(t *testing.T) {
 	in := newQueues()
 	in.source.Counts = core.CountNative
@@ -148,34 +147,36 @@ func TestHooksThatThrow(t *testing.T) {
 
 // A stop waits for hooks.
 func TestStopWaitsForHooks(t *testing.T) {
-	in := newQueues()
-	s := newService()
-	began, release := make(chan struct{}), make(chan struct{})
-	var told tale
-	host.Handle(attach(s.Host, "in", in).Subscription("orders"), does,
-		host.AfterSettle(func(ctx context.Context, x host.Settled) {
-			if string(x.Message.Payload) == "one" {
-				close(began)
-				<-release
-			}
-			if ctx.Err() != nil {
-				t.Error("the hook's context has ended")
-			}
-			told.settled(ctx, x)
-		}))
-	s.serve(t)
-	in.put("orders", "one", "two")
-	waittest.Receive(t, began)
-	waittest.Until(t, "both are settled", func() bool { return len(in.verdicts("orders")) == 2 })
-	s.stop()
-	waittest.Until(t, "the stop has begun", func() bool { return !s.Ready() })
-	close(release)
-	if err := s.result(t); err != nil {
-		t.Errorf("the host stops with %v", err)
-	}
-	if got := len(told.all()); got != 2 {
-		t.Errorf("%d were told, want 2", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		in := newQueues()
+		s := newService()
+		began, release := make(chan struct{}), make(chan struct{})
+		var told tale
+		host.Handle(attach(s.Host, "in", in).Subscription("orders"), does,
+			host.AfterSettle(func(ctx context.Context, x host.Settled) {
+				if string(x.Message.Payload) == "one" {
+					close(began)
+					<-release
+				}
+				if ctx.Err() != nil {
+					t.Error("the hook's context has ended")
+				}
+				told.settled(ctx, x)
+			}))
+		s.serve(t)
+		in.put("orders", "one", "two")
+		waittest.Receive(t, began)
+		waittest.Until(t, "both are settled", func() bool { return len(in.verdicts("orders")) == 2 })
+		s.stop()
+		synctest.Wait()
+		close(release)
+		if err := s.result(t); err != nil {
+			t.Errorf("the host stops with %v", err)
+		}
+		if got := len(told.all()); got != 2 {
+			t.Errorf("%d were told, want 2", got)
+		}
+	})
 }
 
 // A hook that does not return cannot hold up a stop beyond its limit, and is
@@ -206,7 +207,7 @@ func testStopLeavesHooksBehind(t *testing.T) {
 	waittest.Receive(t, ctx.Done())
 }
 
-// S-GEN-66: a hook given twice is refused, with both places.
+// A hook given twice is refused, with both places.
 func TestHooksGivenTwice(t *testing.T) {
 	s := newService()
 	var told tale

@@ -10,10 +10,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -102,14 +101,14 @@ func TestRepliesWithoutDestination(t *testing.T) {
 	}
 }
 
-// S-GEN-52: a reply that cannot be written, carried or confirmed is a retry.
+// A reply that cannot be written, carried or confirmed is a retry.
 func TestRepliesThatFail(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(q *queues)
 		handle  func(context.Context, *host.Message[question]) (any, error)
 		say     string
 	}{
-		"publish fails (S-GEN-52)": {
+		"publish fails": {
 			prepare: func(q *queues) { q.published = refuseFor("mine") },
 			handle:  func(context.Context, *host.Message[question]) (any, error) { return 1, nil },
 			say:     "no peer",

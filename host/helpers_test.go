@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -15,11 +14,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
-
-// patience is how long a test waits for what must happen at once: a busy machine
-// may stand still for seconds. It costs nothing where all is well.
-const patience = 2 * time.Minute
 
 // logBook collects what a host logs.
 type logBook struct {
@@ -72,7 +68,7 @@ func (s *service) stopTook(began time.Time) time.Duration { return s.ended.Sub(b
 // newService returns a host that logs into a book.
 func newService(opts ...host.Option) *service {
 	s := &service{log: &logBook{}, done: make(chan error, 1)}
-	logger := slog.New(slog.NewTextHandler(io.MultiWriter(s.log), &slog.HandlerOptions{Level: slog.LevelDebug}))
+	logger := slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s.Host = host.New(append([]host.Option{host.WithLogger(logger)}, opts...)...)
 	return s
 }
@@ -103,29 +99,21 @@ func (s *service) run(t *testing.T) {
 func (s *service) serve(t *testing.T) {
 	t.Helper()
 	s.run(t)
-	deadline := time.Now().Add(patience)
-	for !s.Ready() {
-		select {
-		case err := <-s.done:
-			t.Fatalf("the host does not start: %v", err)
-		case <-time.After(time.Millisecond):
+	waittest.Until(t, "the host is ready", func() bool {
+		if s.Ready() {
+			return true
 		}
-		if time.Now().After(deadline) {
-			t.Fatal("the host does not become ready")
+		if len(s.done) > 0 {
+			t.Fatalf("the host does not start: %v", <-s.done)
 		}
-	}
+		return false
+	})
 }
 
 // result waits for Run to return.
 func (s *service) result(t *testing.T) error {
 	t.Helper()
-	select {
-	case err := <-s.done:
-		return err
-	case <-time.After(patience):
-		t.Fatal("the host does not stop")
-		return nil
-	}
+	return waittest.Receive(t, s.done)
 }
 
 // attach attaches queues in process.
@@ -142,7 +130,7 @@ func retries(context.Context, *host.Message[[]byte]) error { return host.Retry(n
 // startError runs the host, which must not start, and returns its findings.
 func startError(t *testing.T, s *service) *host.StartError {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	err := s.Run(ctx)
 	var se *host.StartError

@@ -170,7 +170,7 @@ func journalRun(t *testing.T, q *queues, d *journalDisk, delay time.Duration) *s
 }
 
 func TestJournalForgetsAtTheReceipt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // S-GEN-86
+	synctest.Test(t, func(t *testing.T) {
 		q, d := newQueues(), newJournal()
 		q.put("orders", "one")
 		s := journalRun(t, q, d, 2*time.Second)
@@ -196,8 +196,8 @@ func TestJournalForgetsAtTheReceipt(t *testing.T) {
 
 func TestJournalKeepsCopiesOverTheEndOfTheProcess(t *testing.T) {
 	for name, end := range map[string]func(s *service){
-		"an abort":         func(s *service) { s.Abort() }, // S-GEN-86: as good as kill -9 for what the journal holds
-		"a stop, S-GEN-94": func(s *service) { s.stop() },
+		"an abort": func(s *service) { s.Abort() }, // as good as kill -9 for what the journal holds
+		"a stop":   func(s *service) { s.stop() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -238,7 +238,7 @@ func TestJournalKeepsCopiesOverTheEndOfTheProcess(t *testing.T) {
 }
 
 func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // S-GEN-118: only this process reads the destination
+	synctest.Test(t, func(t *testing.T) { // only this process reads the destination
 		q, d := newQueues(), newJournal()
 		q.source = core.Capabilities{Address: "own"}
 		q.publishing.Retains = core.RetainProcess
@@ -277,7 +277,7 @@ func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
 }
 
 func TestJournalParksWhatCannotBePublished(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // S-GEN-77
+	synctest.Test(t, func(t *testing.T) {
 		q, d := newQueues(), newJournal()
 		q.published = refuseFor("dead")
 		q.put("orders", "one")

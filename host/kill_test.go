@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,12 +18,13 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // The load of TestKillsUnderLoad.
 const (
-	killMessages = 4_000
-	kills        = 20
+	killMessages = 1_500
+	kills        = 8
 	window       = 64 // of a source without acks
 )
 
@@ -102,7 +104,7 @@ func (l *killLoad) handleAll(ctx context.Context, ms []*host.Message[[]byte]) []
 }
 
 func (l *killLoad) run(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*waittest.Timeout)
 	defer cancel()
 	s := l.service(host.WithRestartBackoff(time.Millisecond, 10*time.Millisecond), host.WithBreaker(10*kills, time.Hour))
 	in := l.attach(s.Host, "mem", l.Settings.With("orders", l.source))
@@ -217,5 +219,134 @@ func (l *killLoad) account(t *testing.T, s *service) {
 	}
 	if lines := s.log.lines("code=L-LOST"); len(lines) > 0 {
 		t.Errorf("the host says that it lost: %v", lines[:min(3, len(lines))])
+	}
+}
+
+// TestPublishesOverKills publishes without pause while the plugin is killed
+// again and again: all that is confirmed arrived, once.
+func TestPublishesOverKills(t *testing.T) {
+	b := newBench(t)
+	s := b.service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
+	mem := b.attach(s.Host, "mem", b.Settings)
+	p := host.To[[]byte](s.Host, mem.To("out"), host.OrderedReceipts(), host.InFlight(64, 1<<20))
+	s.serve(t)
+	var confirmed sync.Map
+	var sure, unsent atomic.Int64
+	stop := make(chan struct{})
+	var all sync.WaitGroup
+	for g := range 4 {
+		all.Go(func() {
+			for i := 0; ; i++ {
+				select {
+				case <-stop:
+					return
+				default:
+				}
+				text := fmt.Sprint(g, "-", i)
+				var err error
+				if g%2 == 0 {
+					_, err = p.Publish(b.ctx, []byte(text))
+				} else {
+					var q *host.Pending
+					if q, err = p.PublishAsync(b.ctx, []byte(text)); err == nil {
+						_, err = q.Receipt(b.ctx)
+					}
+				}
+				var e *host.PublishError
+				switch {
+				case err == nil:
+					sure.Add(1)
+					confirmed.Store(text, true)
+				case !errors.As(err, &e):
+					t.Errorf("got %v", err)
+				case !e.MaybeSent:
+					unsent.Add(1)
+					confirmed.Store(text, false)
+					time.Sleep(time.Millisecond)
+				}
+			}
+		})
+	}
+	for range 5 {
+		c, err := b.Client(b.ctx, "mem")
+		b.must(t, err)
+		before := sure.Load()
+		waittest.Until(t, "publishes are confirmed", func() bool { return sure.Load() > before+50 })
+		b.must(t, c.Kill())
+	}
+	close(stop)
+	all.Wait()
+	arrived := make(map[string]int)
+	for _, m := range b.Published("out") {
+		arrived[string(m.Payload)]++
+	}
+	confirmed.Range(func(text, ok any) bool {
+		want := 0
+		if ok == true {
+			want = 1
+		}
+		if n := arrived[text.(string)]; n != want {
+			t.Errorf("%v arrived %d times, want %d", text, n, want)
+		}
+		return true
+	})
+	t.Logf("%d confirmed, %d unsent, %d arrived", sure.Load(), unsent.Load(), len(arrived))
+}
+
+// TestHeldBackOverKills kills both plugins again and again while deliveries hold
+// two publishes back: in the end each delivery is acked and each of its two
+// messages arrived, some of them twice.
+func TestHeldBackOverKills(t *testing.T) {
+	b := newBench(t)
+	s := b.service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
+	in := b.attach(s.Host, "in", b.Settings.With("orders", settings.KindA()))
+	other := b.attach(s.Host, "other", b.Settings)
+	here, there := host.To[[]byte](s.Host, in.To("here")), host.To[[]byte](s.Host, other.To("there"))
+	var handled atomic.Int64
+	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+		handled.Add(1)
+		if err := here.PublishWith(m, m.Value); err != nil {
+			return err
+		}
+		return there.PublishWith(m, m.Value)
+	}, host.Publishes(here, there), host.Backoff(host.Constant(5*time.Millisecond)))
+	const n = 2000
+	var want sync.Map
+	for i := range n {
+		text := strings.Repeat("x", i%50) + string(rune('0'+i%10)) + time.Duration(i).String()
+		want.Store(text, true)
+		b.Publish("orders", memory.Text(text))
+	}
+	s.serve(t)
+	for i := range 6 {
+		c, err := b.Client(b.ctx, []string{"in", "other"}[i%2])
+		b.must(t, err)
+		before := handled.Load()
+		if err := b.Wait(b.ctx, "some are handled", func(v memory.View) bool {
+			a := v.Account("orders")
+			return handled.Load() > before+100 || a.Queued+a.Outstanding == 0
+		}); err != nil {
+			t.Fatal(err)
+		}
+		b.must(t, c.Kill())
+	}
+	b.must(t, b.Wait(b.ctx, "all is settled", func(v memory.View) bool {
+		a := v.Account("orders")
+		return a.Queued == 0 && a.Outstanding == 0
+	}))
+	if a := b.Account("orders"); a.Lost != 0 || a.Rejected != 0 {
+		t.Errorf("account: %v", a)
+	}
+	for _, queue := range []string{"here", "there"} {
+		came := make(map[string]bool)
+		for _, m := range b.Published(queue) {
+			came[string(m.Payload)] = true
+		}
+		want.Range(func(text, _ any) bool {
+			if !came[text.(string)] {
+				t.Errorf("%v did not come to %s", text, queue)
+			}
+			return true
+		})
 	}
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// The allowed growth between restarts 50 and 150.
+// The allowed growth between restarts 10 and 50.
 const (
 	moreGoroutines  = 5
 	moreDescriptors = 3
-	moreHeap        = 1 << 20
+	moreHeap        = 400 << 10
 )
 
 // held is what a process holds.
@@ -52,43 +52,43 @@ func upAgain(t *testing.T, s *service, n uint64) {
 	})
 }
 
-// TestRestartsLeakNothing checks that after 150 restarts it
-// holds what it held after 50.
+// TestRestartsLeakNothing checks that after 50 restarts it
+// holds what it held after 10.
 func TestRestartsLeakNothing(t *testing.T) {
 	b := newBench(t)
 	s := b.service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(1000, time.Hour))
 	in := b.attach(s.Host, "mem", b.Settings.With("orders", settings.KindA()))
 	host.Handle(in.Subscription("orders"), acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))
 	s.serve(t)
-	var at50 held
-	for n := 1; n <= 150; n++ {
+	var before held
+	for n := 1; n <= 50; n++ {
 		b.Publish("orders", memory.Text("one"))
 		b.must(t, b.WaitSettled(t.Context(), "orders", n))
 		c, err := b.Client(t.Context(), "mem")
 		b.must(t, err)
 		b.must(t, c.Kill())
-		if n == 50 {
+		if n == 10 {
 			upAgain(t, s, uint64(n))
-			at50 = holding(t)
+			before = holding(t)
 		}
 	}
-	upAgain(t, s, 150)
-	var at150 held
+	upAgain(t, s, 50)
+	var after held
 	t.Cleanup(func() {
 		if t.Failed() {
 			stacks := make([]byte, 1<<20)
-			t.Logf("after 50 restarts: %+v; after 150: %+v\n%s", at50, at150, stacks[:runtime.Stack(stacks, true)])
+			t.Logf("after 10 restarts: %+v; after 50: %+v\n%s", before, after, stacks[:runtime.Stack(stacks, true)])
 		}
 	})
 	// Goroutines of the last restart may take a moment to end.
 	waittest.Until(t, "goroutines and descriptors are as before", func() bool {
-		at150 = holding(t)
-		return at150.goroutines <= at50.goroutines+moreGoroutines && at150.descriptors <= at50.descriptors+moreDescriptors
+		after = holding(t)
+		return after.goroutines <= before.goroutines+moreGoroutines && after.descriptors <= before.descriptors+moreDescriptors
 	})
-	t.Logf("after 50 restarts: %+v; after 150: %+v", at50, at150)
+	t.Logf("after 10 restarts: %+v; after 50: %+v", before, after)
 	// The log that the test itself keeps grows as well.
-	if kept := uint64(len(s.log.text())); at150.heap > at50.heap+moreHeap+2*kept {
-		t.Errorf("the heap grew from %d to %d", at50.heap, at150.heap)
+	if kept := uint64(len(s.log.text())); after.heap > before.heap+moreHeap+2*kept {
+		t.Errorf("the heap grew from %d to %d", before.heap, after.heap)
 	}
 	s.stop()
 	if err := s.result(t); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 )
 
 // givesUp is middleware that does not wait for what it has passed on.
@@ -169,7 +170,7 @@ func TestPublishMiddlewareThatGivesUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				told := make(chan error, 1)
 				b := hosttest.NewBroker()
-				h := host.New(b.Replace(), hosttest.Logger(t))
+				h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 				in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
 				host.Handle(in.Subscription("orders"), acks)
 				p := host.To[[]byte](h, in.To("out"), host.InFlight(1, 1<<20), host.PublishMiddleware(func(next host.PublishNext) host.PublishNext {

@@ -21,8 +21,8 @@ func TestOutcomeOf(t *testing.T) {
 		want  core.Outcome
 		cause string
 	}{
-		"nil acks (S-GEN-01)": {nil, core.Outcome{Kind: core.OutcomeAck}, ""},
-		"a plain error is a retry (S-GEN-44)": {
+		"nil acks": {nil, core.Outcome{Kind: core.OutcomeAck}, ""},
+		"a plain error is a retry": {
 			plain, core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, "no stock",
 		},
 		"retry without a cause":   {Retry(nil), core.Outcome{Kind: core.OutcomeRetry}, ""},
@@ -30,8 +30,8 @@ func TestOutcomeOf(t *testing.T) {
 		"retry later":             {RetryAfter(time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}, ""},
 		"a delay below 0":         {RetryAfter(-5*time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter}, ""},
 		"drop":                    {Drop(nil), core.Outcome{Kind: core.OutcomeDrop}, ""},
-		"dead letter (S-GEN-95)":  {DeadLetter(plain), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
-		"leave (S-GEN-69)":        {Leave(), core.Outcome{Kind: core.OutcomeLeave}, ""},
+		"dead letter":             {DeadLetter(plain), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
+		"leave":                   {Leave(), core.Outcome{Kind: core.OutcomeLeave}, ""},
 		"wrapped by the handler":  {fmt.Errorf("order 7: %w", Drop(plain)), core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseError}, "order 7: no stock"},
 		"the outermost one holds": {DeadLetter(Retry(plain)), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
 		"joined with another":     {errors.Join(plain, Drop(nil)), core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseError}, "no stock\ndrop"},
@@ -65,13 +65,13 @@ func TestReactions(t *testing.T) {
 		r    Reaction
 		want core.Outcome
 	}{
-		"fail fast (S-GEN-45)": {FailFast, core.Outcome{Kind: core.OutcomeFailFast, Cause: core.CausePanic}},
-		"skip (S-GEN-47)":      {AsAck, core.Outcome{Kind: core.OutcomeAck, Cause: core.CausePanic}},
-		"retry":                {AsRetry, core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}},
-		"drop":                 {AsDrop, core.Outcome{Kind: core.OutcomeDrop, Cause: core.CausePanic}},
-		"dead letter":          {AsDeadLetter, core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CausePanic}},
-		"retry later":          {AsRetryAfter(time.Minute), core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Minute, Cause: core.CausePanic}},
-		"retry at once":        {AsRetryAfter(-time.Minute), core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CausePanic}},
+		"fail fast":     {FailFast, core.Outcome{Kind: core.OutcomeFailFast, Cause: core.CausePanic}},
+		"skip":          {AsAck, core.Outcome{Kind: core.OutcomeAck, Cause: core.CausePanic}},
+		"retry":         {AsRetry, core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}},
+		"drop":          {AsDrop, core.Outcome{Kind: core.OutcomeDrop, Cause: core.CausePanic}},
+		"dead letter":   {AsDeadLetter, core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CausePanic}},
+		"retry later":   {AsRetryAfter(time.Minute), core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Minute, Cause: core.CausePanic}},
+		"retry at once": {AsRetryAfter(-time.Minute), core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CausePanic}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, c.r.outcome(core.CausePanic)); diff != "" {

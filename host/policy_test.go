@@ -14,9 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 var errNoCustomer = errors.New("no such customer")
@@ -24,7 +23,7 @@ var errNoCustomer = errors.New("no such customer")
 // An error that is never retried becomes a dead letter at its first attempt, with
 // what is left of them unused; another one goes on.
 func TestNeverRetry(t *testing.T) {
-	q := newQueues() // S-GEN-93
+	q := newQueues()
 	q.put("orders", "gone", "broken")
 	s := newService()
 	in := attach(s.Host, "in", q)

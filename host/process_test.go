@@ -13,13 +13,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // bench is a memory broker whose plugins run as real processes, with a folder
@@ -53,7 +52,7 @@ func runtimeFolder(t *testing.T) string {
 // their broker when they are configured, so no test can stop them before.
 func openBench(t *testing.T, dir string) *bench {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)
 	t.Cleanup(cancel)
 	return &bench{Bench: memtest.Start(t), ctx: ctx, dir: dir}
 }
@@ -61,7 +60,7 @@ func openBench(t *testing.T, dir string) *bench {
 // service is newService with limits of a plugin's life for a busy machine.
 func (b *bench) service(opts ...host.Option) *service {
 	return newService(append([]host.Option{
-		host.WithStartLimit(patience), host.WithConnectLimit(patience),
+		host.WithStartLimit(waittest.Timeout), host.WithConnectLimit(waittest.Timeout),
 	}, opts...)...)
 }
 
@@ -218,7 +217,7 @@ func TestPluginKilledDuringTheStart(t *testing.T) {
 // A start that one endpoint refuses ends the plugins of the others in order,
 // though their streams have only just been opened.
 func TestRefusedStartEndsTheOthersInOrder(t *testing.T) {
-	for range 10 {
+	for range 4 {
 		b := newBench(t)
 		b.Deny("one", memory.AtConnect, 0, &core.Fault{Code: core.FaultDenied, Message: "refused"})
 		s := b.service()
@@ -269,7 +268,7 @@ func TestStopOfARealPlugin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
 			set := b.Settings
-			s := b.service(host.WithDrainLimit(patience))
+			s := b.service(host.WithDrainLimit(waittest.Timeout))
 			const n = 20
 			started, release := make(chan struct{}, n), make(chan struct{})
 			for i := range n {

@@ -14,12 +14,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 func TestPublishAsyncHandsOverInOrder(t *testing.T) {
@@ -105,28 +104,30 @@ func TestPublishAsyncWaitsForRoomOnly(t *testing.T) {
 // TestPublishWaitsForRoomInOrder floods a publisher with room for one from many
 // goroutines: all get through, those that gave up leave no hole.
 func TestPublishWaitsForRoomInOrder(t *testing.T) {
-	x := newExchange(t, settings.Settings{})
-	p := host.To[[]byte](x.Host, x.mem.To("out"), host.InFlight(1, 1))
-	x.serve(t)
-	var all sync.WaitGroup
-	for i := range 200 {
-		all.Go(func() {
-			ctx := x.ctx
-			if i%3 == 0 {
-				short, cancel := context.WithTimeout(ctx, time.Duration(i)*10*time.Microsecond)
-				defer cancel()
-				ctx = short
-			}
-			_, err := p.Publish(ctx, []byte("m"))
-			if err != nil && i%3 != 0 {
-				t.Error(err)
-			}
-		})
-	}
-	all.Wait()
-	if _, err := p.Publish(x.ctx, []byte("last")); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, settings.Settings{})
+		p := host.To[[]byte](x.Host, x.mem.To("out"), host.InFlight(1, 1))
+		x.serve(t)
+		var all sync.WaitGroup
+		for i := range 200 {
+			all.Go(func() {
+				ctx := x.ctx
+				if i%3 == 0 {
+					short, cancel := context.WithTimeout(ctx, time.Duration(i)*10*time.Microsecond)
+					defer cancel()
+					ctx = short
+				}
+				_, err := p.Publish(ctx, []byte("m"))
+				if err != nil && i%3 != 0 {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+		if _, err := p.Publish(x.ctx, []byte("last")); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestAMessageBeyondTheWindowGoesAlone(t *testing.T) {
@@ -194,118 +195,122 @@ func TestPublishTimeouts(t *testing.T) {
 // TestPublishIsGivenUpInFlight: the caller's context ends between the hand-over
 // and the receipt.
 func TestPublishIsGivenUpInFlight(t *testing.T) {
-	x := newExchange(t, settings.Settings{})
-	p := host.To[[]byte](x.Host, x.mem.To("out"), host.InFlight(3, 1<<20))
-	x.serve(t)
-	release := x.HoldReceipts("out")
-	for range 3 {
-		ctx, cancel := context.WithCancel(t.Context())
-		told := make(chan error)
-		go func() {
-			_, err := p.Publish(ctx, []byte("m"))
-			told <- err
-		}()
-		waittest.Until(t, "it is sent", func() bool { return len(x.Published("out")) > 0 })
-		cancel()
-		if e := failure(t, waittest.Receive(t, told)); !errors.Is(e, context.Canceled) {
-			t.Errorf("got %v", e)
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, settings.Settings{})
+		p := host.To[[]byte](x.Host, x.mem.To("out"), host.InFlight(3, 1<<20))
+		x.serve(t)
+		release := x.HoldReceipts("out")
+		for range 3 {
+			ctx, cancel := context.WithCancel(t.Context())
+			told := make(chan error)
+			go func() {
+				_, err := p.Publish(ctx, []byte("m"))
+				told <- err
+			}()
+			synctest.Wait()
+			cancel()
+			if e := failure(t, waittest.Receive(t, told)); !errors.Is(e, context.Canceled) {
+				t.Errorf("got %v", e)
+			}
 		}
-	}
-	release()
-	for range 10 {
-		if _, err := p.Publish(x.ctx, []byte("m")); err != nil {
-			t.Fatal(err)
+		release()
+		for range 10 {
+			if _, err := p.Publish(x.ctx, []byte("m")); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
+	})
 }
 
 func TestOrderedReceipts(t *testing.T) {
-	x := newExchange(t, settings.Settings{})
-	var hold [2]func()
-	slow := func(m memory.Message) bool { return string(m.Payload) == "refused" }
-	p := host.To[[]byte](x.Host, x.mem.To("out"), host.OrderedReceipts())
-	x.serve(t)
-	x.FailPublishes("out", memory.PublishFault{Only: slow, Status: memory.PublishRefused})
-	hold[0] = x.HoldReceipts("out")
-	first := async(t, p, "first")
-	x.held(t, "out", 1)
-	hold[1] = x.HoldReceipts("out") // of what comes from now on
-	second := async(t, p, "second")
-	x.held(t, "out", 1)
-	refused := async(t, p, "refused")
-	last := async(t, p, "last")
-	x.held(t, "out", 3)
-	hold[1]()
-	waittest.Until(t, "all but the first have their receipts", func() bool {
-		return x.Health().Endpoints[0].Published.Missing == 1
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, settings.Settings{})
+		var hold [2]func()
+		slow := func(m memory.Message) bool { return string(m.Payload) == "refused" }
+		p := host.To[[]byte](x.Host, x.mem.To("out"), host.OrderedReceipts())
+		x.serve(t)
+		x.FailPublishes("out", memory.PublishFault{Only: slow, Status: memory.PublishRefused})
+		hold[0] = x.HoldReceipts("out")
+		first := async(t, p, "first")
+		x.held(t, "out", 1)
+		hold[1] = x.HoldReceipts("out") // of what comes from now on
+		second := async(t, p, "second")
+		x.held(t, "out", 1)
+		refused := async(t, p, "refused")
+		last := async(t, p, "last")
+		x.held(t, "out", 3)
+		hold[1]()
+		synctest.Wait()
+		for i, q := range []*host.Pending{first, second, refused, last} {
+			if isDone(q) {
+				t.Errorf("number %d is done before the first", i+1)
+			}
+		}
+		hold[0]()
+		if _, err := last.Receipt(x.ctx); err != nil {
+			t.Error(err)
+		}
+		for i, q := range []*host.Pending{first, second, refused} {
+			if !isDone(q) {
+				t.Errorf("number %d is not done after the last", i+1)
+			}
+		}
+		_, err := refused.Receipt(x.ctx)
+		if e := failure(t, err); e.MaybeSent || faultCode(t, err) != core.FaultUnavailable {
+			t.Errorf("got %v", e)
+		}
 	})
-	for i, q := range []*host.Pending{first, second, refused, last} {
-		if isDone(q) {
-			t.Errorf("number %d is done before the first", i+1)
-		}
-	}
-	hold[0]()
-	if _, err := last.Receipt(x.ctx); err != nil {
-		t.Error(err)
-	}
-	for i, q := range []*host.Pending{first, second, refused} {
-		if !isDone(q) {
-			t.Errorf("number %d is not done after the last", i+1)
-		}
-	}
-	_, err := refused.Receipt(x.ctx)
-	if e := failure(t, err); e.MaybeSent || faultCode(t, err) != core.FaultUnavailable {
-		t.Errorf("got %v", e)
-	}
 }
 
 // TestOrderedReceiptsOfManyGoroutines loses and delays receipts, and gives up
 // some publishes, and finds no turn skipped and no room lost.
 func TestOrderedReceiptsOfManyGoroutines(t *testing.T) {
-	x := newExchange(t, settings.Settings{})
-	p := host.To[[]byte](x.Host, x.mem.To("out"), host.OrderedReceipts(), host.InFlight(8, 1<<20), host.PublishTimeout(50*time.Millisecond))
-	x.serve(t)
-	stop := make(chan struct{})
-	var faults sync.WaitGroup
-	faults.Go(func() {
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-				release := x.HoldReceipts("out")
-				time.Sleep(3 * time.Millisecond)
-				release()
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, settings.Settings{})
+		p := host.To[[]byte](x.Host, x.mem.To("out"), host.OrderedReceipts(), host.InFlight(8, 1<<20), host.PublishTimeout(50*time.Millisecond))
+		x.serve(t)
+		stop := make(chan struct{})
+		var faults sync.WaitGroup
+		faults.Go(func() {
+			for {
+				select {
+				case <-stop:
+					return
+				default:
+					release := x.HoldReceipts("out")
+					time.Sleep(3 * time.Millisecond)
+					release()
+				}
+			}
+		})
+		var all sync.WaitGroup
+		for g := range 8 {
+			all.Go(func() {
+				var former *host.Pending
+				for i := range 50 {
+					ctx, cancel := context.WithTimeout(x.ctx, time.Duration(1+i%5)*time.Millisecond)
+					if g%2 == 0 {
+						_, _ = p.Publish(ctx, []byte("m"))
+					} else if pending, err := p.PublishAsync(ctx, []byte("m")); err == nil {
+						if former != nil {
+							_, _ = pending.Receipt(x.ctx)
+							if !isDone(former) {
+								t.Error("a later publish has ended before an earlier one")
+							}
+						}
+						former = pending
+					}
+					cancel()
+				}
+			})
+		}
+		all.Wait()
+		close(stop)
+		faults.Wait()
+		for range 20 { // all the room is there again
+			if _, err := p.Publish(x.ctx, []byte("m"), host.WithTimeout(waittest.Timeout)); err != nil {
+				t.Fatal(err)
 			}
 		}
 	})
-	var all sync.WaitGroup
-	for g := range 8 {
-		all.Go(func() {
-			var former *host.Pending
-			for i := range 50 {
-				ctx, cancel := context.WithTimeout(x.ctx, time.Duration(1+i%5)*time.Millisecond)
-				if g%2 == 0 {
-					_, _ = p.Publish(ctx, []byte("m"))
-				} else if pending, err := p.PublishAsync(ctx, []byte("m")); err == nil {
-					if former != nil {
-						_, _ = pending.Receipt(x.ctx)
-						if !isDone(former) {
-							t.Error("a later publish has ended before an earlier one")
-						}
-					}
-					former = pending
-				}
-				cancel()
-			}
-		})
-	}
-	all.Wait()
-	close(stop)
-	faults.Wait()
-	for range 20 { // all the room is there again
-		if _, err := p.Publish(x.ctx, []byte("m"), host.WithTimeout(patience)); err != nil {
-			t.Fatal(err)
-		}
-	}
 }

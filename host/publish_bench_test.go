@@ -5,10 +5,10 @@ package host_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // BenchmarkPublishToAProcess compares waiting for each receipt with not waiting,
@@ -43,9 +43,7 @@ func BenchmarkPublishToAProcess(b *testing.B) {
 			ctx, stop := context.WithCancel(context.Background())
 			ended := make(chan error, 1)
 			go func() { ended <- s.Run(ctx) }()
-			for !s.Ready() {
-				time.Sleep(time.Millisecond)
-			}
+			waittest.Until(b, "the host is ready", s.Ready)
 			b.ReportAllocs()
 			publish(b, p, make([]byte, 512))
 			stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // exchange is a memory broker with its transport in this process, and a service
@@ -29,7 +30,7 @@ func newExchange(t *testing.T, set settings.Settings, opts ...host.Option) *exch
 	b := memtest.Broker(t)
 	s := newService(opts...)
 	set.Address = "in process"
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)
 	t.Cleanup(cancel)
 	return &exchange{b, s, s.Endpoint("mem", host.Plugin{InProcess: transport.New(transport.Dial(b.Dial))}, set), ctx}
 }

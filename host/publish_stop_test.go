@@ -75,141 +75,75 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 	b.nothingLeft(t)
 }
 
-// TestPublishesOverKills publishes without pause while the plugin is killed
-// again and again: all that is confirmed arrived, once.
-func TestPublishesOverKills(t *testing.T) {
-	b := newBench(t)
-	s := b.service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
-	mem := b.attach(s.Host, "mem", b.Settings)
-	p := host.To[[]byte](s.Host, mem.To("out"), host.OrderedReceipts(), host.InFlight(64, 1<<20))
-	s.serve(t)
-	var confirmed sync.Map
-	var sure, unsent atomic.Int64
-	stop := make(chan struct{})
-	var all sync.WaitGroup
-	for g := range 4 {
-		all.Go(func() {
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				text := fmt.Sprint(g, "-", i)
-				var err error
-				if g%2 == 0 {
-					_, err = p.Publish(b.ctx, []byte(text))
-				} else {
-					var q *host.Pending
-					if q, err = p.PublishAsync(b.ctx, []byte(text)); err == nil {
-						_, err = q.Receipt(b.ctx)
-					}
-				}
-				var e *host.PublishError
-				switch {
-				case err == nil:
-					sure.Add(1)
-					confirmed.Store(text, true)
-				case !errors.As(err, &e):
-					t.Errorf("got %v", err)
-				case !e.MaybeSent:
-					unsent.Add(1)
-					confirmed.Store(text, false)
-					time.Sleep(time.Millisecond)
-				}
-			}
-		})
-	}
-	for range 5 {
-		c, err := b.Client(b.ctx, "mem")
-		b.must(t, err)
-		before := sure.Load()
-		waittest.Until(t, "publishes are confirmed", func() bool { return sure.Load() > before+50 })
-		b.must(t, c.Kill())
-	}
-	close(stop)
-	all.Wait()
-	arrived := make(map[string]int)
-	for _, m := range b.Published("out") {
-		arrived[string(m.Payload)]++
-	}
-	confirmed.Range(func(text, ok any) bool {
-		want := 0
-		if ok == true {
-			want = 1
-		}
-		if n := arrived[text.(string)]; n != want {
-			t.Errorf("%v arrived %d times, want %d", text, n, want)
-		}
-		return true
-	})
-	t.Logf("%d confirmed, %d unsent, %d arrived", sure.Load(), unsent.Load(), len(arrived))
-}
-
 // TestAStopWaitsForPending: what is pending when the stop begins gets its
 // receipt, and what comes after the stop is told so.
 func TestAStopWaitsForPending(t *testing.T) {
-	x := newExchange(t, settings.Settings{})
-	p := host.To[[]byte](x.Host, x.mem.To("out"))
-	x.serve(t)
-	release := x.HoldReceipts("out")
-	q := async(t, p, "m")
-	x.held(t, "out", 1)
-	x.stop()
-	waittest.Until(t, "it stops", func() bool { return len(x.log.lines("host is shutting down")) == 1 })
-	if isDone(q) {
-		t.Error("it is done without its receipt")
-	}
-	release()
-	if _, err := q.Receipt(x.ctx); err != nil {
-		t.Error(err)
-	}
-	if err := x.result(t); err != nil {
-		t.Error(err)
-	}
-	for _, err := range []error{
-		func() error { _, err := p.Publish(x.ctx, nil); return err }(),
-		func() error { _, err := p.PublishAsync(x.ctx, nil); return err }(),
-	} {
-		if e := failure(t, err); e.MaybeSent || !errors.Is(e, host.ErrEndpointDown) {
-			t.Errorf("after the end: %v", e)
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, settings.Settings{})
+		p := host.To[[]byte](x.Host, x.mem.To("out"))
+		x.serve(t)
+		release := x.HoldReceipts("out")
+		q := async(t, p, "m")
+		x.held(t, "out", 1)
+		x.stop()
+		synctest.Wait()
+		if isDone(q) {
+			t.Error("it is done without its receipt")
 		}
-	}
+		release()
+		if _, err := q.Receipt(x.ctx); err != nil {
+			t.Error(err)
+		}
+		if err := x.result(t); err != nil {
+			t.Error(err)
+		}
+		for _, err := range []error{
+			func() error { _, err := p.Publish(x.ctx, nil); return err }(),
+			func() error { _, err := p.PublishAsync(x.ctx, nil); return err }(),
+		} {
+			if e := failure(t, err); e.MaybeSent || !errors.Is(e, host.ErrEndpointDown) {
+				t.Errorf("after the end: %v", e)
+			}
+		}
+	})
 }
 
 // TestAnAbortAnswersPending: nobody knows of what has no receipt, in flight as in
 // line, and what waits for room is not sent.
 func TestAnAbortAnswersPending(t *testing.T) {
-	for _, opts := range [][]host.PublisherOption{
-		{host.InFlight(2, 1<<20)},
-		{host.InFlight(2, 1<<20), host.OrderedReceipts()},
-	} {
-		x := newExchange(t, settings.Settings{})
-		p := host.To[[]byte](x.Host, x.mem.To("out"), opts...)
-		x.serve(t)
-		x.HoldReceipts("out")
-		one, two := async(t, p, "one"), async(t, p, "two")
-		x.held(t, "out", 2)
-		waits := make(chan error)
-		go func() {
-			_, err := p.Publish(context.Background(), []byte("three"))
-			waits <- err
-		}()
-		x.Abort()
-		for _, q := range []*host.Pending{one, two} {
-			_, err := q.Receipt(x.ctx)
-			if e := failure(t, err); !e.MaybeSent {
+	synctest.Test(t, func(t *testing.T) {
+		for _, opts := range [][]host.PublisherOption{
+			{host.InFlight(2, 1<<20)},
+			{host.InFlight(2, 1<<20), host.OrderedReceipts()},
+		} {
+			x := newExchange(t, settings.Settings{})
+			p := host.To[[]byte](x.Host, x.mem.To("out"), opts...)
+			x.serve(t)
+			x.HoldReceipts("out")
+			one, two := async(t, p, "one"), async(t, p, "two")
+			x.held(t, "out", 2)
+			waits := make(chan error)
+			go func() {
+				_, err := p.Publish(context.Background(), []byte("three"))
+				waits <- err
+			}()
+			synctest.Wait()
+			x.Abort()
+			for _, q := range []*host.Pending{one, two} {
+				_, err := q.Receipt(x.ctx)
+				if e := failure(t, err); !e.MaybeSent {
+					t.Errorf("got %v", e)
+				}
+			}
+			if e := failure(t, waittest.Receive(t, waits)); e.MaybeSent || !errors.Is(e, host.ErrEndpointDown) {
 				t.Errorf("got %v", e)
 			}
+			var abandoned *host.AbandonedError
+			if err := x.result(t); !errors.As(err, &abandoned) || abandoned.Subscriptions[0].Publishes != 2 {
+				t.Errorf("got %v, want the publishes to be listed", err)
+			}
 		}
-		if e := failure(t, waittest.Receive(t, waits)); e.MaybeSent || !errors.Is(e, host.ErrEndpointDown) {
-			t.Errorf("got %v", e)
-		}
-		var abandoned *host.AbandonedError
-		if err := x.result(t); !errors.As(err, &abandoned) || abandoned.Subscriptions[0].Publishes != 2 {
-			t.Errorf("got %v, want the publishes to be listed", err)
-		}
-	}
+	})
 }
 
 // TestPendingDoNotHoldUpAStopBeyondItsLimit: a receipt that never comes holds up a stop for
@@ -231,8 +165,8 @@ func testPendingDoNotHoldUpAStopBeyondItsLimit(t *testing.T) {
 	if err := x.result(t); !errors.As(err, &abandoned) || len(abandoned.Subscriptions) != 1 || abandoned.Subscriptions[0].Publishes != 1 {
 		t.Errorf("got %v, want the publish to be listed", err)
 	}
-	if took := x.stopTook(began); took > time.Second {
-		t.Errorf("the stop took %v", took)
+	if took := x.stopTook(began); took != 50*time.Millisecond+closeGrace {
+		t.Errorf("shutdown took %v, want the drain limit and %v", took, closeGrace)
 	}
 	_, err := q.Receipt(x.ctx)
 	if e := failure(t, err); !e.MaybeSent {

@@ -11,16 +11,16 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // settled waits until all of a queue is settled.
@@ -117,61 +117,61 @@ func TestOneThatIsNotConfirmedRetriesTheDelivery(t *testing.T) {
 // TestNothingLeavesWhereOneCannot: an endpoint that went down after PublishWith
 // keeps all of it from leaving.
 func TestNothingLeavesWhereOneCannot(t *testing.T) {
-	x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
-	q := newQueues()
-	up := make(chan struct{})
-	lives := 0
-	q.connected = func(ctx context.Context, _ []byte) error {
-		if lives++; lives == 1 {
-			return nil
-		}
-		select {
-		case <-up:
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	other := attach(x.Host, "other", q)
-	a, b := host.To[[]byte](x.Host, x.mem.To("a")), host.To[[]byte](x.Host, other.To("b"))
-	var said atomic.Value
-	var once sync.Once
-	host.Handle(x.mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
-		if err := a.PublishWith(m, m.Value); err != nil {
-			return err
-		}
-		if err := b.PublishWith(m, m.Value); err != nil {
-			said.Store(err)
-			return err
-		}
-		once.Do(func() {
-			x.Crash("other")
-			for x.Generation("other") != 0 {
-				time.Sleep(time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
+		q := newQueues()
+		up := make(chan struct{})
+		lives := 0
+		q.connected = func(ctx context.Context, _ []byte) error {
+			if lives++; lives == 1 {
+				return nil
 			}
-		})
-		return nil
-	}, host.Publishes(a, b), host.Backoff(host.Constant(20*time.Millisecond)))
-	x.serve(t)
-	x.Publish("orders", memory.Text("m"))
-	waittest.Until(t, "PublishWith says that the endpoint is down", func() bool { return said.Load() != nil })
-	if e := failure(t, said.Load().(error)); !errors.Is(e, host.ErrEndpointDown) || e.MaybeSent {
-		t.Errorf("got %v", e)
-	}
-	if got := x.texts("a"); len(got) != 0 {
-		t.Errorf("%v left although the other could not", got)
-	}
-	if n := len(x.log.lines("L-ERR", "publish to b@other: endpoint is down")); n == 0 {
-		t.Error("no line says why the first attempt failed")
-	}
-	close(up)
-	if err := x.Wait(x.ctx, "it leaves", func(v memory.View) bool { return len(v.Published("a")) == 1 }); err != nil {
-		t.Fatal(err)
-	}
-	x.settled(t, "orders")
-	if got := q.took("b"); len(got) != 1 {
-		t.Errorf("%d came to the other", len(got))
-	}
+			select {
+			case <-up:
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		other := attach(x.Host, "other", q)
+		a, b := host.To[[]byte](x.Host, x.mem.To("a")), host.To[[]byte](x.Host, other.To("b"))
+		var said atomic.Value
+		var once sync.Once
+		host.Handle(x.mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+			if err := a.PublishWith(m, m.Value); err != nil {
+				return err
+			}
+			if err := b.PublishWith(m, m.Value); err != nil {
+				said.Store(err)
+				return err
+			}
+			once.Do(func() {
+				x.Crash("other")
+				time.Sleep(time.Millisecond) // fake time passes only after the host has seen the crash
+			})
+			return nil
+		}, host.Publishes(a, b), host.Backoff(host.Constant(20*time.Millisecond)))
+		x.serve(t)
+		x.Publish("orders", memory.Text("m"))
+		waittest.Until(t, "PublishWith says that the endpoint is down", func() bool { return said.Load() != nil })
+		if e := failure(t, said.Load().(error)); !errors.Is(e, host.ErrEndpointDown) || e.MaybeSent {
+			t.Errorf("got %v", e)
+		}
+		if got := x.texts("a"); len(got) != 0 {
+			t.Errorf("%v left although the other could not", got)
+		}
+		if n := len(x.log.lines("L-ERR", "publish to b@other: endpoint is down")); n == 0 {
+			t.Error("no line says why the first attempt failed")
+		}
+		close(up)
+		if err := x.Wait(x.ctx, "it leaves", func(v memory.View) bool { return len(v.Published("a")) == 1 }); err != nil {
+			t.Fatal(err)
+		}
+		x.settled(t, "orders")
+		if got := q.took("b"); len(got) != 1 {
+			t.Errorf("%d came to the other", len(got))
+		}
+	})
 }
 
 // TestPublishWithIsRefused: what cannot leave is an error at once.

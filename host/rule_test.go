@@ -22,12 +22,12 @@ func TestRulesThatAreRefused(t *testing.T) {
 		places int
 	}{
 		"none":                        {nil, nil, 0},
-		"a cap of 0 (S-GEN-62)":       {[]Rule{MaxAttempts(0)}, []string{"MaxAttempts"}, 1},
+		"a cap of 0":                  {[]Rule{MaxAttempts(0)}, []string{"MaxAttempts"}, 1},
 		"a cap of -1":                 {[]Rule{MaxAttempts(-1)}, []string{"MaxAttempts"}, 1},
 		"a cap of 2^31":               {[]Rule{MaxAttempts(math.MaxInt32 + 1)}, []string{"MaxAttempts"}, 1},
-		"cap twice (S-GEN-63)":        {[]Rule{MaxAttempts(3), MaxAttempts(4)}, []string{"MaxAttempts"}, 2},
-		"to twice (S-GEN-63)":         {[]Rule{RetryTo(q), RetryTo(q)}, []string{"RetryTo"}, 2},
-		"to and fn (S-GEN-63)":        {[]Rule{RetryTo(q), RetryToFunc(fn)}, []string{"RetryTo"}, 2},
+		"cap twice":                   {[]Rule{MaxAttempts(3), MaxAttempts(4)}, []string{"MaxAttempts"}, 2},
+		"to twice":                    {[]Rule{RetryTo(q), RetryTo(q)}, []string{"RetryTo"}, 2},
+		"to and fn":                   {[]Rule{RetryTo(q), RetryToFunc(fn)}, []string{"RetryTo"}, 2},
 		"on panic twice":              {[]Rule{OnPanic(AsDrop), OnPanic(AsAck)}, []string{"OnPanic"}, 2},
 		"no reaction":                 {[]Rule{OnPanic(-77)}, []string{"OnPanic"}, 1},
 		"a dead letter without name":  {[]Rule{DeadLetterTo(core.Destination{Endpoint: "x"})}, []string{"DeadLetterTo"}, 1},

@@ -14,10 +14,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -105,7 +104,7 @@ func TestMessagesAreSeenAsReceived(t *testing.T) {
 	s := newService()
 	host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[core.Message]) error {
 		if got := m.Header("X-TENANT"); got != "b" {
-			t.Errorf("the header is %q, want the last one (S-GEN-97)", got)
+			t.Errorf("the header is %q, want the last one", got)
 		}
 		if len(m.Headers()) != 2 || string(m.Payload()) != "p" || m.Header("nothing") != "" {
 			t.Errorf("got %v, %q", m.Headers(), m.Payload())
@@ -177,7 +176,7 @@ func TestForward(t *testing.T) {
 }
 
 func TestBackoffDelaysPlainRetries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // S-GEN-99
+	synctest.Test(t, func(t *testing.T) {
 		q := newQueues()
 		q.put("orders", "one")
 		s := newService()
@@ -209,7 +208,7 @@ func TestBackoffDelaysPlainRetries(t *testing.T) {
 }
 
 func TestRetryToFuncIsAskedForEachCopy(t *testing.T) {
-	q := newQueues() // S-GEN-61, S-GEN-71, S-MQT-23
+	q := newQueues()
 	q.targets = func(t pluginapi.Target) *pluginapi.TargetReport {
 		if t.Name == "bad/#" {
 			return &pluginapi.TargetReport{Findings: []pluginapi.Finding{{Message: "a wildcard is no name"}}}
@@ -263,9 +262,9 @@ func TestFailFastStopsTheService(t *testing.T) {
 		payload string
 		rules   []host.Rule
 	}{
-		"a panic (S-GEN-45)":     {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast)}},
-		"undecodable (S-GEN-51)": {`{`, []host.Rule{host.OnUndecodable(host.FailFast)}},
-		"a panic under a cap":    {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast), host.MaxAttempts(1)}},
+		"a panic":             {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast)}},
+		"undecodable":         {`{`, []host.Rule{host.OnUndecodable(host.FailFast)}},
+		"a panic under a cap": {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast), host.MaxAttempts(1)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := newQueues()
@@ -280,7 +279,7 @@ func TestFailFastStopsTheService(t *testing.T) {
 			if !errors.As(err, &e) || e.Subscription != "orders" || e.Endpoint != "in" {
 				t.Fatalf("got %v, want a *HandlerError", err)
 			}
-			if name != "undecodable (S-GEN-51)" && !errors.Is(err, errBroken) {
+			if name != "undecodable" && !errors.Is(err, errBroken) {
 				t.Errorf("what was thrown is not behind %v", err)
 			}
 			if left := q.left("orders"); len(left) != 1 {
@@ -309,22 +308,28 @@ func TestFailFastDuringShutdownIsReturned(t *testing.T) {
 }
 
 func TestTimeoutEndsTheContext(t *testing.T) {
-	q := newQueues()
-	q.put("orders", "one")
-	q.end("orders")
-	s := newService()
-	host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
-		<-ctx.Done()
-		return host.Drop(ctx.Err())
-	}, host.Timeout(time.Millisecond))
-	s.run(t)
-	if err := s.result(t); err != nil {
-		t.Fatal(err)
-	}
-	// The outcome counts: this is no stop.
-	if diff := cmp.Diff([]string{"reject one"}, q.verdicts("orders")); diff != "" {
-		t.Errorf("verdicts (-want +got):\n%s", diff)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueues()
+		q.put("orders", "one")
+		q.end("orders")
+		s := newService()
+		host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+			began := time.Now()
+			<-ctx.Done()
+			if took := time.Since(began); took != time.Minute {
+				t.Errorf("the context ended after %v, want 1m", took)
+			}
+			return host.Drop(ctx.Err())
+		}, host.Timeout(time.Minute))
+		s.run(t)
+		if err := s.result(t); err != nil {
+			t.Fatal(err)
+		}
+		// The outcome counts: this is no stop.
+		if diff := cmp.Diff([]string{"reject one"}, q.verdicts("orders")); diff != "" {
+			t.Errorf("verdicts (-want +got):\n%s", diff)
+		}
+	})
 }
 
 func TestHostEndsWithItsSources(t *testing.T) {
@@ -333,7 +338,7 @@ func TestHostEndsWithItsSources(t *testing.T) {
 		opts  []host.Option
 		stays bool
 	}{
-		"that end (S-GEN-68)":      {(*queues).end, nil, false},
+		"that end":                 {(*queues).end, nil, false},
 		"that catch up":            {(*queues).replay, nil, false},
 		"but not if it is to stay": {(*queues).end, []host.Option{host.StayUp()}, true},
 	} {

@@ -18,29 +18,29 @@ func TestBatchResultsSettleEachMessage(t *testing.T) {
 			return said
 		}
 	}
-	for id, r := range map[string]genRow{
-		"S-GEN-53": {
-			handle: batches(3, says(nil, host.Retry(nil), host.Drop(nil))), rules: []host.Rule{host.MaxAttempts(2)},
+	for name, r := range map[string]scenario{
+		"each result settles its message": {
+			row: "S-GEN-53", handle: batches(3, says(nil, host.Retry(nil), host.Drop(nil))), rules: []host.Rule{host.MaxAttempts(2)},
 			payloads: []string{"1", "2", "3"}, ran: []string{"1+2+3", "2"},
 		},
-		"S-GEN-54": {
-			handle:   batches(3, says(nil, host.Drop(nil))),
+		"a missing result is a retry": {
+			row: "S-GEN-54", handle: batches(3, says(nil, host.Drop(nil))),
 			payloads: []string{"1", "2", "3"}, ran: []string{"1+2+3", "3"},
 		},
-		"S-GEN-55": {
-			handle:   batches(2, says(nil, nil, host.Drop(nil))),
+		"extra results are ignored": {
+			row: "S-GEN-55", handle: batches(2, says(nil, nil, host.Drop(nil))),
 			payloads: []string{"1", "2"}, ran: []string{"1+2"},
 		},
-		"S-GEN-56": {
-			handle:   batches(3, says(nil, nil)),
+		"an undecodable message is left out": {
+			row: "S-GEN-56", handle: batches(3, says(nil, nil)),
 			payloads: []string{"1", "2x", "3"}, ran: []string{"1+3"},
 		},
-		"S-GEN-57": {
-			handle:   batches(2, says()),
+		"no call if all are undecodable": {
+			row: "S-GEN-57", handle: batches(2, says()),
 			payloads: []string{"1x", "2x"},
 		},
-		"S-GEN-58": {
-			handle: batches(2, func(ms []*host.Message[int]) []error {
+		"a panic fails every message": {
+			row: "S-GEN-58", handle: batches(2, func(ms []*host.Message[int]) []error {
 				if ms[0].Attempt() == 1 {
 					panic("ouch")
 				}
@@ -48,11 +48,11 @@ func TestBatchResultsSettleEachMessage(t *testing.T) {
 			}), rules: []host.Rule{host.MaxAttempts(3)},
 			payloads: []string{"1", "2"}, ran: []string{"1+2", "1+2"}, anyOrder: true,
 		},
-		"S-GEN-59": {
-			handle:   batches(2, says(host.RetryAfter(20*time.Second, nil), host.RetryAfter(20*time.Second, nil))),
+		"each message has its own delayed retry": {
+			row: "S-GEN-59", handle: batches(2, says(host.RetryAfter(20*time.Second, nil), host.RetryAfter(20*time.Second, nil))),
 			payloads: []string{"1", "2"}, ran: []string{"1+2", "1+2"}, anyOrder: true, delay: 20 * time.Second,
 		},
 	} {
-		t.Run(id, func(t *testing.T) { r.run(t, id) })
+		t.Run(name, r.run)
 	}
 }

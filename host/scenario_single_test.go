@@ -18,24 +18,25 @@ func ack(context.Context, *host.Message[int]) error { return nil }
 // Rows about messages that cannot be decoded: the handler does not run for them.
 func TestUndecodableMessagesFollowTheirRule(t *testing.T) {
 	q := host.DeadLetterTo(dest("in", "q"))
-	for id, r := range map[string]genRow{
-		"S-GEN-48": {handle: numbers(ack), rules: []host.Rule{host.MaxAttempts(1), q}, payloads: []string{"1x"}},
-		"S-GEN-49": {
-			handle: numbers(ack), rules: []host.Rule{host.MaxAttempts(3), q, host.OnUndecodable(host.AsRetry)}, payloads: []string{"1x"},
+	for name, r := range map[string]scenario{
+		"dropped by default": {row: "S-GEN-48", handle: numbers(ack), rules: []host.Rule{host.MaxAttempts(1), q}, payloads: []string{"1x"}},
+		"retried": {
+			row: "S-GEN-49", handle: numbers(ack), rules: []host.Rule{host.MaxAttempts(3), q, host.OnUndecodable(host.AsRetry)}, payloads: []string{"1x"},
 		},
-		"S-GEN-50": {
-			handle: numbers(ack), rules: []host.Rule{host.OnUndecodable(host.AsRetryAfter(40 * time.Second))}, payloads: []string{"1x"},
+		"retried after a delay": {
+			row: "S-GEN-50", handle: numbers(ack), rules: []host.Rule{host.OnUndecodable(host.AsRetryAfter(40 * time.Second))}, payloads: []string{"1x"},
 			delay: 40 * time.Second,
 		},
-		"S-GEN-51": {handle: numbers(ack), rules: []host.Rule{host.OnUndecodable(host.FailFast)}, payloads: []string{"1x"}},
+		"fail fast": {row: "S-GEN-51", handle: numbers(ack), rules: []host.Rule{host.OnUndecodable(host.FailFast)}, payloads: []string{"1x"}},
 	} {
-		t.Run(id, func(t *testing.T) { r.run(t, id) })
+		t.Run(name, r.run)
 	}
 }
 
-// S-GEN-52: a reply that is not published is a retry, and the handler runs again.
+// A reply that is not published is a retry, and the handler runs again.
 func TestFailedReplyIsRetried(t *testing.T) {
-	r := genRow{
+	r := scenario{
+		row: "S-GEN-52",
 		handle: func(s *host.Subscription, ran func(string), rules ...host.Rule) {
 			host.HandleReply(s, func(_ context.Context, m *host.Message[int]) (int, error) {
 				ran(string(m.Payload()))
@@ -48,10 +49,10 @@ func TestFailedReplyIsRetried(t *testing.T) {
 		rules: []host.Rule{host.MaxAttempts(2)}, payloads: []string{"1"}, ran: []string{"1", "1"},
 		headers: core.Headers{{Name: "reply-to", Value: []byte("nowhere")}}, refuse: "nowhere",
 	}
-	r.run(t, "S-GEN-52")
+	r.run(t)
 }
 
-// S-GEN-69: no outcome, whatever is declared; the credit returns, so that a window
+// No outcome, whatever is declared; the credit returns, so that a window
 // of one lets the next one in.
 func TestLeaveSendsNoVerdict(t *testing.T) {
 	leave := func(context.Context, *host.Message[int]) error { return host.Leave() }
@@ -60,13 +61,13 @@ func TestLeaveSendsNoVerdict(t *testing.T) {
 		"a policy":         {host.MaxAttempts(1), host.DeadLetterTo(dest("in", "q")), host.Backoff(host.Constant(time.Second))},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := genRow{handle: numbers(leave), rules: rules, window: 1, payloads: []string{"1", "2"}, ran: []string{"1", "2"}}
-			r.run(t, "S-GEN-69")
+			r := scenario{row: "S-GEN-69", handle: numbers(leave), rules: rules, window: 1, payloads: []string{"1", "2"}, ran: []string{"1", "2"}}
+			r.run(t)
 		})
 	}
 }
 
-// S-GEN-67: an error that is bound to no message is told, and the next delivery is
+// An error that is bound to no message is told, and the next delivery is
 // read.
 func TestReceiveErrorsAreLogged(t *testing.T) {
 	q := newQueues()

@@ -23,10 +23,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// genRow drives one row of the settlement table through a whole host on a
+// scenario drives one row of the settlement table through a whole host on a
 // transport in the test's process, and compares what its source saw and what the
 // host logged with the row's cell.
-type genRow struct {
+type scenario struct {
+	row    string // id in core/testdata/rows.tsv
 	handle func(s *host.Subscription, ran func(payload string), rules ...host.Rule)
 	rules  []host.Rule
 	// payloads are the messages: the digit that each begins with is its element.
@@ -81,7 +82,7 @@ func cell(t *testing.T, id string) string {
 
 // wanted reads a cell: the steps of each delivery, "1#2" = the second attempt of
 // the first element.
-func (r *genRow) wanted(cell string) map[string]string {
+func (r *scenario) wanted(cell string) map[string]string {
 	want, all := make(map[string]string), ""
 	for part := range strings.SplitSeq(cell, " / ") {
 		label, steps, ok := strings.Cut(part, ": ")
@@ -222,7 +223,7 @@ func (h lineHandler) Handle(_ context.Context, r slog.Record) error {
 }
 
 // run drives the row.
-func (r *genRow) run(t *testing.T, id string) {
+func (r *scenario) run(t *testing.T) {
 	t.Helper()
 	x := &trace{steps: make(map[string][]string)}
 	synctest.Test(t, func(t *testing.T) {
@@ -263,13 +264,13 @@ func (r *genRow) run(t *testing.T, id string) {
 	for key, steps := range x.steps {
 		got[key] = strings.Join(steps, "; ")
 	}
-	want := r.wanted(cell(t, id))
+	want := r.wanted(cell(t, r.row))
 	for key := range got {
 		if want[key] == "" && !strings.HasSuffix(key, "#1") { // copies that came back are the next row's
 			delete(got, key)
 		}
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("%s %s (-want +got):\n%s", id, cell(t, id), diff)
+		t.Errorf("%s %s (-want +got):\n%s", r.row, cell(t, r.row), diff)
 	}
 }

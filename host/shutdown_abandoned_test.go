@@ -13,10 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -105,39 +104,38 @@ func testAbandonedListIsComplete(t *testing.T) {
 
 // A hook that publishes during a stop is not refused.
 func TestHooksPublishDuringAStop(t *testing.T) {
-	q := newQueues()
-	q.put("orders", "one", "two")
-	s := newService()
-	in := attach(s.Host, "in", q)
-	p := host.To[[]byte](s.Host, in.To("settled"))
-	began, release := make(chan struct{}, 2), make(chan struct{})
-	failed := make(chan error, 2)
-	host.Handle(in.Subscription("orders"), acks, host.AfterSettle(func(ctx context.Context, x host.Settled) {
-		began <- struct{}{}
-		<-release
-		_, err := p.Publish(ctx, x.Message.Payload)
-		failed <- err
-	}))
-	s.serve(t)
-	waittest.Receive(t, began)
-	waittest.Until(t, "both are settled", func() bool { return len(q.verdicts("orders")) == 2 })
-	s.stop()
-	waittest.Until(t, "the stop has begun", func() bool { return s.Health().State == host.StateStopping })
-	waittest.Until(t, "intake has ended", func() bool {
-		return len(s.log.lines("subscription ended")) > 0
-	})
-	close(release)
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
-	for range 2 {
-		if err := waittest.Receive(t, failed); err != nil {
-			t.Errorf("the hook could not publish: %v", err)
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueues()
+		q.put("orders", "one", "two")
+		s := newService()
+		in := attach(s.Host, "in", q)
+		p := host.To[[]byte](s.Host, in.To("settled"))
+		began, release := make(chan struct{}, 2), make(chan struct{})
+		failed := make(chan error, 2)
+		host.Handle(in.Subscription("orders"), acks, host.AfterSettle(func(ctx context.Context, x host.Settled) {
+			began <- struct{}{}
+			<-release
+			_, err := p.Publish(ctx, x.Message.Payload)
+			failed <- err
+		}))
+		s.serve(t)
+		waittest.Receive(t, began)
+		waittest.Until(t, "both are settled", func() bool { return len(q.verdicts("orders")) == 2 })
+		s.stop()
+		synctest.Wait()
+		close(release)
+		if err := s.result(t); err != nil {
+			t.Error(err)
 		}
-	}
-	if got := q.took("settled"); len(got) != 2 {
-		t.Errorf("published %v", got)
-	}
+		for range 2 {
+			if err := waittest.Receive(t, failed); err != nil {
+				t.Errorf("the hook could not publish: %v", err)
+			}
+		}
+		if got := q.took("settled"); len(got) != 2 {
+			t.Errorf("published %v", got)
+		}
+	})
 }
 
 // The advice fits what was cut off.

@@ -47,7 +47,9 @@ func wantUnresponsive(t *testing.T, err error) {
 
 func TestFrozenTransportDelaysShutdownByAtMostTwoSeconds(t *testing.T) {
 	const limit = 3 * time.Second
-	for _, call := range []string{"Close", "Publish", "Connect"} {
+	for call, want := range map[string]time.Duration{
+		"Close": limit + 200*time.Millisecond, "Publish": limit + 1500*time.Millisecond, "Connect": limit + 1500*time.Millisecond,
+	} {
 		t.Run(call, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q, thaw := newQueues(), make(chan struct{})
@@ -76,8 +78,8 @@ func TestFrozenTransportDelaysShutdownByAtMostTwoSeconds(t *testing.T) {
 				began := time.Now()
 				s.stop()
 				wantUnresponsive(t, s.result(t))
-				if took := s.stopTook(began); took > limit+2*time.Second {
-					t.Errorf("shutdown took %v with a limit of %v", took, limit)
+				if took := s.stopTook(began); took != want {
+					t.Errorf("shutdown took %v, want %v", took, want)
 				}
 			})
 		})

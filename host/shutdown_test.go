@@ -19,6 +19,9 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
+// closeGrace is how long after the drain limit the host waits for unfinished work to close.
+const closeGrace = 100 * time.Millisecond
+
 // TestStopWithHandlersInWork runs handlers of 1 s, 4 s and one that never
 // returns and is deaf to its context.
 func TestStopWithHandlersInWork(t *testing.T) {
@@ -49,7 +52,7 @@ func TestStopWithHandlersInWork(t *testing.T) {
 				began := time.Now()
 				s.stop()
 				err := s.result(t)
-				if took := time.Since(began); took > grace+500*time.Millisecond {
+				if took := time.Since(began); took != grace+closeGrace {
 					t.Errorf("the stop took %v", took)
 				}
 				close(release)
@@ -180,11 +183,11 @@ func TestStopWithWaitingCopies(t *testing.T) {
 		journal  bool
 		abandons int
 	}{
-		"S-GEN-41: waits without a limit":            {retains: core.RetainTransport, took: delay, copied: true},
-		"S-GEN-42: cut off at the limit":             {opts: []host.Option{host.WithDrainLimit(5 * time.Second)}, retains: core.RetainNothing, took: 5 * time.Second, abandons: 1},
+		"waits without a limit":                      {retains: core.RetainTransport, took: delay, copied: true},
+		"cut off at the limit":                       {opts: []host.Option{host.WithDrainLimit(5 * time.Second)}, retains: core.RetainNothing, took: 5 * time.Second, abandons: 1},
 		"published early before the limit":           {opts: []host.Option{host.WithDrainLimit(2 * time.Second)}, retains: core.RetainTransport, took: time.Second, copied: true},
-		"S-GEN-94: kept by the journal":              {retains: core.RetainTransport, journal: true},
-		"S-ZMQ-34: read by this process alone":       {retains: core.RetainProcess, abandons: 1},
+		"kept by the journal":                        {retains: core.RetainTransport, journal: true},
+		"read by this process alone":                 {retains: core.RetainProcess, abandons: 1},
 		"read by this process alone, with a journal": {retains: core.RetainProcess, journal: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -228,7 +231,7 @@ func TestStopWithWaitingCopies(t *testing.T) {
 						t.Errorf("got %v, want one line", lines)
 					}
 				}
-				if took := s.stopTook(began); took < c.took || took > c.took+time.Second {
+				if took := s.stopTook(began); took != c.took {
 					t.Errorf("the stop took %v, want %v", took, c.took)
 				}
 				if copies := len(q.took("orders")) - 1; copies > 0 != c.copied {
@@ -259,7 +262,7 @@ func TestAbortEndsAtOnce(t *testing.T) {
 		s.Abort()
 		s.Abort() // once more is harmless
 		s.result(t)
-		if took := time.Since(began); took > time.Second {
+		if took := time.Since(began); took != 0 {
 			t.Errorf("the abort took %v", took)
 		}
 		if left := q.left("orders"); len(left) != 2 {

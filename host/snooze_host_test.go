@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 )
 
 // A delivery that is put off is the same attempt each time, up to the bounds of
@@ -25,7 +26,7 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New(b.Replace(), hosttest.Logger(t))
+				h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 				orders := h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders")
 				began := time.Now()
 				var runs []string
@@ -80,7 +81,7 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 func TestSnoozeOverACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(b.Replace(), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 		began := time.Now()
 		var runs []string
 		host.Handle(h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {

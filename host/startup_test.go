@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -52,18 +52,18 @@ func TestStartRefuses(t *testing.T) {
 		want   []string // options
 		words  []string // that stand in the error
 	}{
-		"S-GEN-60: no way back": {unaddressed(), nil, []string{"RetryTo"}, []string{"subscription orders", "RetryTo"}},
-		"S-GEN-60: with a cap": {
+		"no way back": {unaddressed(), nil, []string{"RetryTo"}, []string{"subscription orders", "RetryTo"}},
+		"with a cap": {
 			unaddressed(), []host.Rule{host.MaxAttempts(3)}, []string{"RetryTo"}, []string{"subscription orders"},
 		},
-		"S-GEN-60: RetryTo is a way":     {unaddressed(), []host.Rule{host.RetryTo(dest("", "t"))}, nil, nil},
-		"S-GEN-61: RetryToFunc is a way": {unaddressed(), []host.Rule{host.RetryToFunc(fn)}, nil, nil},
-		"S-GEN-62: a cap of 0":           {newQueues(), []host.Rule{host.MaxAttempts(0)}, []string{"MaxAttempts"}, []string{"subscription orders", "startup_test.go:"}},
-		"S-GEN-63: twice": {
+		"RetryTo is a way":     {unaddressed(), []host.Rule{host.RetryTo(dest("", "t"))}, nil, nil},
+		"RetryToFunc is a way": {unaddressed(), []host.Rule{host.RetryToFunc(fn)}, nil, nil},
+		"a cap of 0":           {newQueues(), []host.Rule{host.MaxAttempts(0)}, []string{"MaxAttempts"}, []string{"subscription orders", "startup_test.go:"}},
+		"twice": {
 			newQueues(), []host.Rule{host.MaxAttempts(3), host.MaxAttempts(3)}, []string{"MaxAttempts"},
 			[]string{"given twice", "startup_test.go:", " and "},
 		},
-		"S-GEN-64: RetryTo on a counting source": {
+		"RetryTo on a counting source": {
 			counting(), []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(q), host.RetryTo(dest("in", "t"))},
 			[]string{"RetryTo"}, []string{"subscription orders", "MaxAttempts", "DeadLetterTo"},
 		},
@@ -214,7 +214,7 @@ func TestStartChecksSettingsBySchema(t *testing.T) {
 }
 
 func TestStartDeclares(t *testing.T) {
-	s := newService() // S-GEN-65
+	s := newService()
 	in := attach(s.Host, "in", newQueues())
 	host.Handle(in.Subscription("plain"), acks)
 	host.Handle(in.Subscription("capped"), acks, host.MaxAttempts(3))
@@ -231,7 +231,7 @@ func TestStartDeclares(t *testing.T) {
 }
 
 func TestStartWarnsOfRetriesThatCannotBe(t *testing.T) {
-	q := newQueues() // S-GEN-92, on a source such as MQTT QoS 1
+	q := newQueues() // a source such as MQTT QoS 1
 	q.source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledLost, Address: "own"}
 	s := newService()
 	host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
@@ -240,52 +240,54 @@ func TestStartWarnsOfRetriesThatCannotBe(t *testing.T) {
 		t.Errorf("got %v, want one warning", lines)
 	}
 	if lines := s.log.lines("level=INFO", "does not guarantee redelivery"); len(lines) != 1 {
-		t.Errorf("got %v, want one line that says what is lost (S-MQT-37)", lines)
+		t.Errorf("got %v, want one line that says what is lost", lines)
 	}
 }
 
 func TestNothingIsDeliveredBeforeAllSubscriptionsAreOpen(t *testing.T) {
-	q := newQueues() // S-GEN-75
-	q.put("first", "one")
-	second := make(chan struct{})
-	q.subscribed = func(ctx context.Context, r pluginapi.Registration) error {
-		if r.Name != "second" {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueues()
+		q.put("first", "one")
+		second := make(chan struct{})
+		q.subscribed = func(ctx context.Context, r pluginapi.Registration) error {
+			if r.Name != "second" {
+				return nil
+			}
+			select {
+			case <-second:
+			case <-ctx.Done():
+			}
+			return &core.Fault{Code: core.FaultDenied, Message: "not for you"}
+		}
+		s := newService()
+		in := attach(s.Host, "in", q)
+		host.Handle(in.Subscription("first"), func(context.Context, *host.Message[[]byte]) error {
+			t.Error("the first subscription's handler was called")
 			return nil
+		})
+		host.Handle(in.Subscription("second"), acks)
+		s.run(t)
+		synctest.Wait()
+		if s.Ready() {
+			t.Error("the host is ready before its second subscription is open")
 		}
-		select {
-		case <-second:
-		case <-ctx.Done():
+		close(second)
+		err := s.result(t)
+		var e *host.StartError
+		if !errors.As(err, &e) || len(e.Findings) != 1 || e.Findings[0].Subscription != "second" {
+			t.Fatalf("got %v, want a refusal of the second subscription", err)
 		}
-		return &core.Fault{Code: core.FaultDenied, Message: "not for you"}
-	}
-	s := newService()
-	in := attach(s.Host, "in", q)
-	host.Handle(in.Subscription("first"), func(context.Context, *host.Message[[]byte]) error {
-		t.Error("the first subscription's handler was called")
-		return nil
+		var f *core.Fault
+		if !errors.As(err, &f) || f.Code != core.FaultDenied {
+			t.Errorf("the fault is not behind %v", err)
+		}
+		if q.open() != 0 {
+			t.Error("a connection was left open")
+		}
+		if left := q.left("first"); len(left) != 1 {
+			t.Errorf("the first queue has %v left, want its message", left)
+		}
 	})
-	host.Handle(in.Subscription("second"), acks)
-	s.run(t)
-	waittest.Until(t, "the first subscription is open", func() bool { return q.open() == 1 })
-	if s.Ready() {
-		t.Error("the host is ready before its second subscription is open")
-	}
-	close(second)
-	err := s.result(t)
-	var e *host.StartError
-	if !errors.As(err, &e) || len(e.Findings) != 1 || e.Findings[0].Subscription != "second" {
-		t.Fatalf("got %v, want a refusal of the second subscription", err)
-	}
-	var f *core.Fault
-	if !errors.As(err, &f) || f.Code != core.FaultDenied {
-		t.Errorf("the fault is not behind %v", err)
-	}
-	if q.open() != 0 {
-		t.Error("a connection was left open")
-	}
-	if left := q.left("first"); len(left) != 1 {
-		t.Errorf("the first queue has %v left, want its message", left)
-	}
 }
 
 func TestWhatIsNarrowedIsCheckedAgain(t *testing.T) {
@@ -345,17 +347,23 @@ func TestStartIsCutShort(t *testing.T) {
 }
 
 func TestStartThatTakesTooLong(t *testing.T) {
-	q := newQueues()
-	q.connected = func(ctx context.Context, _ []byte) error {
-		<-ctx.Done()
-		return ctx.Err()
-	}
-	s := newService(host.WithConnectLimit(20 * time.Millisecond))
-	host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
-	e := startError(t, s)
-	if !strings.Contains(e.Error(), "endpoint in") {
-		t.Errorf("%v does not name the endpoint", e)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueues()
+		q.connected = func(ctx context.Context, _ []byte) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		s := newService(host.WithConnectLimit(20 * time.Second))
+		host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
+		began := time.Now()
+		e := startError(t, s)
+		if took := time.Since(began); took != 20*time.Second {
+			t.Errorf("startup failed after %v, want 20s", took)
+		}
+		if !strings.Contains(e.Error(), "endpoint in") {
+			t.Errorf("%v does not name the endpoint", e)
+		}
+	})
 }
 
 // What a diagnostic leaves out its fault says.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 )
 
 // A host does not end while one of its subscriptions is paused that had caught up
@@ -21,7 +22,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 			t.Run(name+", "+comes, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
-					h := host.New(b.Replace(), hosttest.Logger(t))
+					h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 					in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 					handled := 0
 					shipped := in.Subscription("shipped")
@@ -70,7 +71,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 func TestTrippedHostDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(b.Replace(), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 		handled := 0
 		host.Handle(in.Subscription("shipped"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -101,7 +102,7 @@ func TestPausedHostWhoseSourceHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
 		b.Source("orders", hosttest.Stream())
-		h := host.New(b.Replace(), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 		handled := 0
 		orders := h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders")
 		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -121,7 +122,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New(b.Replace(), hosttest.Logger(t))
+				h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 				orders := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 				var handled tally
 				var third []byte
@@ -132,7 +133,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 					}
 					return nil
 				})
-				s := hosttest.Start(t, h)
+				s := hosttest.Start(t, h, b)
 				for i := range 4 {
 					b.Deliver("orders", hosttest.Text(fmt.Sprint(i+1)))
 					if i == 1 {
@@ -161,7 +162,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 func TestSeekFromAHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(b.Replace(), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 		orders := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 		var handled tally
 		host.Handle(orders, func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -171,7 +172,7 @@ func TestSeekFromAHandler(t *testing.T) {
 			}
 			return nil
 		})
-		s := hosttest.Start(t, h)
+		s := hosttest.Start(t, h, b)
 		b.Deliver("orders", hosttest.Text("1"), hosttest.Text("2"), hosttest.Text("3"))
 		s.Wait()
 		if d := cmp.Diff([]string{"1", "2", "1", "2", "3"}, handled.order()); d != "" {
@@ -185,7 +186,7 @@ func TestSeekFromAHandler(t *testing.T) {
 func TestSeekWhileOthersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(b.Replace(), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 		shop := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil)
 		orders, late := shop.Subscription("orders"), shop.Subscription("late")
 		var batches []int
@@ -201,7 +202,7 @@ func TestSeekWhileOthersWait(t *testing.T) {
 			}
 			return nil
 		})
-		s := hosttest.Start(t, h)
+		s := hosttest.Start(t, h, b)
 		b.Deliver("orders", hosttest.Text("1"), hosttest.Text("2"), hosttest.Text("3"))
 		b.Deliver("late", hosttest.Text("copied"))
 		time.Sleep(time.Second)
@@ -226,7 +227,7 @@ func TestSeekWhileOthersWait(t *testing.T) {
 func TestSeekErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		s := newService(b.Replace(), host.StayUp(), host.WithRestartBackoff(10*time.Second, 10*time.Second))
+		s := newService(windowtest.Automatic(b), host.StayUp(), host.WithRestartBackoff(10*time.Second, 10*time.Second))
 		orders := s.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 		host.Handle(orders, acks)
 		fails := func(when string, to host.Position, ctx context.Context, want error, text string) {

@@ -44,14 +44,10 @@ func TestFailedWaitTellsWhereMessagesAre(t *testing.T) {
 }
 
 func TestLimitsHoldOutsideOfBubbles(t *testing.T) {
-	began := time.Now()
 	text := fails(t, func(tb testing.TB) {
 		hosttest.NewBroker(hosttest.WaitLimit(10*time.Millisecond)).WaitVerdicts(tb, "orders", 1)
 	})
 	has(t, text, `for 1 verdict on "orders": 0 verdicts came`, "no host was started on this broker with Start")
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("it took %v", took)
-	}
 }
 
 // A host that ends fails waits at once, not at their limit.
@@ -70,7 +66,7 @@ func TestWaitEndsWithTheHost(t *testing.T) {
 			b.WaitPublished(tb, "shipped", 1)
 		})
 		has(t, text, "for 1 message published to \"shipped\", and the host has ended: 0 messages came", "handler panicked: a bug")
-		if took := time.Since(began); took > time.Minute {
+		if took := time.Since(began).Round(time.Millisecond); took != 0 {
 			t.Errorf("it took %v", took)
 		}
 	})

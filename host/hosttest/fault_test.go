@@ -166,7 +166,7 @@ func TestReorderTurnsRound(t *testing.T) {
 	})
 }
 
-// An ack that fails leaves the delivery with its source (S-GEN-100).
+// An ack that fails leaves the delivery with its source.
 func TestFailedVerdictComesBackAsTheSourceSays(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := begin(t, hosttest.Queue(), nil)
@@ -189,7 +189,7 @@ func deadAtOnce() []host.Rule {
 	return []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(core.Destination{Name: "dead"})}
 }
 
-// A publish that may succeed later is tried again, off the worker (S-GEN-85).
+// A publish that may succeed later is tried again, off the worker.
 func TestUnavailablePublishIsTriedAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := begin(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
@@ -222,7 +222,7 @@ func TestUnavailablePublishGivesTheDeliveryBack(t *testing.T) {
 	})
 }
 
-// One that is refused for good gives the delivery back after a second (S-GEN-74).
+// One that is refused for good gives the delivery back after a second.
 func TestRefusedPublishGivesTheDeliveryBack(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := begin(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
@@ -236,8 +236,8 @@ func TestRefusedPublishGivesTheDeliveryBack(t *testing.T) {
 	})
 }
 
-// A copy whose receipt is unknown is sent again where the source can be acked
-// (S-GEN-83): once where it was lost, twice where it was stored.
+// A copy whose receipt is unknown is sent again where the source can be acked:
+// once where it was lost, twice where it was stored.
 func TestUnansweredPublishIsSentAgain(t *testing.T) {
 	for how, want := range map[hosttest.PublishFailure]int{hosttest.Unanswered: 1, hosttest.StoredUnanswered: 2} {
 		bubble(t, func(t *testing.T) {
@@ -254,7 +254,7 @@ func TestUnansweredPublishIsSentAgain(t *testing.T) {
 }
 
 // A crash gives back what was in work; the handler runs on, its verdict is
-// stale, and the host is ready again by itself (S-GEN-98).
+// stale, and the host is ready again by itself.
 func TestCrashGivesBackWhatWasInWork(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		in, done := make(chan bool), make(chan bool)

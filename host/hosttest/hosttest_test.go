@@ -72,7 +72,7 @@ func TestServiceRunsItsOwnWiring(t *testing.T) {
 }
 
 func TestTimeIsTheBubbles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // S-GEN-119
+	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
 		h := host.New(b.Replace())
 		register(h)

@@ -14,12 +14,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 const childEnv = "LONGSHORE_TEST_JOURNAL"
@@ -94,12 +94,12 @@ func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 	}
 	b := hosttest.NewBroker()
 	b.Source("orders", hosttest.Session())
-	h := host.New(b.Replace(), hosttest.Logger(t), host.WithJournal(openAt(t, path)))
+	h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithJournal(openAt(t, path)))
 	shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	host.Handle(shop.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 		return host.RetryAfter(time.Hour, nil)
 	})
-	hosttest.Start(t, h)
+	hosttest.Start(t, h, b)
 	want := []string{"before"}
 	b.Handled(t, "orders", hosttest.Text(want[0]))
 

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
@@ -38,7 +39,7 @@ type fixture struct {
 func newFixture(opts ...telemetry.TracerOption) *fixture {
 	f := &fixture{Broker: hosttest.NewBroker(), spans: tracetest.NewSpanRecorder()}
 	provider := trace.NewTracerProvider(trace.WithSpanProcessor(f.spans), trace.WithSampler(trace.AlwaysSample()))
-	f.host = host.New(f.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))), host.WithTracer(telemetry.NewTracer(provider, opts...)))
+	f.host = host.New(windowtest.Automatic(f.Broker), host.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))), host.WithTracer(telemetry.NewTracer(provider, opts...)))
 	f.shop = f.host.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	return f
 }
@@ -46,7 +47,7 @@ func newFixture(opts ...telemetry.TracerOption) *fixture {
 // deliver runs the host until m is settled, and returns the n spans in the order they began.
 func (f *fixture) deliver(t *testing.T, m hosttest.Message, n int) []trace.ReadWriteSpan {
 	t.Helper()
-	s := hosttest.Start(t, f.host)
+	s := hosttest.Start(t, f.host, f.Broker)
 	f.Deliver("orders", m)
 	s.Wait()
 	if started, ended := len(f.spans.Started()), len(f.spans.Ended()); started != n || ended != n {
@@ -179,12 +180,12 @@ func TestRepliesKeepTraceContextWithoutATracer(t *testing.T) {
 		b, headerless := hosttest.NewBroker(), hosttest.Stored()
 		headerless.Headers = core.HeadersNone
 		b.Destination("bare", headerless)
-		h := host.New(b.Replace(), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 			return m.Value, nil
 		}, host.ReplyTo(shop.To("default")))
-		hosttest.Start(t, h)
+		hosttest.Start(t, h, b)
 		m := hosttest.Text("bread").With("traceparent", producer).With("tracestate", "a=1")
 		b.Deliver("orders", m, m.With("reply-to", "named"), m.With("reply-to", "bare"))
 		equal(t, "ReplyTo", b.WaitPublished(t, "default", 1)[0].Headers, m.Headers)

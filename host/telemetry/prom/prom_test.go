@@ -19,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/windowtest"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/host/telemetry/prom"
 )
@@ -42,7 +43,7 @@ func busyService(t *testing.T) (page string) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
 		b.Source("orders", hosttest.Session())
-		h := host.New(b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics))
+		h := host.New(windowtest.Automatic(b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics))
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[int]) (int, error) {
 			switch time.Sleep(250 * time.Millisecond); m.Value {
@@ -53,7 +54,7 @@ func busyService(t *testing.T) (page string) {
 			}
 			return m.Value, nil
 		}, host.MaxAttempts(2), host.DeadLetterTo(shop.To("dead")))
-		s := hosttest.Start(t, h)
+		s := hosttest.Start(t, h, b)
 		for i := -2; i < 4; i++ {
 			b.Deliver("orders", hosttest.JSON(i).With("reply-to", fmt.Sprint("unbounded-", i)))
 		}
@@ -111,12 +112,12 @@ func TestMetricsCountEachResultWithBoundedLabels(t *testing.T) {
 func TestQueueTimeRunsFromThePublish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
-		h := host.New(b.Replace(), hosttest.Logger(t), host.WithMeter(metrics))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
 		orders := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders")
 		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error { return nil })
 		b.Deliver("orders", hosttest.Text("bread"))
 		time.Sleep(time.Minute)
-		hosttest.Start(t, h).Wait()
+		hosttest.Start(t, h, b).Wait()
 		expect(t, scrape(t, metrics), map[string]float64{"longshore_message_queue_time_seconds_sum": 60})
 	})
 }
