@@ -14,8 +14,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -49,13 +51,29 @@ func issuer(t *testing.T, token string) settings.URL {
 	return settings.URL(server.URL)
 }
 
-func TestAuthentication(t *testing.T) {
+// These tests need other broker settings. They share one broker, which is slow to start.
+func TestSecuredBroker(t *testing.T) {
 	t.Parallel()
 	const provider = "org.apache.pulsar.broker.authentication.AuthenticationProvider"
 	b := pulsarbroker.Start(t, pulsarbroker.Config{Tokens: true, Authorize: true, TLS: true, Lines: []string{
 		"authenticationProviders=" + provider + "Token," + provider + "Tls," + provider + "Basic",
 		"basicAuthConf=" + tempFile(t, "shop:$apr1$testsalt$IMMCK6jfAiYFEkTxR7Kl4/"), // hunter2
+		"acknowledgmentAtBatchIndexLevelEnabled=true",
 	}})
+	for name, test := range map[string]func(*testing.T, *pulsarbroker.Broker){
+		"authentication":         testAuthentication,
+		"renewal and revocation": testRenewalAndRevocation,
+		"forbidden dead letter":  testForbiddenDeadLetter,
+		"batch index acks":       func(t *testing.T, b *pulsarbroker.Broker) { testBatches(t, b, true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, b)
+		})
+	}
+}
+
+func testAuthentication(t *testing.T, b *pulsarbroker.Broker) {
 	b.Grant("public/default", "shop", "produce", "consume")
 	b.Grant("public/default", "client", "produce", "consume")
 	cert, key := b.Certificate()
@@ -79,13 +97,13 @@ func TestAuthentication(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.set.URL, tt.set.TLSCA = settings.URL(b.URL()), cmp.Or(tt.set.TLSCA, b.CA())
-			s := newService(t, rowOptions{broker: b, set: func(set *settings.Settings) { *set = tt.set }})
+			s := newService(t, serviceOptions{broker: b, set: func(set *settings.Settings) { *set = tt.set }})
 			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 			var err error
 			if tt.rejected == "" {
 				s.Start()
 				s.put("t", texts("x")...)
-				s.handled(1, 1, "x")
+				s.handled(1, "x")
 				s.stop(0)
 			} else {
 				s.Launch()
@@ -99,20 +117,52 @@ func TestAuthentication(t *testing.T) {
 			}
 		})
 	}
-	t.Run("renewed token then revoked permission", func(t *testing.T) {
-		p, file := proxy.Start(t, b.Address()), tempFile(t, b.Token("shop"))
-		s := newService(t, rowOptions{broker: b, url: p.URL(), set: func(set *settings.Settings) { set.TokenFile = file }})
-		s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
-		s.Start()
-		os.WriteFile(file, []byte("expired"), 0o600)
-		p.Cut()
-		p.Await(proxy.ToClient, proxy.Error, 1)
-		os.WriteFile(file, []byte(b.Token("shop")), 0o600)
-		s.put("t", texts("x")...)
-		s.handled(1, 1, "x")
-		b.Revoke("public/default", "shop")
-		if f, ok := errors.AsType[*core.Fault](s.Wait()); !ok || f.Code != core.FaultDenied {
-			t.Errorf("got %v, want a denial", s.Wait())
+}
+
+func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
+	p, file := proxy.Start(t, b.Address()), tempFile(t, b.Token("shop"))
+	s := isolated(t, serviceOptions{broker: b, url: p.URL(), set: func(set *settings.Settings) { set.TokenFile = file }})
+	b.Grant(s.namespace(), "shop", "consume")
+	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Start()
+	os.WriteFile(file, []byte("expired"), 0o600)
+	p.Cut()
+	p.Await(proxy.ToClient, proxy.Error, 1)
+	os.WriteFile(file, []byte(b.Token("shop")), 0o600)
+	s.put("t", texts("x")...)
+	s.handled(1, "x")
+	b.Revoke(s.namespace(), "shop")
+	err := s.Wait()
+	if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultDenied {
+		t.Errorf("got %v, want a denial", err)
+	}
+	if e, ok := errors.AsType[*host.EndpointError](err); !ok || e.Subscription != s.topic("t") {
+		t.Errorf("got %v, want an EndpointError that names the subscription", err)
+	}
+}
+
+// The message stays unacked while others are handled. Once the permission is granted, it
+// is dead-lettered without another run.
+func testForbiddenDeadLetter(t *testing.T, b *pulsarbroker.Broker) {
+	s := isolated(t, serviceOptions{broker: b, host: []host.Option{host.WithPublishLimit(2 * time.Second)}, set: func(set *settings.Settings) {
+		set.Token, set.TLSCA = core.NewSecret(b.Token("shop")), b.CA()
+	}})
+	b.GrantTopic(s.topic("t"), "shop", "consume")
+	s.Handle(s.reads("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
+		if string(m.Value) == "fine" {
+			return nil
 		}
-	})
+		return host.Retry(nil)
+	}, s.dead(host.MaxAttempts(1))...)
+	s.Start()
+	s.put("t", texts("x")...)
+	s.logs("L-COPY", s.topic("q"))
+	s.put("t", texts("fine")...)
+	servicetest.Expect(t, "runs", s.Started(2), s.run("t", 1, "x"), s.run("t", 1, "fine"))
+	s.left(1)
+	b.GrantTopic(s.topic("q"), "shop", "produce", "consume")
+	s.stop(0)
+	if b.Stats(s.topic("q")).MsgInCounter == 0 || s.Log.Coded("L-LOST") > 0 {
+		t.Errorf("the message is lost:\n%s", s.Log)
+	}
 }

@@ -36,7 +36,7 @@ import (
 
 func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{set: func(set *settings.Settings) { set.Chunking, set.MaxMessageSize, set.PublishWindow = true, 8<<20, 1 }})
+	s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.Chunking, set.MaxMessageSize, set.PublishWindow = true, 8<<20, 1 }})
 	payload := bytes.Repeat([]byte("abc"), 2<<20)
 	var runs atomic.Int32
 	host.Handle(s.reads("t", settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -75,18 +75,18 @@ func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
 			}
 		}
 	})
-	s := newService(t, rowOptions{url: p.URL()})
+	s := newService(t, serviceOptions{url: p.URL()})
 	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	payload := strings.Repeat("x", size)
 	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: size / 3}, "t",
 		&lib.ProducerMessage{Payload: []byte(payload), Properties: map[string]string{"x-longshore-size": strconv.Itoa(size)}}, texts(payload)[0], texts("next")[0])
-	s.handled(1, 1, "next")
+	s.handled(1, "next")
 	s.logs("WARN", "may be truncated", s.topic("t"))
 	s.stop(6)
 
-	trusting := row(t, settings.SubscribeOptions{TrustChunks: true}, servicetest.Always(nil), nil) // without the proxy
-	trusting.handled(2, 1, payload, 1, payload)
+	trusting := startService(t, settings.SubscribeOptions{TrustChunks: true}, servicetest.Always(nil)) // without the proxy
+	trusting.handled(1, payload, 1, payload)
 	trusting.stop(0)
 }
 
@@ -97,11 +97,11 @@ func TestDiscardedMessagesAreLoggedAsLost(t *testing.T) {
 			frame[len(frame)-1]++
 		}
 	})
-	s := newService(t, rowOptions{url: p.URL()})
+	s := newService(t, serviceOptions{url: p.URL()})
 	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	ids := s.put("t", texts("", "corrupt", "next")...)
-	s.handled(1, 1, "next")
+	s.handled(1, "next")
 	for i, id := range ids[:2] {
 		s.logs("ERROR", "L-LOST", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()), fmt.Sprint("lost=", i+1))
 	}
@@ -117,18 +117,18 @@ func TestEncryptedMessageStaysUnacked(t *testing.T) {
 	}
 	der, _ := x509.MarshalPKIXPublicKey(&key.PublicKey)
 	file := tempFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
-	s := row(t, settings.SubscribeOptions{ReceiverQueue: 1}, servicetest.Always(nil), nil)
+	s := startService(t, settings.SubscribeOptions{ReceiverQueue: 1}, servicetest.Always(nil))
 	encryption := &lib.ProducerEncryptionInfo{Keys: []string{"k"}, KeyReader: crypto.NewFileKeyReader(file, "")}
 	s.putWith(lib.ProducerOptions{DisableBatching: true, Encryption: encryption}, "t", texts("a", "b")...)
 	s.put("t", texts("next")...)
-	s.handled(1, 1, "next")
+	s.handled(1, "next")
 	s.logs("WARN", "encrypted", s.topic("t"))
 	s.stop(2)
 }
 
 func TestForwardKeepsNullValuesAndBinaryOrderingKeys(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	host.Handle[[]byte](s.reads("t", settings.SubscribeOptions{}), nil, host.Forward(s.in.To(s.topic("out"))))
 	s.Start()
 	s.put("t", &lib.ProducerMessage{Key: "k", OrderingKey: "\x00\x01\xff"})
@@ -140,7 +140,7 @@ func TestForwardKeepsNullValuesAndBinaryOrderingKeys(t *testing.T) {
 
 func TestReadCompacted(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	s.putWith(lib.ProducerOptions{}, "t", &lib.ProducerMessage{Key: "a", Payload: []byte("old")}, &lib.ProducerMessage{Key: "b", Payload: []byte("only")})
 	s.put("t", &lib.ProducerMessage{Key: "a", Payload: []byte("new")})
 	path := "persistent/public/default/" + s.topic("t") + "/compaction"
@@ -152,13 +152,13 @@ func TestReadCompacted(t *testing.T) {
 		return got.Status == "SUCCESS"
 	})
 	s.Start()
-	s.handled(2, 0, "only", 0, "new")
+	s.handled(0, "only", 0, "new")
 	s.stop(0)
 }
 
 func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	name := "non-persistent://public/default/" + s.topic("t")
 	s.Handle(s.in.Subscription(name, host.Options(settings.SubscribeOptions{Subscription: sub})), servicetest.Always(host.Retry(nil)),
 		s.dead(host.MaxAttempts(3), host.RetryTo(s.in.To(name)))...)
@@ -179,7 +179,7 @@ func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 
 func TestPatternFollowsTopics(t *testing.T) {
 	t.Parallel()
-	s := isolated(t, rowOptions{set: looking})
+	s := isolated(t, serviceOptions{set: looking})
 	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
 	s.Handle(s.reads(".*", settings.SubscribeOptions{Pattern: true}), servicetest.Always(nil))
 	s.Start()
@@ -201,7 +201,7 @@ func TestPatternFollowsTopics(t *testing.T) {
 func TestReceiverBytesBoundsPrefetch(t *testing.T) {
 	t.Parallel()
 	const n, size = 200, 64 << 10
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	release := make(chan struct{})
 	host.Handle(s.reads("t", settings.SubscribeOptions{ReceiverBytes: 2 * size}, host.Window(1, size)), func(context.Context, *host.Message[[]byte]) error {
 		<-release
@@ -221,12 +221,12 @@ func TestReceiverBytesBoundsPrefetch(t *testing.T) {
 func TestUnansweredAckIsSentAgain(t *testing.T) {
 	t.Parallel()
 	p := proxy.Start(t, broker.Broker(t).Address())
-	s := newService(t, rowOptions{url: p.URL(), set: func(set *settings.Settings) { set.OperationTimeout = core.Duration(5 * time.Second) }})
+	s := newService(t, serviceOptions{url: p.URL(), set: func(set *settings.Settings) { set.OperationTimeout = core.Duration(5 * time.Second) }})
 	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	p.Drop(proxy.ToServer, proxy.Ack, 1)
 	s.put("t", texts("x")...)
-	s.handled(1, 1, "x")
+	s.handled(1, "x")
 	s.left(0)
 	s.stop(0)
 }
@@ -234,7 +234,7 @@ func TestUnansweredAckIsSentAgain(t *testing.T) {
 func TestInterruptedSeekMayHaveMoved(t *testing.T) {
 	t.Parallel()
 	p := proxy.Start(t, broker.Broker(t).Address())
-	s := newService(t, rowOptions{url: p.URL()})
+	s := newService(t, serviceOptions{url: p.URL()})
 	s.b.CreatePartitioned(s.topic("t"), 2)
 	orders := s.reads("t", settings.SubscribeOptions{})
 	s.Handle(orders, servicetest.Always(nil))
@@ -245,6 +245,6 @@ func TestInterruptedSeekMayHaveMoved(t *testing.T) {
 		t.Errorf("got %v, want MaybeMoved", err)
 	}
 	s.put("t", texts("x", "x")...)
-	s.handled(2, 1, "x", 1, "x")
+	s.handled(1, "x", 1, "x")
 	s.Stop()
 }

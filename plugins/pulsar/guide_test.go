@@ -79,7 +79,7 @@ func tryScript(t *testing.T, b *pulsarbroker.Broker, name, topic string) (string
 // The commands of the guide do what it says of them, to a service that runs.
 func TestGuideScripts(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{set: func(set *settings.Settings) { set.DiscoveryInterval = core.Duration(time.Second) }})
+	s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.DiscoveryInterval = core.Duration(time.Second) }})
 	name := s.topic("t")
 	script(t, s.b, "partition.sh", name)
 	s.Handle(s.reads("t", settings.SubscribeOptions{Subscription: "shipping"}), servicetest.Always(nil))
@@ -97,7 +97,7 @@ func TestGuideScripts(t *testing.T) {
 	s.Ran(16)
 	s.Stop()
 
-	other := newService(t, rowOptions{})
+	other := newService(t, serviceOptions{})
 	single := other.topic("single")
 	other.Handle(other.reads("single", settings.SubscribeOptions{Subscription: "shipping"}), servicetest.Always(nil))
 	other.Start()

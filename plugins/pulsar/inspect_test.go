@@ -37,12 +37,12 @@ func TestInspectProfiles(t *testing.T) {
 	}{
 		{"non-persistent", "non-persistent://a/b/c", settings.SubscribeOptions{}, core.Capabilities{}},
 		{"by default", "jobs", settings.SubscribeOptions{}, counting},
-		{"S-PUL-06, shared with a timeout", "jobs", settings.SubscribeOptions{AckTimeout: core.Duration(timeout)}, timed(counting)},
+		{"shared with a timeout", "jobs", settings.SubscribeOptions{AckTimeout: core.Duration(timeout)}, timed(counting)},
 		{"key_shared", "jobs", settings.SubscribeOptions{Type: "key_shared"}, keyed},
 		{"key_shared with a timeout", "jobs", settings.SubscribeOptions{Type: "key_shared", AckTimeout: core.Duration(timeout)}, timed(keyed)},
-		{"S-PUL-36, exclusive", "jobs", settings.SubscribeOptions{Type: "exclusive"}, plain},
+		{"exclusive", "jobs", settings.SubscribeOptions{Type: "exclusive"}, plain},
 		{"failover", "jobs", settings.SubscribeOptions{Type: "failover"}, plain},
-		{"S-PUL-07, failover with a timeout", "jobs", settings.SubscribeOptions{Type: "failover", AckTimeout: core.Duration(timeout)}, timed(plain)},
+		{"failover with a timeout", "jobs", settings.SubscribeOptions{Type: "failover", AckTimeout: core.Duration(timeout)}, timed(plain)},
 		{"a pattern", "public/default/jobs-.*", settings.SubscribeOptions{Pattern: true}, counting},
 		{"many topics", "jobs", settings.SubscribeOptions{Topics: []string{"mails", "acme/eu/bills"}}, counting},
 		{"a partition", "jobs-partition-3", settings.SubscribeOptions{}, counting},
@@ -124,7 +124,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 }
 
 // A bare topic needs a subscription, of its own or the endpoint's.
-func TestInspectNeedsSubscription_S_PUL_17(t *testing.T) {
+func TestInspectNeedsSubscription(t *testing.T) {
 	without := nowhere()
 	without.DefaultSubscription = ""
 	for _, tt := range []struct {
@@ -134,7 +134,7 @@ func TestInspectNeedsSubscription_S_PUL_17(t *testing.T) {
 	}{
 		{without, settings.SubscribeOptions{}, "subscription; jobs; default_subscription; option subscription"},
 		{without, settings.SubscribeOptions{Subscription: "shop"}, ""},
-		{nowhere(), settings.SubscribeOptions{}, ""}, // S-PUL-18
+		{nowhere(), settings.SubscribeOptions{}, ""},
 	} {
 		got := configure(t, tt.set).Inspect(usage(registration(t, "jobs", tt.o))).Registrations[0].Findings
 		if wrong := finds(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
@@ -158,19 +158,19 @@ func TestInspectDeclarations(t *testing.T) {
 		{"both", of("shared"), both, ""},
 		{"both, key_shared", of("key_shared"), both, ""},
 		{"a dead letter elsewhere", of("shared"), pluginapi.Registration{Attempts: 3, DeadLetter: "q@mqtt"}, ""},
-		{"S-PUL-13", of("shared"), pluginapi.Registration{Attempts: 3}, "shop; jobs; DeadLetterTo"},
-		{"S-PUL-13, key_shared", of("key_shared"), pluginapi.Registration{Attempts: 1}, "shop; jobs; DeadLetterTo"},
-		{"S-PUL-14", of("shared"), pluginapi.Registration{DeadLetter: "q"}, "shop; jobs; MaxAttempts"},
-		{"S-PUL-15, exclusive", of("exclusive"), both, "type; exclusive; shared; key_shared; MaxAttempts"},
-		{"S-PUL-15, failover", of("failover"), both, "type; failover; shared; key_shared"},
-		{"S-PUL-15, a cap alone", of("exclusive"), pluginapi.Registration{Attempts: 3}, "type; exclusive; shared; key_shared"},
-		{"S-PUL-15, a dead letter alone", of("failover"), pluginapi.Registration{DeadLetter: "q"}, "type; failover; shared"},
-		{"S-PUL-19", of("shared"), pluginapi.Registration{RetryTo: "t"}, "shop; RetryTo; MaxAttempts; DeadLetterTo"},
-		{"S-PUL-19, exclusive", of("exclusive"), pluginapi.Registration{RetryTo: "t"}, "shop; RetryTo; MaxAttempts; DeadLetterTo"},
-		{"S-PUL-19, with both", of("key_shared"), pluginapi.Registration{RetryTo: "t", Attempts: 3, DeadLetter: "q"}, "shop; RetryTo; MaxAttempts; DeadLetterTo"},
-		{"S-PUL-37", timed, pluginapi.Registration{Backoff: 10 * time.Second}, "shop; ack_timeout; Backoff; 10s"},
-		{"S-PUL-37, longer", timed, pluginapi.Registration{Backoff: time.Minute, Attempts: 3, DeadLetter: "q"}, "shop; ack_timeout; Backoff; 1m0s; 10s"},
-		{"S-PUL-37, just below", timed, pluginapi.Registration{Backoff: 10*time.Second - 1}, ""},
+		{"attempt limit alone", of("shared"), pluginapi.Registration{Attempts: 3}, "shop; jobs; DeadLetterTo"},
+		{"attempt limit alone, key_shared", of("key_shared"), pluginapi.Registration{Attempts: 1}, "shop; jobs; DeadLetterTo"},
+		{"dead letter alone", of("shared"), pluginapi.Registration{DeadLetter: "q"}, "shop; jobs; MaxAttempts"},
+		{"both, exclusive", of("exclusive"), both, "type; exclusive; shared; key_shared; MaxAttempts"},
+		{"both, failover", of("failover"), both, "type; failover; shared; key_shared"},
+		{"attempt limit alone, exclusive", of("exclusive"), pluginapi.Registration{Attempts: 3}, "type; exclusive; shared; key_shared"},
+		{"dead letter alone, failover", of("failover"), pluginapi.Registration{DeadLetter: "q"}, "type; failover; shared"},
+		{"RetryTo", of("shared"), pluginapi.Registration{RetryTo: "t"}, "shop; RetryTo; MaxAttempts; DeadLetterTo"},
+		{"RetryTo, exclusive", of("exclusive"), pluginapi.Registration{RetryTo: "t"}, "shop; RetryTo; MaxAttempts; DeadLetterTo"},
+		{"RetryTo, with both", of("key_shared"), pluginapi.Registration{RetryTo: "t", Attempts: 3, DeadLetter: "q"}, "shop; RetryTo; MaxAttempts; DeadLetterTo"},
+		{"backoff at the ack timeout", timed, pluginapi.Registration{Backoff: 10 * time.Second}, "shop; ack_timeout; Backoff; 10s"},
+		{"backoff at the ack timeout, longer", timed, pluginapi.Registration{Backoff: time.Minute, Attempts: 3, DeadLetter: "q"}, "shop; ack_timeout; Backoff; 1m0s; 10s"},
+		{"backoff at the ack timeout, just below", timed, pluginapi.Registration{Backoff: 10*time.Second - 1}, ""},
 		{"a time as the cap", of("shared"), pluginapi.Registration{Elapsed: time.Hour, DeadLetter: "q"}, ""},
 		{"both caps", of("shared"), pluginapi.Registration{Elapsed: time.Hour, Attempts: 3, DeadLetter: "q"}, ""},
 		{"a time without a dead letter", of("shared"), pluginapi.Registration{Elapsed: time.Hour}, "shop; jobs; DeadLetterTo"},
@@ -234,7 +234,7 @@ func TestInspectShares(t *testing.T) {
 }
 
 // Who gets what is published to a topic. A pattern matches whole names.
-func TestInspectDestinations_S_PUL_20(t *testing.T) {
+func TestInspectDestinations(t *testing.T) {
 	u := usage(
 		registration(t, "orders", settings.SubscribeOptions{}),                                                // 0
 		registration(t, "public/default/orders.*", settings.SubscribeOptions{Pattern: true}),                  // 1
@@ -277,7 +277,7 @@ func TestInspectDestinations_S_PUL_20(t *testing.T) {
 	}
 }
 
-func TestInspectRefusesDestinations_S_PUL_16(t *testing.T) {
+func TestInspectRefusesDestinations(t *testing.T) {
 	for _, tt := range []struct{ name, options, words string }{
 		{"", `{}`, "name; empty"},
 		{"a b", `{}`, "name; a b; letters"},

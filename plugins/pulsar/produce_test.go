@@ -75,7 +75,7 @@ func TestMessagesSurviveCompressionAndBatching(t *testing.T) {
 
 func TestKeysAreRoutedLikeOtherClients(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	keys := []string{"order-1", "order-2", "customer-12345", "a", "grüße", "☕", "😀 key", "日本語のキー"}
 	hashings := []string{settings.HashingGo, settings.HashingJava, settings.HashingMurmur3}
 	for _, hashing := range hashings {
@@ -109,7 +109,7 @@ func TestKeysAreRoutedLikeOtherClients(t *testing.T) {
 func TestPublishUnderEnforcedSchemas(t *testing.T) {
 	t.Parallel()
 	const record = `{"type":"record","name":"Order","fields":[{"name":"id","type":"int"}]}`
-	s := isolated(t, rowOptions{})
+	s := isolated(t, serviceOptions{})
 	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/schemaValidationEnforced", true, nil)
 	c := connection(t, s.b, settings.Settings{}, pluginapi.Usage{})
 	native := lib.NewProtoNativeSchemaWithMessage(&wrapperspb.Int32Value{}, nil).Schema
@@ -140,7 +140,7 @@ func TestReconnectKeepsOrderAndDeduplicates(t *testing.T) {
 	t.Parallel()
 	const n = 30
 	p := proxy.Start(t, broker.Broker(t).Address())
-	s := isolated(t, rowOptions{url: p.URL(), host: []host.Option{host.StayUp()}})
+	s := isolated(t, serviceOptions{url: p.URL(), host: []host.Option{host.StayUp()}})
 	s.b.Deduplicate(s.namespace())
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("q")))
 	s.Start()
@@ -180,7 +180,7 @@ func TestBlockedTopicFailsOnlyItsOwnMessages(t *testing.T) {
 		core.FaultExhausted: func(s *service) { s.b.Quota(s.namespace(), 10, "producer_exception") },
 		core.FaultClosed:    func(s *service) { s.b.Admin(http.MethodPost, "persistent/"+s.topic("t")+"/terminate", nil, nil) },
 	} {
-		s := isolated(t, rowOptions{host: []host.Option{host.StayUp()}})
+		s := isolated(t, serviceOptions{host: []host.Option{host.StayUp()}})
 		s.b.CreateSubscription(s.topic("t"), sub)
 		blocked, other := host.To[[]byte](s.Host, s.in.To(s.topic("t"))), host.To[[]byte](s.Host, s.in.To(rand.Text()))
 		s.Start()

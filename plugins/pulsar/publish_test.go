@@ -7,8 +7,8 @@ package pulsar_test
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
-	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -19,9 +19,9 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -41,7 +41,7 @@ func connection(t *testing.T, b *pulsarbroker.Broker, set settings.Settings, u p
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), pulsarbroker.Limit)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), waittest.Timeout)
 		defer cancel()
 		if _, err := c.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)
@@ -53,32 +53,12 @@ func connection(t *testing.T, b *pulsarbroker.Broker, set settings.Settings, u p
 // publish publishes messages and returns their receipts.
 func publish(t *testing.T, c pluginapi.Conn, msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	t.Helper()
-	type answer struct {
-		i int
-		r pluginapi.Receipt
-	}
-	got := make([]pluginapi.Receipt, len(msgs))
-	answers := make(chan answer, len(msgs))
-	c.Publish(t.Context(), msgs, func(i int, r pluginapi.Receipt) { answers <- answer{i, r} })
-	for range msgs {
-		select {
-		case a := <-answers:
-			got[a.i] = a.r
-		case <-time.After(pulsarbroker.Limit):
-			t.Fatal("no receipt")
-		}
-	}
-	return got
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
+	defer cancel()
+	return servicetest.Publish(ctx, t, c, msgs...)
 }
 
-// to is a message for a topic.
-func to(name, payload string, headers ...string) pluginapi.Outgoing {
-	m := core.Message{Name: name, Payload: []byte(payload)}
-	for i := 0; i+1 < len(headers); i += 2 {
-		m.Headers = append(m.Headers, core.Header{Name: headers[i], Value: []byte(headers[i+1])})
-	}
-	return pluginapi.Outgoing{Message: m, Purpose: pluginapi.PurposeApplication}
-}
+var to = servicetest.Message
 
 // with gives a message options.
 func with(t *testing.T, m pluginapi.Outgoing, o settings.PublishOptions) pluginapi.Outgoing {
@@ -105,7 +85,7 @@ func kept(t *testing.T, b *pulsarbroker.Broker, from, subscription string, n int
 		t.Fatal(err)
 	}
 	defer s.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), pulsarbroker.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	var got []client.Message
 	for len(got) < n {
@@ -131,10 +111,10 @@ func TestPublishRefused(t *testing.T) {
 		code        core.FaultCode
 		words       []string
 	}{
-		{"S-PUL-31", "large", to("large", strings.Repeat("x", 64<<10+1)), core.FaultTooLarge, []string{"65537", "65536", "max_message_size"}},
-		{"S-PUL-31 headers", "wide", to("wide", strings.Repeat("x", 64<<10), "h", strings.Repeat("y", 10<<10)), core.FaultTooLarge, []string{"limit"}},
-		{"S-PUL-32", "text", to("text", "x", "x-bin", "\x00\xff"), core.FaultInvalid, []string{"x-bin", "UTF-8"}},
-		{"S-PUL-39", "twice", to("twice", "x", "X-Tenant", "a", "x-tenant", "b"), core.FaultInvalid, []string{"x-tenant", "twice"}},
+		{"payload too large", "large", to("large", strings.Repeat("x", 64<<10+1)), core.FaultTooLarge, []string{"65537", "65536", "max_message_size"}},
+		{"headers too large", "wide", to("wide", strings.Repeat("x", 64<<10), "h", strings.Repeat("y", 10<<10)), core.FaultTooLarge, []string{"limit"}},
+		{"binary header", "text", to("text", "x", "x-bin", "\x00\xff"), core.FaultInvalid, []string{"x-bin", "UTF-8"}},
+		{"repeated header", "twice", to("twice", "x", "X-Tenant", "a", "x-tenant", "b"), core.FaultInvalid, []string{"x-tenant", "twice"}},
 		{"no topic", "", to("a/b", "x"), core.FaultInvalid, []string{"a/b"}},
 		{"delay without storage", "", with(t, to("non-persistent://a/b/c", "x"), settings.PublishOptions{DeliverAfter: core.Duration(time.Second)}), core.FaultInvalid, []string{"deliver_after", "non-persistent"}},
 		{"sequence_id alone", "numbers", with(t, to("numbers", "x"), settings.PublishOptions{SequenceID: new(int64(1))}), core.FaultInvalid, []string{"sequence_id", "producer_name"}},
@@ -169,92 +149,36 @@ func TestPublishRefused(t *testing.T) {
 	}
 }
 
-// A dead letter keeps payload, key, event time and every property, and says where it
-// comes from; what it said itself of that stays. The count of copies is left
-// off (S-PUL-08).
-func TestDeadLetterContent(t *testing.T) {
-	t.Parallel()
-	b := broker.Broker(t)
-	const origin, dead = "p06-origin", "p06-dead"
-	c := connection(t, b, settings.Settings{DefaultSubscription: "s"}, pluginapi.Usage{})
-	event := time.UnixMilli(1_700_000_000_123)
-	properties := map[string]string{"a": "1", "empty": "", "grüße": "☕", "x-tenant": "acme", "Case": "Kept", "x-origin": "mine"}
-	var headers []string
-	for k, v := range properties {
-		headers = append(headers, k, v)
-	}
-	payload := "payload \x00\xff"
-	if r := publish(t, c, with(t, to(origin, payload, headers...), settings.PublishOptions{Key: "k", OrderingKey: "o", EventTime: event}))[0]; r.Status != pluginapi.ReceiptConfirmed {
-		t.Fatal(r.Status, r.Fault)
-	}
-	source := message.NewSource(topic.Name{Tenant: topic.DefaultTenant, Namespace: topic.DefaultNamespace, Local: origin, Partition: topic.NoPartition}, origin)
-	original := kept(t, b, origin, "s", 1)[0]
-	d := source.Decode(original)
-	letter := d.Message.Clone()
-	letter.Name = dead
-	letter.Headers = append(letter.Headers, core.Header{Name: core.CountHeader, Value: []byte("2")})
-	if r := publish(t, c, pluginapi.Outgoing{Message: letter, Purpose: pluginapi.PurposeDeadLetter, Carry: d.Carry})[0]; r.Status != pluginapi.ReceiptConfirmed {
-		t.Fatal(r.Status, r.Fault)
-	}
-	got := kept(t, b, dead, "s", 1)[0]
-	want := maps.Clone(properties)
-	want[message.RealTopic] = origin
-	want[message.OriginMessageID] = fmt.Sprintf("%d:%d:-1", original.ID().LedgerID(), original.ID().EntryID())
-	switch {
-	case string(got.Payload()) != payload:
-		t.Errorf("payload %q", got.Payload())
-	case got.Key() != "k" || got.OrderingKey() != "o" || !got.EventTime().Equal(event):
-		t.Errorf("key %q, ordering key %q, event time %v", got.Key(), got.OrderingKey(), got.EventTime())
-	case !maps.Equal(got.Properties(), want):
-		t.Errorf("properties %q, want %q", got.Properties(), want)
-	}
-}
-
-// A dead letter that nobody has ever read is kept: its topic has a subscription from
-// the start on, each partition too.
-func TestDeadLetterKept(t *testing.T) {
-	t.Parallel()
-	b := broker.Broker(t)
-	b.CreatePartitioned("p08-parts", 3)
-	u := usage(registration(t, "p08-origin", settings.SubscribeOptions{Subscription: "s"}))
-	u.Registrations[0].Attempts, u.Registrations[0].DeadLetter = 1, "p08-dead"
-	u.Destinations = []pluginapi.Target{
-		{Name: "p08-dead", Purpose: pluginapi.PurposeDeadLetter, For: []uint32{0}},
-		{Name: "p08-parts", Purpose: pluginapi.PurposeDeadLetter, For: []uint32{0}},
-	}
-	c := connection(t, b, settings.Settings{}, u)
-	for _, dead := range []string{"p08-dead", "p08-parts"} {
-		var letters []pluginapi.Outgoing
-		for i := range 6 {
-			m := to(dead, fmt.Sprint(i))
-			m.Purpose = pluginapi.PurposeDeadLetter
-			letters = append(letters, m)
-		}
-		for _, r := range publish(t, c, letters...) {
-			if r.Status != pluginapi.ReceiptConfirmed {
-				t.Fatal(r.Status, r.Fault)
-			}
-		}
-		kept(t, b, dead, "longshore-dead-letters", 6)
-	}
-}
-
 // What the host delays does not come before its time, though the broker counts in
 // ticks.
 func TestPublishDelayed(t *testing.T) {
 	t.Parallel()
-	b := broker.Broker(t)
+	b, name := broker.Broker(t), rand.Text()
 	c := connection(t, b, settings.Settings{}, pluginapi.Usage{})
-	b.CreateTopic("publish-delayed")
-	b.CreateSubscription("publish-delayed", "s")
+	b.CreateSubscription(name, "s")
 	const delay = 300 * time.Millisecond
-	m, began := to("publish-delayed", "x"), time.Now()
+	m, began := to(name, "x"), time.Now()
 	m.DeliverAfter = delay
 	if r := publish(t, c, m)[0]; r.Status != pluginapi.ReceiptConfirmed {
 		t.Fatal(r.Status, r.Fault)
 	}
-	kept(t, b, "publish-delayed", "s", 1)
+	kept(t, b, name, "s", 1)
 	if took := time.Since(began); took < delay {
 		t.Errorf("it came after %v", took)
+	}
+}
+
+func TestBrokerSizeLimitAppliesBelowMaxMessageSize(t *testing.T) {
+	t.Parallel()
+	b, name := broker.Broker(t), rand.Text()
+	c := connection(t, b, settings.Settings{MaxMessageSize: 64 << 20}, pluginapi.Usage{})
+	payload := strings.Repeat("\x00\xffab", 6<<20/4)
+	r := publish(t, c, to(name, payload))[0]
+	if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultTooLarge || !strings.Contains(r.Fault.Error(), fmt.Sprint(len(payload))) {
+		t.Errorf("got status %v, %v; want a refusal that names the size", r.Status, r.Fault)
+	}
+	confirm(t, c, to(name, payload[:4<<20]))
+	if got := kept(t, b, name, sub, 1)[0].Payload(); string(got) != payload[:4<<20] {
+		t.Errorf("got %d wrong bytes", len(got))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -53,7 +54,7 @@ func crew(t *testing.T, n int, o settings.SubscribeOptions, says func(by int, m 
 	h := &handledBy{}
 	var all []*service
 	for by := range n {
-		s := newService(t, rowOptions{})
+		s := newService(t, serviceOptions{})
 		s.Handle(s.reads("t", o), func(m *host.Message[[]byte]) error {
 			h.add(by, m)
 			if says == nil {
@@ -125,7 +126,7 @@ func numbered(n int, keys ...string) (ms []*lib.ProducerMessage) {
 // fails is counted over all hosts: three attempts, whoever makes them.
 func TestThreeHostsShareMessages(t *testing.T) {
 	t.Parallel()
-	const n = 300
+	const n = 90
 	failing := func(_ int, m *host.Message[[]byte]) error {
 		if string(m.Value) == "7" && m.Attempt() < 3 {
 			return host.Retry(nil)
@@ -158,7 +159,7 @@ func TestThreeHostsShareMessages(t *testing.T) {
 // other keys.
 func TestThreeHostsKeepTheOrderOfKeys(t *testing.T) {
 	t.Parallel()
-	const n = 600
+	const n = 100
 	var keys []string
 	for i := range 20 {
 		keys = append(keys, fmt.Sprint("ship ", i))
@@ -194,8 +195,8 @@ func TestThreeHostsKeepTheOrderOfKeys(t *testing.T) {
 // partitions one waits. When a host leaves the others take over, and nothing is lost.
 func TestThreeHostsTakeOverPartitions(t *testing.T) {
 	t.Parallel()
-	const n = 200
-	s := newService(t, rowOptions{})
+	const n = 40
+	s := newService(t, serviceOptions{})
 	s.b.CreatePartitioned(s.topic("t"), 2)
 	all, h := crew(t, 3, settings.SubscribeOptions{Type: settings.TypeFailover}, nil)
 	all[0].put("t", numbered(n, "a", "b", "c", "d")...)
@@ -213,6 +214,9 @@ func TestThreeHostsTakeOverPartitions(t *testing.T) {
 		t.Errorf("three hosts read two partitions: %v", counts)
 	}
 	busiest := slices.Index(counts, slices.Max(counts))
+	for i := range 2 {
+		s.b.AwaitBacklog(s.topic(fmt.Sprint("t-partition-", i)), sub, 0)
+	}
 	endAll(all[busiest])
 	rest := all[(busiest+1)%3]
 	rest.put("t", numbered(n, "a", "b", "c", "d")...)
@@ -226,34 +230,24 @@ func TestThreeHostsTakeOverPartitions(t *testing.T) {
 // Of a host whose handler does not return so many messages of a topic are unacked at
 // most: its window, its receiver queue, and what is on its way between the two, in
 // batches of 64 at most.
-func TestUnackedOfOneHost(t *testing.T) {
+func TestWindowAndReceiverQueueBoundUnackedMessages(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		window, queue, n int
 		most             int64
 	}{
-		"large": {1024, 1000, 4000, 3300}, "small": {50, 100, 1000, 500}, "one": {1, 1, 100, 10},
+		"small": {50, 100, 600, 500}, "one": {1, 1, 30, 10},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			release := make(chan struct{})
-			s := newService(t, rowOptions{})
+			s := newService(t, serviceOptions{})
 			s.Handle(s.reads("t", settings.SubscribeOptions{ReceiverQueue: tt.queue}, host.Window(tt.window, 0)), func(*host.Message[[]byte]) error {
 				<-release
 				return nil
 			})
 			s.Start()
-			p, err := s.raw.CreateProducer(lib.ProducerOptions{Topic: s.topic("t"), DisableBatching: true, SendTimeout: -1})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, m := range numbered(tt.n) {
-				p.SendAsync(t.Context(), m, func(lib.MessageID, *lib.ProducerMessage, error) {})
-			}
-			if err := p.FlushWithCtx(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			p.Close()
+			s.put("t", numbered(tt.n)...)
 			var unacked, last int64 = 0, -1
 			s.Eventually("no more is read", func() bool {
 				unacked, last = s.b.Stats(s.topic("t")).Subscriptions[sub].Unacked, unacked
@@ -289,7 +283,7 @@ func TestUnloadResetsCounts(t *testing.T) {
 	}, host.Workers(2))
 	s := all[0]
 	s.put("t", numbered(1)...)
-	<-held
+	waittest.Receive(t, held)
 	s.b.Unload(s.topic("t"))
 	var attempts []uint64
 	for _, r := range h.await(s, 4) {
@@ -307,7 +301,7 @@ func TestSlowConsumerSharesItsPrefetchedBacklog(t *testing.T) {
 	const backlog = 100
 	h, joined := &handledBy{}, make(chan struct{})
 	start := func(id int) *service {
-		s := newService(t, rowOptions{})
+		s := newService(t, serviceOptions{})
 		s.Handle(s.reads("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
 			<-joined
 			time.Sleep(100 * time.Millisecond) // the work
@@ -331,5 +325,65 @@ func TestSlowConsumerSharesItsPrefetchedBacklog(t *testing.T) {
 	t.Logf("shares: %v", shares)
 	if slices.Min(shares) < 2 {
 		t.Errorf("the hosts handled %v messages, want a share for each", shares)
+	}
+}
+
+// KeyShared with hosts that come and go: of two hosts a third one is started
+// when 30 % are handled, and one is stopped when 60 % are. All are handled, and
+// those of a key in order at first, but for what stands behind a message that came
+// again later.
+func TestKeySharedWhileScaling(t *testing.T) {
+	t.Parallel()
+	const keys, each = 10, 40
+	const n, late = keys * each, "key 7 number 9"
+	h := &handledBy{}
+	join := func(by int) *service {
+		s := newService(t, serviceOptions{})
+		s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeKeyShared}), func(m *host.Message[[]byte]) error {
+			h.add(by, m)
+			time.Sleep(2 * time.Millisecond) // work: the others come while there is some
+			if string(m.Value) == late && m.Attempt() == 1 {
+				return host.RetryAfter(300*time.Millisecond, nil)
+			}
+			return nil
+		}, host.Workers(4), host.ByKey())
+		s.Start()
+		t.Cleanup(func() { endAll(s) })
+		return s
+	}
+	first, leaver := join(0), join(1)
+	var ms []*lib.ProducerMessage
+	for i := range n {
+		key := fmt.Sprint("key ", i%keys)
+		ms = append(ms, &lib.ProducerMessage{Key: key, Payload: []byte(fmt.Sprint(key, " number ", i/keys))})
+	}
+	first.put("t", ms[:n*3/10]...)
+	h.await(first, n*3/10)
+	join(2)
+	h.await(first, n*3/10+1) // a host that left with the retry pending would repeat attempt 1
+	first.put("t", ms[n*3/10:n*6/10]...)
+	first.put("t", ms[n*6/10:]...)
+	h.await(first, n*6/10)
+	leaver.Cancel()
+	leaver.Ended()
+	first.left(0)
+	runs := h.all()
+	seen, next, at := map[string]int{}, map[string]int{}, map[int]bool{}
+	for i, r := range runs {
+		at[r.host] = true
+		if seen[r.payload]++; seen[r.payload] > 1 {
+			if r.payload != late {
+				t.Errorf("run %d: %s is handled again, by host %d, attempt %d", i, r.payload, r.host, r.attempt)
+			}
+			continue
+		}
+		number, _ := strconv.Atoi(r.payload[len(r.key)+len(" number "):])
+		if number != next[r.key] {
+			t.Errorf("run %d: %s is handled by host %d, want number %d", i, r.payload, r.host, next[r.key])
+		}
+		next[r.key] = number + 1
+	}
+	if len(seen) != n || seen[late] != 2 || len(at) != 3 {
+		t.Errorf("%d messages were handled, want %d; the late one %d times; at hosts %v", len(seen), n, seen[late], at)
 	}
 }

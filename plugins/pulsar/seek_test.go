@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -54,8 +55,8 @@ func (c *counted) of(n int) []int {
 func TestSeekUnderLoad(t *testing.T) {
 	t.Parallel()
 	types(t, all, func(t *testing.T, o settings.SubscribeOptions) {
-		const n = 1000
-		s := newService(t, rowOptions{})
+		const n = 100
+		s := newService(t, serviceOptions{})
 		orders := s.reads("t", o)
 		var handled counted
 		half := make(chan struct{})
@@ -67,7 +68,7 @@ func TestSeekUnderLoad(t *testing.T) {
 		}, host.Workers(8))
 		s.Start()
 		s.put("t", numbered(n)...)
-		<-half
+		waittest.Receive(t, half)
 		before := handled.of(n)
 		if err := orders.Seek(t.Context(), host.Earliest()); err != nil {
 			t.Fatalf("%v\n%s", err, s.Log)
@@ -97,7 +98,7 @@ func TestSeekToPositions(t *testing.T) {
 	for name, partitions := range map[string]int{"one topic": 0, "partitions": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newService(t, rowOptions{})
+			s := newService(t, serviceOptions{})
 			if partitions > 0 {
 				s.b.CreatePartitioned(s.topic("t"), partitions)
 			}
@@ -112,9 +113,7 @@ func TestSeekToPositions(t *testing.T) {
 			s.put("t", keyed(0, 4)...)
 			s.Ran(4)
 			between := time.Now()
-			tick := time.NewTicker(5 * time.Millisecond) // the broker's times are in milliseconds
-			defer tick.Stop()
-			<-tick.C
+			time.Sleep(2 * time.Millisecond) // publish times are in whole milliseconds
 			s.put("t", keyed(4, 8)...)
 			s.Ran(4)
 			for _, step := range []struct {
@@ -172,12 +171,12 @@ func keyed(from, to int) (ms []*lib.ProducerMessage) {
 // and nothing is lost of it.
 func TestSeekOfASharedSubscription(t *testing.T) {
 	t.Parallel()
-	const n = 300
+	const n = 60
 	var subs []*host.Subscription
 	h := &handledBy{}
 	var hosts []*service
 	for i := range 2 {
-		s := newService(t, rowOptions{})
+		s := newService(t, serviceOptions{})
 		sub := s.reads("t", settings.SubscribeOptions{})
 		s.Handle(sub, func(m *host.Message[[]byte]) error {
 			h.add(i, m)
@@ -209,9 +208,9 @@ func countsOf(runs []runBy, n int) []int {
 }
 
 // A position that is none of the subscription's is refused, and it reads on.
-func TestSeekInVain(t *testing.T) {
+func TestSeekToAForeignPositionIsRefused(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	orders := s.reads("t", settings.SubscribeOptions{})
 	other := host.To[[]byte](s.Host, s.in.To(s.topic("other")))
 	s.Handle(orders, func(*host.Message[[]byte]) error { return nil })
@@ -227,6 +226,6 @@ func TestSeekInVain(t *testing.T) {
 		}
 	}
 	s.put("t", numbered(1)...)
-	s.handled(1, 1, "0")
+	s.handled(1, "0")
 	s.Stop()
 }

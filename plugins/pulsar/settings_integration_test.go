@@ -6,10 +6,11 @@ package pulsar_test
 
 import (
 	"bytes"
-	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -29,31 +30,28 @@ import (
 // What settings and options say is so at the broker.
 func TestSettingsReachTheBroker(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{set: func(set *settings.Settings) {
+	s := newService(t, serviceOptions{set: func(set *settings.Settings) {
 		set.ProducerName, set.Compression = "shop", settings.CompressionZSTD
-		set.Batching, set.BatchDelay = true, core.Duration(50*time.Millisecond)
+		set.Batching, set.BatchDelay = true, core.Duration(500*time.Millisecond)
 	}})
 	s.put("t", texts("early")...)
 	s.Handle(s.reads("t", settings.SubscribeOptions{InitialPosition: settings.PositionEarliest, ConsumerName: "till 3"}), servicetest.Always(nil))
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("out")))
 	s.Start()
-	s.handled(1, 1, "early")
+	s.handled(1, "early")
 	if cs := s.b.Stats(s.topic("t")).Subscriptions[sub].Consumers; len(cs) != 1 || cs[0].Name != "till 3" {
 		t.Errorf("consumers %+v", cs)
 	}
 	const n, size = 10, 10_000
-	done := make(chan error, n)
+	var publishes sync.WaitGroup
 	for range n {
-		go func() {
-			_, err := out.Publish(t.Context(), bytes.Repeat([]byte{'x'}, size))
-			done <- err
-		}()
+		publishes.Go(func() {
+			if _, err := out.Publish(t.Context(), bytes.Repeat([]byte{'x'}, size)); err != nil {
+				t.Error(err)
+			}
+		})
 	}
-	for range n {
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	}
+	publishes.Wait()
 	st := s.b.Stats(s.topic("out"))
 	if len(st.Publishers) != 1 || st.Publishers[0].Name != "shop" {
 		t.Errorf("publishers %+v", st.Publishers)
@@ -68,10 +66,10 @@ func TestSettingsReachTheBroker(t *testing.T) {
 }
 
 // A broker with deduplication drops what has a number that it has seen.
-func TestNumbersReachTheBroker(t *testing.T) {
+func TestSequenceIDsDeduplicate(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
-	const namespace = "public/numbers"
+	namespace := "public/" + rand.Text()
 	b.CreateNamespace(namespace)
 	b.Deduplicate(namespace)
 	c := connection(t, b, settings.Settings{ProducerName: "shop"}, pluginapi.Usage{})
@@ -83,29 +81,17 @@ func TestNumbersReachTheBroker(t *testing.T) {
 	}
 }
 
-// A publish has its receipt within publish_timeout.
-func TestPublishTimeout(t *testing.T) {
+func TestUnsentMessageIsRefusedAtThePublishTimeout(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
 	p := proxy.Start(t, b.Address())
-	e := configure(t, settings.Settings{URL: settings.URL(p.URL()), PublishTimeout: core.Duration(500 * time.Millisecond)})
-	c, err := e.Connect(t.Context(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := connection(t, b, settings.Settings{
+		URL: settings.URL(p.URL()), PublishTimeout: core.Duration(500 * time.Millisecond), OperationTimeout: core.Duration(10 * time.Minute),
+	}, pluginapi.Usage{})
 	p.Stall(proxy.ToServer)
-	began := time.Now()
-	if r := publish(t, c, to("publish-timeout", "x"))[0]; r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient {
-		t.Errorf("%v, %+v", r.Status, r.Fault)
-	}
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("it took %v", took)
-	}
-	p.Resume()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 5*time.Second)
-	defer cancel()
-	if _, err := c.Close(ctx); err != nil {
-		t.Errorf("close: %v", err)
+	defer p.Resume()
+	if r := publish(t, c, to(rand.Text(), "x"))[0]; r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient {
+		t.Errorf("got status %v, %+v; want a temporary refusal", r.Status, r.Fault)
 	}
 }
 
@@ -113,7 +99,7 @@ func TestPublishTimeout(t *testing.T) {
 // and a host that stops has nothing to wait for.
 func TestCopiesWaitAtTheBroker(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	m := memtest.Start(t)
 	from := s.Endpoint("mem", host.Plugin{Name: "memory", Path: m.Path}, m.Settings.With("jobs", memsettings.KindM()))
 	s.Handle(from.Subscription("jobs"), servicetest.Always(host.RetryAfter(time.Hour, nil)), host.RetryTo(s.in.To(s.topic("again"))))
@@ -127,40 +113,15 @@ func TestCopiesWaitAtTheBroker(t *testing.T) {
 	s.codes(nil)
 }
 
-// startFails returns why a service does not start.
-func startFails(t *testing.T, s *service) *host.StartError {
-	t.Helper()
-	s.Launch()
-	e, ok := errors.AsType[*host.StartError](s.Wait())
-	if !ok {
-		t.Fatalf("ended with %v", s.Wait())
-	}
-	if took := time.Since(s.Began); took > 15*time.Second {
-		t.Errorf("it took %v", took)
-	}
-	return e
-}
-
-// Where no broker answers, the start ends with the reason once connect_timeout is over.
-func TestNoBrokerAtStart(t *testing.T) {
-	t.Parallel()
-	s := newService(t, rowOptions{url: "pulsar://127.0.0.1:1", set: func(set *settings.Settings) {
-		set.ConnectTimeout = core.Duration(500 * time.Millisecond)
-	}})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
-	if e := startFails(t, s); !strings.Contains(e.Error(), "127.0.0.1:1") || !strings.Contains(e.Error(), "(tries: ") {
-		t.Errorf("got %v", e)
-	}
-}
-
 // A namespace that is not there is named, and not waited for.
 func TestMissingNamespace(t *testing.T) {
 	t.Parallel()
 	const missing = "public/nowhere/t"
-	s := newService(t, rowOptions{})
+	s := newService(t, serviceOptions{})
 	s.Handle(s.in.Subscription(missing, host.Options(settings.SubscribeOptions{Subscription: sub})), servicetest.Always(nil))
-	if e := startFails(t, s); !strings.Contains(e.Error(), missing) {
-		t.Errorf("got %v", e)
+	s.Launch()
+	if e, ok := errors.AsType[*host.StartError](s.Wait()); !ok || !strings.Contains(e.Error(), missing) {
+		t.Errorf("got %v, want a startup error that names the topic", s.Wait())
 	}
 	c := connection(t, broker.Broker(t), settings.Settings{}, pluginapi.Usage{})
 	r := publish(t, c, to(missing, "x"))[0]

@@ -22,7 +22,7 @@ func TestSubCommandLeavesNoSubscriptionBehind(t *testing.T) {
 	if err := programtest.Folder(bin, "./cmd/longshore", "./plugins/pulsar/longshore-transport-pulsar"); err != nil {
 		t.Fatal(err)
 	}
-	b, topic := broker.Broker(t), newService(t, rowOptions{}).topic("t")
+	b, topic := broker.Broker(t), newService(t, serviceOptions{}).topic("t")
 	b.CreateTopic(topic)
 	b.CreateSubscription(topic, "service")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 )
 
 // admin does a request of the administration under /admin/v2/: body is sent as
@@ -32,7 +31,7 @@ func (s *server) admin(ctx context.Context, method, path string, body, out any) 
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	request.Header.Set("Authorization", "Bearer "+s.secrets.token(administrator, time.Time{}))
+	request.Header.Set("Authorization", "Bearer "+s.secrets.token(administrator))
 	response, err := s.client.Do(request)
 	if err != nil {
 		return err
@@ -62,9 +61,7 @@ func (b *Broker) Admin(method, path string, body, out any) {
 
 // TryAdmin is Admin for a request that may be refused.
 func (b *Broker) TryAdmin(method, path string, body, out any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), Limit)
-	defer cancel()
-	return b.s.admin(ctx, method, path, body, out)
+	return b.s.admin(context.Background(), method, path, body, out)
 }
 
 // path returns a topic as paths of the administration have it.
@@ -125,12 +122,6 @@ func (b *Broker) Delete(topic string) {
 	b.Admin(http.MethodDelete, path(topic)+"?force=true", nil, nil)
 }
 
-// DeletePartitioned deletes a topic of partitions, whoever uses it.
-func (b *Broker) DeletePartitioned(topic string) {
-	b.tb.Helper()
-	b.Admin(http.MethodDelete, path(topic)+"/partitions?force=true", nil, nil)
-}
-
 // Unload has the broker close a topic, whose clients are sent away and come again.
 func (b *Broker) Unload(topic string) {
 	b.tb.Helper()
@@ -143,14 +134,6 @@ func (b *Broker) CreateSubscription(topic, subscription string) {
 	b.tb.Helper()
 	earliest := map[string]any{"ledgerId": -1, "entryId": -1, "partitionIndex": -1}
 	b.Admin(http.MethodPut, path(topic)+"/subscription/"+url.PathEscape(subscription), earliest, nil)
-}
-
-// Topics returns the topics of a namespace, partitions one by one, in full.
-func (b *Broker) Topics(namespace string) []string {
-	b.tb.Helper()
-	var topics []string
-	b.Admin(http.MethodGet, "persistent/"+namespace, nil, &topics)
-	return topics
 }
 
 // Grant lets a role do actions in a namespace: "produce", "consume".

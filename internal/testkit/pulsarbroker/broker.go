@@ -9,10 +9,8 @@ package pulsarbroker
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
@@ -126,9 +124,6 @@ func (b *Broker) Start() {
 	}
 }
 
-// Configure sets what Start starts the broker with.
-func (b *Broker) Configure(c Config) { b.s.c = c }
-
 // Address returns host and port of the protocol, without TLS even where there is
 // TLS too.
 func (b *Broker) Address() string { return fmt.Sprintf("127.0.0.1:%d", b.s.service) }
@@ -148,15 +143,8 @@ func (b *Broker) PlainURL() string { return "pulsar://" + b.Address() }
 // WebURL returns where the administration listens.
 func (b *Broker) WebURL() string { return fmt.Sprintf("http://127.0.0.1:%d", b.s.web) }
 
-// Log returns the end of the warnings and errors that the broker has logged since
-// it was started last.
-func (b *Broker) Log() string { return b.s.log() }
-
 // Token returns a token for a role.
-func (b *Broker) Token(role string) string { return b.s.secrets.token(role, time.Time{}) }
-
-// TokenUntil returns a token for a role that ends at a time, in whole seconds.
-func (b *Broker) TokenUntil(role string, ends time.Time) string { return b.s.secrets.token(role, ends) }
+func (b *Broker) Token(role string) string { return b.s.secrets.token(role) }
 
 // CA returns the file with the authority that the broker's certificate is of.
 func (b *Broker) CA() string { return b.s.secrets.path("ca.pem") }
@@ -165,6 +153,3 @@ func (b *Broker) CA() string { return b.s.secrets.path("ca.pem") }
 func (b *Broker) Certificate() (cert, key string) {
 	return b.s.secrets.path("client.pem"), b.s.secrets.path("client-key.pem")
 }
-
-// Folder returns where its files are.
-func (b *Broker) Folder() string { return filepath.Clean(b.s.folder) }

@@ -9,7 +9,8 @@ import (
 	"net/http"
 	"os"
 	"testing"
-	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // StartCluster starts ZooKeeper, a bookie and two brokers.
@@ -38,14 +39,10 @@ func StartCluster(tb testing.TB) (first, second *Broker) {
 	check(err)
 	cmd.Args = append(cmd.Args, "--no-broker", "--metadata-url", metadata)
 	check(bookie.launch(cmd))
-	for deadline := time.Now().Add(Limit); ; time.Sleep(100 * time.Millisecond) {
-		if conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", bookie.bookie)); err == nil {
-			check(conn.Close())
-			break
-		} else if time.Now().After(deadline) {
-			tb.Fatalf("start the bookie: %v", err)
-		}
-	}
+	waittest.Until(tb, "the bookie listens", func() bool {
+		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", bookie.bookie))
+		return err == nil && conn.Close() == nil
+	})
 	start := func() *Broker {
 		s := testServer(tb, c)
 		s.brokerOnly = true

@@ -46,14 +46,9 @@ func newSecrets(folder string) (*secrets, error) {
 	return s, s.certificates()
 }
 
-// token returns a token for a role, which ends at a time unless it is zero
-// [RFC 7519, HS256].
-func (s *secrets) token(role string, ends time.Time) string {
-	claims := map[string]any{"sub": role}
-	if !ends.IsZero() {
-		claims["exp"] = ends.Unix()
-	}
-	body, _ := json.Marshal(claims) // a string and a number
+// token returns a JWT for a role, signed with HS256.
+func (s *secrets) token(role string) string {
+	body, _ := json.Marshal(map[string]string{"sub": role}) // cannot fail
 	part := base64.RawURLEncoding.EncodeToString
 	signed := part([]byte(`{"alg":"HS256"}`)) + "." + part(body)
 	mac := hmac.New(sha256.New, s.key)
@@ -65,20 +60,19 @@ func (s *secrets) token(role string, ends time.Time) string {
 func (s *secrets) lines(c Config, tlsPort int) []string {
 	var lines []string
 	const providers = "org.apache.pulsar.broker.authentication."
-	if c.Tokens || c.ClientCertificates {
+	if c.Tokens {
 		lines = append(lines, "authenticationEnabled=true",
 			"authenticationProviders="+providers+"AuthenticationProviderToken,"+providers+"AuthenticationProviderTls",
 			"tokenSecretKey=file://"+s.path("token-key"), "superUserRoles="+administrator,
 			"brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
-			"brokerClientAuthenticationParameters=token:"+s.token(administrator, time.Time{}))
+			"brokerClientAuthenticationParameters=token:"+s.token(administrator))
 	}
 	if c.Authorize {
 		lines = append(lines, "authorizationEnabled=true", "allowAclChangesOnNonExistentTopics=true")
 	}
 	if c.TLS {
 		lines = append(lines, fmt.Sprintf("brokerServicePortTls=%d", tlsPort), "tlsCertificateFilePath="+s.path("server.pem"),
-			"tlsKeyFilePath="+s.path("server-key.pem"), "tlsTrustCertsFilePath="+s.path("ca.pem"),
-			fmt.Sprintf("tlsRequireTrustedClientCertOnConnect=%t", c.ClientCertificates))
+			"tlsKeyFilePath="+s.path("server-key.pem"), "tlsTrustCertsFilePath="+s.path("ca.pem"))
 	}
 	return lines
 }

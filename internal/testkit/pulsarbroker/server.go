@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/tied"
 )
 
-// Limit is how long a test waits for what must come, on a busy machine with the race
-// detector on.
-const Limit = 3 * time.Minute
+// startTimeout bounds a broker's startup and shutdown, which are slow on a busy machine.
+const startTimeout = 2 * waittest.Timeout
 
 //go:embed standalone.conf
 var standalone string
@@ -38,14 +38,11 @@ type Config struct {
 	Lines []string
 	// Tokens has it let in only who has one of Broker.Token.
 	Tokens bool
-	// Authorize lets roles do only what Broker.Grant has granted, with Tokens or
-	// ClientCertificates. The role "admin" may do everything.
+	// Authorize lets roles do only what Broker.Grant has granted. It needs Tokens.
+	// The role "admin" may do everything.
 	Authorize bool
 	// TLS has URL be one of TLS, with a certificate for localhost and 127.0.0.1.
 	TLS bool
-	// ClientCertificates asks every client for one of Broker.Certificate, with TLS;
-	// its role is "client".
-	ClientCertificates bool
 	// Load is for measurements: a broker that takes longer to start and more memory,
 	// and is as fast as the machine allows.
 	Load bool
@@ -73,7 +70,7 @@ type server struct {
 
 // newServer makes a broker in a folder that there is; it is not started.
 func newServer(c Config, folder string) (*server, error) {
-	s := &server{c: c, folder: folder, client: &http.Client{Timeout: Limit, Transport: &http.Transport{DisableKeepAlives: true}}}
+	s := &server{c: c, folder: folder, client: &http.Client{Timeout: waittest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}}
 	var err error
 	if s.secrets, err = newSecrets(filepath.Join(folder, "secrets")); err != nil {
 		return nil, err
@@ -187,7 +184,7 @@ func (s *server) configuration() string {
 
 // serves waits until it does.
 func (s *server) serves() error {
-	ctx, cancel := context.WithTimeout(context.Background(), Limit)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	again := time.NewTicker(25 * time.Millisecond)
 	defer again.Stop()
@@ -240,7 +237,7 @@ func (s *server) log() string {
 // stop has it end as a service manager does, and waits for its end.
 func (s *server) stop() error {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-	timer := time.NewTimer(Limit)
+	timer := time.NewTimer(startTimeout)
 	defer timer.Stop()
 	select {
 	case <-s.ended:

@@ -3,10 +3,15 @@
 package pulsarbroker
 
 import (
-	"context"
+	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
+
+// statsInterval slows down polling, because a request costs the broker milliseconds of CPU.
+const statsInterval = 50 * time.Millisecond
 
 // Stats are those of a topic.
 type Stats struct {
@@ -77,27 +82,24 @@ func (b *Broker) Backlog(topic, subscription string) int64 {
 // come while it waits.
 func (b *Broker) Await(topic, what string, ok func(Stats) bool) Stats {
 	b.tb.Helper()
-	ctx, cancel := context.WithTimeout(b.tb.Context(), Limit)
-	defer cancel()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
-	for {
-		s, err := b.TryStats(topic)
-		if err == nil && ok(s) {
-			return s
+	var s Stats
+	var err error
+	if !waittest.Within(waittest.Timeout, func() bool {
+		if s, err = b.TryStats(topic); err == nil && ok(s) {
+			return true
 		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			b.tb.Fatalf("never: %s: %+v, %v", what, s, err)
-		}
+		time.Sleep(statsInterval)
+		return false
+	}) {
+		b.tb.Fatalf("timed out waiting until: %s: got %+v, %v", what, s, err)
 	}
+	return s
 }
 
 // AwaitBacklog waits until a subscription has n messages that are not acked.
 func (b *Broker) AwaitBacklog(topic, subscription string, n int64) {
 	b.tb.Helper()
-	b.Await(topic, "the backlog", func(s Stats) bool {
+	b.Await(topic, fmt.Sprint("the backlog is ", n), func(s Stats) bool {
 		sub, ok := s.Subscriptions[subscription]
 		return ok && sub.Backlog == n
 	})
@@ -106,5 +108,5 @@ func (b *Broker) AwaitBacklog(topic, subscription string, n int64) {
 // AwaitConsumers waits until a subscription has n consumers.
 func (b *Broker) AwaitConsumers(topic, subscription string, n int) {
 	b.tb.Helper()
-	b.Await(topic, "the consumers", func(s Stats) bool { return len(s.Subscriptions[subscription].Consumers) == n })
+	b.Await(topic, fmt.Sprint("the number of consumers is ", n), func(s Stats) bool { return len(s.Subscriptions[subscription].Consumers) == n })
 }

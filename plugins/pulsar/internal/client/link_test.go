@@ -52,6 +52,15 @@ func TestRejectedCredentialsGetTimeToBeRenewed(t *testing.T) {
 	})
 }
 
+func TestLinkFaultGivesTheLastFailureAndTheAttempts(t *testing.T) {
+	l := newLink(slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
+	l.failed(&core.Fault{Transient: true, Message: "first"})
+	l.failed(&core.Fault{Transient: true, Message: "last"})
+	if got, want := l.Fault().Message, "last (tries: 2)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestBrokerErrorsAreClassifiedAndPrintable(t *testing.T) {
 	f := Explain("x", errors.New("server error: TopicNotFound: ConsumerBusy\n\x1b[2J"))
 	if want := "x: server error: TopicNotFound: ConsumerBusy [2J"; f.Code != core.FaultNotFound || f.Transient || f.Message != want {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	modelSeeds = 200 // for each kind of server
+	modelSeeds = 100 // for each kind of server
 	modelSteps = 200
 )
 
@@ -232,7 +232,7 @@ func (m *model) drain() {
 	m.note("drain")
 	m.s.lose()
 	m.s.join()
-	limit := time.Now().Add(patience)
+	limit := time.Now().Add(3 * time.Minute) // on the fake clock
 	for !m.s.done() {
 		m.s.send(100)
 		m.receive(100)

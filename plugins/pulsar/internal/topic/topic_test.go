@@ -34,7 +34,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// What is no topic is refused with the name, the reason and a fix (S-PUL-16).
+// What is no topic is refused with the name, the reason and a fix.
 func TestParseRefuses(t *testing.T) {
 	long := strings.Repeat("n", topic.Max+1)
 	for s, want := range map[string]string{
@@ -118,7 +118,7 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// A pattern matches whole names, of its own namespace alone (S-PUL-20).
+// A pattern matches whole names, of its own namespace alone.
 func TestPattern(t *testing.T) {
 	for _, tt := range []struct {
 		pattern string

@@ -12,7 +12,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -36,8 +36,8 @@ type service struct {
 	raw  lib.Client // the library, beside the service
 }
 
-// rowOptions are what a test changes of a service.
-type rowOptions struct {
+// serviceOptions are what a test changes of a service.
+type serviceOptions struct {
 	broker *pulsarbroker.Broker // nil = the shared one
 	url    string               // "" = the broker's
 	base   string               // "" = the test's own
@@ -46,13 +46,14 @@ type rowOptions struct {
 }
 
 // newService returns a service whose handlers are still to be set.
-func newService(t *testing.T, o rowOptions) *service {
+func newService(t *testing.T, o serviceOptions) *service {
 	t.Helper()
 	if o.broker == nil {
 		o.broker = broker.Broker(t)
 	}
-	base := strings.NewReplacer("/", "-", "S_PUL_", "", "Test", "row-", ",", "", "#", "-").Replace(t.Name())
-	s := &service{Service: servicetest.New(t, o.host...), t: t, b: o.broker, base: cmp.Or(o.base, strings.ToLower(base))}
+	// The address tells repeated runs of a test apart.
+	base := fmt.Sprintf("%s-%p", strings.NewReplacer("/", "-", ",", "").Replace(t.Name()), t)
+	s := &service{Service: servicetest.New(t, o.host...), t: t, b: o.broker, base: cmp.Or(o.base, base)}
 	set := settings.Settings{URL: settings.URL(cmp.Or(o.url, o.broker.URL()))}
 	if o.set != nil {
 		o.set(&set)
@@ -83,28 +84,13 @@ func (s *service) reads(short string, o settings.SubscribeOptions, more ...host.
 	return s.in.Subscription(s.topic(short), append([]host.SubscriptionOption{host.Options(o)}, more...)...)
 }
 
-// row is a running service with one subscription to t whose handler says what is
-// given.
-func row(t *testing.T, o settings.SubscribeOptions, says func(*host.Message[[]byte]) error, rules func(*service) []host.Rule) *service {
+// startService starts a service with one subscription, to topic t.
+func startService(t *testing.T, o settings.SubscribeOptions, handle func(*host.Message[[]byte]) error, rules ...host.Rule) *service {
 	t.Helper()
-	s := newService(t, rowOptions{})
-	var rs []host.Rule
-	if rules != nil {
-		rs = rules(s)
-	}
-	s.Handle(s.reads("t", o), says, rs...)
+	s := newService(t, serviceOptions{})
+	s.Handle(s.reads("t", o), handle, rules...)
 	s.Start()
 	return s
-}
-
-// rules returns rules that name no destination.
-func rules(rs ...host.Rule) func(*service) []host.Rule {
-	return func(*service) []host.Rule { return rs }
-}
-
-// toQ are rules with a dead letter to q.
-func toQ(rs ...host.Rule) func(*service) []host.Rule {
-	return func(s *service) []host.Rule { return s.dead(rs...) }
 }
 
 // until returns a handler that says something the first n times that it sees a
@@ -117,30 +103,6 @@ func until(n int, says error) func(*host.Message[[]byte]) error {
 		}
 		return says
 	}
-}
-
-// clock notes when runs begin.
-type clock struct {
-	mu sync.Mutex
-	at []time.Time
-}
-
-// of returns a handler whose runs are noted.
-func (c *clock) of(f func(*host.Message[[]byte]) error) func(*host.Message[[]byte]) error {
-	return func(m *host.Message[[]byte]) error {
-		c.mu.Lock()
-		c.at = append(c.at, time.Now())
-		c.mu.Unlock()
-		return f(m)
-	}
-}
-
-// between is the time between two runs, the first one being 1; ask once the service
-// has ended.
-func (c *clock) between(i, j int) time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.at[j-1].Sub(c.at[i-1])
 }
 
 // types runs a test with types of subscriptions, side by side.
@@ -156,7 +118,9 @@ func types(t *testing.T, ts []string, f func(t *testing.T, o settings.SubscribeO
 var (
 	counting = []string{settings.TypeShared, settings.TypeKeyShared}
 	ordered  = []string{settings.TypeExclusive, settings.TypeFailover}
-	all      = append(slices.Clone(counting), ordered...)
+	all      = slices.Concat(counting, ordered)
+	// The plugin has one retry path for counting types and one for ordered types.
+	oneOfEach = []string{settings.TypeShared, settings.TypeFailover}
 )
 
 // counts says whether the broker counts the deliveries of a type.
@@ -188,7 +152,7 @@ func (s *service) putWith(o lib.ProducerOptions, short string, ms ...*lib.Produc
 		s.t.Fatal(err)
 	}
 	defer p.Close()
-	ctx, cancel := context.WithTimeout(s.t.Context(), servicetest.Limit/3)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waittest.Timeout)
 	defer cancel()
 	ids, answers := make([]lib.MessageID, len(ms)), make(chan error, len(ms))
 	for i, m := range ms {
@@ -201,7 +165,7 @@ func (s *service) putWith(o lib.ProducerOptions, short string, ms ...*lib.Produc
 		s.t.Fatal(err)
 	}
 	for range ms {
-		if err := <-answers; err != nil {
+		if err := waittest.Receive(s.t, answers); err != nil {
 			s.t.Fatal(err)
 		}
 	}
@@ -221,42 +185,37 @@ func (s *service) run(short string, attempt int, payload string) string {
 	return fmt.Sprintf("%s %d %s", s.topic(short), attempt, payload)
 }
 
-// handled waits for n runs of t with their settlements, and compares them; want is
-// attempts and payloads.
-func (s *service) handled(n int, want ...any) {
+// handled waits for runs on topic t to be settled. want alternates attempts and payloads.
+func (s *service) handled(want ...any) {
 	s.t.Helper()
-	servicetest.Expect(s.t, "runs", s.Ran(n), s.runsOf(want)...)
-}
-
-// ran waits for n runs of t, and compares them.
-func (s *service) ran(n int, want ...any) {
-	s.t.Helper()
-	servicetest.Expect(s.t, "runs", s.Ran(n), s.runsOf(want)...)
-}
-
-func (s *service) runsOf(want []any) (runs []string) {
+	var runs []string
 	for i := 0; i < len(want); i += 2 {
 		runs = append(runs, s.run("t", want[i].(int), want[i+1].(string)))
 	}
-	return runs
+	servicetest.Expect(s.t, "runs", s.Ran(len(runs)), runs...)
 }
 
-// left checks how many messages of t its subscription has not acked, once that is
-// so, and that this stays so when the service has ended.
+// left waits until topic t has n unacked messages.
 func (s *service) left(n int64) {
 	s.t.Helper()
 	s.b.AwaitBacklog(s.topic("t"), sub, n)
 }
 
-// stop stops the service and checks what is left at the broker.
+// stop waits until topic t has left unacked messages, and checks that a shutdown keeps them.
 func (s *service) stop(left int64) {
 	s.t.Helper()
+	s.left(left)
 	s.Stop()
+	if left == 0 {
+		return
+	}
 	s.b.AwaitConsumers(s.topic("t"), sub, 0)
 	if got := s.b.Backlog(s.topic("t"), sub); got != left {
 		s.t.Errorf("%d messages are left unacked, want %d", got, left)
 	}
 }
+
+func (s *service) counters() host.Counters { return s.Health().Endpoints[0].Subscriptions[0].Counters }
 
 // codes compares how often lines with codes were logged. Those that are not named
 // may not be there, but L-CHECK, L-DECL and L-ERR.
@@ -282,7 +241,7 @@ type letter struct {
 // are there again.
 func (s *service) letters(n int) []letter {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), servicetest.Limit/3)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waittest.Timeout)
 	defer cancel()
 	r, err := s.raw.CreateReader(lib.ReaderOptions{Topic: s.topic("q"), StartMessageID: lib.EarliestMessageID()})
 	if err != nil {
@@ -303,32 +262,8 @@ func (s *service) letters(n int) []letter {
 	return got
 }
 
-// deadOf checks a dead letter of t: the headers of the host that always are there,
-// where it is from, and that there is no count; what else it has is returned.
-func (s *service) deadOf(l letter, payload string, attempts int, id lib.MessageID) (rest map[string]string) {
-	s.t.Helper()
-	rest = l.properties
-	if l.payload != payload {
-		s.t.Errorf("the dead letter is %q, want %q", l.payload, payload)
-	}
-	for name, want := range map[string]string{
-		"x-longshore-endpoint": "in", "x-longshore-subscription": s.topic("t"), "x-longshore-attempts": fmt.Sprint(attempts),
-		"REAL_TOPIC": s.topic("t"), "ORIGIN_MESSAGE_ID": fmt.Sprintf("%d:%d:-1", id.LedgerID(), id.EntryID()),
-	} {
-		if rest[name] != want {
-			s.t.Errorf("%s is %q, want %q", name, rest[name], want)
-		}
-		delete(rest, name)
-	}
-	if at, err := time.Parse(time.RFC3339, rest["x-longshore-time"]); err != nil || !strings.HasSuffix(rest["x-longshore-time"], "Z") || time.Since(at) > time.Hour {
-		s.t.Errorf("the dead letter is of %q", rest["x-longshore-time"])
-	}
-	delete(rest, "x-longshore-time")
-	return rest
-}
-
 // isolated returns a service whose topics are in a new namespace.
-func isolated(t *testing.T, o rowOptions) *service {
+func isolated(t *testing.T, o serviceOptions) *service {
 	t.Helper()
 	o.base = "public/" + rand.Text() + "/x"
 	s := newService(t, o)

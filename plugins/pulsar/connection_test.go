@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+// The connection is lost while handlers run, and the topic is unloaded as in a broker
+// restart. The storm in test/e2e restarts a real broker.
+func TestAcksSurviveAnOutage(t *testing.T) {
+	t.Parallel()
+	for name, during := range map[string]bool{"acked during it": true, "acked after it": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) { acksSurviveAnOutage(t, o, during) })
+		})
+	}
+}
+
+func acksSurviveAnOutage(t *testing.T, o settings.SubscribeOptions, during bool) {
+	const n = 10
+	p := proxy.Start(t, broker.Broker(t).Address())
+	s := newService(t, serviceOptions{url: p.URL()})
+	var handled counted
+	release := make(chan struct{})
+	s.Handle(s.reads("t", o), func(m *host.Message[[]byte]) error {
+		handled.add(m.Value)
+		<-release
+		return nil
+	}, host.Workers(2*n))
+	s.Start()
+	s.put("t", numbered(n)...)
+	s.Started(n)
+	p.Refuse()
+	p.Cut()
+	s.Eventually("the endpoint is disconnected, with a reason", func() bool {
+		e := s.Health().Endpoints[0]
+		return e.State == host.EndpointDisconnected && e.Reason != "" && !s.Ready()
+	})
+	s.b.Unload(s.topic("t"))
+	if during {
+		close(release)
+		s.Eventually("the handlers have returned", func() bool { return s.counters().InWork == 0 })
+	}
+	p.Resume()
+	s.Eventually("the connection is back", s.Ready)
+	if !during {
+		close(release)
+	}
+	s.left(0)
+	endAll(s)
+	if runs := handled.of(n); slices.Max(runs) > 2 {
+		t.Errorf("got %v runs of each message, want at most 2", runs)
+	}
+	if lines := s.Log.Lines("level=ERROR"); len(lines) > 0 {
+		t.Errorf("got errors %v", lines)
+	}
+}
+
+func TestPublishFailsDuringAnOutageAndRecovers(t *testing.T) {
+	t.Parallel()
+	p := proxy.Start(t, broker.Broker(t).Address())
+	s := newService(t, serviceOptions{url: p.URL()})
+	out := host.To[[]byte](s.Host, s.in.To(s.topic("t")))
+	s.Start()
+	if _, err := out.Publish(t.Context(), []byte("before")); err != nil {
+		t.Fatal(err)
+	}
+	p.Refuse()
+	p.Cut()
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	if _, err := out.Publish(ctx, []byte("during")); err == nil {
+		t.Error("a publish succeeded without a connection")
+	}
+	p.Resume()
+	s.Eventually("a publish succeeds", func() bool {
+		_, err := out.Publish(t.Context(), []byte("after"))
+		return err == nil
+	})
+	s.Stop()
+}
+
+func TestSecondExclusiveConsumerWaits(t *testing.T) {
+	t.Parallel()
+	exclusive := settings.SubscribeOptions{Type: settings.TypeExclusive}
+	first := startService(t, exclusive, servicetest.Always(nil))
+	launch := func(retries *int) *service {
+		s := newService(t, serviceOptions{set: func(set *settings.Settings) {
+			set.OperationRetries, set.OperationRetryDelay = retries, core.Duration(100*time.Millisecond)
+		}})
+		s.Handle(s.reads("t", exclusive), servicetest.Always(nil))
+		s.Launch()
+		return s
+	}
+
+	err := launch(new(2)).Wait()
+	if _, ok := errors.AsType[*host.StartError](err); !ok || !strings.Contains(err.Error(), first.topic("t")) || !strings.Contains(err.Error(), "exclusive") {
+		t.Errorf("with operation_retries: got %v, want a startup error that names the topic and type", err)
+	}
+
+	canceled := launch(nil)
+	canceled.logs("cannot start yet")
+	canceled.Cancel()
+	_ = canceled.Wait() // returns although the retries are unlimited
+
+	second := launch(nil)
+	second.logs("cannot start yet")
+	if second.Ready() {
+		t.Error("the second consumer is ready beside the first")
+	}
+	first.Stop()
+	second.Eventually("the second consumer is ready", second.Ready)
+	second.put("t", texts("x")...)
+	second.handled(0, "x")
+	second.stop(0)
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+func TestAckAndDropRemoveOnlyTheirMessage(t *testing.T) {
+	t.Parallel()
+	types(t, all, func(t *testing.T, o settings.SubscribeOptions) {
+		release := make(chan struct{})
+		s := startService(t, o, func(m *host.Message[[]byte]) error {
+			switch string(m.Value) {
+			case "slow":
+				<-release
+			case "drop":
+				return host.Drop(nil)
+			}
+			return nil
+		}, host.Workers(2))
+		s.put("t", texts("slow", "ack", "drop")...)
+		s.left(1)
+		close(release)
+		s.Ran(3)
+		s.stop(0)
+		s.Log.Silent(t)
+	})
+}
+
+// The library's default delay of a minute for each nack would time this test out.
+func TestRetryIsRedeliveredAndCounted(t *testing.T) {
+	t.Parallel()
+	types(t, counting, func(t *testing.T, o settings.SubscribeOptions) {
+		s := startService(t, o, until(4, host.Retry(nil)), host.Floor(0))
+		s.put("t", texts("x")...)
+		s.handled(1, "x", 2, "x", 3, "x", 4, "x", 5, "x")
+		s.stop(0)
+		s.codes(nil)
+	})
+}
+
+func TestRetryKeepsItsPlaceOnOrderedSubscriptions(t *testing.T) {
+	t.Parallel()
+	types(t, ordered, func(t *testing.T, o settings.SubscribeOptions) {
+		s := newService(t, serviceOptions{})
+		s.Handle(s.reads("t", o, host.Window(1, 1<<20)), until(1, host.Retry(nil)))
+		s.Start()
+		s.put("t", texts("a", "b")...)
+		s.handled(0, "a", 0, "a", 0, "b", 0, "b")
+		s.stop(0)
+		s.codes(nil)
+	})
+}
+
+func TestDelayedRetryWaitsWithoutACopy(t *testing.T) {
+	t.Parallel()
+	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+		const delay = 400 * time.Millisecond
+		var runs []time.Time
+		s := startService(t, o, func(*host.Message[[]byte]) error {
+			if runs = append(runs, time.Now()); len(runs) == 1 {
+				return host.RetryAfter(delay, nil)
+			}
+			return nil
+		})
+		s.put("t", texts("x")...)
+		s.handled(nth(o, 1), "x", nth(o, 2), "x")
+		s.stop(0)
+		if took := runs[1].Sub(runs[0]); took < delay {
+			t.Errorf("redelivered after %v, want at least %v", took, delay)
+		}
+		if n := s.b.Stats(s.topic("t")).MsgInCounter; n != 1 {
+			t.Errorf("got %d published messages, want 1", n)
+		}
+		s.codes(nil)
+	})
+}
+
+// Package intake tests the exact times. Here, a busy machine can cause further timeouts.
+func TestAckTimeoutRedelivers(t *testing.T) {
+	t.Parallel()
+	for name, first := range map[string]func(redelivered <-chan struct{}) error{
+		"left unacked":     func(<-chan struct{}) error { return host.Leave() },
+		"longer delay":     func(<-chan struct{}) error { return host.RetryAfter(time.Hour, nil) },
+		"handler too slow": func(redelivered <-chan struct{}) error { <-redelivered; return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+				o.AckTimeout = core.Duration(time.Second)
+				var runs atomic.Int32
+				redelivered := make(chan struct{})
+				s := startService(t, o, func(*host.Message[[]byte]) error {
+					switch runs.Add(1) {
+					case 1:
+						return first(redelivered)
+					case 2:
+						close(redelivered)
+					}
+					return nil
+				}, host.Workers(2))
+				s.put("t", texts("x")...)
+				waittest.Receive(t, redelivered)
+				s.left(0)
+				endAll(s)
+				if name == "longer delay" && s.Log.Coded("L-DELAY") != 1 {
+					t.Errorf("want one L-DELAY line in:\n%s", s.Log)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+// looking has a service look for new partitions once a second.
+func looking(set *settings.Settings) { set.DiscoveryInterval = core.Duration(time.Second) }
+
+// The connection is cut while the plugin subscribes to the new partitions.
+func TestAddedPartitionsAreRead(t *testing.T) {
+	t.Parallel()
+	for name, at := range map[string]proxy.Place{"cut inside the request": proxy.Inside, "cut after the request": proxy.Behind} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const n = 20
+			p := proxy.Start(t, broker.Broker(t).Address())
+			s := newService(t, serviceOptions{url: p.URL(), set: looking})
+			s.b.CreatePartitioned(s.topic("t"), 2)
+			var handled counted
+			s.Handle(s.reads("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
+				handled.add(m.Value)
+				return nil
+			})
+			s.Start()
+			p.CutAt(proxy.ToServer, proxy.Subscribe, 2, at)
+			s.b.UpdatePartitions(s.topic("t"), 4)
+			messages := numbered(n)
+			for i := range 4 {
+				s.put(fmt.Sprint("t-partition-", i), messages[i*n/4:(i+1)*n/4]...)
+			}
+			s.Eventually("all messages are handled", func() bool { return !slices.Contains(handled.of(n), 0) })
+			for i := range 4 {
+				s.b.AwaitBacklog(s.topic(fmt.Sprint("t-partition-", i)), sub, 0)
+			}
+			endAll(s)
+		})
+	}
+}
+
+func TestRecreatedTopicIsRead(t *testing.T) {
+	t.Parallel()
+	for name, wait := range map[string]bool{"at once": false, "after a while": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := isolated(t, serviceOptions{set: looking})
+			s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
+			full := s.topic("t")
+			s.b.CreateTopic(full)
+			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+			s.Start()
+			s.put("t", texts("before")...)
+			s.handled(1, "before")
+			s.left(0)
+			s.b.Delete(full)
+			if wait {
+				s.logs("cannot be read for now")
+			}
+			s.b.CreateTopic(full)
+			s.put("t", numbered(10)...)
+			s.Ran(10)
+			s.left(0)
+			s.Stop()
+		})
+	}
+}
+
+func TestPatternMatchesWholeNames(t *testing.T) {
+	t.Parallel()
+	s := newService(t, serviceOptions{})
+	s.b.CreateTopic(s.topic("orders"))
+	s.b.CreateTopic(s.topic("orders-archive"))
+	o := host.Options(settings.SubscribeOptions{Subscription: sub, Pattern: true})
+	s.Handle(s.in.Subscription("public/default/"+s.topic("orders"), o), servicetest.Always(nil),
+		host.MaxAttempts(1), host.DeadLetterTo(s.in.To(s.topic("orders-dead"))))
+	s.Start()
+	for name, want := range map[string]bool{"orders": true, "orders-archive": false, "orders-dead": false} {
+		stats, _ := s.b.TryStats(s.topic(name))
+		if _, got := stats.Subscriptions[sub]; got != want {
+			t.Errorf("%s: got subscribed = %v, want %v", name, got, want)
+		}
+	}
+	s.Stop()
+}
