@@ -5,6 +5,7 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"strconv"
 	"testing"
 
@@ -13,10 +14,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// A message that ends the process each time does not keep the others from
-// being handled, as several are in work at a time. Such an end is no counted attempt:
-// the cap does not end it, as docs/transports/pulsar.md says; a handler that fails in order does.
-func TestHostDiesOnTheMessage(t *testing.T) {
+// A message that kills the process does not block the others. A crash is not a counted
+// attempt, so the message never reaches the attempt limit.
+func TestHostCrashOverPulsarIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
 	const (
 		good        = 20
@@ -24,7 +24,7 @@ func TestHostDiesOnTheMessage(t *testing.T) {
 	)
 	b := pulsarShared.Broker(t)
 	peer := newPulsarPeer(t, b)
-	topic, dead := topicsOf(t)+"t", topicsOf(t)+"q"
+	topic, dead := rand.Text(), rand.Text()
 	b.CreateSubscription(topic, pulsarSub)
 	var ms []*lib.ProducerMessage
 	for i := range good + 1 {

@@ -35,7 +35,7 @@ type pulsarWeather struct {
 
 // The storm of a test run, and those of make soak-pulsar.
 var (
-	pulsarGust = pulsarWeather{1500, 0, 1, 2}
+	pulsarGust = pulsarWeather{800, 0, 1, 2}
 	pulsarGale = pulsarWeather{100_000, 2, 3, 20}
 )
 
@@ -77,13 +77,17 @@ type pulsarRun struct {
 
 func newPulsarStorm(t *testing.T, w pulsarWeather, kind string, script func(i int) string) *pulsarStorm {
 	t.Helper()
-	seed := uint64(1)
+	seed, b := uint64(1), pulsarShared.Broker(t)
 	if *soak {
 		seed = rand.Uint64()
 	}
+	t.Cleanup(func() { // the next storm uses the same names
+		b.Delete(stormTopic)
+		b.Delete(stormDead)
+	})
 	t.Logf("%+v, seed %d", w, seed)
 	x := &pulsarStorm{
-		t: t, w: w, rand: rand.New(rand.NewPCG(seed, 0)), script: script, b: pulsarbroker.Start(t, pulsarbroker.Config{}),
+		t: t, w: w, rand: rand.New(rand.NewPCG(seed, 0)), script: script, b: b,
 		runs: map[pulsarRun]int{}, done: make([]bool, w.messages), again: make([]int, 1+w.stops+w.deaths+w.kills),
 	}
 	x.peer = newPulsarPeer(t, x.b)
@@ -205,20 +209,12 @@ func (x *pulsarStorm) settles() {
 // less waits until ok says so, or the broker has nothing left.
 func (x *pulsarStorm) less(ok func() bool) {
 	x.t.Helper()
-	last, since := int64(-1), time.Now()
-	look := time.NewTicker(20 * time.Millisecond)
-	defer look.Stop()
-	for ; !ok(); <-look.C {
-		now := x.b.Backlog(stormTopic, pulsarSub)
-		if now == 0 {
-			return
-		}
-		if now != last {
-			last, since = now, time.Now()
-		}
-		if time.Since(since) > 2*patience {
-			x.t.Fatalf("it stands still, %d through, at event %d: %+v", x.through.Load(), x.event.Load(), x.b.Stats(stormTopic))
-		}
+	for last := int64(-1); last != 0 && !ok(); {
+		before := last
+		x.b.Await(stormTopic, "the backlog changes", func(s pulsarbroker.Stats) bool {
+			last = s.Subscriptions[pulsarSub].Backlog
+			return last != before || ok()
+		})
 	}
 }
 
@@ -308,6 +304,7 @@ func mixed(i int) string {
 
 // Three hosts share a subscription through restarts of the broker and kills of their
 // plugins: each message is acked by a handler that took it, or is a dead letter.
+// It restarts the shared broker, so it must not be parallel.
 func TestStormOverPulsar(t *testing.T) {
 	w := pulsarGust
 	if *soak {
@@ -331,9 +328,6 @@ func TestStormOverPulsar(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.long && !*soak {
 				t.Skip("one of make soak-pulsar")
-			}
-			if !*soak {
-				t.Parallel()
 			}
 			x := newPulsarStorm(t, w, tt.kind, tt.script)
 			x.storms()

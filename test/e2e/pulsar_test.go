@@ -6,7 +6,6 @@ package e2e
 
 import (
 	"context"
-	"strings"
 	"testing"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -28,7 +28,6 @@ func pulsarPlugin(t *testing.T) string {
 // pulsarPeer is a client of Pulsar's own library at a broker.
 type pulsarPeer struct {
 	t *testing.T
-	b *pulsarbroker.Broker
 	lib.Client
 }
 
@@ -39,7 +38,7 @@ func newPulsarPeer(t *testing.T, b *pulsarbroker.Broker) *pulsarPeer {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return &pulsarPeer{t, b, c}
+	return &pulsarPeer{t, c}
 }
 
 // put publishes messages to a topic; the broker has them when it returns.
@@ -55,20 +54,15 @@ func (p *pulsarPeer) put(o lib.ProducerOptions, ms ...*lib.ProducerMessage) {
 		p.t.Fatal(err)
 	}
 	defer producer.Close()
-	ctx, cancel := context.WithTimeout(p.t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waittest.Timeout)
 	defer cancel()
 	answers := make(chan error, len(ms))
 	for _, m := range ms {
 		producer.SendAsync(ctx, m, func(_ lib.MessageID, _ *lib.ProducerMessage, err error) { answers <- err })
 	}
 	for range ms {
-		select {
-		case err := <-answers:
-			if err != nil {
-				p.t.Fatal(err)
-			}
-		case <-ctx.Done():
-			p.t.Fatal("the broker does not take what is published")
+		if err := waittest.Receive(p.t, answers); err != nil {
+			p.t.Fatal(err)
 		}
 	}
 }
@@ -81,7 +75,7 @@ func (p *pulsarPeer) read(topic string) map[string]int {
 		p.t.Fatal(err)
 	}
 	defer r.Close()
-	ctx, cancel := context.WithTimeout(p.t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waittest.Timeout)
 	defer cancel()
 	seen := map[string]int{}
 	for r.HasNext() {
@@ -92,11 +86,6 @@ func (p *pulsarPeer) read(topic string) map[string]int {
 		seen[string(m.Payload())]++
 	}
 	return seen
-}
-
-// topicsOf is what the names of a test's own topics begin with.
-func topicsOf(t *testing.T) string {
-	return strings.ToLower(strings.NewReplacer("/", "-", " ", "-", "Test", "").Replace(t.Name())) + "-"
 }
 
 // pulsarEndpoint is an endpoint of a child.
