@@ -1,27 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
 	"context"
+	"crypto/rand"
 	"regexp"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/conform/outside"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
-
-// pluginPath builds the plugin.
-func pluginPath(t *testing.T) string {
-	t.Helper()
-	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt")
-}
 
 // runConformance runs the conformance cases that match only against the broker at
 // address. A proxy cuts the connection, and Paho reads what the plugin publishes.
@@ -32,9 +30,10 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 	set := settings.Settings{URL: settings.URL(cut.URL()), ClientID: plugintest.CaseWord}
 	smallPackets(&set) // make cards covers the default, which is slow
 	change(&set)
-	connectAs(t, "mqtt://"+address, "echo").responder("echo", echo)
+	responder := "echo/" + rand.Text()
+	connectAs(t, "mqtt://"+address, responder).responder(responder, echo)
 	plugintest.Run(t, plugintest.Subject{
-		Path: pluginPath(t), Settings: set, Options: o, Echo: "echo", Wait: servicetest.Limit,
+		Path: pluginPath(t), Settings: set, Options: o, Echo: responder, Wait: servicetest.Limit,
 		Collect: func(ctx context.Context, at plugintest.Place, ready func(), got func(core.Message)) error {
 			return collect(ctx, conform.Place(at), ready, got)
 		},
@@ -45,7 +44,27 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 	}, plugintest.Only(regexp.MustCompile(only)))
 }
 
-func TestConformanceOnEmbeddedBroker(t *testing.T) {
+// make cards runs the whole suite on Mosquitto with a persistent session, at QoS 0 and
+// 1. This test adds the cases that need hooks, and those that other settings affect.
+func TestConformance(t *testing.T) {
 	t.Parallel()
-	runConformance(t, embed(t, false).address, keptSession, settings.SubscribeOptions{}, "")
+	// The suite publishes bursts that exceed the default queue limit.
+	address := mosquitto.Start(t, mosquitto.Config{Quiet: true}).Address()
+	for _, tt := range []struct {
+		name, address string
+		set           func(*settings.Settings)
+		o             settings.SubscribeOptions
+		only          string
+	}{
+		{"persistent session", address, keptSession, settings.SubscribeOptions{}, "^(request/|unsettled/(void|disconnect))"},
+		{"clean session", address, cleanSession, settings.SubscribeOptions{}, "^(inspect|unsettled|stop)/"},
+		{"QoS 2", address, keptSession, settings.SubscribeOptions{QoS: new(2)}, "^(settle|copy|unsettled)/"},
+		{"ordered acks", address, func(s *settings.Settings) { keptSession(s); s.OrderedAcks = true }, settings.SubscribeOptions{}, "^(settle|unsettled)/"},
+		{"embedded broker", embed(t, false).address, keptSession, settings.SubscribeOptions{}, "^(settle/(ack|order|random-order)$|publish/(receipts|order|headers-repeats)$|unsettled/)"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			runConformance(t, tt.address, tt.set, tt.o, tt.only)
+		})
+	}
 }

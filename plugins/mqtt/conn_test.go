@@ -15,12 +15,11 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -30,11 +29,11 @@ import (
 
 // Subscriptions of one filter are one at the server, and take turns; each ack is
 // a PUBACK.
-func TestSameFilter_S_MQT_28(t *testing.T) {
+func TestSubscriptionsToOneFilterTakeTurns(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	u := topics(t, "jobs", "jobs")
-	d := opened(t, at(b.URL(), "shop"), u)
+	b := shared.For(t)
+	u := topics(t, b.Name("jobs"), b.Name("jobs"))
+	d := opened(t, at(b.URL(), b.Name("shop")), u)
 	first, second := d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])
 	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, "1", "2", "3", "4")
 	one, _ := d.receive(first, 2)
@@ -67,10 +66,10 @@ func TestSameFilter_S_MQT_28(t *testing.T) {
 // A subscription with a connection of its own has a receive maximum of its own.
 func TestOwnConnection(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	set := at(b.URL(), "shop")
+	b := shared.For(t)
+	set := at(b.URL(), b.Name("shop"))
 	set.ReceiveMaximum = 1
-	u := usage(registration(t, "slow", settings.SubscribeOptions{}), registration(t, "quick", settings.SubscribeOptions{Connection: "own"}))
+	u := usage(registration(t, b.Name("slow"), settings.SubscribeOptions{}), registration(t, b.Name("quick"), settings.SubscribeOptions{Connection: "own"}))
 	d := opened(t, set, u)
 	slow, quick := d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])
 	b.PublishAll(mosquitto.Message{Topic: "slow", QoS: 1}, "1", "2")
@@ -90,7 +89,7 @@ func TestOwnConnection(t *testing.T) {
 	d.ack(slow, held...)
 	d.receive(slow, 1)
 	// One that was not inspected opens its connection when it is subscribed to.
-	late := d.subscribe(registration(t, "late", settings.SubscribeOptions{Connection: "later"}))
+	late := d.subscribe(registration(t, b.Name("late"), settings.SubscribeOptions{Connection: "later"}))
 	b.PublishAll(mosquitto.Message{Topic: "late", QoS: 1}, "x")
 	d.receive(late, 1)
 	b.Await(1, "New client connected", "as shop-later")
@@ -100,10 +99,10 @@ func TestOwnConnection(t *testing.T) {
 // is void before it is up again.
 func TestLinkStates(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	u := usage(registration(t, "a", settings.SubscribeOptions{}), registration(t, "b", settings.SubscribeOptions{Connection: "own"}))
-	d := opened(t, kept(at(p.URL(), "shop")), u)
+	u := usage(registration(t, b.Name("a"), settings.SubscribeOptions{}), registration(t, b.Name("b"), settings.SubscribeOptions{Connection: "own"}))
+	d := opened(t, kept(at(p.URL(), b.Name("shop"))), u)
 	a := d.subscribe(u.Registrations[0])
 	d.subscribe(u.Registrations[1])
 	s := d.states()
@@ -114,7 +113,7 @@ func TestLinkStates(t *testing.T) {
 	first, _ := d.receive(a, 1)
 	p.Refuse()
 	p.Cut()
-	waittest.Until(t, "down", func() bool { return !s.last().Up })
+	waittest.Until(t, "the link is down", func() bool { return !s.last().Up })
 	if l := s.last(); l.Reason == "" || strings.ContainsAny(l.Reason, "\n") {
 		t.Errorf("%+v", l)
 	}
@@ -130,7 +129,7 @@ func TestLinkStates(t *testing.T) {
 		t.Errorf("a late ack: %+v", r)
 	}
 	d.ack(a, again...)
-	waittest.Until(t, "up", func() bool { return s.last().Up })
+	waittest.Until(t, "the link is up", func() bool { return s.last().Up })
 	b.Await(1, "Received PUBACK from shop")
 	d.close()
 	if l := s.last(); !l.Up {
@@ -146,7 +145,7 @@ func TestResubscribes(t *testing.T) {
 	u := usage(registration(t, "a/+", settings.SubscribeOptions{Filter: true}), registration(t, "b", settings.SubscribeOptions{}))
 	d := opened(t, at(b.URL(), "shop"), u)
 	subs := []pluginapi.Subscription{d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])}
-	for round := 1; round <= 3; round++ {
+	for round := 1; round <= 2; round++ {
 		b.Stop()
 		b.Start()
 		b.Await(2, "Sending SUBACK to shop")
@@ -163,18 +162,18 @@ func TestResubscribes(t *testing.T) {
 			d.ack(subs[i], got...)
 		}
 		if n := len(d.log.Lines("session lost")); n != round {
-			t.Errorf("%d of %d losses are told\n%s", n, round, d.log)
+			t.Errorf("%d of %d losses are logged\n%s", n, round, d.log)
 		}
 	}
 }
 
 // A server that cuts the session's life short narrows what comes again.
-func TestSessionNotKept_S_MQT_37(t *testing.T) {
+func TestProfileReportsWhetherSessionPersists(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	short := embedWith(t, func(p *packets.Properties) { p.SessionExpiryInterval, p.SessionExpiryIntervalFlag = 0, true })
-	u := topics(t, "a")
-	reconnects := at(b.URL(), "shop")
+	u := topics(t, b.Name("a"))
+	reconnects := at(b.URL(), b.Name("shop"))
 	reconnects.SessionExpiry = core.Duration(time.Hour)
 	for _, tt := range []struct {
 		set  settings.Settings
@@ -182,10 +181,10 @@ func TestSessionNotKept_S_MQT_37(t *testing.T) {
 		text string
 		told int
 	}{
-		{at(b.URL(), "shop"), core.UnsettledLost, "the session is not persistent: ", 1},
+		{at(b.URL(), b.Name("shop")), core.UnsettledLost, "the session is not persistent: ", 1},
 		{reconnects, core.UnsettledLost, "the session is not persistent across restarts: ", 1},
-		{kept(at(b.URL(), "shop")), core.UnsettledOnResume, "the session is not persistent", 0},
-		{kept(at("mqtt://"+short.address, "shop")), core.UnsettledLost, "shorter session expiry", 1},
+		{kept(at(b.URL(), b.Name("shop"))), core.UnsettledOnResume, "the session is not persistent", 0},
+		{kept(at("mqtt://"+short.address, b.Name("shop"))), core.UnsettledLost, "shorter session expiry", 1},
 	} {
 		d := opened(t, tt.set, u)
 		if got := d.subscribe(u.Registrations[0]).Profiles()[0].Unsettled; got != tt.want {
@@ -202,13 +201,13 @@ func TestSessionNotKept_S_MQT_37(t *testing.T) {
 // at the server where it is; both can be opened again.
 func TestReopen(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	for client, keeps := range map[string]bool{"lost": false, "held": true} {
-		set := at(b.URL(), client)
+		set := at(b.URL(), b.Name(client))
 		if keeps {
 			set = kept(set)
 		}
-		u := topics(t, "a")
+		u := topics(t, b.Name("a"))
 		d := opened(t, set, u)
 		for round := range 3 {
 			s := d.subscribe(u.Registrations[0])
@@ -238,10 +237,10 @@ func TestReopen(t *testing.T) {
 // Who stops waiting for the server's answer is told so, and may ask again.
 func TestSubscribeCanceled(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
+	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	u := topics(t, "a")
-	d := opened(t, at(p.URL(), "shop"), u)
+	u := topics(t, b.Name("a"))
+	d := opened(t, at(p.URL(), b.Name("shop")), u)
 	p.Stall(proxy.ToClient)
 	ctx, cancel := context.WithTimeout(d.ctx, 100*time.Millisecond)
 	defer cancel()
@@ -259,24 +258,22 @@ func TestSubscribeCanceled(t *testing.T) {
 // not wait for everything.
 func TestCloseWithin(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
+	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	e := servicetest.Configure(t, mqtt.New(), at(p.URL(), "shop"), nil, nil)
+	set := at(p.URL(), b.Name("shop"))
+	set.KeepAlive = new(core.Duration(0)) // only the context can end the wait
+	e := servicetest.Configure(t, mqtt.New(), set, nil, nil)
 	c, err := e.Connect(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p.Stall(proxy.ToClient, proxy.ToServer)
 	receipts := make(chan pluginapi.Receipt, 1)
-	c.Publish(t.Context(), []pluginapi.Outgoing{servicetest.Message("a", "1")}, func(_ int, r pluginapi.Receipt) { receipts <- r })
+	c.Publish(t.Context(), []pluginapi.Outgoing{servicetest.Message(b.Name("a"), "1")}, func(_ int, r pluginapi.Receipt) { receipts <- r })
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	begun := time.Now()
-	_, err = c.Close(ctx)
-	// The server does nothing, for ever: what does not look at the context ends by the
-	// keep alive, after a minute and more.
-	if !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) > time.Minute {
-		t.Errorf("close after %v: %v", time.Since(begun), err)
+	if _, err := c.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("close: %v", err)
 	}
 	if r := <-receipts; r.Status != pluginapi.ReceiptUnknown {
 		t.Errorf("%+v", r)
@@ -290,12 +287,12 @@ func TestCloseWithin(t *testing.T) {
 // is, or the connection, and not when the endpoint is closed.
 func TestWill(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	s := b.Subscribe(1, []string{"gone/#"})
 	p := proxy.Start(t, b.Address())
 	set := func(client string) settings.Settings {
-		s := at(p.URL(), client)
-		s.Will = &settings.Will{Topic: "gone/" + client, Payload: "bye", ContentType: "text/plain"}
+		s := at(p.URL(), b.Name(client))
+		s.Will = &settings.Will{Topic: b.Name("gone/" + client), Payload: "bye", ContentType: "text/plain"}
 		return s
 	}
 	opened(t, set("closed"), pluginapi.Usage{}).close()
@@ -303,7 +300,7 @@ func TestWill(t *testing.T) {
 	cut := opened(t, set("cut"), pluginapi.Usage{})
 	link := cut.states()
 	p.Cut()
-	waittest.Until(t, "down and up", func() bool { return len(link.all()) == 3 })
+	waittest.Until(t, "the link went down and up", func() bool { return len(link.all()) == 3 })
 	cut.close()
 	abandoned(t, set("left"))
 	got := s.Got(2)

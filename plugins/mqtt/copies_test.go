@@ -27,18 +27,18 @@ func copyOf(x *pluginapi.Delivery, to string, purpose pluginapi.Purpose) plugina
 }
 
 // A copy has its delivery's QoS, at least 1, and what is left of its expiry; a dead
-// letter does not expire; neither is retained (S-MQT-14).
+// letter does not expire; neither is retained.
 func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	d := connectAs(t, b.URL(), "svc")
-	s := d.subscribe(registration(t, "in", settings.SubscribeOptions{QoS: new(2)}))
+	b := shared.For(t)
+	d := connectAs(t, b.URL(), b.Name("svc"))
+	s := d.subscribe(registration(t, b.Name("in"), settings.SubscribeOptions{QoS: new(2)}))
 	watch := b.Subscribe(2, []string{"retry", "dead"})
 	for qos := range 3 {
 		b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: qos, Retain: true, Expiry: 600})
 		x := d.one(s)
 		for topic, purpose := range map[string]pluginapi.Purpose{"retry": pluginapi.PurposeRetry, "dead": pluginapi.PurposeDeadLetter} {
-			d.confirmed(copyOf(&x, topic, purpose))
+			d.confirmed(copyOf(&x, b.Name(topic), purpose))
 			got := watch.Messages(1)[0]
 			expires := topic == "retry"
 			if got.Topic != topic || got.QoS != max(qos, 1) || got.Retain || (got.Expiry > 0) != expires || got.Expiry > 600 {
@@ -50,7 +50,7 @@ func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
 		t.Errorf("retained: %v", late)
 	}
 	x := pluginapi.Delivery{Message: core.Message{Payload: []byte("x")}, Carry: []byte("of another transport")}
-	d.confirmed(copyOf(&x, "retry", pluginapi.PurposeRetry))
+	d.confirmed(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry))
 	if got := watch.Messages(1)[0]; got.QoS != 1 || got.Expiry != 0 {
 		t.Errorf("a foreign delivery's copy has QoS %d, expiry %d", got.QoS, got.Expiry)
 	}
@@ -60,9 +60,9 @@ func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
 // letter leaves.
 func TestCopyOfExpired(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	d := connectAs(t, b.URL(), "svc")
-	s := d.subscribe(registration(t, "in", settings.SubscribeOptions{}))
+	b := shared.For(t)
+	d := connectAs(t, b.URL(), b.Name("svc"))
+	s := d.subscribe(registration(t, b.Name("in"), settings.SubscribeOptions{}))
 	watch := b.Subscribe(1, []string{"retry", "dead"})
 	b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: 1, Expiry: 600})
 	x := d.one(s)
@@ -72,16 +72,16 @@ func TestCopyOfExpired(t *testing.T) {
 	}
 	life.Deadline = time.Now().UnixMilli() // it is over
 	x.Carry = carry.Append(nil, &life)
-	d.confirmed(copyOf(&x, "retry", pluginapi.PurposeRetry), copyOf(&x, "dead", pluginapi.PurposeDeadLetter))
+	d.confirmed(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry), copyOf(&x, b.Name("dead"), pluginapi.PurposeDeadLetter))
 	servicetest.Expect(t, "messages", watch.Rest(), "dead x")
 	waittest.Until(t, "the expired copy is logged", func() bool { return len(d.log.Lines("level=WARN", "expired")) > 0 })
-	if lines := d.log.Lines("level=WARN", "expired"); len(lines) != 1 || !strings.Contains(lines[0], "topic=retry") {
+	if lines := d.log.Lines("level=WARN", "expired"); len(lines) != 1 || !strings.Contains(lines[0], "topic="+b.Name("retry")) {
 		t.Errorf("log %v", lines)
 	}
 }
 
-// S-MQT-25, S-MQT-07: the copy of a delivery that comes again is not sent; that of
-// one which was acked, or is gone, is the only one left, and is.
+// The copy of a message that the broker will redeliver is not sent. The copy of an
+// acked or lost message is sent, because nothing else is left of it.
 func TestCopiesOverReconnect(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -91,13 +91,14 @@ func TestCopiesOverReconnect(t *testing.T) {
 	}{
 		"comes again": {keptSession, false, false},
 		"acked":       {keptSession, true, true},
-		"gone":        {func(*settings.Settings) {}, false, true},
+		"gone":        {cleanSession, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := mosquitto.Start(t, mosquitto.Config{})
+			t.Parallel()
+			b := shared.For(t)
 			p := proxy.Start(t, b.Address())
-			d := connectAs(t, p.URL(), "svc", tt.change)
-			s := d.subscribe(registration(t, "in", settings.SubscribeOptions{}))
+			d := connectAs(t, p.URL(), b.Name("svc"), tt.change)
+			s := d.subscribe(registration(t, b.Name("in"), settings.SubscribeOptions{}))
 			watch := b.Subscribe(1, []string{"retry"})
 			b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: 1})
 			x := d.one(s)
@@ -115,9 +116,9 @@ func TestCopiesOverReconnect(t *testing.T) {
 			p.Cut()
 			<-down // what is written before may have arrived
 			waiting := make(chan pluginapi.Receipt, 1)
-			d.conn.Publish(d.ctx, []pluginapi.Outgoing{copyOf(&x, "retry", pluginapi.PurposeRetry)}, func(_ int, r pluginapi.Receipt) { waiting <- r })
+			d.conn.Publish(d.ctx, []pluginapi.Outgoing{copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry)}, func(_ int, r pluginapi.Receipt) { waiting <- r })
 			p.Resume()
-			later := func() pluginapi.Receipt { return d.publish(copyOf(&x, "retry", pluginapi.PurposeRetry))[0] }
+			later := func() pluginapi.Receipt { return d.publish(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry))[0] }
 			for i, r := range []pluginapi.Receipt{<-waiting, later()} {
 				if confirmed := r.Status == pluginapi.ReceiptConfirmed; confirmed != tt.sent || !confirmed && !r.Fault.Transient {
 					t.Errorf("copy %d: %d %v", i, r.Status, r.Fault)
@@ -136,12 +137,12 @@ func TestCopiesOverReconnect(t *testing.T) {
 // the one is known where the other is.
 func TestCopiesOfOwnConnection(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	d := connectAs(t, b.URL(), "svc")
-	s := d.subscribe(registration(t, "in", settings.SubscribeOptions{Connection: "own"}))
+	b := shared.For(t)
+	d := connectAs(t, b.URL(), b.Name("svc"))
+	s := d.subscribe(registration(t, b.Name("in"), settings.SubscribeOptions{Connection: "own"}))
 	b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: 1})
 	x := d.one(s)
-	d.confirmed(copyOf(&x, "retry", pluginapi.PurposeRetry), servicetest.Message("other", "y"), copyOf(&x, "retry", pluginapi.PurposeRetry))
+	d.confirmed(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry), servicetest.Message(b.Name("other"), "y"), copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry))
 	if n := len(b.Await(2, "Received PUBLISH from svc-own")); n != 2 {
 		t.Errorf("%d copies over the delivery's own connection", n)
 	}

@@ -64,9 +64,9 @@ func TestConfigureRefuses(t *testing.T) {
 		{"two passwords", `{` + id + `"url":"mqtt://ann:x@broker","password":"y"}`, []string{"password: url"}},
 		{"a control character", `{"url":"mqtt://broker","client_id":"a\u0007","username":"b\u0000"}`, []string{"client_id: U+0007", "username: U+0000"}},
 		{"a control character in url", `{` + id + `"url":"mqtt://a%07@broker"}`, []string{"url: U+0007"}},
-		{"S-MQT-33, negative", `{` + url + `"keep_alive":"-1s"}`, []string{"keep_alive: -1s; 65535"}},
-		{"S-MQT-33, half", `{` + url + `"keep_alive":"1500ms"}`, []string{"keep_alive: 1.5s; 65535"}},
-		{"S-MQT-33, large", `{` + url + `"keep_alive":"65536s"}`, []string{"keep_alive: 18h12m16s; 65535"}},
+		{"a negative keep-alive", `{` + url + `"keep_alive":"-1s"}`, []string{"keep_alive: -1s; 65535"}},
+		{"a fractional keep-alive", `{` + url + `"keep_alive":"1500ms"}`, []string{"keep_alive: 1.5s; 65535"}},
+		{"a long keep-alive", `{` + url + `"keep_alive":"65536s"}`, []string{"keep_alive: 18h12m16s; 65535"}},
 		{"a fraction", `{` + url + `"session_expiry":"1.5s"}`, []string{"session_expiry: 1.5s; whole seconds; 4294967294"}},
 		{"for ever", `{` + url + `"session_expiry":"4294967295s"}`, []string{"session_expiry: 4294967294"}},
 		{"limits", `{` + url + `"max_packet_size":100,"receive_maximum":0,"publish_window":65536,"qos0_queue":0,"connect_timeout":"1ms"}`,
@@ -124,7 +124,7 @@ func TestConfigureTakes(t *testing.T) {
 	for _, s := range []string{
 		`"url":"mqtt://broker"`, `"url":"MQTT://broker:1883/"`, `"url":"mqtts://broker.example"`, `"url":"mqtt://[::1]"`, `"url":"mqtts://[::1]:8884"`,
 		`"url":"mqtt://ann@127.0.0.1","keep_alive":"0s"`, `"url":"mqtt://ann:p%40ss%2F@broker","keep_alive":"65535s"`, `"url":"mqtt://broker","password":"x"`,
-		`"url":"mqtts://broker","tls_cert":"a.pem","tls_key":"b.pem","tls_ca":"c.pem","tls_server_name":"d"`, // S-MQT-33: files are read when it connects
+		`"url":"mqtts://broker","tls_cert":"a.pem","tls_key":"b.pem","tls_ca":"c.pem","tls_server_name":"d"`, // files are read when it connects
 		`"url":"mqtts://broker","keep_alive":"1s"`,
 		`"url":"mqtt://broker","clean_start":false,"session_expiry":"4294967294s","will":{"topic":"gone","qos":0}`,
 	} {

@@ -18,12 +18,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
-	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
@@ -101,23 +100,16 @@ func guideScript(t *testing.T, b *mosquitto.Broker, name string) *script {
 	return s
 }
 
-// line is the next one that the script prints, "" at its end.
+// line returns the next line that the script prints, or "" at its end.
 func (s *script) line() string {
 	s.t.Helper()
-	select {
-	case line := <-s.lines:
-		return line
-	case <-time.After(servicetest.Limit):
-		s.t.Fatal("the script prints nothing")
-		return ""
-	}
+	return waittest.Receive(s.t, s.lines)
 }
 
 // guideEndpoint attaches the plugin to a service.
 func guideEndpoint(t *testing.T, s *servicetest.Service, b *mosquitto.Broker, client string) *host.Endpoint {
 	t.Helper()
-	path := programtest.Path(t, "github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt")
-	return s.Endpoint(client, host.Plugin{Name: "mqtt", Path: path}, settings.Settings{URL: settings.URL(b.URL()), ClientID: client})
+	return s.Endpoint(client, host.Plugin{Name: "mqtt", Path: pluginPath(t)}, at(b.URL(), client))
 }
 
 func TestGuideFirstSteps(t *testing.T) {

@@ -3,18 +3,45 @@
 package mqtt_test
 
 import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
+// atExit stops what the tests share.
+var atExit []func()
+
 func TestMain(m *testing.M) {
-	paralleltest.AtMost(4)
-	leaktest.Main(m)
+	paralleltest.AtMost(8)
+	os.Exit(leaktest.Run(m, atExit...))
+}
+
+// pluginPath builds the plugin.
+func pluginPath(t *testing.T) string {
+	t.Helper()
+	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt")
+}
+
+// killPlugin ends the process that a line of the log tells of as kill -9 does.
+func killPlugin(t *testing.T, line string) {
+	t.Helper()
+	var pid int
+	_, rest, _ := strings.Cut(line, " pid=")
+	if _, err := fmt.Sscan(rest, &pid); err != nil || pid <= 1 {
+		t.Fatalf("no process in %q: %v", line, err)
+	}
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // kept are settings with a session that the server keeps.

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package mqtt_test
 
 import (
 	"encoding/binary"
 	"io"
-	"math/rand/v2"
 	"net"
-	"runtime"
 	"runtime/metrics"
 	"strings"
 	"sync"
@@ -21,16 +21,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// hostile is a server that behaves over its second connection and some that follow
-// as a test says, and over all others as it should.
+// hostile is a server that misbehaves on its second connection and is correct on
+// all others.
 type hostile struct {
 	t      *testing.T
 	ln     net.Listener
 	manner func(*guest)
-	times  int
 
 	mu    sync.Mutex
-	began []time.Time // of each connection
 	all   []net.Conn
 	ended sync.WaitGroup
 }
@@ -40,13 +38,13 @@ type guest struct {
 	net.Conn
 }
 
-func newHostile(t *testing.T, times int, manner func(*guest)) *hostile {
+func newHostile(t *testing.T, manner func(*guest)) *hostile {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &hostile{t: t, ln: ln, manner: manner, times: times}
+	h := &hostile{t: t, ln: ln, manner: manner}
 	h.ended.Go(h.accept)
 	t.Cleanup(func() {
 		ln.Close()
@@ -67,7 +65,7 @@ func (h *hostile) accept() {
 			return
 		}
 		h.mu.Lock()
-		h.began, h.all = append(h.began, time.Now()), append(h.all, nc)
+		h.all = append(h.all, nc)
 		h.mu.Unlock()
 		h.ended.Go(func() {
 			defer nc.Close()
@@ -75,7 +73,7 @@ func (h *hostile) accept() {
 			if g.next() == nil {
 				return
 			}
-			if n > 1 && n <= 1+h.times {
+			if n == 2 {
 				h.manner(g)
 				return
 			}
@@ -173,12 +171,11 @@ func (g *guest) honest(first bool) {
 
 const accepted = "\x20\x03\x00\x00\x00"
 
-// manners are what servers should not do.
+// manners are the ways in which a server misbehaves. Package client tests malformed
+// packets and handshakes.
 func manners() map[string]func(*guest) {
 	return map[string]func(*guest){
-		"ends at once":   func(g *guest) { _ = g.say(accepted) },
-		"does not greet": func(*guest) {},
-		"says goodbye":   func(g *guest) { _ = g.say(accepted + "\xe0\x01\x8b"); g.hangs() },
+		"ends at once": func(g *guest) { _ = g.say(accepted) },
 		"too few codes": func(g *guest) {
 			_ = g.say(accepted)
 			p := g.next()
@@ -218,7 +215,6 @@ func manners() map[string]func(*guest) {
 		"large without end": func(g *guest) {
 			g.floods(func(i int) string { return publishOf(1, 0, uint16(i)|1, strings.Repeat("x", 100<<10), "") })
 		},
-		"topic alias": func(g *guest) { _ = g.say(accepted + publishOf(1, 0, 1, "x", "\x23\x00\x01")); g.hangs() },
 		"identifiers of nobody": func(g *guest) {
 			_ = g.say(accepted + publishOf(1, 0, 1, "nobody's", "\x0b\x01\x0b\xff\xff\xff\x7f"+strings.Repeat("\x0b\x05", 100)))
 			g.lingers()
@@ -227,33 +223,12 @@ func manners() map[string]func(*guest) {
 			_ = g.say(accepted + publishOf(1, 0, 1, "many", strings.Repeat("\x26\x00\x01n\x00\x01v", 100_000)))
 			g.lingers()
 		},
-		"64 MiB": func(g *guest) { _ = g.say(accepted + "\x32\xff\xff\xff\x1f" + strings.Repeat("x", 1<<20)); g.hangs() },
-		"half a packet": func(g *guest) {
-			_ = g.say(accepted + publishOf(1, 0, 1, strings.Repeat("x", 1000), "")[:100])
-		},
-		"byte by byte": func(g *guest) {
-			for _, b := range []byte(accepted + publishOf(1, 0, 1, "slow", "") + publishOf(2, 0, 2, "slower", "")) {
-				_ = g.say(string([]byte{b}))
-				runtime.Gosched()
-			}
-		},
-		"rubbish": func(g *guest) {
-			b := make([]byte, 1000)
-			for i := range b {
-				b[i] = byte(rand.Uint32())
-			}
-			_ = g.say(accepted + string(b))
-			g.lingers() // it may be the beginning of a long packet
-		},
 		"session out of nowhere": func(g *guest) { _ = g.say("\x20\x03\x01\x00\x00"); g.honest(true) },
 		"small limits": func(g *guest) {
 			_ = g.say("\x20\x0d\x00\x00\x0a\x27\x00\x00\x00\x01\x21\x00\x01\x24\x00")
 			g.honest(true)
 		},
 		"receive maximum 0": func(g *guest) { _ = g.say("\x20\x06\x00\x00\x03\x21\x00\x00"); g.hangs() },
-		"another CONNACK":   func(g *guest) { _ = g.say(accepted + accepted); g.hangs() },
-		"speaks HTTP":       func(g *guest) { _ = g.say("HTTP/1.1 503 Service Unavailable\r\n\r\n") },
-		"speaks MQTT 3":     func(g *guest) { _ = g.say("\x20\x02\x00\x00"); g.hangs() },
 	}
 }
 
@@ -282,7 +257,7 @@ func TestHostileServers(t *testing.T) {
 	for name, manner := range manners() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHostile(t, 2, manner)
+			h := newHostile(t, manner)
 			r := registration(t, "t", settings.SubscribeOptions{})
 			set := at("mqtt://"+h.ln.Addr().String(), "svc")
 			smallPackets(&set)

@@ -61,7 +61,7 @@ func finds(got []pluginapi.Finding, warning bool, words string) string {
 
 // What a subscription can do depends on its QoS, its kind of name, and whether
 // the server keeps the session.
-func TestInspectProfiles_S_MQT_37(t *testing.T) {
+func TestInspectProfiles(t *testing.T) {
 	kept := kept(nowhere())
 	resumed := nowhere()
 	resumed.SessionExpiry = core.Duration(3600e9)
@@ -109,8 +109,8 @@ func TestInspectProfiles_S_MQT_37(t *testing.T) {
 
 // Copies of what a filter delivers need a destination: the engine refuses the
 // rest.
-func TestInspectFilters_S_MQT_17_S_MQT_41(t *testing.T) {
-	for row, o := range map[string]settings.SubscribeOptions{"S-MQT-17": {Filter: true}, "S-MQT-41": {Filter: true, Group: "g"}} {
+func TestInspectFilterNeedsRetryDestination(t *testing.T) {
+	for row, o := range map[string]settings.SubscribeOptions{"filter": {Filter: true}, "shared filter": {Filter: true, Group: "g"}} {
 		got := configure(t, nowhere()).Inspect(usage(registration(t, "a/+", o))).Registrations[0]
 		for _, p := range []core.Policy{{}, {MaxAttempts: 3}} {
 			found := core.Check(p, got.Profiles, core.Route{}, core.Route{}, core.Declared{Cap: p.MaxAttempts > 0})
@@ -128,8 +128,8 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		o         settings.SubscribeOptions
 		words     string // of the finding
 	}{
-		{"S-MQT-21, +", "a/+", settings.SubscribeOptions{}, "name; a/+; filter: true"},
-		{"S-MQT-21, #", "#", settings.SubscribeOptions{}, "name; #; filter: true"},
+		{"+ in a topic", "a/+", settings.SubscribeOptions{}, "name; a/+; filter: true"},
+		{"# in a topic", "#", settings.SubscribeOptions{}, "name; #; filter: true"},
 		{"no name", "", settings.SubscribeOptions{}, "name; empty"},
 		{"no filter", "", filter, "name; empty"},
 		{"a long name", strings.Repeat("n", 1<<16), settings.SubscribeOptions{}, "name; 65536 bytes; 65535"},
@@ -138,9 +138,9 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		{"a part of a level", "a/b+", filter, "name; a/b+; whole levels"},
 		{"a group in the name", "$share/g/a", settings.SubscribeOptions{}, "name; $share/g/a; option group"},
 		{"a group in the filter", "$share/g/a/+", filter, "name; $share/g/a/+; option group"},
-		{"S-MQT-22, /", "a", settings.SubscribeOptions{Group: "g/h"}, "group; g/h; without /"},
-		{"S-MQT-22, +", "a", settings.SubscribeOptions{Group: "g+"}, "group; g+; without /"},
-		{"S-MQT-22, #", "a/+", settings.SubscribeOptions{Filter: true, Group: "#"}, "group; #; without /"},
+		{"/ in a group", "a", settings.SubscribeOptions{Group: "g/h"}, "group; g/h; without /"},
+		{"+ in a group", "a", settings.SubscribeOptions{Group: "g+"}, "group; g+; without /"},
+		{"# in a group", "a/+", settings.SubscribeOptions{Filter: true, Group: "#"}, "group; #; without /"},
 		{"nothing local in a group", "a", settings.SubscribeOptions{Group: "g", NoLocal: true}, "no_local; a; g; remove"},
 		{"a bad connection", "a", settings.SubscribeOptions{Connection: "x\x00"}, "connection; U+0000; client id"},
 		{"QoS 3", "a", settings.SubscribeOptions{QoS: new(3)}, "qos; at most 2"},
@@ -157,7 +157,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	empty := pluginapi.Registration{Name: "a", Options: pluginapi.NewOptions([]byte(`{"group":""}`))}
 	got := configure(t, nowhere()).Inspect(usage(empty)).Registrations
 	if wrong := finds(got[0].Findings, false, "group; at least 1"); wrong != "" {
-		t.Errorf("S-MQT-22, empty: %s", wrong)
+		t.Errorf("empty group: %s", wrong)
 	}
 }
 
@@ -166,7 +166,7 @@ var collision = [...]string{"t/4458", "t/78842"}
 
 // A connection subscribes to a filter once: its subscriptions take turns, and
 // must want the same of the server.
-func TestInspectSameFilter_S_MQT_28(t *testing.T) {
+func TestInspectSameFilter(t *testing.T) {
 	plain := settings.SubscribeOptions{}
 	for _, tt := range []struct {
 		name          string
@@ -211,7 +211,7 @@ func TestInspectShares(t *testing.T) {
 }
 
 // Who gets what is published to a topic.
-func TestInspectDestinations_S_MQT_20(t *testing.T) {
+func TestInspectDestinations(t *testing.T) {
 	filter := func(o settings.SubscribeOptions) settings.SubscribeOptions { o.Filter = true; return o }
 	plain := settings.SubscribeOptions{}
 	u := usage(
@@ -292,7 +292,7 @@ func TestInspectPublishing(t *testing.T) {
 	}
 }
 
-func TestInspectRefusesDestinations_S_MQT_23(t *testing.T) {
+func TestInspectRefusesDestinations(t *testing.T) {
 	for _, tt := range []struct{ name, options, words string }{
 		{"", `{}`, "name; empty"},
 		{"a/+", `{}`, "name; a/+; one topic"},

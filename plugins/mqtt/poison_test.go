@@ -6,12 +6,10 @@ package mqtt_test
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
@@ -22,20 +20,16 @@ import (
 // published around it arrives.
 func TestMessageThatEndsConnections(t *testing.T) {
 	t.Parallel()
-	for _, row := range []struct {
-		qos  int
-		kept bool
-	}{{0, false}, {1, false}, {2, false}, {2, true}} {
-		t.Run(fmt.Sprintf("qos %d kept %t", row.qos, row.kept), func(t *testing.T) {
+	for name, row := range map[string]struct {
+		qos     int
+		session func(*settings.Settings)
+	}{"QoS 0": {0, cleanSession}, "QoS 1": {1, cleanSession}, "QoS 2": {2, cleanSession}, "QoS 2, persistent session": {2, keptSession}} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := mosquitto.Start(t, mosquitto.Config{})
+			b := shared.For(t)
 			sub := b.Subscribe(1, []string{"t"})
-			d := connectAs(t, b.URL(), "pub", func(s *settings.Settings) {
-				if row.kept {
-					keptSession(s)
-				}
-			})
-			msgs := outgoing(t, "t", 100, settings.PublishOptions{QoS: new(1)})
+			d := connectAs(t, b.URL(), b.Name("pub"), row.session)
+			msgs := outgoing(t, b.Name("t"), 100, settings.PublishOptions{QoS: new(1)})
 			deep := servicetest.Message(strings.Repeat("a/", 250)+"a", "x")
 			deep.Options = options(t, settings.PublishOptions{QoS: new(row.qos)})
 			msgs[50] = deep
@@ -57,9 +51,9 @@ func TestMessageThatEndsConnections(t *testing.T) {
 // than its subscription is waited for, in a kept session either.
 func TestFilterThatEndsConnections(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	deep, good := registration(t, strings.Repeat("a/", 250)+"a", settings.SubscribeOptions{}), registration(t, "t", settings.SubscribeOptions{})
-	set := at(b.URL(), "svc")
+	b := shared.For(t)
+	deep, good := registration(t, strings.Repeat("a/", 250)+"a", settings.SubscribeOptions{}), registration(t, b.Name("t"), settings.SubscribeOptions{})
+	set := at(b.URL(), b.Name("svc"))
 	keptSession(&set)
 	d := opened(t, set, usage(deep, good))
 	s := d.subscribe(good)
@@ -68,7 +62,7 @@ func TestFilterThatEndsConnections(t *testing.T) {
 	if _, err := d.conn.Subscribe(ctx, deep); err == nil {
 		t.Fatal("the filter is granted")
 	}
-	d.confirmed(outgoing(t, "t", 1, settings.PublishOptions{})...)
+	d.confirmed(outgoing(t, b.Name("t"), 1, settings.PublishOptions{})...)
 	ds, _ := d.receive(s, 1)
 	d.ack(s, ds...)
 }

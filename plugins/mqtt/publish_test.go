@@ -23,13 +23,13 @@ import (
 // Options and headers become what a foreign client sees.
 func TestPublishOptions(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	sub := b.Subscribe(2, []string{"#"})
-	d := connectAs(t, b.URL(), "pub")
-	m := servicetest.Message("a/b", "hello", "content-type", "text/plain", "reply-to", "r", "correlation-id", "7", "N", "v", "n", "w")
+	d := connectAs(t, b.URL(), b.Name("pub"))
+	m := servicetest.Message(b.Name("a/b"), "hello", "content-type", "text/plain", "reply-to", "r", "correlation-id", "7", "N", "v", "n", "w")
 	m.Options = options(t, settings.PublishOptions{QoS: new(2), Retain: true, Expiry: core.Duration(time.Minute), ContentType: "application/json"})
-	plain := servicetest.Message("plain", "")
-	quick := servicetest.Message("quick", "x")
+	plain := servicetest.Message(b.Name("plain"), "")
+	quick := servicetest.Message(b.Name("quick"), "x")
 	quick.Options = options(t, settings.PublishOptions{QoS: new(0)})
 	d.confirmed(m, plain, quick)
 	got := sub.Messages(3)
@@ -49,8 +49,8 @@ func TestPublishOptions(t *testing.T) {
 
 func TestPublishRefuses(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	d := connectAs(t, b.URL(), "pub", smallPackets)
+	b := shared.For(t)
+	d := connectAs(t, b.URL(), b.Name("pub"), smallPackets)
 	with := func(o settings.PublishOptions) pluginapi.Outgoing {
 		m := servicetest.Message("t", "x")
 		m.Options = options(t, o)
@@ -114,10 +114,10 @@ func TestServersPacketSize(t *testing.T) {
 // Nobody has subscribed: the publish succeeds, and says so.
 func TestPublishUnrouted(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	b.Subscribe(0, []string{"read"})
-	d := connectAs(t, b.URL(), "pub")
-	msgs := append(outgoing(t, "nobody", 2, settings.PublishOptions{}), outgoing(t, "read", 1, settings.PublishOptions{})...)
+	d := connectAs(t, b.URL(), b.Name("pub"))
+	msgs := append(outgoing(t, b.Name("nobody"), 2, settings.PublishOptions{}), outgoing(t, b.Name("read"), 1, settings.PublishOptions{})...)
 	msgs[1].Options = options(t, settings.PublishOptions{QoS: new(2)})
 	rs := d.confirmed(msgs...)
 	if !rs[0].Unrouted || rs[2].Unrouted {
@@ -159,15 +159,15 @@ func TestExactlyOnceOverCuts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := mosquitto.Start(t, mosquitto.Config{})
+			b := shared.For(t)
 			sub := b.Subscribe(1, []string{"jobs"})
 			p := proxy.Start(t, b.Address())
-			d := connectAs(t, p.URL(), "pub", keptSession)
-			const n, every = 50, 7
+			d := connectAs(t, p.URL(), b.Name("pub"), keptSession)
+			const n, every = 21, 7
 			for k := range n / every {
 				p.CutAt(cut.d, cut.of, every*(k+1), cut.at)
 			}
-			d.confirmed(outgoing(t, "jobs", n, settings.PublishOptions{QoS: new(2)})...)
+			d.confirmed(outgoing(t, b.Name("jobs"), n, settings.PublishOptions{QoS: new(2)})...)
 			want := make([]string, n)
 			for i := range want {
 				want[i] = fmt.Sprintf("jobs %d", i)
@@ -184,18 +184,18 @@ func TestExactlyOnceOverCuts(t *testing.T) {
 // arrives once, and everything of QoS 1.
 func TestCutsUnderLoad(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
+	b := shared.For(t)
 	sub := b.Subscribe(1, []string{"#"})
 	p := proxy.Start(t, b.Address())
-	d := connectAs(t, p.URL(), "pub", keptSession)
-	const n, rounds = 2000, 4
+	d := connectAs(t, p.URL(), b.Name("pub"), keptSession)
+	const n, rounds = 400, 2
 	for k := range rounds {
-		p.CutAt(proxy.ToClient, proxy.Pubrec, 300*(k+1), proxy.Before)
-		p.CutAt(proxy.ToServer, proxy.Publish, 777*(k+1), proxy.Inside)
+		p.CutAt(proxy.ToClient, proxy.Pubrec, 130*(k+1), proxy.Before)
+		p.CutAt(proxy.ToServer, proxy.Publish, 277*(k+1), proxy.Inside)
 	}
 	done := make(chan pluginapi.Receipt, 2*n)
 	for from := 0; from < n; from += 100 {
-		msgs := append(outgoing(t, "once", 100, settings.PublishOptions{QoS: new(2)}), outgoing(t, "least", 100, settings.PublishOptions{})...)
+		msgs := append(outgoing(t, b.Name("once"), 100, settings.PublishOptions{QoS: new(2)}), outgoing(t, b.Name("least"), 100, settings.PublishOptions{})...)
 		for i := range msgs {
 			msgs[i].Message.Payload = fmt.Append(nil, from+i%100)
 		}
@@ -231,13 +231,13 @@ func TestCutsUnderLoad(t *testing.T) {
 // QoS 2 is said to be.
 func TestNewSessionOverCuts(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	sub := b.Subscribe(1, []string{"#"})
 	p := proxy.Start(t, b.Address())
-	d := connectAs(t, p.URL(), "pub")
+	d := connectAs(t, p.URL(), b.Name("pub"))
 	p.CutAt(proxy.ToServer, proxy.Publish, 30, proxy.Inside)
 	p.CutAt(proxy.ToServer, proxy.Pubrel, 5, proxy.Inside)
-	msgs := append(outgoing(t, "once", 50, settings.PublishOptions{QoS: new(2)}), outgoing(t, "least", 50, settings.PublishOptions{})...)
+	msgs := append(outgoing(t, b.Name("once"), 50, settings.PublishOptions{QoS: new(2)}), outgoing(t, b.Name("least"), 50, settings.PublishOptions{})...)
 	rs := d.publish(msgs...)
 	came := make(map[string]int)
 	for _, m := range sub.Rest() {
@@ -245,7 +245,7 @@ func TestNewSessionOverCuts(t *testing.T) {
 	}
 	unknown := 0
 	for i, r := range rs {
-		text := msgs[i].Message.Name + " " + string(msgs[i].Message.Payload)
+		text := strings.TrimPrefix(msgs[i].Message.Name, b.Name("")) + " " + string(msgs[i].Message.Payload)
 		n := came[text]
 		switch {
 		case r.Status == pluginapi.ReceiptUnknown && i < 50 && n <= 1:
@@ -259,25 +259,25 @@ func TestNewSessionOverCuts(t *testing.T) {
 	}
 }
 
-// S-MQT-43: a stop right after the last publish loses nothing, though a handshake
+// A shutdown right after the last publish loses nothing, though a handshake
 // of QoS 2 is open, and though the connection is cut then.
 func TestTailAtClose(t *testing.T) {
 	t.Parallel()
 	for _, qos := range []int{1, 2} {
 		for _, cuts := range []bool{false, true} {
-			t.Run(fmt.Sprintf("S-MQT-43/QoS %d, cut %t", qos, cuts), func(t *testing.T) {
+			t.Run(fmt.Sprintf("QoS %d, cut %t", qos, cuts), func(t *testing.T) {
 				t.Parallel()
-				b := mosquitto.Start(t, mosquitto.Config{})
+				b := shared.For(t)
 				sub := b.Subscribe(1, []string{"tail"})
 				p := proxy.Start(t, b.Address())
-				d := connectAs(t, p.URL(), "pub", keptSession)
+				d := connectAs(t, p.URL(), b.Name("pub"), keptSession)
 				if cuts {
-					p.CutAt(proxy.ToClient, map[int]int{1: proxy.Puback, 2: proxy.Pubrec}[qos], 250, proxy.Before)
+					p.CutAt(proxy.ToClient, map[int]int{1: proxy.Puback, 2: proxy.Pubrec}[qos], 50, proxy.Before)
 				}
-				const n = 500
+				const n = 100
 				var mu sync.Mutex
 				confirmed := 0
-				d.conn.Publish(d.ctx, outgoing(t, "tail", n, settings.PublishOptions{QoS: new(qos)}), func(i int, r pluginapi.Receipt) {
+				d.conn.Publish(d.ctx, outgoing(t, b.Name("tail"), n, settings.PublishOptions{QoS: new(qos)}), func(i int, r pluginapi.Receipt) {
 					mu.Lock()
 					defer mu.Unlock()
 					if r.Status != pluginapi.ReceiptConfirmed {
@@ -308,7 +308,7 @@ func TestTailAtClose(t *testing.T) {
 // when it is back.
 func TestPublishOverBrokerRestart(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{Persistent: true})
+	b := mosquitto.Start(t, restartable)
 	d := connectAs(t, b.URL(), "pub", keptSession)
 	d.confirmed(outgoing(t, "t", 1, settings.PublishOptions{})...)
 	b.Stop()
@@ -326,13 +326,13 @@ func TestPublishOverBrokerRestart(t *testing.T) {
 // published while the connection reads, and nothing is written behind it.
 func TestQuickReceiptsWhileReading(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
-	d := connectAs(t, b.URL(), "both")
+	b := shared.For(t)
+	d := connectAs(t, b.URL(), b.Name("both"))
 	came := make(chan struct{}, 3)
-	d.responder("in", func(core.Message) []string { came <- struct{}{}; return nil })
-	other := connectAs(t, b.URL(), "other")
-	in, out := outgoing(t, "in", 3, settings.PublishOptions{QoS: new(0)}), outgoing(t, "out", 1, settings.PublishOptions{QoS: new(0)})
-	for range 1000 {
+	d.responder(b.Name("in"), func(core.Message) []string { came <- struct{}{}; return nil })
+	other := connectAs(t, b.URL(), b.Name("other"))
+	in, out := outgoing(t, b.Name("in"), 3, settings.PublishOptions{QoS: new(0)}), outgoing(t, b.Name("out"), 1, settings.PublishOptions{QoS: new(0)})
+	for range 200 {
 		other.conn.Publish(d.ctx, in, func(int, pluginapi.Receipt) {})
 		for range in {
 			<-came

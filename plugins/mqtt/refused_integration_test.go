@@ -77,12 +77,12 @@ func TestGrantedLess(t *testing.T) {
 // Options that do not fit are refused where nothing was inspected, too.
 func TestSubscribeRefuses(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
-	d := opened(t, at(b.URL(), "shop"), pluginapi.Usage{})
-	d.subscribe(registration(t, "a", settings.SubscribeOptions{}))
+	b := shared.For(t)
+	d := opened(t, at(b.URL(), b.Name("shop")), pluginapi.Usage{})
+	d.subscribe(registration(t, b.Name("a"), settings.SubscribeOptions{}))
 	for _, r := range []pluginapi.Registration{
-		registration(t, "a/+", settings.SubscribeOptions{}), registration(t, "a", settings.SubscribeOptions{QoS: new(2)}),
-		registration(t, "b", settings.SubscribeOptions{Group: "g/h"}),
+		registration(t, b.Name("a/+"), settings.SubscribeOptions{}), registration(t, b.Name("a"), settings.SubscribeOptions{QoS: new(2)}),
+		registration(t, b.Name("b"), settings.SubscribeOptions{Group: "g/h"}),
 	} {
 		_, err := d.conn.Subscribe(d.ctx, r)
 		if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultInvalid || f.Transient || f.Diagnostics[0].Fix == "" {
@@ -90,7 +90,7 @@ func TestSubscribeRefuses(t *testing.T) {
 		}
 	}
 	d.close()
-	_, err := d.conn.Subscribe(context.Background(), registration(t, "c", settings.SubscribeOptions{}))
+	_, err := d.conn.Subscribe(context.Background(), registration(t, b.Name("c"), settings.SubscribeOptions{}))
 	if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultClosed {
 		t.Errorf("behind Close: %+v", err)
 	}
@@ -98,7 +98,7 @@ func TestSubscribeRefuses(t *testing.T) {
 
 // The files of TLS are read when the endpoint connects, and what is wrong with them
 // is said by field. Without a CA file the system's authorities count.
-func TestConnectTLS_S_MQT_33(t *testing.T) {
+func TestTLSErrorsNameTheSetting(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{TLS: true, ClientCertificates: true})
 	cert, key := b.Certificate()
@@ -127,4 +127,13 @@ func TestConnectTLS_S_MQT_33(t *testing.T) {
 			t.Errorf("%s: %+v", name, err)
 		}
 	}
+}
+
+func TestPluginProcessTrustsSystemRoots(t *testing.T) {
+	b := mosquitto.Start(t, mosquitto.Config{TLS: true})
+	t.Setenv("SSL_CERT_FILE", b.CA())
+	s := newService(t, b)
+	s.Handle(s.reads("t", 1), servicetest.Always(nil))
+	s.Start()
+	s.stop()
 }

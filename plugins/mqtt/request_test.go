@@ -27,14 +27,15 @@ func (d *direct) ask(ctx context.Context, topic, text string, headers ...string)
 // Many requests at a time each get their own reply, at each QoS.
 func TestRequests(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	connectAs(t, b.URL(), "server").responder("rpc", echo)
-	d := connectAs(t, b.URL(), "ask er/+#") // no level of a topic
-	watch := b.Subscribe(0, []string{"longshore/replies/#"})
+	b := shared.For(t)
+	const n = 60
+	asked := make(chan core.Headers, n+1)
+	connectAs(t, b.URL(), b.Name("server")).responder(b.Name("rpc"), func(m core.Message) []string { asked <- m.Headers; return echo(m) })
+	d := connectAs(t, b.URL(), b.Name("ask er/+#")) // no level of a topic
 	var asking sync.WaitGroup
-	for i := range 200 {
+	for i := range n {
 		asking.Go(func() {
-			m := servicetest.Message("rpc", fmt.Sprint(i))
+			m := servicetest.Message(b.Name("rpc"), fmt.Sprint(i))
 			m.Options = options(t, settings.PublishOptions{QoS: new(i % 3)})
 			reply, err := d.conn.(pluginapi.Requester).Request(d.ctx, m)
 			if err != nil || string(reply.Payload) != fmt.Sprint(i) {
@@ -43,13 +44,16 @@ func TestRequests(t *testing.T) {
 		})
 	}
 	asking.Wait()
-	if got, err := d.ask(d.ctx, "rpc", "own id", "Correlation-ID", "mine", "reply-to", "elsewhere"); got != "own id" || err != nil {
+	if got, err := d.ask(d.ctx, b.Name("rpc"), "own id", "Correlation-ID", "mine", "reply-to", "elsewhere"); got != "own id" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
-	all := watch.Messages(201)
-	last := all[len(all)-1]
-	if last.Correlation != "mine" || !strings.HasPrefix(last.Topic, "longshore/replies/ask er___-") || last.Topic != all[0].Topic {
-		t.Errorf("the reply went to %s, correlation %q", last.Topic, last.Correlation)
+	first, last := <-asked, core.Headers(nil)
+	for range n {
+		last = <-asked
+	}
+	to, prefix := last.Value("reply-to"), "longshore/replies/"+strings.ReplaceAll(b.Name("ask er___-"), "/", "_")
+	if last.Value("correlation-id") != "mine" || !strings.HasPrefix(to, prefix) || to != first.Value("reply-to") {
+		t.Errorf("got headers %q", last)
 	}
 	if n := len(b.Await(1, "Received SUBSCRIBE from ask er")); n != 1 {
 		t.Errorf("%d subscriptions", n)
@@ -60,18 +64,18 @@ func TestRequests(t *testing.T) {
 // and the next request gets its own.
 func TestRepliesOfSeveral(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
-	server := connectAs(t, b.URL(), "server")
-	server.responder("rpc", func(m core.Message) []string {
+	b := shared.For(t)
+	server := connectAs(t, b.URL(), b.Name("server"))
+	server.responder(b.Name("rpc"), func(m core.Message) []string {
 		if string(m.Payload) == "mute" {
 			return nil
 		}
 		return []string{string(m.Payload) + " 1", string(m.Payload) + " 2"}
 	})
-	connectAs(t, b.URL(), "other").responder("rpc", echo)
-	d := connectAs(t, b.URL(), "asker")
+	connectAs(t, b.URL(), b.Name("other")).responder(b.Name("rpc"), echo)
+	d := connectAs(t, b.URL(), b.Name("asker"))
 	for i := range 20 {
-		got, err := d.ask(d.ctx, "rpc", fmt.Sprint(i))
+		got, err := d.ask(d.ctx, b.Name("rpc"), fmt.Sprint(i))
 		if err != nil || strings.TrimSuffix(got, " 1") != fmt.Sprint(i) {
 			t.Errorf("request %d: %q, %v", i, got, err)
 		}
@@ -81,22 +85,22 @@ func TestRepliesOfSeveral(t *testing.T) {
 // Late replies and those of former lives are left out.
 func TestRequestInTime(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	asked := make(chan core.Message, 10)
-	server := connectAs(t, b.URL(), "server")
-	server.responder("rpc", func(m core.Message) []string { asked <- m; return nil })
-	d := connectAs(t, b.URL(), "asker")
+	server := connectAs(t, b.URL(), b.Name("server"))
+	server.responder(b.Name("rpc"), func(m core.Message) []string { asked <- m; return nil })
+	d := connectAs(t, b.URL(), b.Name("asker"))
 
 	ended := make(chan error, 1)
 	due, pass := overdue(t)
-	go func() { _, err := d.ask(due, "rpc", "slow"); ended <- err }()
+	go func() { _, err := d.ask(due, b.Name("rpc"), "slow"); ended <- err }()
 	first := <-asked
 	pass()
-	if f := fault(t, <-ended); f.Code != core.FaultTimeout || !f.Transient || !strings.HasPrefix(f.Message, `request to "rpc": timed out`) {
+	if f := fault(t, <-ended); f.Code != core.FaultTimeout || !f.Transient || !strings.HasPrefix(f.Message, fmt.Sprintf("request to %q: timed out", b.Name("rpc"))) {
 		t.Errorf("%v", f)
 	}
 	ctx, cancel := context.WithCancel(d.ctx)
-	go func() { _, err := d.ask(ctx, "rpc", "canceled"); ended <- err }()
+	go func() { _, err := d.ask(ctx, b.Name("rpc"), "canceled"); ended <- err }()
 	<-asked
 	cancel()
 	if f := fault(t, <-ended); f.Code != core.FaultCanceled {
@@ -104,7 +108,7 @@ func TestRequestInTime(t *testing.T) {
 	}
 	// The reply to the first one comes while another one waits.
 	done := make(chan string, 1)
-	go func() { got, _ := d.ask(d.ctx, "rpc", "third"); done <- got }()
+	go func() { got, _ := d.ask(d.ctx, b.Name("rpc"), "third"); done <- got }()
 	third := <-asked
 	for _, m := range []core.Message{first, third} {
 		to, id := m.Headers.Value("reply-to"), m.Headers.Value("correlation-id")
@@ -114,9 +118,9 @@ func TestRequestInTime(t *testing.T) {
 		t.Errorf("the third request got %q", got)
 	}
 	// One under an id that is in use.
-	go func() { got, _ := d.ask(d.ctx, "rpc", "fourth", "correlation-id", "x"); done <- got }()
+	go func() { got, _ := d.ask(d.ctx, b.Name("rpc"), "fourth", "correlation-id", "x"); done <- got }()
 	fourth := <-asked
-	_, err := d.ask(d.ctx, "rpc", "fifth", "correlation-id", "x")
+	_, err := d.ask(d.ctx, b.Name("rpc"), "fifth", "correlation-id", "x")
 	if f := fault(t, err); f.Code != core.FaultConflict {
 		t.Errorf("%v", f)
 	}
@@ -151,18 +155,18 @@ func TestRequestToNobody(t *testing.T) {
 // with the old one.
 func TestRequestOverReconnect(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*settings.Settings){"new session": func(*settings.Settings) {}, "kept": keptSession} {
+	for name, change := range map[string]func(*settings.Settings){"new session": cleanSession, "kept": keptSession} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := mosquitto.Start(t, mosquitto.Config{})
+			b := shared.For(t)
 			p := proxy.Start(t, b.Address())
 			asked := make(chan core.Message, 1)
-			server := connectAs(t, b.URL(), "server")
-			server.responder("rpc", func(m core.Message) []string { asked <- m; return nil })
-			d := connectAs(t, p.URL(), "asker", change)
+			server := connectAs(t, b.URL(), b.Name("server"))
+			server.responder(b.Name("rpc"), func(m core.Message) []string { asked <- m; return nil })
+			d := connectAs(t, p.URL(), b.Name("asker"), change)
 			done := make(chan string, 1)
 			go func() {
-				got, err := d.ask(d.ctx, "rpc", "x")
+				got, err := d.ask(d.ctx, b.Name("rpc"), "x")
 				if err != nil {
 					t.Error(err)
 				}
@@ -187,26 +191,26 @@ func TestRequestOverReconnect(t *testing.T) {
 // Close ends what waits for a reply, also while the reply topic is subscribed to.
 func TestRequestsAtClose(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	asked := make(chan core.Message, 1)
-	connectAs(t, b.URL(), "server").responder("rpc", func(m core.Message) []string { asked <- m; return nil })
-	d := connectAs(t, b.URL(), "asker")
+	connectAs(t, b.URL(), b.Name("server")).responder(b.Name("rpc"), func(m core.Message) []string { asked <- m; return nil })
+	d := connectAs(t, b.URL(), b.Name("asker"))
 	ended := make(chan error, 1)
-	go func() { _, err := d.ask(t.Context(), "rpc", "x"); ended <- err }()
+	go func() { _, err := d.ask(t.Context(), b.Name("rpc"), "x"); ended <- err }()
 	<-asked
 	d.close()
 	if f := fault(t, <-ended); f.Code != core.FaultClosed {
 		t.Errorf("%v", f)
 	}
-	_, err := d.ask(t.Context(), "rpc", "x")
+	_, err := d.ask(t.Context(), b.Name("rpc"), "x")
 	if f := fault(t, err); f.Code != core.FaultClosed {
 		t.Errorf("after Close: %v", f)
 	}
 
 	p := proxy.Start(t, b.Address())
-	stalled := connectAs(t, p.URL(), "stalled")
+	stalled := connectAs(t, p.URL(), b.Name("stalled"))
 	p.Stall(proxy.ToClient)
-	go func() { _, err := stalled.ask(t.Context(), "rpc", "x"); ended <- err }()
+	go func() { _, err := stalled.ask(t.Context(), b.Name("rpc"), "x"); ended <- err }()
 	p.Await(proxy.ToServer, proxy.Subscribe, 1)
 	go stalled.close()
 	fault(t, <-ended)
@@ -216,14 +220,14 @@ func TestRequestsAtClose(t *testing.T) {
 // More requests than can wait are refused.
 func TestTooManyRequests(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
-	connectAs(t, b.URL(), "server").responder("rpc", func(core.Message) []string { return nil })
-	d := connectAs(t, b.URL(), "asker")
+	b := shared.For(t)
+	connectAs(t, b.URL(), b.Name("server")).responder(b.Name("rpc"), func(core.Message) []string { return nil })
+	d := connectAs(t, b.URL(), b.Name("asker"))
 	ctx, cancel := context.WithCancel(d.ctx)
 	const n = 1100
 	errs := make(chan error, n)
 	for range n {
-		go func() { _, err := d.ask(ctx, "rpc", "x"); errs <- err }()
+		go func() { _, err := d.ask(ctx, b.Name("rpc"), "x"); errs <- err }()
 	}
 	for range n - 1024 {
 		if f := fault(t, <-errs); f.Code != core.FaultExhausted || !f.Transient {

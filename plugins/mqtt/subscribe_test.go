@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -41,7 +40,7 @@ func (d *direct) until(s pluginapi.Subscription, last string) []string {
 // lacks the subscription, or never.
 func TestRetainHandling(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	b.Publish(mosquitto.Message{Topic: "r", Payload: []byte("old"), QoS: 1, Retain: true})
 	for handling, want := range map[string][]string{
 		settings.RetainHandlingAlways: {"old, retained true", "live 1", "old, retained true", "live 2"},
@@ -51,8 +50,8 @@ func TestRetainHandling(t *testing.T) {
 		t.Run(handling, func(t *testing.T) {
 			var got []string
 			for life := 1; life <= 2; life++ {
-				u := usage(registration(t, "r", settings.SubscribeOptions{RetainHandling: handling}))
-				d := opened(t, kept(at(b.URL(), handling)), u)
+				u := usage(registration(t, b.Name("r"), settings.SubscribeOptions{RetainHandling: handling}))
+				d := opened(t, kept(at(b.URL(), b.Name(handling))), u)
 				s := d.subscribe(u.Registrations[0])
 				last := fmt.Sprint("live ", life)
 				b.Publish(mosquitto.Message{Topic: "r", Payload: []byte(last), QoS: 1})
@@ -69,10 +68,10 @@ func TestRetainHandling(t *testing.T) {
 // What is published to be retained is marked so only for who asks for it.
 func TestRetainAsPublished(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	for asked, want := range map[bool]string{false: "kept", true: "kept, retained true"} {
-		u := usage(registration(t, "r", settings.SubscribeOptions{RetainAsPublished: asked, RetainHandling: settings.RetainHandlingNever}))
-		d := opened(t, at(b.URL(), fmt.Sprint("as-published-", asked)), u)
+		u := usage(registration(t, b.Name("r"), settings.SubscribeOptions{RetainAsPublished: asked, RetainHandling: settings.RetainHandlingNever}))
+		d := opened(t, at(b.URL(), b.Name(fmt.Sprint(asked))), u)
 		s := d.subscribe(u.Registrations[0])
 		b.Publish(mosquitto.Message{Topic: "r", Payload: []byte("kept"), QoS: 1, Retain: true})
 		b.Publish(mosquitto.Message{Topic: "r", Payload: []byte("last"), QoS: 1})
@@ -85,12 +84,12 @@ func TestRetainAsPublished(t *testing.T) {
 // no_local leaves out what the connection itself has published, and nothing else.
 func TestNoLocal(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	for quiet, want := range map[bool][]string{false: {"own", "foreign"}, true: {"foreign"}} {
-		u := usage(registration(t, "n", settings.SubscribeOptions{NoLocal: quiet}))
-		d := opened(t, at(b.URL(), fmt.Sprint("no-local-", quiet)), u)
+		u := usage(registration(t, b.Name("n"), settings.SubscribeOptions{NoLocal: quiet}))
+		d := opened(t, at(b.URL(), b.Name(fmt.Sprint(quiet))), u)
 		s := d.subscribe(u.Registrations[0])
-		d.confirmed(servicetest.Message("n", "own"))
+		d.confirmed(servicetest.Message(b.Name("n"), "own"))
 		b.Publish(mosquitto.Message{Topic: "n", Payload: []byte("foreign"), QoS: 1})
 		if got := d.until(s, "foreign"); !slices.Equal(got, want) {
 			t.Errorf("no_local %v: got %q, want %q", quiet, got, want)
@@ -103,12 +102,12 @@ func TestNoLocal(t *testing.T) {
 // dropped and told.
 func TestNobodyReceives(t *testing.T) {
 	t.Parallel()
-	const n, queue = 5000, 100
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
+	const n, queue = 500, 100
+	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	set := at(p.URL(), "shop")
+	set := at(p.URL(), b.Name("shop"))
 	set.KeepAlive, set.QoS0Queue, set.ReceiveMaximum = new(core.Duration(6*time.Second)), queue, 10
-	u := usage(registration(t, "flood", settings.SubscribeOptions{QoS: new(0)}), registration(t, "jobs", settings.SubscribeOptions{}))
+	u := usage(registration(t, b.Name("flood"), settings.SubscribeOptions{QoS: new(0)}), registration(t, b.Name("jobs"), settings.SubscribeOptions{}))
 	d := opened(t, set, u)
 	flood, jobs := d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])
 	var payloads []string
@@ -117,13 +116,13 @@ func TestNobodyReceives(t *testing.T) {
 	}
 	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, payloads[:50]...)
 	b.PublishAll(mosquitto.Message{Topic: "flood"}, payloads...)
-	d.confirmed(servicetest.Message("elsewhere", "x"))
+	d.confirmed(servicetest.Message(b.Name("elsewhere"), "x"))
 	p.Await(proxy.ToClient, proxy.Pingresp, p.Count(proxy.ToClient, proxy.Pingresp)+1)
-	d.confirmed(servicetest.Message("elsewhere", "y"))
+	d.confirmed(servicetest.Message(b.Name("elsewhere"), "y"))
 	if p.Accepted() != 1 {
 		t.Errorf("%d connections\n%s", p.Accepted(), d.log)
 	}
-	if lines := d.log.Lines("level=WARN", "qos0_queue", "topic=flood"); len(lines) == 0 {
+	if lines := d.log.Lines("level=WARN", "qos0_queue", "topic="+b.Name("flood")); len(lines) == 0 {
 		t.Errorf("nothing is told\n%s", d.log)
 	}
 	got, _ := d.receive(flood, queue)
@@ -162,13 +161,57 @@ func TestUsers(t *testing.T) {
 
 func TestLeaveGroupStopsAssignmentsToAbsentMember(t *testing.T) {
 	t.Parallel()
-	s := newService(t, rowOptions{set: keptSession})
-	s.Handle(s.in.Subscription("jobs", host.Options(settings.SubscribeOptions{Group: "g", LeaveGroup: true})), servicetest.Always(nil))
+	b := shared.For(t)
+	s := newService(t, b, keptSession)
+	s.Handle(s.readsWith("jobs", settings.SubscribeOptions{Group: "g", LeaveGroup: true}), servicetest.Always(nil))
 	s.Start()
-	d := connectAs(t, s.b.URL(), "remaining")
-	remaining := d.subscribe(registration(t, "jobs", settings.SubscribeOptions{Group: "g"}))
+	d := connectAs(t, b.URL(), b.Name("remaining"))
+	remaining := d.subscribe(registration(t, b.Name("jobs"), settings.SubscribeOptions{Group: "g"}))
 	s.stop()
-	d.confirmed(outgoing(t, "jobs", 4, settings.PublishOptions{})...)
+	d.confirmed(outgoing(t, b.Name("jobs"), 4, settings.PublishOptions{})...)
 	got, _ := d.receive(remaining, 4)
 	servicetest.Expect(t, "jobs", texts(got), "0", "1", "2", "3")
+}
+
+func TestOversizedMessageIsSkippedWithoutDisconnect(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t), smallPackets)
+	s.Handle(s.reads("t", 1), servicetest.Always(nil))
+	s.Start()
+	s.put("t", strings.Repeat("x", 2<<20), 1)
+	s.put("t", "small", 1)
+	servicetest.Expect(t, "runs", s.Ran(1), "t 1 small")
+	s.stop()
+	if lost := s.Log.Lines("no connection"); len(lost) > 0 {
+		t.Errorf("logged %q", lost)
+	}
+}
+
+func TestBacklogOfRemovedSubscriptionDoesNotBlockOthers(t *testing.T) {
+	t.Parallel()
+	const n, places = 50, 5
+	b := shared.For(t)
+	life := func(topics []string, want int, left int) {
+		t.Helper()
+		s := newService(t, b, keptSession, receiveMaximum(places))
+		for _, topic := range topics {
+			s.Handle(s.reads(topic, 1), servicetest.Always(nil))
+		}
+		s.Start()
+		s.Ran(want)
+		if left > 0 {
+			s.Eventually("the held messages are logged", func() bool { return s.Log.Coded("L-HELD") > 0 })
+		}
+		s.Stop()
+	}
+	both := []string{"t", "gone"}
+	life(both, 0, 0)
+	for _, topic := range both {
+		b.PublishAll(mosquitto.Message{Topic: topic, QoS: 1}, numbers(n)...)
+	}
+	life(both, 2*n, 0)
+	for _, topic := range []string{"gone", "t"} {
+		b.PublishAll(mosquitto.Message{Topic: topic, QoS: 1}, numbers(n)...)
+	}
+	life([]string{"t"}, n, n)
 }

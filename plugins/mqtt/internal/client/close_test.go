@@ -13,9 +13,8 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -23,7 +22,7 @@ import (
 // end; the last packets of the server are passed on.
 func TestClose(t *testing.T) {
 	srv := serve(t)
-	s, l, p := up(t, srv, Config{}, func(c *Client) { c.times.linger = patience })
+	s, l, p := up(t, srv, Config{}, func(c *Client) { c.times.linger = waittest.Timeout })
 	const n = 20_000
 	for range n {
 		l.Ack(puback)
@@ -51,7 +50,7 @@ func TestClose(t *testing.T) {
 	default:
 	}
 	p.nc.Close()
-	within(t, "the end", done)
+	waittest.Receive(t, done)
 	if err := <-s.downs; !errors.Is(err, ErrClosed) {
 		t.Errorf("the link ends by %v", err)
 	}
@@ -122,8 +121,8 @@ func TestCloseInEveryState(t *testing.T) {
 				}
 				return
 			}
-			within(t, "the start", started)
-			within(t, "the end", s.done)
+			waittest.Receive(t, started)
+			waittest.Receive(t, s.done)
 			if u, d := len(s.ups), len(s.downs); u > 1 || d > 1 {
 				t.Errorf("told of %d links and %d ends more", u, d)
 			}
@@ -139,17 +138,22 @@ func TestCloseCutsOff(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 	defer cancel()
 	faultWith(t, s.Close(ctx), core.FaultTimeout, "subject", "unsent bytes")
-	within(t, "its end", s.downs)
+	waittest.Receive(t, s.downs)
 }
 
-// Where everything was written, a server that does not end costs time and nothing
-// else.
-func TestCloseOfADeafServer(t *testing.T) {
-	srv := serve(t)
-	s, _, p := up(t, srv, Config{}, func(c *Client) { c.times.linger = 30 * time.Millisecond })
-	s.mustClose(t)
-	p.leaves(packet.CodeSuccess)
-	within(t, "its end", s.downs)
+func TestCloseWaitsForSilentServerUntilLingerTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, peers := piped(t, paho.Connect{})
+		s.start(t)
+		p := <-peers
+		p.admit(connack)
+		<-s.ups
+		sent, began := p.answers(false), time.Now()
+		s.mustClose(t)
+		if got, took := <-sent, time.Since(began); got != "0s DISCONNECT" || took != 2*time.Second {
+			t.Errorf("sent %q and returned after %v, want DISCONNECT at once and 2s", got, took)
+		}
+	})
 }
 
 // A server that has the CONNECT and says nothing is left with a DISCONNECT, and its
@@ -165,10 +169,10 @@ func TestCloseBeforeConnack(t *testing.T) {
 		if ends {
 			p.nc.Close()
 		}
-		if err := within(t, "the end", done); err != nil {
+		if err := waittest.Receive(t, done); err != nil {
 			t.Error(err)
 		}
-		if err := within(t, "the start", started); !errors.Is(err, ErrClosed) {
+		if err := waittest.Receive(t, started); !errors.Is(err, ErrClosed) {
 			t.Errorf("the start ends with %v", err)
 		}
 		if len(s.ups)+len(s.downs) > 0 {
@@ -184,7 +188,7 @@ func TestCloseBeforeConnack(t *testing.T) {
 	})
 	t.Run("ends", func(t *testing.T) {
 		srv := serve(t)
-		s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) { c.times.abort = patience })
+		s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) { c.times.abort = waittest.Timeout })
 		check(t, s, srv.accept, packet.CodeWithWill, true)
 	})
 }
@@ -209,8 +213,8 @@ func TestCloseBehindConnack(t *testing.T) {
 			}
 		}
 		p.nc.Close()
-		within(t, "the start", started)
-		within(t, "the end", s.done)
+		waittest.Receive(t, started)
+		waittest.Receive(t, s.done)
 		if len(s.ups) != len(s.downs) {
 			t.Errorf("%d links, %d ends", len(s.ups), len(s.downs))
 		}

@@ -19,10 +19,9 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -67,10 +66,10 @@ func TestCleanStart(t *testing.T) {
 					}
 				}
 				p.raw(connack)
-				within(t, "the link", s.ups)
+				waittest.Receive(t, s.ups)
 				p.nc.Close()
 			}
-			if err := within(t, "the start", started); err != nil {
+			if err := waittest.Receive(t, started); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -96,12 +95,12 @@ func TestRefusals(t *testing.T) {
 			p.raw(refusal(byte(code)))
 			if passing[byte(code)] {
 				srv.welcome()
-				if err := within(t, "the start", started); err != nil {
+				if err := waittest.Receive(t, started); err != nil {
 					t.Error(err)
 				}
 				return
 			}
-			err := within(t, "the start", started)
+			err := waittest.Receive(t, started)
 			f, ok := errors.AsType[*core.Fault](err)
 			if !ok || f.Transient || f.Code == core.FaultInternal || f.Code == core.FaultUnspecified {
 				t.Fatalf("the start says %v", err)
@@ -117,7 +116,7 @@ func TestRefusals(t *testing.T) {
 			if _, ok := p.next(); ok {
 				t.Error("something comes behind the refusal")
 			}
-			within(t, "its end", s.done)
+			waittest.Receive(t, s.done)
 			srv.nobody()
 			if len(s.fatals) != 0 {
 				t.Error("Fatal is called for what Start returns")
@@ -146,25 +145,25 @@ func TestServersDisconnect(t *testing.T) {
 			s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 			started := s.start(t)
 			p := srv.welcome()
-			if err := within(t, "the start", started); err != nil {
+			if err := waittest.Receive(t, started); err != nil {
 				t.Fatal(err)
 			}
-			within(t, "the link", s.ups)
+			waittest.Receive(t, s.ups)
 			p.raw(publish + farewell(byte(code)))
-			if err := within(t, "its end", s.downs); !strings.Contains(err.Error(), packet.Describe(byte(code))) {
+			if err := waittest.Receive(t, s.downs); !strings.Contains(err.Error(), packet.Describe(byte(code))) {
 				t.Errorf("the link ends by: %v", err)
 			}
-			if q := within(t, "the packet before it", s.packets); q.body != "hi" {
+			if q := waittest.Receive(t, s.packets); q.body != "hi" {
 				t.Errorf("%v", q)
 			}
 			if want, fatal := ended[byte(code)]; fatal {
-				faultWith(t, within(t, "the fault", s.fatals), want, packet.Describe(byte(code)), "subject", srv.address().String())
-				within(t, "its end", s.done)
+				faultWith(t, waittest.Receive(t, s.fatals), want, packet.Describe(byte(code)), "subject", srv.address().String())
+				waittest.Receive(t, s.done)
 				srv.nobody()
 				return
 			}
 			srv.welcome()
-			if l := within(t, "the next link", s.ups); l.Number() != 2 {
+			if l := waittest.Receive(t, s.ups); l.Number() != 2 {
 				t.Errorf("it is number %d", l.Number())
 			}
 		})
@@ -176,9 +175,9 @@ func TestTakenOverSaysWhatToDo(t *testing.T) {
 	s := subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{ClientID: "press-4"}})
 	started := s.start(t)
 	p := srv.welcome()
-	within(t, "the start", started)
+	waittest.Receive(t, started)
 	p.raw("\xe0\x0e\x8e\x0c\x1f\x00\x09elsewhere")
-	faultWith(t, within(t, "the fault", s.fatals), core.FaultConflict, "press-4", "session taken over (0x8E)", "elsewhere", "client_id", "each instance its own")
+	faultWith(t, waittest.Receive(t, s.fatals), core.FaultConflict, "press-4", "session taken over (0x8E)", "elsewhere", "client_id", "each instance its own")
 }
 
 // What answers a CONNECT in another way is no MQTT 5 server, and will not be one
@@ -212,8 +211,8 @@ func TestForeignServers(t *testing.T) {
 			p := srv.accept()
 			p.expect(packets.CONNECT)
 			p.raw(c.answer)
-			faultWith(t, within(t, "the start", started), core.FaultUnsupported, append(c.words, "subject", srv.address().String())...)
-			within(t, "its end", s.done)
+			faultWith(t, waittest.Receive(t, started), core.FaultUnsupported, append(c.words, "subject", srv.address().String())...)
+			waittest.Receive(t, s.done)
 			srv.nobody()
 		})
 	}
@@ -225,7 +224,7 @@ func TestForeignServerLater(t *testing.T) {
 	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 	started := s.start(t)
 	p := srv.welcome()
-	if err := within(t, "the start", started); err != nil {
+	if err := waittest.Receive(t, started); err != nil {
 		t.Fatal(err)
 	}
 	for _, answer := range []string{"HTTP/1.1 503 Service Unavailable\r\n\r\n", "\x20\x02\x00\x00"} {
@@ -236,8 +235,8 @@ func TestForeignServerLater(t *testing.T) {
 	}
 	p.nc.Close()
 	srv.welcome()
-	within(t, "the first connection", s.ups)
-	within(t, "the next connection", s.ups)
+	waittest.Receive(t, s.ups)
+	waittest.Receive(t, s.ups)
 	if len(s.fatals) > 0 {
 		t.Errorf("the end: %v", <-s.fatals)
 	}
@@ -263,7 +262,7 @@ func TestAttemptsThatPass(t *testing.T) {
 				p.nc.Close()
 			}
 			srv.welcome()
-			if err := within(t, "the start", started); err != nil {
+			if err := waittest.Receive(t, started); err != nil {
 				t.Error(err)
 			}
 			if n := strings.Count(s.log.String(), "connection failed"); n != 1 {
@@ -275,30 +274,37 @@ func TestAttemptsThatPass(t *testing.T) {
 
 // The start's time is over: it says why nothing came of it, and nothing is left.
 func TestStartGivesUp(t *testing.T) {
-	for name, c := range map[string]struct {
-		timeout time.Duration
-		meet    func(p *peer)
-		words   []string
-	}{
-		"refused for now":   {patience, func(p *peer) { p.expect(packets.CONNECT); p.raw(refusal(packet.CodeUnavailable)) }, []string{"server unavailable (0x88)"}},
-		"silent, and again": {20 * time.Millisecond, func(p *peer) { p.silent() }, []string{"not connected within 20ms"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}, ConnectTimeout: c.timeout})
+	t.Run("refused for now", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s, peers := piped(t, paho.Connect{})
 			ctx, cancel := context.WithCancel(t.Context())
 			result := make(chan error, 1)
 			go func() { result <- s.Start(ctx) }()
 			for range 3 {
-				p := srv.accept()
-				c.meet(p)
-				p.nc.Close()
+				(<-peers).admit(refusal(packet.CodeUnavailable))
+			}
+			synctest.Wait()
+			cancel()
+			faultWith(t, <-result, core.FaultUnavailable, "server unavailable (0x88)", "subject")
+		})
+	})
+	t.Run("each attempt times out", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s, peers := piped(t, paho.Connect{})
+			ctx, cancel := context.WithCancel(t.Context())
+			result := make(chan error, 1)
+			go func() { result <- s.Start(ctx) }()
+			for range 3 {
+				p, began := <-peers, time.Now()
+				p.silent()
+				if took := time.Since(began); took != 30*time.Second {
+					t.Errorf("the attempt ended after %v, want 30s", took)
+				}
 			}
 			cancel()
-			faultWith(t, within(t, "the start", result), core.FaultUnavailable, append(c.words, "subject", srv.address().String())...)
-			within(t, "its end", s.done)
+			faultWith(t, <-result, core.FaultUnavailable, "not connected within 30s", "subject")
 		})
-	}
+	})
 	t.Run("nobody listens", func(t *testing.T) {
 		s := subjectOf(t, Config{Addresses: []Address{{Host: "127.0.0.1", Port: uint16(freeport.Hold(t))}}})
 		faultWith(t, s.fails(t), core.FaultUnavailable, "connection refused")
@@ -339,7 +345,7 @@ func (s *subject) fails(t *testing.T) error {
 	go func() { result <- s.Start(ctx) }()
 	waittest.Until(t, "an attempt has failed", func() bool { return strings.Contains(s.log.String(), "connection failed") })
 	cancel()
-	return within(t, "the start", result)
+	return waittest.Receive(t, result)
 }
 
 // silent reads what comes until the client ends the connection.
@@ -362,17 +368,17 @@ func TestSlowHandshake(t *testing.T) {
 	for i := range len(all) {
 		p.raw(all[i : i+1])
 	}
-	if err := within(t, "the start", started); err != nil {
+	if err := waittest.Receive(t, started); err != nil {
 		t.Fatal(err)
 	}
-	l := within(t, "the link", s.ups)
+	l := waittest.Receive(t, s.ups)
 	want := Limits{ReceiveMaximum: 7, MaximumQoS: 1, MaxPacket: 4096, Shared: true}
 	if got := l.Server(); got != want {
 		t.Errorf("the limits are %+v, want %+v", got, want)
 	}
 	p.expect(packets.PUBACK) // what Up has written
 	for range 2 {
-		if q := within(t, "a packet", s.packets); q.body != "hi" {
+		if q := waittest.Receive(t, s.packets); q.body != "hi" {
 			t.Errorf("%+v", q)
 		}
 	}
@@ -386,11 +392,11 @@ func TestPacketsBehindConnack(t *testing.T) {
 	p := srv.accept()
 	p.expect(packets.CONNECT)
 	p.raw(connack + publish + publish[:3])
-	if q := within(t, "the packet", s.packets); q.body != "hi" {
+	if q := waittest.Receive(t, s.packets); q.body != "hi" {
 		t.Errorf("%+v", q)
 	}
 	p.raw(publish[3:])
-	if q := within(t, "the packet in two pieces", s.packets); q.body != "hi" {
+	if q := waittest.Receive(t, s.packets); q.body != "hi" {
 		t.Errorf("%+v", q)
 	}
 }
@@ -407,7 +413,7 @@ func TestNoProxy(t *testing.T) {
 	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
 	started := s.start(t)
 	srv.welcome()
-	if err := within(t, "the start", started); err != nil {
+	if err := waittest.Receive(t, started); err != nil {
 		t.Fatal(err)
 	}
 	trap.nobody()
@@ -421,7 +427,7 @@ func TestReconnectSurvivesUnspecificRefusals(t *testing.T) {
 		srv.accept().admit(refusal(code))
 	}
 	srv.welcome()
-	within(t, "the next link", s.ups)
+	waittest.Receive(t, s.ups)
 }
 
 func TestFailover(t *testing.T) {
@@ -435,7 +441,7 @@ func TestFailover(t *testing.T) {
 	// The client gives up only when every broker refuses it.
 	b.accept().admit(refusal(packet.CodeBanned))
 	a.accept().admit(refusal(packet.CodeBanned))
-	faultWith(t, within(t, "the fault", s.fatals), core.FaultDenied, "banned", a.address().String())
+	faultWith(t, waittest.Receive(t, s.fatals), core.FaultDenied, "banned", a.address().String())
 	if len(s.ups) != 2 {
 		t.Errorf("got %d connections, want 2", len(s.ups))
 	}

@@ -21,23 +21,9 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
-
-// patience is how long a test waits for what must come.
-const patience = 2 * time.Minute
-
-// within takes one value out of a channel.
-func within[T any](t *testing.T, what string, c <-chan T) T {
-	t.Helper()
-	select {
-	case v := <-c:
-		return v
-	case <-time.After(patience):
-		t.Fatalf("waited in vain: %s", what)
-		panic("not reached")
-	}
-}
 
 // got is a received message.
 type got struct {
@@ -136,7 +122,7 @@ func subjectOf(t *testing.T, c Config, tune ...func(*Client)) *subject {
 		f(s.Client)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), waittest.Timeout)
 		defer cancel()
 		_ = s.Close(ctx)
 	})
@@ -146,7 +132,7 @@ func subjectOf(t *testing.T, c Config, tune ...func(*Client)) *subject {
 // start starts it beside the test; the result comes out of the channel.
 func (s *subject) start(t *testing.T) <-chan error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	result := make(chan error, 1)
 	go func() {
 		defer cancel()
@@ -155,10 +141,10 @@ func (s *subject) start(t *testing.T) <-chan error {
 	return result
 }
 
-// mustClose closes it within the test's patience.
+// mustClose closes the client and expects no error.
 func (s *subject) mustClose(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	if err := s.Close(ctx); err != nil {
 		t.Errorf("close: %v", err)
@@ -191,7 +177,7 @@ func addressOf(a net.Addr) Address {
 // accept waits for the next connection.
 func (s *server) accept() *peer {
 	s.t.Helper()
-	_ = s.ln.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
+	_ = s.ln.(*net.TCPListener).SetDeadline(time.Now().Add(waittest.Timeout))
 	nc, err := s.ln.Accept()
 	if err != nil {
 		s.t.Fatalf("nobody connects: %v", err)
@@ -256,7 +242,7 @@ func (p *peer) raw(s string) {
 // next returns the next packet, or false where the connection has ended.
 func (p *peer) next() (packet.Frame, bool) {
 	p.t.Helper()
-	_ = p.nc.SetReadDeadline(time.Now().Add(patience))
+	_ = p.nc.SetReadDeadline(time.Now().Add(waittest.Timeout))
 	q, err := packet.ReadFrame(p.r, packet.MaxSize)
 	if errors.Is(err, os.ErrDeadlineExceeded) || is[*packet.ProtocolError](err) {
 		p.t.Fatalf("server: %v", err)

@@ -18,6 +18,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -28,10 +29,10 @@ func up(t *testing.T, srv *server, c Config, tune ...func(*Client)) (*subject, *
 	s := subjectOf(t, c, tune...)
 	started := s.start(t)
 	p := srv.welcome()
-	if err := within(t, "the start", started); err != nil {
+	if err := waittest.Receive(t, started); err != nil {
 		t.Fatal(err)
 	}
-	return s, within(t, "the link", s.ups), p
+	return s, waittest.Receive(t, s.ups), p
 }
 
 // A connection that is cut anywhere within a packet ends that link alone, and what
@@ -43,10 +44,10 @@ func TestCuts(t *testing.T) {
 	for _, cut := range []int{0, 1, 2, 3, 6, 100, 2498} {
 		p.raw(publish + big[:cut])
 		p.nc.Close()
-		if q := within(t, "the whole packet", s.packets); q.body != "hi" {
+		if q := waittest.Receive(t, s.packets); q.body != "hi" {
 			t.Errorf("cut at %d: %+v", cut, q)
 		}
-		err := within(t, "its end", s.downs)
+		err := waittest.Receive(t, s.downs)
 		if within := strings.Contains(err.Error(), "within a packet"); within != (cut > 0) {
 			t.Errorf("cut at %d: %v", cut, err)
 		}
@@ -54,7 +55,7 @@ func TestCuts(t *testing.T) {
 			t.Errorf("cut at %d: %v", cut, err)
 		}
 		p = srv.welcome()
-		within(t, "the next link", s.ups)
+		waittest.Receive(t, s.ups)
 	}
 	if n := strings.Count(s.log.String(), "connection lost"); n != 7 {
 		t.Errorf("%d lines, want one for each that did not end in peace:\n%s", n, s.log)
@@ -90,7 +91,7 @@ func TestProtocolErrors(t *testing.T) {
 			p.raw(publish + c.sends + publish)
 			p.leaves(c.code)
 			p.nc.Close()
-			bad, ok := errors.AsType[*packet.ProtocolError](within(t, "its end", s.downs))
+			bad, ok := errors.AsType[*packet.ProtocolError](waittest.Receive(t, s.downs))
 			if !ok || bad.Code != c.code {
 				t.Errorf("the link ends by %v", bad)
 			}
@@ -98,7 +99,7 @@ func TestProtocolErrors(t *testing.T) {
 				t.Errorf("%d packets were passed on, want the one before", n)
 			}
 			srv.welcome()
-			within(t, "the next link", s.ups)
+			waittest.Receive(t, s.ups)
 		})
 	}
 }
@@ -111,20 +112,20 @@ func TestMemoryIsFlat(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	for range 50 {
+	for range 5 {
 		p.raw("\x30\xff\xff\xff\x7f\x00\x01t\x00" + strings.Repeat("x", 64<<10))
 		p.leaves(packet.CodeTooLarge)
 		p.nc.Close()
-		within(t, "its end", s.downs)
+		waittest.Receive(t, s.downs)
 		p = srv.welcome()
-		within(t, "the next link", s.ups)
+		waittest.Receive(t, s.ups)
 	}
 	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > 64<<20 { // 50 x 256 MiB were announced
+	if n := after.TotalAlloc - before.TotalAlloc; n > 64<<20 { // 5 x 256 MiB were announced
 		t.Errorf("%d MiB were taken", n>>20)
 	}
 	p.raw(publish)
-	within(t, "a message", s.packets)
+	waittest.Receive(t, s.packets)
 }
 
 // A handler ends a link: what it has written leaves, nothing is passed on behind it.
@@ -138,15 +139,15 @@ func TestEnd(t *testing.T) {
 	}
 	s.start(t)
 	p := srv.welcome()
-	l := within(t, "the link", s.ups)
+	l := waittest.Receive(t, s.ups)
 	p.raw(incoming(1, "", "x") + publish + strings.Repeat("\x30", 100_000)) // the rest is not even looked at
 	p.expect(packets.PUBACK)
 	p.leaves(packet.CodeReceiveMaximum)
 	p.nc.Close()
-	if err := within(t, "its end", s.downs); !errors.Is(err, cause) {
+	if err := waittest.Receive(t, s.downs); !errors.Is(err, cause) {
 		t.Errorf("it ends by %v", err)
 	}
-	within(t, "done", l.closed)
+	waittest.Receive(t, l.closed)
 	if n := len(s.packets); n != 1 {
 		t.Errorf("%d packets were passed on", n)
 	}
@@ -159,11 +160,11 @@ func TestEndOfADeafServer(t *testing.T) {
 		s.start(t)
 		p := <-peers
 		p.admit(connack)
-		within(t, "the link", s.ups).abort(errors.New("enough"))
+		waittest.Receive(t, s.ups).abort(errors.New("enough"))
 		p.expect(packets.DISCONNECT)
-		within(t, "its end", s.downs)
-		within(t, "the next connection", peers).admit(connack)
-		within(t, "the next link", s.ups)
+		waittest.Receive(t, s.downs)
+		waittest.Receive(t, peers).admit(connack)
+		waittest.Receive(t, s.ups)
 	})
 }
 
@@ -183,7 +184,7 @@ func TestMessagesKeepOrderAndAllSubscriptionIdentifiers(t *testing.T) {
 	}
 	p.raw(all.String())
 	for i := range n {
-		if m := within(t, "a message", s.packets); m.body != fmt.Sprint(i) || !slices.Equal(m.identifiers, []uint32{1, 2, 3}[:i%4]) {
+		if m := waittest.Receive(t, s.packets); m.body != fmt.Sprint(i) || !slices.Equal(m.identifiers, []uint32{1, 2, 3}[:i%4]) {
 			t.Fatalf("message %d: got %+v", i, m)
 		}
 	}

@@ -9,9 +9,12 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )
 
+// atExit stops what the tests share.
+var atExit []func()
+
 func TestMain(m *testing.M) {
 	if os.Getenv(rootsVariable) != "" {
 		os.Exit(connectWithSystemRoots())
 	}
-	leaktest.Main(m)
+	os.Exit(leaktest.Run(m, atExit...))
 }

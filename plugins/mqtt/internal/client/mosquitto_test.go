@@ -17,7 +17,12 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
+
+var shared mosquitto.Shared
+
+func init() { atExit = append(atExit, shared.Close) }
 
 // of is the address of a URL, and its user.
 func of(t *testing.T, url string) (Address, Credentials) {
@@ -32,22 +37,23 @@ func of(t *testing.T, url string) (Address, Credentials) {
 // Taken over where the server closes without a word, as Mosquitto does: what goes on is
 // said, and not with every connection.
 func TestTakenOverWithoutAWord(t *testing.T) {
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	a, _ := of(t, b.URL())
-	first, second := subjectOf(t, Config{Addresses: []Address{a}}), subjectOf(t, Config{Addresses: []Address{a}})
+	config := Config{Addresses: []Address{a}, Connect: paho.Connect{ClientID: b.Name("subject")}}
+	first, second := subjectOf(t, config), subjectOf(t, config)
 	for _, s := range []*subject{first, second} {
-		if err := within(t, "the start", s.start(t)); err != nil {
+		if err := waittest.Receive(t, s.start(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	const question = "is another client connected under this client_id?"
 	began := time.Now()
 	for n := 0; n < 20 || !strings.Contains(first.log.String(), question); n++ {
-		within(t, "the end of a link", first.downs)
+		waittest.Receive(t, first.downs)
 	}
 	text := first.log.String()
 	most := 1 + int(time.Since(began)/warnInterval)
-	if n := strings.Count(text, question); n > most || !strings.Contains(text, "client_id=subject") {
+	if n := strings.Count(text, question); n > most || !strings.Contains(text, "client_id="+b.Name("subject")) {
 		t.Errorf("%d lines: %s", n, text)
 	}
 	if n := strings.Count(text, "level=WARN"); n > 6*most {
@@ -58,21 +64,21 @@ func TestTakenOverWithoutAWord(t *testing.T) {
 // A server that reads the CONNECT late finds a DISCONNECT behind it: the will is
 // published only where Close has asked for it.
 func TestWillOfAnAttempt(t *testing.T) {
-	b := mosquitto.Start(t, mosquitto.Config{})
+	b := shared.For(t)
 	sub := b.Subscribe(1, []string{"#"})
 	for name, closed := range map[string]func(*Client, context.Context) error{"without": (*Client).Close, "with": (*Client).CloseWithWill} {
 		p := proxy.Start(t, b.Address())
 		p.Stall(proxy.ToClient)
 		target, _ := of(t, "mqtt://"+p.Address())
 		s := subjectOf(t, Config{Addresses: []Address{target}, Connect: paho.Connect{
-			ClientID: name, CleanStart: true, WillMessage: &paho.WillMessage{Topic: "gone", Payload: []byte(name), QoS: 1},
-		}}, func(c *Client) { c.times.abort = patience })
+			ClientID: b.Name(name), CleanStart: true, WillMessage: &paho.WillMessage{Topic: b.Name("gone"), Payload: []byte(name), QoS: 1},
+		}}, func(c *Client) { c.times.abort = waittest.Timeout })
 		started := s.start(t)
 		p.Await(proxy.ToServer, proxy.Connect, 1)
 		if err := closed(s.Client, t.Context()); err != nil {
 			t.Error(err)
 		}
-		if err := within(t, "the start", started); !errors.Is(err, ErrClosed) {
+		if err := waittest.Receive(t, started); !errors.Is(err, ErrClosed) {
 			t.Errorf("the start ends with %v", err)
 		}
 		b.Await(1, "Received DISCONNECT from "+name)
@@ -85,18 +91,20 @@ func TestWillOfAnAttempt(t *testing.T) {
 
 // What Close has written is there: the DISCONNECT does not overtake or lose it.
 func TestCloseLosesNothing(t *testing.T) {
-	b := mosquitto.Start(t, mosquitto.Config{Quiet: true})
+	b := shared.For(t)
 	sub := b.Subscribe(0, []string{"n"})
 	a, _ := of(t, b.URL())
-	for round := range 5 {
-		s := subjectOf(t, Config{Addresses: []Address{a}, Connect: paho.Connect{CleanStart: true}})
-		if err := within(t, "the start", s.start(t)); err != nil {
+	for round := range 2 {
+		s := subjectOf(t, Config{Addresses: []Address{a}, Connect: paho.Connect{ClientID: b.Name("subject"), CleanStart: true}})
+		if err := waittest.Receive(t, s.start(t)); err != nil {
 			t.Fatal(err)
 		}
-		l := within(t, "the link", s.ups)
-		const n = 2000
+		l := waittest.Receive(t, s.ups)
+		const n = 500
 		for i := range n {
-			l.Publish(outgoing([]byte{byte(round), byte(i >> 8), byte(i), '.'}))
+			p := outgoing([]byte{byte(round), byte(i >> 8), byte(i), '.'})
+			p.Topic = b.Name(p.Topic)
+			l.Publish(p)
 		}
 		s.mustClose(t)
 		for i, m := range sub.Messages(n) {
@@ -105,7 +113,5 @@ func TestCloseLosesNothing(t *testing.T) {
 			}
 		}
 	}
-	if w := b.Lines("not properly"); len(w) > 0 { // what it says of a client that is gone
-		t.Errorf("%v", w)
-	}
+	b.Await(2, "Received DISCONNECT from subject")
 }

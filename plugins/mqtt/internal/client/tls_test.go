@@ -24,9 +24,8 @@ import (
 
 	"github.com/eclipse/paho.golang/packets"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // authority signs certificates.
@@ -109,7 +108,7 @@ func secure(t *testing.T, config *tls.Config) Address {
 				return
 			}
 			nc = tls.Server(nc, config)
-			_ = nc.SetDeadline(time.Now().Add(patience))
+			_ = nc.SetDeadline(time.Now().Add(waittest.Timeout))
 			if _, err := packets.ReadPacket(nc); err == nil {
 				nc.Write([]byte(connack + publish))
 				io.Copy(io.Discard, nc)
@@ -164,8 +163,8 @@ func TestTLS(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: config}, func(c *Client) { c.times.abort = patience })
-			err = within(t, "the start", s.start(t))
+			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: config}, func(c *Client) { c.times.abort = waittest.Timeout })
+			err = waittest.Receive(t, s.start(t))
 			if c.code != 0 {
 				faultWith(t, err, c.code, append(c.words, "mqtts://127.0.0.1")...)
 				return
@@ -173,8 +172,8 @@ func TestTLS(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			l := within(t, "the link", s.ups)
-			within(t, "a packet", s.packets)
+			l := waittest.Receive(t, s.ups)
+			waittest.Receive(t, s.packets)
 			mark, _ := l.Publish(outgoing(make([]byte, 2<<20)))
 			l.Flush()
 			waittest.Until(t, "it is written", func() bool { return l.Written() == mark })
@@ -192,7 +191,7 @@ func TestTLSOfAPlainServer(t *testing.T) {
 	started := s.start(t)
 	p := srv.accept()
 	p.raw("\x20\x02\x00\x01 and more")
-	faultWith(t, within(t, "the start", started), core.FaultUnsupported, "mqtt://")
+	faultWith(t, waittest.Receive(t, started), core.FaultUnsupported, "mqtt://")
 }
 
 // A server that goes away within the handshake of TLS may be there again.
@@ -245,7 +244,7 @@ const rootsVariable = "LONGSHORE_TEST_SYSTEM_ROOTS"
 func connectWithSystemRoots() int {
 	a, _, _ := ParseURLs(os.Getenv(rootsVariable))
 	c := New(Config{Addresses: a, Handler: newRecorder()})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	err := errors.Join(c.Start(ctx), c.Close(ctx))
 	if err != nil {

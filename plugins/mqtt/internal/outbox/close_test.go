@@ -107,7 +107,7 @@ func TestCloseInTime(t *testing.T) {
 	}
 }
 
-// S-MQT-24: a connection that is refused for good ends what waits for it, and what
+// A connection that is refused for good ends what waits for it, and what
 // comes.
 func TestFail(t *testing.T) {
 	r := newRig(t, Config{})

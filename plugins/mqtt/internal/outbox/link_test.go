@@ -32,7 +32,7 @@ func TestResume(t *testing.T) {
 }
 
 // In a new session QoS 1 is published anew, and nothing is said of QoS 2 that was
-// written (S-MQT-25, note).
+// written.
 func TestNewSession(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -72,7 +72,7 @@ func TestWrittenInPart(t *testing.T) {
 	}
 }
 
-// S-MQT-25: a copy of a delivery that comes back is not sent; of one that is gone
+// A copy of a delivery that comes back is not sent; of one that is gone
 // it is.
 func TestCopiesOfVoidDeliveries(t *testing.T) {
 	returns := false

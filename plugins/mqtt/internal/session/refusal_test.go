@@ -132,7 +132,7 @@ func TestSubscribeGrantedLess(t *testing.T) {
 
 // Filters that overlap cannot be told apart without identifiers: the refusal names
 // both. What a server lacks is not asked for.
-func TestSubscribeOverlapping_S_MQT_27(t *testing.T) {
+func TestSubscribeOverlapping(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		limits client.Limits
@@ -183,7 +183,7 @@ func TestSubscribeOverlapping_S_MQT_27(t *testing.T) {
 
 // A server that takes the place of another one and has no identifiers ends what
 // overlaps.
-func TestSubscribeLosesIdentifiers_S_MQT_27(t *testing.T) {
+func TestSubscribeLosesIdentifiers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, w, r := newDesk(t), &wire{}, &target{}
 		d.up(w, false, all)

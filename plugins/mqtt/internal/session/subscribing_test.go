@@ -18,7 +18,7 @@ import (
 
 // Each filter has a packet of its own with its identifier; a second subscriber of
 // one that is granted asks nothing.
-func TestSubscribe_S_MQT_28(t *testing.T) {
+func TestSubscribeSendsOnePacketPerFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, w := newDesk(t), &wire{}
 		a, b := d.declare(jobs(), &target{}), d.declare(group(), &target{})

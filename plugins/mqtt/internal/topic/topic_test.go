@@ -30,7 +30,7 @@ func checked(t *testing.T, check func(string) *core.Diagnostic, names map[string
 
 var long = strings.Repeat("l", topic.Max)
 
-// Topics have no wildcards and are text (4.7; S-MQT-21 names what has one).
+// Topics have no wildcards and are text (4.7).
 func TestCheckTopic(t *testing.T) {
 	checked(t, topic.CheckTopic, map[string]string{
 		"orders": "", "/": "", "a//b": "", " ": "", "größe/日本": "", "$SYS/x": "", "$shared": "", "$share": "", long: "",

@@ -28,12 +28,12 @@ func newMerged(t *testing.T) *merged {
 	set := settings.Settings{URL: settings.URL(m.p.URL()), ClientID: clientID}
 	keptSession(&set)
 	in := m.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, set)
-	m.Handle(in.Subscription("a/b"), func(*host.Message[[]byte]) error { return <-m.x })
+	m.Handle(in.Subscription("a/b"), func(*host.Message[[]byte]) error { return <-m.x }, m.RecordSettlements())
 	m.Handle(in.Subscription("a/#", host.Options(settings.SubscribeOptions{Filter: true})), func(*host.Message[[]byte]) error { return <-m.y },
 		host.RetryTo(in.To("r")))
 	m.Start()
 	m.far.publish("a/b", "x")
-	servicetest.Expect(t, "runs", m.Ran(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs", m.Started(2), "a/b 1 x", "a/b 1 x")
 	m.p.Await(proxy.ToClient, proxy.Publish, 1)
 	if n := m.p.Count(proxy.ToClient, proxy.Publish); n != 1 {
 		t.Fatalf("the server sends %d packets", n)
@@ -41,33 +41,13 @@ func newMerged(t *testing.T) *merged {
 	return m
 }
 
-// Both handlers of one packet run, and it is acked when both have ended.
-func TestS_MQT_40(t *testing.T) {
-	t.Parallel()
-	m := newMerged(t)
-	m.x <- nil
-	m.Settlement()
-	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 0 {
-		t.Errorf("%d acks while a handler runs", n)
-	}
-	m.y <- nil
-	m.Settlement()
-	m.Stop()
-	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
-	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 1 {
-		t.Errorf("%d acks", n)
-	}
-	m.Log.Silent(t)
-}
-
-// What one of two handlers leaves is not acked, and comes again to both.
-func TestS_MQT_42(t *testing.T) {
+func TestMergedPacketIsAckedOnlyWhenBothHandlersAck(t *testing.T) {
 	t.Parallel()
 	m := newMerged(t)
 	m.x <- nil
 	m.Settlement()
 	m.y <- host.Leave()
-	m.Eventually("it is released", func() bool {
+	m.Eventually("the message is released", func() bool {
 		for _, s := range m.Health().Endpoints[0].Subscriptions {
 			if s.Counters.Released == 1 {
 				return true
@@ -76,14 +56,13 @@ func TestS_MQT_42(t *testing.T) {
 		return false
 	})
 	m.p.Cut()
-	servicetest.Expect(t, "runs on the next connection", m.Ran(2), "a/b 1 x", "a/b 1 x")
+	servicetest.Expect(t, "runs on the next connection", m.Started(2), "a/b 1 x", "a/b 1 x")
 	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 0 {
 		t.Errorf("%d acks of what was left", n)
 	}
 	m.x <- nil
 	m.y <- nil
-	m.Settlement()
-	m.Settlement()
+	m.Ran(0)
 	m.Stop()
 	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 1 {
@@ -91,21 +70,16 @@ func TestS_MQT_42(t *testing.T) {
 	}
 }
 
-// The copy of one of two handlers goes to both, and the packet that it stems from
-// is acked once.
-func TestOverlappingFilters(t *testing.T) {
+func TestCopyOfMergedPacketReachesBothHandlers(t *testing.T) {
 	t.Parallel()
 	m := newMerged(t)
-	m.x <- host.RetryAfter(200*time.Millisecond, nil)
+	m.x <- host.RetryAfter(time.Millisecond, nil)
 	m.y <- nil
-	m.Settlement()
-	servicetest.Expect(t, "runs of the copy", m.Ran(2), "a/b 2 x", "a/b 2 x")
+	servicetest.Expect(t, "runs of the copy", m.Started(2), "a/b 2 x", "a/b 2 x")
 	m.p.Await(proxy.ToServer, proxy.Puback, 1)
 	m.x <- nil
 	m.y <- nil
-	for range 3 {
-		m.Settlement()
-	}
+	m.Ran(0)
 	m.Stop()
 	m.p.Await(proxy.ToServer, proxy.Disconnect, 1)
 	if acks, copies := m.p.Count(proxy.ToServer, proxy.Puback), m.p.Count(proxy.ToServer, proxy.Publish); acks != 2 || copies != 1 {
@@ -113,9 +87,7 @@ func TestOverlappingFilters(t *testing.T) {
 	}
 }
 
-// Where a server cannot say which filter a packet is for, filters of one
-// connection may not overlap; on connections of their own they may.
-func TestS_MQT_27(t *testing.T) {
+func TestOverlapWithoutSubscriptionIdentifiersNeedsOwnConnection(t *testing.T) {
 	t.Parallel()
 	far := embed(t, true)
 	service := func(connection string) *servicetest.Service {

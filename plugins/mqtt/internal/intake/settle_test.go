@@ -25,7 +25,7 @@ func want[T any](t testing.TB, what string, got, want T, o ...cmp.Option) {
 // none is what is written where nothing is.
 var none []string
 
-func TestS_MQT_01_AckIsPUBACK(t *testing.T) {
+func TestQoS1AckIsPUBACK(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
@@ -41,7 +41,7 @@ func TestS_MQT_01_AckIsPUBACK(t *testing.T) {
 	want(t, "answers to it", b.answers(), none)
 }
 
-func TestS_MQT_02_AckIsPUBREC(t *testing.T) {
+func TestQoS2AckIsPUBREC(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
@@ -54,9 +54,7 @@ func TestS_MQT_02_AckIsPUBREC(t *testing.T) {
 	want(t, "left behind", b.in.State(), intake.State{})
 }
 
-// S-MQT-03 is S-MQT-01 and 02 with another outcome: the host acks what is dropped.
-
-func TestS_MQT_04_QoS0HasNoAck(t *testing.T) {
+func TestQoS0HasNoAck(t *testing.T) {
 	for _, qos := range []byte{0, 1} {
 		t.Run(fmt.Sprintf("subscribed with %d", qos), func(t *testing.T) {
 			b := newBench(t)
@@ -76,7 +74,7 @@ func TestS_MQT_04_QoS0HasNoAck(t *testing.T) {
 	}
 }
 
-func TestS_MQT_05_RetryKeepsTheSlot(t *testing.T) {
+func TestRetryKeepsTheSlot(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		t.Run(fmt.Sprint(qos), func(t *testing.T) {
 			b := newBench(t)
@@ -108,7 +106,7 @@ func TestS_MQT_05_RetryKeepsTheSlot(t *testing.T) {
 // The server may have no more than its window of messages that are not answered;
 // those that were let go are among them, and QoS 0 goes by. Mosquitto sends more
 // all the same, which is told once a link.
-func TestS_MQT_06_WindowIsUsedUp(t *testing.T) {
+func TestUnackedMessagesUseUpReceiveMaximum(t *testing.T) {
 	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 3 })
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
@@ -137,7 +135,7 @@ func TestS_MQT_06_WindowIsUsedUp(t *testing.T) {
 }
 
 // The late ack of a delivery whose link is gone settles nobody else's packet.
-func TestS_MQT_25_SessionResumed(t *testing.T) {
+func TestLateAckAfterSessionResumed(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
@@ -166,7 +164,7 @@ func TestS_MQT_25_SessionResumed(t *testing.T) {
 	}
 }
 
-func TestS_MQT_25_SessionLost(t *testing.T) {
+func TestLateAckAfterSessionLost(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		t.Run(fmt.Sprint(qos), func(t *testing.T) {
 			b := newBench(t)
@@ -193,7 +191,7 @@ func TestS_MQT_25_SessionLost(t *testing.T) {
 // sameHandles compares handles by identity.
 var sameHandles = cmp.Comparer(func(a, b []any) bool { return slices.Equal(a, b) })
 
-func TestS_MQT_26_OnePacketForEachFilter(t *testing.T) {
+func TestOnePacketForEachFilter(t *testing.T) {
 	b := newBench(t)
 	x, y := b.open("a/b", 1), b.open("a/#", 1)
 	b.up(intake.Session{})
@@ -204,7 +202,7 @@ func TestS_MQT_26_OnePacketForEachFilter(t *testing.T) {
 	want(t, "answers", b.answers(), []string{"PUBACK 1"})
 }
 
-func TestS_MQT_28_MembersTakeTurns(t *testing.T) {
+func TestMembersTakeTurns(t *testing.T) {
 	b := newBench(t)
 	x, y := b.open("a", 1), b.open("a", 1)
 	b.up(intake.Session{})
@@ -222,7 +220,7 @@ func TestS_MQT_28_MembersTakeTurns(t *testing.T) {
 	want(t, "answers", len(b.answers()), 10)
 }
 
-func TestS_MQT_36_NoOutcome(t *testing.T) {
+func TestReleaseSendsNothing(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
@@ -235,7 +233,7 @@ func TestS_MQT_36_NoOutcome(t *testing.T) {
 	want(t, "deliveries", texts(rc.all()), []string{"a 1", "a 2"})
 }
 
-func TestS_MQT_38_LetGoThenReconnected(t *testing.T) {
+func TestReleasedMessageIsRedeliveredAfterReconnect(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
@@ -253,7 +251,7 @@ func TestS_MQT_38_LetGoThenReconnected(t *testing.T) {
 }
 
 // One packet for several filters is acked behind all of them, whatever the order.
-func TestS_MQT_40_OneAckBehindAll(t *testing.T) {
+func TestMergedPacketIsAckedAfterAllReceivers(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		for _, first := range []int{0, 1, 2} {
 			t.Run(fmt.Sprint(qos, first), func(t *testing.T) {
@@ -274,7 +272,7 @@ func TestS_MQT_40_OneAckBehindAll(t *testing.T) {
 
 // One that leaves it keeps the packet from being acked, before the others' acks as
 // behind them, and it comes again to all.
-func TestS_MQT_42_OneLeavesIt(t *testing.T) {
+func TestMergedPacketStaysUnackedIfOneReceiverReleasesIt(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		for _, last := range []bool{false, true} {
 			t.Run(fmt.Sprint(qos, last), func(t *testing.T) {
@@ -307,7 +305,7 @@ func TestS_MQT_42_OneLeavesIt(t *testing.T) {
 	}
 }
 
-func TestS_MQT_41_SharedFilterMatchesByTopic(t *testing.T) {
+func TestSharedFilterMatchesByTopic(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("$share/g/a/+", 1)
 	b.up(intake.Session{})
@@ -317,7 +315,7 @@ func TestS_MQT_41_SharedFilterMatchesByTopic(t *testing.T) {
 }
 
 // What is let go returns the credit; only the server's slots stay taken.
-func TestS_MQT_44_CreditBeyondWhatWasLetGo(t *testing.T) {
+func TestReleaseReturnsCredit(t *testing.T) {
 	b := newBench(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package mqtt_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+// shared is the broker of every test that needs no restart or special configuration.
+var shared mosquitto.Shared
+
+func init() { atExit = append(atExit, shared.Close) }
+
+// restartable configures a private broker that keeps its sessions over a restart.
+var restartable = mosquitto.Config{Persistent: true, DefaultLimits: true}
+
+// service is a host that runs the plugin as a process against Mosquitto. Its methods
+// take and return topics without the namespace of the shared broker.
+type service struct {
+	*servicetest.Service
+	t  *testing.T
+	b  *mosquitto.Broker
+	in *host.Endpoint
+}
+
+// newService returns a service that has no handlers yet.
+func newService(t *testing.T, b *mosquitto.Broker, changes ...func(*settings.Settings)) *service {
+	t.Helper()
+	s := &service{Service: servicetest.New(t, host.WithDrainLimit(servicetest.Limit)), t: t, b: b}
+	set := at(b.URL(), b.Name(clientID))
+	for _, change := range changes {
+		change(&set)
+	}
+	s.in = s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, set)
+	return s
+}
+
+// through connects through a proxy.
+func through(p *proxy.Proxy) func(*settings.Settings) {
+	return func(s *settings.Settings) { s.URL = settings.URL(p.URL()) }
+}
+
+func receiveMaximum(n int) func(*settings.Settings) {
+	return func(s *settings.Settings) { s.ReceiveMaximum = n }
+}
+
+func cleanSession(*settings.Settings) {}
+
+// reads returns a subscription to a topic.
+func (s *service) reads(topic string, qos int, more ...host.SubscriptionOption) *host.Subscription {
+	return s.in.Subscription(s.b.Name(topic), append(more, host.Options(settings.SubscribeOptions{QoS: new(qos)}))...)
+}
+
+// readsWith returns a QoS 1 subscription with options.
+func (s *service) readsWith(name string, o settings.SubscribeOptions) *host.Subscription {
+	return s.in.Subscription(s.b.Name(name), host.Options(o))
+}
+
+func (s *service) to(topic string) core.Destination { return s.in.To(s.b.Name(topic)) }
+
+func (s *service) Ran(n int) []string {
+	s.t.Helper()
+	return s.local(s.Service.Ran(n))
+}
+
+func (s *service) Started(n int) []string {
+	s.t.Helper()
+	return s.local(s.Service.Started(n))
+}
+
+func (s *service) Rest() []string { return s.local(s.Service.Rest()) }
+
+// local removes the namespace from runs.
+func (s *service) local(runs []string) (out []string) {
+	for _, r := range runs {
+		out = append(out, strings.TrimPrefix(r, s.b.Name("")))
+	}
+	return out
+}
+
+// untilAttempt returns a handler that says the same before an attempt and acks
+// that one.
+func untilAttempt(n uint64, says error) func(*host.Message[[]byte]) error {
+	return func(m *host.Message[[]byte]) error {
+		if m.Attempt() >= n {
+			return nil
+		}
+		return says
+	}
+}
+
+// put publishes with mosquitto_pub.
+func (s *service) put(topic, payload string, qos int) {
+	s.t.Helper()
+	s.b.Publish(mosquitto.Message{Topic: topic, Payload: []byte(payload), QoS: qos})
+}
+
+// stop stops the service and waits until the broker has logged all of it.
+func (s *service) stop() {
+	s.t.Helper()
+	s.Stop()
+	s.b.Await(1, "Received DISCONNECT from "+clientID)
+}
+
+// codes compares how often lines with codes were logged. Those that are not named
+// may not be there, but L-CHECK, L-DECL and L-ERR.
+func (s *service) codes(want map[string]int) {
+	s.t.Helper()
+	for _, code := range []string{
+		"L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF", "L-REPLY", "L-STREAM", "L-ABND", "L-COPY", "L-DBL", "L-REF", "L-COUNT", "L-HELD",
+	} {
+		if got := s.Log.Coded(code); got != want[code] {
+			s.t.Errorf("%d lines of %s, want %d\n%s", got, code, want[code], s.Log)
+		}
+	}
+}
+
+// kill ends the plugin's process as kill -9 does.
+func (s *service) kill() {
+	s.t.Helper()
+	started := s.Log.Lines("plugin process started")
+	killPlugin(s.t, started[len(started)-1])
+	s.Eventually("another one is started", func() bool { return len(s.Log.Lines("plugin process started")) > len(started) })
+}
+
+// expectRedelivery checks that the next service with the same client id receives x again.
+func expectRedelivery(t *testing.T, b *mosquitto.Broker, qos int) {
+	t.Helper()
+	s := newService(t, b, keptSession)
+	s.Handle(s.reads("t", qos), func(m *host.Message[[]byte]) error {
+		if m.Header("mqtt-redelivered") != "true" {
+			t.Errorf("not marked as redelivered: %v", m.Headers())
+		}
+		return nil
+	})
+	s.Start()
+	servicetest.Expect(t, "runs after a restart", s.Ran(1), "t 1 x")
+	s.Stop()
+}
+
+// expectNoRedelivery checks that the next service with the same client id receives
+// only new messages.
+func expectNoRedelivery(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings)) {
+	t.Helper()
+	s := newService(t, b, session)
+	s.Handle(s.reads("t", 1), servicetest.Always(nil))
+	s.Start()
+	s.put("t", "new", 1)
+	servicetest.Expect(t, "runs after a restart", s.Ran(1), "t 1 new")
+	s.Stop()
+}
+
+// numbers are payloads from 1 to n.
+func numbers(n int) []string {
+	var out []string
+	for i := range n {
+		out = append(out, fmt.Sprint(i+1))
+	}
+	return out
+}
+
+// copied is what a copy looks like.
+func copied(name, payload string, count int) string {
+	return fmt.Sprintf("%s %s x-ruststream-retry-count=%d", name, payload, count)
+}

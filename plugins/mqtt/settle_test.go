@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package mqtt_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+func TestAckAndDropSendOneAck(t *testing.T) {
+	t.Parallel()
+	for qos, want := range [][]string{
+		nil,
+		{"out PUBACK #1", "out PUBACK #2"},
+		{"out PUBREC #1", "out PUBCOMP #1", "out PUBREC #2", "out PUBCOMP #2"},
+	} {
+		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
+			s := newService(t, shared.For(t))
+			results := map[string]error{"ack": nil, "drop": host.Drop(nil)}
+			s.Handle(s.reads("t", qos), func(m *host.Message[[]byte]) error { return results[string(m.Value)] },
+				host.MaxAttempts(2), host.DeadLetterTo(s.to("dead")))
+			s.Start()
+			for i, payload := range []string{"ack", "drop"} {
+				s.put("t", payload, qos)
+				servicetest.Expect(t, "runs", s.Ran(1), "t 1 "+payload)
+				if qos == 2 { // shutdown does not wait for PUBREL
+					s.b.Await(i+1, "Received PUBCOMP from "+clientID)
+				}
+			}
+			s.stop()
+			s.sent(want...)
+			if qos > 0 {
+				s.Log.Silent(t)
+			} else if s.Log.Coded("L-UNS") == 0 {
+				t.Errorf("no warning that QoS 0 has no ack:\n%s", s.Log)
+			}
+		})
+	}
+}
+
+// The window of one shows that the unacked message returns its credit.
+func TestRetryWithoutAttemptLimitLeavesMessageUnacked(t *testing.T) {
+	t.Parallel()
+	for qos, ack := range map[int]string{1: "out PUBACK", 2: "out PUBREC"} {
+		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
+			s := newService(t, shared.For(t), keptSession)
+			results := map[string]error{"x": host.Retry(nil)}
+			s.Handle(s.reads("t", qos, host.Window(1, 1<<20)), func(m *host.Message[[]byte]) error { return results[string(m.Value)] })
+			s.Start()
+			s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: qos}, "x", "next")
+			servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 1 next")
+			s.stop()
+			if s.passed(ack+" #1") != 0 || s.passed(ack+" #2") != 1 {
+				t.Errorf("got packets %q, want an ack of #2 only", s.trace())
+			}
+			s.codes(map[string]int{"L-UNS": 1})
+			expectRedelivery(t, s.b, qos)
+		})
+	}
+}
+
+func TestCleanSessionLosesUnackedMessagesAndLogsIt(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	s.Handle(s.reads("t", 1), servicetest.Always(host.Leave()))
+	s.Start()
+	s.put("t", "x", 1)
+	s.Ran(1)
+	s.stop()
+	s.sent()
+	if n := len(s.Log.Lines("level=INFO", "does not guarantee redelivery")); n != 1 {
+		t.Errorf("logged %d times, want once:\n%s", n, s.Log)
+	}
+	expectNoRedelivery(t, s.b, cleanSession)
+}
+
+func TestRetryPublishesCopyWithSamePropertiesBeforeAck(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	other := s.b.Subscribe(1, []string{"t"})
+	s.Handle(s.reads("t", 1), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
+	s.Start()
+	want := mosquitto.Message{
+		Topic: "t", Payload: []byte(`{"id":7}`), QoS: 1, ContentType: "application/json", ResponseTopic: "re/ply", Correlation: "c0",
+		Properties: []mosquitto.Property{{Name: "b", Value: "1"}, {Name: "A", Value: ""}, {Name: "b", Value: "2"}},
+	}
+	s.b.Publish(want)
+	servicetest.Expect(t, "runs", s.Ran(2), `t 1 {"id":7}`, `t 2 {"id":7}`)
+	s.stop()
+	s.publishedBeforeAck("t", "t")
+	want.Text, want.Properties = true, append(want.Properties, mosquitto.Property{Name: "x-ruststream-retry-count", Value: "1"})
+	if diff := cmp.Diff(want, other.Messages(2)[1]); diff != "" {
+		t.Errorf("the copy (-want +got):\n%s", diff)
+	}
+	s.codes(nil)
+}
+
+func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	other := s.b.Subscribe(1, []string{"$share/h/t"})
+	s.Handle(s.readsWith("t", settings.SubscribeOptions{Group: "g"}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(3))
+	s.Start()
+	s.b.Await(1, clientID+" 1 $share/g/t")
+	s.put("t", "x", 1)
+	servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 2 x")
+	s.stop()
+	s.publishedBeforeAck("t", "t")
+	servicetest.Expect(t, "another group", other.Rest(), "t x", copied("t", "x", 1))
+	s.codes(nil)
+}
+
+// A delivery is named after its topic, not after the filter.
+func TestCopyFromFilterCanReturnToItsTopic(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	s.Handle(s.readsWith("a/+", settings.SubscribeOptions{Filter: true}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2),
+		host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) { return s.in.To(m.Name), nil }))
+	s.Start()
+	s.put("a/x", "1", 1)
+	servicetest.Expect(t, "runs", s.Ran(2), "a/x 1 1", "a/x 2 1")
+	s.stop()
+	s.publishedBeforeAck("a/x", "a/x")
+	s.codes(nil)
+}
+
+func TestDelayedRetryAcksThenPublishesCopy(t *testing.T) {
+	t.Parallel()
+	const delay = 100 * time.Millisecond
+	s := newService(t, shared.For(t))
+	retry, ran := untilAttempt(2, host.RetryAfter(delay, nil)), make(chan time.Time, 2)
+	s.Handle(s.reads("t", 1), func(m *host.Message[[]byte]) error {
+		ran <- time.Now()
+		return retry(m)
+	})
+	s.Start()
+	s.put("t", "x", 1)
+	servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 2 x")
+	s.stop()
+	if first, second := <-ran, <-ran; second.Sub(first) < delay {
+		t.Errorf("retried after %v, want at least %v", second.Sub(first), delay)
+	}
+	s.sent("out PUBACK #1", "out PUBLISH t q1 @1", "out PUBACK #2")
+	s.codes(nil)
+}
+
+func TestAttemptLimitWithoutDeadLetterAcks(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1))
+	s.Start()
+	s.put("t", "x", 1)
+	s.Ran(1)
+	s.stop()
+	s.sent("out PUBACK #1")
+	s.codes(map[string]int{"L-CAP-RJ": 1})
+}
+
+func TestDeadLetterIsPublishedBeforeAckAndLoggedIfUnrouted(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("dlq/x")))
+	s.Start()
+	s.put("t", "x", 1)
+	s.Ran(1)
+	s.stop()
+	s.publishedBeforeAck("t", "dlq/x")
+	s.codes(map[string]int{"L-CAP-DL": 1})
+	if n := len(s.Log.Lines("level=WARN", "dlq/x", "nobody subscribes")); n != 1 {
+		t.Errorf("logged %d times, want once:\n%s", n, s.Log)
+	}
+}
+
+func TestShutdownPublishesDelayedCopy(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	other := s.b.Subscribe(1, []string{"t"})
+	s.Handle(s.reads("t", 1), func(*host.Message[[]byte]) error {
+		s.Cancel()
+		return host.RetryAfter(300*time.Millisecond, nil)
+	})
+	s.Start()
+	s.put("t", "x", 1)
+	s.Ended()
+	want := []string{"t x"}
+	for i := range s.Rest() { // more than one run if a copy returned before the shutdown began
+		want = append(want, copied("t", "x", i+1))
+	}
+	servicetest.Expect(t, "messages", other.Rest(), want...)
+	s.codes(nil)
+}
+
+func TestShutdownSendsEveryAck(t *testing.T) {
+	t.Parallel()
+	const n = 200
+	s := newService(t, shared.For(t), keptSession)
+	s.Handle(s.reads("t", 1), func(m *host.Message[[]byte]) error {
+		if string(m.Value) == fmt.Sprint(n) {
+			s.Cancel()
+		}
+		return nil
+	})
+	s.Start()
+	s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, numbers(n)...)
+	s.Ended()
+	s.b.Await(n, "Received PUBACK from "+clientID)
+	expectNoRedelivery(t, s.b, keptSession)
+}
+
+func TestSlowHandlerDoesNotDelayOtherAcks(t *testing.T) {
+	t.Parallel()
+	const n = 30
+	s := newService(t, shared.For(t), receiveMaximum(10))
+	slow := make(chan struct{})
+	s.Handle(s.reads("t", 1), func(m *host.Message[[]byte]) error {
+		if string(m.Value) == "1" {
+			<-slow
+		}
+		return nil
+	}, host.Workers(10))
+	s.Start()
+	s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, numbers(n)...)
+	s.Started(n)
+	s.b.Await(n-1, "Received PUBACK from "+clientID)
+	close(slow)
+	s.stop()
+	if acks := s.passed("out PUBACK"); acks != n {
+		t.Errorf("got %d acks, want %d", acks, n)
+	}
+}
+
+// Mosquitto sends one packet for each matching filter.
+func TestOverlappingFiltersAckEachPacket(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	s.Handle(s.reads("a/b", 1), servicetest.Always(nil))
+	s.Handle(s.readsWith("a/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("r")))
+	s.Start()
+	s.put("a/b", "x", 1)
+	servicetest.Expect(t, "runs", s.Ran(2), "a/b 1 x", "a/b 1 x")
+	s.stop()
+	s.inOrder("in PUBLISH a/b q1 #1", "out PUBACK #1")
+	s.inOrder("in PUBLISH a/b q1 #2", "out PUBACK #2")
+	s.codes(nil)
+}
