@@ -182,7 +182,7 @@ func (b *Broker) write(name string, lines ...string) (path string) {
 	return path
 }
 
-// Start starts a broker again that was stopped or killed, on the same port and in
+// Start starts a broker again that was stopped, on the same port and in
 // the same folder.
 func (b *Broker) Start() {
 	b.tb.Helper()
@@ -215,19 +215,6 @@ func (b *Broker) Start() {
 	}
 }
 
-// Stop has the broker end as a service manager does, and waits for its end: what
-// it keeps is on disk.
-func (b *Broker) Stop() {
-	b.tb.Helper()
-	b.signal(syscall.SIGTERM)
-}
-
-// Kill kills the broker and waits for its end: what it had not written is gone.
-func (b *Broker) Kill() {
-	b.tb.Helper()
-	b.signal(syscall.SIGKILL)
-}
-
 // Reload sets what the broker runs with, and has it read its users and its access
 // list again: who may not be connected any more is not.
 func (b *Broker) Reload(c Config) {
@@ -240,15 +227,15 @@ func (b *Broker) Reload(c Config) {
 	b.Await(before+1, "Reloading config")
 }
 
-// signal sends a signal until the broker has ended: one that comes right behind its
-// start is lost on it, since it says that it runs before it looks at signals.
-func (b *Broker) signal(s os.Signal) {
+// Stop shuts the broker down cleanly and waits for it to exit. It repeats the signal,
+// because Mosquitto logs that it is running before it handles signals.
+func (b *Broker) Stop() {
 	b.tb.Helper()
 	timer, again := time.NewTimer(waittest.Timeout), time.NewTicker(100*time.Millisecond)
 	defer timer.Stop()
 	defer again.Stop()
 	for {
-		if err := b.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			b.tb.Fatalf("signal the broker: %v", err)
 		}
 		select {
@@ -286,9 +273,6 @@ func (b *Broker) URL() string {
 	}
 	return "mqtt://" + b.Address()
 }
-
-// Folder returns where its files are.
-func (b *Broker) Folder() string { return b.folder }
 
 // CA returns the file with the authority that its certificate is of, with TLS.
 func (b *Broker) CA() string { return b.tls.ca }
