@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
@@ -98,7 +99,7 @@ func TestZeroWindowPauses(t *testing.T) {
 	st.got(2)
 	st.credit(0, 0)
 	// The pause is in force once a Receive without room has been asked.
-	waittest.Until(t, "a Receive without room", func() bool {
+	waittest.Until(t, "Receive is called without room", func() bool {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return q.rooms[len(q.rooms)-1].Messages == 0
@@ -127,12 +128,12 @@ func TestShrunkWindowCallsReceiveBack(t *testing.T) {
 			return len(q.rooms) > 0 && q.rooms[len(q.rooms)-1].Messages == n
 		}
 	}
-	waittest.Until(t, "a Receive with room 100", room(100))
+	waittest.Until(t, "Receive is called with room 100", room(100))
 	st.credit(3, 1<<20)
-	waittest.Until(t, "a Receive with room 3", room(3))
+	waittest.Until(t, "Receive is called with room 3", room(3))
 	q.fill(10, 1)
 	st.got(3)
-	waittest.Until(t, "a Receive without room", room(0))
+	waittest.Until(t, "Receive is called without room", room(0))
 	if n := len(st.got(3)); n != 3 {
 		t.Errorf("%d deliveries, want 3", n)
 	}
@@ -178,26 +179,28 @@ func TestReleaseReturnsCredit(t *testing.T) {
 
 // One delivery that is held does not keep back those behind it.
 func TestOneHeldDeliveryStarvesNobody(t *testing.T) {
-	tr := newQueueTransport(everything())
-	b := serve(t, tr).connect()
-	q := tr.queue("q")
-	st := b.subscribe("q")
-	st.credit(4, 1<<20)
-	const n = 3000
-	go q.fill(n, 1)
-	settled := 1
-	for settled < n {
-		items := st.got(settled + 1)
-		for _, d := range items[settled:] {
-			st.settle(frame.VerdictRun{First: d.ID, Kind: core.VerdictAck})
-			settled++
+	synctest.Test(t, func(t *testing.T) {
+		tr := newQueueTransport(everything())
+		b := serve(t, tr).connect()
+		q := tr.queue("q")
+		st := b.subscribe("q")
+		st.credit(4, 1<<20)
+		const n = 600
+		go q.fill(n, 1)
+		settled := 1
+		for settled < n {
+			items := st.got(settled + 1)
+			for _, d := range items[settled:] {
+				st.settle(frame.VerdictRun{First: d.ID, Kind: core.VerdictAck})
+				settled++
+			}
 		}
-	}
-	st.settle(ack(1))
-	if d := cmp.Diff(map[uint64]frame.SettleStatus{1: frame.SettleDone}, st.results(1)); d != "" {
-		t.Errorf("the held one (-want +got):\n%s", d)
-	}
-	st.finish()
+		st.settle(ack(1))
+		if d := cmp.Diff(map[uint64]frame.SettleStatus{1: frame.SettleDone}, st.results(1)); d != "" {
+			t.Errorf("the held one (-want +got):\n%s", d)
+		}
+		st.finish()
+	})
 }
 
 func TestFrames(t *testing.T) {

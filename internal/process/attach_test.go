@@ -12,9 +12,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -72,9 +72,7 @@ func TestReattach(t *testing.T) {
 			p.Kill()
 			<-p.Done()
 		}
-		if err := p.End(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		end(t.Context(), t, p)
 		if !alive(cmd.Process.Pid) {
 			t.Fatal("the plugin was killed")
 		}
@@ -88,10 +86,8 @@ func TestReattach(t *testing.T) {
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, "the end is noticed", p.Done())
-	if err := p.End(t.Context()); err != nil {
-		t.Error(err)
-	}
+	waittest.Receive(t, p.Done())
+	end(t.Context(), t, p)
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("the plugin ended with %v", err)
 	}
@@ -128,14 +124,21 @@ func TestReattachment(t *testing.T) {
 
 func TestReattachRefuses(t *testing.T) {
 	gone := filepath.Join(shortDir(t), "socket")
-	for _, address := range []string{"relative", "unix:relative", "192.0.2.1:80", "example.org:80", gone, ""} {
+	for _, address := range []string{"relative", "unix:relative", gone, ""} {
 		t.Setenv(handshake.EnvReattach, "test="+address)
-		o := mode(t, "")
-		o.StartLimit = 500 * time.Millisecond
-		_, err := Start(t.Context(), 1, o)
+		_, err := Start(t.Context(), 1, mode(t, ""))
 		var start *StartError
 		if !errors.As(err, &start) || !strings.Contains(err.Error(), handshake.EnvReattach) {
 			t.Errorf("%q: got %v", address, err)
+		}
+	}
+}
+
+// The link is not encrypted. dialTarget only parses, so nothing is dialed here.
+func TestReattachAddressMustBeLoopback(t *testing.T) {
+	for address, want := range map[string]bool{"192.0.2.1:80": false, "example.org:80": false, "localhost:80": true, "[::1]:80": true} {
+		if _, err := dialTarget(address); (err == nil) != want {
+			t.Errorf("%s: got %v; want it accepted: %v", address, err, want)
 		}
 	}
 }
@@ -155,7 +158,7 @@ func TestByHand(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, pluginPath(), tt.args...)
 			var out, stderr strings.Builder

@@ -31,6 +31,7 @@ type hostConfig struct {
 	Stdio   bool
 	NoClose bool // End without a Close before
 	Start   time.Duration
+	Close   time.Duration
 	End     time.Duration
 }
 
@@ -196,9 +197,9 @@ func (h *host) close() {
 	if g == nil || h.config.NoClose {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), h.config.Close)
 	defer cancel()
-	_, _ = g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(time.Second)})
+	_, _ = g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(h.config.Close)})
 }
 
 // hostProc is a host process under test.
@@ -230,7 +231,10 @@ func startHost(t *testing.T, s hostSetup) *hostProc {
 		s.hold = func(string) bool { return false }
 	}
 	if s.config.Start == 0 {
-		s.config.Start = patience
+		s.config.Start = waittest.Timeout
+	}
+	if s.config.Close == 0 {
+		s.config.Close = time.Second
 	}
 	if s.config.End == 0 {
 		s.config.End = 500 * time.Millisecond
@@ -312,31 +316,31 @@ func (h *hostProc) cleanUp() {
 // next waits for an event, and returns it.
 func (h *hostProc) next(name string) event {
 	h.t.Helper()
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
 	for {
-		select {
-		case e, ok := <-h.events:
-			if !ok {
-				h.t.Fatalf("the host ended before it told %q", name)
-			}
-			h.seen = append(h.seen, fmt.Sprint(e))
-			if e.Name == name {
-				return e
-			}
-			if e.Name == "end" {
-				h.t.Fatalf("the host ended before it told %q: %s", name, e.Text)
-			}
-		case <-timer.C:
-			h.t.Fatalf("not within %v: event %q", patience, name)
+		e := waittest.Receive(h.t, h.events)
+		h.seen = append(h.seen, fmt.Sprint(e))
+		switch e.Name {
+		case name:
+			return e
+		case "end", "":
+			h.t.Fatalf("the host ended before it reported %q: %s", name, e.Text)
 		}
 	}
+}
+
+// exitsCleanly waits until the host has ended without an error and left nothing.
+func (h *hostProc) exitsCleanly() {
+	h.t.Helper()
+	if e := h.next("end"); e.Text != "" {
+		h.t.Errorf("the host ended with %s", e.Text)
+	}
+	h.gone()
 }
 
 // visit waits for a plugin at a step.
 func (h *hostProc) visit() *control.Visit {
 	h.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	v, err := h.server.Next(ctx)
 	if err != nil {
@@ -355,16 +359,17 @@ func (h *hostProc) signal(s syscall.Signal) {
 // gone waits until neither host nor plugin nor file is left.
 func (h *hostProc) gone() {
 	h.t.Helper()
-	ends(h.t, "the host has ended", h.waited)
+	waittest.Receive(h.t, h.waited)
 	waittest.Until(h.t, "nothing is left", func() bool {
 		for _, pid := range h.server.PIDs() {
 			if alive(pid) {
 				return false
 			}
 		}
-		return len(leftIn(h.t, h.root)) == 0
+		left, err := os.ReadDir(h.root)
+		return err == nil && len(left) == 0
 	})
-	if strings.Contains(h.stderr.String(), "level=ERROR") {
+	if log := h.stderr.String(); strings.Contains(log, "level=ERROR") || strings.Contains(log, "DATA RACE") {
 		h.t.Error("the host's log has errors")
 	}
 }

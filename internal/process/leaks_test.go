@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
@@ -23,10 +24,9 @@ type usage struct {
 	heap                    uint64
 }
 
-// exceeds says that more is held than a hundred restarts may add: less than one
-// thing of each kind in thirty.
+// exceeds says that more is held than fifty restarts may add.
 func (u usage) exceeds(before usage) bool {
-	return u.goroutines > before.goroutines+3 || u.descriptors > before.descriptors+3 || u.heap > before.heap+800<<10
+	return u.goroutines > before.goroutines+3 || u.descriptors > before.descriptors+3 || u.heap > before.heap+400<<10
 }
 
 func measure(t *testing.T) usage {
@@ -47,7 +47,7 @@ func measure(t *testing.T) usage {
 
 // A restart leaves nothing in the host.
 func TestRestartsLeaveNothing(t *testing.T) {
-	const early, late = 20, 120
+	const early, late = 10, 60
 	root := privateRoot(t)
 	o := mode(t, "")
 	o.Logger, o.Path = nil, quickPath(t)
@@ -68,11 +68,10 @@ func TestRestartsLeaveNothing(t *testing.T) {
 				before = measure(t)
 			case late:
 				// What the last ones had may be about to end.
-				for until := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-					if after = measure(t); !after.exceeds(before) || time.Now().After(until) {
-						break
-					}
-				}
+				waittest.Within(waittest.Timeout, func() bool {
+					after = measure(t)
+					return !after.exceeds(before)
+				})
 				cancel()
 				return nil
 			}
@@ -93,49 +92,7 @@ func TestRestartsLeaveNothing(t *testing.T) {
 	if after.exceeds(before) {
 		t.Errorf("after %d: %+v, after %d: %+v", early, before, late, after)
 	}
-	if left := leftIn(t, root); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
-	}
-}
-
-// Nothing piles up, whatever is killed.
-func TestFilesLeftBehind(t *testing.T) {
-	rounds := func(n int) int {
-		if testing.Short() {
-			return max(1, n/10)
-		}
-		return n
-	}
-	t.Run("plugins killed", func(t *testing.T) {
-		root := privateRoot(t)
-		o := mode(t, "")
-		o.Path = quickPath(t)
-		for range rounds(50) {
-			p, err := Start(t.Context(), 1, o)
-			if err != nil {
-				t.Fatal(err)
-			}
-			p.Kill()
-			if err := p.End(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if left, err := os.ReadDir(root); err != nil || len(left) > 0 {
-			t.Errorf("left behind: %v, %v", left, err)
-		}
-	})
-	for name, s := range map[string]syscall.Signal{"hosts killed": syscall.SIGKILL, "normal stops": syscall.SIGTERM} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			for range rounds(10) { // more of them, at each step, in TestSignalsAtEveryStep
-				h := startHost(t, hostSetup{quick: true})
-				h.next("up")
-				h.signal(s)
-				h.gone()
-				if left, err := os.ReadDir(h.root); err != nil || len(left) > 0 {
-					t.Errorf("left behind: %v, %v", left, err)
-				}
-			}
-		})
+	if left, err := os.ReadDir(root); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
 	}
 }

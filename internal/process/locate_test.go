@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -89,17 +88,13 @@ func TestWrongFiles(t *testing.T) {
 			root := privateRoot(t)
 			o := mode(t, tt.mode)
 			o.Path, o.Checksum = tt.path, tt.checksum
-			began := time.Now()
 			_, err := Start(t.Context(), 1, o)
-			if took := time.Since(began); took >= o.StartLimit {
-				t.Errorf("took %v", took)
-			}
 			var start *StartError
 			if !errors.As(err, &start) {
 				t.Fatalf("got %v", err)
 			}
 			t.Log(err)
-			if start.Stage != tt.stage || !strings.Contains(start.Reason, tt.want) || start.Path != tt.path || start.Fix == "" {
+			if errors.Is(err, os.ErrDeadlineExceeded) || start.Stage != tt.stage || !strings.Contains(start.Reason, tt.want) || start.Path != tt.path || start.Fix == "" {
 				t.Errorf("got %+v", start)
 			}
 			if was, ok := seen[start.Reason]; ok {

@@ -14,11 +14,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -45,13 +45,8 @@ func testMain(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(bin)
-	build := exec.Command("go", "build", "-o", filepath.Join(bin, handshake.FilePrefix+"test"))
-	if raceEnabled {
-		build.Args = append(build.Args, "-race")
-	}
-	build.Args = append(build.Args, testPlugin)
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build the plugin under test: %v\n%s", err, out)
+	if err := buildPlugin(bin); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	// The race detector would let every process sleep for a second at its end.
@@ -59,6 +54,18 @@ func testMain(m *testing.M) int {
 		return 1
 	}
 	return leaktest.Run(m)
+}
+
+// buildPlugin puts the plugin under test into dir, with the race detector if the
+// tests have it.
+func buildPlugin(dir string) error {
+	if !raceEnabled {
+		return programtest.Folder(dir, testPlugin)
+	}
+	if out, err := exec.Command("go", "build", "-race", "-ldflags=-s -w", "-o", dir, testPlugin).CombinedOutput(); err != nil {
+		return fmt.Errorf("build the plugin under test: %w\n%s", err, out)
+	}
+	return nil
 }
 
 // pluginPath is the path of the plugin under test.
@@ -76,18 +83,12 @@ func quickPath(t *testing.T) string {
 func mode(t *testing.T, name string) Options {
 	t.Helper()
 	t.Setenv(control.EnvMode, name)
-	return Options{Name: "test", Path: pluginPath(), Env: control.Env(), Logger: testLogger(t), StartLimit: patience}
+	return Options{Name: "test", Path: pluginPath(), Env: control.Env(), Logger: testLogger(t), StartLimit: waittest.Timeout}
 }
 
 func testLogger(t *testing.T) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
-
-// patience bounds the wait for what must happen: on a busy machine it takes long.
-const patience = 2 * time.Minute
-
-// stopped is for how long a host is stopped: longer than heartbeats may be missed.
-const stopped = (defaultMissed + 1) * defaultHeartbeat
 
 // start starts a plugin that must start, and ends it at the end of the test.
 func start(t *testing.T, o Options) *Process {
@@ -96,19 +97,17 @@ func start(t *testing.T, o Options) *Process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if err := p.End(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(func() { end(context.Background(), t, p) })
 	return p
 }
 
-// ends waits until a channel is closed.
-func ends(t *testing.T, what string, done <-chan struct{}) {
+// end calls End and fails the test if it hangs or returns an error.
+func end(ctx context.Context, t *testing.T, p *Process) {
 	t.Helper()
-	if !within(context.Background(), done, patience) {
-		t.Fatalf("not within %v: %s", patience, what)
+	ended := make(chan error, 1)
+	go func() { ended <- p.End(ctx) }()
+	if err := waittest.Receive(t, ended); err != nil {
+		t.Fatal(err)
 	}
 }
 

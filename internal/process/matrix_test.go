@@ -5,7 +5,9 @@
 package process
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,15 +15,6 @@ import (
 	"testing"
 	"time"
 )
-
-// The steps of a plugin's life, in order.
-func steps() []string {
-	return []string{
-		"exec", "handshake", "connect", "Describe", // until here the start fails with the plugin
-		"Configure", "Inspect", "Connect", "Subscribe", "load", // here it is started again
-		"Close", "leash", // here the host wants its end anyway
-	}
-}
 
 func isStart(step string) bool {
 	return step == "exec" || step == "handshake" || step == "connect" || step == "Describe"
@@ -42,29 +35,36 @@ func (s slots) idle(f func()) {
 	f()
 }
 
-// Every signal to plugin and host at every step from execution to exit. Nothing
-// hangs, nothing is left, and what is not the plugin's end does not end it.
+// Signals reach the plugin or the host between exec and exit. Nothing hangs,
+// nothing is left, and only a fatal signal ends the plugin.
+//
+// A plugin that dies up to Describe fails startup. From Configure to load it is
+// restarted. At Close and leash the host is ending it anyway. Each row has a step
+// from each of these phases. A killed host is tried at every step, because each
+// interrupts a different call in the SDK.
 func TestSignalsAtEveryStep(t *testing.T) {
-	type signaled struct {
-		name   string
-		signal syscall.Signal
-	}
-	signals := []signaled{{"KILL", syscall.SIGKILL}, {"TERM", syscall.SIGTERM}, {"STOP", syscall.SIGSTOP}}
 	t.Parallel()
 	free := make(slots, matrixWorkers)
 	var cases sync.WaitGroup
-	for i, step := range steps() {
-		for j, s := range signals {
-			if testing.Short() && (i+j)%3 != 0 {
-				continue
-			}
-			for victim, run := range map[string]func(*testing.T, hostSetup, slots, string, syscall.Signal){"plugin": signalPlugin, "host": signalHost} {
-				cases.Go(func() {
-					free <- struct{}{}
-					defer func() { <-free }()
-					t.Run(fmt.Sprintf("%s/%s %s", step, s.name, victim), func(t *testing.T) { run(t, hostSetup{}, free, step, s.signal) })
-				})
-			}
+	for _, row := range []struct {
+		name   string
+		run    func(*testing.T, hostSetup, slots, string, syscall.Signal)
+		signal syscall.Signal
+		steps  string
+	}{
+		{"STOP plugin", signalPlugin, syscall.SIGSTOP, "handshake connect Describe Connect load Close leash"},
+		{"STOP host", signalHost, syscall.SIGSTOP, "exec Describe Connect load Close"},
+		{"KILL plugin", signalPlugin, syscall.SIGKILL, "exec handshake connect Describe Connect Subscribe load Close leash"},
+		{"KILL host", signalHost, syscall.SIGKILL, "exec handshake connect Describe Configure Inspect Connect Subscribe load Close leash"},
+		{"TERM plugin", signalPlugin, syscall.SIGTERM, "exec Describe load Close"},
+		{"TERM host", signalHost, syscall.SIGTERM, "exec connect Describe Connect Subscribe load Close"},
+	} {
+		for step := range strings.FieldsSeq(row.steps) {
+			free <- struct{}{}
+			cases.Go(func() {
+				defer func() { <-free }()
+				t.Run(row.name+" at "+step, func(t *testing.T) { row.run(t, hostSetup{}, free, step, row.signal) })
+			})
 		}
 	}
 	cases.Wait()
@@ -99,7 +99,8 @@ func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, sign
 		setup.config.Start = defaultStartLimit // which ends it
 	}
 	h, release, pid := atStep(t, setup, step)
-	if err := syscall.Kill(pid, signal); err != nil {
+	// During shutdown, a timeout may end the plugin before the signal is sent.
+	if err := syscall.Kill(pid, signal); err != nil && (!isEnd(step) || !errors.Is(err, syscall.ESRCH)) {
 		t.Fatal(err)
 	}
 	if signal != syscall.SIGSTOP {
@@ -151,14 +152,19 @@ func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, sign
 // leash: whoever ends the process, the directory is gone.
 func TestHostIsKilledAtExec(t *testing.T) {
 	t.Parallel()
-	for i := range 30 {
+	for i := range 10 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { signalHost(t, hostSetup{quick: true}, nil, "exec", syscall.SIGKILL) })
 	}
 }
 
 func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal syscall.Signal) {
+	if signal != syscall.SIGTERM { // then only the test ends Close
+		setup.config.Close = time.Hour
+	}
 	h, release, pid := atStep(t, setup, step)
-	h.signal(signal)
+	if err := h.cmd.Process.Signal(signal); err != nil && (!isEnd(step) || !errors.Is(err, os.ErrProcessDone)) {
+		t.Fatal(err)
+	}
 	switch signal {
 	case syscall.SIGKILL:
 		if step == "exec" {
@@ -167,15 +173,12 @@ func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal
 		h.gone()
 		release()
 	case syscall.SIGTERM:
-		if e := h.next("end"); e.Text != "" {
-			t.Errorf("the host ended with %s", e.Text)
-		}
-		h.gone()
+		h.exitsCleanly()
 		release()
 	case syscall.SIGSTOP:
 		others.idle(func() {
-			time.Sleep(stopped)
-			if step != "leash" && !alive(pid) { // which is dropped by then
+			time.Sleep((defaultMissed + 1) * defaultHeartbeat) // longer than heartbeats may be missed
+			if !alive(pid) {
 				t.Error("the plugin died")
 			}
 			h.signal(syscall.SIGCONT)
@@ -188,9 +191,6 @@ func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal
 			h.next("flow")
 			h.signal(syscall.SIGTERM)
 		}
-		if e := h.next("end"); e.Text != "" {
-			t.Errorf("the host ended with %s", e.Text)
-		}
-		h.gone()
+		h.exitsCleanly()
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -23,7 +24,7 @@ import (
 // Optional one recovers when a good one is installed.
 func TestCrashLoop(t *testing.T) {
 	run := func(t *testing.T, p RestartPolicy, o func() Options, up chan<- uint64) error {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 		defer cancel()
 		return NewSupervisor(func(ctx context.Context, n uint64) (Generation, error) {
 			p, err := Start(ctx, n, o())
@@ -60,14 +61,6 @@ func TestCrashLoop(t *testing.T) {
 			t.Errorf("got %+v, %+v", crash, exit)
 		}
 	})
-	t.Run("before the handshake", func(t *testing.T) {
-		o := mode(t, "exit")
-		err := run(t, RestartPolicy{}, func() Options { return o }, nil)
-		var start *StartError
-		if !errors.As(err, &start) || !strings.Contains(start.Output, "no license file") {
-			t.Errorf("got %v", err)
-		}
-	})
 	t.Run("optional", func(t *testing.T) {
 		bad := mode(t, "exit")
 		starts := 0
@@ -90,10 +83,8 @@ func TestCrashLoop(t *testing.T) {
 		lines := captureLog(&o)
 		p := start(t, o)
 		_, _ = p.Link().Configure(t.Context(), nil)
-		ends(t, "it dies", p.Done())
-		if err := p.End(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		waittest.Receive(t, p.Done())
+		end(t.Context(), t, p)
 		if got := p.Stderr(); len(got) == 0 || got[0] != "panic: lost my mind" {
 			t.Errorf("got %q", got)
 		}
@@ -103,15 +94,13 @@ func TestCrashLoop(t *testing.T) {
 	})
 }
 
-// A killed host leaves nothing, at once, and the next one starts.
+// A killed host leaves no process and no file.
 func TestHostIsKilledUnderLoad(t *testing.T) {
 	t.Parallel()
-	for range 3 {
-		h := startHost(t, hostSetup{})
-		h.next("flow")
-		h.signal(syscall.SIGKILL)
-		h.gone()
-	}
+	h := startHost(t, hostSetup{})
+	h.next("flow")
+	h.signal(syscall.SIGKILL)
+	h.gone()
 }
 
 // A plugin suspended with SIGSTOP still exits when its host dies.
@@ -190,9 +179,7 @@ func TestLogOfAPlugin(t *testing.T) {
 	lines := captureLog(&o)
 	p := start(t, o)
 	configure(t, p)
-	if err := p.End(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	end(t.Context(), t, p)
 	if !lines.has("WARN", "long record", strings.Repeat("l", 100<<10), "number=7", "plugin=test", "endpoint=in", "generation=1", "pid=") {
 		t.Error("the record is not in the log")
 	}

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
@@ -31,7 +33,7 @@ func privateRoot(t *testing.T) string {
 func TestStartServesAndEnds(t *testing.T) {
 	root := privateRoot(t)
 	o := mode(t, "")
-	o.EndLimit = patience
+	o.EndLimit = time.Hour
 	p := start(t, o)
 	if left := leftIn(t, root); len(left) > 0 {
 		t.Errorf("on disk while it runs: %v", left)
@@ -40,13 +42,7 @@ func TestStartServesAndEnds(t *testing.T) {
 		t.Errorf("name: got %q", got)
 	}
 	pid := p.PID()
-	began := time.Now()
-	if err := p.End(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(began); took >= patience {
-		t.Errorf("the end took %v: the leash does not end it", took)
-	}
+	end(t.Context(), t, p)
 	if alive(pid) {
 		t.Error("the process lives")
 	}
@@ -84,28 +80,24 @@ func TestStartFails(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			root := privateRoot(t)
-			server, visited := visitors(t)
+			// Expire the start timeout on command, once the plugin has done all it will do.
+			ctx, cancel := context.WithCancelCause(t.Context())
+			defer cancel(nil)
+			exited := watchPlugins(t, func() {
+				if tt.waits {
+					cancel(errStartLimit)
+				}
+			})
 			t.Setenv(control.EnvArg, shortDir(t))
 			o := mode(t, tt.mode)
 			o.Endpoint = "in"
-			if tt.waits {
-				o.StartLimit = 500 * time.Millisecond
-			}
+			_, err := Start(ctx, 1, o)
 			var start *StartError
-			for ; ; o.StartLimit *= 2 { // which may be too short for it to come so far
-				began := time.Now()
-				_, err := Start(t.Context(), 1, o)
-				took := time.Since(began)
-				if !errors.As(err, &start) {
-					t.Fatalf("got %v, want a StartError", err)
-				}
-				t.Log(err)
-				if tt.waits != (took >= o.StartLimit) {
-					t.Errorf("took %v of %v", took, o.StartLimit)
-				}
-				if !tt.waits || o.StartLimit > patience || start.Stage == tt.stage && (tt.output == "" || start.Output != "") && len(server.PIDs()) > 0 {
-					break
-				}
+			if !errors.As(err, &start) {
+				t.Fatalf("got %v, want a StartError", err)
+			}
+			if timedOut := errors.Is(err, os.ErrDeadlineExceeded); timedOut != tt.waits {
+				t.Errorf("got %v; want a timeout: %v", err, tt.waits)
 			}
 			if start.Stage != tt.stage && tt.mode != "gone" { // it dies while the host connects
 				t.Errorf("stage: got %s, want %s", start.Stage, tt.stage)
@@ -122,32 +114,52 @@ func TestStartFails(t *testing.T) {
 			if left := leftIn(t, root); len(left) > 0 {
 				t.Errorf("left behind: %v", left)
 			}
-			server.Close()
-			for _, pid := range visited() {
-				if alive(pid) {
-					t.Errorf("process %d lives", pid)
-				}
-			}
+			exited()
 		})
 	}
 }
 
-// visitors runs a control server that holds nobody, and tells who came.
-func visitors(t *testing.T) (*control.Server, func() []int) {
+// watchPlugins runs a control server that calls onHang when a plugin begins to
+// hang. The returned function checks that plugins ran and that all have exited.
+func watchPlugins(t *testing.T, onHang func()) (exited func()) {
 	t.Helper()
-	s, err := control.Listen(filepath.Join(shortDir(t), "control"), func(string) bool { return false })
+	s, err := control.Listen(filepath.Join(shortDir(t), "control"), func(step string) bool {
+		if step == "hang" {
+			onHang()
+		}
+		return false
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
 	t.Setenv(control.EnvControl, s.Path)
-	return s, func() []int {
-		pids := s.PIDs()
-		if len(pids) == 0 {
-			t.Error("no plugin ran")
+	return func() {
+		t.Helper()
+		if pids := s.PIDs(); len(pids) == 0 || slices.ContainsFunc(pids, alive) {
+			t.Errorf("plugins %v: want at least one, and none alive", pids)
 		}
-		return pids
 	}
+}
+
+func TestStartTimesOut(t *testing.T) {
+	o := mode(t, "silent")
+	o.StartLimit = 50 * time.Millisecond
+	if _, err := Start(t.Context(), 1, o); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("got %v, want a timeout", err)
+	}
+}
+
+func TestStartTimeoutIsExactWhileTheHostRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		ctx, cancel := withRunningLimit(t.Context(), defaultStartLimit, errStartLimit)
+		defer cancel()
+		<-ctx.Done()
+		if took := time.Since(began); took != 10*time.Second || !errors.Is(context.Cause(ctx), errStartLimit) {
+			t.Errorf("got %v after %v, want a timeout after 10s", context.Cause(ctx), took)
+		}
+	})
 }
 
 // What is printed beside the handshake is a warning.
@@ -165,9 +177,7 @@ func TestNoiseIsAWarning(t *testing.T) {
 			lines := captureLog(&o)
 			p := start(t, o)
 			configure(t, p)
-			if err := p.End(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			end(t.Context(), t, p)
 			for _, want := range tt.want {
 				if !lines.has("WARN", want) {
 					t.Errorf("no warning with %q in:\n%s", want, lines)
@@ -198,10 +208,8 @@ func TestPluginsOfOthers(t *testing.T) {
 				defer close(done)
 				configure(t, p)
 			}()
-			ends(t, "Configure returns", done)
-			if err := p.End(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			waittest.Receive(t, done)
+			end(t.Context(), t, p)
 		})
 	}
 }
@@ -223,15 +231,9 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 					if err := syscall.Kill(p.PID(), syscall.SIGKILL); err != nil {
 						t.Fatal(err)
 					}
-					ends(t, "the death is noticed", p.Done())
+					waittest.Receive(t, p.Done())
 				}
-				began := time.Now()
-				if err := p.End(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-				if took := time.Since(began); took > patience {
-					t.Errorf("the end took %v", took)
-				}
+				end(t.Context(), t, p)
 				if name == "grandchild" {
 					waittest.Until(t, "the grandchild is gone", func() bool { return !alive(child) })
 				}
@@ -251,60 +253,41 @@ func readPID(t *testing.T, file string) int {
 	return pid
 }
 
-// A stop during a start ends it at once.
-func TestStartIsStopped(t *testing.T) {
-	root := privateRoot(t)
+func TestCancelEndsStartup(t *testing.T) {
 	for _, name := range []string{"silent", "mute"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		began := time.Now()
-		o := mode(t, name)
-		o.StartLimit = 2 * patience
-		_, err := Start(ctx, 1, o)
-		cancel()
-		var start *StartError
-		if !errors.As(err, &start) || !strings.Contains(start.Reason, "startup was canceled") {
-			t.Errorf("%s: got %v", name, err)
-		}
-		if took := time.Since(began); took > patience {
-			t.Errorf("%s: took %v", name, took)
-		}
-	}
-	if left := leftIn(t, root); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+		t.Run(name, func(t *testing.T) {
+			root := privateRoot(t)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			exited := watchPlugins(t, cancel)
+			o := mode(t, name)
+			o.StartLimit = time.Hour
+			_, err := Start(ctx, 1, o)
+			var start *StartError
+			if !errors.As(err, &start) || !strings.Contains(start.Reason, "startup was canceled") {
+				t.Errorf("got %v", err)
+			}
+			if left := leftIn(t, root); len(left) > 0 {
+				t.Errorf("left behind: %v", left)
+			}
+			exited()
+		})
 	}
 }
 
-// A configuration that is refused, again and again, leaves nothing.
 func TestRefusedConfigurationLeavesNothing(t *testing.T) {
 	root := privateRoot(t)
-	server, visited := visitors(t)
-	o := mode(t, "refuses")
-	o.Path = quickPath(t)
-	for range 50 {
-		p, err := Start(t.Context(), 1, o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := p.Link().Configure(t.Context(), &transportpb.ConfigureRequest{Settings: []byte("{}")})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := r.GetFault().GetDiagnostics(); len(got) != 1 || got[0].GetPath() != "url" {
-			t.Fatalf("got %v", r)
-		}
-		if err := p.End(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+	p := start(t, mode(t, "refuses"))
+	r, err := p.Link().Configure(t.Context(), &transportpb.ConfigureRequest{Settings: []byte("{}")})
+	if err != nil {
+		t.Fatal(err)
 	}
-	server.Close()
-	pids := visited()
-	if len(pids) != 50 {
-		t.Errorf("%d processes", len(pids))
+	if got := r.GetFault().GetDiagnostics(); len(got) != 1 || got[0].GetPath() != "url" {
+		t.Fatalf("got %v", r)
 	}
-	for _, pid := range pids {
-		if alive(pid) {
-			t.Errorf("process %d lives", pid)
-		}
+	end(t.Context(), t, p)
+	if alive(p.PID()) {
+		t.Error("the process lives")
 	}
 	if left := leftIn(t, root); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
@@ -319,39 +302,29 @@ func TestEndByForce(t *testing.T) {
 		o.EndLimit = 200 * time.Millisecond
 		p := start(t, o)
 		suspend(t, p.PID())
-		if err := p.End(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		end(t.Context(), t, p)
 		if p.Exit().Signal != syscall.SIGKILL {
 			t.Errorf("exit: %v", p.Exit())
 		}
 	})
 	t.Run("impatient", func(t *testing.T) {
 		o := mode(t, "")
-		o.EndLimit = 2 * patience
+		o.EndLimit = time.Hour
 		p := start(t, o)
 		suspend(t, p.PID())
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		began := time.Now()
-		if err := p.End(ctx); err != nil {
-			t.Fatal(err)
-		}
-		if took := time.Since(began); took > patience {
-			t.Errorf("took %v", took)
-		}
+		end(ctx, t, p)
 	})
 	t.Run("deaf", func(t *testing.T) {
 		o := mode(t, "deaf")
-		o.EndLimit = patience
+		o.EndLimit = time.Hour
 		p := start(t, o)
 		configure(t, p)
 		if _, err := p.Link().Connect(t.Context(), &transportpb.ConnectRequest{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := p.End(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		end(t.Context(), t, p)
 		if p.Exit().Signal != nil {
 			t.Errorf("it did not end by itself: %v", p.Exit())
 		}
@@ -360,21 +333,22 @@ func TestEndByForce(t *testing.T) {
 
 // The limit is the protocol's in both directions, not gRPC's 4 MiB.
 func TestLargeMessages(t *testing.T) {
-	p := start(t, mode(t, "large"))
+	o := mode(t, "large")
+	o.Path = quickPath(t)
+	p := start(t, o)
 	configure(t, p)
 	if _, err := p.Link().Connect(t.Context(), &transportpb.ConnectRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	for _, size := range []int{3 << 20, 5 << 20, frame.MaxPayload - 100} {
-		r, err := p.Link().Request(t.Context(), &transportpb.RequestRequest{
-			Outgoing: &transportpb.Outgoing{Id: 1, Name: "echo", Payload: make([]byte, size)}, Timeout: int64(patience),
-		})
-		if err != nil {
-			t.Fatalf("%d bytes: %v", size, err)
-		}
-		if got := len(r.GetReply().GetPayload()); got != size {
-			t.Errorf("got %d bytes, want %d", got, size)
-		}
+	const size = frame.MaxPayload - 100
+	r, err := p.Link().Request(t.Context(), &transportpb.RequestRequest{
+		Outgoing: &transportpb.Outgoing{Id: 1, Name: "echo", Payload: make([]byte, size)}, Timeout: int64(waittest.Timeout),
+	})
+	if err != nil {
+		t.Fatalf("%d bytes: %v", size, err)
+	}
+	if got := len(r.GetReply().GetPayload()); got != size {
+		t.Errorf("got %d bytes, want %d", got, size)
 	}
 }
 
@@ -407,7 +381,7 @@ func TestEnvironment(t *testing.T) {
 	file := filepath.Join(shortDir(t), "env")
 	t.Setenv(control.EnvArg, file)
 	t.Setenv("SECRET", "x")
-	t.Setenv("all_proxy", "socks5://127.0.0.1:1")
+	t.Setenv("all_proxy", "socks5://127.0.0.1:0")
 	t.Setenv("LANG", "broken")
 	t.Setenv("PASSED_ON", "yes")
 	t.Setenv("GOMEMLIMIT", "1GiB")

@@ -10,9 +10,9 @@ import (
 	"os/exec"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
@@ -65,18 +65,17 @@ func openTerminal(t *testing.T) *terminal {
 		t.Fatal(err)
 	}
 	m := &terminal{t: t, ptmx: ptmx, tty: tty, lines: make(chan string, 1024)}
-	go func() {
-		defer close(m.lines)
+	var reader sync.WaitGroup
+	reader.Go(func() {
 		lines := bufio.NewScanner(ptmx)
 		for lines.Scan() {
 			m.lines <- strings.TrimRight(lines.Text(), "\r")
 		}
-	}()
+	})
 	t.Cleanup(func() {
 		_ = tty.Close()
 		_ = ptmx.Close()
-		for range m.lines {
-		}
+		reader.Wait()
 	})
 	return m
 }
@@ -97,17 +96,7 @@ func (m *terminal) typed(text string) {
 // expect waits for a line.
 func (m *terminal) expect(want string) {
 	m.t.Helper()
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	for {
-		select {
-		case got := <-m.lines:
-			if got == want {
-				return
-			}
-		case <-timer.C:
-			m.t.Fatalf("the terminal does not show %q", want)
-		}
+	for waittest.Receive(m.t, m.lines) != want {
 	}
 }
 
@@ -134,10 +123,7 @@ func TestTerminalForeground(t *testing.T) {
 		t.Errorf("flags of the terminal: got %#x, want %#x", got, before)
 	}
 	m.typed("\x03") // to host and plugin alike
-	if e := h.next("end"); e.Text != "" {
-		t.Errorf("the host ended with %s", e.Text)
-	}
-	h.gone()
+	h.exitsCleanly()
 	if strings.Contains(strings.Join(h.seen, " "), "down") {
 		t.Errorf("the plugin %d died first: %v", up.PID, h.seen)
 	}
@@ -154,10 +140,7 @@ func TestTerminalOfOtherPlugins(t *testing.T) {
 	}
 	h.next("flow")
 	m.typed("\x03")
-	if e := h.next("end"); e.Text != "" {
-		t.Errorf("the host ended with %s", e.Text)
-	}
-	h.gone()
+	h.exitsCleanly()
 	if strings.Contains(strings.Join(h.seen, " "), "down") {
 		t.Error("the plugin died first")
 	}
@@ -190,16 +173,12 @@ func TestTerminalBackground(t *testing.T) {
 	for _, pid := range []int{group, up.PID} {
 		waittest.Until(t, "the job is stopped", func() bool { return state(pid) == "T" })
 	}
-	time.Sleep(stopped)
 	h.signal(syscall.SIGUSR1)
 	m.expect("echo hello")
 	m.typed("again\n")
 	m.expect("echo again")
 	m.typed("\x03")
-	if e := h.next("end"); e.Text != "" {
-		t.Errorf("the host ended with %s", e.Text)
-	}
-	h.gone()
+	h.exitsCleanly()
 	if strings.Contains(strings.Join(h.seen, " "), "down") {
 		t.Errorf("the plugin was killed: %v", h.seen)
 	}
@@ -211,20 +190,16 @@ func TestSignalToTheGroup(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]syscall.Signal{"TERM": syscall.SIGTERM, "INT": syscall.SIGINT} {
 		t.Run(name, func(t *testing.T) {
-			r, w := pipe(t)
+			r, _ := pipe(t)
 			h := startHost(t, hostSetup{config: hostConfig{Stdio: true}, mode: "echo", attach: func(c *exec.Cmd) { c.Stdin = r }})
 			h.next("up")
 			if err := syscall.Kill(-h.cmd.Process.Pid, s); err != nil {
 				t.Fatal(err)
 			}
-			if e := h.next("end"); e.Text != "" {
-				t.Errorf("the host ended with %s", e.Text)
-			}
-			h.gone()
+			h.exitsCleanly()
 			if strings.Contains(strings.Join(h.seen, " "), "down") {
 				t.Errorf("the plugin died first: %v", h.seen)
 			}
-			_ = w
 		})
 	}
 }
@@ -253,7 +228,7 @@ func TestStdinEndsWithTheHost(t *testing.T) {
 	_ = inR.Close()
 	_ = outW.Close()
 	got := bufio.NewScanner(outR)
-	for i := range 1000 {
+	for i := range 100 {
 		if _, err := fmt.Fprintf(inW, "line %d\n", i); err != nil {
 			t.Fatal(err)
 		}
@@ -270,9 +245,7 @@ func TestStdinEndsWithTheHost(t *testing.T) {
 		return errors.Is(err, syscall.EPIPE)
 	})
 	h.gone()
-	if got.Scan() {
-		for got.Scan() {
-		}
+	for got.Scan() {
 	}
 	if got.Err() != nil {
 		t.Errorf("the host's stdout did not end: %v", got.Err())

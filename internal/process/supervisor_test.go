@@ -311,7 +311,8 @@ func TestHungPluginIsKilled(t *testing.T) {
 				} else {
 					s.expect(t, "up 1", "up 2")
 				}
-				if !s.fakes[0].exit.Hung || s.starts[1] < 5*time.Second || s.starts[1] > 8*time.Second {
+				// The first tick sends a heartbeat and the next five miss it. The pause has jitter.
+				if pause := s.starts[1] - 6*time.Second; !s.fakes[0].exit.Hung || pause < defaultFirst || pause > defaultFirst*5/4 {
 					t.Errorf("%v, second start after %v", s.fakes[0].exit, s.starts[1])
 				}
 			})

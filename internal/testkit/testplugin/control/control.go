@@ -112,13 +112,6 @@ func (s *Server) visit(conn net.Conn) {
 	}
 }
 
-// Hold replaces what is reported.
-func (s *Server) Hold(hold func(step string) bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.hold = hold
-}
-
 // Next waits for a plugin at a step that is held.
 func (s *Server) Next(ctx context.Context) (*Visit, error) {
 	select {

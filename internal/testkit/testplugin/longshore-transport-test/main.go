@@ -28,7 +28,8 @@ func main() {
 	case "noise": // a line, as a library's init would print it
 		say("Welcome to the banner library\n")
 	case "flood": // without an end of line the handshake is part of it
-		say(strings.Repeat("x", 100<<10))
+		say(strings.Repeat("x", 100<<10) + "1|1|unix|/nowhere|grpc\n")
+		hang()
 	case "garbage":
 		say(strings.Repeat("no handshake ", 40) + "\n")
 		hang()
@@ -42,7 +43,7 @@ func main() {
 		say("1|1|unix|/nowhere|netrpc\n")
 		hang()
 	case "tcp":
-		say("1|1|tcp|127.0.0.1:1|grpc\n")
+		say("1|1|tcp|127.0.0.1:0|grpc\n")
 		hang()
 	case "closes-stdout":
 		_ = syscall.Close(1)
@@ -94,6 +95,7 @@ func later(status int) {
 // hang blocks until the process is killed. In a build without cgo an empty select
 // would crash with a deadlock error instead.
 func hang() {
+	control.At("hang")
 	for {
 		time.Sleep(time.Hour)
 	}

@@ -37,8 +37,6 @@ func (t *transport) Describe() pluginapi.Spec {
 		s.Name = "other"
 	case "large":
 		s.Requests = true
-	case "never":
-		s.NeverRestart = true
 	case "panics":
 		panic("describe is not there yet")
 	}
