@@ -2,15 +2,18 @@
 
 package liar
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Lie is one way to break the protocol.
 type Lie struct {
 	Name  string
-	Wrong string   // what it does
-	Cases []string // ids of the conformance cases of which at least one has to fail
-	Cut   bool     // it shows only where the connection is cut, see the setting "cut"
-	Hold  bool     // it shows only where holds end, see the setting "hold"
+	Wrong string        // what it does
+	Case  string        // id of the conformance case that must fail
+	Cut   bool          // it shows only where the connection is cut, see the setting "cut"
+	Hold  time.Duration // value of the setting "hold"; 0 means no lease
 	// Rewinds: it shows only where a requeue rewinds, see the setting "requeue".
 	Rewinds bool
 	tell    func(c *Conduct)

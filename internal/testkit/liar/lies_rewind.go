@@ -14,7 +14,7 @@ func rewindLies() []Lie {
 			tell: func(c *Conduct) { c.Swaps = true }},
 	}
 	for i := range lies {
-		lies[i].Rewinds, lies[i].Cases = true, []string{"settle/rewind"}
+		lies[i].Rewinds, lies[i].Case = true, "settle/rewind"
 	}
 	return lies
 }

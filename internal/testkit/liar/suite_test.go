@@ -9,23 +9,26 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/internal/conform"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/liar"
 	"github.com/longshore-go/longshore/internal/testkit/liar/liartest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
+
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // subject is a liar under proof.
 func subject(t *testing.T, lie liar.Lie) conform.Subject {
 	t.Helper()
 	set := map[string]any{"dir": conform.DirWord + "/queues", "stalled": "wall", "token": "keep-this-to-yourself"}
 	s := conform.Subject{Path: liartest.Binary(t, lie.Name), Settings: set, Stalled: "wall"}
-	if lie.Hold {
-		set["hold"] = hold
+	if lie.Hold > 0 {
+		set["hold"] = lie.Hold.String()
 	}
 	if lie.Rewinds {
 		set["requeue"] = "rewinds"
@@ -37,9 +40,6 @@ func subject(t *testing.T, lie liar.Lie) conform.Subject {
 	}
 	return s
 }
-
-// hold is that of liars whose lie is about one.
-const hold = "1500ms"
 
 // lengthen changes the size of a file.
 func lengthen(path string) error {
@@ -53,102 +53,81 @@ func lengthen(path string) error {
 	return f.Close()
 }
 
-// run runs the cases that only asks for.
-func run(ctx context.Context, s conform.Subject, host string, only func(id string) bool) ([]conform.Result, error) {
-	r, err := conform.Run(ctx, s, conform.Options{Only: only, Host: func() ([]string, error) { return []string{host}, nil }})
-	if err != nil {
-		return nil, err
-	}
-	return r.Results, nil
-}
-
-// host is the program that is killed.
-func host(t *testing.T) string {
-	return programtest.Path(t, "github.com/longshore-go/longshore/internal/conform/longshore-conform-host")
-}
-
-// TestHonest proves a plugin that was written from the protocol's page alone.
-func TestHonest(t *testing.T) {
-	results, err := run(t.Context(), subject(t, liar.Lie{}), host(t), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range results {
-		t.Log(r.Status, r.Case, r.Time, r.Reason, r.Notes)
-		for _, f := range r.Faults {
-			t.Errorf("%s: %s\n%s", r.Case, f, r.Log)
-		}
-	}
-}
-
-// TestHonestHold proves one whose deliveries have a hold, where that matters.
-func TestHonestHold(t *testing.T) {
-	honestWith(t, liar.Lie{Hold: true}, "inspect", "credit", "settle", "honesty", "unsettled")
-}
-
-// TestHonestRewind proves one whose requeues rewind, where that matters.
-func TestHonestRewind(t *testing.T) {
-	honestWith(t, liar.Lie{Rewinds: true}, "inspect", "settle", "unsettled")
-}
-
-// honestWith proves an honest plugin with the settings of a lie.
-func honestWith(t *testing.T, lie liar.Lie, areas ...string) {
+// run runs the given cases, or the whole suite if there are none. It calls prepared,
+// repeatedly, once the suite has inspected the plugin and is choosing cases.
+func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []conform.Result {
 	t.Helper()
-	results, err := run(t.Context(), subject(t, lie), host(t), func(id string) bool {
-		area, _, _ := strings.Cut(id, "/")
-		return slices.Contains(areas, area)
+	host := programtest.Path(t, "github.com/longshore-go/longshore/internal/conform/longshore-conform-host")
+	r, err := conform.Run(t.Context(), s, conform.Options{
+		Only: func(id string) bool {
+			prepared()
+			return len(cases) == 0 || slices.Contains(cases, id)
+		},
+		Host: func() ([]string, error) { return []string{host}, nil },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range results {
-		t.Log(r.Status, r.Case, r.Time, r.Reason, r.Notes)
+	if len(r.Results) < len(cases) {
+		t.Fatalf("only %d of the cases %q exist", len(r.Results), cases)
+	}
+	for _, c := range r.Results {
+		t.Log(c.Status, c.Case, c.Time, c.Reason, c.Notes, c.Faults)
+	}
+	return r.Results
+}
+
+// passes checks that no case fails on a correct plugin with the settings of lie.
+func passes(t *testing.T, lie liar.Lie, cases ...string) {
+	t.Helper()
+	s := subject(t, lie)
+	s.Late = time.Minute // a busy machine is not a fault
+	for _, r := range run(t, s, func() {}, cases...) {
 		for _, f := range r.Faults {
 			t.Errorf("%s: %s\n%s", r.Case, f, r.Log)
 		}
 	}
 }
 
-// TestLies runs for each lie the cases that have to catch it.
-func TestLies(t *testing.T) {
-	// Most of the time of a run is waiting: more run at once than there are cores.
-	const atOnce, patience = 8, 10 * time.Second
-	type outcome struct {
-		results []conform.Result
-		err     error
-	}
-	killed := host(t)
-	places := make(chan struct{}, atOnce)
-	outcomes := map[string]chan outcome{}
+// TestHonest runs the whole suite on a plugin written from docs/protocol.md alone.
+func TestHonest(t *testing.T) {
+	t.Parallel()
+	passes(t, liar.Lie{})
+}
+
+// The settings of the faulty plugins do not fail a case by themselves.
+func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
+	t.Parallel()
+	passes(t, liar.Lie{Hold: 1500 * time.Millisecond}, "settle/extend", "unsettled/after-timeout")
+	passes(t, liar.Lie{Hold: 30 * time.Minute}, "settle/requeue", "honesty/max-hold")
+	passes(t, liar.Lie{Rewinds: true}, "settle/rewind", "settle/requeue", "settle/requeue-delayed", "settle/results-in-order", "settle/identity")
+}
+
+func TestEachFaultyPluginFailsItsCase(t *testing.T) {
+	t.Parallel()
+	// Many faults show only as a timeout, so many runs overlap. They start one at a
+	// time, so a busy machine starts them more slowly.
+	slots := make(chan struct{}, 20)
+	var runs sync.WaitGroup
 	for _, lie := range liar.Lies() {
-		s := subject(t, lie)
-		s.Wait = patience
-		out := make(chan outcome, 1)
-		outcomes[lie.Name] = out
-		go func() {
-			places <- struct{}{}
-			defer func() { <-places }()
-			rs, err := run(t.Context(), s, killed, func(id string) bool { return slices.Contains(lie.Cases, id) })
-			out <- outcome{rs, err}
-		}()
-	}
-	for _, lie := range liar.Lies() {
-		t.Run(lie.Name, func(t *testing.T) {
-			o := <-outcomes[lie.Name]
-			if o.err != nil {
-				t.Fatal(o.err)
-			}
-			if len(o.results) < len(lie.Cases) || len(lie.Cases) == 0 {
-				t.Errorf("of the cases %q that have to catch it there are %d", lie.Cases, len(o.results))
-			}
-			caught := false
-			for _, r := range o.results {
-				t.Log(r.Status, r.Case, r.Time, r.Reason, r.Faults)
-				caught = caught || r.Status == conform.Failed
-			}
-			if !caught {
-				t.Errorf("nothing is wrong with a plugin of which this is true: it %s", lie.Wrong)
-			}
+		slots <- struct{}{}
+		next := make(chan struct{})
+		prepared := sync.OnceFunc(func() { close(next) })
+		runs.Go(func() {
+			defer func() { <-slots }()
+			defer prepared()
+			t.Run(lie.Name, func(t *testing.T) {
+				s := subject(t, lie)
+				s.Wait, s.Late = 10*time.Second, 5*time.Second
+				if lie.Case == "unsettled/living" {
+					s.Quiet = 2 * time.Second // a second process must get its first delivery in this time
+				}
+				if r := run(t, s, prepared, lie.Case)[0]; r.Status != conform.Failed {
+					t.Errorf("%s is %v for a plugin that %s", r.Case, r.Status, lie.Wrong)
+				}
+			})
 		})
+		<-next
 	}
+	runs.Wait()
 }

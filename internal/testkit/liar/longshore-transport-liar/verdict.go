@@ -58,7 +58,7 @@ func (s *subscription) verdict(id uint64, run *pb.VerdictRun) (pb.SettleStatus, 
 			e.count--
 		}
 		if s.conduct.LazyRequeue && s.hold > 0 {
-			time.AfterFunc(time.Until(e.until), func() { s.late(e) })
+			time.AfterFunc(s.hold, func() { s.late(e) })
 			return pb.SettleStatus_SETTLE_STATUS_DONE, nil
 		}
 		err = s.q.back(e, delay)
