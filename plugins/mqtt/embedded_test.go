@@ -25,7 +25,7 @@ type embedded struct {
 	address string
 }
 
-// anybody lets everybody do everything, and says in CONNACK what a test wants.
+// anybody admits every client, denies topics under closed/, and lets a test edit CONNACK.
 type anybody struct {
 	mochi.HookBase
 	connack func(*packets.Properties)
@@ -39,7 +39,9 @@ func (*anybody) Provides(what byte) bool {
 
 func (*anybody) OnConnectAuthenticate(*mochi.Client, packets.Packet) bool { return true }
 
-func (*anybody) OnACLCheck(*mochi.Client, string, bool) bool { return true }
+func (*anybody) OnACLCheck(_ *mochi.Client, topic string, _ bool) bool {
+	return !strings.HasPrefix(topic, "closed/")
+}
 
 func (a *anybody) OnPacketEncode(_ *mochi.Client, p packets.Packet) packets.Packet {
 	if p.FixedHeader.Type == packets.Connack {

@@ -4,13 +4,8 @@ package mqtt_test
 
 import (
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
-
-	mochi "github.com/mochi-mqtt/server/v2"
-	"github.com/mochi-mqtt/server/v2/listeners"
-	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
@@ -43,7 +38,7 @@ func TestUnreachable(t *testing.T) {
 // the reason, publishes refused, and nothing is connected again.
 func TestTakenOver(t *testing.T) {
 	t.Parallel()
-	url := polite(t)
+	url := "mqtt://" + embed(t, false).address
 	u := topics(t, "a", "b")
 	d := opened(t, at(url, "shop"), u)
 	first, second := d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])
@@ -72,42 +67,12 @@ func TestTakenOver(t *testing.T) {
 	}
 }
 
-// gate lets everybody in, and keeps closed/ shut.
-type gate struct{ mochi.HookBase }
-
-func (*gate) Provides(what byte) bool {
-	return what == mochi.OnConnectAuthenticate || what == mochi.OnACLCheck
-}
-
-func (*gate) OnConnectAuthenticate(*mochi.Client, packets.Packet) bool { return true }
-
-func (*gate) OnACLCheck(_ *mochi.Client, topic string, _ bool) bool {
-	return !strings.HasPrefix(topic, "closed/")
-}
-
-// polite starts a server that tells whom it disconnects and what it refuses, which
-// Mosquitto 2.0 does not, and returns its URL.
-func polite(t *testing.T) string {
-	t.Helper()
-	s := mochi.New(&mochi.Options{Logger: slog.New(slog.DiscardHandler)})
-	l := listeners.NewTCP(listeners.Config{ID: "t", Address: "127.0.0.1:0"})
-	if err := errors.Join(s.AddHook(new(gate), nil), s.AddListener(l), s.Serve()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := closeBroker(s); err != nil {
-			t.Error(err)
-		}
-	})
-	return "mqtt://" + l.Address()
-}
-
 // A filter that the server refuses is named with its reason, and the others live.
 // The access list of Mosquitto 2.0 is not about filters.
 func TestFilterRefused(t *testing.T) {
 	t.Parallel()
 	u := usage(registration(t, "open/a", settings.SubscribeOptions{}), registration(t, "closed/#", settings.SubscribeOptions{Filter: true}))
-	d := opened(t, at(polite(t), "shop"), u)
+	d := opened(t, at("mqtt://"+embed(t, false).address, "shop"), u)
 	a := d.subscribe(u.Registrations[0])
 	_, err := d.conn.Subscribe(d.ctx, u.Registrations[1])
 	f, ok := errors.AsType[*core.Fault](err)

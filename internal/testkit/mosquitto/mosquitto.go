@@ -92,7 +92,7 @@ func Start(tb testing.TB, c Config) *Broker {
 	return b
 }
 
-// Configure sets what Start starts the broker with, and what Reload reads.
+// Configure sets what Start starts the broker with.
 func (b *Broker) Configure(c Config) {
 	b.tb.Helper()
 	b.c = c
@@ -213,18 +213,6 @@ func (b *Broker) Start() {
 	if !b.wait(1, "mosquitto version", "running") {
 		b.tb.Fatalf("the broker does not serve:\n%s", b.log)
 	}
-}
-
-// Reload sets what the broker runs with, and has it read its users and its access
-// list again: who may not be connected any more is not.
-func (b *Broker) Reload(c Config) {
-	b.tb.Helper()
-	b.Configure(c)
-	before := len(b.Lines("Reloading config"))
-	if err := b.cmd.Process.Signal(syscall.SIGHUP); err != nil {
-		b.tb.Fatalf("signal the broker: %v", err)
-	}
-	b.Await(before+1, "Reloading config")
 }
 
 // Stop shuts the broker down cleanly and waits for it to exit. It repeats the signal,
