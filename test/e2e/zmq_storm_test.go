@@ -7,7 +7,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,7 +44,7 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 			})
 			reader.serve()
 
-			s := newService(t, host.WithLogger(slog.New(slog.DiscardHandler)), host.WithPublishLimit(waittest.Timeout))
+			s := newService(t, host.WithPublishLimit(waittest.Timeout))
 			in, dead := s.zmq("in", bound(settings.PatternQueue, anyPort)), s.zmq("dead", dialing(settings.PatternQueue, reader.at(graves)))
 			rules := append([]host.Rule{host.MaxAttempts(2), host.DeadLetterTo(dead.To("graves"))}, tt.rules...)
 			if sub := in.Subscription("jobs", host.Window(64, 0)); tt.batch > 0 {
