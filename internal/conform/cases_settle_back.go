@@ -124,17 +124,17 @@ func settleDelayed(t *Trial) {
 	t.Put(p, ms)
 	ds := t.of(s.first(Keys(ms)), "a delayed requeue", canDelay)
 	ready := make([]time.Time, len(ds)) // before it no delay is over
-	delay := make([]time.Duration, len(ds))
+	delay, accepted := make([]time.Duration, len(ds)), make([]bool, len(ds))
 	for i, d := range ds {
 		choice := delays(d.Caps)
 		delay[i] = choice[i%len(choice)]
 		ready[i] = time.Now().Add(delay[i])
-		s.expect(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay[i]}, frame.SettleDone)
+		accepted[i] = s.expect(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay[i]}, frame.SettleDone)
 	}
 	again := s.again(ds, nil, "")
 	var latest time.Duration
 	for i, d := range again {
-		if d == nil {
+		if d == nil || !accepted[i] { // a rewind can void a delivery before its REQUEUE
 			continue
 		}
 		late := d.At.Sub(ready[i])

@@ -6,6 +6,7 @@ package conform_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -19,17 +20,16 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
-// kind is one kind of source of the memory transport.
+// kind is a configuration of the memory transport.
 type kind struct {
-	name string
-	// source is what every subscription can do.
-	source settings.Source
-	// inject feeds messages past the plugin, their profiles in turn.
-	inject bool
-	cut    bool // connections are cut
-	// only are the cases by which it differs from others, by the beginnings of
-	// their ids; nil = areas.
-	only []string
+	name        string
+	source      settings.Source
+	destination settings.Destination
+	inject      bool // feed messages past the plugin, with each profile in turn
+	collect     bool // read published messages past the plugin
+	shared      bool // all cases use one subscription name
+	// cases lists prefixes of the ids of the cases that this configuration affects.
+	cases string
 }
 
 // source returns a source of these capabilities.
@@ -47,121 +47,172 @@ func with(c core.Capabilities, change func(c *core.Capabilities)) core.Capabilit
 	return c
 }
 
-// hold is the lease of kinds that have one: cases wait for its end.
-const hold = 1500 * time.Millisecond
+// The suite measures leases on the real clock. Only cases that wait for a lease to
+// expire get the short one. No machine is slow enough for the long one to expire.
+const shortLease, longLease = 1500 * time.Millisecond, time.Hour
 
-func lease(c *core.Capabilities) { c.MaxHold = hold }
+func leased(c core.Capabilities, lease time.Duration) core.Capabilities {
+	c.MaxHold = lease
+	return c
+}
 
-func kinds() []kind {
-	held := source(settings.KindC())
-	held.Held = true
-	heldLease := source(with(settings.KindA(), lease))
-	heldLease.Held = true
-	late := source(settings.KindC())
-	late.LateAcks = true
-	anonymous := source(settings.KindD())
-	anonymous.NoIdentity = true
-	raw := source(settings.KindK())
-	raw.Raw = true
+func sourceKinds() []kind {
+	wrap := func(s settings.Source, change func(s *settings.Source)) settings.Source {
+		change(&s)
+		return s
+	}
+	held := func(s *settings.Source) { s.Held = true }
+	extendable := with(settings.KindT(), func(c *core.Capabilities) { c.Extend, c.Counts = true, core.CountNative })
 	return []kind{
-		{name: "A", source: source(settings.KindA()), cut: true},
-		{name: "B", source: source(with(settings.KindB(), func(c *core.Capabilities) { c.MaxDelay = 10 * time.Second }))},
-		{name: "C", source: source(settings.KindC()), cut: true},
-		{name: "D", source: anonymous, cut: true},
-		{name: "K", source: source(settings.KindK()), cut: true},
-		{name: "K-raw", source: raw, only: []string{"settle/", "honesty/forgets", "unsettled/"}},
-		{name: "M", source: source(settings.KindM()), cut: true},
-		{name: "T", source: source(with(settings.KindT(), func(c *core.Capabilities) { c.MaxHold, c.Extend, c.Counts = hold, true, core.CountNative }))},
-		{name: "T-cut", source: source(with(settings.KindT(), lease)), cut: true},
-		{name: "U", source: source(settings.KindU()), cut: true},
-		{name: "lost", source: source(with(settings.KindC(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })), cut: true},
-		{name: "held", source: held, cut: true},
-		{name: "held-lease", source: heldLease, only: []string{"settle/", "honesty/", "unsettled/"}},
-		{name: "late", source: late, cut: true, only: []string{"settle/twice", "settle/unknown", "unsettled/"}},
-		{name: "dead-letters", source: source(with(settings.KindC(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })), only: []string{"settle/reject", "settle/results"}},
-		{name: "profiles", source: source(settings.KindC(), settings.KindU()), inject: true, cut: true},
-		{name: "scopes", source: source(with(settings.KindK(), func(c *core.Capabilities) { c.Order = core.OrderPerScope })), inject: true},
+		{name: "default", cases: "request/ seek/ unsettled/durable stop/ publish/confirms"},
+		{name: "immediate requeue", source: source(settings.KindA()), cases: "honesty/delay settle/requeue settle/reject unsettled/disconnect"},
+		{name: "delayed requeue", source: source(with(settings.KindB(), func(c *core.Capabilities) { c.MaxDelay = 10 * time.Second })),
+			cases: "settle/requeue honesty/max-delay honesty/reject unsettled/count"},
+		{name: "no identity", source: wrap(source(settings.KindD()), func(s *settings.Source) { s.NoIdentity = true }), cases: "settle/identity settle/requeue"},
+		{name: "dead letters", source: source(with(settings.KindC(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters })), cases: "settle/reject"},
+		{name: "cumulative acks", source: source(settings.KindK()),
+			cases: "settle/ack settle/random settle/cumulative settle/twice settle/re honesty/forgets honesty/requeue unsettled/ credit/release"},
+		{name: "cumulative acks without the SDK wrapper", source: wrap(source(settings.KindK()), func(s *settings.Source) { s.Raw = true }),
+			cases: "settle/ack settle/cumulative honesty/forgets unsettled/settled"},
+		{name: "cumulative acks per scope", source: source(with(settings.KindK(), func(c *core.Capabilities) { c.Order = core.OrderPerScope })), inject: true,
+			cases: "settle/cumulative settle/order settle/random"},
+		{name: "persistent session", source: source(settings.KindM()), cases: "unsettled/ settle/release"},
+		{name: "short lease", source: source(leased(extendable, shortLease)), cases: "settle/extend settle/release unsettled/"},
+		{name: "long lease", source: source(leased(extendable, longLease)), cases: "settle/ack settle/results honesty/max-hold honesty/forgets"},
+		{name: "unordered lease", source: source(core.Capabilities{
+			Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnTimeout, MaxHold: longLease, MaxDelay: time.Second,
+		}), cases: "settle/requeue honesty/max-delay stop/under-load"},
+		{name: "no acks", source: source(settings.KindU()), cases: "honesty/ack honesty/forgets settle/twice settle/re unsettled/"},
+		{name: "no redelivery", source: source(with(settings.KindC(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })), cases: "unsettled/ settle/release"},
+		{name: "delays held by the SDK", source: wrap(source(settings.KindC()), held), cases: "settle/requeue unsettled/after-close unsettled/void"},
+		{name: "delays held within a lease", source: wrap(source(leased(settings.KindA(), longLease)), held), cases: "settle/requeue-delayed honesty/max-delay"},
+		{name: "late acks", source: wrap(source(settings.KindC()), func(s *settings.Source) { s.LateAcks = true }), cases: "settle/twice settle/unknown unsettled/void"},
+		{name: "two profiles", source: source(settings.KindC(), settings.KindU()), inject: true,
+			cases: "settle/ack settle/re honesty/ack unsettled/after-close unsettled/disconnect copy/"},
+		{name: "read only", destination: settings.Destination{Refuse: "read only"}, inject: true,
+			cases: "inspect/ credit/messages settle/ack publish/ stop/under-load kill/plugin process/beats"},
+		{name: "one name", shared: true, cases: "credit/messages settle/requeue unsettled/after-close"},
 	}
 }
 
-// areas are what differs from kind to kind.
-var areas = []string{"settle/", "honesty/", "unsettled/", "credit/release", "copy/"}
-
-// chosen reports whether a case is run on a kind.
-func (k *kind) chosen(id string) bool {
-	only := k.only
-	if only == nil {
-		only = areas
+func destinationKinds() []kind {
+	none := source(core.Capabilities{Order: core.OrderTotal})
+	return []kind{
+		{name: "small messages", destination: settings.Destination{MaxBytes: 256, MaxHeaders: 1},
+			cases: "publish/payload publish/headers credit/bytes copy/carry process/long settle/requeue"},
+		{name: "no headers", destination: settings.Destination{Headers: "none"}, cases: "publish/headers copy/"},
+		{name: "text headers", destination: settings.Destination{Headers: "native-text", NoRepeats: true, MaxHeaders: 2}, cases: "publish/headers copy/carry"},
+		{name: "enveloped", destination: settings.Destination{Headers: "enveloped", Dedups: true, MaxDelay: core.Duration(5 * time.Second)},
+			cases: "publish/headers-repeats publish/dedup publish/deliver-after copy/carry"},
+		{name: "short delay", destination: settings.Destination{MaxDelay: core.Duration(time.Millisecond)}, cases: "publish/deliver-after honesty/deliver-after"},
+		{name: "nothing retained or confirmed", source: none, destination: settings.Destination{Confirms: "nothing", Retains: "nothing", Headers: "none"},
+			cases: "publish/receipts credit/none-before settle/order settle/caught-up unsettled/after-kill stop/under-load kill/plugin"},
+		{name: "retained by the process", source: source(settings.KindU()), destination: settings.Destination{Confirms: "queued", Retains: "process"},
+			cases: "publish/unread settle/order stop/reopen"},
+		{name: "handed over", source: none, destination: settings.Destination{Confirms: "handed-over", Retains: "nothing"}, cases: "publish/order"},
+		{name: "write only", source: settings.Source{Refuse: "write only"}, collect: true,
+			cases: "inspect/ setup/ settle/ publish/confirms publish/flush stop/ process/beats process/signals"},
+		{name: "injector and collector", source: source(settings.KindK()), inject: true, collect: true,
+			cases: "publish/order publish/flush publish/headers-bytes stop/under-load"},
 	}
-	return slices.ContainsFunc(only, func(begin string) bool { return strings.HasPrefix(id, begin) })
 }
 
-// TestKinds runs the suite on every kind of source: an honest transport passes
-// whatever it can do.
-func TestKinds(t *testing.T) {
-	places := make(chan struct{}, 3)
-	for _, k := range kinds() {
-		t.Run(k.name, func(t *testing.T) {
-			t.Parallel()
-			places <- struct{}{}
-			defer func() { <-places }()
-			runKind(t, k)
+// TestHonest in package liar and make cards run the whole suite. This test adds the
+// capabilities that those transports lack.
+func TestCorrectTransportsPass(t *testing.T) {
+	slots := make(chan struct{}, 4) // more than -parallel, because cases mostly wait
+	var runs sync.WaitGroup
+	for _, k := range slices.Concat(sourceKinds(), destinationKinds()) {
+		slots <- struct{}{}
+		runs.Go(func() {
+			defer func() { <-slots }()
+			t.Run(k.name, func(t *testing.T) { passes(t, k.subject(memtest.Start(t)), k.cases) })
 		})
 	}
+	runs.Wait()
 }
 
-func runKind(t *testing.T, k kind) {
-	b := memtest.Start(t)
+func (k kind) subject(b *memtest.Bench) conform.Subject {
+	b.Respond("echo", func(m memory.Message) memory.Message { return m })
 	s := conform.Subject{
-		Path: b.Path, Settings: b.Settings.WithSource(settings.Rest, k.source),
-		Quiet: 200 * time.Millisecond, MaxHold: 2 * hold,
+		Path: b.Path, Settings: b.Settings.WithSource(settings.Rest, k.source).WithDestination(settings.Rest, k.destination),
+		Echo: "echo", Quiet: 100 * time.Millisecond, Late: time.Minute,
+		Disconnect: func(context.Context, conform.Place) error {
+			b.Down()
+			b.Up()
+			return nil
+		},
+		Restart: func(context.Context, conform.Place) error {
+			b.Restart()
+			return nil
+		},
+	}
+	if k.shared {
+		s.Subscription = "shared"
 	}
 	if k.inject {
-		var mu sync.Mutex
-		count := map[string]int{}
 		s.Inject = func(_ context.Context, at conform.Place, ms []core.Message) error {
-			mu.Lock()
-			defer mu.Unlock()
-			for _, m := range ms {
-				n := count[at.Name]
-				count[at.Name]++
-				b.Publish(at.Name, memory.Message{
-					Headers: m.Headers, Payload: m.Payload, Profile: uint32(n % len(k.source.Profiles)), Scope: []string{"left", "right"}[n%2],
-				})
+			before := len(b.Published(at.Name))
+			for i, m := range ms {
+				n := before + i
+				next := memory.Message{Headers: m.Headers, Payload: m.Payload}
+				if profiles := len(k.source.Profiles); profiles > 0 {
+					next.Profile, next.Scope = uint32(n%profiles), []string{"left", "right"}[n%2]
+				}
+				b.Publish(at.Name, next)
 			}
 			return nil
 		}
 	}
-	if k.cut {
-		s.Disconnect = func(context.Context, conform.Place) error {
-			b.Down()
-			b.Up()
-			return nil
+	if k.collect {
+		s.Destination = "out-" + conform.CaseWord
+		s.Collect = func(ctx context.Context, at conform.Place, ready func(), got func(core.Message)) error {
+			ready()
+			for seen := 0; ; {
+				var ms []memory.Message
+				err := b.Wait(ctx, "a message", func(v memory.View) bool {
+					ms = v.Published(at.Name)[seen:]
+					return len(ms) > 0
+				})
+				if err != nil {
+					return errors.Join(err, ctx.Err())
+				}
+				for _, m := range ms {
+					got(core.Message{Name: at.Name, Headers: m.Headers, Payload: m.Payload})
+				}
+				seen += len(ms)
+			}
 		}
 	}
-	s.Restart = func(context.Context, conform.Place) error {
-		b.Restart()
-		return nil
+	return s
+}
+
+// passes runs the cases whose ids begin with one of the prefixes. None may fail.
+func passes(t *testing.T, s conform.Subject, prefixes string) {
+	t.Helper()
+	chosen := map[string]bool{}
+	for prefix := range strings.FieldsSeq(prefixes) {
+		before := len(chosen)
+		for _, c := range conform.Cases() {
+			if strings.HasPrefix(c.ID, prefix) {
+				chosen[c.ID] = true
+			}
+		}
+		if len(chosen) == before {
+			t.Errorf("the prefix %q selects no case", prefix)
+		}
 	}
-	r, err := conform.Run(t.Context(), s, conform.Options{Only: k.chosen, Parallel: 8})
+	r, err := conform.Run(t.Context(), s, conform.Options{Only: func(id string) bool { return chosen[id] }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	honest(t, r)
-}
-
-// honest fails the test where a case failed, or none passed.
-func honest(t *testing.T, r *conform.Report) {
-	t.Helper()
 	for _, c := range r.Results {
-		if testing.Verbose() {
-			t.Log(c.Status, c.Case, c.Time.Round(time.Millisecond), c.Reason, c.Notes)
-		}
+		t.Log(c.Status, c.Case, c.Time.Round(time.Millisecond), c.Reason, c.Notes)
 		for _, f := range c.Faults {
 			t.Errorf("%s: %s\n%s", c.Case, f, strings.Join(c.Log, "\n"))
 		}
 	}
-	if n := r.Count(conform.Passed); n == 0 {
-		t.Errorf("of %d cases none passed", len(r.Results))
+	if r.Count(conform.Passed) == 0 {
+		t.Errorf("none of %d cases passed", len(r.Results))
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -90,11 +90,10 @@ func TestFamily(t *testing.T) {
 		_ = parent.Wait()
 	}()
 	// A process has no readable environment in the middle of exec.
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if name, _ := os.ReadFile("/proc/" + strconv.Itoa(orphan) + "/comm"); string(name) == "sleep\n" && runDirOf(orphan) == dir {
-			break
-		}
-	}
+	waittest.Until(t, "the orphan has executed sleep", func() bool {
+		name, _ := os.ReadFile("/proc/" + strconv.Itoa(orphan) + "/comm")
+		return string(name) == "sleep\n" && runDirOf(orphan) == dir
+	})
 	all := family(parent.Process.Pid)
 	for _, pid := range []int{child, orphan} {
 		if !slices.Contains(all, pid) {

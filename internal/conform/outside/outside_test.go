@@ -14,19 +14,16 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/conform"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
-
-// limit is what any command here may take; all of them end long before.
-const limit = 2 * time.Minute
 
 // sh is a command of the shell.
 func sh(text string) []string { return []string{"/bin/sh", "-c", text} }
@@ -34,7 +31,7 @@ func sh(text string) []string { return []string{"/bin/sh", "-c", text} }
 // limited is a context for one command.
 func limited(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -50,7 +47,7 @@ func messages() []core.Message {
 }
 
 // What an injector gets, a collector can print: the form is the same.
-func TestThere(t *testing.T) {
+func TestCollectorReadsWhatTheInjectorIsGiven(t *testing.T) {
 	at := conform.Place{Name: "q", Dir: t.TempDir(), Settings: []byte(`{"url":"x y"}`)}
 	inject := Inject(sh(`cat >>"$LONGSHORE_CONFORM_DIR/$LONGSHORE_CONFORM_NAME"; printf %s "$LONGSHORE_CONFORM_SETTINGS" >"$LONGSHORE_CONFORM_DIR/settings"`))
 	want := messages()
@@ -172,25 +169,25 @@ func TestCollectFails(t *testing.T) {
 		"ready within": {`echo '{"ready":true,"payload":""}'; exec sleep 1000`, "a message includes ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			begun := time.Now()
-			err := Collect(sh(tt.text))(limited(t), conform.Place{}, func() {}, func(core.Message) {})
+			ctx := limited(t)
+			err := Collect(sh(tt.text))(ctx, conform.Place{}, func() {}, func(core.Message) {})
 			var as *Error
 			if !errors.As(err, &as) || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("got %v, want an *Error that says %q", err, tt.want)
 			}
-			if time.Since(begun) > limit/2 {
-				t.Error("the collector was not ended, it ended at the limit")
+			if ctx.Err() != nil {
+				t.Error("the collector ran until its context ended")
 			}
 		})
 	}
 }
 
 // Nothing of a command outlives it, whatever it does with signals.
-func TestEnded(t *testing.T) {
+func TestNoProcessOutlivesItsCommand(t *testing.T) {
 	for name, text := range map[string]string{
 		"one":                `echo '{"ready":true}'; exec sleep 1000`,
 		"ignores TERM":       `trap '' TERM; echo '{"ready":true}'; while :; do sleep 1000; done`,
-		"child ignores TERM": `sh -c 'trap "" TERM; echo $$ >"$LONGSHORE_CONFORM_DIR/child"; while :; do sleep 1000; done' & until [ -s "$LONGSHORE_CONFORM_DIR/child" ]; do :; done; echo '{"ready":true}'; wait`,
+		"child ignores TERM": `sh -c 'trap "" TERM; echo $$ >"$LONGSHORE_CONFORM_DIR/child"; while :; do sleep 1000; done' & until [ -s "$LONGSHORE_CONFORM_DIR/child" ]; do sleep 0.01; done; echo '{"ready":true}'; wait`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			at := conform.Place{Dir: t.TempDir()}
@@ -231,14 +228,10 @@ func gone(t *testing.T, name, pid string) {
 	t.Helper()
 	n := 0
 	_, _ = fmt.Sscan(pid, &n)
-	for deadline := time.Now().Add(limit); n > 0 && syscall.Kill(n, 0) == nil; time.Sleep(5 * time.Millisecond) {
-		if stat, err := os.ReadFile("/proc/" + pid + "/stat"); err == nil && strings.Contains(string(stat), ") Z ") {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("process %s of %s is still there", pid, name)
-		}
-	}
+	waittest.Until(t, "the process of "+name+" has exited", func() bool {
+		stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+		return n <= 0 || syscall.Kill(n, 0) != nil || strings.Contains(string(stat), ") Z ")
+	})
 }
 
 func TestDisconnect(t *testing.T) {
