@@ -224,16 +224,3 @@ func (b *Broker) resume(session string) bool {
 	}
 	return found
 }
-
-// ExpireSession ends a kept session: what it holds is lost.
-func (b *Broker) ExpireSession(session string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, name := range b.names {
-		for _, r := range b.queues[name].records {
-			if r.state == Outstanding && r.session == session {
-				b.lose(r, "its session expired")
-			}
-		}
-	}
-}

@@ -216,14 +216,6 @@ func (b *Broker) WaitSettled(ctx context.Context, queue string, n int) error {
 	})
 }
 
-// WaitOutstanding waits until exactly n messages of a queue are delivered and
-// unsettled.
-func (b *Broker) WaitOutstanding(ctx context.Context, queue string, n int) error {
-	return b.Wait(ctx, fmt.Sprintf("%d outstanding in %s", n, queue), func(v View) bool {
-		return v.Account(queue).Outstanding == n
-	})
-}
-
 // WaitDelivered waits until a queue has had n deliveries, repeats included.
 func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 	return b.Wait(ctx, fmt.Sprintf("%d deliveries of %s", n, queue), func(v View) bool {
@@ -233,13 +225,6 @@ func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 
 // Pending returns [View.Pending].
 func (b *Broker) Pending() int { return see(b, View.Pending) }
-
-// WaitSubscribed waits until n subscriptions read a queue.
-func (b *Broker) WaitSubscribed(ctx context.Context, queue string, n int) error {
-	return b.Wait(ctx, fmt.Sprintf("%d subscriptions of %s", n, queue), func(v View) bool {
-		return v.Subscriptions(queue) >= n
-	})
-}
 
 // Connected reports whether a generation of an endpoint's plugin is connected.
 func (v View) Connected(endpoint string, generation uint64) bool {
