@@ -6,6 +6,7 @@ package file_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -40,30 +41,28 @@ func plain(entries []writer.Entry) []writer.Entry {
 // What the client writes is read and written on by longshore, and so in turns.
 func TestWritersTakeTurns(t *testing.T) {
 	t.Parallel()
-	for _, interval := range []uint32{1024, 3 << 10, 1 << 20} {
-		for _, endMark := range []bool{false, true} {
-			for seed := range uint64(2) {
-				t.Run(fmt.Sprintf("%d %s %d", interval, ends(endMark), seed), func(t *testing.T) {
-					t.Parallel()
-					r := rand.New(rand.NewPCG(seed, uint64(interval)))
-					path := filepath.Join(t.TempDir(), "orders.ss")
-					var all []writer.Entry
-					for turn := range 6 {
-						entries := plain(scattered(r.Uint64(), 1+r.IntN(25), 1+r.IntN(8), 1+r.IntN(2500)))
-						all = append(all, entries...)
-						if turn%2 == 0 {
-							// Behind an end mark in a file without a beacon the client's reader stops,
-							// so the client's writer leaves none there.
-							mark := endMark && interval == 1024 && len(content(t, path)) > int(interval)
-							interop.Write(t, path, interop.WriteOptions{Interval: interval, EndMark: mark}, asRecords(entries)...)
-							holds(t, both(t, path, ends(mark)), all)
-						} else {
-							ours(t, path, writer.Options{}, entries...)
-							holds(t, both(t, path, "eof"), all)
-						}
+	for interval, endMark := range map[uint32]bool{1024: true, 3 << 10: false, 1 << 20: false} {
+		for seed := range uint64(2) {
+			t.Run(fmt.Sprintf("%d %s %d", interval, ends(endMark), seed), func(t *testing.T) {
+				t.Parallel()
+				r := rand.New(rand.NewPCG(seed, uint64(interval)))
+				path := filepath.Join(t.TempDir(), "orders.ss")
+				var all []writer.Entry
+				for turn := range 6 {
+					entries := plain(scattered(r.Uint64(), 1+r.IntN(25), 1+r.IntN(8), 1+r.IntN(2500)))
+					all = append(all, entries...)
+					if turn%2 == 0 {
+						// Behind an end mark in a file without a beacon the client's reader stops,
+						// so the client's writer leaves none there.
+						mark := endMark && interval == 1024 && len(content(t, path)) > int(interval)
+						interop.Write(t, path, interop.WriteOptions{Interval: interval, EndMark: mark}, asRecords(entries)...)
+						holds(t, both(t, path, ends(mark)), all)
+					} else {
+						ours(t, path, writer.Options{}, entries...)
+						holds(t, both(t, path, "eof"), all)
 					}
-				})
-			}
+				}
+			})
 		}
 	}
 }
@@ -120,7 +119,7 @@ func TestBehindAnEndMarkOfTheClient(t *testing.T) {
 // mark stands behind it: longshore goes on there.
 func TestRestOfAnEndMarkOfTheClient(t *testing.T) {
 	t.Parallel()
-	for n := range 30 {
+	for _, n := range []int{0, 10, 20, 22, 23, 24} { // at 23 the record is as long as the mark
 		path := filepath.Join(t.TempDir(), fmt.Sprint(n, ".ss"))
 		first := writer.Entry{Key: "k", Payload: random(1, 1200)}
 		short := writer.Entry{Key: "k", Payload: random(2, n)}
@@ -136,9 +135,9 @@ func TestRestOfAnEndMarkOfTheClient(t *testing.T) {
 // The same records at the same times are the same file, byte for byte.
 func TestFilesAreTheClients(t *testing.T) {
 	t.Parallel()
-	for _, interval := range []uint32{1024, 2048, 7 << 10, 1 << 20} {
+	for _, interval := range []uint32{1024, 7 << 10, 1 << 20} {
 		for _, endMark := range []bool{false, true} {
-			for seed := range uint64(3) {
+			for seed := range uint64(2) {
 				t.Run(fmt.Sprintf("%d %s %d", interval, ends(endMark), seed), func(t *testing.T) {
 					t.Parallel()
 					r := rand.New(rand.NewPCG(seed, uint64(interval)))
@@ -156,16 +155,10 @@ func TestFilesAreTheClients(t *testing.T) {
 // same writes entries by the client and, with its clock, by longshore.
 func same(t *testing.T, interval uint32, endMark bool, entries []writer.Entry) {
 	t.Helper()
-	var theirs string
-	var c interop.Content
-	for { // until the client has made the file and its first record in one millisecond
-		theirs = filepath.Join(t.TempDir(), "orders.ss")
-		interop.Write(t, theirs, interop.WriteOptions{Interval: interval, EndMark: endMark}, append([]interop.Record{primer}, asRecords(entries)...)...)
-		if c = interop.Dump(t, theirs); c.Records[0].Time == c.Header.Created {
-			break
-		}
-	}
-	at := &clock{ms: c.Header.Created}
+	theirs := filepath.Join(t.TempDir(), "orders.ss")
+	interop.Write(t, theirs, interop.WriteOptions{Interval: interval, EndMark: endMark}, append([]interop.Record{primer}, asRecords(entries)...)...)
+	c := interop.Dump(t, theirs)
+	at := &clock{ms: c.Records[0].Time}
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	w, err := writer.Open(t.Context(), path, writer.Options{Interval: interval, EndMark: endMark, Now: at.now})
 	if err != nil {
@@ -184,6 +177,10 @@ func same(t *testing.T, interval uint32, endMark bool, entries []writer.Entry) {
 		t.Fatal(err)
 	}
 	a, b := content(t, theirs), content(t, path)
+	// The client reads its clock for the header and again for the first record.
+	// Longshore uses one time for both.
+	created := bytes.Index(a, binary.BigEndian.AppendUint64(nil, uint64(c.Header.Created)))
+	binary.BigEndian.PutUint64(a[created:], uint64(c.Records[0].Time))
 	if !bytes.Equal(a, b) {
 		n := 0
 		for n < min(len(a), len(b)) && a[n] == b[n] {

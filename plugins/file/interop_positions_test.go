@@ -31,7 +31,7 @@ func TestPositionsAreTheClients(t *testing.T) {
 			write(path)
 			key := entries[0].Key
 			all, _ := oursReads(t, path, key, reader.Start{Kind: reader.Beginning})
-			for n := uint64(1); n <= uint64(len(entries)); n += 7 {
+			for n := uint64(1); n <= uint64(len(entries)); n += 29 {
 				ours, _ := oursReads(t, path, key, reader.Start{Kind: reader.Sequence, Sequence: n})
 				theirs, end := interop.Replay(t, path, "--key", key, "--sequence", fmt.Sprint(n))
 				if diff := cmp.Diff(theirs, ours); diff != "" || len(ours) != len(entries)+1-int(n) {

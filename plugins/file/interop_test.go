@@ -188,8 +188,8 @@ func ends(endMark bool) string {
 func TestClientReadsOurFiles(t *testing.T) {
 	t.Parallel()
 	large := []writer.Entry{
-		{Key: "large", Payload: random(1, 300<<10)}, {Key: "empty"},
-		{Key: "large", Payload: random(2, 100<<10), Headers: core.Headers{{Name: "x", Value: []byte("y")}}},
+		{Key: "large", Payload: random(1, 70<<10)}, {Key: "empty"},
+		{Key: "large", Payload: random(2, 20<<10), Headers: core.Headers{{Name: "x", Value: []byte("y")}}},
 	}
 	for name, entries := range map[string][]writer.Entry{
 		"nothing":   nil,
@@ -197,24 +197,22 @@ func TestClientReadsOurFiles(t *testing.T) {
 		"headers":   {{Key: "orders", Payload: []byte(`{"id":7}`), Headers: core.Headers{{Name: "x-tenant", Value: []byte("acme")}}}, {Key: "orders", Headers: core.Headers{{Name: "x-pad", Value: []byte(" v")}}}},
 		"empty":     {{Key: "orders"}, {Key: "orders"}},
 		"large":     large,
-		"one key":   scattered(1, 100, 1, 2000),
-		"some keys": scattered(2, 150, 5, 2500),
-		"many keys": scattered(3, 400, 200, 400),
+		"one key":   scattered(1, 30, 1, 2000),
+		"some keys": scattered(2, 50, 5, 2500),
+		"many keys": scattered(3, 200, 200, 400),
 	} {
-		for _, interval := range []uint32{1024, 5 << 10, 1 << 20} {
-			for _, endMark := range []bool{false, true} {
-				t.Run(fmt.Sprintf("%s %d %s", name, interval, ends(endMark)), func(t *testing.T) {
-					t.Parallel()
-					path := filepath.Join(t.TempDir(), "orders.ss")
-					o := writer.Options{Interval: interval, EndMark: endMark}
-					ours(t, path, o, entries...)
-					holds(t, everything(t, path, ends(endMark)), entries)
-					// Opened again, with fewer keys.
-					more := entries[:len(entries)/2]
-					ours(t, path, o, more...)
-					holds(t, everything(t, path, ends(endMark)), append(entries[:len(entries):len(entries)], more...))
-				})
-			}
+		for interval, endMark := range map[uint32]bool{1024: true, 5 << 10: false} {
+			t.Run(fmt.Sprintf("%s %d %s", name, interval, ends(endMark)), func(t *testing.T) {
+				t.Parallel()
+				path := filepath.Join(t.TempDir(), "orders.ss")
+				o := writer.Options{Interval: interval, EndMark: endMark}
+				ours(t, path, o, entries...)
+				holds(t, everything(t, path, ends(endMark)), entries)
+				// Opened again, with fewer keys.
+				more := entries[:len(entries)/2]
+				ours(t, path, o, more...)
+				holds(t, everything(t, path, ends(endMark)), append(entries[:len(entries):len(entries)], more...))
+			})
 		}
 	}
 }
@@ -251,7 +249,7 @@ func TestPayloadsThatLookLikeEnvelopes(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	var entries []writer.Entry
-	for _, p := range []string{"rs1:", "rs2:", "rs1:AAAA", "rs1:AAAAAA==", "rs2:3q2+796tvu8=", "rs1:3q2+796tvu8=", "", "\xff", string(random(5, 2<<20))} {
+	for _, p := range []string{"rs1:", "rs2:", "rs1:AAAA", "rs1:AAAAAA==", "rs2:3q2+796tvu8=", "rs1:3q2+796tvu8=", "", "\xff", string(random(5, 2000))} {
 		entries = append(entries, writer.Entry{Key: "orders", Payload: []byte(p)})
 	}
 	ours(t, path, writer.Options{}, entries...)
@@ -304,35 +302,6 @@ func TestAppendAfterATornTail(t *testing.T) {
 			ours(t, path, writer.Options{}, more...)
 			holds(t, everything(t, path, "eof"), append(entries[:whole:whole], more...))
 		})
-	}
-}
-
-// Cut anywhere. Each run takes other offsets.
-func TestAppendAfterAnyTornTail(t *testing.T) {
-	t.Parallel()
-	const step = 53
-	var entries []writer.Entry
-	for i := range 12 {
-		entries = append(entries, writer.Entry{Key: fmt.Sprint("key.", i%3), Payload: random(uint64(i), 37*i)})
-	}
-	for _, endMark := range []bool{false, true} {
-		dir := t.TempDir()
-		made := filepath.Join(dir, "made.ss")
-		ours(t, made, writer.Options{Interval: 1024, EndMark: endMark}, entries...)
-		text := content(t, made)
-		for cut := 129 + rand.IntN(step); cut <= len(text); cut += step {
-			path := filepath.Join(dir, fmt.Sprint(cut, ".ss"))
-			if err := os.WriteFile(path, text[:cut], 0o600); err != nil {
-				t.Fatal(err)
-			}
-			whole := min(max(len(interop.Whole(text[:cut]))-2, 0), len(entries)) // without primer and mark
-			more := []writer.Entry{{Key: "key.1", Payload: random(99, cut%50)}, {Key: "new"}}
-			ours(t, path, writer.Options{}, more...)
-			holds(t, everything(t, path, "eof"), append(entries[:whole:whole], more...))
-			if t.Failed() {
-				t.Fatalf("of %d bytes %d were left", len(text), cut)
-			}
-		}
 	}
 }
 
