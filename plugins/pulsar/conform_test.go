@@ -22,7 +22,7 @@ import (
 // has no means to run, and those that depend on the type or the ack timeout.
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	const timeout, timeoutCases = core.Duration(3 * time.Second), `unsettled/(after-timeout|void)|honesty/max-.*`
+	const timeout, timeoutCases = core.Duration(3 * time.Second), `unsettled/(after-timeout|void)|honesty/max-delay`
 	for name, tt := range map[string]struct {
 		options settings.SubscribeOptions
 		cases   string

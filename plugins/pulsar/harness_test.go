@@ -63,7 +63,7 @@ func finds(got []pluginapi.Finding, warning bool, words string) string {
 	return ""
 }
 
-// sub is the subscription of a service, unless a test says another.
+// sub is the default subscription name.
 const sub = "s"
 
 func pluginPath(t *testing.T) string {
