@@ -75,6 +75,9 @@ func pluginPath() string { return filepath.Join(os.Getenv(envBin), handshake.Fil
 // which a process takes four times as long to start: where many are started.
 func quickPath(t *testing.T) string {
 	t.Helper()
+	if !raceEnabled {
+		return pluginPath()
+	}
 	return programtest.Path(t, testPlugin)
 }
 

@@ -190,6 +190,7 @@ func TestNoProcessOutlivesItsCommand(t *testing.T) {
 		"child ignores TERM": `sh -c 'trap "" TERM; echo $$ >"$LONGSHORE_CONFORM_DIR/child"; while :; do sleep 1000; done' & until [ -s "$LONGSHORE_CONFORM_DIR/child" ]; do sleep 0.01; done; echo '{"ready":true}'; wait`,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			at := conform.Place{Dir: t.TempDir()}
 			ctx, cancel := context.WithCancel(limited(t))
 			pid := `echo $$ >"$LONGSHORE_CONFORM_DIR/pid"; `
