@@ -7,8 +7,6 @@ import (
 	"errors"
 	"io"
 	"log"
-	"net"
-	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -25,12 +23,6 @@ import (
 func TestSecurityIsChecked(t *testing.T) {
 	web := httptest.NewUnstartedServer(nil)
 	web.Config.ErrorLog = log.New(io.Discard, "", 0)
-	// The library would read "HTTP" as a frame size and allocate 2 GB, so send a small size first.
-	web.Config.ConnState = func(c net.Conn, state http.ConnState) {
-		if state == http.StateActive {
-			_, _ = c.Write([]byte{0, 0, 4, 0})
-		}
-	}
 	web.StartTLS() // with a certificate for 127.0.0.1, not for localhost
 	defer web.Close()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
