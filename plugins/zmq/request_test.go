@@ -218,7 +218,7 @@ func TestRequestClosed(t *testing.T) {
 	s := responder.subscribe("calc")
 	ended := make(chan error, 1)
 	go func() {
-		_, err := asker.ask(asker.ctx, "x", "1")
+		_, err := asker.ask(t.Context(), "x", "1") // not asker.ctx, which end cancels
 		ended <- err
 	}()
 	responder.take(s, 1)
