@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"testing"
 	"time"
@@ -18,12 +19,18 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// Bound queues and fan-outs are checked by `make cards`.
+// `make cards` runs the whole suite on a bound queue and a bound fan-out. For the other
+// kinds of socket, these tests run only the cases that depend on the socket.
+var (
+	receivingCases = plugintest.Only(regexp.MustCompile(`^(setup|inspect|process/link|credit|settle/(order|caught-up|burst)|unsettled|stop|kill/plugin|leak)`))
+	sendingCases   = plugintest.Only(regexp.MustCompile(`^(setup|inspect|process/link|honesty|publish|stop)`))
+)
 
 // A queue that dials reads what a sender pushes. All cases share that sender, so
 // they run one after the other. What it writes to a plugin that has just ended is
 // refused at once by a local socket, and lost by TCP.
 func TestConformanceDialing(t *testing.T) {
+	t.Parallel()
 	sender := connect(t, binds(settings.PatternQueue, "ipc://"+filepath.Join(t.TempDir(), "s.sock")), pluginapi.Usage{})
 	var turn sync.Mutex // a connection's messages are published by one goroutine at a time
 	plugintest.Run(t, plugintest.Subject{
@@ -40,7 +47,7 @@ func TestConformanceDialing(t *testing.T) {
 			}
 			return publishAll(ctx, sender.conn, out)
 		},
-	})
+	}, receivingCases)
 }
 
 // publishAll publishes and waits for receipts, for a while: where the reader has
@@ -90,13 +97,16 @@ func (c *collectors) take(m core.Message) {
 // A queue and a fan-out that dial to send are read by one reader, each case by
 // names of its own.
 func TestConformanceSending(t *testing.T) {
+	t.Parallel()
 	for pattern, all := range map[string]string{settings.PatternQueue: "all", settings.PatternFanOut: "conform-"} {
 		t.Run(pattern, func(t *testing.T) {
 			reader := connect(t, binds(pattern, anyPort), reading(all))
 			c := &collectors{by: make(map[string]func(core.Message))}
 			reader.responder(all, func(m core.Message) []pluginapi.Outgoing { c.take(m); return nil })
 			set := dials(pattern, reader.address())
-			set.SendQueueBytes = 256 << 20 // a fan-out drops what has no room, and the largest message takes all there is by default
+			if pattern == settings.PatternFanOut {
+				set.MaxMessage = 8 << 20 // a message of the default limit would fill the send queue, and the next be dropped
+			}
 			plugintest.Run(t, plugintest.Subject{
 				Path: pluginPath(t), Settings: set, SendOnly: true,
 				Collect: func(ctx context.Context, at plugintest.Place, ready func(), got func(core.Message)) error {
@@ -106,7 +116,7 @@ func TestConformanceSending(t *testing.T) {
 					<-ctx.Done()
 					return nil
 				},
-			})
+			}, sendingCases)
 		})
 	}
 }

@@ -124,6 +124,7 @@ const socketFile = "s.sock"
 
 // A responder is asked by DEALERs.
 func TestConformanceResponder(t *testing.T) {
+	t.Parallel()
 	a := &askers{by: make(map[string]*asker)}
 	t.Cleanup(a.close)
 	plugintest.Run(t, plugintest.Subject{
@@ -135,7 +136,7 @@ func TestConformanceResponder(t *testing.T) {
 			defer cancel()
 			return a.ask(ctx, at, messages)
 		},
-	})
+	}, receivingCases)
 }
 
 // An endpoint that asks gets the replies of a responder that echoes.
@@ -157,5 +158,5 @@ func TestConformanceRequests(t *testing.T) {
 			<-ctx.Done() // nothing but requests is sent
 			return nil
 		},
-	}, plugintest.Only(regexp.MustCompile(`^(describe|settings|inspect|request|process/link)`)))
+	}, plugintest.Only(regexp.MustCompile(`^(inspect|request|process/link)`)))
 }

@@ -179,9 +179,6 @@ func (p *Peer) must(c command) line {
 	return l
 }
 
-// PID returns the process's id.
-func (p *Peer) PID() int { return p.cmd.Process.Pid }
-
 // Kill kills the process and waits for its end: its connections are closed by
 // the kernel.
 func (p *Peer) Kill() {

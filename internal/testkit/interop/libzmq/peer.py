@@ -56,7 +56,7 @@ def open_socket(c):
     for address in c.get("connect") or []:
         s.connect(address)
     sockets[c["socket"]] = s
-    if c["kind"] in READS and not c.get("deaf"):
+    if c["kind"] in READS:
         poller.register(s, zmq.POLLIN)
     return {"address": s.getsockopt(zmq.LAST_ENDPOINT).rstrip(b"\0").decode()}
 

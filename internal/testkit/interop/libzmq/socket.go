@@ -19,8 +19,7 @@ type Options struct {
 	Connect   []string       `json:"connect,omitempty"`
 	Subscribe []string       `json:"subscribe,omitempty"` // prefixes, of SUB
 	Identity  []byte         `json:"identity,omitempty"`
-	Set       map[string]int `json:"set,omitempty"`  // of zmq_setsockopt, as in SNDHWM
-	Deaf      bool           `json:"deaf,omitempty"` // nothing is received
+	Set       map[string]int `json:"set,omitempty"` // of zmq_setsockopt, as in SNDHWM
 }
 
 // Socket is one socket of a peer.
@@ -117,9 +116,6 @@ func (s *Socket) Sees(event string) {
 	for await(s, &s.events, 1, "events, waiting for "+event)[0] != event {
 	}
 }
-
-// Events returns those of the socket's monitor that were not waited for.
-func (s *Socket) Events() []string { return s.events.take(1 << 30) }
 
 // await waits for n further entries.
 func await[T any](s *Socket, l *list[T], n int, what string) []T {

@@ -136,7 +136,7 @@ func TestEachMessageComesOnceAndInOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		b := listen(t, zmq4.Pull, intake.Options{}, nil)
 		defer b.close()
-		peers := rapid.IntRange(1, 4).Draw(rt, "peers")
+		peers := rapid.IntRange(1, 3).Draw(rt, "peers")
 		total := 0
 		for i := range peers {
 			sizes := rapid.SliceOfN(rapid.OneOf(

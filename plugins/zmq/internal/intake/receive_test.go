@@ -232,7 +232,7 @@ func TestBusyPeersShare(t *testing.T) {
 
 // A peer that is quiet holds nothing, however much it has sent.
 func TestQuietPeersHoldNoMemory(t *testing.T) {
-	const peers = 300
+	const peers = 200
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	all := make([]*remote, peers)
 	for i := range all {

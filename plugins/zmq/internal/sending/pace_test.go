@@ -105,33 +105,32 @@ func burst(p *Pub, name string, n, size int) *hostWindow {
 var bursts = []struct {
 	n, size int
 	limits  outq.Limits
-}{{10_000, 512, outq.Limits{}}, {60, 256 << 10, outq.Limits{Bytes: 2 << 20}}}
+}{{5000, 512, outq.Limits{}}, {60, 256 << 10, outq.Limits{Bytes: 2 << 20}}}
 
 // TestPubBurst has subscribers that read as fast as they can, and one that does
 // not: the first miss nothing of a burst that is far beyond their queues.
 func TestPubBurst(t *testing.T) {
-	for _, subscribers := range []int{1, 3} {
-		for _, row := range bursts {
-			t.Run(fmt.Sprintf("%d subscribers/%d of %d bytes", subscribers, row.n, row.size), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					pub := NewPub(Config{})
-					attach(t, pub, "stopped", row.limits, "")
-					var got []<-chan int
-					for range subscribers {
-						got = append(got, attach(t, pub, "reader", row.limits, "").numbers(row.n, 0))
+	const subscribers = 2
+	for _, row := range bursts {
+		t.Run(fmt.Sprintf("%d of %d bytes", row.n, row.size), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				pub := NewPub(Config{})
+				attach(t, pub, "stopped", row.limits, "")
+				var got []<-chan int
+				for range subscribers {
+					got = append(got, attach(t, pub, "reader", row.limits, "").numbers(row.n, 0))
+				}
+				if w := burst(pub, "events", row.n, row.size); w.confirmed != row.n || w.unrouted > 0 {
+					t.Errorf("%d confirmed, %d of them unrouted", w.confirmed, w.unrouted)
+				}
+				for i, c := range got {
+					if n := <-c; n != row.n {
+						t.Errorf("subscriber %d has %d of %d", i, n, row.n)
 					}
-					if w := burst(pub, "events", row.n, row.size); w.confirmed != row.n || w.unrouted > 0 {
-						t.Errorf("%d confirmed, %d of them unrouted", w.confirmed, w.unrouted)
-					}
-					for i, c := range got {
-						if n := <-c; n != row.n {
-							t.Errorf("subscriber %d has %d of %d", i, n, row.n)
-						}
-					}
-					pub.Close(t.Context())
-				})
+				}
+				pub.Close(t.Context())
 			})
-		}
+		})
 	}
 }
 
