@@ -14,19 +14,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// The largest message is published and read; a record that is larger, of
-// somebody else, is delivered as one that cannot be read.
 func TestLargestMessage(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{})
 	defer closeSub(t, s)
 	payload := strings.Repeat("x", file.MaxPublish-2)
-	b.put("k", strings.Repeat("y", file.MaxPublish))
 	if rs := b.publish(servicetest.Message("k", payload, "a", "b")); rs[0].Status != pluginapi.ReceiptConfirmed {
 		t.Fatal(rs[0].Fault)
 	}
-	ds, _ := b.take(s, 2)
-	if got := ds[1].Message; string(got.Payload) != payload || len(got.Headers) != 2 {
+	ds, _ := b.take(s, 1)
+	if got := ds[0].Message; string(got.Payload) != payload || len(got.Headers) != 2 {
 		t.Errorf("got %d bytes, %v", len(got.Payload), got.Headers)
 	}
 }

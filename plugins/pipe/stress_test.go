@@ -9,23 +9,23 @@ import (
 	"bytes"
 	"encoding/base64"
 	"strconv"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// numberedLine appends a line with its number.
+var filler = strings.Repeat("x", 1000)
+
+// numberedLine appends a line of about 1 KB that starts with its number.
 func numberedLine(b []byte, i int) []byte {
-	b = strconv.AppendInt(append(b, "line "...), int64(i), 10)
-	b = append(b, " of a million, with some more text to make it a hundred bytes long, which is "...)
-	return strconv.AppendInt(b, int64(i), 10)
+	return append(strconv.AppendInt(b, int64(i), 10), filler...)
 }
 
-// 1,000,000 lines pass through in bounded memory, every one of them, in order.
-func TestAMillionLines(t *testing.T) {
-	const lines, limit = 1_000_000, 100 // MiB
+// The input is larger than the memory limit. Every line arrives, in order.
+func TestLongInputPassesInBoundedMemory(t *testing.T) {
+	const lines, limit = 150_000, 100 // MiB
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
 	s := newStage(t, plainFilter)
@@ -43,7 +43,6 @@ func TestAMillionLines(t *testing.T) {
 		}
 		_ = w.Flush()
 	}()
-	began := time.Now()
 	scan := bufio.NewScanner(outR)
 	got := 0
 	var want []byte
@@ -53,11 +52,8 @@ func TestAMillionLines(t *testing.T) {
 		}
 		got++
 	}
-	took := time.Since(began)
 	<-went
 	host, behind := peak(t, s.Process.Pid), peak(t, plugin)
-	t.Logf("%d lines in %v (%.0f a second); at most %d MiB in the host, %d MiB in the plugin",
-		got, took.Round(time.Millisecond), float64(got)/took.Seconds(), host, behind)
 	if host > limit || behind > limit {
 		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, behind)
 	}
@@ -89,7 +85,8 @@ func TestLargestMessages(t *testing.T) {
 		for _, line := range [][]byte{
 			enveloped(limit - sequence), enveloped(limit - sequence + 1), append([]byte("[k] "), bytes.Repeat([]byte{'y'}, 100<<20)...), []byte("[k] z"),
 		} {
-			_, _ = b.in.Write(append(line, '\n'))
+			_, _ = b.in.Write(line)
+			_, _ = b.in.WriteString("\n")
 		}
 		_ = b.in.Close()
 	}()

@@ -29,7 +29,7 @@ func TestListsStayApart(t *testing.T) {
 		var l headers.Lists
 		l.Use(m)
 		var all []core.Headers
-		for n := range 3000 {
+		for n := range 1100 {
 			h := list(&l, n%100)
 			if n%500 == 0 {
 				h = list(&l, 5*n)

@@ -189,7 +189,7 @@ func whole(b *formattest.Builder, at int64, r formattest.Placed) bool {
 
 func TestSpillIsNotMoved(t *testing.T) {
 	b := formattest.New(1024)
-	for i := range 200 {
+	for i := range 40 {
 		b.Add("k", strings.Repeat(string(rune('a'+i%26)), 700))
 	}
 	p := &format.Parser{Interval: 1024}

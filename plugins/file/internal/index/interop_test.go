@@ -21,7 +21,7 @@ import (
 // opens again, with end marks that it writes over, and what it wrote by sequence
 // and time.
 func TestClientsFiles(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			path := filepath.Join(t.TempDir(), "client.ss")

@@ -91,16 +91,16 @@ func TestSearch(t *testing.T) {
 			for _, key := range test.keys {
 				for seq := range uint64(90) {
 					got, _ := sequence(t, test.b, key, seq)
-					if diff := cmp.Diff(got, bySequence(test.b, key, seq)); diff != "" {
-						t.Errorf("sequence %d of %s: got -, want +:\n%s", seq, key, diff)
+					if want := bySequence(test.b, key, seq); got != want {
+						t.Errorf("sequence %d of %s: got %+v, want %+v", seq, key, got, want)
 					}
 				}
 			}
 			for _, key := range append(test.keys, "") {
 				for ms := int64(formattest.Born - 1); ms < formattest.Born+int64(len(test.b.Records))+3; ms++ {
 					got, _ := moment(t, test.b, key, ms)
-					if diff := cmp.Diff(got, byTime(test.b, key, ms)); diff != "" {
-						t.Errorf("later than %d, key %q: got -, want +:\n%s", ms-formattest.Born, key, diff)
+					if want := byTime(test.b, key, ms); got != want {
+						t.Errorf("later than %d, key %q: got %+v, want %+v", ms-formattest.Born, key, got, want)
 					}
 				}
 			}

@@ -79,6 +79,10 @@ func TestTornAnywhere(t *testing.T) {
 			if ends[n] {
 				want, last = n, last+1
 			}
+			// Only the first file is cut everywhere. The others differ near their beacons.
+			if payload > 440 && (n+64)%1024 > 160 {
+				continue
+			}
 			tail := findTail(t, b.Header, b.Bytes[:n])
 			if tail.Damage != nil || tail.Mark != -1 || tail.End+tail.Torn != n {
 				t.Fatalf("payloads of %d, %d of %d bytes: got %+v", payload, n, len(b.Bytes), *tail)

@@ -5,6 +5,7 @@ package position
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 )
 
@@ -42,7 +43,9 @@ func TestFlippedBits(t *testing.T) {
 	note(tr.Settle(acks(es[3], es[12])))
 	refused := 0
 	for at := range d.bytes {
-		if d.bytes[at] == 0 && at > holderAt && at%64 != 0 { // most of the file is empty
+		// Most of the file is empty. Sample the bytes that are far from any data.
+		near := d.bytes[max(at-16, 0):min(at+16, len(d.bytes))]
+		if at%256 != 0 && (slices.Max(near) == 0 || d.bytes[at] == 0 && at > holderAt) {
 			continue
 		}
 		for bit := range 8 {

@@ -166,16 +166,17 @@ func (m *model) read(t *rapid.T, d *memory) (*Tracker, truth) {
 }
 
 // crash leaves the tracker where it is.
-func (m *model) crash(t *rapid.T) { m.reopen(t, m.disk.again()) }
+func (m *model) crash(t *rapid.T) { m.reopen(t) }
 
-// reopen opens a disk and compares it with the truth.
-func (m *model) reopen(t *rapid.T, d *memory) {
+// reopen opens the disk again and compares it with the truth.
+func (m *model) reopen(t *rapid.T) {
+	d := &memory{bytes: m.disk.bytes} // the old tracker is discarded, and a copy is slow under -race
 	tr, got := m.read(t, d)
 	if m.half != nil {
 		m.between(t, m.kept, *m.half, m.now, got)
 		m.kept = got
-	} else if diff := cmp.Diff(m.kept, got, cmp.AllowUnexported(truth{})); diff != "" {
-		t.Fatalf("position (-want +got):\n%s", diff)
+	} else if got.next != m.kept.next || !maps.Equal(got.counts, m.kept.counts) {
+		t.Fatalf("position (-want +got):\n%s", cmp.Diff(m.kept, got, cmp.AllowUnexported(truth{})))
 	}
 	*m = model{
 		records: m.records, index: m.index, disk: d, tracker: tr, now: m.kept.clone(), kept: m.kept, prior: m.kept.clone(),
@@ -202,7 +203,7 @@ func (m *model) finish(t *rapid.T) {
 	m.disk.short = rapid.IntRange(0, 2000).Draw(t, "bytes")
 	m.wrote(m.tracker.Close())
 	m.tear(t)
-	m.reopen(t, m.disk.again())
+	m.reopen(t)
 }
 
 // close ends in order.
@@ -212,7 +213,7 @@ func (m *model) close(t *rapid.T) {
 		t.Fatalf("close: %v", err)
 	}
 	m.kept, m.half = m.now.clone(), nil
-	m.reopen(t, m.disk.again())
+	m.reopen(t)
 }
 
 // tear loses a part of the last write.

@@ -45,6 +45,7 @@ func TestDamagedPayload(t *testing.T) {
 // TestDamagedLength has a length that is not true, in a file with beacons and
 // in one without.
 func TestDamagedLength(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name     string
 		interval uint32
@@ -93,6 +94,7 @@ func TestDamagedLength(t *testing.T) {
 // TestDamageAtTheTail is damage behind which no beacon stands yet: a live
 // cursor tells of it once and goes on behind the next beacon.
 func TestDamageAtTheTail(t *testing.T) {
+	t.Parallel()
 	s := newStream(4096, created)
 	s.fill("orders", 10, 100)
 	path := pathOf(t)
@@ -123,6 +125,7 @@ func TestDamageAtTheTail(t *testing.T) {
 
 // TestTornTail cuts a file within its last record.
 func TestTornTail(t *testing.T) {
+	t.Parallel()
 	s := newStream(1024, created)
 	s.fill("orders", 20, 300)
 	from := int(s.starts[19])

@@ -100,6 +100,7 @@ func TestRotationRemoves(t *testing.T) {
 
 // TestFileWrittenAnew truncates a file and writes another one in its place.
 func TestFileWrittenAnew(t *testing.T) {
+	t.Parallel()
 	for _, way := range ways {
 		for _, c := range []struct {
 			name     string
@@ -137,6 +138,7 @@ func TestFileWrittenAnew(t *testing.T) {
 // TestTruncatedThenWritten looks at the file between its truncation and its
 // new content.
 func TestTruncatedThenWritten(t *testing.T) {
+	t.Parallel()
 	for _, way := range ways {
 		t.Run(way.name, func(t *testing.T) {
 			s := newStream(1024, created)
@@ -193,8 +195,10 @@ func TestFileReplaced(t *testing.T) {
 
 // TestFileRemoved removes the file and creates another one much later.
 func TestFileRemoved(t *testing.T) {
+	t.Parallel()
 	for _, way := range ways {
 		t.Run(way.name, func(t *testing.T) {
+			t.Parallel()
 			s := newStream(1024, created)
 			s.fill("orders", 10, 100)
 			path := pathOf(t)
@@ -224,6 +228,7 @@ func TestFileRemoved(t *testing.T) {
 // TestReplayAfterRotation begins a replay before a rotation can have been heard
 // of.
 func TestReplayAfterRotation(t *testing.T) {
+	t.Parallel()
 	s := newStream(1024, created)
 	path := pathOf(t)
 	s.write(t, path)

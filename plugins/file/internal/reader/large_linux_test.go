@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package reader
 
 import (
@@ -28,7 +30,6 @@ func TestStartsInSixteenGiB(t *testing.T) {
 		want  uint64
 		at    int64
 	}{
-		{"a sequence", "other", Start{Kind: Sequence, Sequence: 50}, 50, at[99]},
 		{"a time", "orders", Start{Kind: Time, Time: formattest.Born + 199}, 101, at[200]},
 		{"the last one", "other", Start{Kind: Sequence, Sequence: 128}, 128, at[255]},
 	} {

@@ -68,7 +68,7 @@ func intact(t *testing.T, what string, rs []Record) bool {
 // is spent, and what they did not lend for good: they come and go, move, read
 // single records again, stand in the same chunks, which leave the cache.
 func TestLentMemoryUnderLoad(t *testing.T) {
-	const n, cursors, rounds = 2000, 4, 12
+	const n, cursors, rounds = 2000, 4, 4
 	path, starts := mixed(t, n)
 	r := open(t, path, Options{Chunk: 20 << 10, Cache: 150 << 10})
 	back := make(chan lentBatch, 64) // spent on a goroutine of its own

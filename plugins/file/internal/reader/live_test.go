@@ -27,7 +27,7 @@ func appendTo(t testing.TB, path string, b []byte) {
 // waiting returns when somebody waits for the reader's next wake.
 func waiting(t testing.TB, r *Reader) {
 	t.Helper()
-	waittest.Until(t, "nobody waits", func() bool {
+	waittest.Until(t, "a cursor waits", func() bool {
 		r.watch.mu.Lock()
 		defer r.watch.mu.Unlock()
 		return r.watch.changed != nil
@@ -123,6 +123,7 @@ func TestRecordInTheMaking(t *testing.T) {
 }
 
 func TestEndMark(t *testing.T) {
+	t.Parallel()
 	s := newStream(1<<20, created)
 	s.fill("orders", 5, 100)
 	at := int64(len(s.b))

@@ -9,6 +9,7 @@ import (
 )
 
 func TestReplay(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name     string
 		interval uint32
@@ -105,6 +106,7 @@ func TestReplayBytes(t *testing.T) {
 // TestCaughtUpWithTheLastRecords has a replay say that it has caught up
 // together with its last records: what is written because of them is not read.
 func TestCaughtUpWithTheLastRecords(t *testing.T) {
+	t.Parallel()
 	for _, marked := range []bool{false, true} {
 		s := newStream(1<<20, created)
 		s.fill("orders", 10, 100)

@@ -27,6 +27,7 @@ func rotations(t *testing.T) string {
 // A rotated file that cannot be read is told of and passed, wherever it stands
 // and wherever reading begins; a replay does not end before it.
 func TestRotatedFilesThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	kinds := []struct{ name, bytes string }{
 		{"empty", ""}, {"cut header", "Ss\x01"}, {"zeros", strings.Repeat("\x00", 3000)}, {"another kind", "\x1f\x8b" + strings.Repeat("x", 300)},
 	}
@@ -73,6 +74,7 @@ func TestRotatedFilesThatCannotBeRead(t *testing.T) {
 // Files get other numbers when those before them are removed. A cursor goes on
 // in a file that another one has open since before.
 func TestAllRotatedFilesRemoved(t *testing.T) {
+	t.Parallel()
 	path := rotations(t)
 	r := open(t, path, Options{})
 	slow := cursor(t, r, "orders", Start{}, false)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -152,7 +153,7 @@ func TestWriterInPieces(t *testing.T) {
 				c := cursor(t, r, name, Start{}, false)
 				rng := rand.New(rand.NewPCG(1, uint64(i)))
 				wg.Go(func() {
-					ctx, cancel := context.WithTimeout(t.Context(), patience)
+					ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 					defer cancel()
 					for next := uint64(1); next <= n; {
 						b, err := c.Next(ctx, 1+rng.IntN(50), 0)

@@ -96,6 +96,7 @@ func TestStarts(t *testing.T) {
 }
 
 func TestStartAtMark(t *testing.T) {
+	t.Parallel()
 	s := newStream(1<<20, created)
 	s.fill("orders", 5, 100)
 	at := int64(len(s.b))
@@ -158,6 +159,7 @@ func TestStartBehindDamage(t *testing.T) {
 }
 
 func TestSeek(t *testing.T) {
+	t.Parallel()
 	path, s, times := positions(t, 1024, 4)
 	r := open(t, path, Options{})
 	c := cursor(t, r, "orders", Start{}, true)

@@ -8,13 +8,17 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	paralleltest.AtMost(8)
+	leaktest.Main(m)
+}
 
 // created is the creation time of the first file of a test.
 const created = 1_700_000_000_000
@@ -140,13 +144,10 @@ func (g *got) add(b Batch) {
 	g.ended = g.ended || b.Ended
 }
 
-// patience bounds the wait for what must happen: on a busy machine it takes long.
-const patience = 2 * time.Minute
-
 // until reads on until enough says so.
 func until(t testing.TB, c *Cursor, enough func(*got) bool) got {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	var g got
 	for !enough(&g) {

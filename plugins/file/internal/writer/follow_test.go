@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
-	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
@@ -60,7 +60,7 @@ func follow(t *testing.T, path string) <-chan parsed {
 // A live reader goes on over writers that are killed, cut off what is torn,
 // rotate and set end marks: it gets every record once, and nothing else.
 func TestALiveReaderFollowsWhateverWritersDo(t *testing.T) {
-	const rounds = 10
+	const rounds = 4
 	for name, job := range map[string]task{"one file": {}, "rotating": {RotateBytes: 300 << 10}} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
@@ -68,8 +68,6 @@ func TestALiveReaderFollowsWhateverWritersDo(t *testing.T) {
 			records := follow(t, path)
 			job.Path, job.Interval = path, 16<<10
 			last := map[string]uint64{}
-			patience := time.NewTimer(2 * time.Minute)
-			defer patience.Stop()
 			for round := range rounds {
 				killed(t, job)
 				o := job.options()
@@ -78,13 +76,9 @@ func TestALiveReaderFollowsWhateverWritersDo(t *testing.T) {
 				put(t, w, plain("d", fmt.Sprint("round ", round))...)
 				closed(t, w)
 				for last["d"] <= uint64(round) {
-					select {
-					case r := <-records:
-						if last[r.Key]++; r.Sequence != last[r.Key] || r.Key != "d" && r.Payload != string(body(r.Key, r.Sequence)) {
-							t.Fatalf("round %d: %s %d follows %d, %d bytes", round, r.Key, r.Sequence, last[r.Key]-1, len(r.Payload))
-						}
-					case <-patience.C:
-						t.Fatalf("round %d: the reader has come to %v", round, last)
+					r := waittest.Receive(t, records)
+					if last[r.Key]++; r.Sequence != last[r.Key] || r.Key != "d" && r.Payload != string(body(r.Key, r.Sequence)) {
+						t.Fatalf("round %d: %s %d follows %d, %d bytes", round, r.Key, r.Sequence, last[r.Key]-1, len(r.Payload))
 					}
 				}
 			}

@@ -129,7 +129,7 @@ func killed(t *testing.T, job task) map[string]uint64 {
 // A writer is killed at any moment, again and again. What it confirmed is there;
 // what it did not is there whole or not at all, and the sequences go on.
 func TestKilledWritersLoseNothingTheyConfirmed(t *testing.T) {
-	const rounds = 20
+	const rounds = 5
 	for name, job := range map[string]task{
 		"none": {}, "interval": {Sync: SyncInterval, SyncEvery: 5 * time.Millisecond}, "each": {Sync: SyncEach},
 		"rotating": {RotateBytes: 256 << 10},

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -159,8 +160,8 @@ func TestTheNextRecordTakesTheEndMarksPlace(t *testing.T) {
 					if list[len(list)-1].Key != format.EndKey {
 						t.Fatalf("round %d: no mark", i)
 					}
-					if d := cmp.Diff(want, messages(list)); d != "" {
-						t.Fatalf("round %d (-want +got)\n%s", i, d)
+					if got := messages(list); !slices.Equal(want, got) {
+						t.Fatalf("round %d (-want +got)\n%s", i, cmp.Diff(want, got))
 					}
 					if len(list) != len(want)+2 {
 						t.Fatalf("round %d: %d things in the file, want %d", i, len(list), len(want)+2)

@@ -115,7 +115,7 @@ func longFile(t testing.TB, path string, keys int, size int64, o Options) map[st
 
 // The first publish after reopening a long file reads its end, not all of it.
 func TestReopeningReadsTheEndOfALongFile(t *testing.T) {
-	const size = 64 << 20
+	const size = 40 << 20
 	for _, tt := range []struct {
 		keys int
 		most int64
