@@ -6,15 +6,12 @@ package core_test
 
 import (
 	"math"
-	"testing"
 
 	"github.com/longshore-go/longshore/core"
 )
 
 // A retry for which no attempt is left goes the way of one at the cap, whether or
 // not a cap is declared; other outcomes do not read it.
-func TestPropertySpentIsTheCap(t *testing.T) { report(t, "spent is the cap") }
-
 func spentIsTheCap(s *situation) string {
 	if !s.c.Spent {
 		return ""
@@ -40,8 +37,6 @@ func spentIsTheCap(s *situation) string {
 
 // With a budget of time that is not used up a retry goes the way of one below a
 // cap; where there is no cap as well, the floor still holds.
-func TestPropertyABudgetIsACap(t *testing.T) { report(t, "a budget is a cap") }
-
 func aBudgetIsACap(s *situation) string {
 	if !s.policy.Elapsed || s.c.Spent {
 		return ""

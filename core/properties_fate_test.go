@@ -7,14 +7,11 @@ package core_test
 import (
 	"fmt"
 	"slices"
-	"testing"
 
 	"github.com/longshore-go/longshore/core"
 )
 
 // Fate before the first step is what Unsettled says.
-func TestPropertyFateBeforeTheFirstStep(t *testing.T) { report(t, "fate before the first step") }
-
 func fateBeforeTheFirstStep(s *situation, path core.Path) string {
 	if s.c.Void != core.VoidLive {
 		return ""
@@ -46,8 +43,6 @@ func fateBeforeTheFirstStep(s *situation, path core.Path) string {
 
 // A row does not stay behind: it is removed, becomes a parked one, goes with
 // the copy's own delivery, or waits for the next run.
-func TestPropertyRowsDoNotStay(t *testing.T) { report(t, "rows do not stay") }
-
 func rowsDoNotStay(s *situation, path core.Path) string {
 	row, out := false, false
 	for _, d := range path {
@@ -105,8 +100,6 @@ func (s *situation) retainsProcess(path core.Path) bool {
 // Where the source brings back what is unsettled, whoever dies after whatever
 // step loses nothing, unless the plan says so by its note or a line, or the
 // destination promises too little.
-func TestPropertyNothingIsLostByADeath(t *testing.T) { report(t, "nothing is lost by a death") }
-
 func nothingIsLostByADeath(s *situation, path core.Path) string {
 	parties := []core.Party{core.PartyNobody, core.PartyHost, core.PartySourcePlugin, core.PartySourceBroker, core.PartyTargetPlugin, core.PartyTargetBroker}
 	src := &s.c.Source
@@ -138,8 +131,6 @@ func nothingIsLostByADeath(s *situation, path core.Path) string {
 
 // Where nothing fails and nobody dies, nothing is doubled, and what wants no
 // more is done.
-func TestPropertyNothingIsDoubledInPeace(t *testing.T) { report(t, "nothing is doubled in peace") }
-
 func nothingIsDoubledInPeace(s *situation) string {
 	path := s.plan.Path(func(core.Step) core.Result { return core.ResultDone }, nil)
 	end := core.Fate(path, len(path), core.PartyNobody, &s.c)

@@ -6,14 +6,11 @@ package core_test
 
 import (
 	"fmt"
-	"testing"
 
 	"github.com/longshore-go/longshore/core"
 )
 
 // L-UNS never stands after L-DEC nor at the cap, and nothing is said twice.
-func TestPropertyLinesAreNotRepeated(t *testing.T) { report(t, "lines are not repeated") }
-
 func linesAreNotRepeated(s *situation, path core.Path) string {
 	seen := map[core.LogCode]int{}
 	for _, d := range path {

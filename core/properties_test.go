@@ -7,8 +7,6 @@ package core_test
 import (
 	"fmt"
 	"os"
-	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -23,8 +21,7 @@ type property struct {
 	onPath func(s *situation, path core.Path) string
 }
 
-// properties are checked in one walk over every case; the tests of this file
-// name them and report.
+// properties are checked in one walk over every case.
 var properties = []property{
 	{name: "one verdict", onPath: oneVerdict},
 	{name: "verdicts within capabilities", onPlan: verdictsWithinCapabilities},
@@ -57,10 +54,8 @@ func step() int {
 	return stride
 }
 
-// complaints are the first complaint about each property, by name. The empty
-// name holds what was walked.
-var complaints = sync.OnceValue(func() map[string]string {
-	found := map[string]string{}
+func TestEveryPlanHasTheProperties(t *testing.T) {
+	found := map[string]string{} // the first violation of each property
 	note := func(name, why string, s *situation, path core.Path) {
 		if why == "" || found[name] != "" {
 			return
@@ -95,9 +90,13 @@ var complaints = sync.OnceValue(func() map[string]string {
 			}
 		})
 	}
-	found[""] = fmt.Sprintf("%d capability sets, %d plans, %d of them different, %d paths", len(validSets()), plans, len(seen), paths)
-	return found
-})
+	t.Logf("%d capability sets, %d plans, %d of them different, %d paths", len(validSets()), plans, len(seen), paths)
+	for _, p := range properties {
+		if why := found[p.name]; why != "" {
+			t.Errorf("%s: %s", p.name, why)
+		}
+	}
+}
 
 // No plan is longer than there is room for, whatever opens it.
 func TestPropertyPlansFit(t *testing.T) {
@@ -120,19 +119,6 @@ func TestPropertyPlansFit(t *testing.T) {
 		}
 	}
 	t.Logf("the longest plan has %d of %d steps", longest, core.MaxSteps)
-}
-
-// report fails the test with the complaint about the property called name.
-func report(t *testing.T, name string) {
-	t.Helper()
-	found := complaints()
-	if !slices.ContainsFunc(properties, func(p property) bool { return p.name == name }) {
-		t.Fatalf("there is no property %q", name)
-	}
-	if why := found[name]; why != "" {
-		t.Fatal(why)
-	}
-	t.Log(found[""])
 }
 
 // walked is what the checks of paths read.
@@ -185,8 +171,6 @@ func has(path core.Path, codes ...core.LogCode) bool {
 // Exactly one of settled, released, requeued, kept on every path; none where
 // nobody waits for a verdict. An ack of a cumulative source that failed is none
 // where another one follows.
-func TestPropertyOneVerdict(t *testing.T) { report(t, "one verdict") }
-
 func oneVerdict(s *situation, path core.Path) string {
 	n, repeated := 0, false
 	for i := len(path) - 1; i >= 0; i-- {
@@ -208,8 +192,6 @@ func oneVerdict(s *situation, path core.Path) string {
 }
 
 // A verdict is one that the source can carry out.
-func TestPropertyVerdictsWithinCapabilities(t *testing.T) { report(t, "verdicts within capabilities") }
-
 func verdictsWithinCapabilities(s *situation) string {
 	src := &s.c.Source
 	for _, st := range s.plan.Steps[:s.plan.N] {
@@ -234,8 +216,6 @@ func verdictsWithinCapabilities(s *situation) string {
 
 // No ack before every publish or store is confirmed, unless the notes name the
 // loss window or a line says that it is lost or refused.
-func TestPropertyNoAckBeforeConfirmation(t *testing.T) { report(t, "no ack before confirmation") }
-
 func noAckBeforeConfirmation(s *situation, path core.Path) string {
 	owed, safe := false, false
 	for i, d := range path {
@@ -260,10 +240,6 @@ func noAckBeforeConfirmation(s *situation, path core.Path) string {
 }
 
 // No copy below the cap on a source that counts.
-func TestPropertyNoCopyBelowTheCapWhereTheSourceCounts(t *testing.T) {
-	report(t, "no copy below the cap where the source counts")
-}
-
 func noCopyWhereTheSourceCounts(s *situation) string {
 	if s.c.Source.Counts != core.CountNative {
 		return ""
@@ -277,8 +253,6 @@ func noCopyWhereTheSourceCounts(s *situation) string {
 }
 
 // A retry below the cap that comes to nothing is said.
-func TestPropertyNothingIsLostInSilence(t *testing.T) { report(t, "nothing is lost in silence") }
-
 func nothingIsLostInSilence(s *situation, path core.Path) string {
 	o := s.c.Outcome
 	retry := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter
@@ -300,8 +274,6 @@ func nothingIsLostInSilence(s *situation, path core.Path) string {
 }
 
 // Holds and delays fit the limits.
-func TestPropertyDelaysFitTheLimits(t *testing.T) { report(t, "delays fit the limits") }
-
 func delaysFitTheLimits(s *situation, path core.Path) string {
 	src := &s.c.Source
 	held := s.c.Held
@@ -330,8 +302,6 @@ func delaysFitTheLimits(s *situation, path core.Path) string {
 }
 
 // Jumps go forward, every step can be reached, and a branch that ends says so.
-func TestPropertyPlansAreWellFormed(t *testing.T) { report(t, "well formed") }
-
 func wellFormed(s *situation) string {
 	p := &s.plan
 	reached := [core.MaxSteps]bool{0: true}
@@ -366,10 +336,6 @@ func wellFormed(s *situation) string {
 }
 
 // An empty policy and any outcome but retry after publishes nothing.
-func TestPropertyEmptyPolicyPublishesNothing(t *testing.T) {
-	report(t, "empty policy publishes nothing")
-}
-
 func emptyPolicyPublishesNothing(s *situation) string {
 	if !s.policy.Empty() || s.c.Outcome.Kind == core.OutcomeRetryAfter {
 		return ""
@@ -383,8 +349,6 @@ func emptyPolicyPublishesNothing(s *situation) string {
 }
 
 // A plan depends on nothing but its arguments, and changes neither.
-func TestPropertyPlansArePure(t *testing.T) { report(t, "pure") }
-
 func pure(s *situation) string {
 	var again core.Plan
 	p, c := s.policy, s.c

@@ -70,10 +70,7 @@ func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
 						t.Errorf("attempts (-want +got):\n%s", diff)
 					}
 				}
-				s.stop()
-				if err := s.result(t); err != nil {
-					t.Error(err)
-				}
+				s.shutDown(t)
 			})
 		})
 	}
@@ -131,10 +128,7 @@ func TestOptionalEndpointOnlyTurnsReadinessOff(t *testing.T) {
 		if diff := cmp.Diff([]string{"ack two"}, q.verdicts("orders")); diff != "" {
 			t.Errorf("it reads again (-want +got):\n%s", diff)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -163,10 +157,7 @@ func TestOptionalEndpointThatIsDownAtStart(t *testing.T) {
 		if diff := cmp.Diff([]string{"ack one"}, q.verdicts("orders")); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -233,10 +224,7 @@ func TestSubscriptionThatEndsWithAFault(t *testing.T) {
 				if s.Generation("in") != 1 || !s.Ready() {
 					t.Errorf("generation %d, ready %v; want the first one to serve", s.Generation("in"), s.Ready())
 				}
-				s.stop()
-				if err := s.result(t); err != nil {
-					t.Error(err)
-				}
+				s.shutDown(t)
 			})
 		})
 	}
@@ -261,10 +249,7 @@ func TestResumeBytesReachTheNextGeneration(t *testing.T) {
 		if diff := cmp.Diff([]string{"", "session 7"}, resumes); diff != "" {
 			t.Errorf("resume bytes (-want +got):\n%s", diff)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -287,10 +272,7 @@ func TestSourcesThatEndedAreNotReadAgain(t *testing.T) {
 		if got := q.subscriptions("orders"); got != 1 {
 			t.Errorf("subscribed %d times", got)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -338,10 +320,7 @@ func TestLostConnectionTurnsReadinessOff(t *testing.T) {
 	if s.Generation("mem") != 1 {
 		t.Errorf("generation %d; the plugin reconnects by itself", s.Generation("mem"))
 	}
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 }
 
 // TestWaitingCopiesOutliveThePlugin makes a copy due while its endpoint is
@@ -365,9 +344,6 @@ func TestWaitingCopiesOutliveThePlugin(t *testing.T) {
 		if diff := cmp.Diff([]string{"ack one", "ack one"}, q.verdicts("orders")); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }

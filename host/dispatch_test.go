@@ -88,10 +88,7 @@ func TestPauseLosesNothing(t *testing.T) {
 		waittest.Receive(t, began)
 		orders.Pause()
 		close(release)
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 		if diff := cmp.Diff([]string{"one", "three", "two"}, told.all()); diff != "" {
 			t.Errorf("handled (-want +got):\n%s", diff)
 		}

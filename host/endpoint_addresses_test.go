@@ -54,10 +54,7 @@ func TestAddressesOfAnEndpoint(t *testing.T) {
 		if n := len(s.log.lines("endpoint is listening", "endpoint=out")); n != 0 {
 			t.Errorf("%d lines of one that does not listen", n)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 		listening(t, "after the stop", in)
 	})
 }

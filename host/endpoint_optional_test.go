@@ -37,10 +37,7 @@ func works(t *testing.T, s *service, main *queues) {
 	if d := cmp.Diff([]string{"ack one"}, main.verdicts("orders")); d != "" {
 		t.Errorf("verdicts (-want +got):\n%s", d)
 	}
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 }
 
 func TestOptionalEndpointNeverComesUp(t *testing.T) {

@@ -46,6 +46,9 @@ func testRequestWaitsNoLongerForThePluginsWord(t *testing.T) {
 
 // The names of destinations that messages bring are remembered within bounds.
 func TestHugeReplyTo(t *testing.T) {
+	if host.RaceEnabled {
+		t.Skip("measures memory")
+	}
 	q, s := newQueues(), newService(host.StayUp())
 	e := attach(s.Host, "in", q)
 	host.HandleReply(e.Subscription("orders"), func(context.Context, *host.Message[[]byte]) (string, error) { return "x", nil },

@@ -7,6 +7,9 @@ import (
 	"os"
 )
 
+// RaceEnabled reports whether the race detector is on.
+const RaceEnabled = raceEnabled
+
 // RunUntil is RunUntilSignal with the signals that come.
 func (h *Host) RunUntil(ctx context.Context, caught <-chan os.Signal) error {
 	return h.runUntil(ctx, caught)

@@ -139,10 +139,7 @@ func TestHooksThatThrow(t *testing.T) {
 		return len(s.log.lines("level=ERROR", "hook panicked", "panic=ouch", "rule=AfterSettle", "subscription=orders")) == 1 &&
 			len(s.log.lines("level=ERROR", "runtime.Goexit")) == 1
 	})
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Errorf("the host stops with %v", err)
-	}
+	s.shutDown(t)
 }
 
 // A stop waits for hooks.

@@ -17,12 +17,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // summary writes what a host is at in a few words, with the times since began.
@@ -157,10 +156,7 @@ func TestHealthOfSubscriptions(t *testing.T) {
 		q.put("b", "more")
 		s.is(t, "with more", began, "ready host serving since 0s", "in(1,0) up since 0s",
 			"in/a ended since 1s", "in/b caught up since 7s", "in/c open since 6s")
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -187,10 +183,7 @@ func TestHealthOfPauses(t *testing.T) {
 		s.is(t, "and crashed", began, "host serving since 0s", "in(1,0) restarting since 3s: "+crashed(1), "in/orders down since 3s: "+crashed(1))
 		time.Sleep(time.Second)
 		s.is(t, "and up again", began, "ready host serving since 0s", "in(2,1) up since 4s", "in/orders paused since 4s")
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -217,10 +210,7 @@ func TestHealthOfACircuitBreaker(t *testing.T) {
 		time.Sleep(time.Second)
 		q.put("orders", "4")
 		s.is(t, "closed", began, "ready host serving since 0s", "in(1,0) up since 0s", "in/orders open since 12s")
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -286,10 +276,7 @@ func TestHealthIsJSON(t *testing.T) {
 		if d := cmp.Diff(want, utc); d != "" {
 			t.Errorf("JSON (-want +got):\n%s", d)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -352,10 +339,7 @@ func TestHealthOfARealProcess(t *testing.T) {
 	if up := mem(); up.Generation != 2 || up.Restarts != 1 || up.Reason != "" || up.Panic != "" {
 		t.Errorf("after a restart it is %+v", up)
 	}
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 }
 
 // Lists without entries are lists in JSON as well.

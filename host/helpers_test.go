@@ -116,6 +116,15 @@ func (s *service) result(t *testing.T) error {
 	return waittest.Receive(t, s.done)
 }
 
+// shutDown stops the host, which must end without an error.
+func (s *service) shutDown(t *testing.T) {
+	t.Helper()
+	s.stop()
+	if err := s.result(t); err != nil {
+		t.Errorf("shutdown failed: %v", err)
+	}
+}
+
 // attach attaches queues in process.
 func attach(h *host.Host, name string, q *queues) *host.Endpoint {
 	return h.Endpoint(name, host.Plugin{InProcess: q}, nil)

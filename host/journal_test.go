@@ -187,10 +187,7 @@ func TestJournalForgetsAtTheReceipt(t *testing.T) {
 		if diff := cmp.Diff([]string{"ack one", "ack one"}, q.verdicts("orders")); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -228,10 +225,7 @@ func TestJournalKeepsCopiesOverTheEndOfTheProcess(t *testing.T) {
 				if left := q.left("orders"); len(left) != 0 {
 					t.Errorf("the queue still holds %v", left)
 				}
-				second.stop()
-				if err := second.result(t); err != nil {
-					t.Error(err)
-				}
+				second.shutDown(t)
 			})
 		})
 	}
@@ -269,10 +263,7 @@ func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
 		if rows := d.rows(); len(rows) != 0 {
 			t.Errorf("the journal still holds %v", rows)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 
@@ -295,9 +286,6 @@ func TestJournalParksWhatCannotBePublished(t *testing.T) {
 		if lines := s.log.lines("level=WARN", "code=L-COPY"); len(lines) != 1 {
 			t.Errorf("got %v, want one line", lines)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }

@@ -140,10 +140,7 @@ func (l *killLoad) run(t *testing.T) {
 		l.must(t, c.Kill())
 	}
 	l.WaitIdle(t, s.Host)
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 	l.account(t, s)
 }
 

@@ -90,9 +90,6 @@ func TestRestartsLeakNothing(t *testing.T) {
 	if kept := uint64(len(s.log.text())); after.heap > before.heap+moreHeap+2*kept {
 		t.Errorf("the heap grew from %d to %d", before.heap, after.heap)
 	}
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 	b.nothingLeft(t)
 }

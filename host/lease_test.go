@@ -44,10 +44,7 @@ func testLongHandlerOnALeasedSource(t *testing.T) {
 	if err := b.WaitSettled(b.ctx, "orders", 2); err != nil {
 		t.Error(err)
 	}
-	b.stop()
-	if err := b.result(t); err != nil {
-		t.Error(err)
-	}
+	b.shutDown(t)
 	if n := runs.Load(); n != 2 {
 		t.Errorf("%d runs of the handler, want one for each message", n)
 	}

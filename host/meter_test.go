@@ -76,10 +76,7 @@ func TestMeter(t *testing.T) {
 		s.Crash("in")
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 		want := []string{
 			"handled in/orders attempt 1: ack <nil>: waited 0s, took 1s",
 			"handled in/orders attempt 1: drop handler panicked: boom: waited 2s, took 1s",
@@ -125,10 +122,7 @@ func TestMeterWithoutARun(t *testing.T) {
 		if _, err := p.Publish(t.Context(), []byte("one")); !errors.Is(err, host.ErrEndpointDown) {
 			t.Errorf("got %v", err)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 		var got []string
 		for _, line := range g.all() {
 			if line[0] != 'i' && line[:3] != "far" {
@@ -160,10 +154,7 @@ func TestMeterThatPanics(t *testing.T) {
 			q.put("orders", fmt.Sprint(i))
 			time.Sleep(40 * time.Second)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 		if d := cmp.Diff([]string{"ack 0", "ack 1", "ack 2"}, q.verdicts("orders")); d != "" {
 			t.Errorf("verdicts (-want +got):\n%s", d)
 		}

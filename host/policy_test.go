@@ -87,10 +87,7 @@ func TestMaxElapsed(t *testing.T) {
 		if len(s.log.lines("L-CAP-DL", "time for attempts used up")) != 1 {
 			t.Error("the log does not say why")
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 

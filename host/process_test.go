@@ -329,10 +329,7 @@ func TestHungPluginIsReplaced(t *testing.T) {
 	b.must(t, c.WaitGone(b.ctx))
 	b.Publish("orders", memory.Text("one"))
 	b.must(t, b.WaitSettled(b.ctx, "orders", 1))
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 	b.nothingLeft(t, c.PID())
 }
 

@@ -185,10 +185,7 @@ func TestPublishTimeouts(t *testing.T) {
 		if e := failure(t, err); e.MaybeSent || !strings.Contains(e.Error(), "WithTimeout") {
 			t.Errorf("got %v", err)
 		}
-		x.stop()
-		if err := x.result(t); err != nil {
-			t.Error(err)
-		}
+		x.shutDown(t)
 	})
 }
 

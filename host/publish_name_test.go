@@ -90,6 +90,9 @@ func TestDelayedPublishesUseTheCapabilitiesOfTheirOwnName(t *testing.T) {
 }
 
 func TestDistinctNamesAreNotRetained(t *testing.T) {
+	if host.RaceEnabled {
+		t.Skip("measures memory")
+	}
 	q := newQueues()
 	q.publishing.MaxDelay = time.Hour
 	q.published = func(pluginapi.Outgoing) *pluginapi.Receipt { return new(pluginapi.Confirmed()) }

@@ -68,10 +68,7 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 		_, err := p.PublishAsync(ctx, []byte("next"))
 		return err == nil
 	})
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 	b.nothingLeft(t)
 }
 

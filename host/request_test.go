@@ -15,12 +15,11 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // unanswered returns the *RequestError of an error.
@@ -175,10 +174,7 @@ func TestRequestTimesOut(t *testing.T) {
 				}
 				close(release)
 				synctest.Wait()
-				x.stop()
-				if err := x.result(t); err != nil {
-					t.Error(err)
-				}
+				x.shutDown(t)
 			})
 		})
 	}
@@ -221,10 +217,7 @@ func TestRequestsOfAKilledPlugin(t *testing.T) {
 		reply, err := host.Request[[]byte, []byte](b.ctx, s.Host, mem.To("slow"), []byte("again"))
 		return err == nil && string(reply) == "again"
 	})
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 	b.nothingLeft(t)
 }
 

@@ -200,10 +200,7 @@ func TestBackoffDelaysPlainRetries(t *testing.T) {
 		if dead := q.took("dead"); len(dead) != 1 || header(dead[0], "x-ruststream-retry-count") != "3" {
 			t.Errorf("dead letters: %v", dead)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }
 

@@ -288,10 +288,7 @@ func TestPublishersWorkUntilHandlersAreDone(t *testing.T) {
 		})
 		s.run(t)
 		synctest.Wait()
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 		if got := q.took("done"); len(got) != 1 {
 			t.Errorf("published %v", got)
 		}

@@ -97,10 +97,7 @@ func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	if a := b.Account("orders"); a.Acked != n || a.Lost != 0 {
 		t.Errorf("account: %v", a)
 	}
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 	if n := len(s.log.lines("subscription was moved", "endpoint=mem", "subscription=orders", "the earliest message")); n != 1 {
 		t.Errorf("%d lines tell of it", n)
 	}
@@ -272,10 +269,7 @@ func TestSeekErrors(t *testing.T) {
 		b.End("orders")
 		synctest.Wait()
 		fails("behind the end", host.Latest(), t.Context(), host.ErrSubscriptionEnded, "start a new host")
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 		fails("behind the stop", host.Latest(), t.Context(), host.ErrEndpointDown, "")
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -287,9 +281,6 @@ func TestSeekErrors(t *testing.T) {
 		if err := orders.Seek(t.Context(), host.Latest()); !errors.Is(err, host.ErrNoSeek) {
 			t.Errorf("a transport that cannot seek: %v", err)
 		}
-		s.stop()
-		if err := s.result(t); err != nil {
-			t.Error(err)
-		}
+		s.shutDown(t)
 	})
 }

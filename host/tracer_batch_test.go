@@ -51,10 +51,7 @@ func TestTracerOfBatches(t *testing.T) {
 					q.put("orders", fmt.Sprint(i))
 				}
 				time.Sleep(2 * time.Second)
-				s.stop()
-				if err := s.result(t); err != nil {
-					t.Error(err)
-				}
+				s.shutDown(t)
 				if d := cmp.Diff(c.want, told.all()); d != "" {
 					t.Errorf("told (-want +got):\n%s", d)
 				}

@@ -10,9 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/testkit/waittest"
-
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // spans is a tracer whose spans have a name, carried from message to message by
@@ -92,10 +91,7 @@ func TestTracer(t *testing.T) {
 		"published >orders: <nil>",
 	}
 	waittest.Until(t, "all is told", func() bool { return len(told.all()) >= len(want) })
-	s.stop()
-	if err := s.result(t); err != nil {
-		t.Error(err)
-	}
+	s.shutDown(t)
 	slices.Sort(want)
 	if d := cmp.Diff(want, told.all()); d != "" {
 		t.Errorf("told (-want +got):\n%s", d)

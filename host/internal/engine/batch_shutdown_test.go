@@ -37,7 +37,6 @@ func TestBatchEndsItsGoroutine(t *testing.T) {
 				return handle(ctx, ds, result)
 			}
 		})
-		synctest.Wait()
 		deliverAll(b.p, "1", "exit in open", "2", "exit", "3", "4", "exit in open", "5")
 		time.Sleep(time.Minute)
 		synctest.Wait()
@@ -60,7 +59,6 @@ func TestStopWhileABatchGathers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				calls := &batches{}
 				b := newFixture(t, caps, nil, inBatches(calls, 10, time.Hour))
-				synctest.Wait()
 				deliverAll(b.p, "1", "2")
 				synctest.Wait()
 				start := time.Now()
@@ -94,7 +92,6 @@ func TestStopWithABatchThatDoesNotReturn(t *testing.T) {
 				return len(ds)
 			}
 		}, fixedWindow)
-		synctest.Wait()
 		deliverAll(b.p, "1", "2", "3", "4", "5", "6", "7", "8")
 		synctest.Wait()
 		left := b.consumer.Drain(limited(t, time.Minute))
@@ -111,7 +108,6 @@ func TestVoidWhileABatchGathers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 10, time.Minute))
-		synctest.Wait()
 		deliverAll(b.p, "1", "2", "3", "4")
 		synctest.Wait()
 		b.p.void(&transportpb.Void{First: 1, Count: 1, Returns: true})
@@ -146,7 +142,6 @@ func TestPauseWhileABatchGathers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 3, time.Second))
-		synctest.Wait()
 		deliverAll(b.p, "1", "2")
 		synctest.Wait()
 		b.consumer.Pause()
@@ -169,7 +164,6 @@ func TestHoldsWhileABatchGathers(t *testing.T) {
 		caps.Extend = true
 		calls := &batches{}
 		b := newFixture(t, caps, nil, inBatches(calls, 3, 5*time.Minute))
-		synctest.Wait()
 		deliverAll(b.p, "1", "2")
 		time.Sleep(4 * time.Minute)
 		n := 0

@@ -103,7 +103,6 @@ func TestBatchRunsAtMaxAndAtWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(c, 3, time.Second))
-		synctest.Wait()
 		deliverAll(b.p, "1", "2", "3", "4")
 		time.Sleep(900 * time.Millisecond)
 		deliverAll(b.p, "5")
@@ -136,7 +135,6 @@ func TestBatchRunsWhenNothingMoreCanCome(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				calls := &batches{}
 				b := newFixture(t, kindA, nil, inBatches(calls, 10, time.Hour), func(s *setup) { s.o.Window = c.window })
-				synctest.Wait()
 				deliverAll(b.p, "1", "2")
 				c.then(b.p)
 				synctest.Wait()
@@ -151,7 +149,6 @@ func TestBatchRunsWhenNothingMoreCanCome(t *testing.T) {
 func TestWindowOfBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, nil, inBatches(&batches{}, 200, time.Second), func(s *setup) { s.o.Workers = 4 }, fixedWindow)
-		synctest.Wait()
 		if got := creditOf(b.p).Messages; got != 1600 {
 			t.Errorf("window %d, want twice what all workers can hold", got)
 		}
@@ -215,7 +212,6 @@ func TestBatchOutcomes(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				calls := &batches{}
 				b := newFixture(t, kindA, nil, inBatches(calls, 3, time.Second), c.change, observe)
-				synctest.Wait()
 				deliverAll(b.p, c.messages...)
 				time.Sleep(time.Hour)
 				synctest.Wait()
@@ -252,7 +248,6 @@ func TestBatchWithoutOverCap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindC, nil, inBatches(calls, 2, time.Second), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
-		synctest.Wait()
 		over := message("over")
 		over.Attempt = 4
 		b.p.deliver(message("1"), over, message("2"))
@@ -279,7 +274,6 @@ func TestOneBatchGathersAtATime(t *testing.T) {
 				return handle(ctx, ds, result)
 			}
 		})
-		synctest.Wait()
 		for i := range 10 {
 			deliverAll(b.p, fmt.Sprint(i))
 			time.Sleep(10 * time.Millisecond)
@@ -311,7 +305,6 @@ func TestBatchesByKey(t *testing.T) {
 				return len(ds)
 			}
 		})
-		synctest.Wait()
 		want := make(map[string][]string)
 		for i := range 120 {
 			key := []string{"hot", "a", "hot", "hot", "b", "c"}[i%6]

@@ -42,7 +42,6 @@ func newStage(t *testing.T, caps core.Capabilities, change ...func(*setup)) *sta
 		}
 		return payloadSays(d)
 	}, append([]func(*setup){breaker, func(s *setup) { s.o.Policy.MaxAttempts = 100 }}, change...)...)
-	synctest.Wait()
 	return x
 }
 
@@ -121,7 +120,6 @@ func TestInconclusiveProbes(t *testing.T) {
 			}
 			return payloadSays(d)
 		}, breaker, func(s *setup) { s.o.Policy.MaxAttempts = 100; s.o.Workers = 4 })
-		synctest.Wait()
 		deliverAll(b.p, "retry", "retry", "retry", "retry")
 		synctest.Wait()
 		deliverAll(b.p, "leave", "leave", "ack", "ack", "ack")
@@ -140,7 +138,6 @@ func TestCircuitOfBatches(t *testing.T) {
 		b := newFixture(t, kindA, nil, inBatches(calls, 4, time.Second), breaker, func(s *setup) {
 			s.o.Policy.MaxAttempts = 100
 		})
-		synctest.Wait()
 		deliverAll(b.p, "retry", "1", "2", "retry", "3", "4", "5", "6", "7", "8")
 		time.Sleep(time.Minute)
 		want := []string{"0s retry 1 2 retry", "10s 3", "10s 4", "10s 5 6 7 8"}
@@ -187,7 +184,6 @@ func TestPace(t *testing.T) {
 						return 0
 					}
 				}, fixedWindow)
-				synctest.Wait()
 				deliverAll(b.p, "1", "2", "3", "4", "5", "6", "7", "8", "9")
 				time.Sleep(5500 * time.Millisecond)
 				if c := b.consumer.Counters(); c.Acked != 6 {

@@ -14,7 +14,6 @@ import (
 func TestSuccessIsAcked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
-		synctest.Wait()
 		if got, want := b.p.credit.Messages, uint64(1); got != want {
 			t.Errorf("credit of %d messages, want %d", got, want)
 		}
@@ -37,7 +36,6 @@ func TestSuccessIsAcked(t *testing.T) {
 func TestRetryPublishesACopyAndThenAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
-		synctest.Wait()
 		b.p.deliver(message("x", "X-Tenant", "a", "x-tenant", "b"))
 		synctest.Wait()
 		if got := b.observed(); len(got) != 1 || got[0].String() != "PUBLISH(own,1); ACK" {

@@ -30,7 +30,6 @@ func pairs(h core.Headers) []string {
 func TestCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
-		synctest.Wait()
 		m := message("payload", "X-Tenant", "a", "x-tenant", "b", "X-RustStream-Retry-Count", "+1", "x-longshore-journal", "row9")
 		m.Carry = []byte("qos 1")
 		b.p.deliver(m)
@@ -62,7 +61,6 @@ func TestDelivery(t *testing.T) {
 			got = append(got, c)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.Policy.MaxAttempts = 3 })
-		synctest.Wait()
 		b.p.deliver(
 			message("1"),
 			message("2", core.CountHeader, "2", core.JournalHeader, "row1", "a", "b"),
@@ -95,7 +93,6 @@ func TestDeliveryUnknownAttempt(t *testing.T) {
 			number = d.Number
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.RetryTo = core.Route{} })
-		synctest.Wait()
 		b.p.deliver(message("1"))
 		synctest.Wait()
 		if number != 0 {
@@ -149,7 +146,6 @@ func TestDeadLetter(t *testing.T) {
 					s.o.Dead = open("q", tt.to)
 					s.o.Causes = tt.causes
 				})
-				synctest.Wait()
 				b.p.deliver(message("x", "x-bin", "\x00\xff", "a", "1", "x-longshore-reason", "old", "a", "2"))
 				synctest.Wait()
 				got := b.p.outgoing()
@@ -194,7 +190,6 @@ func TestComputedDestination(t *testing.T) {
 					s.o.RetryTo = core.Route{}
 					s.o.RetryFunc = func(d *settlement.Delivery) (core.Route, error) { calls++; return tt.fn(d) }
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("x", core.CountHeader, tt.attempt))
 				synctest.Wait()
 				if diff := cmp.Diff([]string{tt.want}, b.texts()); diff != "" {
@@ -234,7 +229,6 @@ func TestDedupID(t *testing.T) {
 				}
 			}
 		})
-		synctest.Wait()
 		m := message("x")
 		m.Identity = []byte("id")
 		next := message("x", core.CountHeader, "1")
@@ -261,7 +255,6 @@ func TestRejectReason(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop}, Err: errors.New("bad\nvalue")}
 		})
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		if got := b.p.verdicts[0].Reason; got != "bad value" {

@@ -36,7 +36,6 @@ func tried(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Rece
 			}
 		}
 	}, observe)
-	synctest.Wait()
 	m := message("x")
 	m.Attempt = 1
 	b.p.deliver(m)
@@ -181,7 +180,6 @@ func TestTriesWaitForTheLastAnswer(t *testing.T) {
 						}
 					}
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				time.Sleep(2 * outbox.DefaultTimeout)
 				synctest.Wait()
@@ -268,7 +266,6 @@ func TestHoldIsExtended(t *testing.T) {
 		caps := kindC
 		caps.MaxHold, caps.Extend = 30*time.Second, true
 		b := newFixture(t, caps, returning(later(100*time.Second)), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
-		synctest.Wait()
 		m := message("x")
 		m.Attempt = 1
 		b.p.deliver(m)
@@ -323,7 +320,6 @@ func TestCrashBeforeTheAnswer(t *testing.T) {
 						}
 					}
 				}, observe, fixedWindow)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				if tt.deaf {
@@ -361,7 +357,6 @@ func TestVoidBeforeTheCrash(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) {
 			s.plugin = func(p *plugin) { p.mute = true }
 		}, observe)
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		b.p.void(&transportpb.Void{First: 1, Count: 1, Returns: true})
@@ -381,7 +376,6 @@ func TestVoidBeforeTheCrash(t *testing.T) {
 func TestVoidAfterTheAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Second)), observe)
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		b.box.Detach(nil)

@@ -21,7 +21,6 @@ func TestVerdictsThatNobodyReads(t *testing.T) {
 			s.o.Window = frame.Credit{Messages: window, Bytes: 1 << 20}
 			s.plugin = func(p *plugin) { p.deaf = deaf }
 		})
-		synctest.Wait()
 		delivered := 0
 		for range 100 * window {
 			b.p.mu.Lock()
@@ -61,7 +60,6 @@ func TestVerdictsThatAreReadLate(t *testing.T) {
 			s.o.Window = frame.Credit{Messages: window, Bytes: 1 << 20}
 			s.plugin = func(p *plugin) { p.deaf = deaf }
 		})
-		synctest.Wait()
 		for range 3 {
 			for range window {
 				b.p.deliver(message("x"))

@@ -33,7 +33,6 @@ func TestCopiesLeaveAfterAFailedCumulativeAck(t *testing.T) {
 				}
 			}
 		})
-		synctest.Wait()
 		b.p.deliver(message("1"), message("2"))
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()

@@ -50,7 +50,6 @@ func TestDetachOfALaneIsNoBreach(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		})
-		synctest.Wait()
 		b.now.cancel = slowly(b.now.cancel)
 		b.consumer.Detach(&link.LostError{})
 		synctest.Wait()

@@ -48,7 +48,6 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 				b := newFixture(t, kindA, exits, func(s *setup) {
 					s.o.Exited, s.o.Policy.MaxAttempts = c.exited, 3
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("1"), message("exit"), message("exit"), message("2"))
 				synctest.Wait()
 				if got := b.consumer.Counters(); got.Acked+got.Retried+got.Dropped != 4 || got.InWork != 0 {
@@ -88,7 +87,6 @@ func TestHandlerEndsItsGoroutineAtAStop(t *testing.T) {
 				return settlement.HandlerResult{}
 			}
 		})
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		left, _, _ := b.stop(limited(t, 5*time.Second))

@@ -65,7 +65,6 @@ func TestAFloodDoesNotStarveOthers(t *testing.T) {
 			s.o.Outboxes = func(string) *outbox.Outbox { return flood.box } // of one endpoint
 			s.o.Policy.MaxAttempts = 3
 		}, fixedWindow)
-		synctest.Wait()
 		for range 1000 {
 			flood.p.deliver(message("x"))
 		}

@@ -56,7 +56,6 @@ func TestDirectAcksEndAsPlans(t *testing.T) {
 								s.o.Circuit = &dispatch.Circuit{Share: 1, Of: 1000, Pause: time.Second, Longest: time.Second, Probes: 1}
 							}
 						}, fixedWindow)
-						synctest.Wait()
 						b.p.deliver(message("1"), message("2"), message("3"), message("4"))
 						time.Sleep(time.Minute)
 						synctest.Wait()
@@ -89,7 +88,6 @@ func TestDeliveryInheritsNothingFromThePreviousOne(t *testing.T) {
 					got.Message = d.Message.Clone()
 					return settlement.HandlerResult{Outcome: outcome}
 				}, func(s *setup) { s.caps = []core.Capabilities{kindC, kindA} }, fixedWindow)
-				synctest.Wait()
 				full, bare := message("1", core.CountHeader, "2", "a", "b"), message("2")
 				full.Identity, full.Position, full.Scope, full.PublishedAt, full.Attempt = []byte("id"), []byte("at"), "scope", 1, 7
 				full.Undecodable, bare.Profile = &core.Fault{Message: "torn"}, 1

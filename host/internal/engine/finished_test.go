@@ -178,7 +178,6 @@ func TestFinished(t *testing.T) {
 					change = tt.change
 				}
 				b := newFixture(t, tt.caps, func(*settlement.Delivery) settlement.HandlerResult { return tt.result }, change, observe)
-				synctest.Wait()
 				m := message("x")
 				m.Attempt = 4
 				b.p.deliver(m)
@@ -206,7 +205,6 @@ func TestFinishedKeepsTheMessage(t *testing.T) {
 					s.o.Policy.MaxAttempts = 3
 					s.o.Keep = func(_ *settlement.HandlerResult, p *core.Plan) bool { return kept && p.Steps[0].To == core.TargetRetry }
 				}, observe)
-				synctest.Wait()
 				m := message("payload", "x-a", "1")
 				m.Scope, m.Identity, m.Position = "s", []byte("i"), []byte("p")
 				b.p.deliver(m)

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -91,7 +92,7 @@ func fixedWindow(s *setup) { s.fixed = true }
 
 // newFixture makes a consumer of the given kind with one generation attached and the
 // credit granted. By default it has the automatic window and the fast ack path, as a
-// user's subscription does. It must be called in a synctest bubble, or end by itself.
+// user's subscription does. It must be called in a synctest bubble.
 func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.Delivery) settlement.HandlerResult, change ...func(*setup)) *fixture {
 	t.Helper()
 	b := &fixture{t: t, logs: &logs{}}
@@ -149,6 +150,7 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	b.attach(b.p)
 	b.consumer.Grant()
 	t.Cleanup(b.close)
+	synctest.Wait()
 	return b
 }
 

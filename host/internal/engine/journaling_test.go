@@ -39,7 +39,6 @@ func TestJournalOfCopiesThatOnlyThisProcessReads(t *testing.T) {
 			s.journal = j
 			s.plugin = func(p *plugin) { p.looped = true }
 		})
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		want := []string{
@@ -68,7 +67,6 @@ func TestJournalKeepsTheRowOfWhatIsLeft(t *testing.T) {
 					s.journal, s.o.RetryTo.Caps.Retains = j, core.RetainProcess
 					s.plugin = func(p *plugin) { p.looped = true }
 				})
-				synctest.Wait()
 				if err := b.waiting.Store().Load(t.Context(), b.waiting); err != nil {
 					t.Fatal(err)
 				}

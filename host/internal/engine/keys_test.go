@@ -82,7 +82,6 @@ func TestWorkersHandleAtOnce(t *testing.T) {
 			time.Sleep(time.Second)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.Workers = 4 })
-		synctest.Wait()
 		stacks := make([]byte, 1<<20)
 		if bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("dispatch.(*worker)")) {
 			t.Error("workers run before anything was delivered")
@@ -119,7 +118,6 @@ func TestByKeyKeepsOrder(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.Workers, s.o.Key = 4, byHeader })
-		synctest.Wait()
 		want := make(map[string][]string)
 		for i := range 200 {
 			key := []string{"slow", "a", "b", "c", "d"}[i%5]
@@ -196,7 +194,6 @@ func keyStorm(t *testing.T, kind string, workers, batch int, header bool, seed u
 			}
 		}
 	})
-	synctest.Wait()
 	n, total := 0, 0
 	for range 60 {
 		var items []frame.Delivery
@@ -270,7 +267,6 @@ func TestKeyFails(t *testing.T) {
 				return m.Name, nil // lies in the frame
 			}
 		})
-		synctest.Wait()
 		b.p.deliver(message("exit"), message("1"), message("fail"))
 		b.p.deliver(message("2"), message("exit"), message("exit"))
 		b.p.deliver(message("3"))
@@ -299,7 +295,6 @@ func TestHandlersEndTheirGoroutines(t *testing.T) {
 		}, func(s *setup) {
 			s.o.Workers, s.o.Key, s.o.Policy.MaxAttempts = 3, byHeader, 1
 		})
-		synctest.Wait()
 		for range 10 {
 			for _, key := range []string{"a", "b", "c"} {
 				b.p.deliver(message("exit", "key", key), message("ok", "key", key))
@@ -324,7 +319,6 @@ func TestStopWithWorkers(t *testing.T) {
 			time.Sleep(time.Hour)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.Workers, s.o.Key = 3, byHeader }, fixedWindow)
-		synctest.Wait()
 		for i := range 12 {
 			b.p.deliver(message(fmt.Sprint(i), "key", []string{"a", "b", "c", ""}[i%4]))
 		}
@@ -351,7 +345,6 @@ func TestStopWithWorkersOfALossySource(t *testing.T) {
 			time.Sleep(time.Second)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.Workers, s.o.Key, s.o.Paused = 3, byHeader, true }, fixedWindow)
-		synctest.Wait()
 		b.consumer.Resume()
 		synctest.Wait()
 		b.consumer.Pause()

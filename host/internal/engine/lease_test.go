@@ -91,7 +91,6 @@ func TestLongHandlerKeepsItsLease(t *testing.T) {
 					time.Sleep(tt.each)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				}, fixedWindow)
-				synctest.Wait()
 				l := lease(b.p, hold, 3)
 				b.p.deliver(message("1"), message("2"), message("3"))
 				time.Sleep(10 * time.Minute)
@@ -129,7 +128,6 @@ func TestLeaseIsLetGo(t *testing.T) {
 					time.Sleep(5 * time.Minute)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				})
-				synctest.Wait()
 				p := b.p
 				p.deliver(message("x"))
 				time.Sleep(20 * time.Second)
@@ -161,7 +159,6 @@ func TestAnswerOfAStrayExtend(t *testing.T) {
 				}, func(s *setup) {
 					s.plugin = func(p *plugin) { p.mute = true }
 				})
-				synctest.Wait()
 				b.p.deliver(message("1"))
 				time.Sleep(time.Minute)
 				if diff := cmp.Diff(map[uint64]int{1: 1}, b.p.extends()); diff != "" {

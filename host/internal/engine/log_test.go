@@ -39,7 +39,6 @@ func TestAcksAreSaidOnce(t *testing.T) {
 			}
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		})
-		synctest.Wait()
 		b.logs.level.Set(slog.LevelDebug)
 		const all = 10_000
 		for done := 0; done < all; done += 50 {
@@ -80,7 +79,6 @@ func TestAcksAreSaidOnce(t *testing.T) {
 func TestRetriesAreAlwaysSaid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindU, returning(retryNow()), observe)
-		synctest.Wait()
 		for range 20 {
 			var items []frame.Delivery
 			for range 50 {
@@ -126,7 +124,6 @@ func TestLateAnswers(t *testing.T) {
 						}
 					}
 				})
-				synctest.Wait()
 				b.p.deliver(message("1"), message("2"), message("3"))
 				synctest.Wait()
 				if got := len(b.logs.lines("L-UNS")); got != tt.lines {
@@ -171,7 +168,6 @@ func TestLinesOfCauses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult { return tt.result })
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				lines := b.logs.lines(tt.code)
@@ -202,7 +198,6 @@ func TestFailFast(t *testing.T) {
 				Err:     fmt.Errorf("failure %d", n),
 			}
 		}, fixedWindow)
-		synctest.Wait()
 		b.p.deliver(message("1"), message("2"))
 		synctest.Wait()
 		b.mu.Lock()
@@ -250,7 +245,6 @@ func TestFloor(t *testing.T) {
 						tt.change(s)
 					}
 				}, observe)
-				synctest.Wait()
 				for n := range tt.want {
 					b.p.deliver(tt.item(uint32(n) + 1))
 					time.Sleep(2 * time.Second)
@@ -275,7 +269,6 @@ func TestFloorForgets(t *testing.T) {
 			}
 			return settlement.HandlerResult{Outcome: retryNow()}
 		}, observe)
-		synctest.Wait()
 		m := message("x")
 		m.Identity = []byte("id")
 		for range 4 {
@@ -295,7 +288,6 @@ func TestFloorForgets(t *testing.T) {
 func TestLinesNameTheMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 1 })
-		synctest.Wait()
 		for _, name := range []string{b.consumer.o.Subscription, "cranes/4/load"} {
 			m := message("x")
 			m.Message.Name = name

@@ -42,7 +42,6 @@ func TestBudgetTravelsWithCopies(t *testing.T) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", stored)
 			s.plugin = func(p *plugin) { p.looped = true }
 		}, observe)
-		synctest.Wait()
 		start := time.Now()
 		b.p.deliver(message("x", "x-longshore-first-failure", "never"))
 		time.Sleep(time.Minute)
@@ -72,7 +71,6 @@ func TestBudgetTravelsWithCopies(t *testing.T) {
 func TestNoBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
-		synctest.Wait()
 		b.p.deliver(message("x"), message("y", "x-longshore-first-failure", "2001-01-01T00:00:00Z"))
 		synctest.Wait()
 		if diff := cmp.Diff([]string{"PUBLISH(own,1); ACK", "PUBLISH(own,1); ACK"}, b.texts()); diff != "" {
@@ -88,7 +86,6 @@ func TestNoBudget(t *testing.T) {
 func TestBudgetOfADeadLetterBeginsAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), within(time.Hour), observe)
-		synctest.Wait()
 		for _, failed := range []string{"1999-12-01T00:00:00Z", "1999-12-31T00:30:00.5Z"} {
 			b.p.deliver(message("x", core.TimeHeader, "1999-12-31T00:00:00Z", core.FirstFailureHeader, failed))
 			synctest.Wait()
@@ -112,7 +109,6 @@ func TestBudgetWithoutCauses(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), within(time.Hour), func(s *setup) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", enveloped)
 		})
-		synctest.Wait()
 		b.p.deliver(message("x", core.FirstFailureHeader, "1999-12-31T00:00:00Z"))
 		synctest.Wait()
 		if diff := cmp.Diff([]string{core.CountHeader + ": 1"}, pairs(b.p.outgoing()[0].Headers)); diff != "" {
@@ -129,7 +125,6 @@ func TestBudgetByIdentity(t *testing.T) {
 		b := newFixture(t, kindC, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: result} }, within(time.Minute), func(s *setup) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", stored)
 		}, observe)
-		synctest.Wait()
 		returns := func(n uint32) {
 			m := message("x")
 			m.Identity, m.Attempt = []byte("id"), n
@@ -168,7 +163,6 @@ func TestBudgetByIdentity(t *testing.T) {
 func TestBudgetWithoutIdentity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindC, returning(retryNow()), within(time.Second), observe)
-		synctest.Wait()
 		for range 3 {
 			b.p.deliver(message("x"))
 			time.Sleep(time.Minute)
@@ -187,7 +181,6 @@ func TestBudgetWithoutIdentity(t *testing.T) {
 func TestBudgetOfAClockThatIsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), within(time.Second))
-		synctest.Wait()
 		b.p.deliver(message("x", core.FirstFailureHeader, "2999-01-01T00:00:00Z"))
 		synctest.Wait()
 		if at := first(t, b.p.outgoing()[0].Message); !at.Equal(time.Now()) {
@@ -218,7 +211,6 @@ func TestSpent(t *testing.T) {
 				b := newFixture(t, tt.caps, func(*settlement.Delivery) settlement.HandlerResult {
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: errors.New("no such customer"), Spent: true}
 				}, tt.change, observe)
-				synctest.Wait()
 				b.p.deliver(frame.Delivery{Message: message("x").Message, Attempt: 1})
 				synctest.Wait()
 				if diff := cmp.Diff(tt.want, b.texts()); diff != "" {

@@ -111,7 +111,6 @@ func TestBreaches(t *testing.T) {
 					time.Sleep(time.Second)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				}, fixedWindow)
-				synctest.Wait()
 				do(b.p)
 				synctest.Wait()
 				b.mu.Lock()
@@ -154,7 +153,6 @@ func TestOneAtATime(t *testing.T) {
 			mu.Unlock()
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		})
-		synctest.Wait()
 		var want []string
 		for i := range 100 {
 			want = append(want, fmt.Sprint(i))
@@ -180,7 +178,6 @@ func TestUnansweredVerdicts(t *testing.T) {
 			s.o.Window = frame.Credit{Messages: 16, Bytes: 1 << 20}
 			s.plugin = func(p *plugin) { p.mute = true }
 		}, observe)
-		synctest.Wait()
 		for range 100 {
 			b.p.deliver(message("x"))
 			synctest.Wait()
@@ -203,7 +200,6 @@ func TestStopCutsASend(t *testing.T) {
 				b := newFixture(t, caps, sending(&failures), func(s *setup) {
 					s.plugin = func(p *plugin) { p.receipt = none }
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				left, _, missing := b.stop(limited(t, time.Second))

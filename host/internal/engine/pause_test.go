@@ -31,7 +31,6 @@ func TestPause(t *testing.T) {
 			s.o.Paused = true
 			s.o.Changed = func() { changed.Add(1) }
 		}, fixedWindow)
-		synctest.Wait()
 		if c := creditOf(b.p); c != (frame.Credit{}) || !b.consumer.State().Paused {
 			t.Errorf("paused from the beginning: credit %+v", c)
 		}
@@ -79,7 +78,6 @@ func TestPause(t *testing.T) {
 func TestPauseOverACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, fixedWindow)
-		synctest.Wait()
 		b.consumer.Pause()
 		b.p.deliver(message("1"), message("2"))
 		synctest.Wait()
@@ -113,7 +111,6 @@ func TestStopWhilePaused(t *testing.T) {
 					handled.Add(1)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				}, fixedWindow)
-				synctest.Wait()
 				b.consumer.Pause()
 				b.p.deliver(message("1"), message("2"))
 				synctest.Wait()

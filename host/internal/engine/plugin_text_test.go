@@ -61,7 +61,6 @@ func TestForeignTexts(t *testing.T) {
 					s.plugin = tt.plugin
 					s.o.Policy.MaxAttempts = 3
 				})
-				synctest.Wait()
 				tt.do(b)
 				time.Sleep(time.Second)
 				synctest.Wait()
@@ -89,7 +88,6 @@ func TestForeignTextsOfErrors(t *testing.T) {
 				}
 			}
 		})
-		synctest.Wait()
 		m := message("x")
 		m.Position = []byte(strings.Repeat("p", 1<<16))
 		b.p.deliver(m)
@@ -112,7 +110,6 @@ func TestForeignTextsOfDeliveries(t *testing.T) {
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseUndecodable}, Err: d.Undecodable}
 		})
-		synctest.Wait()
 		m := message("x")
 		m.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: strings.Repeat("x\n", 1<<12)}
 		b.p.deliver(m)

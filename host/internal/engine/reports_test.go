@@ -17,7 +17,6 @@ import (
 func TestReportsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
-		synctest.Wait()
 		n := 0
 		for range 30 { // three seconds
 			for range 50 {

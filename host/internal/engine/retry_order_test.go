@@ -27,7 +27,6 @@ func TestSameTimesKeepTheOrder(t *testing.T) {
 					}
 					return settlement.HandlerResult{Outcome: later(time.Minute), Snooze: snooze}
 				}, snoozable)
-				synctest.Wait()
 				var want []string
 				for i := range 20 {
 					want = append(want, fmt.Sprintf("%02d", i))

@@ -34,7 +34,6 @@ func TestManyWaitingCopies(t *testing.T) {
 			_, _ = fmt.Sscan(string(d.Message.Payload), &n)
 			return settlement.HandlerResult{Outcome: later(delay(n))}
 		})
-		synctest.Wait()
 		before := heapInUse()
 		for n := 0; n < all; n += 200 {
 			var items []frame.Delivery
@@ -97,7 +96,6 @@ func TestWaitingBytes(t *testing.T) {
 			s.waiting.Bytes = 100_000
 			s.o.Keep = func(*settlement.HandlerResult, *core.Plan) bool { return false }
 		}, observe)
-		synctest.Wait()
 		for range 3 {
 			b.p.deliver(message(strings.Repeat("x", 60_000)))
 			synctest.Wait()
@@ -125,7 +123,6 @@ func TestWaitingBytes(t *testing.T) {
 func TestWaitingWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Second)))
-		synctest.Wait()
 		b.p.deliver(message("x"), message("y"))
 		synctest.Wait()
 		b.crash()
@@ -152,7 +149,6 @@ func TestCountersAddUp(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return settlement.HandlerResult{Outcome: outcomes[n%len(outcomes)]}
 		}, func(s *setup) { s.o.Policy.MaxAttempts = 3 })
-		synctest.Wait()
 		for range 100 {
 			b.p.deliver(message("x"), message("y"), message("z"))
 			time.Sleep(2 * time.Millisecond)
@@ -184,7 +180,6 @@ func TestDueCopiesWaitForRoom(t *testing.T) {
 			s.waiting.Bytes = all * 600
 			s.plugin = func(p *plugin) { p.receipt = none }
 		})
-		synctest.Wait()
 		for i := range all {
 			b.p.deliver(message(fmt.Sprint(i)))
 			synctest.Wait()
@@ -214,7 +209,6 @@ func TestDueCopiesWaitForRoom(t *testing.T) {
 func TestLongestDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(1<<63-1)))
-		synctest.Wait()
 		time.Sleep(time.Second)
 		b.p.deliver(message("x"))
 		time.Sleep(time.Second)
@@ -232,7 +226,6 @@ func TestStopCutsWaitingCopies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) { s.observed, s.o.RetryTo.Caps.Retains = observed, core.RetainNothing })
-				synctest.Wait()
 				for range 5 {
 					b.p.deliver(message("x"))
 				}

@@ -22,7 +22,6 @@ func TestSeekThatMovesSome(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var got seen
 				b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } })
-				synctest.Wait()
 				done := make(chan bool, 1)
 				go func() {
 					maybe, err := b.consumer.Seek(t.Context(), &transportpb.Seek{Kind: beginning})

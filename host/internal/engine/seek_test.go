@@ -97,7 +97,6 @@ func TestSeekDropsWhatIsQueued(t *testing.T) {
 					change = func(*setup) {}
 				}
 				b := newFixture(t, tt.caps, got.slow(tt.result), change, observe, fixedWindow)
-				synctest.Wait()
 				if tt.want != nil {
 					b.p.deliver(message("1", "k", "x"), message("2", "k", "x"), message("3"))
 				}
@@ -131,7 +130,6 @@ func TestSeekUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got seen
 		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } })
-		synctest.Wait()
 		b.p.say(frame.SubscribeResponse{CaughtUp: true})
 		synctest.Wait()
 		done := b.seek(t.Context(), beginning)
@@ -170,7 +168,6 @@ func TestSeeksAreOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got seen
 		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } }, fixedWindow)
-		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		first := b.seek(ctx, end)
@@ -220,7 +217,6 @@ func TestSeekWhereNothingIsRead(t *testing.T) {
 	mute := func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } }
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: ack} }, mute)
-		synctest.Wait()
 		type result struct {
 			maybe bool
 			err   error
@@ -255,7 +251,6 @@ func TestSeekWhereNothingIsRead(t *testing.T) {
 	})
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: ack} }, mute)
-		synctest.Wait()
 		b.p.say(frame.SubscribeResponse{Ended: &transportpb.Ended{}})
 		synctest.Wait()
 		if _, err := b.consumer.Seek(t.Context(), &transportpb.Seek{Kind: end}); !errors.Is(err, stream.ErrEnded) {
@@ -281,7 +276,6 @@ func TestSoughtThatBreaksTheProtocol(t *testing.T) {
 				b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: ack} }, func(s *setup) {
 					s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} }
 				})
-				synctest.Wait()
 				b.p.deliver(message("1"))
 				synctest.Wait()
 				var done chan error

@@ -89,7 +89,6 @@ func TestSendMany(t *testing.T) {
 						}
 					}
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				if diff := cmp.Diff([]string{tt.want}, b.texts()); diff != "" {
@@ -166,7 +165,6 @@ func TestSendManyInOrder(t *testing.T) {
 		b := newFixture(t, kindA, sendsAll(func(err error) { t.Error(err) }, "a", "b"), func(s *setup) {
 			s.plugin = func(p *plugin) { p.receipt = none }
 		})
-		synctest.Wait()
 		var want, got []string
 		for i := range 100 {
 			b.p.deliver(message(fmt.Sprint(i)))
@@ -204,7 +202,6 @@ func TestSendManyWithoutAReceipt(t *testing.T) {
 				}
 			}
 		}, observe)
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		time.Sleep(outbox.DefaultTimeout + time.Second)
 		synctest.Wait()
@@ -243,7 +240,6 @@ func TestSendReply(t *testing.T) {
 				}
 			}
 		}, observe)
-		synctest.Wait()
 		m := message("x")
 		m.Carry = []byte("origin")
 		b.p.deliver(m)

@@ -64,7 +64,6 @@ func TestSend(t *testing.T) {
 						}
 					}
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				time.Sleep(2 * time.Second)
 				synctest.Wait()
@@ -93,7 +92,6 @@ func TestSendInOrderAndPipelined(t *testing.T) {
 		b := newFixture(t, kindA, sending(&failures), func(s *setup) {
 			s.plugin = func(p *plugin) { p.receipt = none }
 		})
-		synctest.Wait()
 		var want, got []string
 		for i := range 300 {
 			want = append(want, fmt.Sprint(i))
@@ -127,7 +125,6 @@ func TestSendWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
 		b := newFixture(t, kindA, sending(&failures), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
-		synctest.Wait()
 		b.box.Detach(nil)
 		b.p.deliver(message("x"))
 		synctest.Wait()
@@ -154,7 +151,6 @@ func TestSendWithoutAReceipt(t *testing.T) {
 		b := newFixture(t, kindC, sending(&failures), func(s *setup) {
 			s.plugin = func(p *plugin) { p.receipt = none }
 		}, observe)
-		synctest.Wait()
 		m := message("x")
 		m.Attempt = 1
 		b.p.deliver(m)

@@ -98,7 +98,6 @@ func TestStopReleasesWhatHandlersWereGiven(t *testing.T) {
 						tt.change(s)
 					}
 				}, fixedWindow)
-				synctest.Wait()
 				for range 3 {
 					m := message("x")
 					m.Attempt = 1

@@ -61,7 +61,6 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 						s.journal = j
 					}
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				if n := b.waiting.Len(); n != 1 {
@@ -119,7 +118,6 @@ func TestStopDoesNotPublishWhatNobodyReads(t *testing.T) {
 					s.o.Policy.MaxAttempts = 3
 					s.o.RetryTo.Caps.Retains = core.RetainProcess
 				})
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				left, _, _ := b.stop(t.Context())
@@ -203,7 +201,6 @@ func TestStopIsNoFailure(t *testing.T) {
 				return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: ctx.Err()}
 			}
 		}, fixedWindow)
-		synctest.Wait()
 		for range 20 {
 			b.p.deliver(message("x"))
 		}
@@ -245,7 +242,6 @@ func TestStopWithHolds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, tt.caps, returning(later(10*time.Minute)), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
-				synctest.Wait()
 				m := message("x")
 				m.Attempt = 1
 				b.p.deliver(m)
@@ -276,7 +272,6 @@ func TestStopCutsTries(t *testing.T) {
 						}
 					}
 				}, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				left, _, _ := b.stop(limited(t, 3*time.Second))
@@ -299,7 +294,6 @@ func TestStopCutsTries(t *testing.T) {
 func TestStopWithADeafPlugin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, func(s *setup) { s.plugin = func(p *plugin) { p.noEnd = true } })
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		start := time.Now()
@@ -319,7 +313,6 @@ func TestEnd(t *testing.T) {
 			time.Sleep(time.Second)
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.Changed = func() { changed.Add(1) } }, fixedWindow)
-		synctest.Wait()
 		b.p.deliver(message("1"), message("2"))
 		b.p.say(frame.SubscribeResponse{Ended: ended()})
 		synctest.Wait()
@@ -346,7 +339,6 @@ func TestEnd(t *testing.T) {
 func TestCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
-		synctest.Wait()
 		b.p.deliver(message("1"))
 		b.p.say(frame.SubscribeResponse{CaughtUp: true})
 		synctest.Wait()
@@ -373,7 +365,6 @@ func TestCaughtUp(t *testing.T) {
 func TestReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
-		synctest.Wait()
 		b.p.say(report(core.FaultUnavailable, ""))
 		b.p.say(report(core.FaultInvalid, "line 3"))
 		b.p.deliver(message("1"))

@@ -45,7 +45,6 @@ func TestSnooze(t *testing.T) {
 			}
 			return acks(d)
 		}, snoozable, func(s *setup) { s.o.Policy.MaxAttempts = 1 }, observe)
-		synctest.Wait()
 		b.p.deliver(message("busy"), message("2"))
 		time.Sleep(time.Hour)
 		synctest.Wait()
@@ -91,7 +90,6 @@ func TestSnoozeBeyondItsBounds(t *testing.T) {
 					ran = time.Since(start)
 					return snoozes(1000, 10*time.Second)(d)
 				}, snoozable, c.change, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				time.Sleep(time.Hour)
 				synctest.Wait()
@@ -124,7 +122,6 @@ func TestStopWithSnoozes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, c.caps, snoozes(1, time.Minute), snoozable)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				if s := b.consumer.State(); s.InWork != 1 {
@@ -157,7 +154,6 @@ func TestSnoozeDuringAStop(t *testing.T) {
 			time.Sleep(time.Second)
 			return snoozes(1, time.Minute)(d)
 		}, snoozable)
-		synctest.Wait()
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		b.stop(t.Context())
@@ -172,7 +168,6 @@ func TestSnoozeDuringAStop(t *testing.T) {
 func TestVoidSnoozes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, snoozes(1, time.Minute), snoozable)
-		synctest.Wait()
 		b.p.deliver(message("1"), message("2"), message("3"))
 		synctest.Wait()
 		b.p.void(&transportpb.Void{First: 1, Count: 1, Returns: true})
@@ -205,7 +200,6 @@ func TestSnoozesByKey(t *testing.T) {
 			}
 			return acks(d)
 		}, snoozable, func(s *setup) { s.o.Workers, s.o.Key = 2, byHeader })
-		synctest.Wait()
 		for _, x := range []string{"1", "2", "3"} {
 			b.p.deliver(message(x, "key", "a"))
 		}
@@ -226,7 +220,6 @@ func TestSnoozesInBatches(t *testing.T) {
 			handle := s.o.Batch.Handle
 			s.o.Batch.Handle = handleSnoozing(handle)
 		})
-		synctest.Wait()
 		deliverAll(b.p, "1", "snooze", "3", "4")
 		time.Sleep(time.Hour)
 		if diff := cmp.Diff([]string{"0s 1 snooze 3", "1s 4", "11s snooze"}, calls.all()); diff != "" {
@@ -254,7 +247,6 @@ func TestSnoozesLetGoOfTheirFrames(t *testing.T) {
 			}
 			return acks(d)
 		}, snoozable, fixedWindow)
-		synctest.Wait()
 		x := message("x", "n", "1")
 		x.Identity, x.Scope = []byte("id"), "s"
 		b.p.deliver(message("a"), x, message("b"))

@@ -60,7 +60,6 @@ func TestVoidWhileTheHandlerRuns(t *testing.T) {
 					time.Sleep(time.Second)
 					return settlement.HandlerResult{Outcome: retryNow()}
 				}, func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				tt.void(b)
@@ -95,7 +94,6 @@ func TestVoidBeforeTheHandlerRuns(t *testing.T) {
 					time.Sleep(time.Second)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				}, fixedWindow)
-				synctest.Wait()
 				b.p.deliver(message("1"), message("2"), message("3"))
 				synctest.Wait()
 				b.crash()
@@ -155,7 +153,6 @@ func TestVoidBetweenSteps(t *testing.T) {
 					s.o.Policy.MaxAttempts = 3
 					s.plugin = tt.plugin
 				}, observe)
-				synctest.Wait()
 				m := message("x")
 				m.Attempt = 1
 				b.p.deliver(m)
@@ -194,7 +191,6 @@ func TestWordsOfAFormerGeneration(t *testing.T) {
 					time.Sleep(time.Minute)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				})
-				synctest.Wait()
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				former := b.now
