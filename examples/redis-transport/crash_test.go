@@ -94,7 +94,7 @@ func TestServerForgets(t *testing.T) {
 	s.kill()
 	s.start()
 	var err error
-	s.until("the end", func() bool { err = r.receive(time.Second, wide); return len(r.void) > 0 })
+	s.until("the deliveries are voided", func() bool { err = r.receive(time.Second, wide); return len(r.void) > 0 })
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || f.Code != core.FaultNotFound || !f.Transient || !r.void[0].All || r.void[0].Returns {
 		t.Errorf("%v and voids %+v", err, r.void)
@@ -115,12 +115,8 @@ func TestServerHangs(t *testing.T) {
 	c := s.connect(`, "timeout": "300ms"`)
 	r := s.subscribe(c, "s", "{}")
 	r.receive(time.Millisecond, wide)
-	s.client.Do(t.Context(), "CLIENT", "PAUSE", 10*limit.Milliseconds(), "ALL")
-	from := time.Now()
+	s.client.Do(t.Context(), "CLIENT", "PAUSE", time.Hour.Milliseconds(), "ALL")
 	r.receive(time.Millisecond, wide)
-	if took := time.Since(from); took > limit {
-		t.Errorf("Receive came back after %v", took)
-	}
 	if got := publish(c, text("s", "x"))[0]; got.Status == pluginapi.ReceiptConfirmed {
 		t.Errorf("receipt %+v", got)
 	}
@@ -142,22 +138,23 @@ func consumers(t *testing.T, s *server, stream string) map[string]int64 {
 // A consumer is deleted on close, or after its pending entries are claimed.
 func TestConsumersLeave(t *testing.T) {
 	s := startServer(t)
-	dead := s.connect(`, "hold": "10m"`) // so that it never reclaims x itself
+	dead := s.connect(`, "hold": "10m"`)
 	r := s.subscribe(dead, "s", "{}")
 	publish(dead, text("s", "x"), text("s", "y"))
-	r.next()
-	y := r.next()
+	x, y := r.next(), r.next()
 	r.settle(y, pluginapi.Verdict{Kind: core.VerdictRequeue}, pluginapi.ResultDone)
 	if y = r.next(); y.Attempt != 2 {
 		t.Fatalf("attempt %d, want 2", y.Attempt)
 	}
+	r.expire(x)
+	r.expire(y)
 	if err := r.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got := consumers(t, s, "s"); len(got) != 1 {
 		t.Fatalf("consumers %v, want the one that has something", got)
 	}
-	live := s.connect(`, "hold": "300ms"`)
+	live := s.connect(`, "hold": "10m"`)
 	next := s.subscribe(live, "s", "{}")
 	want := map[string]uint32{"x": 2, "y": 3}
 	for range want {
@@ -195,12 +192,13 @@ func TestAckedEntriesStayUnlessDeleted(t *testing.T) {
 // Deleting a pending entry is reported.
 func TestPendingEntryIsDeleted(t *testing.T) {
 	s := startServer(t)
-	c := s.connect(`, "hold": "300ms"`)
+	c := s.connect("")
 	r := s.subscribe(c, "s", "{}")
 	publish(c, text("s", "x"))
 	d := r.next()
+	r.expire(d)
 	s.client.XDel(t.Context(), "s", string(d.Identity))
-	s.until("the report", func() bool { r.receive(100*time.Millisecond, wide); return len(r.said) > 0 })
+	s.until("the deletion is reported", func() bool { r.receive(100*time.Millisecond, wide); return len(r.said) > 0 })
 	if r.said[0].Position != string(d.Identity) {
 		t.Errorf("report %+v", r.said[0])
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,15 +88,9 @@ func (s *server) restart(context.Context, plugintest.Place) error {
 // until waits for a condition.
 func (s *server) until(what string, so func() bool) {
 	s.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	end := time.NewTimer(limit)
-	defer end.Stop()
-	for !so() {
-		select {
-		case <-tick.C:
-		case <-end.C:
-			s.t.Fatalf("timed out until %s", what)
+	for deadline := time.Now().Add(limit); !so(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			s.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -182,6 +177,30 @@ func (r *reader) none(d time.Duration) {
 	for _, d := range r.held {
 		r.t.Errorf("%q was delivered, attempt %d", d.Message.Payload, d.Attempt)
 	}
+}
+
+// expire ends the hold of a delivery, on the server and in the subscription.
+func (r *reader) expire(d pluginapi.Delivery) {
+	r.t.Helper()
+	x := d.Handle.(*lease)
+	err := r.conn.client.Do(r.t.Context(), "XCLAIM", r.stream, r.group, r.consumer, 0, x.id, "IDLE", r.hold.Milliseconds(), "JUSTID").Err()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.leases.move(x, time.Now(), true)
+}
+
+// block starts a Receive that does not poll, and waits until it blocks on the server.
+func (s *server) block(ctx context.Context, r *reader) <-chan pluginapi.Batch {
+	s.t.Helper()
+	r.look = time.Now().Add(time.Hour)
+	received := make(chan pluginapi.Batch, 1)
+	go func() {
+		b, _ := r.Receive(ctx, wide)
+		received <- b
+	}()
+	s.until("Receive blocks", func() bool { return strings.Contains(s.client.Info(ctx, "clients").Val(), "\nblocked_clients:1") })
+	return received
 }
 
 // settle carries out one verdict and compares its result.

@@ -24,7 +24,7 @@ func TestService(t *testing.T) {
 	s := startServer(t)
 	bin := t.TempDir()
 	for _, b := range [][2]string{{".", "."}, {"../..", "./cmd/longshore"}} {
-		if out, err := exec.Command("go", "build", "-C", b[0], "-o", bin+"/", b[1]).CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-C", b[0], "-ldflags=-s", "-o", bin+"/", b[1]).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}

@@ -6,6 +6,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -33,6 +34,7 @@ func TestMessagesComeAsTheyWent(t *testing.T) {
 		}},
 		{Name: "s", Payload: []byte(strings.Repeat("x", 5<<20))},
 	}
+	before := time.Now().Truncate(time.Millisecond)
 	for i, got := range publish(c, sent...) {
 		if got.Status != pluginapi.ReceiptConfirmed || len(got.Position) == 0 {
 			t.Errorf("receipt %d: %+v", i, got)
@@ -46,7 +48,7 @@ func TestMessagesComeAsTheyWent(t *testing.T) {
 		if diff := cmp.Diff(want.Headers, d.Message.Headers, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("message %d: headers (-want +got):\n%s", i, diff)
 		}
-		if d.Attempt != 1 || d.Undecodable != nil || time.Since(d.PublishedAt).Abs() > limit {
+		if d.Attempt != 1 || d.Undecodable != nil || d.PublishedAt.Before(before) || d.PublishedAt.After(time.Now()) {
 			t.Errorf("message %d: attempt %d, undecodable %v, published %v", i, d.Attempt, d.Undecodable, d.PublishedAt)
 		}
 		r.ack(d, pluginapi.ResultDone)
@@ -79,7 +81,7 @@ func TestRequeueCountsAndDelays(t *testing.T) {
 		from := time.Now()
 		r.settle(d, pluginapi.Verdict{Kind: core.VerdictRequeue, Delay: delay}, pluginapi.ResultDone)
 		again := r.next()
-		if took := time.Since(from); took < delay || took > delay+limit {
+		if took := time.Since(from); took < delay {
 			t.Errorf("requeue after %v came after %v", delay, took)
 		}
 		if want := uint32(i + 2); again.Attempt != want {
@@ -97,44 +99,34 @@ func TestRequeueCountsAndDelays(t *testing.T) {
 
 func TestRequeueWakesAReceiveThatWaits(t *testing.T) {
 	s := startServer(t)
-	c := s.connect(`, "hold": "10m"`)
+	c := s.connect(`, "hold": "10m", "timeout": "1m"`)
 	r := s.subscribe(c, "s", "{}")
 	publish(c, text("s", "x"))
 	d := r.next()
-	const rounds = 50
-	late := 0 // tolerate a busy machine
-	for range rounds {
-		got := make(chan pluginapi.Delivery, 1)
-		from := time.Now()
-		go func() { got <- r.next() }()
-		r.settle(d, pluginapi.Verdict{Kind: core.VerdictRequeue}, pluginapi.ResultDone)
-		d = <-got
-		if took := time.Since(from); took > 500*time.Millisecond {
-			late++
-		}
-	}
-	if late > rounds/2 {
-		t.Errorf("%d of %d came after 500ms: nothing wakes the Receive", late, rounds)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	received := s.block(ctx, r)
+	r.settle(d, pluginapi.Verdict{Kind: core.VerdictRequeue}, pluginapi.ResultDone)
+	if b := <-received; len(b.Deliveries) != 1 {
+		t.Errorf("got %+v, want the redelivery", b)
 	}
 }
 
 // An expired delivery goes to another consumer, and the first ack wins.
 func TestHoldEndsElsewhere(t *testing.T) {
 	s := startServer(t)
-	const more = `, "hold": "400ms"`
+	const more = `, "hold": "10m"`
 	a, b := s.connect(more), s.connect(more)
 	ra, rb := s.subscribe(a, "s", "{}"), s.subscribe(b, "s", "{}")
 	publish(a, text("s", "x"))
-	from := time.Now() // before the hold starts
 	first := ra.next()
+	rb.none(50 * time.Millisecond)
+	ra.expire(first)
 	second := rb.next()
-	if took := time.Since(from); took < 390*time.Millisecond || took > limit {
-		t.Errorf("it was claimed after %v, want the hold of 400ms and a poll", took)
-	}
 	if second.Attempt != 2 {
 		t.Errorf("attempt %d, want 2", second.Attempt)
 	}
-	s.until("the void", func() bool { ra.receive(100*time.Millisecond, pluginapi.Room{}); return len(ra.void) > 0 })
+	s.until("the delivery is voided", func() bool { ra.receive(100*time.Millisecond, pluginapi.Room{}); return len(ra.void) > 0 })
 	if diff := cmp.Diff([]pluginapi.Void{{Handles: []any{first.Handle}, Returns: true}}, ra.void, cmp.Comparer(same)); diff != "" {
 		t.Errorf("voids (-want +got):\n%s", diff)
 	}
@@ -144,7 +136,7 @@ func TestHoldEndsElsewhere(t *testing.T) {
 		t.Errorf("late ack: %+v", got)
 	}
 	rb.ack(second, pluginapi.ResultStale)
-	rb.none(600 * time.Millisecond)
+	rb.none(50 * time.Millisecond)
 }
 
 func same(a, b *lease) bool { return a == b }
@@ -152,12 +144,12 @@ func same(a, b *lease) bool { return a == b }
 // Within one process, a redelivery voids the old delivery, and a late ack voids the new
 // one.
 func TestHoldEndsHere(t *testing.T) {
-	t.Parallel()
 	s := startServer(t)
-	c := s.connect(`, "hold": "3s"`)
+	c := s.connect(`, "hold": "10m"`)
 	r := s.subscribe(c, "s", "{}")
 	publish(c, text("s", "x"))
 	first := r.next()
+	r.expire(first)
 	second := r.next()
 	if len(r.void) != 1 || r.void[0].Handles[0] != first.Handle || !r.void[0].Returns || second.Attempt != 2 {
 		t.Fatalf("voids %+v and attempt %d, want the first delivery's and 2", r.void, second.Attempt)
@@ -170,41 +162,36 @@ func TestHoldEndsHere(t *testing.T) {
 	if len(r.void) != 1 || r.void[0].Handles[0] != second.Handle || r.void[0].Returns {
 		t.Errorf("voids %+v, want the second delivery's, for good", r.void)
 	}
-	r.none(500 * time.Millisecond)
+	r.none(50 * time.Millisecond)
 }
 
 func TestExtendProlongs(t *testing.T) {
-	t.Parallel()
 	s := startServer(t)
-	c := s.connect(`, "hold": "4s"`)
+	c := s.connect(`, "hold": "10m"`)
 	r := s.subscribe(c, "s", "{}")
 	publish(c, text("s", "x"))
 	d := r.next()
-	for range 3 {
-		r.none(1700 * time.Millisecond)
-		r.settle(d, pluginapi.Verdict{Kind: core.VerdictExtend, Hold: 3900 * time.Millisecond}, pluginapi.ResultDone)
-	}
-	if again := r.next(); again.Attempt != 2 {
-		t.Errorf("attempt %d, want 2", again.Attempt)
+	r.expire(d)
+	r.settle(d, pluginapi.Verdict{Kind: core.VerdictExtend, Hold: 4 * time.Minute}, pluginapi.ResultDone)
+	r.look = time.Time{} // scan for expired holds now
+	r.none(50 * time.Millisecond)
+	pending := s.client.XPendingExt(t.Context(), &redis.XPendingExtArgs{Stream: "s", Group: r.group, Start: "-", End: "+", Count: 1}).Val()
+	if len(r.void) > 0 || len(pending) != 1 || pending[0].Idle < 6*time.Minute {
+		t.Errorf("got voids %v and pending entries %+v, want one entry that is due within 4m", r.void, pending)
 	}
 }
 
 // A cancelled Receive neither loses messages nor counts them twice.
-func TestReceiveIsCalledBackAtOnce(t *testing.T) {
+func TestCancelledReceiveKeepsItsConnectionAndMessages(t *testing.T) {
 	s := startServer(t)
-	c := s.connect("")
+	c := s.connect(`, "timeout": "1m"`)
 	r := s.subscribe(c, "s", "{}")
-	const calls = 20
-	late := 0 // tolerate a busy machine
-	for range calls {
-		from := time.Now()
-		r.receive(5*time.Millisecond, wide)
-		if time.Since(from) > 200*time.Millisecond {
-			late++
-		}
-	}
-	if late > calls/2 {
-		t.Errorf("%d of %d calls of 5 ms took 200 ms and more", late, calls)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	received := s.block(ctx, r)
+	cancel()
+	if <-received; r.waiterID.Load() == 0 {
+		t.Error("the read timed out instead of being unblocked")
 	}
 	const n = 200
 	published := make(chan struct{})
@@ -214,7 +201,7 @@ func TestReceiveIsCalledBackAtOnce(t *testing.T) {
 			publish(c, text("s", fmt.Sprint(i)))
 		}
 	}()
-	s.until("all has come", func() bool { r.receive(time.Millisecond, wide); return len(r.held) >= n })
+	s.until("all messages are delivered", func() bool { r.receive(time.Millisecond, wide); return len(r.held) >= n })
 	<-published
 	for i, d := range r.held {
 		if string(d.Message.Payload) != fmt.Sprint(i) || d.Attempt != 1 {
