@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package docs_test
 
 import (
@@ -44,17 +46,21 @@ func TestEmbeddingGuide(t *testing.T) {
 	}
 
 	t.Run("go run finds the plugin", func(t *testing.T) {
+		t.Parallel()
 		run(t, newModule(t, program), blockUnder(t, "Run with `go run`", "sh"), shipped)
 	})
 	t.Run("built directory runs after a move", func(t *testing.T) {
+		t.Parallel()
 		build := blockUnder(t, "Service and plugins", "sh")
 		run(t, newModule(t, program), build+"mv dist moved\n"+orders+" | env -i moved/shop", shipped, dead)
 	})
 	t.Run("one binary needs no plugin", func(t *testing.T) {
+		t.Parallel()
 		dir := newModule(t, applyDiff(t, program, blockUnder(t, "One binary", "diff")))
 		run(t, dir, "go build\n"+orders+" | env -i ./shop", shipped, dead)
 	})
 	t.Run("snippets compile and the sample test passes", func(t *testing.T) {
+		t.Parallel()
 		dir := newModule(t, program)
 		retries := codeBlocks(t, readFile(t, "retries.md")+readFile(t, "journal.md"), "go")
 		writeFile(t, dir, "main_test.go", snippetHeader+strings.Join(snippets, "")+strings.Join(retries, ""))
@@ -134,15 +140,6 @@ func codeBlocks(t *testing.T, markdown, language string) []string {
 		t.Fatalf("found no %s block", language)
 	}
 	return blocks
-}
-
-func readFile(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
 }
 
 func writeFile(t *testing.T, dir, name, content string) {

@@ -4,6 +4,7 @@ package docs_test
 
 import (
 	"math"
+	"os"
 	"regexp"
 	"testing"
 
@@ -28,4 +29,13 @@ func TestEveryLogCodeIsDocumented(t *testing.T) {
 	if diff := cmp.Diff(documented, defined); diff != "" {
 		t.Errorf("log-codes.md (-documented +defined):\n%s", diff)
 	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
 }

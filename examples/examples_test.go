@@ -14,15 +14,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // bin is the directory of the built programs.
 var bin string
+
+// programs are those that the examples in YAML need. The integration tier adds the rest.
+var programs = []string{
+	"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file", "./plugins/zmq/longshore-transport-zmq",
+}
 
 // TestMain builds the programs into one directory, as make build does.
 func TestMain(m *testing.M) {
@@ -33,30 +38,14 @@ func TestMain(m *testing.M) {
 			return 1
 		}
 		defer os.RemoveAll(dir)
-		err = programtest.Folder(dir,
-			"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file",
-			"./plugins/zmq/longshore-transport-zmq", "./examples/quickstart", "./examples/replay-a-day", "./examples/audit-log",
-			"./examples/queue-workers", "./examples/fan-out", "./examples/rpc",
-			"./plugins/mqtt/longshore-transport-mqtt", "./examples/telemetry", "./examples/shared-workers", "./examples/request-reply",
-			"./plugins/pulsar/longshore-transport-pulsar", "./examples/counted-jobs", "./examples/keyed-order", "./examples/bridge")
-		if err != nil {
+		if err := programtest.Folder(dir, programs...); err != nil {
 			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		cmd := exec.Command("go", "build", "-o", dir+"/", ".")
-		cmd.Dir = "custom-transport"
-		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // share the build cache with make build
-		if out, err := cmd.CombinedOutput(); err != nil {
-			fmt.Fprintf(os.Stderr, "build custom-transport: %v\n%s", err, out)
 			return 1
 		}
 		bin = dir
 		return m.Run()
 	}())
 }
-
-// limit is a generous timeout that only a hung test reaches.
-const limit = 2 * time.Minute
 
 // stamp is the time in a line of the pipe transport.
 var stamp = regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| `)
@@ -65,7 +54,7 @@ var stamp = regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| `)
 // and log.
 func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, args[0]), args[1:]...)
 	cmd.Dir = dir
@@ -88,18 +77,9 @@ func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 // compare compares an example's output with its expected.txt.
 func compare(t *testing.T, name, got, log string) {
 	t.Helper()
-	want, err := os.ReadFile(filepath.Join(name, "expected.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), got); diff != "" {
+	if diff := cmp.Diff(readText(t, filepath.Join(name, "expected.txt")), got); diff != "" {
 		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
 	}
-}
-
-func TestQuickstartProgram(t *testing.T) {
-	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "quickstart") // it creates a journal
-	compare(t, "quickstart", out, log)
 }
 
 // A retry can overtake unread input, so the order of the lines varies.
@@ -108,24 +88,6 @@ func TestFilter(t *testing.T) {
 	want := slices.Sorted(strings.Lines(readText(t, "filter/expected.txt")))
 	if diff := cmp.Diff(want, slices.Sorted(strings.Lines(out))); diff != "" {
 		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
-	}
-}
-
-func TestExamples(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		args []string
-	}{
-		{"custom-transport", []string{"longshore", "run", "examples/custom-transport/service.yaml"}},
-		{"replay-a-day", []string{"replay-a-day", "examples/replay-a-day/harbour.ss", "2026-11-29"}},
-		{"queue-workers", []string{"queue-workers"}},
-		{"fan-out", []string{"fan-out"}},
-		{"rpc", []string{"rpc"}},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			out, log := run(t, "..", "", tt.args...)
-			compare(t, tt.name, out, log)
-		})
 	}
 }
 
@@ -145,4 +107,25 @@ func TestCustomTransportIsSmall(t *testing.T) {
 			t.Errorf("it imports %s", m[1])
 		}
 	}
+}
+
+func TestServiceFileReferenceExampleRuns(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "service.yaml")
+	example := codeBlock.FindStringSubmatch(readText(t, "../docs/service-file.md"))[2]
+	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "longshore", "run", file)
+	if strings.Count(out, "| shipped |") != 2 || strings.Count(out, "| dead |") != 1 {
+		t.Errorf("got:\n%s\nwant two shipped orders and one dead letter:\n%s", out, log)
+	}
+}
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }

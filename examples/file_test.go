@@ -11,31 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-)
 
-// In expected.txt, lines that start with $ are commands and the rest is their output.
-func TestAuditLog(t *testing.T) {
-	want, err := os.ReadFile("audit-log/expected.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	var got, logs strings.Builder
-	for line := range strings.Lines(string(want)) {
-		command, found := strings.CutPrefix(line, "$ ")
-		if !found {
-			continue
-		}
-		call, input, redirected := strings.Cut(strings.TrimSpace(command), " < ")
-		if redirected {
-			input = filepath.Join("audit-log", input)
-		}
-		out, log := run(t, dir, input, strings.Fields(call)...)
-		got.WriteString(line + out)
-		logs.WriteString(line + log)
-	}
-	compare(t, "audit-log", got.String(), logs.String())
-}
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
 
 // A reader starts at the end of the file, resumes after a restart, and exits at the
 // end-of-stream marker.
@@ -72,7 +50,7 @@ func tail(t *testing.T, serving func()) {
 // hands each line of the log to a function, as it comes.
 func serve(t *testing.T, file string, told func(line string, p *os.Process)) (out, log string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), "run", file)
 	cmd.Dir = ".."

@@ -13,6 +13,7 @@ import (
 )
 
 var (
+	codeBlock   = regexp.MustCompile("(?s)```(\\w*)\n(.*?)```")
 	link        = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	inlineCode  = regexp.MustCompile("`[^`\n]*`")
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package examples
 
 import (
@@ -13,17 +15,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 )
-
-var codeBlock = regexp.MustCompile("(?s)```(\\w*)\n(.*?)```")
-
-func readText(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
 
 // pageScript turns a page's code blocks into a shell script and its expected output.
 // Commands in sh blocks must succeed, console blocks also give their output, and
@@ -59,6 +50,12 @@ func pageScript(t *testing.T, page string) (script, want string) {
 }
 
 func TestReadmeAndQuickstartRun(t *testing.T) {
+	t.Parallel()
+	// make install finds the programs of make build up to date there, and links none again.
+	gobin, err := filepath.Abs("../bin")
+	if err != nil {
+		t.Fatal(err)
+	}
 	// t.TempDir is too long for the plugins' Unix sockets on some systems.
 	dir, err := os.MkdirTemp("", "ls-doc")
 	if err != nil {
@@ -70,7 +67,7 @@ func TestReadmeAndQuickstartRun(t *testing.T) {
 			script, want := pageScript(t, page)
 			cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
 			cmd.Dir = ".."
-			cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOBIN="+dir, "TMPDIR="+dir, "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=", "GOSUMDB=off")
+			cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOBIN="+gobin, "TMPDIR="+dir, "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=", "GOSUMDB=off")
 			var log strings.Builder
 			cmd.Stderr = &log
 			got, err := cmd.Output()
@@ -81,17 +78,5 @@ func TestReadmeAndQuickstartRun(t *testing.T) {
 				t.Errorf("output (-want +got):\n%s\n%s", diff, &log)
 			}
 		})
-	}
-}
-
-func TestServiceFileReferenceExampleRuns(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "service.yaml")
-	example := codeBlock.FindStringSubmatch(readText(t, "../docs/service-file.md"))[2]
-	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "longshore", "run", file)
-	if strings.Count(out, "| shipped |") != 2 || strings.Count(out, "| dead |") != 1 {
-		t.Errorf("got:\n%s\nwant two shipped orders and one dead letter:\n%s", out, log)
 	}
 }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 package pythontransport
 
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
@@ -27,16 +30,21 @@ func register(h *host.Host, sqlite host.Plugin, database string) *host.Publisher
 	return host.To[string](h, shop.To("orders"))
 }
 
-// The same service without Python.
-func TestServiceWithoutThePlugin(t *testing.T) {
+// The Python process is real; the other endpoint is on a broker in the test.
+func TestServiceOnThePlugin(t *testing.T) {
+	path := setUp(t)
 	b := hosttest.NewBroker()
-	b.Source("orders", hosttest.CountingQueue())
-	h := host.New(b.Replace(), hosttest.Logger(t))
-	register(h, host.Plugin{Name: "sqlite"}, "nowhere")
+	h := host.New(hosttest.ReplaceEach(map[string]*hosttest.Broker{"out": b}), hosttest.Logger(t))
+	orders := register(h, host.Plugin{Name: "sqlite", Path: path}, filepath.Join(t.TempDir(), "queue.db"))
 	s := hosttest.Start(t, h, b)
-	b.Deliver("orders", hosttest.JSON("no bread"))
+	for _, order := range []string{"three loaves", "no bread"} {
+		if _, err := orders.Publish(t.Context(), order); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shipped, dead := b.WaitPublished(t, "shipped", 1), b.WaitPublished(t, "dead", 1)
 	s.Wait()
-	if n := len(b.Published("dead")); n != 1 {
-		t.Errorf("%d dead letters", n)
+	if shipped[0].Text() != `"three loaves"` || dead[0].Text() != `"no bread"` || dead[0].Header("x-longshore-attempts") != "2" {
+		t.Errorf("shipped %v, dead %v %v", shipped, dead, dead[0].Headers)
 	}
 }

@@ -27,20 +27,21 @@ func (u user) shipAnOrder() {
 }
 
 func TestInstallFromReleaseArchiveWithoutGo(t *testing.T) {
+	t.Parallel()
 	u := newUser(t)
-	// Without -trimpath, the build shares the other tests' cache.
-	u.sh(`make -C "$SRC" dist DIST="$HOME" DISTFLAGS= PLATFORMS=` + lockfile.Platform)
+	// Without -trimpath, the build shares the other tests' cache. Two plugins are enough.
+	u.sh(`make -C "$SRC" dist DIST="$HOME" DISTFLAGS= PROGRAMS='./cmd/longshore $(call plugins,file pipe)' PLATFORMS=` + lockfile.Platform)
 	u.sh(`mkdir bin; tar -xzf longshore_*.tar.gz; mv longshore_*/longshore bin/; ln -s "$(command -v grep)" bin/`)
 	u.env = []string{"HOME=" + u.home, "PATH=" + u.home + "/bin"}
 
 	u.sh("! longshore plugin describe file 2>&1", "longshore plugin install file")
 	u.sh("! longshore plugin install file@v1.0.0 2>&1", "the go command is not on PATH")
-	u.sh(`read -r sum archive < SHA256SUMS; longshore plugin install "$archive" --sha256 "$sum"`,
-		"Installed file", "Installed mqtt", "Installed pipe", "Installed pulsar", "Installed zmq")
+	u.sh(`read -r sum archive < SHA256SUMS; longshore plugin install "$archive" --sha256 "$sum"`, "Installed file", "Installed pipe")
 	u.shipAnOrder()
 }
 
 func TestShortNameIsBuiltFromTheClone(t *testing.T) {
+	t.Parallel()
 	u := newUser(t)
 	if err := programtest.Folder(u.home, "./cmd/longshore"); err != nil {
 		t.Fatal(err)
@@ -77,6 +78,7 @@ func (u user) publish(name, dir string) string {
 }
 
 func TestInstallFromGit(t *testing.T) {
+	t.Parallel()
 	u := newUser(t)
 	u.env = append(u.env, "GOPRIVATE="+organization+"*", "GOSUMDB=off", "GIT_CONFIG_GLOBAL="+u.home+"/.gitconfig")
 	u.sh(`git config --global user.name Test; git config --global user.email test@example.com

@@ -18,15 +18,20 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-func TestExamplesOverPulsar(t *testing.T) {
+func TestExamplesOverBrokers(t *testing.T) {
+	t.Parallel()
 	b := pulsarbroker.Start(t, pulsarbroker.Config{})
 	sea := mosquitto.Start(t, mosquitto.Config{})
 	for _, tt := range []struct {
 		name string
 		args []string
 	}{
+		{"telemetry", []string{sea.URL()}},
+		{"shared-workers", []string{sea.URL()}},
+		{"request-reply", []string{sea.URL()}},
 		{"counted-jobs", []string{b.URL()}},
 		{"keyed-order", []string{b.URL()}},
 		{"bridge", []string{sea.URL(), b.URL()}},
@@ -75,7 +80,7 @@ func pulsarFirstSteps(t *testing.T, url string) {
 // returns its output lines.
 func service(t *testing.T, dir, file string) <-chan string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), "run", file)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR="+bin)
