@@ -80,6 +80,8 @@ func (u user) publish(name, dir string) string {
 func TestInstallFromGit(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
+	// A new version is never in the build cache. It compiles faster without optimisation.
+	u.env = append(u.env, "GOFLAGS="+u.sh("go env GOFLAGS")+" '-gcflags="+organization+"...=-N -l -dwarf=false'")
 	u.env = append(u.env, "GOPRIVATE="+organization+"*", "GOSUMDB=off", "GIT_CONFIG_GLOBAL="+u.home+"/.gitconfig")
 	u.sh(`git config --global user.name Test; git config --global user.email test@example.com
 		git config --global "url.file://$HOME/git/.insteadOf" https://` + organization)
