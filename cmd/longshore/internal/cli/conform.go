@@ -144,7 +144,10 @@ func (a *App) conform(cmd *cobra.Command, p *proof) error {
 }
 
 // runSuite runs the suite until it ends, or until a second signal.
-func (a *App) runSuite(ctx context.Context, p *proof, caught *signals) (report *conform.Report, err error) {
+func (a *App) runSuite(ctx context.Context, p *proof, caught *signals) (*conform.Report, error) {
+	// Not named results: after a second signal, the goroutine writes them after the return.
+	var report *conform.Report
+	var err error
 	ran := make(chan struct{})
 	go func() {
 		defer close(ran)
