@@ -140,6 +140,7 @@ func TestPluginList(t *testing.T) {
 }
 
 func TestPluginDescribe(t *testing.T) {
+	t.Parallel()
 	for name, file := range map[string]string{"pipe": "testdata/describe.golden", "file": "testdata/describe-file.golden"} {
 		r := finish(t, command(t, "plugin", "describe", name))
 		if r.status != 0 || r.err != "" {

@@ -12,6 +12,7 @@ import (
 
 // The guides of transports name every setting and option, with its default.
 func TestGuidesHaveEverySetting(t *testing.T) {
+	t.Parallel()
 	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30}
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {

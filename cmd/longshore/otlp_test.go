@@ -111,6 +111,7 @@ subscriptions:
 }
 
 func TestRunExportsLinkedSpansAndMetrics(t *testing.T) {
+	t.Parallel()
 	for _, protocol := range []string{"http/protobuf", "grpc"} {
 		t.Run(protocol, func(t *testing.T) {
 			r := newOTLPReceiver(t)

@@ -77,6 +77,7 @@ func TestOutputHoldsMessagesAlone(t *testing.T) {
 
 // Services stand behind one another, and the end goes through all of them.
 func TestChain(t *testing.T) {
+	t.Parallel()
 	second := service(t, strings.NewReplacer("orders", "checked", "checked", "final").Replace(forwarding))
 	first := command(t, "run", service(t, forwarding))
 	next := command(t, "run", second)
@@ -205,6 +206,7 @@ func TestCommandTimeout(t *testing.T) {
 // A start that is refused names the line, the field and the fix, has a status of
 // its own, and leaves nothing.
 func TestRefusedStart(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ name, text, want string }{
 		{
 			"no destination for copies",
@@ -249,6 +251,7 @@ func TestRefusedStart(t *testing.T) {
 
 // One mistake is told once.
 func TestOneMistakeOneFinding(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ name, text, want string }{
 		{
 			"an option of a subscription",

@@ -79,6 +79,7 @@ func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
 }
 
 func TestShellToolsLeaveTheMQTTSessionAlone(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

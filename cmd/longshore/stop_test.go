@@ -140,6 +140,7 @@ func TestDrainLimit(t *testing.T) {
 // Copies that wait longer than the drain limit are listed, with a status of
 // their own.
 func TestAbandonedCopies(t *testing.T) {
+	t.Parallel()
 	s := start(t, service(t, executing(`exit 75`, "    max_attempts: 5\n    backoff: {first: 1h, max: 1h}\n")), "--drain-limit", "2s")
 	s.send(t, "[orders] x\n")
 	s.log.says(t, "L-ERR")

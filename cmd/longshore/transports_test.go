@@ -101,6 +101,7 @@ func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rul
 }
 
 func TestTransportPages(t *testing.T) {
+	t.Parallel()
 	const begin, end = "<!-- begin generated: make generate -->\n", "<!-- end generated -->\n"
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
