@@ -67,7 +67,7 @@ func TestFailedLetterIsRetriedOnTimeAndKeepsItsHistory(t *testing.T) {
 		f.start(t, 0)
 		time.Sleep(delay - 1)
 		f.expect(t, counts{1, 1, 0, dlq.ReplayRunning})
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		f.expect(t, counts{2, 0, 1, dlq.ReplayDone})
 		want := []dlq.Attempt{{Number: 1, Error: "still broken", Replay: "r"}, {Number: 2, Error: "still broken", Replay: "r"}}
 		if l := f.failed[0]; l.Replays != 1 || l.Error != "still broken" || !slices.Equal(l.History, want) {

@@ -21,7 +21,7 @@ func TestRecordWaitsOnDiskUntilItIsDue(t *testing.T) {
 		if s := p.Status(); s != (Status{Waiting: 1}) || !p.Busy() || p.Bytes() != 0 {
 			t.Errorf("got %+v, busy %t, %d bytes in memory", s, p.Busy(), p.Bytes())
 		}
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		p.expect(t, 0, 1)
 	})
 }

@@ -165,7 +165,7 @@ func TestVerdictOvertakenByADisconnect(t *testing.T) {
 	}
 }
 
-// S-PUL-22: an ack that comes after the void is taken while the message waits
+// An ack that comes after the void is taken while the message waits
 // to be delivered again.
 func TestLateAck(t *testing.T) {
 	b := broker(t)

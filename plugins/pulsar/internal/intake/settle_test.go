@@ -92,7 +92,7 @@ func (f *fixture) expectAfter(d time.Duration, want string) []any {
 	f.t.Helper()
 	time.Sleep(d - 1)
 	f.expect("")
-	time.Sleep(1)
+	time.Sleep(time.Nanosecond)
 	return f.expect(want)
 }
 
