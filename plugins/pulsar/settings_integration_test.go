@@ -85,12 +85,10 @@ func TestUnsentMessageIsRefusedAtThePublishTimeout(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
 	p := proxy.Start(t, b.Address())
-	c := connection(t, b, settings.Settings{
-		URL: settings.URL(p.URL()), PublishTimeout: core.Duration(500 * time.Millisecond), OperationTimeout: core.Duration(10 * time.Minute),
-	}, pluginapi.Usage{})
+	c := connection(t, b, settings.Settings{URL: settings.URL(p.URL()), PublishTimeout: core.Duration(500 * time.Millisecond)}, pluginapi.Usage{})
 	p.Stall(proxy.ToServer)
 	defer p.Resume()
-	if r := publish(t, c, to(rand.Text(), "x"))[0]; r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient {
+	if r := publish(t, c, to(rand.Text(), "x"))[0]; r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient || !strings.Contains(r.Fault.Message, "timed out after 500ms") {
 		t.Errorf("got status %v, %+v; want a temporary refusal", r.Status, r.Fault)
 	}
 }
