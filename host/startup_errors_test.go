@@ -5,7 +5,6 @@ package host_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,7 +76,6 @@ func startupErrors(t *rapid.T, subs []drawnSubscription) []string {
 }
 
 func TestValidSubscriptionNeverChangesStartupErrors(t *testing.T) {
-	seedRapid(t)
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(id int, kinds ...string) drawnSubscription {
 			return drawnSubscription{
@@ -142,17 +140,4 @@ func TestStartupReportsEverySubscriptionThatFailsToOpen(t *testing.T) {
 			}
 		})
 	}
-}
-
-// seedRapid makes a property test repeatable, unless -rapid.seed is given.
-func seedRapid(t *testing.T) {
-	t.Helper()
-	seed := flag.Lookup("rapid.seed").Value
-	if seed.String() != "0" {
-		return
-	}
-	if err := seed.Set("1"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { seed.Set("0") })
 }
