@@ -75,7 +75,7 @@ RACETEST = $(GO) test -race -tags integration $(TESTFLAGS) -p 4
 MAIN_PKG = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)
 
 .PHONY: test-integration
-test-integration: needs ## run all tests under the race detector, then make cards; PKG=./plugins/mqtt/... runs a part
+test-integration: needs ## run both tiers under the race detector, then make cards; PKG=./plugins/mqtt/... runs a part
 	$(if $(MAIN_PKG),$(RACETEST) $(MAIN_PKG))
 	@set -ex; for m in $(filter $(or $(PKG),%),$(EXAMPLES)); do (cd $$m && $(RACETEST) ./...); done
 	$(if $(PKG),,@$(MAKE) --no-print-directory -o needs cards)
