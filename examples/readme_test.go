@@ -51,11 +51,6 @@ func pageScript(t *testing.T, page string) (script, want string) {
 
 func TestReadmeAndQuickstartRun(t *testing.T) {
 	t.Parallel()
-	// make install finds the programs of make build up to date there, and links none again.
-	gobin, err := filepath.Abs("../bin")
-	if err != nil {
-		t.Fatal(err)
-	}
 	// t.TempDir is too long for the plugins' Unix sockets on some systems.
 	dir, err := os.MkdirTemp("", "ls-doc")
 	if err != nil {
@@ -67,7 +62,7 @@ func TestReadmeAndQuickstartRun(t *testing.T) {
 			script, want := pageScript(t, page)
 			cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
 			cmd.Dir = ".."
-			cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOBIN="+gobin, "TMPDIR="+dir, "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=", "GOSUMDB=off")
+			cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOBIN="+dir, "TMPDIR="+dir, "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=", "GOSUMDB=off")
 			var log strings.Builder
 			cmd.Stderr = &log
 			got, err := cmd.Output()

@@ -234,6 +234,9 @@ func TestStopWithWaitingCopies(t *testing.T) {
 				if took := s.stopTook(began); took != c.took {
 					t.Errorf("the stop took %v, want %v", took, c.took)
 				}
+				if lines, early := s.log.lines("level=WARN", "code=L-EARLY", "count=1"), c.copied && c.took < delay; (len(lines) == 1) != early {
+					t.Errorf("got %v, want a warning only for an early copy", lines)
+				}
 				if copies := len(q.took("orders")) - 1; copies > 0 != c.copied {
 					t.Errorf("%d copies left", copies)
 				}

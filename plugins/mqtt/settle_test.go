@@ -182,6 +182,30 @@ func TestDeadLetterIsPublishedBeforeAckAndLoggedIfUnrouted(t *testing.T) {
 	}
 }
 
+func TestQoS2OriginalIsAckedOnlyAfterItsCopyIsComplete(t *testing.T) {
+	t.Parallel()
+	s := newService(t, shared.For(t))
+	s.Handle(s.reads("t", 2), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
+	s.Start()
+	s.put("t", "x", 2)
+	servicetest.Expect(t, "runs", s.Ran(2), "t 1 x", "t 2 x")
+	s.stop()
+	s.inOrder("out PUBLISH t q2 @1", "in PUBCOMP @1", "out PUBREC #1")
+}
+
+func TestRefusedDeadLetterLeavesMessageUnacked(t *testing.T) {
+	t.Parallel()
+	b := mosquitto.Start(t, mosquitto.Config{DefaultLimits: true, Lines: []string{"allow_anonymous true"}, ACL: []string{"pattern readwrite t"}})
+	s := newService(t, b, keptSession)
+	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("denied")))
+	s.Start()
+	s.put("t", "x", 1)
+	s.Eventually("the refusal is logged", func() bool { return s.Log.Coded("L-COPY") > 0 })
+	s.Cancel()
+	s.Wait()
+	expectRedelivery(t, b, 1)
+}
+
 func TestShutdownPublishesDelayedCopy(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))

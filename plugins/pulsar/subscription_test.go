@@ -6,7 +6,10 @@ package pulsar_test
 
 import (
 	"context"
+	"runtime"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,7 +28,8 @@ import (
 type consumer struct {
 	*service
 	pluginapi.Subscription
-	void map[any]bool // by handle
+	void  map[any]bool // by handle
+	close func() error
 }
 
 // subscribe subscribes to one of the test's topics, from its first message.
@@ -38,7 +42,9 @@ func (s *service) subscribe(short string, o settings.SubscribeOptions) *consumer
 		s.t.Fatal(err)
 	}
 	subscription.Profiles()
-	return &consumer{s, subscription, map[any]bool{}}
+	c := &consumer{s, subscription, map[any]bool{}, sync.OnceValue(func() error { return subscription.Close(context.Background()) })}
+	s.t.Cleanup(func() { c.close() })
+	return c
 }
 
 // receive returns the deliveries of one Receive call, and records its voids.
@@ -149,7 +155,7 @@ func testBatches(t *testing.T, b *pulsarbroker.Broker, indexAcks bool) {
 	})
 	run("the unacked part survives a restart", kinds, func(t *testing.T, c *consumer, o settings.SubscribeOptions, ds []pluginapi.Delivery) {
 		c.ack(ds[0], ds[2], ds[4])
-		if err := c.Close(t.Context()); err != nil {
+		if err := c.close(); err != nil {
 			t.Fatal(err)
 		}
 		want := []string{"a", "b", "c", "d", "e"}
@@ -214,4 +220,23 @@ func TestSeekForgetsAcks(t *testing.T) {
 		}
 		c.finish(c.expect("retried", "a", "b", "c", "d", "e")...)
 	})
+}
+
+// Not parallel, because it measures the heap.
+func TestDelayedRetriesDoNotKeepTheirPayloads(t *testing.T) {
+	c := newService(t, serviceOptions{}).subscribe("t", settings.SubscribeOptions{Type: settings.TypeShared})
+	payloads := slices.Repeat([]string{strings.Repeat("x", 64<<10)}, 500)
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // the second one empties sync.Pools
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	c.put("t", texts(payloads...)...)
+	c.settle(core.VerdictRequeue, time.Hour, c.expect(payloads...)...)
+	if grown := heap() - before; grown > 8<<20 {
+		t.Errorf("retries with 32 MB of payloads take %d MB", grown>>20)
+	}
 }

@@ -105,7 +105,7 @@ func TestConformanceSending(t *testing.T) {
 			reader.responder(all, func(m core.Message) []pluginapi.Outgoing { c.take(m); return nil })
 			set := dials(pattern, reader.address())
 			if pattern == settings.PatternFanOut {
-				set.MaxMessage = 8 << 20 // a message of the default limit would fill the send queue, and the next be dropped
+				set.SendQueueBytes = 256 << 20 // a fan-out drops messages when its queue is full, and the largest one fills the default queue
 			}
 			plugintest.Run(t, plugintest.Subject{
 				Path: pluginPath(t), Settings: set, SendOnly: true,

@@ -184,6 +184,54 @@ func TestReplyToDisconnectedRequesterIsLogged(t *testing.T) {
 	})
 }
 
+func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
+	t.Parallel()
+	s := withOther(t, own{}, queueDialing)
+	s.Handle(s.sub, func(*host.Message[[]byte]) error {
+		s.Cancel()
+		return host.RetryAfter(300*time.Millisecond, nil)
+	}, host.RetryTo(s.other.To("t")))
+	s.begin()
+	s.put("x")
+	servicetest.Expect(t, "copy", shape(t, s.q.got(1)), copied("t", "x", 1))
+	s.Ended()
+	s.codes(nil)
+}
+
+func TestShutdownAnswersTheRequestInFlight(t *testing.T) {
+	t.Parallel()
+	s := withOther(t, own{}, rpcBound)
+	host.HandleReply(s.sub, func(context.Context, *host.Message[[]byte]) ([]byte, error) {
+		s.Cancel()
+		waittest.Within(waittest.Timeout, func() bool { return !s.Ready() })
+		return []byte("answer"), nil
+	}, host.RetryTo(s.other.To("t")))
+	s.begin()
+	s.put("x")
+	if got := s.far.got(1)[0]; !strings.Contains(got, " answer correlation-id=c0") {
+		t.Errorf("got %q, want the reply", got)
+	}
+	s.Ended()
+}
+
+func TestShutdownRefusesAPublishThatWaitsForAPeer(t *testing.T) {
+	t.Parallel()
+	s := &service{Service: servicetest.New(t), t: t}
+	set := binds(settings.PatternQueue, anyPort)
+	set.PeerWait = core.Duration(500 * time.Millisecond)
+	jobs := host.To[[]byte](s.Host, s.attach("out", set).To("jobs"))
+	s.Start()
+	pending, err := jobs.PublishAsync(t.Context(), []byte("x"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Stop()
+	_, err = pending.Receipt(t.Context())
+	if e, ok := errors.AsType[*host.PublishError](err); !ok || e.MaybeSent {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
 // Only this process would read the retries, so shutdown neither waits for them nor
 // sends them early.
 func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {

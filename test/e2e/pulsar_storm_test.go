@@ -35,7 +35,7 @@ type pulsarWeather struct {
 
 // The storm of a test run, and those of make soak-pulsar.
 var (
-	pulsarGust = pulsarWeather{800, 0, 1, 2}
+	pulsarGust = pulsarWeather{800, 1, 1, 2}
 	pulsarGale = pulsarWeather{100_000, 2, 3, 20}
 )
 
