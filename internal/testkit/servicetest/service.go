@@ -32,7 +32,6 @@ type Service struct {
 
 	t       *testing.T
 	runs    notes[string]
-	started int // runs that the test has waited for
 	settled notes[host.Settled]
 	closes  []io.Closer
 	done    chan struct{} // closed when Run has returned
@@ -129,7 +128,6 @@ func (s *Service) await(ok func() bool, what func() string) {
 // handler or a settlement that the test holds up.
 func (s *Service) Started(n int) []string {
 	s.t.Helper()
-	s.started += n
 	return take(s, &s.runs, n, "runs")
 }
 
@@ -147,7 +145,7 @@ func (s *Service) Ran(n int) []string {
 				settled += c.Received - c.Stale - (c.InWork - c.Waiting) // a stale delivery may never have run
 			}
 		}
-		return inFlight == 0 || settled >= uint64(s.started)
+		return inFlight == 0 || settled >= uint64(s.runs.taken)
 	})
 	return runs
 }
