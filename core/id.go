@@ -21,14 +21,23 @@ const (
 // maxIDBytes keeps a producer's ID short enough for every log record.
 const maxIDBytes = 128
 
-// perDelivery lists headers that the host or a transport rewrites on each delivery.
-var perDelivery = []string{CountHeader, "stream-sequence", "reply-to"}
+// perDelivery lists headers that the host or a transport adds or rewrites, so that they
+// differ between the deliveries of one message.
+var perDelivery = []string{
+	CountHeader,
+	"stream-sequence", // files and pipes number every copy
+	"reply-to",        // ZeroMQ names the peer's connection
+	"mqtt-redelivered", "mqtt-retained",
+	"REAL_TOPIC", "ORIGIN_MESSAGE_ID", // Pulsar adds them to dead letters
+}
 
 // ID identifies a message in logs, spans and stored dead letters. It is the same for the
 // message's redeliveries, retry copies and dead letter.
 //
 // It is the value of [IDHeader] if that is one line of at most 128 bytes. Otherwise it is a
 // hash of the payload and the application's headers, so identical messages share an ID.
+// Headers that describe a delivery, such as mqtt-redelivered, are not hashed. The hash changes
+// if a copy or dead letter goes to a destination that cannot carry the headers as they are.
 func (m Message) ID() string {
 	if id, _ := m.Headers.Get(IDHeader); len(id) > 0 && len(id) <= maxIDBytes && carriesText(id) {
 		return string(id)

@@ -19,6 +19,10 @@ func TestMessageID(t *testing.T) {
 		return m
 	}
 	original := message("bread", "a=1", "b=2")
+	// Stored dead letters hold IDs, so the hash must not change.
+	if got, want := original.ID(), "2c3a6f39f674b62c"; got != want {
+		t.Errorf("got ID %s, want %s", got, want)
+	}
 	dead := original
 	dead.Name = "dead"
 	dead.Headers = dead.Headers.ForDeadLetter(3, &core.DeadLetter{Reason: "stale"}, core.Publishing{Headers: core.HeadersNativeText}, 5)
@@ -26,12 +30,16 @@ func TestMessageID(t *testing.T) {
 		m    core.Message
 		same bool
 	}{
-		"dead letter":       {dead, true},
-		"reordered headers": {message("bread", "B=2", "a=1"), true},
-		"transport headers": {message("bread", "a=1", "b=2", "stream-sequence=9", "reply-to=peer"), true},
-		"other payload":     {message("milk", "a=1", "b=2"), false},
-		"other header":      {message("bread", "a=1", "b=3"), false},
-		"merged headers":    {message("bread", "a=1b:2"), false},
+		"dead letter":        {dead, true},
+		"reordered headers":  {message("bread", "B=2", "a=1"), true},
+		"transport headers":  {message("bread", "a=1", "b=2", "stream-sequence=9", "reply-to=peer"), true},
+		"MQTT redelivery":    {message("bread", "a=1", "b=2", "mqtt-redelivered=true"), true},
+		"MQTT retained":      {message("bread", "a=1", "b=2", "mqtt-retained=true"), true},
+		"Pulsar dead letter": {message("bread", "ORIGIN_MESSAGE_ID=1:2:-1", "REAL_TOPIC=orders", "a=1", "b=2"), true},
+		"other key":          {message("bread", "a=1", "b=2", "partition-key=k"), false},
+		"other payload":      {message("milk", "a=1", "b=2"), false},
+		"other header":       {message("bread", "a=1", "b=3"), false},
+		"merged headers":     {message("bread", "a=1b:2"), false},
 	} {
 		if same := tt.m.ID() == original.ID(); same != tt.same {
 			t.Errorf("%s: same ID = %v, want %v", name, same, tt.same)
