@@ -129,6 +129,10 @@ func (e *endpoint) there(path string) (bool, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return false, err
 	case e.settings.ExistingOnly:
+		// During a rotation there are briefly only rotated files.
+		if list, err := segment.List(path); err == nil && len(list) > 0 {
+			return true, nil
+		}
 		return false, missing(path)
 	}
 	return false, nil

@@ -31,6 +31,7 @@ func reads(keys ...string) pluginapi.Usage {
 // Any number of endpoints read a file that another one writes, and none of them
 // leaves a lock behind.
 func TestManyReadersOfOneWriter(t *testing.T) {
+	t.Parallel() // it waits for the lock
 	path := newPath(t)
 	var readers []*bench
 	var subs []pluginapi.Subscription
@@ -238,6 +239,7 @@ func TestEndMark(t *testing.T) {
 }
 
 func TestTwoEndpointsCannotWriteOnePath(t *testing.T) {
+	t.Parallel() // it waits for the lock
 	s := newService(t, settings.Settings{})
 	other := s.Endpoint("other", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: s.path})
 	s.publishes("k")

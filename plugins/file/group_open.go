@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -16,13 +15,6 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/position"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 	"github.com/longshore-go/longshore/plugins/file/settings"
-)
-
-// The wait for a position that another process holds. A plugin whose host was
-// killed lets go of it within a second.
-const (
-	heldLimit = 2 * time.Second
-	heldPause = 20 * time.Millisecond
 )
 
 // subscribeGroup opens a key or a pattern at the position of a group.
@@ -44,23 +36,12 @@ func (c *conn) subscribeGroup(ctx context.Context, from *reader.Reader, r *plugi
 }
 
 // openPosition opens a position, which a former reader may be about to close.
-func (c *conn) openPosition(ctx context.Context, group, name string) (*position.Tracker, error) {
-	limited, cancel := context.WithTimeout(ctx, heldLimit)
-	defer cancel()
-	pause := time.NewTimer(heldPause)
-	defer pause.Stop()
-	for {
-		t, err := position.Open(c.groups, group, name, c.output.options.Owner)
-		if !is[*position.LockedError](err) {
-			return t, err
-		}
-		select {
-		case <-pause.C:
-			pause.Reset(heldPause)
-		case <-limited.Done():
-			return nil, err
-		}
-	}
+func (c *conn) openPosition(ctx context.Context, group, name string) (t *position.Tracker, err error) {
+	whileLocked(ctx, func() bool {
+		t, err = position.Open(c.groups, group, name, c.output.options.Owner)
+		return is[*position.LockedError](err)
+	})
+	return t, err
 }
 
 // begin puts the cursor where the group stands, or where a new one is to begin.

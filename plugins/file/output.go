@@ -26,6 +26,7 @@ type output struct {
 	turn   chan struct{} // held by whoever uses what follows
 	writer *writer.Writer
 	closed bool
+	rival  segment.LockedError // the holder that outlasted the last wait; later publishes do not wait for it
 
 	entries []writer.Entry // of the last batch, used again
 }
@@ -81,7 +82,7 @@ func (o *output) open(ctx context.Context) error {
 	if o.writer != nil {
 		return nil
 	}
-	w, err := openNamed(ctx, o.path, o.options)
+	w, err := o.openWriter(ctx)
 	if errors.Is(err, fs.ErrNotExist) && o.options.Existing {
 		return missing(o.path)
 	}
@@ -92,29 +93,20 @@ func (o *output) open(ctx context.Context) error {
 	return nil
 }
 
-// A path that was locked just now is looked at again, every lockPause and at most
-// lockLooks times, until it says who has it.
-const (
-	lockPause = 5 * time.Millisecond
-	lockLooks = 40
-)
-
-// openNamed opens a writer. Where the path is locked the error says by whom, if
-// that can be known.
-func openNamed(ctx context.Context, path string, options writer.Options) (*writer.Writer, error) {
-	pause := time.NewTicker(lockPause)
-	defer pause.Stop()
-	for look := 0; ; look++ {
-		w, err := writer.Open(ctx, path, options)
-		if held, locked := errors.AsType[*segment.LockedError](err); !locked || held.Owner != "" || look == lockLooks {
-			return w, err
-		}
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return nil, err
-		}
+// openWriter opens the writer. It waits for the lock, because many holders are brief:
+// a reader that creates the file, a one-off publisher, the plugin of a killed host.
+func (o *output) openWriter(ctx context.Context) (w *writer.Writer, err error) {
+	var held *segment.LockedError
+	whileLocked(ctx, func() bool {
+		w, err = writer.Open(ctx, o.path, o.options)
+		held, _ = errors.AsType[*segment.LockedError](err)
+		return held != nil && *held != o.rival
+	})
+	o.rival = segment.LockedError{}
+	if held != nil {
+		o.rival = *held
 	}
+	return w, err
 }
 
 // close writes what was accepted, syncs, writes the end mark where that is

@@ -5,6 +5,7 @@ package file_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -41,6 +42,10 @@ func TestWhatIsNewIsTold(t *testing.T) {
 // Who only reads what another process writes, and would write its failures there,
 // is told what to do with them.
 func TestFailuresOfReadersNeedAnotherPath(t *testing.T) {
+	synctest.Test(t, failuresOfReadersNeedAnotherPath)
+}
+
+func failuresOfReadersNeedAnotherPath(t *testing.T) {
 	path := newPath(t)
 	w := open(t, settings.Settings{Path: path}, writes("orders"))
 	defer w.end()

@@ -94,12 +94,14 @@ func New(path string, o Options) (*Reader, error) {
 	if len(list) == 0 {
 		return nil, fmt.Errorf("read stream file: %w", &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist})
 	}
-	f, err := segment.Open(list[len(list)-1])
-	if err != nil {
+	switch f, err := segment.Open(list[len(list)-1]); {
+	case errors.Is(err, fs.ErrNotExist): // it was rotated just now
+	case err != nil:
 		return nil, err
-	}
-	if err := f.Close(); err != nil {
-		return nil, fmt.Errorf("close stream file: %w", err)
+	default:
+		if err := f.Close(); err != nil {
+			return nil, fmt.Errorf("close stream file: %w", err)
+		}
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

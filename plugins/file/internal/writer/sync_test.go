@@ -201,3 +201,27 @@ func TestCloseEndsWithItsContext(t *testing.T) {
 	h.let(w, nil)
 	<-w.sync.ended
 }
+
+func TestNextWriterDoesNotWaitForTheLastSync(t *testing.T) {
+	path := filepath.Join(folder(t), "orders.ss")
+	w := open(t, path, Options{Sync: SyncInterval, SyncEvery: time.Hour, EndMark: true})
+	h := hold(w)
+	w.Append(plain("a", "1"), func(int, uint64, error) {})
+	ended := make(chan error)
+	go func() { ended <- w.Close(t.Context()) }()
+	<-h.began
+	next, err := Open(t.Context(), path, Options{})
+	if err != nil {
+		t.Error(err)
+	} else {
+		next.Append(plain("a", "2"), func(int, uint64, error) {})
+		closed(t, next)
+	}
+	h.let(w, nil)
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+	if got := len(messages(parse(t, path))); got != 2 {
+		t.Errorf("got %d records, want 2", got)
+	}
+}

@@ -263,8 +263,8 @@ func (w *Writer) failed(err error) error {
 	return &WriteError{Path: w.path, Offset: w.block.off, Transient: noRoom(err), Err: err}
 }
 
-// Close writes an end mark if one is asked for, brings all to disk and lets go
-// of the path. It goes on in the background where ctx ends first.
+// Close writes the end mark if there is to be one, releases the lock and syncs the
+// file. It continues in the background if ctx ends first.
 func (w *Writer) Close(ctx context.Context) error {
 	if errors.Is(w.stopped, ErrClosed) {
 		return nil
@@ -291,6 +291,8 @@ func (w *Writer) close(stopped error) error {
 		}
 		errs = append(errs, w.mark())
 	}
+	// Nothing more is written, so the next writer need not wait for a slow disk.
+	errs = append(errs, w.lock.Unlock())
 	if w.sync != nil {
 		errs = append(errs, w.sync.stop())
 	} else if sound {
@@ -298,8 +300,7 @@ func (w *Writer) close(stopped error) error {
 			errs = append(errs, &SyncError{Path: w.path, Err: err})
 		}
 	}
-	errs = append(errs, w.file.Close(), w.lock.Unlock())
-	return errors.Join(errs...)
+	return errors.Join(append(errs, w.file.Close())...)
 }
 
 // mark writes the end mark, unless the one that was found still stands.
