@@ -29,6 +29,8 @@ type Declared struct {
 	ByKey          bool
 	Batch          int  // maximum batch size; 0 = 1
 	BatchJournal   bool // the journal is a host.BatchJournal
+	KeepOrder      bool // later messages of a key wait behind one that is retried
+	HoldKey        bool // and behind its stored dead letter
 }
 
 // Reaction is the outcome that a failure maps to. The zero value selects the
@@ -87,6 +89,11 @@ func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []F
 		s := &profiles[i]
 		if err := s.Valid(); err != nil {
 			k.refuse("", "the transport reports inconsistent capabilities: "+err.Error(), "report it to the transport's author")
+			continue
+		}
+		k.ackTimeout(s)
+		k.order(s)
+		if p.Local && retry.Local {
 			continue
 		}
 		k.copies(s)
@@ -202,7 +209,7 @@ func (k *checker) copies(s *Capabilities) {
 		}
 	case !possible && (s.Requeue != RequeueDelayed || k.p.capped()):
 		k.refuse("RetryTo", "there is no destination for copies: retries are republished as copies, and this subscription has no address to publish to",
-			"set RetryTo or RetryToFunc to a destination that has a consumer")
+			"retry locally, with LocalRetries or a journal, or set RetryTo or RetryToFunc to a destination that has a consumer")
 	case k.retry.State == RouteOpen && k.retry.Caps.Headers == HeadersNone && !k.retry.To.IsZero():
 		k.refuse("RetryTo", fmt.Sprintf("%s does not support headers, which retries need for the attempt count", k.retry.To),
 			"choose a destination that supports headers")

@@ -19,8 +19,8 @@ func (c *Case) route(t Target) *Route {
 // step returns a step about the copy that goes to t.
 func (d *draft) step(do Action, t Target, delay time.Duration) Step {
 	s := Step{Do: do, To: t, Count: increment(d.c.Attempt.Copies), Delay: delay}
-	if t == TargetDead && d.c.Source.Counts == CountNative {
-		// A dead letter carries the attempts made, whoever counted them. Deliveries
+	if (t == TargetDead || d.c.Retry.Local) && d.c.Source.Counts == CountNative {
+		// A dead letter or local retry carries the attempts made, whoever counted them. Deliveries
 		// beyond the limit reach no handler.
 		attempts := min(d.c.Attempt.Native, cmp.Or(d.policy.MaxAttempts, math.MaxUint32))
 		s.Count = max(s.Count, uint64(attempts))
@@ -156,8 +156,7 @@ func (d *draft) rescue(t Target, held time.Duration) uint8 {
 		d.end()
 		d.plan.Steps[parked].Else = d.plan.N
 	}
-	lost := d.acks == AckNone || d.acks == AckCumulative && s.Unsettled != UnsettledOnTimeout
-	if lost {
+	if d.acks == AckNone {
 		d.log(LevelError, LogLost)
 		d.verdict(d.accepted(), LogNone)
 		d.end()

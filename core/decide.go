@@ -95,6 +95,8 @@ func (d *draft) retry() {
 		d.spent()
 	case !p.capped() && p.DeadLetter:
 		d.deadLetter()
+	case p.Local && c.Retry.Local:
+		d.local(d.localDelay(later))
 	case later:
 		d.later(max(c.Outcome.After, 0))
 	case p.capped() && copies && c.Source.Counts == CountNone:
@@ -126,17 +128,17 @@ func (d *draft) deadLetter() {
 		return
 	}
 	if d.c.Dead.Store {
-		d.storeDeadLetter()
+		d.store(TargetDead, 0, LogDouble)
 		return
 	}
 	d.publish(TargetDead, 0, d.c.Held)
 }
 
-// storeDeadLetter stores the message and then settles it. The host repeats a failed write
-// until shutdown, so the failure branch must not ack.
-func (d *draft) storeDeadLetter() {
-	i := d.add(d.step(ActStore, TargetDead, 0))
-	d.verdict(d.accepted(), LogDouble)
+// store moves the message into the journal and then settles it, logging a failed ack with
+// code. The host repeats a failed write until shutdown, so the failure branch must not ack.
+func (d *draft) store(t Target, delay time.Duration, code LogCode) {
+	i := d.add(d.step(ActStore, t, delay))
+	d.verdict(d.accepted(), code)
 	d.end()
 	if d.gone || d.c.Source.Unsettled == UnsettledLost {
 		d.plan.Steps[i].Else = d.log(LevelError, LogLost)
@@ -189,6 +191,8 @@ func (d *draft) later(wait time.Duration) {
 			d.late()
 		}
 		d.again(0)
+	case to.Local:
+		d.local(wait)
 	case to.State == RouteRefused:
 		d.refuse()
 	case wait == 0:

@@ -41,7 +41,7 @@ func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) T
 			Overview:   x.overview(guarantees),
 			Guarantees: guarantees,
 		})
-		if x.copies && retry.State == RouteOpen {
+		if x.copies && retry.State == RouteOpen && !retry.Local {
 			t.Copies = routeText(&retry, "the name computed for the delivery")
 		}
 	}
@@ -211,10 +211,13 @@ func (x *explainer) row(said saying, at class) Row {
 	if x.d.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
 		r.Notes = append(r.Notes, "the copy is published from the journal; later steps do not wait for that")
 	}
+	if x.retry.Local && copying(path) {
+		r.Notes = append(r.Notes, "later attempts come from the journal, and update or remove its entry in place of an ack")
+	}
 	r.Failures = x.failures(&plan, path, names)
 	x.copies = x.copies || copying(path)
 	for i := range path {
-		if to := path[i].Step.To; to != TargetNone {
+		if to := path[i].Step.To; to != TargetNone && !c.route(to).Local {
 			r.Copy = routeName(c.route(to), "fn")
 		}
 	}
@@ -253,6 +256,9 @@ func steps(path Path, c *Case, names Names) []RowStep {
 func copying(p Path) bool {
 	return slices.ContainsFunc(p, func(d Done) bool { return d.Step.To == TargetRetry })
 }
+
+// local reports whether the path retries the message locally.
+func (x *explainer) local(p Path) bool { return p.has(ActRedeliver) || x.retry.Local && copying(p) }
 
 // failures are the steps that can fail and what is done then.
 func (x *explainer) failures(plan *Plan, path Path, names Names) []RowFailure {

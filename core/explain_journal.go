@@ -6,6 +6,9 @@ package core
 func (x *explainer) journalText() string {
 	longest := x.longestRetry()
 	path := longest.successPath()
+	if x.local(path) {
+		return x.localJournalText()
+	}
 	if longest.Notes&NoteWindow != 0 {
 		return "None. " + x.shutdownWithoutJournal() + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
 	}

@@ -137,7 +137,10 @@ func (x *explainer) snoozes() []Row {
 		beyond += ", or where the hold would end first"
 	}
 	order := "later ones pass it"
-	if x.s.Order == OrderNone {
+	switch {
+	case x.d.KeepOrder:
+		order = "later ones of its key wait behind it"
+	case x.s.Order == OrderNone:
 		order = "there is none"
 	}
 	return []Row{{

@@ -279,7 +279,7 @@ func (r *reckoning) goesOn(k presence, d deaths) Ending {
 		return EndingKept
 	case !r.failed && (!d.targetPlugin || r.to.Restarts):
 		return EndingKept
-	case s.Ack == AckNone, s.Ack == AckCumulative && s.Unsettled != UnsettledOnTimeout:
+	case s.Ack == AckNone:
 		return EndingLost // no fallback is left
 	default:
 		return EndingKept

@@ -132,6 +132,8 @@ func (r *reckoning) afterHandover(stage Stage, d deaths) Ending {
 	switch {
 	case r.verdict == verdictRequeued && sourceForgets:
 		return EndingLost
+	case r.stored && r.to.Local && d.host:
+		return EndingDoubled // an attempt may have succeeded before its entry is removed
 	case !r.sent:
 		return 0
 	case r.stored && d.host:

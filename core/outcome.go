@@ -76,11 +76,12 @@ type Policy struct {
 	RetryTo     bool   // RetryTo or RetryToFunc is set
 	Backoff     bool   // Backoff is set
 	Elapsed     bool   // MaxElapsed is set; see Case.Spent
+	Local       bool   // every retry takes a local Route, even if the source can requeue
 }
 
 // Empty reports whether the policy has no limit, backoff or dead-letter
-// destination.
-func (p Policy) Empty() bool { return !p.capped() && !p.DeadLetter && !p.Backoff }
+// destination, and does not ask for local retries.
+func (p Policy) Empty() bool { return !p.capped() && !p.DeadLetter && !p.Backoff && !p.Local }
 
 // capped reports whether attempts are limited in number or time.
 func (p *Policy) capped() bool { return p.MaxAttempts > 0 || p.Elapsed }

@@ -69,6 +69,8 @@ func (x *explainer) retryMechanism() string {
 	switch {
 	case plan.Notes&NoteCap != 0:
 		return "none, because the attempt limit is 1"
+	case x.local(path):
+		return x.localMechanism()
 	case copying(path):
 		return "republished copies, because the transport " + x.copyReason() + "; " + counter
 	case path.has(ActRequeue):
@@ -117,6 +119,10 @@ func (x *explainer) crashText(guarantees []Guarantee) string {
 		text += " Retries waiting " + shortDuration(x.retry.Caps.MaxDelay) + " or more are LOST without a journal."
 	case waiting.MayLose && longest.Notes&NoteWindow != 0:
 		text += " Waiting retries are LOST without a journal."
+	case waiting.MayLose && longest.successPath().has(ActRedeliver):
+		text += " Waiting retries are LOST without a journal."
+	case longest.successPath().has(ActRedeliver):
+		text += " Waiting retries are redelivered at once, without the attempts made here."
 	case waiting.MayLose:
 		text += " Waiting retries can be LOST."
 	case longest.successPath().has(ActStore):

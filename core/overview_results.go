@@ -123,6 +123,8 @@ func (x *explainer) stepWords(said saying, at class) []string {
 		words = append(words, x.actionWords(d.Step, &c, names.Delay(d.Step.Delay))...)
 	}
 	switch ending := Fate(path, len(path), PartyNobody, &c); {
+	case x.local(path):
+		words = append(words, x.localWords(path, names)...)
 	case ending == EndingLost:
 		words = append(words, "the message is LOST")
 	case ending == EndingKept && path.has(ActRelease):

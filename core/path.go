@@ -83,6 +83,8 @@ func (n *Names) step(b []byte, s *Step) []byte {
 		}
 	case ActHold:
 		b = append(append(append(b, "HOLD("...), n.delay(s)...), ')')
+	case ActRedeliver:
+		b = append(append(append(b, "REDELIVER("...), n.delay(s)...), ')')
 	case ActPublish:
 		b = n.copy(append(b, "PUBLISH("...), s)
 		if s.Delay > 0 {

@@ -24,13 +24,14 @@ type Route struct {
 	State    RouteState
 	Restarts bool // its plugin is restarted after a crash
 	Own      bool // it shares the subscription's endpoint, and so its plugin and broker
-	Store    bool // it is the journal's dead-letter store, so nothing is published
+	Store    bool // it is in the journal, so nothing is published: the dead-letter store, or stored local retries
+	Local    bool // the host delivers the message to its own subscription again, instead of a copy
 }
 
 // Case is the input to [Decide] for one delivery.
 type Case struct {
 	Source  Capabilities
-	Retry   Route // where copies go: RetryTo, or else the subscription's own address
+	Retry   Route // where retries go: a local route, RetryTo, or else the subscription's own address
 	Dead    Route // where dead letters go
 	Attempt Attempt
 	Outcome Outcome
@@ -57,12 +58,13 @@ const (
 	ActKeep                // keep unacked and retry the publish to To; ack on success, release at shutdown
 	ActPublish             // publish to To now; the destination delays delivery by Delay
 	ActPublishLater        // wait Delay, then publish to To
-	ActStore               // store the copy in the journal, due in Delay, or in its dead-letter store
+	ActStore               // store the copy or local retry in the journal, due in Delay, or in its dead-letter store
 	ActForget              // delete the journal row
 	ActForgetLater         // delete the journal row once the copy itself is settled; see JournalHeader
 	ActPark                // store a message that could not be published in the journal
 	ActLog                 // log Code at Level
 	ActStop                // shut down the host with the failure
+	ActRedeliver           // keep unacked, and run the handler again after Delay
 )
 
 // verdict reports whether a is a step after which the source's part is over.
@@ -131,6 +133,7 @@ const (
 	LogEarly             // L-EARLY: shutdown published waiting retries before they were due
 	LogReplay            // L-REPLAY: a replay of stored dead letters began, ended or was stopped
 	LogExpired           // L-EXPIRED: stored dead letters were deleted after their retention
+	LogCrash             // L-CRASH: the previous run crashed, or a message was found to cause that
 )
 
 // Step is one step of a plan.

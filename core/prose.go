@@ -101,6 +101,12 @@ func policyText(p *Policy, retry, dead *Route, d *Declared) string {
 	if p.Backoff {
 		words = append(words, "backoff up to "+shortDuration(d.LongestBackoff))
 	}
+	if retry.Local {
+		words = append(words, "local retries")
+	}
+	if d.KeepOrder {
+		words = append(words, "order kept per key")
+	}
 	if p.RetryTo || d.RetryTo {
 		words = append(words, "copies to "+routeName(retry, "a computed name"))
 	}
@@ -128,7 +134,10 @@ func policyText(p *Policy, retry, dead *Route, d *Declared) string {
 
 // routeName names a destination, or gives other where it has no name.
 func routeName(r *Route, other string) string {
-	if r.To.IsZero() {
+	switch {
+	case r.Local:
+		return "local"
+	case r.To.IsZero():
 		return other
 	}
 	return r.To.String()
@@ -169,6 +178,10 @@ func routeText(r *Route, other string) string {
 // counts says who counts the attempts.
 func (x *explainer) counts() string {
 	switch {
+	case x.retry.Local && x.retry.Store && (x.p.Local || x.s.Counts == CountNone):
+		return "the host, in the journal"
+	case x.retry.Local && x.p.Local:
+		return "the host, in memory"
 	case x.s.Recounts:
 		return "the source, in memory; the count may restart at 1 after a restart or reconnect"
 	case x.s.Counts == CountNative:
@@ -214,6 +227,10 @@ func (x *explainer) order(path Path) string {
 	}
 	ordered := x.s.Order != OrderNone
 	switch {
+	case x.local(path) && x.d.KeepOrder:
+		return "later ones of its key wait behind it"
+	case x.local(path):
+		return "later ones pass it"
 	case copied && own: // it never leaves the process, and need not wait behind what others send
 		return "the copy comes behind those under way"
 	case copied:

@@ -60,7 +60,7 @@ func wantsMore(path []Done, c *Case) bool {
 	for i := range path {
 		s := &path[i].Step
 		switch {
-		case s.To != TargetNone, s.Do == ActRequeue:
+		case s.To != TargetNone, s.Do == ActRequeue, s.Do == ActRedeliver:
 			return true
 		case s.Code == LogCapReject, s.Code == LogRefused:
 			return false

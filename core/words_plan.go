@@ -27,7 +27,7 @@ func (v *Action) UnmarshalText(text []byte) error { return unmarshalWord(v, text
 func (Action) vocabulary() (string, []string) {
 	return "action", []string{
 		"none", "no-run", "ack", "requeue", "reject", "release", "hold", "keep", "publish",
-		"publish-later", "store", "forget", "forget-later", "park", "log", "stop",
+		"publish-later", "store", "forget", "forget-later", "park", "log", "stop", "redeliver",
 	}
 }
 
@@ -71,7 +71,7 @@ func (LogCode) vocabulary() (string, []string) {
 		"none", "L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF",
 		"L-REPLY", "L-STREAM", "L-END", "L-LEN", "L-DECL", "L-ABND", "L-NACK", "L-HELD", "L-ERR",
 		"L-COPY", "L-DBL", "L-REF", "L-CHECK", "L-COUNT", "L-UNR", "L-JOURNAL", "L-FULL", "L-EARLY",
-		"L-REPLAY", "L-EXPIRED",
+		"L-REPLAY", "L-EXPIRED", "L-CRASH",
 	}
 }
 

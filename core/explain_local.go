@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+// localMechanism returns Overview.Retries for local retries.
+func (x *explainer) localMechanism() string {
+	text := "local, because the subscription has no address for copies"
+	if x.p.Local {
+		text = "local, as configured"
+	}
+	text += "; nothing is published, and the host counts attempts"
+	if x.d.KeepOrder {
+		text += "; at this instance, later messages of a key wait behind a failed one"
+	}
+	if x.d.HoldKey {
+		text += ", and behind its dead letter until that is replayed or deleted"
+	}
+	return text
+}
+
+// localWords describes the wait of a local retry and what follows it.
+func (x *explainer) localWords(path Path, names Names) (words []string) {
+	for _, d := range path {
+		if d.Step.Delay == 0 {
+			continue
+		}
+		wait := "wait " + names.Delay(d.Step.Delay)
+		if d.Step.Do == ActRedeliver && x.s.Ack != AckNone {
+			wait += " unacked"
+		}
+		words = append(words, wait)
+	}
+	return append(words, "run again")
+}
+
+// localJournalText returns Overview.Journal for local retries.
+func (x *explainer) localJournalText() string {
+	if x.retry.Store {
+		text := "Retries wait on disk, with no memory limit, and do not delay shutdown. If the journal fails, messages wait unacked."
+		if x.dead.Store {
+			text += " Dead letters are stored here; see longshore dlq."
+		}
+		return text
+	}
+	text := "Waiting retries take up the window, and intake stops when they fill it."
+	if x.s.Unsettled == UnsettledLost {
+		text += " Shutdown waits for them, and loses them at the drain limit."
+	}
+	if x.d.Journal {
+		return "This journal cannot store local retries. " + text
+	}
+	return "None. " + text + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package localretry defines what a journal must implement to keep local retries: failed
+// messages that return to their own subscription without being published. Package journal
+// implements it on SQLite.
+package localretry
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+// Store is an optional interface of a host.BatchJournal that is also a [dlq.Store]. It must
+// be safe for concurrent use. Arguments are valid only until a method returns, and the host
+// keeps the returned memory.
+//
+// The entries of one subscription with the same non-empty OrderKey form a line, in the order
+// they were added. An entry that is not first in its line is held: it is not due, whatever
+// its Due says.
+type Store interface {
+	// WriteLocal applies a batch atomically and durably. A batch that only removes or releases
+	// entries need not survive a power failure.
+	WriteLocal(ctx context.Context, b Batch) error
+	// ClaimLocal returns due entries, earliest first, and then any followers. An entry is not
+	// returned again until it is rescheduled or released, or the host that claimed it is gone.
+	ClaimLocal(ctx context.Context, c Claim) ([]Entry, error)
+	// LocalStats describes each subscription that has entries or held keys. The host calls it
+	// after every batch and once a second, so it must not scan the entries.
+	LocalStats(ctx context.Context) ([]Stats, error)
+	// HeldKeys calls each for every line of a subscription, with its length. A dead letter that
+	// holds the key counts as one entry.
+	HeldKeys(ctx context.Context, endpoint, subscription string, each func(key string, entries int)) error
+
+	// CrashMarks returns the marks that SetCrashMark has left.
+	CrashMarks(ctx context.Context) (map[string]int, error)
+	// SetCrashMark stores a count under a key, or deletes the key if the count is 0. The change
+	// must survive a crash of the process, but need not survive a power failure. The host uses
+	// marks to find a message that crashes it.
+	SetCrashMark(ctx context.Context, key string, count int) error
+}
+
+// Entry is a message that waits for its subscription's handler.
+type Entry struct {
+	ID           string // assigned by the store; never empty and never reused
+	Endpoint     string
+	Subscription string
+	Message      core.Message
+	Due          time.Time
+	// Key, if not empty, is the same for all redeliveries of the message.
+	Key string
+	// OrderKey, if not empty, names the entry's line. It can contain any bytes.
+	OrderKey string
+	Attempts uint64        // failed so far; 0 if the message has only waited in line
+	History  []dlq.Attempt // the known attempts, oldest first
+	State    []byte        // opaque host data, to be returned unchanged
+}
+
+// Batch is a group of writes. An ID that does not exist is ignored.
+type Batch struct {
+	// Add inserts entries in order, except those whose non-empty Key is already stored.
+	Add []Entry
+	// Reschedule sets Due, Attempts, History and State by ID, and ends the claim. The entries
+	// are complete, and keep their places in line.
+	Reschedule []Entry
+	// Release ends claims without changing the entries.
+	Release []string
+	// Remove deletes entries. The next one in each line becomes due at its own Due.
+	Remove []string
+	// DeadLetters are applied before Add.
+	DeadLetters []DeadLetter
+}
+
+// DeadLetter inserts a dead letter, unless its non-empty Key is already stored.
+type DeadLetter struct {
+	dlq.Letter
+	// Replaces, if not empty, is the ID of an entry to remove.
+	Replaces string
+	// HoldKey, if not empty, is the OrderKey of a line. The letter is first in that line until it
+	// is deleted, by a successful replay or otherwise.
+	HoldKey string
+}
+
+// Claim selects the entries for [Store.ClaimLocal].
+type Claim struct {
+	Endpoint     string
+	Subscription string
+	Now          time.Time
+	// Messages is the most due entries to return.
+	Messages int
+	// Followers is the most held entries to return as well, so that a long line does not take
+	// one transaction for each message. They directly follow a returned entry in its line, and
+	// are in order. A store may return none.
+	Followers int
+	// Bytes ends the claim after the entry whose message reaches that total.
+	Bytes int64
+}
+
+// Stats describes the entries of one subscription.
+type Stats struct {
+	Endpoint     string
+	Subscription string
+	Waiting      int // all entries, including claimed and held ones
+	Held         int // entries that are not first in their line
+	HeldKeys     int // lines, including those with only a dead letter
+	// NextDue is the earliest time at which ClaimLocal returns an entry, or zero if there is none.
+	NextDue time.Time
+}
