@@ -20,15 +20,16 @@ type Health struct {
 	// Since is when State last changed.
 	Since time.Time `json:"since"`
 	// Reason is the error that prevented startup or caused or accompanied shutdown,
-	// if any. While the host serves, it reports a failing journal or full waiting limits.
+	// if any. While the host serves, it reports a failing journal, or waiting retries that
+	// have filled the memory or a window.
 	Reason string `json:"reason,omitempty"`
 	// Waiting is the number of delayed retries and delayed publishes that the host holds.
 	Waiting int `json:"waiting"`
 	// Parked is the number of messages in a [BatchJournal] whose publish failed and will be
 	// tried again.
 	Parked int `json:"parked,omitempty"`
-	// Orphaned is the number of messages in a [BatchJournal] for endpoints that are not
-	// configured or are permanently lost.
+	// Orphaned is the number of messages in a [BatchJournal] for endpoints or subscriptions that
+	// are not configured or are permanently lost.
 	Orphaned int `json:"orphaned,omitempty"`
 	// Endpoints lists the endpoints in registration order. It is empty until Run is
 	// called.
@@ -119,6 +120,12 @@ type SubscriptionHealth struct {
 	Hooks int `json:"hooks"`
 	// Paused reports [Subscription.Paused], even if another State takes precedence.
 	Paused bool `json:"paused,omitempty"`
+	// LocalRetries counts the messages that wait for a local retry, in the journal or in memory.
+	LocalRetries int `json:"local_retries,omitempty"`
+	// HeldKeys counts the keys that wait for a retry or a dead letter under [KeepOrder], and
+	// Held the later messages of those keys.
+	HeldKeys int `json:"held_keys,omitempty"`
+	Held     int `json:"held,omitempty"`
 }
 
 // SubscriptionState is the status of a subscription.
@@ -155,7 +162,7 @@ const (
 type Counters struct {
 	Received     uint64 `json:"received"`
 	Acked        uint64 `json:"acked"`
-	Retried      uint64 `json:"retried"`       // requeued, republished, or stored in a BatchJournal
+	Retried      uint64 `json:"retried"`       // requeued, republished, retried locally, or stored in a BatchJournal
 	Dropped      uint64 `json:"dropped"`       // discarded without a dead letter, including lost messages
 	DeadLettered uint64 `json:"dead_lettered"` // published as a dead letter
 	Parked       uint64 `json:"parked"`        // kept by the journal

@@ -24,7 +24,7 @@ func (h *Host) Health() Health {
 	switch {
 	case r != nil:
 		now.Ready = now.State == StateServing && r.ready()
-		retries := r.retries.Status()
+		retries := r.retryStatus()
 		now.Waiting, now.Parked, now.Orphaned = retries.Waiting, retries.Parked, retries.Orphaned
 		if now.State == StateServing {
 			now.Reason = r.retryProblem(retries)
@@ -48,6 +48,9 @@ func (r *run) retryProblem(status retry.Status) string {
 	for _, s := range r.subs {
 		if r.retries.Full(r.retries.Origin(s.on.endpoint.name, s.sub.name)) {
 			return fmt.Sprintf("subscription %s: %v", s.sub.name, retry.ErrFull)
+		}
+		if s.consumer.Waiting().Full {
+			return fmt.Sprintf("subscription %s: %s", s.sub.name, dispatch.WindowFull)
 		}
 	}
 	return ""
@@ -211,10 +214,11 @@ func (a *attached) health(host Health) EndpointHealth {
 
 // health returns the subscription's health, given the endpoint's and the host's.
 func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) SubscriptionHealth {
-	consumer, lost := s.consumer.State(), s.lostFor()
+	consumer, waiting, lost := s.consumer.State(), s.consumer.Waiting(), s.lostFor()
 	out := SubscriptionHealth{
 		Name: s.sub.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
 		Since: latest(consumer.Since, on.Since, host.Since), Paused: consumer.Paused,
+		LocalRetries: waiting.Retries, HeldKeys: waiting.HeldKeys, Held: waiting.Held,
 	}
 	if s.hooks != nil {
 		if s.consumer.State().Reporting { // read after the counters, so that no call goes unseen
@@ -249,6 +253,9 @@ func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) 
 		out.State, out.Reason = SubscriptionTripped, "its circuit breaker is "+consumer.Circuit.String()
 	case consumer.CaughtUp:
 		out.State = SubscriptionCaughtUp
+	}
+	if out.State == SubscriptionOpen && waiting.Full {
+		out.Reason = dispatch.WindowFull
 	}
 	if out.State == SubscriptionOpen && consumer.Unacked > 0 {
 		out.Reason = fmt.Sprintf("messages left unacked since the subscription opened: %d; the broker may stop delivering; "+

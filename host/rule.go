@@ -48,6 +48,7 @@ type ruleSet struct {
 	publishes   []core.Destination
 	forwardRules
 	dispatchRules
+	localRules
 	afterSettle  func(context.Context, Settled)
 	finalFailure func(context.Context, Failure)
 	contentType  string // assumed of messages that name none

@@ -50,8 +50,8 @@ func Workers(n int) Rule {
 
 // ByKey handles messages with the same key one at a time, in arrival order, while
 // other [Workers] handle other keys. The key is the last value of the partition-key
-// header. Messages without a key are unordered. A message retried as a copy arrives
-// after newer messages with the same key.
+// header. Messages without a key are unordered. Newer messages of a key overtake one
+// that waits for a retry, unless [KeepOrder] is set.
 func ByKey() Rule {
 	return Rule{"ByKey", caller(), func(s *ruleSet) *problem {
 		s.key, s.header = nil, headerKey
@@ -156,7 +156,7 @@ const maxOutcomes = 10_000
 // idleKeys warns of keys that have no effect.
 func (s *subscribed) idleKeys() []Finding {
 	rules := s.rules()
-	if !rules.keyed() || rules.workers > 1 {
+	if !rules.keyed() || rules.workers > 1 || rules.keepOrder {
 		return nil
 	}
 	f := s.at()

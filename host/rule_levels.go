@@ -5,6 +5,10 @@ package host
 // contradictions are pairs of rules that exclude each other.
 var contradictions = [...]struct{ a, b, fix string }{
 	{"RetryTo", "RetryToFunc", "keep one of them"},
+	{"LocalRetries", "RetryTo", "keep one of them: local retries publish nothing"},
+	{"LocalRetries", "RetryToFunc", "keep one of them: local retries publish nothing"},
+	{"KeepOrder", "RetryTo", "keep one of them: order is kept with local retries, which publish nothing"},
+	{"KeepOrder", "RetryToFunc", "keep one of them: order is kept with local retries, which publish nothing"},
 	{"DeadLetterTo", "StoreDeadLetters", "keep one of them"},
 	{"ByKey", "ByKeyFunc", "keep one of them"},
 }

@@ -12,7 +12,9 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/replay"
 	"github.com/longshore-go/longshore/host/internal/retry"
@@ -29,6 +31,8 @@ type run struct {
 	subs      []*subscribed
 	clock     *clock.Clock
 	retries   *retry.Scheduler
+	local     *local.Feeder // nil, like crashes, unless the journal keeps local retries
+	crashes   *crash.Guard
 	replays   *replay.Replayer
 	stored    storedRoutes // destinations of journal rows
 	warnings  []Finding    // found at startup
@@ -148,7 +152,7 @@ func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
 // ready reports whether everything serves.
 func (r *run) ready() bool {
-	if r.state.Load() != stateServing || r.retries.Status().Err != nil {
+	if r.state.Load() != stateServing || r.retries.Status().Err != nil || r.local.Status().Err != nil {
 		return false
 	}
 	for _, a := range r.endpoints {
@@ -260,7 +264,7 @@ func (r *run) progress(ctx context.Context) progress {
 
 // look takes one snapshot of the sources' progress.
 func (r *run) look() progress {
-	busy := r.retries.Busy() || r.replays.Busy()
+	busy := r.retries.Busy() || r.local.Status().Busy || r.replays.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
 		ended := state.Ended && state.Fault == nil || s.isGone()

@@ -41,7 +41,7 @@ func (r *run) stop(cause error) error {
 	r.state.Store(stateStopping)
 	r.host.enter(StateStopping, cause)
 	attrs := []any{"limit", r.shownLimit()}
-	if n := r.retries.Status().Waiting; n > 0 {
+	if n := r.retryStatus().Waiting; n > 0 {
 		attrs = append(attrs, "waiting_retries", n)
 	}
 	r.log.Info("host is shutting down", attrs...)
@@ -50,6 +50,7 @@ func (r *run) stop(cause error) error {
 	told := r.logShutdownProgress()
 	var lost abandoned
 	r.replays.Stop()
+	r.local.Stop()
 	r.retries.Stop(ctx)
 	for _, s := range r.subs {
 		s.ended.Store(s.over())
@@ -117,6 +118,8 @@ func (r *run) close(drain context.Context, lost *abandoned) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, closeLimitLate))
 	defer cancel()
 	r.replays.Close(ctx)
+	r.local.Close(ctx)
+	r.crashes.Close(ctx)
 	r.eachSubscription(func(s *subscribed) {
 		s.sub.pausing.end()
 		if err := s.consumer.Close(ctx); err != nil {

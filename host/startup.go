@@ -12,9 +12,11 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
@@ -55,6 +57,7 @@ func (r *run) start(ctx context.Context) error {
 		s.consumer.Grant()
 	}
 	r.log.Info("host is ready", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
+	r.local.Start()
 	r.replays = r.startReplays()
 	return nil
 }
@@ -104,6 +107,9 @@ func (r *run) build() {
 		Logger: o.logger, Clock: r.clock, Outboxes: r.outbox, PublishTimeout: o.publishLimit,
 		Messages: o.waitMessages, Bytes: o.waitBytes, Store: r.newStore(), Route: r.routeOf,
 	})
+	if store := r.localStore(); store != nil {
+		r.local, r.crashes = local.NewFeeder(store, o.logger), crash.NewGuard(store, o.logger)
+	}
 	for _, a := range r.endpoints {
 		a.opened = make(chan error, 1)
 		a.requests.room.messages, a.requests.room.bytes = maxRequests, maxRequestBytes
@@ -122,7 +128,7 @@ func (r *run) build() {
 
 // consumerOptions describe the subscription to the engine.
 func (s *subscribed) consumerOptions() engine.Options {
-	r, rules := s.on.run, s.rules()
+	r, rules, at := s.on.run, s.rules(), s.on.endpoint.To(s.sub.name)
 	o := engine.Options{
 		Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Clock: r.clock,
 		Window: s.credit(), Broken: s.on.broken, Changed: r.nudge,
@@ -131,11 +137,12 @@ func (s *subscribed) consumerOptions() engine.Options {
 	o.Config = dispatch.Config{
 		Handle: s.sub.handled.runs.handle, Exited: s.sub.handled.runs.exited, Batch: s.sub.handled.runs.batch(),
 		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pace(), Rate: float64(rules.limit),
-		SnoozeLimit: rules.snoozes, SnoozeTotal: rules.snoozedIn,
+		SnoozeLimit: rules.snoozes, SnoozeTotal: rules.snoozedIn, KeepOrder: rules.keepOrder,
 	}
 	o.Options = settlement.Options{
 		Policy: s.policy, RetryTo: s.retry, Dead: s.dead, Causes: s.causes, Collect: rules.collect,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.placeOf("MaxElapsed")),
+		Local: r.local.Queue(at, rules.keepOrder, rules.holdKey), Crashes: r.crashes.Watch(at), HoldKey: rules.holdKey,
 		Outboxes: r.outbox, Retries: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Err: err})
@@ -217,8 +224,14 @@ func (a *attached) openFindings(err error) []Finding {
 	return found
 }
 
-// restore takes over the copies that previous runs left in the journal.
+// restore takes over what previous runs left in the journal.
 func (r *run) restore(ctx context.Context) error {
+	if err := r.local.Load(ctx); err != nil {
+		return err
+	}
+	if err := r.crashes.Load(ctx); err != nil {
+		return err
+	}
 	if store := r.retries.Store(); store != nil {
 		return store.Load(ctx, r.retries)
 	}

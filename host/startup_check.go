@@ -51,6 +51,7 @@ func (s *subscribed) route() bool {
 		RetryTo:     rules.redirects(),
 		Backoff:     rules.backoff.given(),
 		Elapsed:     rules.maxElapsed > 0,
+		Local:       rules.local,
 	}
 	_, batched := s.on.run.opts.journal.(BatchJournal)
 	s.declared = core.Declared{
@@ -67,6 +68,8 @@ func (s *subscribed) route() bool {
 		BatchJournal:   batched,
 		Workers:        rules.workers,
 		ByKey:          rules.keyed(),
+		KeepOrder:      rules.keepOrder,
+		HoldKey:        rules.holdKey,
 		Batch:          s.sub.handled.most,
 	}
 	if !s.sub.handled.idle { // else nobody says it
@@ -87,7 +90,7 @@ func (s *subscribed) route() bool {
 			Caps:  convert.ToPublishing(s.on.spec.GetPublishing()),
 			State: core.RouteOpen, Restarts: s.on.restarts(), Own: true,
 		}
-	case !own.IsZero():
+	case !own.IsZero() && !rules.local:
 		s.retry = to(own, transportpb.Purpose_PURPOSE_RETRY)
 	}
 	for _, d := range rules.publishes {
@@ -115,6 +118,9 @@ func (s *subscribed) route() bool {
 	}
 	if rules.store {
 		s.dead = settlement.StoreRoute()
+	}
+	if s.retriesLocally() {
+		s.retry = settlement.LocalRoute(s.on.run.localStore() != nil)
 	}
 	return known
 }
@@ -146,7 +152,7 @@ func (s *subscribed) checkPolicy(profiles []core.Capabilities, known []Finding) 
 		return []Finding{f}
 	}
 	retry := s.retry
-	if !s.rules().redirects() && !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Address != "" }) {
+	if !retry.Local && !s.rules().redirects() && !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Address != "" }) {
 		retry = core.Route{} // an own address that Inspect promised is not there any more
 	}
 	var found []Finding

@@ -122,7 +122,7 @@ func (r *run) checkCounts() (found []Finding) {
 		n, limit := come[s], s.rules().maxAttempts
 		native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
 		// Capabilities do not say that a file group continues from the count header.
-		if n == 0 || limit <= 1 || limit > n || native && s.on.plugin() != "file" {
+		if n == 0 || limit <= 1 || limit > n || native && (s.on.plugin() != "file" || s.rules().local) {
 			continue
 		}
 		f := s.at()

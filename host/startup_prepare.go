@@ -114,7 +114,7 @@ func (s *subscribed) assemble() []Finding {
 	for i := range found {
 		found[i].Endpoint, found[i].Subscription = f.Endpoint, f.Subscription
 	}
-	found = append(found, s.idleKeys()...)
+	found = slices.Concat(found, s.idleKeys(), s.orderFindings())
 	var err error
 	if s.options, err = encodeSettings(s.sub.options); err != nil {
 		f.Option, f.Message, f.Err = "options", err.Error(), err
@@ -328,7 +328,7 @@ func (u destinationUser) finding(a *attached, to core.Destination, f *transportp
 func (r *run) addOwnAddresses() bool {
 	any := false
 	for _, s := range r.subs {
-		if own := s.own(); !own.IsZero() && !s.rules().redirects() {
+		if own := s.own(); !own.IsZero() && !s.rules().redirects() && !s.rules().local {
 			r.want(destinationUser{s, "RetryTo", s.sub.place}, own, transportpb.Purpose_PURPOSE_RETRY)
 			any = true
 		}

@@ -91,21 +91,17 @@ func (s *subscribed) resolve(d core.Destination) core.Destination {
 	return d
 }
 
-// registration is the subscription as its plugin sees it.
+// registration is the subscription as its plugin sees it. Under local retries it has no policy,
+// because the transport takes no part in retrying.
 func (s *subscribed) registration() *transportpb.Registration {
-	rules := s.rules()
-	return &transportpb.Registration{
-		Id:         s.id,
-		Name:       s.sub.name,
-		Options:    s.options,
-		Attempts:   rules.maxAttempts,
-		DeadLetter: s.deadLetterName(),
-		RetryTo:    s.asSeen(rules.retryTo),
-		Backoff:    int64(rules.backoff.longest),
-		Elapsed:    int64(rules.maxElapsed),
-		Batch:      s.sub.handled.as == "HandleBatch",
-		Decoded:    s.sub.handled.decoded,
+	r := &transportpb.Registration{
+		Id: s.id, Name: s.sub.name, Options: s.options, Batch: s.sub.handled.as == "HandleBatch", Decoded: s.sub.handled.decoded,
 	}
+	if rules := s.rules(); !rules.local {
+		r.Attempts, r.DeadLetter, r.RetryTo = rules.maxAttempts, s.deadLetterName(), s.asSeen(rules.retryTo)
+		r.Backoff, r.Elapsed = int64(rules.backoff.longest), int64(rules.maxElapsed)
+	}
+	return r
 }
 
 // asSeen writes a destination as "name", or "name@endpoint" on another

@@ -66,7 +66,7 @@ func (w *worker) gather() bool {
 			continue
 		}
 		d.gathering = b
-		if len(b.members) < d.c.Batch.Max && w.addToBatch() {
+		if len(b.members) < d.c.Batch.Max && w.addToBatch() && w.leave == nil {
 			continue
 		}
 		d.resize()
@@ -74,7 +74,7 @@ func (w *worker) gather() bool {
 		case len(b.members) == 0:
 			d.gathering = nil
 			d.queue.release(&w.keys)
-		case wait > 0 || d.suspended():
+		case w.leave == nil && (wait > 0 || d.suspended()): // an isolated message runs at once
 			w.awaitMore(wait)
 		default:
 			d.gathering = nil
@@ -113,6 +113,11 @@ func (w *worker) addToBatch() (took bool) {
 	case !joins:
 	case d.discard(w.job): // a sweep missed it
 		w.s.Suspend()
+		if w.leave != nil {
+			d.mu.Unlock()
+			w.endIsolation()
+			d.mu.Lock()
+		}
 	default:
 		if b.members = append(b.members, member{w.job, w.s}); len(b.members) == 1 {
 			b.since = time.Now()
@@ -168,6 +173,7 @@ func (w *worker) handleBatch() {
 }
 
 func (w *worker) settleBatch() {
+	w.endIsolation()
 	d, b := w.d, &w.batch
 	for i, m := range b.members {
 		r := &b.results[i]

@@ -35,6 +35,9 @@ type Config struct {
 	Key func(m *core.Message) (string, error)
 	// KeyHeader, if set, takes the key from a header without allocating.
 	KeyHeader string
+	// KeepOrder holds a key until its delivery is settled, and through snoozes and retries.
+	KeepOrder bool
+
 	// Pace, if set, is asked before each delivery, unlocked. It returns 0 to allow one, or
 	// how long to wait before asking again.
 	Pace    func(now time.Time) time.Duration
@@ -59,7 +62,11 @@ type Dispatcher struct {
 	gathering *batch // only one batch gathers at a time, so that batches fill up
 	workers   pool
 
+	retrying   int // local retries in snoozed
+	fullLogged time.Time
+
 	paused  bool
+	halted  bool
 	limiter limiter
 	breaker breaker
 	auto    AutoWindow // zero if the window is fixed
@@ -85,6 +92,7 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.limiter.alarm.Fire, d.breaker.alarm.Fire = d.endThrottle, d.halfOpen
+	executor.Dispatcher = d
 	if c.Circuit != nil {
 		executor.OnResult = d.onResult
 	}
@@ -136,7 +144,7 @@ func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
 	}
 	d.queue.removeFunc(discard)
 	d.sweepSnoozed(discard)
-	if d.gathering != nil && d.gathering.removeFunc(discard) {
+	if d.gathering != nil && d.gathering.removeFunc(discard) || d.c.KeepOrder {
 		d.Wake()
 	}
 }
@@ -179,7 +187,7 @@ func (d *Dispatcher) suspended() bool {
 	if phase := d.executor.Phase(); phase != settlement.Running {
 		return phase >= settlement.Cancelled
 	}
-	return d.paused || d.breaker.state == CircuitOpen || d.executor.Source.Seeking()
+	return d.paused || d.halted || d.breaker.state == CircuitOpen || d.executor.Source.Seeking()
 }
 
 // blocked reports whether no delivery may be taken from the queue.
@@ -194,10 +202,24 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *heldKeys) (job, bool) 
 		return job{}, false
 	}
 	j, ok := d.queue.pop(keys)
-	if ok {
+	for ok && d.c.KeepOrder && j.item.Local != nil && !j.holdsKey && d.discard(j) { // its line has stopped
+		d.queue.release(keys)
+		j, ok = d.queue.pop(keys)
+	}
+	if !ok {
+		return j, false
+	}
+	s.Begin(j.item)
+	if s.Key = ""; j.key != nil {
+		s.Key, s.HoldsKey = j.key.name, d.c.KeepOrder
+	}
+	if s.HoldsKey {
+		d.queue.pin(keys)
+		j.held = j.item.Local == nil && !j.holdsKey && d.executor.Held(s.Key)
+	}
+	if !j.held {
 		d.limiter.permits = max(d.limiter.permits-1, 0)
-		s.Begin(j.item)
 		d.breaker.startProbe(s)
 	}
-	return j, ok
+	return j, true
 }

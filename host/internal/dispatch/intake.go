@@ -50,6 +50,8 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	for i, item := range items {
 		j := job{item: item}
 		switch {
+		case item.Local != nil && item.Local.Line != nil:
+			j.key = keyFor(&in.queue, item.Local.Line.Key)
 		case in.c.KeyHeader == "" && in.c.Key == nil, item.Delivery().Undecodable != nil:
 		case in.c.KeyHeader != "":
 			name, _ := item.Delivery().Message.Headers.Get(in.c.KeyHeader)
@@ -59,7 +61,11 @@ func (in *intake) Enqueue(items []*stream.Item) {
 		default:
 			j.key = keyFor(&in.queue, in.keys[i].name)
 		}
-		in.queue.arrived.push(j)
+		if item.Past != nil {
+			in.queue.pushDue(j)
+		} else {
+			in.queue.arrived.push(j)
+		}
 	}
 	clear(in.keys)
 	in.keys = in.keys[:0]

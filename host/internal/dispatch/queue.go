@@ -20,6 +20,10 @@ type job struct {
 	item  *stream.Item
 	key   *key      // nil if it has none
 	extra *jobExtra // nil for most jobs
+	// holdsKey means that the job has run before and kept its key, under Config.KeepOrder.
+	holdsKey bool
+	// held means that the job goes to the journal unhandled, behind an earlier one of its key.
+	held bool
 }
 
 type jobExtra struct {
@@ -51,19 +55,44 @@ func (h *heldKeys) hasBacklog() bool {
 	return len(h.keys) > 0 && h.keys[len(h.keys)-1].backlog.len() > 0
 }
 
-// queue hands out jobs in arrival order, skipping those whose key another worker holds.
+// queue hands out jobs in arrival order, skipping those whose key is held elsewhere. Due
+// retries take turns with new arrivals.
 type queue struct {
 	arrived  fifo[job]
+	due      fifo[job]
+	dueNext  bool
+	stored   int        // jobs in due that come from the journal
+	pinned   heldKeys   // stands in as the holder of keys that outlast their worker
 	freed    fifo[*key] // released keys with a backlog
 	keys     map[string]*key
 	idleKeys int
 	backlog  int // jobs in the keys' backlogs
 }
 
-func (q *queue) len() int { return q.arrived.len() + q.backlog }
+func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.backlog }
 
 // ready reports whether pop may find a job.
-func (q *queue) ready() bool { return q.arrived.len() > 0 || q.freed.len() > 0 }
+func (q *queue) ready() bool { return q.arrived.len() > 0 || q.due.len() > 0 || q.freed.len() > 0 }
+
+// pushDue queues a retry.
+func (q *queue) pushDue(j job) {
+	if q.due.push(j); j.item.Local != nil {
+		q.stored++
+	}
+}
+
+// next takes a job from arrived or due, which must not both be empty.
+func (q *queue) next() job {
+	if q.due.len() == 0 || !q.dueNext && q.arrived.len() > 0 {
+		q.dueNext = true
+		return q.arrived.pop()
+	}
+	j := q.due.pop()
+	if q.dueNext = false; j.item.Local != nil {
+		q.stored--
+	}
+	return j
+}
 
 // pop returns the next job for a worker and adds its key to the worker's.
 func (q *queue) pop(h *heldKeys) (job, bool) {
@@ -80,10 +109,10 @@ func (q *queue) pop(h *heldKeys) (job, bool) {
 		k.refs--
 		return k.backlog.pop(), true
 	}
-	for q.arrived.len() > 0 {
-		j := q.arrived.pop()
+	for q.arrived.len() > 0 || q.due.len() > 0 {
+		j := q.next()
 		switch k := j.key; {
-		case k == nil:
+		case k == nil, j.holdsKey:
 		case k.holder == nil:
 			k.holder, h.keys = h, append(h.keys, k) // takes over the job's reference
 		case k.holder == h:
@@ -101,13 +130,35 @@ func (q *queue) pop(h *heldKeys) (job, bool) {
 // release frees a worker's keys.
 func (q *queue) release(h *heldKeys) {
 	for i, k := range h.keys {
-		if k.holder, h.keys[i] = nil, nil; k.backlog.len() > 0 {
-			q.freed.push(k)
-		} else {
-			q.unref(k)
-		}
+		q.free(k)
+		h.keys[i] = nil
 	}
 	h.keys = h.keys[:0]
+}
+
+// pin takes a worker's keys from it. They stay held until free.
+func (q *queue) pin(h *heldKeys) {
+	for i, k := range h.keys {
+		k.holder, h.keys[i] = &q.pinned, nil
+	}
+	h.keys = h.keys[:0]
+}
+
+func (q *queue) free(k *key) {
+	if k.holder = nil; k.backlog.len() > 0 {
+		q.freed.push(k)
+	} else {
+		q.unref(k)
+	}
+}
+
+// drop gives up the key of a job that will not run.
+func (q *queue) drop(j job) {
+	if j.holdsKey {
+		q.free(j.key)
+	} else {
+		q.unref(j.key)
+	}
 }
 
 func (q *queue) removeFunc(match func(job) bool) {
@@ -115,10 +166,18 @@ func (q *queue) removeFunc(match func(job) bool) {
 		if !match(j) {
 			return false
 		}
-		q.unref(j.key)
+		q.drop(j)
 		return true
 	}
 	q.arrived.removeFunc(remove)
+	q.due.removeFunc(func(j job) bool {
+		stored := j.item.Local != nil
+		removed := remove(j)
+		if removed && stored {
+			q.stored--
+		}
+		return removed
+	})
 	if q.backlog == 0 {
 		return
 	}

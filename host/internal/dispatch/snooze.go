@@ -12,9 +12,11 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
-// snooze is a delivery that runs again later. It keeps its credit but not its key.
+// snooze is a delivery that runs again later. It keeps its credit, and under Config.KeepOrder
+// its key.
 type snooze struct {
 	job   job
+	retry bool // it is a local retry, which counts as an attempt
 	alarm clock.Alarm
 }
 
@@ -37,22 +39,32 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 	j.extra.snoozedFor += delay
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s.Suspend(); d.discard(j) {
-		return true
-	}
-	j.item.Isolate()
-	if j.key != nil {
+	if j.holdsKey, s.HoldsKey = s.HoldsKey, false; j.key != nil && !j.holdsKey {
 		j.key.refs++
 	}
-	if delay == 0 {
-		d.requeue(j)
-		return true
-	}
-	z := &snooze{job: j}
-	z.alarm.Fire = func() { d.endSnooze(z) }
-	d.snoozed[z] = struct{}{}
-	d.executor.Clock.Set(&z.alarm, time.Now().Add(delay))
+	s.Suspend()
+	d.postpone(j, delay, false)
 	return true
+}
+
+// postpone queues a job again after a delay.
+func (d *Dispatcher) postpone(j job, delay time.Duration, retry bool) {
+	if d.discard(j) {
+		d.queue.drop(j)
+		d.Wake()
+		return
+	}
+	j.item.Isolate()
+	z := &snooze{job: j, retry: retry}
+	if delay == 0 {
+		d.requeue(z)
+		return
+	}
+	z.alarm.Fire = func() { d.endSnooze(z) }
+	if d.snoozed[z] = struct{}{}; retry {
+		d.retrying++
+	}
+	d.executor.Clock.Set(&z.alarm, time.Now().Add(delay))
 }
 
 func (d *Dispatcher) maySnooze(j job, delay time.Duration) bool {
@@ -68,22 +80,32 @@ func (d *Dispatcher) endSnooze(z *snooze) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, ok := d.snoozed[z]; ok {
-		delete(d.snoozed, z)
-		d.requeue(z.job)
+		d.forget(z)
+		d.requeue(z)
 	}
 }
 
-func (d *Dispatcher) requeue(j job) {
-	d.queue.arrived.push(j)
+func (d *Dispatcher) requeue(z *snooze) {
+	if z.retry {
+		d.queue.pushDue(z.job)
+	} else {
+		d.queue.arrived.push(z.job)
+	}
 	d.Wake()
+}
+
+func (d *Dispatcher) forget(z *snooze) {
+	if delete(d.snoozed, z); z.retry {
+		d.retrying--
+	}
 }
 
 func (d *Dispatcher) sweepSnoozed(match func(job) bool) {
 	for z := range d.snoozed {
 		if match(z.job) {
-			delete(d.snoozed, z)
+			d.forget(z)
 			d.executor.Clock.Unset(&z.alarm)
-			d.queue.unref(z.job.key)
+			d.queue.drop(z.job)
 		}
 	}
 }

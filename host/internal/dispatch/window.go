@@ -57,7 +57,7 @@ func (d *Dispatcher) resize() {
 		return
 	}
 	source := d.executor.Source
-	waiting := source.Unsettled() - d.queue.arrived.len() - d.pace.running
+	waiting := source.Unsettled() - d.queue.arrived.len() - d.queue.stored - d.pace.running
 	if d.gathering != nil {
 		waiting -= len(d.gathering.members)
 	}

@@ -23,6 +23,7 @@ type worker struct {
 	batch batch
 	call  userCall
 	watch stopwatch
+	leave func() // ends the isolation of a message that may crash the host
 }
 
 // userCall says which user code a worker is in, in case that calls runtime.Goexit.
@@ -50,6 +51,12 @@ func (w *worker) run() {
 		return
 	}
 	for w.next() {
+		if w.job.held {
+			if !w.s.Hold() {
+				w.s = w.d.executor.Get()
+			}
+			continue
+		}
 		var result settlement.HandlerResult
 		if w.open() {
 			w.call = callSingle
@@ -93,14 +100,26 @@ func (w *worker) sleep() {
 }
 
 // open prepares the current delivery and reports whether its handler may run.
-func (w *worker) open() bool {
+func (w *worker) open() (run bool) {
 	if x := w.job.extra; x != nil {
 		w.s.Delivery.KeyErr, w.s.Delivery.Snoozes = x.keyErr, x.snoozes
 	}
-	return w.s.Open()
+	if w.s.Open() {
+		w.leave, run = w.s.Isolate()
+	}
+	return run
+}
+
+// endIsolation must be called without the lock.
+func (w *worker) endIsolation() {
+	if w.leave != nil {
+		w.leave()
+		w.leave = nil
+	}
 }
 
 func (w *worker) settle(r *settlement.HandlerResult) {
+	w.endIsolation()
 	if r.Snooze && w.d.snooze(w.job, w.s, *r) {
 		return
 	}

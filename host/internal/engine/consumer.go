@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
@@ -91,6 +92,9 @@ func NewConsumer(o Options) *Consumer {
 	})
 	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Origin: origin}, o.Options)
 	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
+	if o.Local != nil {
+		o.Local.Target = local.Target{Injector: c.NewInjector(), Capacity: o.Concurrency(), Queued: c.queuedRetries}
+	}
 	return c
 }
 
@@ -154,7 +158,9 @@ func (c *Consumer) Fence(ctx context.Context) error { return c.source.Fence(ctx)
 func (c *Consumer) Counters() settlement.Counters {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.executor.Counters()
+	counters := c.executor.Counters()
+	counters.Waiting += uint64(c.dispatcher.Retrying())
+	return counters
 }
 
 // State returns a snapshot.

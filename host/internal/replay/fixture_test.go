@@ -108,7 +108,7 @@ func (f *fixture) Enqueue(items []*stream.Item) {
 			continue
 		}
 		if o != succeeds {
-			item.Local.Failure = &dlq.Letter{Error: "still broken"}
+			item.Local.Letter = &dlq.Letter{Error: "still broken"}
 		}
 		item.Settle(frame.VerdictRun{Kind: o.verdict, Delay: o.delay})
 		item.Recycle()

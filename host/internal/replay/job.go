@@ -203,7 +203,7 @@ func (j *job) start(m *message) {
 // apply takes the result of one attempt. A message without one stays pending.
 func (j *job) apply(m *message) {
 	j.inFlight--
-	verdict, failure := m.local.Verdict, m.local.Failure
+	verdict, failure := m.local.Verdict, m.local.Letter
 	if failure != nil {
 		m.Error, m.ErrorType, m.Stack = failure.Error, failure.ErrorType, failure.Stack
 		m.History = settlement.AppendAttempt(m.History, dlq.Attempt{Number: uint64(m.attempt), Time: failure.Time, Error: m.Error, Replay: j.ID})

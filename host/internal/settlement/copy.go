@@ -50,14 +50,14 @@ func newCopy(s *Settlement, step *core.Step, firstFailure time.Time) *retry.Reco
 		r.Out.DedupID = e.ids.next(e.Origin, &s.Delivery, step.To)
 	}
 	if e.o.Retries.Offloads() {
-		r.Key = journalKey(s, r)
+		r.Key = journalKey(s, r.Destination(), r.Out.Message.Payload)
 	}
 	return r
 }
 
 // journalKey returns retry.Record.Key, or "" if a redelivery cannot be recognised. It
 // covers the payload because a replaced stream can reuse identities.
-func journalKey(s *Settlement, r *retry.Record) string {
+func journalKey(s *Settlement, to core.Destination, payload []byte) string {
 	var identity string
 	switch {
 	case s.ticket != nil:
@@ -68,8 +68,8 @@ func journalKey(s *Settlement, r *retry.Record) string {
 		return ""
 	}
 	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", r.Origin.Endpoint, r.Origin.Subscription, identity, r.Destination(), s.Delivery.Attempt.Copies) // hashes do not fail
-	h.Write(r.Out.Message.Payload)
+	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", s.e.Origin.Endpoint, s.e.Origin.Subscription, identity, to, s.Delivery.Attempt.Copies) // hashes do not fail
+	h.Write(payload)
 	// Identities tend to ascend, so starting with one keeps a batch's keys on few index pages.
 	return fmt.Sprintf("%.32x-%.12x", identity, h.Sum(nil))
 }

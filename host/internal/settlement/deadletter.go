@@ -38,35 +38,44 @@ func AppendAttempt(history []dlq.Attempt, a dlq.Attempt) []dlq.Attempt {
 	return slices.Delete(history, 1, 1+max(len(history)-maxAttempts, 0))
 }
 
-// noteFailure remembers a failed attempt for the dead-letter store. If the plan stores the
-// message, it builds the record.
-func (s *Settlement) noteFailure() {
+// noteFailure remembers a failed attempt, and returns the message's history. If the plan stores
+// a dead letter, it builds the record.
+func (s *Settlement) noteFailure() []dlq.Attempt {
 	e, d, in := s.e, &s.decision, &s.Delivery
 	ran := d.plan.Notes&core.NoteOverCap == 0
 	// A rule can ack a panic or an undecodable message, but that is no success.
 	succeeded := d.Outcome.Kind == core.OutcomeAck && d.Outcome.Cause != core.CausePanic && d.Outcome.Cause != core.CauseUndecodable
 	if ran && (succeeded || d.Outcome.Kind == core.OutcomeLeave && e.Phase() != Running) {
-		return
+		return nil
 	}
 	l := &dlq.Letter{Time: time.Now().UTC(), Error: "the handler's result was " + d.Outcome.Kind.String()}
 	if r := &s.run.result; r.Err != nil {
 		l.Error, l.ErrorType = strings.Clone(errtext.Truncate(r.Err.Error(), core.MaxReasonBytes)), errtext.TypeName(r.Err)
 		l.Stack = errtext.Truncate(r.Stack, core.MaxStackBytes)
 	}
-	if local := s.item.Local; local != nil {
-		local.Failure = l
-		return
+	if s.replayed() {
+		s.item.Local.Letter = l
+		return nil
+	}
+	attempt := dlq.Attempt{Number: in.Number, Time: l.Time, Error: l.Error}
+	if past := s.item.Past; past != nil {
+		l.History = past.History
+	}
+	if s.retriesLocally() {
+		return AppendAttempt(l.History, attempt)
 	}
 	l.Endpoint, l.Subscription, l.MessageID, l.Attempts = e.Origin.Endpoint, e.Origin.Subscription, strings.Clone(in.ID()), in.Number
 	switch key := []byte(l.MessageID); {
 	case e.o.Collect != nil:
+	case s.item.Past != nil:
+		l.History = AppendAttempt(l.History, attempt)
 	case ran:
 		l.History = e.attempts.update(key, func(h []dlq.Attempt) []dlq.Attempt {
 			// Attempts from this number on belong to an earlier message with the same content.
 			if i := slices.IndexFunc(h, func(a dlq.Attempt) bool { return a.Number >= in.Number }); i >= 0 {
 				h = h[:i]
 			}
-			return AppendAttempt(h, dlq.Attempt{Number: in.Number, Time: l.Time, Error: l.Error})
+			return AppendAttempt(h, attempt)
 		})
 	default:
 		l.History, _ = e.attempts.get(key)
@@ -75,6 +84,7 @@ func (s *Settlement) noteFailure() {
 	if d.copyStep() != nil && d.route().Store {
 		s.run.copy = newLetterRecord(s, l)
 	}
+	return l.History
 }
 
 // newLetterRecord completes l with the message. The result shares no memory with the delivery.
@@ -85,8 +95,14 @@ func newLetterRecord(s *Settlement, l *dlq.Letter) *retry.Record {
 	}
 	l.Message.Headers = l.Message.Headers.Without(core.CountHeader, core.FirstFailureHeader)
 	r := &retry.Record{Origin: s.e.Origin, Out: frame.Outgoing{Message: l.Message}, Letter: l}
-	l.Key = journalKey(s, r)
+	l.Key = journalKey(s, r.Destination(), l.Message.Payload)
 	return r
+}
+
+// letterOf returns the dead letter of a record from newLetterRecord.
+func letterOf(r *retry.Record) *dlq.Letter {
+	r.Letter.Message = r.Out.Message
+	return r.Letter
 }
 
 // readCause turns a message from a dead-letter topic back into the one that failed. If

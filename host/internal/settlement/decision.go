@@ -77,7 +77,19 @@ func (s *Settlement) decide() {
 	e, d, r := s.e, &s.decision, &s.run
 	d.Outcome, d.Void, d.Spent = r.result.Outcome, s.item.Void(), r.result.Spent
 	d.Held, d.Floor, d.Full = 0, 0, false
+	policy := &e.o.Policy
 	if s.item.Local != nil {
+		d.Retry = core.Route{} // the journal is its source, and requeues it
+	}
+	if r.effects.has(crashed) {
+		policy = s.crashPolicy()
+	}
+	if s.HoldsKey && d.Outcome.Kind == core.OutcomeFailFast {
+		e.Lock.Lock()
+		e.Dispatcher.Halt() // or the next message of the key would overtake this one
+		e.Lock.Unlock()
+	}
+	if s.replayed() {
 		d.Dead = StoreRoute() // where it already is
 		if p := &e.o.Policy; p.MaxAttempts == 0 && !p.Elapsed && !p.DeadLetter {
 			d.Spent, r.result.Spent = true, true // or the replay would never end
@@ -86,8 +98,8 @@ func (s *Settlement) decide() {
 	if d.Outcome.Kind != core.OutcomeAck {
 		d.Held, d.Floor = time.Since(s.item.Received), e.history.minDelay(&s.Delivery, &d.Case)
 	}
-	firstFailure := e.history.applyMaxElapsed(&s.Delivery, &d.Case)
-	core.Decide(&e.o.Policy, &d.Case, &d.plan)
+	firstFailure := e.history.applyMaxElapsed(&s.Delivery, &d.Case, s.item.Past)
+	core.Decide(policy, &d.Case, &d.plan)
 	if step := d.copyStep(); step != nil && step.To == core.TargetRetry && e.o.RetryFunc != nil {
 		if d.Retry, r.routeErr = e.o.RetryFunc(&s.Delivery); r.routeErr != nil {
 			d.Retry.State = core.RouteRefused
@@ -104,7 +116,9 @@ func (s *Settlement) decide() {
 		}
 	}
 	e.history.countReturn(&s.Delivery, d)
-	if d.Dead.Store {
+	if s.retriesLocally() {
+		s.notePast(firstFailure, s.noteFailure())
+	} else if d.Dead.Store {
 		s.noteFailure()
 	}
 	if step := d.copyStep(); step != nil && !d.route().Store {

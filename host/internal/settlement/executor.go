@@ -18,6 +18,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/crash"
+	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/retry"
@@ -46,6 +48,12 @@ type Options struct {
 	Floor   time.Duration
 	NoFloor bool
 
+	// Local and Crashes are nil unless the journal keeps local retries.
+	Local   *local.Queue
+	Crashes *crash.Watch
+	// HoldKey makes a stored dead letter hold its ordering key.
+	HoldKey bool
+
 	Outboxes func(endpoint string) *outbox.Outbox // nil for an unknown endpoint
 	Retries  *retry.Scheduler
 	// PublishTimeout bounds each publish. The default is outbox.DefaultTimeout.
@@ -72,12 +80,24 @@ type Env struct {
 	Origin *retry.Origin
 }
 
+// Dispatcher takes deliveries and ordering keys back from their settlements, with the lock held.
+type Dispatcher interface {
+	// Redeliver runs the item of s again after a delay, and takes over its key if s holds that.
+	Redeliver(s *Settlement, item *stream.Item, delay time.Duration, keyErr error)
+	// ReleaseKey lets the next delivery of a key start. wake is false if the caller is a worker.
+	ReleaseKey(key string, wake bool)
+	// Halt starts no more deliveries before the shutdown that is about to begin.
+	Halt()
+}
+
 // Executor runs the settlements of one subscription.
 type Executor struct {
 	Env
 	// OnResult, if set before the first delivery, sees each final handler result with its
 	// Settlement.Probe, unlocked. r is nil if a probe ended without a result.
 	OnResult func(probe uint64, r *HandlerResult)
+	// Dispatcher must be set before the first delivery.
+	Dispatcher Dispatcher
 
 	o        Options
 	log      logger
@@ -87,6 +107,7 @@ type Executor struct {
 	pool     sync.Pool
 	failed   sync.Once
 	phase    atomic.Uint32 // a Phase; written with the lock held
+	draining chan struct{} // closed when shutdown begins
 
 	// Guarded by the lock.
 	active    []*Settlement // begun and not finished
@@ -97,7 +118,7 @@ type Executor struct {
 // NewExecutor returns an executor. It starts no goroutine.
 func NewExecutor(env Env, o Options) *Executor {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
-	e := &Executor{Env: env, o: o, log: newLogger(env.Origin, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
+	e := &Executor{Env: env, o: o, log: newLogger(env.Origin, env.Clock), ids: dedupIDs{prefix: rand.Text()}, draining: make(chan struct{})}
 	e.history.o, e.history.log = &e.o, env.Origin.Log
 	e.attempts.limit = maxHistories
 	return e
@@ -122,6 +143,7 @@ func (e *Executor) Idle() bool { return len(e.active) == 0 }
 // Rewound forgets what is known of earlier deliveries, after a seek.
 func (e *Executor) Rewound() {
 	e.history.firstFailures.clear()
+	e.history.lastAttempts.clear()
 	if store := e.o.Retries.Store(); store != nil {
 		store.Rewound()
 	}
@@ -147,6 +169,10 @@ func (e *Executor) deactivate(s *Settlement) {
 	}
 	e.active[n] = nil
 	e.active = e.active[:n]
+	if s.HoldsKey {
+		s.HoldsKey = false
+		e.Dispatcher.ReleaseKey(s.Key, s.detached)
+	}
 	if probe := s.Probe; probe != 0 {
 		s.Probe = 0
 		e.Lock.After(func() { e.OnResult(probe, nil) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/backoff"
 )
 
@@ -28,6 +29,7 @@ type history struct {
 	o             *Options
 	log           *slog.Logger
 	returns       recent[uint32]
+	lastAttempts  recent[uint32] // how often this run has started the last attempt
 	firstFailures recent[time.Time]
 	spans         recent[string]
 	warned        sync.Once
@@ -36,13 +38,13 @@ type history struct {
 // minDelay returns core.Case.Floor for a delivery, and counts its return.
 func (h *history) minDelay(d *Delivery, c *core.Case) time.Duration {
 	p := &h.o.Policy
-	if h.o.NoFloor || p.MaxAttempts > 0 || p.DeadLetter && !p.Elapsed || p.Backoff ||
-		c.Source.Requeue == core.RequeueNone || c.Outcome.Kind != core.OutcomeRetry || c.Void != core.VoidLive {
+	if h.o.NoFloor || p.MaxAttempts > 0 || p.DeadLetter && !p.Elapsed || p.Backoff || c.Outcome.Kind != core.OutcomeRetry ||
+		!p.Local && (c.Source.Requeue == core.RequeueNone || c.Void != core.VoidLive) {
 		return 0
 	}
 	returns := uint32(2) // without a count or an identity, assume that it has returned before
-	if c.Attempt.Native > 0 {
-		returns = c.Attempt.Native
+	if c.Attempt.Native > 0 || p.Local {
+		returns = saturate(d.Number)
 	} else if len(d.Identity) > 0 {
 		returns = h.returns.update(d.Identity, increment)
 	}
@@ -69,13 +71,17 @@ func (h *history) countReturn(d *Delivery, c *decision) {
 
 // applyMaxElapsed sets c.Spent when Options.MaxElapsed has passed. It returns the time
 // of the message's first failure, or zero if that is unknown or not needed.
-func (h *history) applyMaxElapsed(d *Delivery, c *core.Case) time.Time {
+func (h *history) applyMaxElapsed(d *Delivery, c *core.Case, past *stream.Past) time.Time {
 	if h.o.MaxElapsed <= 0 {
 		return time.Time{}
 	}
 	now := time.Now()
 	first, known := d.Message.Headers.FirstFailure()
-	if !known {
+	switch {
+	case known:
+	case past != nil:
+		first, known = past.FirstFailure, !past.FirstFailure.IsZero()
+	default:
 		first, known = h.firstFailures.get(d.Identity)
 	}
 	if first.After(now) { // another host's clock is ahead
@@ -84,8 +90,9 @@ func (h *history) applyMaxElapsed(d *Delivery, c *core.Case) time.Time {
 	switch c.Outcome.Kind {
 	case core.OutcomeRetry, core.OutcomeRetryAfter:
 		if !known {
-			first = now
-			h.noteFirstFailure(d, c, now)
+			if first = now; past == nil && !h.o.Policy.Local {
+				h.noteFirstFailure(d, c, now)
+			}
 		}
 		c.Spent = c.Spent || now.Sub(first) >= h.o.MaxElapsed
 	case core.OutcomeLeave, core.OutcomeFailFast:

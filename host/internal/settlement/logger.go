@@ -130,6 +130,8 @@ func describe(code core.LogCode, c *decision, r *run) (string, []any) {
 		return whyLast(c, h) + ", going to the dead letter", []any{"dead_letter", c.Dead.To.String()}
 	case core.LogCapReject:
 		return whyLast(c, h) + ", no dead letter is declared", nil
+	case core.LogCrash:
+		return "message crashes the host, going to the dead letter", []any{"dead_letter", c.Dead.To.String(), "error", h.Err}
 	case core.LogDelay:
 		return "this transport cannot delay the retry that long", []any{"delay", c.Outcome.After, "then", nextAction(r.cursor)}
 	case core.LogNack:

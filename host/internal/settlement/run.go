@@ -27,7 +27,7 @@ type run struct {
 }
 
 // effects is the set of things that have happened to a delivery.
-type effects uint16
+type effects uint32
 
 const (
 	planned      effects = 1 << iota
@@ -44,6 +44,8 @@ const (
 	stale                // the broker took the delivery back
 	interrupted          // by shutdown
 	yielded              // left to the broker without a verdict
+	held                 // it goes to the journal unhandled, behind an earlier message of its key
+	crashed              // it is known to crash the host
 
 	published = republished | deadLettered
 )
@@ -109,6 +111,8 @@ func publishedTo(t core.Target) effects {
 // whether the broker redelivers it.
 func (r *run) classify(d *decision, returns bool) (Result, bool) {
 	switch e := r.effects; {
+	case e.has(saved) && d.route().Local:
+		return ResultRetried, false
 	case e.has(deadLettered), e.has(saved) && d.route().Store:
 		return ResultDeadLettered, e.has(unrouted)
 	case e.has(republished):

@@ -23,6 +23,10 @@ type Settlement struct {
 	Delivery Delivery
 	// Probe, if not 0, is passed to Executor.OnResult.
 	Probe uint64
+	// Key is the delivery's ordering key. If HoldsKey is set, the settlement passes it to
+	// Dispatcher.ReleaseKey once the next delivery of that key may start.
+	Key      string
+	HoldsKey bool
 
 	e        *Executor
 	item     *stream.Item // nil once its verdict is answered; written with the lock held
@@ -73,6 +77,11 @@ func (s *Settlement) Open() bool {
 		}
 	}
 	e.history.recallSpan(d)
+	if past := s.item.Past; past != nil {
+		s.recallPast(past)
+	} else if e.o.Crashes != nil && c.Source.Counts == core.CountNative && s.item.Local == nil {
+		s.countStarted()
+	}
 	c.Attempt = d.Attempt
 	d.Number = d.Attempt.Number(c.Source, c.Retry.State != core.RouteNone)
 	d.Last = policy.MaxAttempts > 0 && d.Number >= uint64(policy.MaxAttempts)
@@ -89,7 +98,13 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 		s.ack()
 		return true
 	}
+	if s.run.effects.has(yielded) {
+		return s.finish()
+	}
 	s.run.result, s.run.generation, s.run.id = *r, s.item.Generation(), s.item.ID
+	if s.run.effects.has(crashed) {
+		s.run.result = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDeadLetter}, Err: errCrashes}
+	}
 	if s.e.Phase() >= Cancelled && (r.Err != nil || r.Outcome.Kind != core.OutcomeAck) {
 		// The handler probably failed because shutdown cancelled it, which is no verdict.
 		s.run.result = HandlerResult{}

@@ -55,6 +55,9 @@ func (e *Executor) Enter(p Phase) {
 	if p <= e.Phase() {
 		return
 	}
+	if e.Phase() == Running {
+		close(e.draining)
+	}
 	e.phase.Store(uint32(p))
 	for _, s := range e.active {
 		if p == Closed {
@@ -94,6 +97,9 @@ func (e *Executor) TakeLost() int {
 
 // Unwanted reports whether a queued item must not be started.
 func (e *Executor) Unwanted(item *stream.Item) bool {
+	if l := item.Local; l != nil && l.Line != nil && l.Line.Stopped {
+		return true
+	}
 	phase := e.Phase()
 	return item.Void() == core.VoidReturns || phase >= Cancelled || phase == Draining && item.Returns()
 }

@@ -61,11 +61,15 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 				s.writeJournal()
 				return false
 			}
-		case core.ActStore, core.ActPark:
-			if s.run.copy != nil { // a replayed message has none, because it is still stored
-				s.writeJournal()
+		case core.ActStore:
+			if s.store() {
 				return false
 			}
+		case core.ActPark:
+			s.writeJournal()
+			return false
+		case core.ActRedeliver:
+			return s.redeliver()
 		case core.ActPublishLater:
 			return s.handOver()
 		case core.ActStop:
@@ -73,6 +77,18 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		}
 		s.run.record(r, s.e.o.Observe != nil)
 	}
+}
+
+// store runs ActStore and reports whether it waits.
+func (s *Settlement) store() (waits bool) {
+	if handled, waits := s.storeLocally(); handled {
+		return waits
+	}
+	if s.run.copy == nil { // a replayed message is still stored
+		return false
+	}
+	s.writeJournal()
+	return true
 }
 
 // offloaded reports whether the copy is in a store that publishes it by itself.
@@ -185,11 +201,8 @@ func (s *Settlement) writeJournal() {
 			s.resume(core.ResultStaleReturns)
 		case err != nil && action == core.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
 			s.resume(core.ResultCut) // the plan's last resort may be an ack, which shutdown must not cause
-		case err != nil:
-			s.run.fault = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
-			s.resume(core.ResultFailed)
 		default:
-			s.resume(core.ResultDone)
+			s.onWritten(err)
 		}
 	}
 	switch action {
@@ -205,6 +218,15 @@ func (s *Settlement) writeJournal() {
 	default:
 		store.Remove(record, done)
 	}
+}
+
+func (s *Settlement) onWritten(err error) {
+	if err == nil {
+		s.resume(core.ResultDone)
+		return
+	}
+	s.run.fault = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
+	s.resume(core.ResultFailed)
 }
 
 func (e *Executor) fail(err error) {

@@ -37,7 +37,7 @@ func (s *Settlement) passSpan() {
 	d := &s.Delivery
 	span := d.Span()
 	switch {
-	case span == "":
+	case span == "", s.retriesLocally():
 	case s.run.copy != nil:
 		m := &s.run.copy.Out.Message
 		m.Headers = m.Headers.Without(core.FailedSpanHeader)

@@ -30,6 +30,7 @@ const (
 	waitHold             // a delay, with the delivery unsettled
 	waitAnswer           // the plugin's answer to a verdict
 	waitJournal          // a journal write
+	waitLocal            // a write of a local retry, which keeps its place even if the delivery is voided
 )
 
 // await starts a wait and applies the events that came before it.

@@ -25,6 +25,8 @@ type Item struct {
 	Watcher Watcher
 	// Local is nil unless an Injector made the item.
 	Local *Local
+	// Past is nil unless the item is a local retry.
+	Past *Past
 
 	conn  *conn
 	frame *frame.Deliveries // nil after DropFrame
@@ -152,6 +154,12 @@ func (i *Item) Isolate() {
 	i.frame.Items = append(i.frame.Items, d)
 }
 
+// Redeliver counts the item as a new delivery, for a retry in place.
+func (i *Item) Redeliver() {
+	i.Watcher = nil
+	i.conn.source.status.Received++
+}
+
 // Recycle ends the item's life. The caller must not use it again.
 func (i *Item) Recycle() {
 	c := i.conn
@@ -169,7 +177,7 @@ func (i *Item) Recycle() {
 	if i.Void() != core.VoidLive {
 		i.void.Store(uint32(core.VoidLive))
 	}
-	i.conn, i.Watcher, i.scope, i.extendAt = nil, nil, "", 0
+	i.conn, i.Watcher, i.Past, i.scope, i.extendAt = nil, nil, nil, "", 0
 	c.source.free = append(c.source.free, i)
 }
 

@@ -3,6 +3,7 @@
 package stream
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -11,15 +12,36 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Local is a delivery that comes from the dead-letter store instead of a plugin. Plugin
-// crashes and seeks do not affect it.
+// Local is a delivery that comes from the journal instead of a plugin: a local retry or a
+// replayed dead letter. Plugin crashes and seeks do not affect it.
 type Local struct {
 	Delivery frame.Delivery
+	// Past is nil for a dead letter. A failed attempt updates it.
+	Past *Past
+	// Line is nil unless the order of its key is kept.
+	Line *Line
 	// Done is called with the lock held when the delivery has ended. It must not block.
 	Done func()
 
 	Verdict frame.VerdictRun // zero if it got none
-	Failure *dlq.Letter      // the Error and Details of this attempt, if it failed
+	// Letter is the dead letter that replaces a local retry. For a replayed dead letter it has
+	// only the Error and Details of this attempt, if that failed.
+	Letter *dlq.Letter
+}
+
+// Past is what the failed attempts of a local retry leave for the next one.
+type Past struct {
+	Attempts     uint64
+	FirstFailure time.Time // zero unless there is a time limit
+	Span         string    // the traceparent of the last attempt
+	History      []dlq.Attempt
+}
+
+// Line links local retries of one ordering key that were injected together.
+type Line struct {
+	Key string
+	// Stopped means that one of them stays in the journal, so the later ones must not run.
+	Stopped bool
 }
 
 // Injector adds local deliveries to a subscription. One goroutine uses it, without the lock.
@@ -35,23 +57,36 @@ func (s *Source) NewInjector(sink Sink) *Injector {
 	return &Injector{&conn{Attachment: Attachment{Profiles: []core.Capabilities{caps}}, source: s, mu: s.o.Lock, sink: sink}}
 }
 
-// Inject queues a delivery behind those that have already arrived.
-func (in *Injector) Inject(l *Local) {
-	c, f := in.conn, frame.DeliveriesOf(1)
-	l.Delivery.ID = c.lastID + 1
-	f.Items = append(f.Items, l.Delivery)
+// Inject queues deliveries, in order.
+func (in *Injector) Inject(locals ...*Local) {
+	for chunk := range slices.Chunk(locals, frame.MaxItems) {
+		in.injectFrame(chunk)
+	}
+}
+
+func (in *Injector) injectFrame(locals []*Local) {
+	c, f := in.conn, frame.DeliveriesOf(len(locals))
+	defer f.Release()
+	for i, l := range locals {
+		l.Delivery.ID = c.lastID + 1 + uint64(i)
+		f.Items = append(f.Items, l.Delivery)
+	}
+	f.Retain(len(locals))
 	for prepared := false; !prepared; { // user code may end the goroutine
 		var call sync.WaitGroup
 		call.Go(func() { c.sink.Prepare(f); prepared = true })
 		call.Wait()
 	}
+	items, now := make([]*Item, len(locals)), time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	item := c.admit(f, 0, time.Now())
-	item.Local = l
-	c.source.injected++
-	c.source.status.Received++
-	c.sink.Enqueue([]*Item{item})
+	for i, l := range locals {
+		items[i] = c.admit(f, i, now)
+		items[i].Local, items[i].Past = l, l.Past
+	}
+	c.source.injected += len(items)
+	c.source.status.Received += uint64(len(items))
+	c.sink.Enqueue(items)
 }
 
 // Withdraw ends the deliveries that no handler has started.

@@ -41,6 +41,16 @@ func (s *Source) Unsettled() int {
 	return s.injected + int(s.conn.window.used.Messages)
 }
 
+// Full reports whether the plugin has no credit left, with at least n deliveries unsettled
+// unless their size is the reason.
+func (s *Source) Full(n int) bool {
+	if s.conn == nil {
+		return false
+	}
+	w := &s.conn.window
+	return w.fills(frame.Credit{Messages: max(w.size, uint64(n)), Bytes: w.limit.Bytes})
+}
+
 // OldestAge returns how long ago the oldest unsettled delivery arrived.
 func (s *Source) OldestAge() time.Duration {
 	if s.conn == nil || s.conn.window.first == nil {

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/stream"
+)
+
+// NewInjector returns a way to hand messages from the journal to this consumer's workers.
+func (c *Consumer) NewInjector() *stream.Injector {
+	return c.source.NewInjector(c.dispatcher.NewSink())
+}
+
+// Waiting counts the local retries and held messages, in the journal and in memory.
+func (c *Consumer) Waiting() dispatch.Waiting {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w, stored := c.dispatcher.Waiting(), c.o.Local.Stats()
+	w.Retries += stored.Waiting - stored.Held
+	w.HeldKeys = max(w.HeldKeys, stored.HeldKeys) // a snoozed entry is in both
+	w.Held += stored.Held
+	return w
+}
+
+// Retrying returns how many local retries wait in memory.
+func (c *Consumer) Retrying() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.dispatcher.Retrying()
+}
+
+func (c *Consumer) queuedRetries() (n int, running bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.dispatcher.Stored()
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+const (
+	// readAhead is how much work is claimed beyond what the workers hold. It covers a commit.
+	readAhead = 100 * time.Millisecond
+	// The limits of one subscription's claimed entries. A crash can repeat that many.
+	maxClaimed = 2048
+	maxBytes   = 16 << 20
+	// busyPace is the pace from which due entries wait for linger, to be claimed together.
+	busyPace = 16
+	// leftDelay is when an entry runs again if its handler leaves it unsettled.
+	leftDelay = 5 * time.Second
+)
+
+// Target is the subscription that a queue feeds.
+type Target struct {
+	*stream.Injector
+	// Capacity is how many messages the workers handle at a time.
+	Capacity int
+	// Queued returns how many injected entries wait for a worker, and whether any can start.
+	Queued func() (n int, running bool)
+}
+
+// pace estimates how many entries the handlers finish in readAhead.
+type pace struct {
+	since             time.Time
+	current, previous int
+}
+
+func (p *pace) get(now time.Time) int {
+	if elapsed := now.Sub(p.since); elapsed >= readAhead {
+		*p = pace{since: now, previous: int(float64(p.current) * float64(readAhead) / float64(elapsed))}
+	}
+	return min(max(p.current, p.previous), maxClaimed/2)
+}
+
+// feed injects due entries as far as the subscription has room, and returns when to look again.
+func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) {
+	now := time.Now()
+	if wait := max(due.Sub(now), q.nextClaim.Sub(now)); wait > 0 {
+		return wait, nil
+	}
+	queued, running := q.Target.Queued()
+	c := localretry.Claim{Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now}
+	q.f.mu.Lock()
+	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
+	c.Messages, c.Bytes = min(q.Target.Capacity+ahead-queued, limit), maxBytes-q.bytes
+	q.starved = true // until the claim shows otherwise, since an entry may finish meanwhile
+	q.f.mu.Unlock()
+	if !running || c.Messages <= ahead/4 || c.Bytes <= 0 {
+		return readAhead, nil
+	}
+	if q.keepOrder {
+		c.Followers = min(ahead, (limit-c.Messages)/2)
+	}
+	entries, err := q.f.store.ClaimLocal(ctx, c)
+	if err != nil {
+		return 0, err
+	}
+	full := len(entries) >= c.Messages
+	q.inject(entries, full)
+	switch {
+	case len(entries) == 0:
+		return linger, nil // the journal's clock may be behind ours
+	case !full && ahead >= busyPace:
+		q.nextClaim = now.Add(linger)
+		return linger, nil
+	default:
+		return 0, nil
+	}
+}
+
+func (q *Queue) inject(entries []localretry.Entry, starved bool) {
+	locals, injected := make([]stream.Local, len(entries)), make([]*stream.Local, len(entries))
+	lines := make(map[string]*stream.Line)
+	q.f.mu.Lock()
+	q.starved = starved
+	for i := range entries {
+		e, l := &entries[i], &locals[i]
+		q.claimed[e.ID] = struct{}{}
+		q.bytes += int64(e.Message.Size())
+		l.Delivery, l.Past = restore(e)
+		l.Done = func() { q.settle(e, l) }
+		if e.OrderKey != "" && q.keepOrder {
+			if lines[e.OrderKey] == nil {
+				lines[e.OrderKey] = &stream.Line{Key: e.OrderKey}
+			}
+			l.Line = lines[e.OrderKey]
+		}
+		injected[i] = l
+	}
+	q.f.mu.Unlock()
+	q.Target.Inject(injected...)
+}
+
+// settle queues the write for the result of an attempt. The subscription's lock is held.
+func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	if _, ok := q.claimed[e.ID]; !ok { // Close has released it
+		return
+	}
+	delete(q.claimed, e.ID)
+	q.bytes -= int64(e.Message.Size())
+	w, now := q.result(e, l), time.Now()
+	if l.Line != nil && w.frees == "" {
+		l.Line.Stopped = true
+	}
+	if w.op != opRelease {
+		q.pace.get(now)
+		q.pace.current++
+	}
+	q.f.enqueue(w)
+	hungry := q.starved && len(q.claimed) <= q.Target.Capacity+q.pace.get(now)/2
+	unblocks := w.frees != "" && q.stats.Held > 0 && len(q.claimed) == 0
+	if hungry || unblocks || w.op == opReschedule && w.entry.Due.Sub(now) < linger {
+		monitor.Signal(q.f.now)
+	}
+}
+
+// result returns the write for an entry's verdict.
+func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
+	w := write{queue: q, entry: localretry.Entry{ID: e.ID}}
+	switch kind := l.Verdict.Kind; {
+	case kind == core.VerdictRequeue:
+		w.op, w.entry = opReschedule, *e
+		w.entry.Due = time.Now().Add(l.Verdict.Delay)
+		setPast(&w.entry, &l.Delivery, l.Past)
+	case kind == core.VerdictRelease && !q.f.stopped:
+		w.op, w.entry = opReschedule, *e
+		w.entry.Due = time.Now().Add(leftDelay)
+	case kind != core.VerdictAck && kind != core.VerdictReject:
+		w.op = opRelease
+	case l.Letter == nil:
+		w.op, w.frees = opRemove, e.OrderKey
+	default:
+		w.op, w.letter = opDeadLetter, &localretry.DeadLetter{Letter: *l.Letter, Replaces: e.ID}
+		if e.Key == "" { // its source does not identify redeliveries
+			w.letter.Key = ""
+		}
+		if q.holdKey {
+			w.letter.HoldKey = e.OrderKey
+		} else {
+			w.frees = e.OrderKey
+		}
+	}
+	return w
+}

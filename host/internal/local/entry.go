@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// maxOrderKey bounds an ordering key in the journal, where it is indexed.
+const maxOrderKey = 256
+
+// orderKey returns the journal's name for an ordering key.
+func orderKey(key string) string {
+	if len(key) <= maxOrderKey {
+		return key
+	}
+	return fmt.Sprintf("%s...%x", strings.ToValidUTF8(key[:maxOrderKey/2], ""), sha256.Sum256([]byte(key)))
+}
+
+// NewEntry returns the entry of a delivery, with no memory in common. key is its ordering
+// key, or "" if order is not kept.
+func NewEntry(d *frame.Delivery, past *stream.Past, key string) localretry.Entry {
+	m := d.Message
+	m.Headers = m.Headers.Without(core.JournalHeader)
+	e := localretry.Entry{Message: m.Clone(), OrderKey: orderKey(key)}
+	setPast(&e, d, past)
+	return e
+}
+
+// setPast updates an entry after an attempt. State is a stored format: two varints and then
+// length-prefixed fields. New fields go at the end.
+func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
+	var firstFailure int64
+	if !past.FirstFailure.IsZero() {
+		firstFailure = past.FirstFailure.UnixNano()
+	}
+	var undecodable string
+	if d.Undecodable != nil {
+		undecodable = "!" + d.Undecodable.Message
+	}
+	const roomForLengths = 32
+	b := make([]byte, 0, roomForLengths+len(d.Identity)+len(d.Position)+len(d.Carry)+len(d.Scope)+len(past.Span))
+	b = protowire.AppendVarint(protowire.AppendVarint(b, uint64(d.PublishedAt)), uint64(firstFailure))
+	for _, field := range [...][]byte{d.Identity, d.Position, d.Carry} {
+		b = protowire.AppendBytes(b, field)
+	}
+	for _, field := range [...]string{d.Scope, past.Span, undecodable} {
+		b = protowire.AppendString(b, field)
+	}
+	e.Attempts, e.History, e.State = past.Attempts, past.History, b
+}
+
+// restore reverses NewEntry. A field that is missing from State is empty.
+func restore(e *localretry.Entry) (frame.Delivery, *stream.Past) {
+	rest := e.State
+	number := func() int64 {
+		v, n := protowire.ConsumeVarint(rest)
+		rest = rest[max(n, 0):]
+		return int64(v)
+	}
+	field := func() []byte {
+		v, n := protowire.ConsumeBytes(rest)
+		if rest = rest[max(n, 0):]; len(v) == 0 {
+			return nil
+		}
+		return v[:len(v):len(v)]
+	}
+	d := frame.Delivery{Message: e.Message, Attempt: uint32(min(e.Attempts, math.MaxUint32-1)) + 1, PublishedAt: number()}
+	past := &stream.Past{Attempts: e.Attempts, History: e.History}
+	if at := number(); at != 0 {
+		past.FirstFailure = time.Unix(0, at)
+	}
+	d.Identity, d.Position, d.Carry = field(), field(), field()
+	d.Scope, past.Span = string(field()), string(field())
+	if reason, ok := bytes.CutPrefix(field(), []byte("!")); ok {
+		d.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: string(reason)}
+	}
+	return d, past
+}

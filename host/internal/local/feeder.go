@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package local keeps local retries in the journal, and feeds them back to their subscriptions
+// through a stream.Injector when they are due. An entry stays stored until an attempt has
+// settled it.
+package local
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+const (
+	// pollInterval is how soon changes by other processes are noticed, and how often a
+	// failing journal is tried again.
+	pollInterval = time.Second
+	// linger lets writes and claims that nothing waits for share a transaction.
+	linger = 10 * time.Millisecond
+	// journalTimeout bounds one round of calls.
+	journalTimeout = 30 * time.Second
+)
+
+// Feeder is the one goroutine that writes and claims a host's local retries. A nil Feeder
+// does nothing.
+//
+//  1. Queue adds the subscriptions, Load reads their state, and Start begins to feed them.
+//  2. Stop ends the claims.
+//  3. Close writes the last results.
+type Feeder struct {
+	store     localretry.Store
+	log       *slog.Logger
+	queues    map[core.Destination]*Queue
+	now, soon chan struct{} // wake the goroutine, at once or after linger
+	open      context.Context
+	close     context.CancelFunc
+	worker    sync.WaitGroup
+
+	mu       monitor.Monitor // also guards the queues
+	writes   []write
+	unseen   int // writes that the queues' stats do not include yet
+	stopped  bool
+	refusal  error // of all further entries
+	err      error
+	orphaned int
+}
+
+// Status describes a Feeder.
+type Status struct {
+	Waiting  int   // entries of the host's subscriptions
+	Orphaned int   // entries of other subscriptions
+	Busy     bool  // some entry will run without an operator's help
+	Err      error // why the journal does not work, or nil
+}
+
+// NewFeeder returns a feeder without queues.
+func NewFeeder(store localretry.Store, log *slog.Logger) *Feeder {
+	f := &Feeder{
+		store: store, log: log, queues: make(map[core.Destination]*Queue),
+		now: make(chan struct{}, 1), soon: make(chan struct{}, 1),
+	}
+	f.open, f.close = context.WithCancel(context.Background())
+	return f
+}
+
+// Load reads the held keys. It must return before the first message is handled.
+func (f *Feeder) Load(ctx context.Context) error {
+	if f == nil {
+		return nil
+	}
+	stats, err := f.readStats(ctx)
+	for _, s := range stats {
+		if q := f.queueOf(&s); q == nil {
+			lograte.Log(f.log, slog.LevelWarn, core.LogJournal, "journal holds retries for a subscription that is not configured; they are kept",
+				"endpoint", s.Endpoint, "subscription", s.Subscription, "count", s.Waiting,
+				"fix", "add the subscription again, or remove them with longshore retries cancel")
+		} else if s.HeldKeys > 0 && err == nil {
+			err = q.loadKeys(ctx)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("read local retries: %w", err)
+	}
+	return nil
+}
+
+// Start begins to write and claim.
+func (f *Feeder) Start() {
+	if f != nil {
+		f.worker.Go(f.run)
+	}
+}
+
+// Status returns a snapshot, without I/O.
+func (f *Feeder) Status() (s Status) {
+	if f == nil {
+		return s
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s = Status{Orphaned: f.orphaned, Busy: f.unseen > 0, Err: f.err}
+	for _, q := range f.queues {
+		s.Waiting += q.stats.Waiting
+		s.Busy = s.Busy || len(q.claimed) > 0 || !q.stats.NextDue.IsZero()
+	}
+	return s
+}
+
+// Stop ends the claims. Writes go on.
+func (f *Feeder) Stop() {
+	if f != nil {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.stopped = true
+		monitor.Signal(f.now)
+	}
+}
+
+// Close writes the results so far and ends the remaining claims, unless ctx ends first. An
+// entry whose result is not written runs again after a restart.
+func (f *Feeder) Close(ctx context.Context) {
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	for _, q := range f.queues {
+		for id := range q.claimed {
+			f.enqueue(write{op: opRelease, entry: localretry.Entry{ID: id}})
+		}
+		clear(q.claimed)
+	}
+	f.mu.Unlock()
+	f.Stop()
+	_ = f.mu.Wait(ctx, func() bool { return f.unseen == 0 || f.refusal != nil })
+	f.close()
+	_ = monitor.Join(ctx, &f.worker) // a journal that ignores its context is left behind
+	f.refuse(nil, errClosed)
+}
+
+func (f *Feeder) run() {
+	timer := time.NewTimer(pollInterval)
+	defer timer.Stop()
+	for f.open.Err() == nil {
+		wait, err := f.round()
+		now, soon := f.now, f.soon
+		if f.report(err); err != nil {
+			now, soon, wait = nil, nil, pollInterval
+		}
+		f.sleep(timer, wait, now, soon)
+	}
+}
+
+func (f *Feeder) sleep(timer *time.Timer, wait time.Duration, now, soon <-chan struct{}) {
+	deadline := time.Now().Add(wait)
+	timer.Reset(wait)
+	select {
+	case <-soon:
+		f.sleep(timer, min(time.Until(deadline), linger), now, nil)
+	case <-now:
+	case <-timer.C:
+	case <-f.open.Done():
+	}
+}
+
+// round commits the queued writes, feeds the queues, and returns when to look again.
+func (f *Feeder) round() (wait time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(f.open, journalTimeout)
+	defer cancel()
+	written, writeErr := f.commit(ctx)
+	stats, err := f.readStats(ctx)
+	f.mu.Lock()
+	f.unseen -= written
+	stopped := f.stopped
+	f.mu.Notify()
+	f.mu.Unlock()
+	wait = pollInterval
+	if err != nil || stopped {
+		return wait, cmp.Or(writeErr, err)
+	}
+	for _, s := range stats {
+		if q := f.queueOf(&s); q != nil && !s.NextDue.IsZero() {
+			next, claimErr := q.feed(ctx, s.NextDue)
+			wait, err = min(wait, next), cmp.Or(err, claimErr)
+		}
+	}
+	for _, q := range f.queues {
+		err = cmp.Or(err, q.correctKeys(ctx))
+	}
+	return wait, cmp.Or(writeErr, err)
+}
+
+func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
+	stats, err := f.store.LocalStats(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.orphaned = 0
+	for _, q := range f.queues {
+		q.stats = localretry.Stats{}
+	}
+	for _, s := range stats {
+		if q := f.queueOf(&s); q != nil {
+			q.stats = s
+		} else {
+			f.orphaned += s.Waiting
+		}
+	}
+	return stats, nil
+}
+
+func (f *Feeder) queueOf(s *localretry.Stats) *Queue {
+	return f.queues[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}]
+}
+
+// report remembers whether the journal works, and logs each change.
+func (f *Feeder) report(err error) {
+	f.mu.Lock()
+	failed := f.err != nil
+	f.err = err
+	f.mu.Unlock()
+	switch {
+	case f.open.Err() != nil, failed == (err != nil):
+	case failed:
+		lograte.Log(f.log, slog.LevelInfo, core.LogJournal, "journal stores local retries again")
+	default:
+		lograte.Log(f.log, slog.LevelError, core.LogJournal, "journal failed; local retries wait, and failed messages stay unacked", "error", err)
+	}
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/local"
+	"github.com/longshore-go/longshore/host/internal/stream"
+)
+
+// LocalRoute returns the route of local retries, which wait in the journal or else in place.
+func LocalRoute(stored bool) core.Route {
+	return core.Route{To: core.Destination{Endpoint: "journal", Name: "local-retries"}, State: core.RouteOpen, Local: true, Store: stored}
+}
+
+// Held reports whether a new message with the ordering key must wait in the journal, behind an
+// earlier one. The caller holds the lock.
+func (e *Executor) Held(key string) bool { return e.o.Local != nil && e.o.Local.Holds(key) }
+
+// Hold settles a delivery whose key is held, in place of its handler. It returns what Settle does.
+func (s *Settlement) Hold() (reusable bool) {
+	s.Open()
+	d, r := &s.decision, &s.run
+	r.generation, r.id, r.effects = s.item.Generation(), s.item.ID, held|planned
+	d.Outcome, d.Void, d.Spent = core.Outcome{Kind: core.OutcomeRetryAfter}, s.item.Void(), false
+	core.Decide(&core.Policy{Local: true}, &d.Case, &d.plan)
+	s.item.Past = &stream.Past{Attempts: s.Delivery.Number - 1}
+	r.cursor = d.plan.Start()
+	return s.advance(core.ResultDone)
+}
+
+// stored reports whether the delivery is a local retry from the journal.
+func (s *Settlement) stored() bool { return s.item.Local != nil && s.item.Local.Past != nil }
+
+// replayed reports whether the delivery is a stored dead letter.
+func (s *Settlement) replayed() bool { return s.item.Local != nil && s.item.Local.Past == nil }
+
+// retriesLocally reports whether the plan ends in a local retry.
+func (s *Settlement) retriesLocally() bool {
+	d := &s.decision
+	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(step core.Step) bool {
+		return step.Do == core.ActRedeliver || step.To == core.TargetRetry && d.Retry.Local || step.Do == core.ActRequeue && s.stored()
+	})
+}
+
+// recallPast continues the count, and the trace, of a local retry.
+func (s *Settlement) recallPast(past *stream.Past) {
+	d := &s.Delivery
+	if s.decision.Source.Counts == core.CountNone {
+		d.Attempt.Copies = past.Attempts
+	} else if d.Attempt.Native = saturate(past.Attempts + 1); s.e.o.Policy.MaxAttempts > 0 {
+		d.Attempt.Native = min(d.Attempt.Native, s.e.o.Policy.MaxAttempts) // the limit may have been lowered
+	}
+	if past.Span != "" {
+		d.Trace = &Trace{Failed: past.Span}
+	}
+}
+
+// notePast leaves what the next local attempt must know with the item.
+func (s *Settlement) notePast(firstFailure time.Time, history []dlq.Attempt) {
+	if s.item.Past == nil {
+		s.item.Past = new(stream.Past)
+	}
+	*s.item.Past = stream.Past{Attempts: s.Delivery.Number, FirstFailure: firstFailure, Span: s.Delivery.Span(), History: history}
+}
+
+// storeLocally runs an ActStore that concerns local retries, if it is one, and reports whether
+// that waits.
+func (s *Settlement) storeLocally() (handled, waits bool) {
+	e, r := s.e, &s.run
+	var key string
+	if s.HoldsKey {
+		key = s.Key
+	}
+	var add func(done func(error))
+	switch dead := r.step.To == core.TargetDead && s.decision.Dead.Store; {
+	case dead && s.stored():
+		s.item.Local.Letter = letterOf(r.copy) // it replaces the entry when that is acked
+		return true, false
+	case dead && e.o.HoldKey && key != "" && r.copy != nil:
+		letter := letterOf(r.copy)
+		add = func(done func(error)) { e.o.Local.AddDeadLetter(*letter, key, done) }
+	case r.step.To == core.TargetRetry && s.decision.Retry.Local:
+		entry := local.NewEntry(s.item.Delivery(), s.item.Past, key)
+		entry.Due, entry.Key = time.Now().Add(r.step.Delay), journalKey(s, s.decision.Retry.To, entry.Message.Payload)
+		add = func(done func(error)) { e.o.Local.Add(entry, done) }
+	default:
+		return false, false
+	}
+	// Once the write is queued, the journal holds the key. The next message can follow it there
+	// without waiting for the commit.
+	s.HoldsKey = false
+	token := s.await(waitLocal, time.Time{}, nil)
+	add(func(err error) {
+		if s.claim(token) {
+			s.onWritten(err)
+		}
+	})
+	if key != "" {
+		e.Lock.Lock()
+		e.Dispatcher.ReleaseKey(key, true)
+		e.Lock.Unlock()
+	}
+	return true, true
+}
+
+// redeliver ends an attempt whose message stays unacked, and gives that back to the dispatcher.
+// The next attempt counts as a delivery of its own.
+func (s *Settlement) redeliver() (reusable bool) {
+	e, r := s.e, &s.run
+	if r.record(core.ResultDone, e.o.Observe != nil); e.o.Observe != nil {
+		e.o.Observe(&s.decision.Case, &s.decision.plan, r.trace)
+	}
+	keyErr, summary := s.Delivery.KeyErr, s.summary()
+	e.Lock.Lock()
+	item := s.item
+	s.item = nil
+	item.Redeliver()
+	e.tally.add(ResultRetried, false)
+	if summary != nil {
+		e.report(summary, ResultRetried, false)
+	}
+	e.Dispatcher.Redeliver(s, item, r.step.Delay, keyErr)
+	s.HoldsKey = false
+	e.deactivate(s)
+	e.Lock.Unlock()
+	return s.reset()
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// localRules is what the rules about local retries declare.
+type localRules struct {
+	local     bool
+	keepOrder bool
+	holdKey   bool // HoldOnDeadLetter
+}
+
+// LocalRetries retries a failed message in this subscription alone, instead of requeueing it
+// or publishing a copy. The message keeps its name, headers and ID. Use it wherever others read
+// the same topic. Without a limit or a dead letter, a message is retried until it succeeds.
+//
+// With a journal that is a localretry.Store, such as that of journal.Open, the message is
+// stored and acked, and attempts are counted across restarts. Otherwise it waits unacked in the
+// subscription's [Window], and a crash or a lost connection starts its count again.
+//
+// With such a journal, a subscription that has no address for copies retries locally without
+// this rule, unless it replies.
+func LocalRetries() Rule {
+	return Rule{"LocalRetries", caller(), func(s *ruleSet) *problem {
+		s.local = true
+		return nil
+	}}
+}
+
+// KeepOrderOption configures [KeepOrder].
+type KeepOrderOption func(*ruleSet)
+
+// HoldOnDeadLetter keeps later messages of a key waiting until its dead letter is replayed
+// successfully or deleted. It needs [StoreDeadLetters].
+func HoldOnDeadLetter() KeepOrderOption { return func(s *ruleSet) { s.holdKey = true } }
+
+// KeepOrder keeps the order of [ByKey] or [ByKeyFunc] through failures. While a message waits
+// for a retry or is snoozed, later messages of its key wait behind it, and other keys continue.
+// A message that is dead-lettered, dropped or left to the transport releases its key.
+//
+// It implies [LocalRetries], and cannot be used with [HandleBatch]. The order kept is that of
+// arrival at this host.
+func KeepOrder(opts ...KeepOrderOption) Rule {
+	return Rule{"KeepOrder", caller(), func(s *ruleSet) *problem {
+		s.local, s.keepOrder = true, true
+		for _, o := range opts {
+			if o != nil {
+				o(s)
+			}
+		}
+		return nil
+	}}
+}
+
+// retriesLocally reports whether the subscription asks for local retries, or needs them
+// because it has nowhere to send copies. Replies are left out of the second case: whoever sent
+// the request has usually stopped waiting by the time a stored retry runs.
+func (s *subscribed) retriesLocally() bool {
+	if rules := s.rules(); rules.local || rules.redirects() {
+		return rules.local
+	}
+	if s.on.run.localStore() == nil || s.sub.handled.as == "HandleReply" || !s.own().IsZero() {
+		return false
+	}
+	return slices.ContainsFunc(core.Check(s.policy, s.profiles, core.Route{}, s.dead, s.declared),
+		func(f core.Finding) bool { return f.Option == "RetryTo" && !f.Warning })
+}
+
+// orderFindings refuses a KeepOrder that cannot work.
+func (s *subscribed) orderFindings() []Finding {
+	f, rules := s.at(), s.rules()
+	_, journaled := s.on.run.opts.journal.(deadLetterJournal)
+	switch {
+	case !rules.keepOrder:
+		return nil
+	case s.sub.handled.as == "HandleBatch":
+		f.Message, f.Fix = "cannot be used with batches, where a later message can succeed beside a failed one", "handle single messages, or remove this rule"
+	case !rules.keyed():
+		f.Message, f.Fix = "needs a key", "add ByKey or ByKeyFunc"
+	case rules.holdKey && !rules.store:
+		f.Message, f.Fix = "only a stored dead letter can hold its key", "add StoreDeadLetters, or remove HoldOnDeadLetter"
+	case rules.holdKey && journaled && s.on.run.localStore() == nil:
+		f.Message, f.Fix = "this journal cannot hold keys", "use journal.Open or another localretry.Store, or remove HoldOnDeadLetter"
+	default:
+		return nil
+	}
+	f.Option, f.Places = "KeepOrder", places(s.placeOf("KeepOrder"))
+	return []Finding{f}
+}
