@@ -3,11 +3,11 @@
 package journal
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
-	"time"
+	"slices"
 
 	"github.com/longshore-go/longshore/host"
 )
@@ -22,14 +22,6 @@ const (
 // Admin inspects and changes a journal, whether or not a host has it open. A running host
 // notices changes within a second. Admin is safe for concurrent use.
 type Admin struct{ db *database }
-
-// Result counts the entries that matched in [Admin.RunNow] or [Admin.Cancel].
-type Result struct {
-	Changed int
-	// Publishing counts the entries that were skipped because the host already has them
-	// in memory. If that publish fails, they are parked and can be changed.
-	Publishing int
-}
 
 // OpenAdmin opens an existing journal without keeping a host from using it. If there is no
 // journal at path, the error matches [fs.ErrNotExist].
@@ -65,35 +57,76 @@ func (a *Admin) HostRunning() (bool, error) {
 	return running, describe(a.db.path, err)
 }
 
-// Stats returns the totals for each destination endpoint, sorted by endpoint.
+// Stats returns the totals of the copies for each destination endpoint, sorted by endpoint.
+// For local retries, see [Admin.LocalStats].
 func (a *Admin) Stats(ctx context.Context) ([]host.JournalStats, error) { return a.db.stats(ctx) }
 
-// List returns up to limit matching entries in the order they were stored. after is the
-// last ID of the previous page, or empty for the first page. A page ends early at 16 MiB
-// of messages, so only an empty page marks the end.
-func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) ([]Entry, error) {
-	if err := checkPage(after, limit); err != nil {
+// List returns up to limit matching copies and local retries in the order they were stored.
+// after is the last ID of the previous page, or empty for the first page. A page ends early
+// at 16 MiB of messages, so only an empty page marks the end.
+func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (page []Entry, err error) {
+	if err := cmp.Or(checkPage(after, limit), f.check()); err != nil {
 		return nil, err
 	}
-	var page []Entry
-	err := a.db.read(ctx, func() error {
-		running, err := hostRunning(a.db.path)
-		if err != nil {
-			return err
+	err = a.db.read(ctx, func() error {
+		last, err := a.db.lastID()
+		// Search a growing range of IDs, or a table without matches is scanned to its end for every page.
+		for from, width := parseID(after), int64(limit); err == nil && from < last; width *= 2 {
+			width = min(width, last-from)
+			var more []Entry
+			more, err = a.db.list(f, from, from+width, limit-len(page))
+			page, from = append(page, more...), from+width
+			if n := pageLength(page, limit); n > 0 {
+				page = page[:n]
+				break
+			}
 		}
-		where, args, err := f.where(running)
 		if err != nil {
-			return err
+			page = nil
 		}
-		size := 0
-		return a.db.scan(where+" AND id > ? ORDER BY id", append(args, parseID(after)), func(e Entry, leased bool) bool {
-			e.State = stateOf(e.Failures, leased && running)
-			page = append(page, e)
-			size += e.Copy.Message.Size()
-			return len(page) < limit && size < pageBytes
-		})
+		return err
 	})
 	return page, err
+}
+
+// pageLength returns how many of the entries fill a page, or 0 if there is room for more.
+func pageLength(entries []Entry, limit int) int {
+	size := 0
+	for i := range entries {
+		if size += entries[i].Copy.Message.Size(); i+1 == limit || size >= pageBytes {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+// list returns up to a page of copies and a page of local retries with IDs in (after, last], sorted by ID.
+func (d *database) list(f Filter, after, last int64, limit int) (entries []Entry, err error) {
+	running, err := hostRunning(d.path)
+	if err != nil {
+		return nil, err
+	}
+	var n, size int
+	add := func(e Entry) bool {
+		entries, n, size = append(entries, e), n+1, size+e.Copy.Message.Size()
+		return n < limit && size < pageBytes
+	}
+	copies := f.ofCopies(after, last, running)
+	if err := d.scan(copies.String()+" ORDER BY id", copies.args, func(e Entry, leased bool) bool {
+		e.State = stateOf(e.Failures, leased && running)
+		return add(e)
+	}); err != nil {
+		return nil, err
+	}
+	n, size = 0, 0
+	err = d.since(localVersion, func() error { return d.scanLocal(f.ofLocal(after, last, running), limit, running, add) })
+	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(parseID(a.ID), parseID(b.ID)) })
+	return entries, err
+}
+
+// readSince calls f unless the journal predates a version.
+func (a *Admin) readSince(ctx context.Context, version int, f func() error) error {
+	return a.db.read(ctx, func() error { return a.db.since(version, f) })
 }
 
 func checkPage(after string, limit int) error {
@@ -113,69 +146,7 @@ func (a *Admin) Get(ctx context.Context, id string) (Entry, error) {
 		return Entry{}, err
 	}
 	if len(page) == 0 {
-		return Entry{}, describe(a.db.path, fmt.Errorf("%w %q: it may have been published or cancelled", ErrNotFound, id))
+		return Entry{}, describe(a.db.path, fmt.Errorf("%w %q: it may have been retried or cancelled", ErrNotFound, id))
 	}
 	return page[0], nil
-}
-
-// RunNow makes the matching entries due now. It skips and counts as [Admin.Cancel] does.
-func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
-	return a.change(ctx, f, "UPDATE entries SET lease = NULL, due = min(due, ?)", nanos(time.Now()))
-}
-
-// Cancel permanently deletes the matching entries. It skips entries that are being
-// published and those stored after the call began. It works in short transactions, so
-// after an error the result counts the changes made so far.
-func (a *Admin) Cancel(ctx context.Context, f Filter) (Result, error) {
-	return a.change(ctx, f, "DELETE FROM entries")
-}
-
-// change applies a statement page by page. It searches outside the write transactions,
-// which leaves the host time to write.
-func (a *Admin) change(ctx context.Context, f Filter, statement string, args ...any) (total Result, err error) {
-	// Without this bound, RunNow would chase the retries that it causes.
-	var last int64
-	if err := a.db.read(ctx, func() (err error) { last, err = a.db.lastID(); return err }); err != nil {
-		return total, err
-	}
-	writer, err := connect(a.db.path, readWrite)
-	if err != nil {
-		return total, describe(a.db.path, err)
-	}
-	defer func() { err = errors.Join(err, describe(writer.path, writer.close())) }()
-	for after := ""; ; {
-		page, err := a.List(ctx, f, after, pageEntries)
-		var ids []string
-		for _, e := range page {
-			if parseID(e.ID) <= last {
-				ids, after = append(ids, e.ID), e.ID
-			}
-		}
-		if err != nil || len(ids) == 0 {
-			return total, err
-		}
-		r, err := writer.changePage(ctx, idList(ids), statement, args)
-		if err != nil {
-			return total, err
-		}
-		total.Changed += r.Changed
-		total.Publishing += r.Publishing
-	}
-}
-
-func (d *database) changePage(ctx context.Context, ids, statement string, args []any) (r Result, err error) {
-	err = d.write(ctx, synced, func() error {
-		// No host can claim during this transaction, not even one that starts now.
-		running, err := hostRunning(d.path)
-		if err != nil {
-			return err
-		}
-		if err := d.get("SELECT count(*) FROM entries WHERE "+inList+" AND "+publishing, []any{ids, running}, &r.Publishing); err != nil {
-			return err
-		}
-		changed, err := d.exec(statement+" WHERE "+inList+" AND NOT "+publishing, append(args, ids, running)...)
-		r.Changed = int(changed)
-		return err
-	})
-	return r, err
 }

@@ -26,7 +26,7 @@ func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (le
 		order, after = "DESC", "id < ?"
 	}
 	where.andIf(p.After != "", after, parseID(p.After))
-	err = a.readLetters(ctx, func() (err error) {
+	err = a.readSince(ctx, deadLetterVersion, func() (err error) {
 		letters, err = a.db.letters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, pageBytes)
 		return err
 	})
@@ -54,22 +54,11 @@ func (a *Admin) DeleteDeadLetters(ctx context.Context, f DeadLetterFilter) (int,
 	})
 }
 
-// readLetters calls f unless the journal predates the dead-letter store. Only a host may
-// upgrade the file, because an older one may still be using it.
-func (a *Admin) readLetters(ctx context.Context, f func() error) error {
-	return a.db.read(ctx, func() error {
-		if version, err := a.db.version(); err != nil || version < deadLetterVersion {
-			return err
-		}
-		return f()
-	})
-}
-
 // changeLetters calls change with each page of matching IDs, in a transaction, and adds up
 // the results. It searches between the transactions, which leaves the host time to write.
 func (a *Admin) changeLetters(ctx context.Context, f DeadLetterFilter, change func(w *database, ids string) (int64, error)) (total int, err error) {
 	var after, last int64
-	if err := a.readLetters(ctx, func() error { return a.db.get("SELECT coalesce(max(id), 0) FROM letters", nil, &last) }); err != nil || last == 0 {
+	if err := a.readSince(ctx, deadLetterVersion, func() error { return a.db.get("SELECT coalesce(max(id), 0) FROM letters", nil, &last) }); err != nil || last == 0 {
 		return 0, err
 	}
 	where := f.where()

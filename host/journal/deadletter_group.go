@@ -54,7 +54,7 @@ func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (group
 	}
 	var g DeadLetterGroup
 	var first, last int64
-	err = a.readLetters(ctx, func() error {
+	err = a.readSince(ctx, deadLetterVersion, func() error {
 		return a.db.each(`WITH c (id, size, last, oldest, newest) AS MATERIALIZED (`+counts+`)
 			SELECT g.id, endpoint, subscription, pattern, n.error, c.size, o.time, c.last FROM c CROSS JOIN letter_groups g ON g.id = c.id
 			CROSS JOIN letters o ON o.id = oldest CROSS JOIN letters n ON n.id = newest ORDER BY c.size DESC, g.id`, where.args,

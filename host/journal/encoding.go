@@ -25,10 +25,19 @@ func appendCopy(buf []byte, c *host.Copy) []byte {
 	for _, v := range [...][]byte{c.Carry, c.Options, c.Message.Payload} {
 		b = appendNullable(b, v)
 	}
-	for _, h := range c.Message.Headers {
+	return appendChecksum(appendHeaders(b, c.Message.Headers), len(buf))
+}
+
+func appendHeaders(b []byte, headers core.Headers) []byte {
+	for _, h := range headers {
 		b = appendNullable(appendField(b, h.Name), h.Value)
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[len(buf):]))
+	return b
+}
+
+// appendChecksum appends the checksum of b[start:].
+func appendChecksum(b []byte, start int) []byte {
+	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[start:]))
 }
 
 func appendField[T string | []byte](b []byte, v T) []byte {
@@ -44,16 +53,15 @@ func appendNullable(b, v []byte) []byte {
 
 // decodeCopy reverses appendCopy. The result shares memory with b.
 func decodeCopy(b []byte) (host.Copy, error) {
-	end := len(b) - crc32.Size
-	if end < 1 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) {
+	r := verified(b)
+	if len(r.rest) == 0 {
 		return host.Copy{}, errDamaged
 	}
-	c, r := host.Copy{Purpose: pluginapi.Purpose(b[0])}, fieldReader{rest: b[1:end]}
+	c := host.Copy{Purpose: pluginapi.Purpose(r.rest[0])}
+	r.rest = r.rest[1:]
 	c.To.Name, c.Message.Name, c.Endpoint, c.DedupID = string(r.next()), string(r.next()), string(r.next()), string(r.next())
 	c.Carry, c.Options, c.Message.Payload = r.next(), r.next(), r.next()
-	for len(r.rest) > 0 {
-		c.Message.Headers = append(c.Message.Headers, core.Header{Name: string(r.next()), Value: r.next()})
-	}
+	c.Message.Headers = r.headers()
 	if r.failed {
 		return host.Copy{}, errDamaged
 	}
@@ -65,16 +73,41 @@ type fieldReader struct {
 	failed bool
 }
 
-func (r *fieldReader) next() (field []byte) {
-	n, width := binary.Uvarint(r.rest)
-	if width <= 0 || n > uint64(len(r.rest)-width)+1 {
-		*r = fieldReader{failed: true}
-		return nil
+// verified returns a reader for the bytes before the checksum, or a failed one if it is wrong.
+func verified(b []byte) fieldReader {
+	end := len(b) - crc32.Size
+	if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) {
+		return fieldReader{failed: true}
 	}
-	if r.rest = r.rest[width:]; n > 0 {
+	return fieldReader{rest: b[:end]}
+}
+
+func (r *fieldReader) number() uint64 {
+	n, width := binary.Uvarint(r.rest)
+	if width <= 0 {
+		*r = fieldReader{failed: true}
+		return 0
+	}
+	r.rest = r.rest[width:]
+	return n
+}
+
+func (r *fieldReader) next() (field []byte) {
+	switch n := r.number(); {
+	case n > uint64(len(r.rest))+1:
+		*r = fieldReader{failed: true}
+	case n > 0:
 		field, r.rest = r.rest[:n-1:n-1], r.rest[n-1:]
 	}
 	return field
+}
+
+// headers reads all remaining fields.
+func (r *fieldReader) headers() (headers core.Headers) {
+	for len(r.rest) > 0 {
+		headers = append(headers, core.Header{Name: string(r.next()), Value: r.next()})
+	}
+	return headers
 }
 
 // nanos returns Unix nanoseconds. Unlike UnixNano it saturates, so that a huge delay does
@@ -92,14 +125,24 @@ func parseID(s string) int64 {
 	return id
 }
 
+func parseIDs(ids []string) []int64 {
+	numbers := make([]int64, len(ids))
+	for i, id := range ids {
+		numbers[i] = parseID(id)
+	}
+	return numbers
+}
+
 // idList returns a JSON array for json_each, so that one parameter binds any number of IDs.
-func idList(ids []string) string {
+func idList(ids []string) string { return numberList(parseIDs(ids)) }
+
+func numberList(ids []int64) string {
 	b := []byte{'['}
 	for i, id := range ids {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = strconv.AppendInt(b, parseID(id), 10)
+		b = strconv.AppendInt(b, id, 10)
 	}
 	return string(append(b, ']'))
 }

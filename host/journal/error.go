@@ -21,6 +21,7 @@ var (
 	errNotJournal    = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
 	errForeign       = errors.New("the file is another application's SQLite database: use another path")
 	errDamaged       = errors.New("the stored message is damaged and cannot be published: cancel this entry")
+	errDamagedLocal  = errors.New("the stored message is damaged and cannot be retried: cancel this entry")
 	errDamagedLetter = errors.New("the stored message is damaged and cannot be replayed: delete this dead letter")
 )
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
 )
 
 // publishing is a condition whose parameter says whether a host is running.
@@ -16,9 +17,11 @@ type State string
 
 // The states of an entry.
 const (
-	StateWaiting    State = "waiting"    // not yet published
-	StateParked     State = "parked"     // publishing failed
-	StatePublishing State = "publishing" // claimed by a running host
+	StateWaiting    State = "waiting"    // not yet published or handled
+	StateParked     State = "parked"     // publishing failed, or the message was found damaged
+	StatePublishing State = "publishing" // a copy that a running host has claimed
+	StateHeld       State = "held"       // behind an earlier message or a dead letter of its order key
+	StateRunning    State = "running"    // a local retry that a running host has claimed
 )
 
 // Entry is a stored retry, as [Admin] reports it.
@@ -26,44 +29,74 @@ type Entry struct {
 	host.JournalEntry
 	State State
 	// Err is set if the stored message is damaged. Copy then has only To.Endpoint and
-	// Subscription.
+	// Subscription, and Endpoint if the retry is local.
 	Err error
+	// Local means that the message returns to its subscription without being published. Copy
+	// then has only Message, Endpoint, Subscription, and To with that endpoint and the
+	// message's name. Attempt counts the failed attempts.
+	Local    bool
+	OrderKey string        // of a local retry that keeps its order
+	History  []dlq.Attempt // the known attempts of a local retry, oldest first
 }
 
 // Filter selects the entries that match all of its non-empty fields. The zero Filter
 // selects every entry.
 type Filter struct {
 	IDs          []string // unknown IDs match nothing
-	Endpoint     string   // of the destination
+	Endpoint     string   // of a copy's destination, or of a local retry's subscription
 	Subscription string
 	State        State
+	OrderKey     string // matches only local retries
 }
 
-// where returns the filter as a SQL condition. Leases count only while a host is running.
-func (f Filter) where(running bool) (condition string, args []any, err error) {
-	condition = "TRUE"
-	and := func(term string, arg any) { condition, args = condition+" AND "+term, append(args, arg) }
-	if len(f.IDs) > 0 {
-		and(inList, idList(f.IDs))
-	}
-	if f.Endpoint != "" {
-		and("+endpoint = ?", f.Endpoint) // the plus keeps SQLite reading in ID order
-	}
-	if f.Subscription != "" {
-		and("subscription = ?", f.Subscription)
-	}
+func (f Filter) check() error {
 	switch f.State {
-	case "":
-	case StateWaiting:
-		and("failures <= 0 AND NOT "+publishing, running)
-	case StateParked:
-		and("failures > 0 AND NOT "+publishing, running)
-	case StatePublishing:
-		and(publishing, running)
-	default:
-		return "", nil, fmt.Errorf("unknown state %q: use %s, %s or %s", f.State, StateWaiting, StateParked, StatePublishing)
+	case "", StateWaiting, StateParked, StatePublishing, StateHeld, StateRunning:
+		return nil
 	}
-	return condition, args, nil
+	return fmt.Errorf("unknown state %q: use %s, %s, %s, %s or %s", f.State, StateWaiting, StateParked, StatePublishing, StateHeld, StateRunning)
+}
+
+// ofIDs returns the condition on IDs, within the range (after, last].
+func (f Filter) ofIDs(after, last int64) (c condition) {
+	c.andIf(true, "id > ? AND id <= ?", after, last)
+	c.andIf(len(f.IDs) > 0, inList, idList(f.IDs))
+	return c
+}
+
+// ofCopies returns a condition on the entries table. Claims count only while a host is running.
+func (f Filter) ofCopies(after, last int64, running bool) condition {
+	c := f.ofIDs(after, last)
+	c.andIf(f.Endpoint != "", "+endpoint = ?", f.Endpoint) // the plus keeps SQLite reading in ID order
+	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
+	c.andIf(f.State == StateWaiting, "failures <= 0 AND NOT "+publishing, running)
+	c.andIf(f.State == StateParked, "failures > 0 AND NOT "+publishing, running)
+	c.andIf(f.State == StatePublishing, publishing, running)
+	c.andIf(f.State == StateHeld || f.State == StateRunning || f.OrderKey != "", "FALSE")
+	return c
+}
+
+// ofLocal is like ofCopies, for the local_entries table.
+func (f Filter) ofLocal(after, last int64, running bool) condition {
+	c, queues, lines := f.ofIDs(after, last), f.ofQueues(), f.ofLines()
+	c.andIf(len(queues.terms) > 0, "+queue IN (SELECT id FROM local_queues WHERE "+queues.String()+")", queues.args...)
+	c.andIf(f.OrderKey != "", "line IN (SELECT id FROM local_lines WHERE "+lines.String()+")", lines.args...)
+	c.andIf(f.State != "", localState+" = ?", running, string(f.State))
+	c.andIf(f.State == StatePublishing, "FALSE")
+	return c
+}
+
+func (f Filter) ofQueues() (c condition) {
+	c.andIf(f.Endpoint != "", "endpoint = ?", f.Endpoint)
+	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
+	return c
+}
+
+func (f Filter) ofLines() (c condition) {
+	queues := f.ofQueues()
+	c.andIf(len(queues.terms) > 0 || f.OrderKey != "", "queue IN (SELECT id FROM local_queues WHERE "+queues.String()+")", queues.args...)
+	c.andIf(f.OrderKey != "", "key = ?", f.OrderKey)
+	return c
 }
 
 func stateOf(failures int, claimed bool) State {

@@ -73,7 +73,8 @@ func (in *inserter) insertSome(entries []host.JournalEntry) error {
 		in.messages = appendCopy(in.messages, &e.Copy)
 		in.args = append(in.args, nanos(e.Due), key, int64(e.Attempt), in.messages[start:])
 	}
-	added, err := in.db.exec(insertStatement(n), in.args...)
+	added, err := in.db.exec(`INSERT OR IGNORE INTO entries (endpoint, subscription, reason, failures, id, due, key, attempt, message)
+		SELECT ?, ?, ?, ?, ? + column1, column2, column3, column4, column5 FROM `+numberedRows(n), in.args...)
 	if err != nil {
 		return err
 	}
@@ -91,11 +92,11 @@ func (in *inserter) insertSome(entries []host.JournalEntry) error {
 	return nil
 }
 
-func insertStatement(rows int) string {
+// numberedRows returns a table whose rows are a number, counted from 1, and four parameters.
+func numberedRows(rows int) string {
 	values := make([]string, rows)
 	for i := range values {
 		values[i] = "(" + strconv.Itoa(i+1) + ",?,?,?,?)"
 	}
-	return `INSERT OR IGNORE INTO entries (endpoint, subscription, reason, failures, id, due, key, attempt, message)
-		SELECT ?, ?, ?, ?, ? + column1, column2, column3, column4, column5 FROM (VALUES ` + strings.Join(values, ",") + ")"
+	return "(VALUES " + strings.Join(values, ",") + ")"
 }

@@ -5,15 +5,17 @@ package journal
 import (
 	"context"
 	"errors"
+	"math"
 	"os"
 	"sync"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// Journal is a [host.BatchJournal] and a [dlq.Store] in a SQLite file. It serves one host
-// at a time and is safe for concurrent use.
+// Journal is a [host.BatchJournal], a [dlq.Store] and a [localretry.Store] in a SQLite file.
+// It serves one host at a time and is safe for concurrent use.
 type Journal struct {
 	db     *database
 	unlock func() error
@@ -21,11 +23,16 @@ type Journal struct {
 	// Due has yet to return the IDs in (returned, inherited].
 	dueMu               sync.Mutex
 	returned, inherited int64
+
+	// claimsMu is held for a whole transaction, so that claims agrees with the file.
+	claimsMu sync.Mutex
+	claims   claims
 }
 
 var (
 	_ host.BatchJournal = (*Journal)(nil)
 	_ dlq.Store         = (*Journal)(nil)
+	_ localretry.Store  = (*Journal)(nil)
 )
 
 // Open opens the journal at path, or creates it. The directory must exist. Entries that a
@@ -60,7 +67,7 @@ func open(path string) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &Journal{unlock: sync.OnceValue(func() error { return unlock(lock) })}
+	j := &Journal{claims: make(claims), unlock: sync.OnceValue(func() error { return unlock(lock) })}
 	if j.db, err = connect(path, readWrite); err != nil {
 		return nil, errors.Join(err, j.unlock())
 	}
@@ -70,7 +77,7 @@ func open(path string) (*Journal, error) {
 	return j, nil
 }
 
-// takeOver updates the schema and ends the previous host's leases.
+// takeOver updates the schema and ends the previous host's claims.
 func (j *Journal) takeOver() error {
 	if err := j.db.script("PRAGMA journal_mode = WAL"); err != nil {
 		return err
@@ -80,6 +87,12 @@ func (j *Journal) takeOver() error {
 			return err
 		}
 		if j.inherited, err = j.db.lastID(); err != nil {
+			return err
+		}
+		if _, err := j.db.exec("DELETE FROM local_claims"); err != nil {
+			return err
+		}
+		if _, err := j.db.exec("UPDATE local_queues SET cursor = ?", int64(math.MinInt64)); err != nil {
 			return err
 		}
 		_, err = j.db.exec("UPDATE entries INDEXED BY entries_lease SET lease = NULL WHERE lease IS NOT NULL")

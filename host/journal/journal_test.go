@@ -31,14 +31,21 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func check(t *testing.T, err error) {
+// failer is a *testing.T or a *rapid.T.
+type failer interface {
+	Helper()
+	Fatal(...any)
+	Fatalf(string, ...any)
+}
+
+func check(t failer, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func equal[T any](t *testing.T, got, want T) {
+func equal[T any](t failer, got, want T) {
 	t.Helper()
 	if diff := cmp.Diff(got, want, cmpopts.EquateErrors(), cmp.Comparer(func(a, b []byte) bool {
 		return bytes.Equal(a, b) && (a == nil) == (b == nil)

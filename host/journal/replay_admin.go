@@ -67,7 +67,7 @@ func (a *Admin) CancelReplay(ctx context.Context, id string) error {
 }
 
 func (a *Admin) replays(ctx context.Context, where string, args ...any) (replays []dlq.Replay, err error) {
-	err = a.readLetters(ctx, func() (err error) { replays, err = a.db.replays(where, args...); return err })
+	err = a.readSince(ctx, deadLetterVersion, func() (err error) { replays, err = a.db.replays(where, args...); return err })
 	return replays, err
 }
 

@@ -103,7 +103,7 @@ END;
 CREATE TRIGGER replay_dequeue AFTER DELETE ON replay_queue BEGIN
 	UPDATE replays SET pending = pending - 1 WHERE id = old.replay;
 END;
-`}
+`, localSchema}
 
 // deadLetterVersion is the first version with a dead-letter store.
 const deadLetterVersion = 2
@@ -127,6 +127,15 @@ func (d *database) version() (int, error) {
 		return 0, fmt.Errorf("written by a newer longshore (format %d; this one reads up to %d): upgrade longshore, or use another path", version, schemaVersion)
 	}
 	return version, nil
+}
+
+// since calls f unless the journal predates a version. Admin must not upgrade the file,
+// because an older host may still be using it.
+func (d *database) since(version int, f func() error) error {
+	if current, err := d.version(); err != nil || current < version {
+		return err
+	}
+	return f()
 }
 
 // migrate brings the schema up to date. It runs in the caller's transaction.

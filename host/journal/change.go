@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"time"
+)
+
+// Result counts the entries that matched in [Admin.RunNow] or [Admin.Cancel].
+type Result struct {
+	Changed int
+	// Publishing counts the entries that were skipped because the host already has them in
+	// memory, to publish or to handle them. If that fails, they can be changed again.
+	Publishing int
+}
+
+// edit is a change to the unclaimed entries of one table.
+type edit struct {
+	local       bool
+	newestFirst bool
+	apply       func(w *database, ids []int64) error
+}
+
+// RunNow makes the matching entries due now. A held entry still waits for the earlier ones
+// of its key. RunNow skips and counts as [Admin.Cancel] does.
+func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
+	now := nanos(time.Now())
+	return a.change(ctx, f, edit{apply: func(w *database, ids []int64) error {
+		_, err := w.exec("UPDATE entries SET lease = NULL, due = min(due, ?) WHERE "+inList, now, numberList(ids))
+		return err
+	}}, edit{local: true, apply: func(w *database, ids []int64) error {
+		if _, err := w.exec("UPDATE local_entries SET damaged = FALSE, due = min(due, ?) WHERE "+inList, now, numberList(ids)); err != nil {
+			return err
+		}
+		return w.rewind(ids)
+	}})
+}
+
+// Cancel permanently deletes the matching entries. If one was first for its order key, the
+// next takes its place. Cancel skips entries that a running host has claimed and those
+// stored after the call began. It works in short transactions, so after an error the result
+// counts the changes made so far.
+func (a *Admin) Cancel(ctx context.Context, f Filter) (Result, error) {
+	// Lines are deleted from the back. Otherwise each page would release an entry, which the
+	// host could then run, or which could begin to match a filter for waiting entries.
+	return a.change(ctx, f, edit{apply: func(w *database, ids []int64) error {
+		_, err := w.exec("DELETE FROM entries WHERE "+inList, numberList(ids))
+		return err
+	}}, edit{local: true, newestFirst: true, apply: (*database).removeLocal})
+}
+
+// change applies edits page by page. It searches outside the write transactions, which
+// leaves the host time to write.
+func (a *Admin) change(ctx context.Context, f Filter, edits ...edit) (total Result, err error) {
+	if err := f.check(); err != nil {
+		return total, err
+	}
+	// Without this bound, RunNow would chase the retries that it causes.
+	var newest int64
+	if err := a.db.read(ctx, func() (err error) { newest, err = a.db.lastID(); return err }); err != nil {
+		return total, err
+	}
+	err = a.withWriter(func(w *database) error {
+		for _, e := range edits {
+			for after, last := int64(0), newest; ; {
+				ids, err := a.findPage(ctx, f, e, after, last)
+				if err != nil {
+					return err
+				}
+				if len(ids) == 0 {
+					break
+				}
+				r, err := w.changePage(ctx, e, ids)
+				if err != nil {
+					return err
+				}
+				total.Changed, total.Publishing = total.Changed+r.Changed, total.Publishing+r.Publishing
+				if end := ids[len(ids)-1]; e.newestFirst {
+					last = end - 1
+				} else {
+					after = end
+				}
+			}
+		}
+		return nil
+	})
+	return total, err
+}
+
+// findPage returns the next matching IDs in (after, last].
+func (a *Admin) findPage(ctx context.Context, f Filter, e edit, after, last int64) (ids []int64, err error) {
+	query, filter, version, order := "SELECT id, length(message) FROM entries", f.ofCopies, 1, "ASC"
+	if e.local {
+		query, filter, version = "SELECT id, length(body) FROM local_entries", f.ofLocal, localVersion
+	}
+	if e.newestFirst {
+		order = "DESC"
+	}
+	err = a.readSince(ctx, version, func() error {
+		running, err := hostRunning(a.db.path)
+		if err != nil {
+			return err
+		}
+		var id, size, total int64
+		where := filter(after, last, running)
+		return a.db.each(query+" WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, pageEntries), []any{&id, &size},
+			func() bool { ids, total = append(ids, id), total+size; return total < pageBytes })
+	})
+	return ids, err
+}
+
+func (d *database) changePage(ctx context.Context, e edit, page []int64) (r Result, err error) {
+	query := "SELECT id, " + publishing + " FROM entries WHERE " + inList
+	if e.local {
+		query = "SELECT id, " + localClaimed + " FROM local_entries WHERE " + inList
+	}
+	err = d.write(ctx, synced, func() error {
+		// No host can claim during this transaction, not even one that starts now.
+		running, err := hostRunning(d.path)
+		if err != nil {
+			return err
+		}
+		var id int64
+		var claimed bool
+		ids := make(map[bool][]int64)
+		if err := d.each(query, []any{running, numberList(page)}, []any{&id, &claimed},
+			func() bool { ids[claimed] = append(ids[claimed], id); return true }); err != nil {
+			return err
+		}
+		r = Result{Changed: len(ids[false]), Publishing: len(ids[true])}
+		return e.apply(d, ids[false])
+	})
+	return r, err
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace an
+// entry by one with the same Key. After an error nothing has changed, not even the claims.
+func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	level := unsynced
+	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {
+		level = synced
+	}
+	returned, removed := parseIDs(b.Release), parseIDs(b.Remove)
+	for i := range b.Reschedule {
+		returned = append(returned, parseID(b.Reschedule[i].ID))
+	}
+	for i := range b.DeadLetters {
+		if id := b.DeadLetters[i].Replaces; id != "" {
+			removed = append(removed, parseID(id))
+		}
+	}
+	j.claimsMu.Lock()
+	defer j.claimsMu.Unlock()
+	ended := j.claims.end(returned)
+	err := j.db.write(ctx, level, func() error {
+		if err := j.db.rescheduleLocal(b.Reschedule); err != nil {
+			return err
+		}
+		if err := j.db.rewind(returned); err != nil {
+			return err
+		}
+		for queue := range ended {
+			if err := j.db.publishClaims(queue, j.claims[queue], nil); err != nil {
+				return err
+			}
+		}
+		if err := j.db.removeLocal(removed); err != nil {
+			return err
+		}
+		if err := j.db.addLocalLetters(b.DeadLetters); err != nil {
+			return err
+		}
+		return j.db.addLocal(b.Add)
+	})
+	if err != nil {
+		for queue, ids := range ended {
+			j.claims.add(queue, ids)
+		}
+		return err
+	}
+	j.claims.end(removed)
+	return nil
+}
+
+// ClaimLocal implements [localretry.Store]. A line's followers end before the first one that
+// is claimed, damaged or due later than c.Now.
+func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
+	j.claimsMu.Lock()
+	defer j.claimsMu.Unlock()
+	var taken claimer
+	if err := j.db.write(ctx, unsynced, func() error {
+		taken = claimer{db: j.db, Claim: c}
+		return taken.run(j.claims)
+	}); err != nil {
+		return nil, err
+	}
+	j.claims.add(taken.queue.id, taken.ids)
+	return taken.entries, nil
+}
+
+// LocalStats implements [localretry.Store]. The result is sorted by endpoint and subscription.
+func (j *Journal) LocalStats(ctx context.Context) (all []localretry.Stats, err error) {
+	j.claimsMu.Lock()
+	defer j.claimsMu.Unlock()
+	err = j.db.read(ctx, func() (err error) { all, err = j.db.localStats(j.claims, true); return err })
+	return all, err
+}
+
+// localStats uses the cursors only for the host: they skip its claims, even after it has gone.
+func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Stats, err error) {
+	var s localretry.Stats
+	var q localQueue
+	var queues []localQueue
+	if err := d.each("SELECT id, cursor, endpoint, subscription, waiting, held, lines FROM local_queues WHERE waiting + lines > 0 ORDER BY endpoint, subscription",
+		nil, []any{&q.id, &q.cursor, &s.Endpoint, &s.Subscription, &s.Waiting, &s.Held, &s.HeldKeys},
+		func() bool { all, queues = append(all, s), append(queues, q); return true }); err != nil {
+		return nil, err
+	}
+	for i, q := range queues {
+		if q.claimed = claimed[q.id]; !isHost {
+			q.cursor = math.MinInt64
+		}
+		ids, due, err := d.unclaimed(q, never, 1)
+		if err != nil {
+			return nil, err
+		}
+		if len(ids) > 0 {
+			all[i].NextDue = time.Unix(0, due)
+		}
+	}
+	return all, nil
+}
+
+// HeldKeys implements [localretry.Store]. It reads a page at a time, and each may use the journal.
+func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, each func(key string, entries int)) error {
+	type line struct {
+		key    string
+		length int
+	}
+	for last := (line{}); ; {
+		var page []line
+		if err := j.db.read(ctx, func() error {
+			return j.db.each("SELECT key, entries + letters FROM local_lines WHERE queue = ("+queueByName+") AND key > ? ORDER BY key",
+				[]any{endpoint, subscription, last.key}, []any{&last.key, &last.length},
+				func() bool { page = append(page, last); return len(page) < pageEntries })
+		}); err != nil || len(page) == 0 {
+			return err
+		}
+		for _, l := range page {
+			each(l.key, l.length)
+		}
+	}
+}
+
+// CrashMarks implements [localretry.Store].
+func (j *Journal) CrashMarks(ctx context.Context) (map[string]int, error) {
+	var key string
+	var count int
+	marks := make(map[string]int)
+	err := j.db.read(ctx, func() error {
+		return j.db.each("SELECT key, count FROM crash_marks", nil, []any{&key, &count}, func() bool { marks[key] = count; return true })
+	})
+	return marks, err
+}
+
+// SetCrashMark implements [localretry.Store].
+func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error {
+	return j.db.write(ctx, unsynced, func() (err error) {
+		if count == 0 {
+			_, err = j.db.exec("DELETE FROM crash_marks WHERE key = ?", key)
+		} else {
+			_, err = j.db.exec("REPLACE INTO crash_marks VALUES (?, ?)", key, count)
+		}
+		return err
+	})
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// The parameter of these expressions on a local entry says whether a host is running.
+const (
+	localClaimed = "(? AND id IN (SELECT value FROM local_claims, json_each(ids)))"
+	localState   = "CASE WHEN " + localClaimed + " THEN 'running' WHEN damaged THEN 'parked' WHEN held THEN 'held' ELSE 'waiting' END"
+)
+
+// HeldKey describes an order key whose later messages have to wait.
+type HeldKey struct {
+	Endpoint     string
+	Subscription string
+	Key          string
+	Held         int       // the messages behind First or DeadLetter
+	First        string    // the ID of the entry that holds the key, or empty if a dead letter does
+	DeadLetter   string    // the ID of the oldest dead letter that holds the key, if any
+	Due          time.Time // of First; zero without one
+}
+
+// LocalStats describes each subscription that has local retries or held keys, sorted by
+// endpoint and subscription.
+func (a *Admin) LocalStats(ctx context.Context) (all []localretry.Stats, err error) {
+	err = a.readSince(ctx, localVersion, func() error {
+		running, err := hostRunning(a.db.path)
+		if err != nil {
+			return err
+		}
+		var queue, id int64
+		claimed := make(claims)
+		if err := a.db.each("SELECT queue, value FROM local_claims, json_each(ids) WHERE ?", []any{running}, []any{&queue, &id},
+			func() bool { claimed.add(queue, []int64{id}); return true }); err != nil {
+			return err
+		}
+		all, err = a.db.localStats(claimed, false)
+		return err
+	})
+	return all, err
+}
+
+// HeldKeys returns up to limit held keys, those with the most held messages first. It uses
+// only the Endpoint, Subscription and OrderKey of f. Its cost grows with the number of
+// matching keys, but not with the messages behind them.
+func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldKey, err error) {
+	if err := checkPage("", limit); err != nil {
+		return nil, err
+	}
+	var k HeldKey
+	var due int64
+	lines := f.ofLines()
+	err = a.readSince(ctx, localVersion, func() error {
+		return a.db.each(`SELECT endpoint, subscription, l.key, l.held, coalesce(e.id, ''), coalesce(e.due, 0),
+			coalesce((SELECT min(letter) FROM local_holds WHERE line = l.id), '')
+			FROM local_lines l CROSS JOIN local_queues q ON q.id = l.queue
+			LEFT JOIN local_entries e ON e.id = (SELECT min(id) FROM local_entries WHERE line = l.id) AND l.letters = 0
+			WHERE l.id IN (SELECT id FROM local_lines WHERE `+lines.String()+` ORDER BY held DESC, id LIMIT ?)
+			ORDER BY l.held DESC, l.id`, append(lines.args, limit),
+			[]any{&k.Endpoint, &k.Subscription, &k.Key, &k.Held, &k.First, &due, &k.DeadLetter},
+			func() bool {
+				if k.Due = (time.Time{}); k.First != "" {
+					k.Due = time.Unix(0, due)
+				}
+				keys = append(keys, k)
+				return true
+			})
+	})
+	return keys, err
+}
+
+// scanLocal calls next for the first n matching local entries in ID order, until it returns
+// false. Selecting IDs first keeps payloads out of SQLite's sorter.
+func (d *database) scanLocal(where condition, n int, running bool, next func(Entry) bool) error {
+	var (
+		row  = Entry{Local: true}
+		c    host.Copy
+		due  int64
+		body []byte
+	)
+	return d.each(`SELECT id, (SELECT endpoint FROM local_queues WHERE id = queue), (SELECT subscription FROM local_queues WHERE id = queue),
+		due, coalesce(key, ''), `+orderKeyOf+", "+localState+`, body FROM local_entries e
+		WHERE id IN (SELECT id FROM local_entries WHERE `+where.String()+" ORDER BY id LIMIT ?) ORDER BY id",
+		append(append([]any{running}, where.args...), n),
+		[]any{&row.ID, &c.Endpoint, &c.Subscription, &due, &row.Key, &row.OrderKey, &row.State, &body},
+		func() bool {
+			e := row
+			stored, err := decodeLocal(body)
+			if e.Err = err; err != nil {
+				e.Reason = err.Error()
+			}
+			c.Message, c.To = stored.Message, core.Destination{Endpoint: c.Endpoint, Name: stored.Message.Name}
+			e.Copy, e.Due, e.Attempt, e.History = c, time.Unix(0, due), stored.Attempts, stored.History
+			return next(e)
+		})
+}

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"database/sql"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// orderKeyOf is the order key of the local entry e.
+const orderKeyOf = "coalesce((SELECT key FROM local_lines WHERE id = e.line), '')"
+
+// claims holds the IDs of the claimed local entries by queue. They are kept in memory,
+// because marking a row costs as much as storing it, and they end with the host.
+type claims map[int64]map[int64]bool
+
+func (c claims) add(queue int64, ids []int64) {
+	for _, id := range ids {
+		if c[queue] == nil {
+			c[queue] = make(map[int64]bool)
+		}
+		c[queue][id] = true
+	}
+}
+
+// end removes ids, and returns those that were claimed, by queue.
+func (c claims) end(ids []int64) map[int64][]int64 {
+	ended := make(map[int64][]int64)
+	for queue, claimed := range c {
+		for _, id := range ids {
+			if claimed[id] {
+				delete(claimed, id)
+				ended[queue] = append(ended[queue], id)
+			}
+		}
+		if len(claimed) == 0 {
+			delete(c, queue)
+		}
+	}
+	return ended
+}
+
+// publishClaims stores a queue's claims for Admin.
+func (d *database) publishClaims(queue int64, claimed map[int64]bool, added []int64) error {
+	_, err := d.exec("REPLACE INTO local_claims VALUES (?, ?)", queue, numberList(slices.AppendSeq(slices.Clip(added), maps.Keys(claimed))))
+	return err
+}
+
+// localQueue is what it takes to find the unclaimed entries of a queue.
+type localQueue struct {
+	id, cursor int64
+	claimed    map[int64]bool
+}
+
+// unclaimed returns the earliest n entries that can be claimed at a time, and when the last
+// of them is due. It reads only the index.
+func (d *database) unclaimed(q localQueue, now int64, n int) (ids []int64, last int64, err error) {
+	var id, due int64
+	err = d.each("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND due BETWEEN ? AND ? ORDER BY due, id",
+		[]any{q.id, q.cursor, now}, []any{&id, &due},
+		func() bool {
+			if !q.claimed[id] {
+				ids, last = append(ids, id), due
+			}
+			return len(ids) < n
+		})
+	return ids, last, err
+}
+
+// claimer collects the entries of one claim, in a transaction.
+type claimer struct {
+	localretry.Claim
+	db    *database
+	queue localQueue // before this claim
+
+	entries []localretry.Entry
+	ids     []int64
+	size    int64
+}
+
+func (c *claimer) run(all claims) error {
+	if err := c.db.get("SELECT id, cursor FROM local_queues WHERE endpoint = ? AND subscription = ?",
+		[]any{c.Endpoint, c.Subscription}, &c.queue.id, &c.queue.cursor); err != nil {
+		if errors.Is(err, sql.ErrNoRows) {
+			return nil
+		}
+		return err
+	}
+	c.queue.claimed = all[c.queue.id]
+	if err := c.takeDue(); err != nil || len(c.ids) == 0 {
+		return err
+	}
+	if _, err := c.db.exec("UPDATE local_queues SET cursor = ? WHERE id = ?", nanos(c.entries[len(c.entries)-1].Due), c.queue.id); err != nil {
+		return err
+	}
+	if err := c.takeFollowers(); err != nil {
+		return err
+	}
+	return c.db.publishClaims(c.queue.id, c.queue.claimed, c.ids)
+}
+
+// full reports whether the byte limit is reached. The first entry always fits.
+func (c *claimer) full() bool { return len(c.ids) > 0 && c.size >= c.Bytes }
+
+// takeDue takes the due entries, and marks the damaged ones that it passes.
+func (c *claimer) takeDue() error {
+	for len(c.ids) < c.Messages && !c.full() {
+		// A further round finds this claim's entries again, followed by new ones.
+		ids, _, err := c.db.unclaimed(c.queue, nanos(c.Now), c.Messages)
+		if err != nil || len(ids) == len(c.ids) {
+			return err
+		}
+		var damaged []int64
+		if err := c.read("json_each(?) j CROSS JOIN local_entries e ON e.id = j.value", []any{numberList(ids[len(c.ids):])},
+			func(id int64, e *localretry.Entry) bool {
+				if e == nil {
+					damaged = append(damaged, id)
+					return true
+				}
+				return c.take(id, e)
+			}); err != nil || len(damaged) == 0 {
+			return err
+		}
+		if _, err := c.db.exec("UPDATE local_entries SET damaged = TRUE WHERE "+inList, numberList(damaged)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeFollowers gives each line an equal share. What a line leaves goes to the later ones.
+func (c *claimer) takeFollowers() error {
+	var firsts []int64
+	for i := range c.entries {
+		if c.entries[i].OrderKey != "" {
+			firsts = append(firsts, c.ids[i])
+		}
+	}
+	start := len(c.ids)
+	for i, first := range firsts {
+		left := c.Followers - (len(c.ids) - start)
+		if left <= 0 || c.full() {
+			break
+		}
+		share := (left-1)/(len(firsts)-i) + 1
+		if err := c.read("local_entries e WHERE line = (SELECT line FROM local_entries WHERE id = ?1) AND id > ?1 ORDER BY id", []any{first},
+			func(id int64, e *localretry.Entry) bool {
+				share--
+				return e != nil && !c.queue.claimed[id] && !e.Due.After(c.Now) && c.take(id, e) && share > 0
+			}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// take adds an entry to the claim, and reports whether there is room for another.
+func (c *claimer) take(id int64, e *localretry.Entry) bool {
+	c.entries, c.ids, c.size = append(c.entries, *e), append(c.ids, id), c.size+int64(e.Message.Size())
+	return !c.full()
+}
+
+// read calls next for the rows of a FROM clause, until it returns false. A damaged entry is nil.
+func (c *claimer) read(from string, args []any, next func(id int64, e *localretry.Entry) bool) error {
+	var (
+		e             localretry.Entry
+		id, due       int64
+		key, orderKey string
+		body          []byte
+	)
+	return c.db.each("SELECT e.id, due, coalesce(e.key, ''), "+orderKeyOf+", body FROM "+from, args, []any{&id, &due, &key, &orderKey, &body},
+		func() bool {
+			var err error
+			if e, err = decodeLocal(body); err != nil {
+				return next(id, nil)
+			}
+			e.ID, e.Endpoint, e.Subscription, e.Due, e.Key, e.OrderKey = formatID(id), c.Endpoint, c.Subscription, time.Unix(0, due), key, orderKey
+			return next(id, &e)
+		})
+}

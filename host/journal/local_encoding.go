@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// appendLocal appends a value for the body column: the attempt count, the length of the
+// history and its attempts, three fields, two fields for each header, and a checksum.
+// Numbers are uvarints. Fields and the checksum are those of appendCopy.
+func appendLocal(buf []byte, e *localretry.Entry) []byte {
+	b := binary.AppendUvarint(binary.AppendUvarint(buf, e.Attempts), uint64(len(e.History)))
+	for _, a := range e.History {
+		for _, n := range [...]uint64{a.Number, uint64(a.Time.Unix()), uint64(a.Time.Nanosecond())} {
+			b = binary.AppendUvarint(b, n)
+		}
+		b = appendField(appendField(b, a.Error), a.Replay)
+	}
+	b = appendNullable(appendNullable(appendField(b, e.Message.Name), e.State), e.Message.Payload)
+	return appendChecksum(appendHeaders(b, e.Message.Headers), len(buf))
+}
+
+// decodeLocal reverses appendLocal. The result shares memory with b.
+func decodeLocal(b []byte) (localretry.Entry, error) {
+	r := verified(b)
+	e := localretry.Entry{Attempts: r.number()}
+	for n := r.number(); n > 0 && !r.failed; n-- {
+		e.History = append(e.History, dlq.Attempt{
+			Number: r.number(), Time: time.Unix(int64(r.number()), int64(r.number())).UTC(), Error: string(r.next()), Replay: string(r.next()),
+		})
+	}
+	name := string(r.next())
+	e.State, e.Message = r.next(), core.Message{Name: name, Payload: r.next(), Headers: r.headers()}
+	if r.failed {
+		return localretry.Entry{}, errDamagedLocal
+	}
+	return e, nil
+}

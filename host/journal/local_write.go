@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"database/sql"
+	"errors"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+const queueByName = "SELECT id FROM local_queues WHERE endpoint = ? AND subscription = ?"
+
+func (d *database) queueID(endpoint, subscription string) (int64, error) {
+	return d.findOrInsert(queueByName, "INSERT INTO local_queues (endpoint, subscription) VALUES (?, ?) RETURNING id", endpoint, subscription)
+}
+
+// lineID finds or creates a line. The caller must then update a count, which deletes an empty line.
+func (d *database) lineID(queue int64, key string) (int64, error) {
+	return d.findOrInsert("SELECT id FROM local_lines WHERE queue = ? AND key = ?",
+		"INSERT INTO local_lines (queue, key) VALUES (?, ?) RETURNING id", queue, key)
+}
+
+func (d *database) findOrInsert(find, insert string, args ...any) (id int64, err error) {
+	if err = d.get(find, args, &id); errors.Is(err, sql.ErrNoRows) {
+		err = d.get(insert, args, &id)
+	}
+	return id, err
+}
+
+// addLocal inserts entries, one run of a subscription at a time.
+func (d *database) addLocal(entries []localretry.Entry) error {
+	for len(entries) > 0 {
+		first, n := &entries[0], 1
+		for n < len(entries) && entries[n].Endpoint == first.Endpoint && entries[n].Subscription == first.Subscription {
+			n++
+		}
+		queue, err := d.queueID(first.Endpoint, first.Subscription)
+		if err == nil {
+			err = d.addToQueue(queue, entries[:n])
+		}
+		if err != nil {
+			return err
+		}
+		entries = entries[n:]
+	}
+	return nil
+}
+
+func (d *database) addToQueue(queue int64, entries []localretry.Entry) error {
+	lastID, err := d.lastID()
+	if err != nil {
+		return err
+	}
+	var (
+		args     []any
+		bodies   []byte
+		added    int64
+		earliest = never
+		lines    = map[string]any{"": nil}
+	)
+	for done, n := 0, 0; done < len(entries); done += n {
+		args, bodies = append(args[:0], queue, lastID+int64(done)), bodies[:0]
+		for n = 0; n < min(len(entries)-done, insertRows) && len(bodies) < insertBytes; n++ {
+			e, start := &entries[done+n], len(bodies)
+			if _, ok := lines[e.OrderKey]; !ok {
+				if lines[e.OrderKey], err = d.lineID(queue, e.OrderKey); err != nil {
+					return err
+				}
+			}
+			var key any
+			if e.Key != "" {
+				key = e.Key
+			}
+			due := nanos(e.Due)
+			earliest, bodies = min(earliest, due), appendLocal(bodies, e)
+			args = append(args, lines[e.OrderKey], due, key, bodies[start:])
+		}
+		inserted, err := d.exec(`INSERT OR IGNORE INTO local_entries (queue, id, line, held, due, key, body)
+			SELECT ?, ? + column1, column2, column2 IS NOT NULL, column3, column4, column5 FROM `+numberedRows(n), args...)
+		if err != nil {
+			return err
+		}
+		added += inserted
+	}
+	delete(lines, "")
+	for _, line := range lines {
+		if _, err := d.exec("UPDATE local_lines SET entries = entries + (SELECT count(*) FROM local_entries WHERE line = ?1 AND id > ?2) WHERE id = ?1", line, lastID); err != nil {
+			return err
+		}
+	}
+	if _, err := d.exec("UPDATE local_queues SET waiting = waiting + ?, cursor = min(cursor, ?) WHERE id = ?", added, earliest, queue); err != nil {
+		return err
+	}
+	_, err = d.exec("UPDATE sqlite_sequence SET seq = ? WHERE name = 'entries'", lastID+int64(len(entries)))
+	return err
+}
+
+// rescheduleLocal updates entries. The caller must rewind for them.
+func (d *database) rescheduleLocal(entries []localretry.Entry) error {
+	var body []byte
+	for i := range entries {
+		e := &entries[i]
+		body = appendLocal(body[:0], e)
+		if _, err := d.exec("UPDATE local_entries SET damaged = FALSE, due = ?, body = ? WHERE id = ?", nanos(e.Due), body, parseID(e.ID)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rewind moves the cursors back, so that claims find the given entries.
+func (d *database) rewind(ids []int64) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	_, err := d.exec(`UPDATE local_queues SET cursor = min(cursor, e.due)
+		FROM (SELECT queue, min(due) AS due FROM local_entries WHERE `+inList+" GROUP BY queue) e WHERE id = e.queue", numberList(ids))
+	return err
+}
+
+func (d *database) removeLocal(ids []int64) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	var queue, line int64
+	queues, lines := make(map[int64]int), make(map[int64]int)
+	if err := d.each("DELETE FROM local_entries WHERE "+inList+" RETURNING queue, coalesce(line, 0)", []any{numberList(ids)}, []any{&queue, &line},
+		func() bool { queues[queue]++; lines[line]++; return true }); err != nil {
+		return err
+	}
+	delete(lines, 0)
+	for line, n := range lines {
+		if _, err := d.exec("UPDATE local_lines SET entries = entries - ? WHERE id = ?", n, line); err != nil {
+			return err
+		}
+	}
+	for queue, n := range queues {
+		if _, err := d.exec("UPDATE local_queues SET waiting = waiting - ? WHERE id = ?", n, queue); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *database) addLocalLetters(letters []localretry.DeadLetter) error {
+	var run []dlq.Letter
+	for i := range letters {
+		l := &letters[i]
+		if run = append(run, l.Letter); l.HoldKey == "" {
+			continue
+		}
+		if err := d.addLetters(run); err != nil {
+			return err
+		}
+		if err := d.hold(l); err != nil {
+			return err
+		}
+		run = run[:0]
+	}
+	return d.addLetters(run)
+}
+
+// hold puts a letter first in its line. l must be the latest letter, or a duplicate.
+func (d *database) hold(l *localretry.DeadLetter) error {
+	queue, err := d.queueID(l.Endpoint, l.Subscription)
+	if err != nil {
+		return err
+	}
+	line, err := d.lineID(queue, l.HoldKey)
+	if err != nil {
+		return err
+	}
+	_, err = d.exec(`INSERT INTO local_holds VALUES (coalesce((SELECT id FROM letters WHERE key = CAST(? AS BLOB)), (SELECT max(id) FROM letters)), ?)
+		ON CONFLICT DO NOTHING`, l.Key, line)
+	return err
+}
