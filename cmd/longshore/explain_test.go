@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -173,4 +174,40 @@ func truth(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// localService has one MQTT shared subscription, on line 6, whose wildcard gives copies no address.
+func localService(t *testing.T, top, fields string) string {
+	t.Helper()
+	return service(t, fmt.Sprintf(`%s
+endpoints:
+  broker: {transport: mqtt, settings: %s}
+defaults: {max_attempts: 3}
+subscriptions:
+- {from: broker, name: orders/+, options: {group: g, filter: true}, exec: cat, %s}`, top, mqttPersistent, fields))
+}
+
+func TestExplainLocalRetries(t *testing.T) {
+	t.Parallel()
+	journal := "journal: {path: " + filepath.Join(t.TempDir(), "j.db") + "}"
+	for _, tt := range []struct {
+		top, fields string
+		status      int
+		want        string
+	}{
+		{"", "retry: local", 0, "local, as configured"},
+		{journal, "", 0, "local, because the subscription has no address"},
+		{journal, "by_key: k, keep_order: {hold_on_dead_letter: true}, dead_letter: {store: true}", 0, "and behind its dead letter"},
+		{"", "by_key: k, keep_order: true", 0, "keep_order: order is kept only within one instance"},
+		{"", "keep_order: false", 3, "; set retry: local, add journal: {path: FILE}, or set retry_to to a destination"},
+		{"", "keep_order: true", 3, ":6:80: subscription orders/+ of endpoint broker: keep_order: needs a key; add by_key: HEADER, or"},
+		{"", "keep_order: {hold_on_dead_letter: true}, by_key: k", 3, "; set dead_letter: {store: true}, or remove hold_on_dead_letter"},
+		{"", "retry: local, retry_to: {to: broker, name: r}", 3, ":6:80: subscription orders/+ of endpoint broker: retry: contradicts retry_to"},
+		{"", "keep_order: true, by_key: k, retry_to: {to: broker, name: r}", 3, "keep_order: contradicts retry_to; remove retry_to, or set keep_order: false"},
+	} {
+		r := finish(t, command(t, "explain", localService(t, tt.top, tt.fields)))
+		if got := strings.Join(strings.Fields(r.out+r.err), " "); r.status != tt.status || !strings.Contains(got, tt.want) {
+			t.Errorf("%s: got status %d, want %d and %q:\n%s%s", tt.fields, r.status, tt.status, tt.want, r.out, r.err)
+		}
+	}
 }

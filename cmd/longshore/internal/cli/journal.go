@@ -6,16 +6,21 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 // unopenedJournal stands in for the journal in Host.Explain, which only checks its type.
 type unopenedJournal struct {
 	host.BatchJournal
 	unopenedStore
+	unopenedLocalStore
 }
 
-// unopenedStore avoids a field named Store, which would hide the journal's method.
-type unopenedStore = dlq.Store
+// The aliases avoid fields named Store, which would hide the journal's method.
+type (
+	unopenedStore      = dlq.Store
+	unopenedLocalStore = localretry.Store
+)
 
 // journalError reports that a service's journal cannot be opened.
 type journalError struct {

@@ -105,6 +105,12 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 		key := &yaml.Node{Kind: yaml.ScalarNode, Value: "command", Line: n.Line, Column: n.Column}
 		n = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{key, n}}
 	}
+	if f.typ == reflect.TypeFor[*KeepOrder]() && n.Kind != yaml.MappingNode {
+		var on bool
+		d.scalar(n, path, reflect.ValueOf(&on).Elem(), field{typ: reflect.TypeFor[bool](), as: "true, false or {hold_on_dead_letter: true}"})
+		v.Set(reflect.ValueOf(&KeepOrder{Off: !on}))
+		return
+	}
 	switch {
 	case f.format == formatCommand:
 		d.command(n, path, v)
@@ -201,7 +207,9 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 			return
 		}
 		fix := "remove it"
-		if len(d.problems) < maxSuggestions {
+		if v.Type() == reflect.TypeFor[Defaults]() && slices.Contains(names(fieldsOf(reflect.TypeFor[Subscription]())), key.Value) {
+			fix = "move it to a subscription, because it cannot be a default"
+		} else if len(d.problems) < maxSuggestions {
 			fix = suggest(key.Value, names(fields))
 		}
 		d.fail(key, at, fix, "unknown field")

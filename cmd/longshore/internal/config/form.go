@@ -15,7 +15,7 @@
 //	min, max  the least value of a number or duration, and the most of a number
 //	without   what holds where a whole number is left out; none by default
 //	like, as  a pattern for the text, the texts of the list or the keys of the
-//	          map, and how to say it
+//	          map, and how to say it; as can also say an enum
 //
 // They are those of pluginapi.SchemaOf where that has them.
 package config
@@ -67,7 +67,7 @@ type Subscription struct {
 	HTTP    *HTTP    `json:"http" doc:"POST each message to a URL."`
 	Collect *Collect `json:"collect_dead_letters" doc:"Move every message into the dead-letter store. Use it on an existing dead-letter topic."`
 
-	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. Required if the transport can neither requeue nor publish to the subscription."`
+	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. If the transport can neither requeue nor publish to the subscription, set this, retry: local or a journal."`
 
 	Policy
 	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults."`

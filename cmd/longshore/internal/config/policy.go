@@ -6,6 +6,7 @@ package config
 // say is taken from the defaults of its endpoint, then from those of the file,
 // field by field.
 type Policy struct {
+	Retry       string      `json:"retry" doc:"Set to local to retry in this subscription alone, without a requeue or a published copy." enum:"local" as:"local, or remove it; max_attempts, backoff and retry_to are separate fields"`
 	MaxAttempts int32       `json:"max_attempts" doc:"Attempt limit, including the first delivery. The message is then dead-lettered, or discarded without dead_letter." min:"1"`
 	MaxElapsed  Duration    `json:"max_elapsed" doc:"Stop retrying once this long has passed since the message first failed." min:"1ms"`
 	DeadLetter  *DeadLetter `json:"dead_letter" doc:"Destination for messages that fail permanently."`
@@ -15,6 +16,7 @@ type Policy struct {
 
 	Workers        int32           `json:"workers" doc:"Number of messages handled concurrently. Default: 1, in order." min:"1" max:"10000" without:"one"`
 	ByKey          string          `json:"by_key" doc:"Header that holds the ordering key, such as partition-key. Messages with the same key are handled one at a time." like:"^[!-~]+$" as:"the name of a header"`
+	KeepOrder      *KeepOrder      `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried. Needs by_key, and implies retry: local."`
 	Window         *Window         `json:"window" doc:"Limit on in-flight messages."`
 	RateLimit      *RateLimit      `json:"rate_limit" doc:"Limit on handler calls per second."`
 	CircuitBreaker *CircuitBreaker `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. Use {} for the defaults."`
@@ -56,6 +58,16 @@ type Snooze struct {
 	Delay Duration `json:"delay" required:"true" doc:"The delay before the command runs again." min:"1ms"`
 	Limit int32    `json:"limit" doc:"Maximum snoozes per delivery. Further snoozes count as attempts. Default: 100." min:"1" without:"100"`
 	Total Duration `json:"total" doc:"Maximum total snooze time per delivery. Default: 1h." min:"1ms"`
+}
+
+// RetryLocal is the only value of Policy.Retry.
+const RetryLocal = "local"
+
+// KeepOrder keeps the order of each key through failures. It is a mapping or a boolean.
+type KeepOrder struct {
+	Off bool // keep_order: false, which overrides a default
+
+	HoldOnDeadLetter bool `json:"hold_on_dead_letter" doc:"Also hold a key until its dead letter is replayed or deleted. Needs dead_letter: {store: true}."`
 }
 
 // Window bounds what is unsettled.

@@ -3,6 +3,7 @@
 package config
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 )
@@ -75,6 +76,16 @@ func (f *File) SnoozeOf(s *Subscription) *Snooze {
 		}
 	})
 	return snooze
+}
+
+// KeepOrderOf returns the keep_order that applies to s, or nil if none does.
+func (f *File) KeepOrderOf(s *Subscription) *KeepOrder {
+	order := s.KeepOrder
+	f.eachDefaults(s, func(_ string, d *Defaults) { order = cmp.Or(order, d.KeepOrder) })
+	if order == nil || order.Off {
+		return nil
+	}
+	return order
 }
 
 // WindowOf returns the bounds of what is unsettled of s; a zero number is not

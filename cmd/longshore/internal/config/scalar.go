@@ -3,6 +3,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
@@ -37,7 +38,7 @@ func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 	case f.typ == reflect.TypeFor[Duration]():
 		d.duration(n, path, s, v, f)
 	case f.typ.Kind() == reflect.Bool:
-		v.SetBool(d.boolean(n, path, s))
+		v.SetBool(d.boolean(n, path, s, f))
 	case n.ShortTag() == "!!int" && octal.MatchString(s):
 		d.fail(n, path, "remove the leading zero", "YAML reads %s as octal", s)
 	case f.typ.Kind() == reflect.Float64:
@@ -49,10 +50,10 @@ func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 
 // The next four methods decode s, the expanded text of n. Their errors quote only n.
 
-func (d *decoder) boolean(n *yaml.Node, path, s string) bool {
+func (d *decoder) boolean(n *yaml.Node, path, s string, f field) bool {
 	b, ok := lenient.Bool(s)
 	if !ok {
-		d.fail(n, path, "use true or false", "is %s", kindOf(n))
+		d.fail(n, path, "use "+cmp.Or(f.as, "true or false"), "is %s", kindOf(n))
 	}
 	return b
 }
@@ -115,8 +116,8 @@ func (d *decoder) duration(n *yaml.Node, path, s string, v reflect.Value, f fiel
 func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 	if n.Kind != yaml.ScalarNode || !slices.Contains([]string{"!!str", "!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
 		fix := "use a string in quotes"
-		if n.ShortTag() == "!!bool" && f.as != "" {
-			fix = "use " + f.as
+		if len(f.enum) > 0 || n.ShortTag() == "!!bool" && f.as != "" {
+			fix = "use " + cmp.Or(f.as, oneOf(f.enum))
 		}
 		d.fail(n, path, fix, "is %s, not a string", kindOf(n))
 		return
@@ -135,8 +136,8 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 		d.fail(n, path, "set a value", "is empty")
 		return
 	case len(f.enum) > 0 && !slices.Contains(f.enum, s):
-		fix := "use " + oneOf(f.enum)
-		if m := spelling.Nearest(s, f.enum); m != "" {
+		fix := "use " + cmp.Or(f.as, oneOf(f.enum))
+		if m := spelling.Nearest(s, f.enum); m != "" && len(f.enum) > 1 {
 			fix = "did you mean " + m + "? Use " + oneOf(f.enum)
 		}
 		d.fail(n, path, fix, "cannot be %q", s)
@@ -186,7 +187,7 @@ func (d *decoder) any(n *yaml.Node, path string) any {
 	case "!!null":
 		return nil
 	case "!!bool":
-		return d.boolean(n, path, n.Value)
+		return d.boolean(n, path, n.Value, field{})
 	case "!!int":
 		if octal.MatchString(n.Value) { // not an error, because a file mode is written this way
 			d.warn(n, path, "remove the leading zero, or write 0o for octal", "YAML reads this number as octal")

@@ -61,6 +61,9 @@ func object(t reflect.Type) map[string]any {
 	if t == reflect.TypeFor[Exec]() {
 		s["type"] = []string{"object", "array", "string"}
 	}
+	if t == reflect.TypeFor[KeepOrder]() {
+		s["type"], s["pattern"] = []string{"object", "boolean", "string"}, boolPattern
+	}
 	if len(required) > 0 {
 		s["required"] = required
 	}

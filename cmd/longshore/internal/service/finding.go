@@ -37,6 +37,8 @@ func field(option string) string {
 		return "name"
 	case "Forward":
 		return "forward"
+	case "LocalRetries":
+		return "retry"
 	case "WithJournal":
 		return "journal"
 	case "Plugin":
@@ -85,6 +87,19 @@ var formNames = map[string]string{
 	"Window":          "window",
 	"OnError":         "exec.on_exit",
 	"Plugin.Stdio":    "stdio",
+
+	"LocalRetries":     "retry: local",
+	"KeepOrder":        "keep_order",
+	"HoldOnDeadLetter": "hold_on_dead_letter",
+	"StoreDeadLetters": "dead_letter.store",
+
+	"add StoreDeadLetters":   "set dead_letter: {store: true}",
+	"add ByKey or ByKeyFunc": "add by_key: HEADER, or set keep_order: false",
+	"add a journal, so":      "add journal: {path: FILE}, so",
+
+	"keep one of them: order is kept": "remove retry_to, or set keep_order: false; order is kept",
+
+	"retry locally, with LocalRetries or a journal, or set": "set retry: local, add journal: {path: FILE}, or set",
 
 	"name with RetryToFunc": "name with keep_name: true in place of retry_to.name",
 

@@ -15,13 +15,19 @@ import (
 const partitionKey = "partition-key"
 
 // rules returns what a subscription declares.
-func rules(s *config.Subscription) []host.Rule {
+func rules(f *config.File, s *config.Subscription) []host.Rule {
 	rs := policy(&s.Policy)
 	if s.Forward != nil {
 		rs = append(rs, forward(s.Forward))
 	}
 	if s.RetryTo != nil {
 		rs = append(rs, retryTo(s.RetryTo))
+	}
+	// No rule turns a default KeepOrder off, so the defaults are resolved here.
+	if o := f.KeepOrderOf(s); o != nil && o.HoldOnDeadLetter {
+		rs = append(rs, host.KeepOrder(host.HoldOnDeadLetter()))
+	} else if o != nil {
+		rs = append(rs, host.KeepOrder())
 	}
 	if s.NoDefaults {
 		rs = append(rs, host.NoDefaults())
@@ -49,6 +55,9 @@ func retryTo(r *config.RetryTo) host.Rule {
 // policy returns the rules that can stand in defaults as well.
 func policy(p *config.Policy) []host.Rule {
 	var rs []host.Rule
+	if p.Retry == config.RetryLocal {
+		rs = append(rs, host.LocalRetries())
+	}
 	if p.MaxAttempts > 0 {
 		rs = append(rs, host.MaxAttempts(int(p.MaxAttempts)))
 	}

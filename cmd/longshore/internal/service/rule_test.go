@@ -3,11 +3,15 @@
 package service
 
 import (
+	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
@@ -43,4 +47,34 @@ func TestPausedSubscriptionHandlesNothing(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.published(t, "out")
 	})
+}
+
+func TestKeepOrderComesFromTheNearestLevel(t *testing.T) {
+	for _, tt := range []struct{ top, endpoint, own, want string }{
+		{"retry: local", "", "", "local"},
+		{"retry: local", "", "retry_to: {to: e, name: r}", ""},
+		{"keep_order: true", "", "", "local keep_order"},
+		{"keep_order: true", "keep_order: off", "", ""},
+		{"keep_order: true", "", "no_defaults: true", ""},
+		{"keep_order: true", "retry: local", "keep_order: false", "local"},
+		{"keep_order: false", "", "keep_order: {}", "local keep_order"},
+	} {
+		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file, defaults: {%s}}}\n"+
+			"subscriptions: [{from: e, name: in, exec: cat, by_key: k, %s}]", tt.top, tt.endpoint, tt.own))
+		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{hosttest.NewBroker().Replace()}})
+		tables, err := h.Explain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, got := strings.Join(strings.Fields(tables[0].Summary()), " "), ""
+		if strings.Contains(text, "local, as configured") {
+			got = "local"
+		}
+		if strings.Contains(text, "later messages of a key wait") {
+			got += " keep_order"
+		}
+		if got != tt.want {
+			t.Errorf("%+v: got %q:\n%s", tt, got, text)
+		}
+	}
 }

@@ -68,7 +68,7 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		}
 		handle, problems := handler(h, f, s, o)
 		found = append(found, problems...)
-		host.Handle(sub, handle, append(rules(s), handlerRules(f, s, o)...)...)
+		host.Handle(sub, handle, append(rules(f, s), handlerRules(f, s, o)...)...)
 	}
 	for _, s := range f.Subscriptions {
 		if s.Collect != nil { // it may name a later subscription
