@@ -105,6 +105,8 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 	for i := range writes {
 		if w := &writes[i]; w.frees != "" {
 			w.queue.keys.add(w.frees, -1)
+		} else if w.op == opAdd {
+			w.queue.stats.Waiting++ // until the next stats, so that the host never looks idle in between
 		}
 	}
 	f.mu.Unlock()

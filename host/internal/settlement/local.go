@@ -14,7 +14,10 @@ import (
 
 // LocalRoute returns the route of local retries, which wait in the journal or else in place.
 func LocalRoute(stored bool) core.Route {
-	return core.Route{To: core.Destination{Endpoint: "journal", Name: "local-retries"}, State: core.RouteOpen, Local: true, Store: stored}
+	return core.Route{
+		To: core.Destination{Endpoint: "journal", Name: "local-retries"}, State: core.RouteOpen, Local: true, Store: stored,
+		Caps: core.Publishing{Headers: core.HeadersNativeBytes},
+	}
 }
 
 // Held reports whether a new message with the ordering key must wait in the journal, behind an
@@ -112,6 +115,14 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 // The next attempt counts as a delivery of its own.
 func (s *Settlement) redeliver() (reusable bool) {
 	e, r := s.e, &s.run
+	if p := &e.o.Policy; e.Phase() != Running && !s.item.Returns() && p.MaxAttempts == 0 && !p.Elapsed {
+		// Shutdown waits for a message that would be lost, but its retries must end.
+		r.record(core.ResultCut, e.o.Observe != nil)
+		e.Lock.Lock()
+		e.abandoned.Settlements++
+		e.Lock.Unlock()
+		return s.finish()
+	}
 	if r.record(core.ResultDone, e.o.Observe != nil); e.o.Observe != nil {
 		e.o.Observe(&s.decision.Case, &s.decision.plan, r.trace)
 	}

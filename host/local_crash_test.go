@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// markedJournal keeps crash marks in memory. After crash it ignores changes, as if the process
+// had died, until restart.
+type markedJournal struct {
+	*journal.Journal
+	mu      sync.Mutex
+	marks   map[string]int
+	crashed bool
+}
+
+func withMarks(r *localRig) *markedJournal {
+	j := &markedJournal{Journal: r.store.j, marks: make(map[string]int)}
+	r.wrap = j
+	return j
+}
+
+func (j *markedJournal) CrashMarks(context.Context) (map[string]int, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return maps.Clone(j.marks), nil
+}
+
+func (j *markedJournal) SetCrashMark(_ context.Context, key string, count int) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.crashed {
+		j.marks[key] = count
+		maps.DeleteFunc(j.marks, func(_ string, n int) bool { return n == 0 })
+	}
+	return nil
+}
+
+func (j *markedJournal) setCrashed(crashed bool) (was bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	was, j.crashed = j.crashed, crashed
+	return was
+}
+
+// crashOn returns a handler that takes a second, or ends the host halfway for the payload "boom".
+func (j *markedJournal) crashOn(r *localRig) host.Handler[[]byte] {
+	return func(ctx context.Context, m *rawMessage) error {
+		if time.Sleep(time.Second / 2); string(m.Value) == "boom" {
+			j.setCrashed(true)
+			r.Abort()
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second / 2):
+		}
+		return ctx.Err()
+	}
+}
+
+func TestOnlyTheMessageThatCrashesTheHostIsDeadLettered(t *testing.T) {
+	for name, declare := range map[string]func(*localRig, host.Handler[[]byte]){
+		"workers": func(r *localRig, h host.Handler[[]byte]) {
+			host.Handle(r.declare(), h, host.Workers(4), host.MaxAttempts(1))
+		},
+		"batches": func(r *localRig, h host.Handler[[]byte]) {
+			host.HandleBatch(r.declare(), 4, time.Second, func(ctx context.Context, ms []*rawMessage) (results []error) {
+				for _, m := range ms {
+					results = append(results, h(ctx, m))
+				}
+				if ctx.Err() != nil {
+					return slices.Repeat([]error{ctx.Err()}, len(ms))
+				}
+				return results
+			}, host.MaxAttempts(1))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocalRig(t, acksOnly(), true)
+				j, crashes := withMarks(r), -1
+				r.send("a", "boom", "c", "d", "e")
+				for crashed := true; crashed && crashes < 10; crashed = j.setCrashed(false) {
+					crashes++
+					declare(r, j.crashOn(r))
+					r.run(t)
+					r.after(time.Minute)
+				}
+				// No dead letter is configured, so the store takes it.
+				r.expect("4 5 [boom] 1", crashes, r.acked(), r.deadLetters(), len(r.log.lines("ERROR", "L-CRASH")))
+				stopAtOnce(t, r.service)
+				r.expect("map[]", j.marks)
+			})
+		})
+	}
+}
+
+func TestSuspectsRunAloneForABoundedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		j := withMarks(r)
+		j.marks["running"] = 1
+		r.send(slices.Repeat([]string{"a"}, 100)...)
+		r.start(j.crashOn(r), host.Workers(4), host.MaxAttempts(1))
+		r.expect("[a#1@0s a#1@1s a#1@2s]", r.after(2500*time.Millisecond))
+		r.after(20 * time.Second)
+		r.expect("4", len(r.after(time.Second)))
+	})
+}
+
+func TestShutdownDoesNotWaitForSuspectsThatHaveNotStarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		j := withMarks(r)
+		j.marks["running"] = 1
+		r.send("a", "b", "c")
+		r.start(j.crashOn(r), host.Workers(4), host.MaxAttempts(1))
+		r.shutDown(t)
+		r.expect("1 1", len(r.after(0)), len(r.broker.Verdicts("orders")))
+	})
+}
+
+func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Group(), true)
+		r.start(func(_ context.Context, m *rawMessage) error {
+			if string(m.Value) == "slow" {
+				time.Sleep(time.Minute)
+			}
+			return nil
+		}, host.MaxAttempts(1), host.StoreDeadLetters())
+		r.send("slow", "prefetched")
+		r.broker.TakeBack("orders")
+		r.expect("[slow#1@0s prefetched#1@1m0s]", r.after(time.Hour))
+		r.expect("[slow]", r.deadLetters())
+	})
+}
