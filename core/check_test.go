@@ -20,6 +20,7 @@ func TestCheck(t *testing.T) {
 	later := core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}}
 	plain := open
 	plain.Caps.Headers = core.HeadersNone
+	thriceLocally := core.Policy{MaxAttempts: 3, Backoff: true, Local: true}
 	limited := rows.Kinds()["C"]
 	limited.MaxHold = 30 * time.Second
 	for _, tt := range []struct {
@@ -49,6 +50,15 @@ func TestCheck(t *testing.T) {
 		{name: "delayed reactions and dead letter without a limit", p: core.Policy{DeadLetter: true}, s: b, dead: open, d: core.Declared{Panic: later, Errors: []core.ErrorClass{{Reaction: later}}}, warns: "OnPanic OnError"},
 		{name: "backoff on a source that takes nothing back", p: core.Policy{Backoff: true, MaxAttempts: 1}, s: counting, d: core.Declared{LongestBackoff: time.Hour}, refuses: "Backoff"},
 		{name: "backoff whose copies have no destination", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: rows.Kinds()["U"], d: core.Declared{LongestBackoff: time.Hour}, refuses: "RetryTo"},
+		{name: "local retries need no destination", p: core.Policy{MaxAttempts: 3, Local: true}, s: rows.Kinds()["U"], retry: localInPlace},
+		{name: "chosen local retries need no destination", p: core.Policy{MaxAttempts: 3, Backoff: true}, s: rows.Kinds()["U"], retry: localStored, d: core.Declared{LongestBackoff: time.Hour}},
+		{name: "local retries where the source cannot retry", p: core.Policy{MaxAttempts: 3, Local: true}, s: counting, retry: localInPlace},
+		{name: "retries in place within the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 14 * time.Second}},
+		{name: "retries in place that add up to the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 15 * time.Second}, warns: "LocalRetries"},
+		{name: "a retry in place that reaches the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
+		{name: "a stored retry beyond the ack timeout", p: thriceLocally, s: limited, retry: localStored, d: core.Declared{LongestBackoff: time.Hour}},
+		{name: "key order on a source without order", p: thriceLocally, s: core.Capabilities{}, retry: localStored, d: core.Declared{KeepOrder: true}, warns: "KeepOrder"},
+		{name: "key order on an ordered source", p: thriceLocally, s: core.Capabilities{Order: core.OrderTotal}, retry: localStored, d: core.Declared{KeepOrder: true}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var refuses, warns []string

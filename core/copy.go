@@ -16,6 +16,9 @@ func (c *Case) route(t Target) *Route {
 	return &c.Retry
 }
 
+// keepsRow reports whether the row of a stored copy stays until the copy itself is settled.
+func (r *Route) keepsRow() bool { return r.Returns || r.Caps.Retains == RetainProcess }
+
 // step returns a step about the copy that goes to t.
 func (d *draft) step(do Action, t Target, delay time.Duration) Step {
 	s := Step{Do: do, To: t, Count: increment(d.c.Attempt.Copies), Delay: delay}
@@ -36,7 +39,7 @@ func (d *draft) step(do Action, t Target, delay time.Duration) Step {
 // forget returns the removal of the row of a copy to t.
 func (d *draft) forget(t Target) Step {
 	do := ActForget
-	if d.c.route(t).Caps.Retains == RetainProcess {
+	if d.c.route(t).keepsRow() {
 		do = ActForgetLater
 	}
 	return Step{Do: do, To: t}

@@ -13,8 +13,8 @@ const (
 	// decimal. On a dead letter it is the number of attempts made. The name is shared
 	// with RustStream for interoperability.
 	CountHeader = "x-ruststream-retry-count"
-	// JournalHeader holds a token for a copy's journal row. It is set on copies that
-	// only this process reads, and removed before the handler runs.
+	// JournalHeader holds a token for a copy's journal row. It is set on stored copies
+	// that return to this process, and removed before the handler runs.
 	JournalHeader = "x-longshore-journal"
 )
 

@@ -5,6 +5,7 @@ package core_test
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -67,16 +68,22 @@ func (s *situation) String() string {
 
 var (
 	// retryRoutes are: stored by a transport, none, refused, read by this process
-	// alone, delaying by itself.
+	// alone, delaying by itself, returning through a broker, and the two local ones.
 	retryRoutes = []core.Route{
 		{State: core.RouteOpen, Caps: rows.Stored(), Restarts: true},
 		{},
 		{State: core.RouteRefused},
 		{State: core.RouteOpen, Caps: core.Publishing{Confirms: core.ConfirmHandedOver, Retains: core.RetainProcess}, Own: true, Restarts: true},
 		{State: core.RouteOpen, Caps: core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxDelay: time.Minute, Dedups: true}},
+		{State: core.RouteOpen, Caps: rows.Stored(), Restarts: true, Own: true, Drops: true, Returns: true},
+		localStored,
+		localInPlace,
 	}
-	deadRoute = core.Route{State: core.RouteOpen, Caps: rows.Stored(), Restarts: true}
-	outcomes  = []core.Outcome{
+	localStored  = core.Route{State: core.RouteOpen, Local: true, Store: true}
+	localInPlace = core.Route{State: core.RouteOpen, Local: true}
+	deadStore    = core.Route{To: core.Destination{Name: "journal"}, State: core.RouteOpen, Caps: rows.Stored(), Store: true}
+	deadRoute    = core.Route{State: core.RouteOpen, Caps: rows.Stored(), Restarts: true}
+	outcomes     = []core.Outcome{
 		{Kind: core.OutcomeLeave},
 		{Kind: core.OutcomeAck},
 		{Kind: core.OutcomeDrop},
@@ -107,11 +114,14 @@ func everySituation(step int) iter.Seq[*situation] {
 			for _, p := range everyPolicy() {
 				for _, o := range outcomes {
 					for c := range everyCase(caps, p, o, take) {
-						s.policy, s.c = p, c
-						core.Decide(&s.policy, &s.c, &s.plan)
-						s.capped = s.plan.Notes&core.NoteCap != 0
-						if !yield(&s) {
-							return
+						for _, local := range slices.Compact([]bool{false, c.Retry.Local}) {
+							s.policy, s.c = p, c
+							s.policy.Local = local
+							core.Decide(&s.policy, &s.c, &s.plan)
+							s.capped = s.plan.Notes&core.NoteCap != 0
+							if !yield(&s) {
+								return
+							}
 						}
 					}
 				}
@@ -151,7 +161,7 @@ func everyCase(caps core.Capabilities, p core.Policy, o core.Outcome, take func(
 						continue
 					}
 					c := core.Case{Source: caps, Retry: r, Dead: deadRoute, Outcome: o}
-					c.Journal, c.Full, c.Spent = bits&1 != 0, full, spent
+					c.Journal, c.Full, c.Spent = bits&1 != 0 || r.Store, full, spent
 					if bits&4 != 0 {
 						c.Void = core.VoidGone
 					}

@@ -211,6 +211,9 @@ func (x *explainer) row(said saying, at class) Row {
 	if x.d.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
 		r.Notes = append(r.Notes, "the copy is published from the journal; later steps do not wait for that")
 	}
+	if x.retry.Returns && copying(path) && path.has(ActForgetLater) {
+		r.Notes = append(r.Notes, "due copies go out a window at a time; each row stays until its copy is handled, and a missing copy is published again")
+	}
 	if x.retry.Local && copying(path) {
 		r.Notes = append(r.Notes, "later attempts come from the journal, and update or remove its entry in place of an ack")
 	}

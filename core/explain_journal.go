@@ -19,6 +19,9 @@ func (x *explainer) journalText() string {
 	failures := "Copies that cannot be published are parked and not tried again."
 	if x.d.BatchJournal {
 		waiting = "Retries wait on disk, with no memory limit, and do not delay shutdown. "
+		if x.retry.Returns {
+			waiting = "Retries stay on disk until they are handled, and do not delay shutdown. "
+		}
 		failures = "Failed publishes are parked and tried again. If the journal fails, messages wait unacked."
 	}
 	if x.dead.Store {

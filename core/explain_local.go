@@ -25,8 +25,8 @@ func (x *explainer) localWords(path Path, names Names) (words []string) {
 			continue
 		}
 		wait := "wait " + names.Delay(d.Step.Delay)
-		if d.Step.Do == ActRedeliver && x.s.Ack != AckNone {
-			wait += " unacked"
+		if d.Step.Do == ActRedeliver {
+			wait += " in memory"
 		}
 		words = append(words, wait)
 	}
@@ -42,7 +42,10 @@ func (x *explainer) localJournalText() string {
 		}
 		return text
 	}
-	text := "Waiting retries take up the window, and intake stops when they fill it."
+	text := "Waiting retries stay unacked, and intake stops when they fill the window."
+	if x.s.Ack == AckNone {
+		text = "Intake stops when waiting retries fill the window."
+	}
 	if x.s.Unsettled == UnsettledLost {
 		text += " Shutdown waits for them, and loses them at the drain limit."
 	}

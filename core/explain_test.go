@@ -101,6 +101,29 @@ var explained = []struct {
 		[]core.Capabilities{rows.Kinds()["C"]}, core.Route{}, core.Route{},
 		core.Declared{Cap: true, MaxElapsed: 10 * time.Minute, Workers: 4, ByKey: true, Snooze: core.Snooze{Times: 3, Total: time.Minute}},
 	},
+	{ // MQTT, whose copies come back to this host
+		"returns", core.Policy{MaxAttempts: 3, Backoff: true},
+		[]core.Capabilities{rows.Kinds()["M"]},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored(), Drops: true, Returns: true},
+		core.Route{},
+		core.Declared{Cap: true, LongestBackoff: time.Minute, Journal: true, BatchJournal: true},
+	},
+	{
+		"local-stored", core.Policy{MaxAttempts: 3, DeadLetter: true, Backoff: true, Local: true},
+		[]core.Capabilities{rows.Kinds()["C"]}, localStored, deadStore,
+		core.Declared{Cap: true, DeadLetter: true, LongestBackoff: time.Minute, Journal: true, BatchJournal: true, Workers: 4, ByKey: true, KeepOrder: true, HoldKey: true},
+	},
+	{
+		"local-in-place", core.Policy{MaxAttempts: 3, Backoff: true, Local: true},
+		[]core.Capabilities{rows.Kinds()["M"], {}}, localInPlace, core.Route{},
+		core.Declared{Cap: true, LongestBackoff: time.Minute},
+	},
+	{ // the host chose it, because there is no address
+		"local-chosen", core.Policy{},
+		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueNow, Unsettled: core.UnsettledOnDisconnect, Durable: true, Order: core.OrderTotal}},
+		localStored, core.Route{},
+		core.Declared{Floor: time.Second, Journal: true, BatchJournal: true},
+	},
 }
 
 func TestExplainGolden(t *testing.T) {

@@ -145,6 +145,9 @@ func (r *reckoning) originals(d deaths) presence {
 		}
 		return there
 	default: // settled, gone
+		if r.inPlace && !d.host {
+			return pending
+		}
 		return absent
 	}
 }
@@ -178,7 +181,7 @@ func (r *reckoning) copies(d deaths) presence {
 	if r.again && p&there != 0 {
 		p |= extra
 	}
-	if !row || !d.host && r.to.Caps.Retains != RetainProcess {
+	if !row || !d.host && !r.to.keepsRow() {
 		// A host that lives removes the row next.
 		return p
 	}

@@ -20,7 +20,11 @@ func (d *draft) localDelay(asked bool) time.Duration {
 // local writes a retry that the host delivers itself: from the journal, or else in place.
 func (d *draft) local(wait time.Duration) {
 	if d.c.Retry.Store {
-		d.store(TargetRetry, wait, LogUnsettled)
+		code := LogUnsettled
+		if d.quiet {
+			code = LogNone
+		}
+		d.store(TargetRetry, wait, code)
 		return
 	}
 	if !d.fits(d.c.Held, wait) {

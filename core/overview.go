@@ -19,6 +19,9 @@ type Overview struct {
 	// Journal says what the journal does, or what shutdown does without one. It is
 	// empty if the subscription would store nothing.
 	Journal string `json:"journal,omitempty"`
+	// Copies names the risks of republishing retries to a destination that other services can
+	// read, and the fix. It is empty if there are none.
+	Copies string `json:"copies,omitempty"`
 }
 
 // OverviewRow lists what happens after a handler result.
@@ -36,6 +39,7 @@ func (x *explainer) overview(guarantees []Guarantee) Overview {
 		Results: x.results(),
 		Crash:   x.crashText(guarantees),
 		Journal: x.journalText(),
+		Copies:  x.copiesText(),
 	}
 }
 
@@ -122,7 +126,7 @@ func (x *explainer) crashText(guarantees []Guarantee) string {
 	case waiting.MayLose && longest.successPath().has(ActRedeliver):
 		text += " Waiting retries are LOST without a journal."
 	case longest.successPath().has(ActRedeliver):
-		text += " Waiting retries are redelivered at once, without the attempts made here."
+		text += " Waiting retries come back at once, and their local attempts are forgotten."
 	case waiting.MayLose:
 		text += " Waiting retries can be LOST."
 	case longest.successPath().has(ActStore):

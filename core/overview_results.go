@@ -156,7 +156,7 @@ func (x *explainer) actionWords(s Step, c *Case, delay string) []string {
 	case ActHold:
 		return []string{"wait " + delay}
 	case ActStore:
-		if c.route(s.To).Store {
+		if s.To == TargetDead && c.Dead.Store {
 			return []string{"store as a dead letter"}
 		}
 		return []string{"store in the journal"}

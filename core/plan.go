@@ -26,6 +26,8 @@ type Route struct {
 	Own      bool // it shares the subscription's endpoint, and so its plugin and broker
 	Store    bool // it is in the journal, so nothing is published: the dead-letter store, or stored local retries
 	Local    bool // the host delivers the message to its own subscription again, instead of a copy
+	Drops    bool // it can discard a confirmed message when a consumer falls behind
+	Returns  bool // it Drops, but this host receives every copy, so a stored one keeps its row until it is settled
 }
 
 // Case is the input to [Decide] for one delivery.

@@ -60,6 +60,10 @@ func TestPropertiesOfDrawnCases(t *testing.T) {
 				Spent:   rapid.Bool().Draw(t, "spent"),
 			},
 		}
+		if rapid.Bool().Draw(t, "local route") {
+			s.c.Retry = rapid.SampledFrom([]core.Route{localStored, localInPlace}).Draw(t, "local")
+			s.policy.Local, s.c.Journal = rapid.Bool().Draw(t, "always local"), s.c.Journal || s.c.Retry.Store
+		}
 		if caps.MaxHold > 0 {
 			s.c.Held = time.Duration(rapid.Int64Range(0, int64(caps.MaxHold)-1).Draw(t, "held"))
 		}

@@ -25,11 +25,12 @@ func TestExplainIsWhole(t *testing.T) {
 		s := rapid.SampledFrom(validSets()).Draw(t, "capabilities")
 		p := rapid.SampledFrom(everyPolicy()).Draw(t, "policy")
 		r := rapid.SampledFrom(retryRoutes).Draw(t, "retry")
+		p.Local = r.Local && rapid.Bool().Draw(t, "always local")
 		reaction := rapid.Custom(func(t *rapid.T) core.Reaction {
 			return core.Reaction{Outcome: rapid.SampledFrom(outcomes).Draw(t, "outcome"), Spent: rapid.Bool().Draw(t, "spent")}
 		})
 		d := core.Declared{
-			LongestBackoff: time.Minute, MaxElapsed: time.Hour, Floor: time.Second, Journal: rapid.Bool().Draw(t, "journal"),
+			LongestBackoff: time.Minute, MaxElapsed: time.Hour, Floor: time.Second, Journal: rapid.Bool().Draw(t, "journal") || r.Store,
 			Panic: reaction.Draw(t, "panic"), Undecodable: reaction.Draw(t, "undecodable"),
 			Errors:  []core.ErrorClass{{Match: "Is(a)", Reaction: reaction.Draw(t, "error")}},
 			Snooze:  core.Snooze{Times: 1, Total: time.Hour},

@@ -49,7 +49,7 @@ func rowsDoNotStay(s *situation, path core.Path) string {
 		ok := d.Result == core.ResultDone
 		switch d.Step.Do {
 		case core.ActStore:
-			row = ok
+			row = ok && !s.c.Retry.Store || ok && d.Step.To != core.TargetRetry // a local retry is meant to stay
 		case core.ActPublish, core.ActPublishLater:
 			out = out || ok || d.Result == core.ResultUnknown && !d.Step.Again
 		case core.ActForget:

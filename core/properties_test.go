@@ -38,6 +38,8 @@ var properties = []property{
 	{name: "lines are not repeated", onPath: linesAreNotRepeated},
 	{name: "rows do not stay", onPath: rowsDoNotStay},
 	{name: "nothing is lost by a death", onPath: nothingIsLostByADeath},
+	{name: "local retries publish nothing", onPlan: localRetriesPublishNothing},
+	{name: "local retries replace only copies", onPlan: localRetriesReplaceOnlyCopies},
 	{name: "nothing is doubled in peace", onPlan: nothingIsDoubledInPeace},
 }
 
@@ -182,7 +184,7 @@ func oneVerdict(s *situation, path core.Path) string {
 		repeated = true
 	}
 	want := 1
-	if s.c.Void == core.VoidGone {
+	if s.c.Void == core.VoidGone || s.does(core.ActRedeliver) { // the next attempt settles it
 		want = 0
 	}
 	if n > want || n < want && !cutShort(path) {
@@ -241,7 +243,7 @@ func noAckBeforeConfirmation(s *situation, path core.Path) string {
 
 // No copy below the cap on a source that counts.
 func noCopyWhereTheSourceCounts(s *situation) string {
-	if s.c.Source.Counts != core.CountNative {
+	if s.c.Source.Counts != core.CountNative || s.policy.Local {
 		return ""
 	}
 	for _, st := range s.plan.Steps[:s.plan.N] {

@@ -101,7 +101,7 @@ func policyText(p *Policy, retry, dead *Route, d *Declared) string {
 	if p.Backoff {
 		words = append(words, "backoff up to "+shortDuration(d.LongestBackoff))
 	}
-	if retry.Local {
+	if p.Local {
 		words = append(words, "local retries")
 	}
 	if d.KeepOrder {

@@ -26,6 +26,7 @@ type reckoning struct {
 	again    bool   // it is, after a receipt that said neither
 	stored   bool   // its row is in the journal
 	parked   bool
+	inPlace  bool // the host keeps it for another attempt
 	failed   bool // it could not be published
 	lost     bool // and that was the end of it
 	finished bool // no step is left
@@ -47,6 +48,7 @@ func reckon(path []Done, done int, c *Case) *reckoning {
 		if s.To != TargetNone {
 			r.to = c.route(s.To)
 		}
+		r.inPlace = r.inPlace || s.Do == ActRedeliver
 		if i < done {
 			r.step(s, path[i].Result)
 		}

@@ -57,6 +57,9 @@ func (t Table) Summary() string {
 		if t.Window != "" {
 			entries = append(entries, labeled(priorityEssential, "Window", t.Window))
 		}
+		if first.Copies != "" {
+			entries = append(entries, labeled(priorityJournal, "Copies", first.Copies))
+		}
 		if first.Journal != "" {
 			entries = append(entries, labeled(priorityJournal, "Journal", first.Journal))
 		}

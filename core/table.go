@@ -150,8 +150,11 @@ func (t *Table) facts() [][2]string {
 		out = append(out, [2]string{"dead letters go to", t.DeadLetter})
 	}
 	for i := range t.Profiles {
-		if fact := [2]string{"journal", t.Profiles[i].Overview.Journal}; fact[1] != "" && !slices.Contains(out, fact) {
-			out = append(out, fact)
+		o := &t.Profiles[i].Overview
+		for _, fact := range [][2]string{{"copies", o.Copies}, {"journal", o.Journal}} {
+			if fact[1] != "" && !slices.Contains(out, fact) {
+				out = append(out, fact)
+			}
 		}
 	}
 	for _, f := range t.Findings {

@@ -29,10 +29,10 @@ func TestWords(t *testing.T) {
 	testWords(t, core.VerdictKind(0), int(core.VerdictExtend)+1)
 	testWords(t, core.FaultCode(0), int(core.FaultInternal)+1)
 	testWords(t, core.RouteState(0), int(core.RouteRefused)+1)
-	testWords(t, core.Action(0), int(core.ActStop)+1)
+	testWords(t, core.Action(0), int(core.ActRedeliver)+1)
 	testWords(t, core.Target(0), int(core.TargetDead)+1)
 	testWords(t, core.LogLevel(0), int(core.LevelError)+1)
-	testWords(t, core.LogCode(0), int(core.LogExpired)+1)
+	testWords(t, core.LogCode(0), int(core.LogCrash)+1)
 	testWords(t, core.Result(0), int(core.ResultCut)+1)
 	testWords(t, core.Party(0), int(core.PartyTargetBroker)+1)
 }

@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -30,10 +31,51 @@ func (r *run) routeOf(record *retry.Record) core.Route {
 		return core.Route{State: core.RouteRefused}
 	}
 	if t := r.target(key.Destination, key.purpose); t != nil {
-		return core.Route{Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}
+		return r.classify(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
 	}
 	route, _ := r.stored.cache.get(key, func() (core.Route, bool, error) { return r.stored.ask(a, key) }) // an error means a refused route
-	return route
+	return r.classify(route, key.purpose)
+}
+
+// readerOf implements retry.Options.Reader. Of several readers, it prefers the one that failed.
+func (r *run) readerOf(record *retry.Record) retry.Reader {
+	readers := r.soleReaders(record.Destination())
+	i := slices.IndexFunc(readers, func(s *subscribed) bool { return s.sub.name == record.Origin.Subscription })
+	return &copyReader{s: readers[max(i, 0)]}
+}
+
+// copyReader implements retry.Reader.
+type copyReader struct {
+	s        *subscribed
+	polled   bool
+	own, all uint64 // messages received at the last poll, by s and by its endpoint
+}
+
+func (c *copyReader) Name() string { return c.s.sub.name }
+
+func (c *copyReader) RedeemQueued() { c.s.consumer.RedeemQueued() }
+
+// Poll looks at the whole endpoint, because its subscriptions can share one queue at the broker.
+func (c *copyReader) Poll() (idle bool, passed uint64) {
+	before, hungry := *c, false
+	idle, c.polled, c.all = c.s.on.ready(), true, 0
+	for _, s := range c.s.on.subs {
+		state, received := s.consumer.State(), s.consumer.Counters().Received
+		waits := state.InWork == 0 && !state.Withheld()
+		idle = idle && waits
+		c.all += received
+		if s == c.s {
+			c.own, hungry = received, waits && state.Attached && !state.Ended
+		}
+	}
+	switch {
+	case !before.polled:
+		return false, 0
+	case hungry:
+		return idle, c.all - before.all
+	default:
+		return false, c.own - before.own
+	}
 }
 
 func (s *storedRoutes) ask(a *attached, key routeKey) (route core.Route, lasting bool, err error) {

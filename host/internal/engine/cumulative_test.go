@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,4 +44,46 @@ func TestCopiesLeaveAfterAFailedCumulativeAck(t *testing.T) {
 			t.Errorf("%d lines about the double, want 1", n)
 		}
 	})
+}
+
+// An ack would cover the message, so it stays unacked until its copy or dead letter is published.
+func TestUnpublishableMessageStaysUnackedOnACumulativeSource(t *testing.T) {
+	for name, attempts := range map[string]uint32{"dead letter": 1, "copy": 3} {
+		for ending, want := range map[string]core.VerdictKind{"recovery": core.VerdictAck, "shutdown": core.VerdictRelease} {
+			t.Run(name+" until "+ending, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var recovered atomic.Bool
+					b := newFixture(t, rows.Kinds()["K"], returning(retryNow()), func(s *setup) {
+						s.o.Policy = core.Policy{MaxAttempts: attempts, DeadLetter: true}
+						s.o.Dead = s.o.RetryTo
+						s.plugin = func(p *plugin) {
+							p.receipt = func(*frame.Outgoing, int) (frame.Receipt, bool) {
+								if recovered.Load() {
+									return frame.Receipt{Status: frame.ReceiptConfirmed}, true
+								}
+								return frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Message: "no rights"}}, true
+							}
+						}
+					})
+					b.p.deliver(message("x"))
+					time.Sleep(time.Hour)
+					synctest.Wait()
+					if got := b.p.kinds(); len(got) > 0 {
+						t.Fatalf("got verdicts %v while the publish fails", got)
+					}
+					start := time.Now()
+					if ending == "recovery" {
+						recovered.Store(true)
+						time.Sleep(30 * time.Second) // the longest delay between tries
+					} else if b.stop(t.Context()); time.Since(start) > 0 {
+						t.Errorf("shutdown took %v", time.Since(start))
+					}
+					synctest.Wait()
+					if got := b.p.kinds(); len(got) != 1 || got[0] != want || len(b.logs.lines("L-LOST")) > 0 {
+						t.Errorf("got verdicts %v and losses %v, want only %v", got, b.logs.lines("L-LOST"), want)
+					}
+				})
+			})
+		}
+	}
 }

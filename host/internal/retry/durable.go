@@ -263,7 +263,11 @@ func (d *Durable) claim(ctx context.Context, endpoint string, to Loader) (int, e
 	d.mu.Lock()
 	room, running := d.claims.room(endpoint), d.phase == phaseRunning
 	d.mu.Unlock()
-	if !running || room.messages <= 0 || room.bytes <= 0 {
+	if !running {
+		return 0, nil
+	}
+	if room.messages <= 0 || room.bytes <= 0 {
+		to.Crowded(endpoint)
 		return 0, nil
 	}
 	records, err := d.o.Journal.Claim(ctx, Claim{endpoint, time.Now(), d.o.PublishTimeout + leaseMargin, room.messages, room.bytes})

@@ -194,16 +194,16 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 		lost := token(1)
 		p.Restarted("up") // the queue is lost with the plugin
 		second := token(2)
-		if p.Redeem(lost, loop) != nil || p.Redeem(second, core.Destination{Endpoint: "up", Name: "other"}) != nil {
+		if p.Redeem(lost, loop, "") != nil || p.Redeem(second, core.Destination{Endpoint: "up", Name: "other"}, "") != nil {
 			t.Fatal("a stale or misdirected token was accepted")
 		}
-		ticket := p.Redeem(second, loop)
+		ticket := p.Redeem(second, loop, "")
 		p.Restarted("up")           // the host already has this copy
 		time.Sleep(5 * time.Minute) // and renews its lease
 		p.expect(t, 1, 2)
 		p.Return(ticket, false)
 		time.Sleep(5 * time.Second)
-		p.Return(p.Redeem(token(3), loop), true)
+		p.Return(p.Redeem(token(3), loop, ""), true)
 		p.expect(t, 0, 3)
 	})
 }

@@ -41,12 +41,15 @@ const (
 	brokerIsSilent // it neither keeps nor answers a message
 )
 
-// row is a stored record. Its key is also the name of its message.
+// row is a stored record.
 type row struct {
 	id, key, endpoint string
+	name              string
+	purpose           uint8
 	payload           []byte
 	due, leased       time.Time
 	failures          int
+	reason            string
 }
 
 func (r *row) claimable() time.Time {
@@ -96,10 +99,12 @@ func (w *world) expect(t *testing.T, stored, published int) {
 }
 
 // process is one run of a host. Endpoint "up" reaches the broker, and "down" has no
-// plugin. The destination "loop" is a loopback queue, and "gone" is no longer valid.
+// plugin. The destination "loop" is a loopback queue, and "gone" is no longer valid. The broker can
+// drop what goes to "elsewhere" and "back", which this process reads.
 type process struct {
 	*world
 	*Scheduler
+	reader   reader
 	crashed  atomic.Bool
 	receipts chan []frame.Receipt
 	ended    context.Context
@@ -116,10 +121,13 @@ func (w *world) start(t *testing.T) *process {
 	store := NewDurable(DurableOptions{Journal: p, Logger: log, Configured: func(e string) bool { return boxes[e] != nil }})
 	p.Scheduler = New(Options{
 		Logger: log, Clock: timers, Store: store, Outboxes: func(e string) *outbox.Outbox { return boxes[e] },
+		Reader: func(*Record) Reader { return &p.reader },
 		Route: func(r *Record) core.Route {
 			switch r.Out.Message.Name {
 			case "gone":
 				return core.Route{State: core.RouteRefused}
+			case "back", "elsewhere":
+				return core.Route{State: core.RouteOpen, Caps: core.Publishing{Retains: core.RetainTransport}, Drops: true, Returns: r.Out.Message.Name == "back"}
 			case "loop":
 				return core.Route{State: core.RouteOpen, Caps: core.Publishing{Retains: core.RetainProcess}}
 			}
@@ -176,13 +184,14 @@ func (p *process) Write(_ context.Context, add, reschedule []Entry, remove []str
 		if r == nil {
 			w.lastID++
 			r = &row{id: strconv.Itoa(w.lastID), key: e.Record.Key, endpoint: e.Record.Endpoint, payload: e.Record.Out.Message.Payload, due: e.Due}
+			r.name, r.purpose = e.Record.Out.Message.Name, e.Record.Out.Purpose
 			w.rows = append(w.rows, r)
 		}
 		ids = append(ids, r.id)
 	}
 	for _, e := range reschedule {
 		if r := w.find(e.Record.Key); r != nil && r.id == e.Record.ID {
-			r.due, r.failures, r.leased = e.Due, e.Failures, time.Time{}
+			r.due, r.failures, r.reason, r.leased = e.Due, e.Failures, e.Reason, time.Time{}
 		}
 	}
 	w.rows = slices.DeleteFunc(w.rows, func(r *row) bool { return slices.Contains(remove, r.id) })
@@ -205,8 +214,8 @@ func (p *process) Claim(_ context.Context, c Claim) (records []*Record, err erro
 			r.leased = c.Now.Add(c.Lease)
 			c.Bytes -= int64(len(r.payload))
 			records = append(records, &Record{
-				Origin: &Origin{}, ID: r.id, Key: r.key, Endpoint: r.endpoint, Due: r.due, Failures: r.failures,
-				Out: frame.Outgoing{Message: core.Message{Name: r.key, Payload: r.payload}},
+				Origin: &Origin{}, ID: r.id, Key: r.key, Endpoint: r.endpoint, Due: r.due, Failures: r.failures, Reason: r.reason,
+				Out: frame.Outgoing{Message: core.Message{Name: r.name, Payload: r.payload}, Purpose: r.purpose},
 			})
 		}
 	}

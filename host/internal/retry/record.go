@@ -45,8 +45,10 @@ type Record struct {
 	Done func(Outcome)
 
 	withdrawn atomic.Bool
-	size      int64  // counted against the quota
-	seq       uint64 // keeps records with equal due times in order
+	size      int64     // counted against the quota
+	seq       uint64    // keeps records with equal due times in order
+	claimed   time.Time // when it joined a lane
+	ticket    *Ticket   // set before its lane schedules it
 }
 
 // Outcome is what became of a Record.
@@ -73,6 +75,9 @@ func (r *Record) Destination() core.Destination {
 
 // Loopback reports whether only this process reads the destination.
 func (r *Record) Loopback() bool { return r.Retains == core.RetainProcess }
+
+// returns reports whether the row of a saved record stays until its copy is settled.
+func (r *Record) returns() bool { return r.ticket != nil || r.Loopback() }
 
 // LogUnrouted logs that the record was published to a destination without readers.
 func (r *Record) LogUnrouted() {

@@ -41,16 +41,18 @@ type Options struct {
 	// Route looks up the destination of a record from the Store. It returns
 	// RouteNone if the plugin does not answer.
 	Route func(r *Record) core.Route
+	// Reader returns the subscription that receives a record whose route has Returns set.
+	Reader func(r *Record) Reader
 }
 
 // Scheduler holds a host's waiting retries. It is safe for concurrent use, and runs on
 // the clock's goroutine.
 type Scheduler struct {
-	o        Options
-	alarm    clock.Alarm
-	flush    clock.Alarm
-	loopback loopback
-	started  time.Time
+	o       Options
+	alarm   clock.Alarm
+	flush   clock.Alarm
+	pacer   pacer
+	started time.Time
 
 	mu      monitor.Monitor
 	phase   phase
@@ -72,6 +74,7 @@ func New(o Options) *Scheduler {
 		origins: make(map[[2]string]*Origin), tasks: make(map[*Record]*outbox.Task),
 	}
 	s.alarm.Fire, s.flush.Fire = s.publishDue, s.publishEarly
+	s.pacer.init(s)
 	return s
 }
 
@@ -134,7 +137,9 @@ func (s *Scheduler) Restore(r *Record) {
 		return
 	}
 	r.Retains, r.ResendUnknown = route.Caps.Retains, true
-	s.Schedule(r, 0, 0)
+	if !s.Offloads() || !s.pacer.add(r, &route) {
+		s.Schedule(r, 0, 0)
+	}
 }
 
 // Len returns the number of records in memory.
@@ -158,10 +163,10 @@ func (s *Scheduler) Status() (status Status) {
 // Busy reports whether a host whose sources have ended still has retries to publish.
 // A parked record keeps it running only if it was due at startup, for that one try.
 func (s *Scheduler) Busy() bool {
-	status := s.Status()
+	status, held := s.Status(), s.pacer.held.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return status.Waiting > 0 || status.Writes > 0 || s.pending > s.parked
+	return status.Waiting > 0 || status.Writes > 0 || held > 0 || s.pending > s.parked
 }
 
 // List returns the number of records in memory by subscription.
@@ -189,8 +194,8 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(outbox.Outc
 		// A store that tries again can keep the message until its reader is back.
 		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
 	}
-	if r.ID != "" && r.Loopback() {
-		s.loopback.track(r, t)
+	if r.ID != "" && r.returns() {
+		s.pacer.track(r, t)
 	}
 	return t
 }
@@ -204,7 +209,7 @@ func (s *Scheduler) onPublished(r *Record, published outbox.Outcome) {
 	}
 	finish := func() { s.finish(r, o) }
 	switch {
-	case o.Published() && saved && !r.Loopback():
+	case o.Published() && saved && !r.returns():
 		s.remove(r, finish)
 	case o.Published(), o.Result == core.ResultCut:
 		finish()

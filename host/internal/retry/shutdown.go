@@ -49,6 +49,7 @@ func (s *Scheduler) Drain(ctx context.Context) []Count {
 		s.abort()
 	}
 	if s.o.Store != nil {
+		s.pacer.markSent()
 		s.o.Store.Drain(ctx)
 	}
 	return s.reportLost()
@@ -100,6 +101,7 @@ func (s *Scheduler) abort() {
 }
 
 func (s *Scheduler) enter(p phase) {
+	s.pacer.stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.phase = max(s.phase, p)

@@ -47,4 +47,6 @@ type Loader interface {
 	Room(ctx context.Context) (int, error)
 	// Restore schedules a stored record. Its Origin needs only the names.
 	Restore(r *Record)
+	// Crowded reports that an endpoint has due records, and no room to claim them.
+	Crowded(endpoint string)
 }

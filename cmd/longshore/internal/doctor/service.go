@@ -63,6 +63,10 @@ func (r *Report) checkConfiguration(ctx context.Context, f *config.File, o servi
 			fd := host.Finding{Endpoint: t.Endpoint, Subscription: t.Subscription, Option: w.Option, Message: w.Message, Fix: w.Fix}
 			r.Add(name, "", warning{errors.New(service.Describe(f, fd))})
 		}
+		if len(t.Profiles) > 0 && t.Profiles[0].Overview.Copies != "" {
+			// The service may be the only reader, so this is no warning.
+			r.Add("retries", fmt.Sprintf("%s on %s republishes copies. %s", t.Subscription, t.Endpoint, t.Profiles[0].Overview.Copies), nil)
+		}
 	}
 	return broken
 }

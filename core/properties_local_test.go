@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !race
+
+package core_test
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/rows"
+)
+
+// does reports whether the plan has a step with the action.
+func (s *situation) does(a core.Action) bool {
+	return slices.ContainsFunc(s.plan.Steps[:], func(st core.Step) bool { return st.Do == a })
+}
+
+// retriesLocally reports whether the plan returns the message to its handler by itself.
+func (s *situation) retriesLocally() bool {
+	return s.does(core.ActRedeliver) || s.c.Retry.Local && hasRetryStep(&s.plan)
+}
+
+func hasRetryStep(p *core.Plan) bool {
+	return slices.ContainsFunc(p.Steps[:], func(st core.Step) bool { return st.To == core.TargetRetry })
+}
+
+// A local route only stores or waits. Under Policy.Local it takes every retry below the limit.
+func localRetriesPublishNothing(s *situation) string {
+	for _, st := range s.plan.Steps[:s.plan.N] {
+		switch {
+		case st.Do == core.ActRedeliver && (!s.c.Retry.Local || s.c.Retry.Store):
+			return "it waits in place on another route"
+		case st.To == core.TargetRetry && s.c.Retry.Local && (st.Do != core.ActStore || !s.c.Retry.Store):
+			return "a local route has " + st.Text(core.Names{})
+		}
+	}
+	p, kind := &s.policy, s.c.Outcome.Kind
+	retry := kind == core.OutcomeRetry || kind == core.OutcomeRetryAfter
+	limited := p.MaxAttempts > 0 || p.Elapsed
+	if p.Local && retry && !s.capped && (limited || !p.DeadLetter) && !s.retriesLocally() {
+		return "the retry is not local"
+	}
+	return ""
+}
+
+// Without Policy.Local, a local route changes only the plans that would republish.
+func localRetriesReplaceOnlyCopies(s *situation) string {
+	if !s.c.Retry.Local || s.policy.Local {
+		return ""
+	}
+	c := s.c
+	c.Retry, c.Full = core.Route{State: core.RouteOpen, Caps: rows.Stored()}, false
+	var copies core.Plan
+	core.Decide(&s.policy, &c, &copies)
+	if hasRetryStep(&copies) != s.retriesLocally() || !s.retriesLocally() && copies != s.plan {
+		return "with copies it is " + copies.String()
+	}
+	return ""
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retry
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	watchInterval = 500 * time.Millisecond
+
+	// A copy is missing once its reader has been idle for maxIdle, or maxPassed messages have
+	// passed it. The latter is more than a default MQTT broker and the plugin queue together. It
+	// doubles with each publish, in case the broker's queue is longer.
+	maxIdle   = 5 * time.Second
+	maxPassed = 4096
+
+	// maxPublishes ends the publishes of a copy that does not reach an idle reader. No queue is
+	// full then, so the copy has expired or the broker filters it.
+	maxPublishes = 4
+)
+
+// Reader is a subscription of this host that receives every copy sent to a destination. Its
+// methods are called with no lock held.
+type Reader interface {
+	// Name returns the subscription's name.
+	Name() string
+	// Poll reports whether a copy at the broker would be delivered at once, and how many
+	// messages that could have been ahead of it have arrived since the previous call.
+	Poll() (idle bool, passed uint64)
+	// RedeemQueued redeems the copies that have arrived and wait for a handler.
+	RedeemQueued()
+}
+
+// absence is the evidence that a broker has dropped a copy. Time alone is none, because the copy
+// may wait behind a slow or paused handler.
+type absence struct {
+	polled bool // its reader was polled after the receipt
+	idle   time.Duration
+	passed uint64
+	resent int
+}
+
+func (a *absence) overtaken() bool { return a.passed>>a.resent >= maxPassed }
+
+// findMissing polls the readers, and publishes the copies that they should have received again.
+func (p *pacer) findMissing() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var lanes []*lane
+	for _, l := range p.lanes {
+		if l.reader != nil {
+			lanes = append(lanes, l)
+		}
+	}
+	if p.watching = len(lanes) > 0 && !p.stopped; !p.watching {
+		return
+	}
+	p.s.o.Clock.Set(&p.watch, time.Now().Add(watchInterval))
+	for _, l := range lanes {
+		p.mu.After(func() {
+			if overtaken := p.observe(l); overtaken {
+				l.reader.RedeemQueued() // others can pass a copy that waits behind its key
+			}
+			p.resend(l)
+		})
+	}
+}
+
+// observe adds a poll of l's reader to the absences of its copies.
+func (p *pacer) observe(l *lane) (overtaken bool) {
+	idle, passed := l.reader.Poll()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	before := l.inWindow
+	for _, t := range p.tickets {
+		if t.lane != l || !t.sent {
+			continue
+		}
+		a := &t.absence
+		if !a.polled {
+			a.polled = true
+			continue
+		}
+		if idle {
+			a.idle += watchInterval
+			p.leaveWindow(t) // it is not in the broker's queue
+		}
+		a.passed += passed
+		overtaken = overtaken || !t.received && a.overtaken()
+	}
+	if l.inWindow < before {
+		l.window = min(2*l.window, maxWindow) // so that a backlog of expired copies passes quickly
+	}
+	return overtaken
+}
+
+// resend puts the missing copies first in their lane. They keep their tokens, so a late arrival
+// still counts.
+func (p *pacer) resend(l *lane) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var again []*Record
+	for _, t := range p.tickets {
+		a, r := t.absence, t.record
+		switch {
+		case p.stopped, t.lane != l, !t.sent, a.idle < maxIdle && (t.received || !a.overtaken()):
+		case a.idle >= maxIdle && a.resent+1 >= maxPublishes:
+			p.close(t)
+			p.mu.After(func() {
+				r.logFailure(slog.LevelWarn, core.LogUnrouted, "copy is lost: the broker does not deliver it", &core.Fault{
+					Code: core.FaultNotFound, Message: fmt.Sprintf("published %d times; it has expired, or the broker filters it", a.resent+1),
+				})
+				p.s.remove(r, func() {})
+			})
+		default:
+			t.sent, t.received, t.absence = false, false, absence{resent: a.resent + 1}
+			p.leaveWindow(t)
+			again = append(again, r)
+		}
+	}
+	p.held.Add(int64(len(again)))
+	l.waiting = slices.Insert(l.waiting, 0, again...)
+}

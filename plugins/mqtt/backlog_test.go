@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package mqtt_test
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+// backlog is a journal of due retries for the topic "orders" of a broker with default limits.
+type backlog struct {
+	t       *testing.T
+	broker  *mosquitto.Broker
+	path    string
+	n       int
+	options settings.SubscribeOptions
+
+	handled atomic.Int64 // retries, counting duplicates
+	seen    sync.Map     // their payloads
+}
+
+func newBacklog(t *testing.T, n int) *backlog {
+	t.Helper()
+	b := &backlog{
+		t: t, n: n, path: filepath.Join(t.TempDir(), "journal.db"),
+		broker: mosquitto.Start(t, mosquitto.Config{DefaultLimits: true, Quiet: true}),
+	}
+	var batch host.JournalBatch
+	for i := range n {
+		batch.Add = append(batch.Add, host.JournalEntry{Due: time.Now(), Copy: host.Copy{
+			To: core.Destination{Endpoint: "in", Name: b.broker.Name("orders")}, Purpose: pluginapi.PurposeRetry,
+			Endpoint: "in", Subscription: b.broker.Name("orders"),
+			Message: core.Message{Payload: []byte(strconv.Itoa(i)), Headers: servicetest.Headers(core.CountHeader, "1")},
+		}})
+	}
+	j := b.open()
+	if _, err := j.Write(t.Context(), batch); err != nil {
+		t.Fatal(err)
+	}
+	if err := j.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func (b *backlog) open() *journal.Journal {
+	b.t.Helper()
+	j, err := journal.Open(b.path)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return j
+}
+
+// service returns a service with a persistent session that calls each for every message.
+func (b *backlog) service(each func(retry bool)) (*servicetest.Service, *journal.Journal) {
+	j := b.open()
+	s := servicetest.New(b.t, host.WithJournal(j))
+	s.Closes(j)
+	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(b.t)}, kept(at(b.broker.URL(), clientID)))
+	host.Handle(in.Subscription(b.broker.Name("orders"), host.Options(b.options)), func(_ context.Context, m *host.Message[[]byte]) error {
+		each(m.Attempt() > 1)
+		if m.Attempt() > 1 {
+			b.seen.Store(string(m.Value), true)
+			b.handled.Add(1)
+		}
+		return nil
+	}, host.MaxAttempts(3))
+	return s, j
+}
+
+// finish runs a service until the journal is empty, and checks that each retry ran once.
+func (b *backlog) finish(each func(retry bool)) {
+	b.t.Helper()
+	s, j := b.service(each)
+	s.Start()
+	began := time.Now()
+	s.Eventually("the journal is empty", func() bool {
+		stats, err := j.Stats(b.t.Context())
+		return err == nil && len(stats) == 0
+	})
+	b.t.Logf("took %v", time.Since(began))
+	s.Stop()
+	distinct := 0
+	b.seen.Range(func(any, any) bool { distinct++; return true })
+	if got := int(b.handled.Load()); got != b.n || distinct != b.n {
+		b.t.Errorf("got %d runs of %d retries, want each of %d once\n%s", got, distinct, b.n, s.Log)
+	}
+}
+
+func TestBurstOfDueRetriesLosesNone(t *testing.T) {
+	t.Parallel()
+	newBacklog(t, 20_000).finish(func(bool) {})
+}
+
+func TestShutdownDuringABurstDuplicatesNoRetry(t *testing.T) {
+	t.Parallel()
+	b := newBacklog(t, 3000)
+	var s *servicetest.Service
+	s, _ = b.service(func(bool) {
+		if b.handled.Load() == 1000 {
+			s.Cancel()
+		}
+	})
+	s.Launch()
+	if err := s.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	b.finish(func(bool) {})
+}
+
+// New messages fill the session's queue while the service is down, so the broker drops the first
+// copies.
+func TestRetriesThatAFullQueueDropsArePublishedAgain(t *testing.T) {
+	t.Parallel()
+	b := newBacklog(t, 100)
+	first := servicetest.New(t)
+	in := first.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(b.broker.URL(), clientID)))
+	first.Handle(in.Subscription(b.broker.Name("orders")), servicetest.Always(nil))
+	first.Start()
+	first.Stop()
+	full := func() {
+		b.broker.PublishAll(mosquitto.Message{Topic: "orders", QoS: 1}, strings.Fields(strings.Repeat("new ", 2500))...)
+	}
+	full()
+	var once sync.Once
+	b.finish(func(retry bool) {
+		if retry {
+			once.Do(full) // and again, while the handler is busy
+		}
+	})
+}
+
+func TestNewMessageTakesTurnsWithDueRetries(t *testing.T) {
+	t.Parallel()
+	b := newBacklog(t, 500)
+	var ahead atomic.Int64
+	s, _ := b.service(func(retry bool) {
+		switch n := b.handled.Load(); {
+		case !retry:
+			ahead.Store(n - 20)
+		case n == 20:
+			b.broker.Publish(mosquitto.Message{Topic: "orders", Payload: []byte("new"), QoS: 1})
+		default:
+			time.Sleep(20 * time.Millisecond) // the handler's work
+		}
+	})
+	s.Start()
+	s.Eventually("the new message is handled", func() bool { return ahead.Load() > 0 })
+	s.Stop()
+	t.Logf("%d retries ran before the new message", ahead.Load())
+	if ahead.Load() > 50 {
+		t.Error("want at most 50")
+	}
+}
+
+// A group's copies may go to another member, so their rows must not wait for them.
+func TestExplainSaysWhetherCopiesAreAwaited(t *testing.T) {
+	t.Parallel()
+	b := newBacklog(t, 0)
+	for group, want := range map[string]string{"": "until they are handled", "workers": "limited rate"} {
+		b.options.Group = group
+		j := b.open()
+		s := servicetest.New(t, host.WithJournal(j))
+		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(b.broker.URL(), clientID)))
+		s.Handle(in.Subscription("orders", host.Options(b.options)), servicetest.Always(nil), host.Backoff(host.Constant(time.Second)))
+		tables, err := s.Explain(t.Context())
+		if err != nil || j.Close() != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(tables[0]); !strings.Contains(got, want) || !strings.Contains(got, "multiply") {
+			t.Errorf("group %q: got no %q in\n%s", group, want, tables[0].Summary())
+		}
+	}
+}
