@@ -71,7 +71,11 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (pa
 	err = a.db.read(ctx, func() error {
 		last, err := a.db.lastID()
 		// Search a growing range of IDs, or a table without matches is scanned to its end for every page.
-		for from, width := parseID(after), int64(limit); err == nil && from < last; width *= 2 {
+		width := int64(limit)
+		if len(f.IDs) > 0 || f.OrderKey != "" {
+			width = last // an index finds these
+		}
+		for from := parseID(after); err == nil && from < last; width *= 2 {
 			width = min(width, last-from)
 			var more []Entry
 			more, err = a.db.list(f, from, from+width, limit-len(page))

@@ -6,6 +6,16 @@
 // Pass the result of [Open] to [host.WithJournal]. Use [OpenAdmin] to inspect and change
 // the contents, whether or not the host is running.
 //
+// # Retries
+//
+// A retry is either a copy, which the host publishes when it is due, or a local retry, which
+// returns to its own subscription. Both kinds take their IDs from one sequence, and [Admin]
+// lists and changes them together.
+//
+// Local retries with the same order key are handled in the order they were stored. Only the
+// first can be due, and the others are held. A dead letter can hold a key too, until it is
+// replayed successfully, deleted or expired.
+//
 // # Files
 //
 // A journal at PATH also uses PATH-wal, PATH-shm and PATH.lock. Only the owner can read
@@ -13,13 +23,17 @@
 // copy it together with PATH. The file reuses the space of removed entries but does not
 // shrink.
 //
+// Open upgrades a file from an earlier release, which cannot open it afterwards. OpenAdmin
+// never upgrades a file.
+//
 // # Damage
 //
 // Open checks the structure of the whole file up to a size of 32 MiB. For a larger file it
 // checks the header, length and schema, and other damage fails the call that meets it.
 //
-// Each message has a checksum. An entry that fails it is never published and does not
-// delay the others. It stays parked, with the reason, until it is cancelled.
+// Each message has a checksum. An entry that fails it is never published or handled. It stays
+// parked, with the reason, until it is cancelled. It delays only the later messages of its
+// order key.
 //
 // # Caveats
 //

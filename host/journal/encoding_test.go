@@ -23,3 +23,19 @@ func FuzzDecodeCopy(f *testing.F) {
 		equal(t, must(decodeCopy(appendCopy(nil, &c))), c)
 	})
 }
+
+func FuzzDecodeLocal(f *testing.F) {
+	sample := localSample()
+	whole := appendLocal(nil, &sample)
+	for n := range whole {
+		f.Add(whole[:n])
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		e, err := decodeLocal(appendChecksum(bytes.Clone(b), 0))
+		if err != nil {
+			equal(t, err, errDamagedLocal)
+			return
+		}
+		equal(t, must(decodeLocal(appendLocal(nil, &e))), e)
+	})
+}

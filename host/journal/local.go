@@ -11,7 +11,8 @@ import (
 )
 
 // WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace an
-// entry by one with the same Key. After an error nothing has changed, not even the claims.
+// entry by one with the same Key. Within a batch, IDs follow the order of Add only in each
+// line. After an error nothing has changed, not even the claims.
 func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	level := unsynced
 	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {

@@ -30,6 +30,8 @@ type modelEntry struct {
 
 func (e *modelEntry) line() modelLine { return modelLine{e.Subscription, e.OrderKey} }
 
+func byID(a, b *modelEntry) int { return cmp.Compare(parseID(a.ID), parseID(b.ID)) }
+
 type modelLetter struct {
 	id, key string
 	holds   map[modelLine]bool
@@ -102,7 +104,7 @@ func (m *model) state(e *modelEntry) State {
 // ready returns the entries that are neither claimed nor held, earliest first.
 func (m *model) ready(subscription string) []*modelEntry {
 	ready := m.where(func(e *modelEntry) bool { return e.Subscription == subscription && m.state(e) == StateWaiting })
-	slices.SortStableFunc(ready, func(a, b *modelEntry) int { return a.Due.Compare(b.Due) })
+	slices.SortStableFunc(ready, func(a, b *modelEntry) int { return cmp.Or(a.Due.Compare(b.Due), byID(a, b)) })
 	return ready
 }
 
@@ -166,8 +168,8 @@ func (m *model) write(t *rapid.T) {
 	// The store chooses the IDs.
 	stored := must(m.a.List(m.ctx, Filter{}, "", math.MaxInt))
 	equal(t, len(stored), len(m.entries))
-	for i, e := range m.entries {
-		e.ID = cmp.Or(e.ID, stored[i].ID)
+	for _, e := range m.entries {
+		e.ID = cmp.Or(e.ID, stored[slices.IndexFunc(stored, func(s Entry) bool { return s.Copy.Message.Name == e.Message.Name })].ID)
 	}
 	letters := must(m.a.DeadLetters(m.ctx, everything, Page{Limit: math.MaxInt}))
 	equal(t, len(letters), len(m.letters))
@@ -310,7 +312,7 @@ func (m *model) compareAdmin(t *rapid.T) {
 	for _, e := range must(m.a.List(m.ctx, Filter{}, "", math.MaxInt)) {
 		got = append(got, fmt.Sprintln(e.ID, e.Copy.Message.Name, e.State, e.OrderKey, e.Attempt, e.Due.UnixNano()))
 	}
-	for _, e := range m.entries {
+	for _, e := range slices.SortedFunc(slices.Values(m.entries), byID) {
 		want = append(want, fmt.Sprintln(e.ID, e.Message.Name, m.state(e), e.OrderKey, e.Attempts, e.Due.UnixNano()))
 	}
 	equal(t, got, want)

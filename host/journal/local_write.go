@@ -3,8 +3,10 @@
 package journal
 
 import (
+	"cmp"
 	"database/sql"
 	"errors"
+	"slices"
 
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -29,26 +31,64 @@ func (d *database) findOrInsert(find, insert string, args ...any) (id int64, err
 	return id, err
 }
 
-// addLocal inserts entries, one run of a subscription at a time.
+// addLocal inserts entries, one subscription at a time.
 func (d *database) addLocal(entries []localretry.Entry) error {
-	for len(entries) > 0 {
-		first, n := &entries[0], 1
-		for n < len(entries) && entries[n].Endpoint == first.Endpoint && entries[n].Subscription == first.Subscription {
-			n++
-		}
-		queue, err := d.queueID(first.Endpoint, first.Subscription)
+	for _, group := range arrange(entries) {
+		queue, err := d.queueID(group[0].Endpoint, group[0].Subscription)
 		if err == nil {
-			err = d.addToQueue(queue, entries[:n])
+			err = d.addToQueue(queue, group)
 		}
 		if err != nil {
 			return err
 		}
-		entries = entries[n:]
 	}
 	return nil
 }
 
-func (d *database) addToQueue(queue int64, entries []localretry.Entry) error {
+// newEntry is an entry with its rank in a batch.
+type newEntry struct {
+	*localretry.Entry
+	rank int64
+}
+
+// arrange groups entries by subscription and drops those with a repeated Key. It sorts each
+// group by due time, except that lines keep their order. Entries that share a page are then
+// claimed and deleted together, which saves most of the I/O when delays are random.
+func arrange(entries []localretry.Entry) (groups [][]newEntry) {
+	type line struct {
+		group int
+		key   string
+	}
+	index, keys, latest := make(map[source]int), make(map[string]bool), make(map[line]int64)
+	for i := range entries {
+		e := newEntry{&entries[i], nanos(entries[i].Due)}
+		if e.Key != "" {
+			if keys[e.Key] {
+				continue
+			}
+			keys[e.Key] = true
+		}
+		s := source{e.Endpoint, e.Subscription}
+		group, ok := index[s]
+		if !ok {
+			group = len(groups)
+			index[s], groups = group, append(groups, nil)
+		}
+		if l := (line{group, e.OrderKey}); l.key != "" {
+			if previous, ok := latest[l]; ok {
+				e.rank = max(e.rank, previous)
+			}
+			latest[l] = e.rank
+		}
+		groups[group] = append(groups[group], e)
+	}
+	for _, group := range groups {
+		slices.SortStableFunc(group, func(a, b newEntry) int { return cmp.Compare(a.rank, b.rank) })
+	}
+	return groups
+}
+
+func (d *database) addToQueue(queue int64, entries []newEntry) error {
 	lastID, err := d.lastID()
 	if err != nil {
 		return err
@@ -63,7 +103,7 @@ func (d *database) addToQueue(queue int64, entries []localretry.Entry) error {
 	for done, n := 0, 0; done < len(entries); done += n {
 		args, bodies = append(args[:0], queue, lastID+int64(done)), bodies[:0]
 		for n = 0; n < min(len(entries)-done, insertRows) && len(bodies) < insertBytes; n++ {
-			e, start := &entries[done+n], len(bodies)
+			e, start := entries[done+n].Entry, len(bodies)
 			if _, ok := lines[e.OrderKey]; !ok {
 				if lines[e.OrderKey], err = d.lineID(queue, e.OrderKey); err != nil {
 					return err

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"modernc.org/sqlite"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// local returns a message of five bytes for subscription s of endpoint a, due at epoch.
+func local(orderKey string) localretry.Entry {
+	return localretry.Entry{Endpoint: "a", Subscription: "s", Due: epoch, OrderKey: orderKey, Message: core.Message{Payload: []byte("hello")}}
+}
+
+func writeLocal(j *Journal, b localretry.Batch) {
+	if err := j.WriteLocal(context.Background(), b); err != nil {
+		panic(err)
+	}
+}
+
+func addLocal(j *Journal, orderKeys ...string) {
+	var b localretry.Batch
+	for _, key := range orderKeys {
+		b.Add = append(b.Add, local(key))
+	}
+	writeLocal(j, b)
+}
+
+func claimLocal(j *Journal, messages, followers int) (ids []string) {
+	for _, e := range must(j.ClaimLocal(context.Background(), localretry.Claim{
+		Endpoint: "a", Subscription: "s", Now: epoch, Messages: messages, Followers: followers, Bytes: math.MaxInt64,
+	})) {
+		ids = append(ids, e.ID)
+	}
+	return ids
+}
+
+func localSample() localretry.Entry {
+	return localretry.Entry{
+		ID: "1", Endpoint: "e\x00\xff", Subscription: "'; --\x00", Message: samples()[0].Copy.Message, Due: epoch,
+		Key: "\x00k\xff", OrderKey: "\x00o\xff", Attempts: math.MaxUint64, State: []byte{},
+		History: []dlq.Attempt{{}, {Number: math.MaxUint64, Time: epoch, Error: "bad\x00\xff", Replay: "7"}},
+	}
+}
+
+func TestLocalEntriesRoundTripExactly(t *testing.T) {
+	full := localSample()
+	empty := localretry.Entry{ID: "2", Endpoint: full.Endpoint, Subscription: full.Subscription, Due: epoch}
+	large := empty
+	large.ID, large.Message.Payload = "3", make([]byte, 3<<20)
+	want, j := []localretry.Entry{full, empty, large}, openAt(t, tempPath(t))
+	writeLocal(j, localretry.Batch{Add: want})
+	j = reopen(t, j)
+	equal(t, must(adminAt(t, j.db.path).List(t.Context(), Filter{OrderKey: full.OrderKey}, "", 9)), []Entry{{
+		State: StateWaiting, Local: true, OrderKey: full.OrderKey, History: full.History,
+		JournalEntry: host.JournalEntry{ID: "1", Due: epoch, Key: full.Key, Attempt: full.Attempts, Copy: host.Copy{
+			Message: full.Message, Endpoint: full.Endpoint, Subscription: full.Subscription, To: core.Destination{Endpoint: full.Endpoint, Name: "name"},
+		}},
+	}})
+	equal(t, must(j.ClaimLocal(t.Context(), localretry.Claim{Endpoint: full.Endpoint, Subscription: full.Subscription, Now: epoch, Messages: 9, Bytes: 1 << 30})), want)
+}
+
+func TestCopiesAndLocalEntriesShareOnlyTheirIDSequence(t *testing.T) {
+	ctx, j := t.Context(), openAt(t, tempPath(t))
+	addLocal(j, "k")
+	equal(t, add(j, entry("a", 0)), []string{"2"})
+	addLocal(j, "k", "")
+	writeLocal(j, localretry.Batch{Remove: []string{"2", "4"}})
+	check(t, j.Forget(ctx, "1"))
+	j = reopen(t, j)
+	addLocal(j, "")
+	equal(t, len(must(j.Due(ctx, 9))), 1)
+	equal(t, must(j.Stats(ctx)), []host.JournalStats{{Endpoint: "a", Waiting: 1, NextDue: epoch}})
+	equal(t, claim(j, 0, 9), []string{"2"})
+	equal(t, claimLocal(j, 1, 0), []string{"1"})
+
+	a := adminAt(t, j.db.path)
+	all := []string{"1 running", "2 publishing", "3 held", "5 waiting"}
+	equal(t, listed(t, a, Filter{Endpoint: "a"}), all)
+	for i, state := range []State{StateRunning, StatePublishing, StateHeld, StateWaiting} {
+		equal(t, listed(t, a, Filter{State: state}), all[i:i+1])
+	}
+	equal(t, listed(t, a, Filter{OrderKey: "k"}), []string{"1 running", "3 held"})
+	equal(t, must(a.Cancel(ctx, Filter{})), Result{Changed: 2, Publishing: 2})
+}
+
+func TestListEndsAMixedPageAtItsByteLimit(t *testing.T) {
+	j, large, largeCopy := openAt(t, tempPath(t)), local(""), entry("a", 0)
+	large.Message.Payload = make([]byte, pageBytes/2)
+	largeCopy.Copy.Message = large.Message
+	writeLocal(j, localretry.Batch{Add: []localretry.Entry{large}})
+	add(j, largeCopy, entry("a", 0))
+	equal(t, len(must(adminAt(t, j.db.path).List(t.Context(), Filter{}, "", 9))), 2)
+}
+
+func TestFollowersAreSharedEvenlyAndClaimedOnce(t *testing.T) {
+	j := openAt(t, tempPath(t))
+	addLocal(j, "x", "", "y", "x", "x", "x", "y", "y", "y")
+	equal(t, claimLocal(j, 9, 4), []string{"1", "2", "3", "4", "5", "7", "8"})
+	writeLocal(j, localretry.Batch{Remove: []string{"1", "3", "7"}, Release: []string{"8"}})
+	equal(t, claimLocal(j, 9, 9), []string{"8", "9"})
+}
+
+func TestBatchCanReplaceAnEntryByOneWithItsKey(t *testing.T) {
+	j, e := openAt(t, tempPath(t)), local("")
+	e.Key = "k"
+	writeLocal(j, localretry.Batch{Add: []localretry.Entry{e}})
+	writeLocal(j, localretry.Batch{Add: []localretry.Entry{e}, Remove: []string{"1"}})
+	equal(t, claimLocal(j, 9, 0), []string{"2"})
+}
+
+func TestCancellingWaitingEntriesSparesThoseThatItReleases(t *testing.T) {
+	j := openAt(t, tempPath(t))
+	addLocal(j, slices.Concat([]string{"k"}, make([]string, pageEntries), []string{"k"})...)
+	a := adminAt(t, j.db.path)
+	equal(t, must(a.Cancel(t.Context(), Filter{State: StateWaiting})), Result{Changed: pageEntries + 1})
+	equal(t, listed(t, a, Filter{}), []string{"1002 waiting"})
+}
+
+func TestDamagedLocalEntryHoldsOnlyItsLine(t *testing.T) {
+	ctx, j := t.Context(), openAt(t, tempPath(t))
+	addLocal(j, "x", "y", "", "", "x", "y", "y")
+	check(t, j.db.script("UPDATE local_entries SET body = unhex(replace(hex(body), hex('hello'), hex('jello'))) WHERE id IN (1, 3, 6)"))
+	equal(t, claimLocal(j, 2, 9), []string{"2", "4"})
+	equal(t, must(j.LocalStats(ctx)), []localretry.Stats{{Endpoint: "a", Subscription: "s", Waiting: 7, Held: 3, HeldKeys: 2}})
+	a := adminAt(t, j.db.path)
+	equal(t, must(a.Get(ctx, "6")).Err, errDamagedLocal)
+
+	writeLocal(j, localretry.Batch{Remove: []string{"2", "4"}})
+	must(a.RunNow(ctx, Filter{}))
+	equal(t, claimLocal(j, 9, 9), nil)
+	equal(t, listed(t, a, Filter{}), []string{"1 parked", "3 parked", "5 held", "6 parked", "7 held"})
+	equal(t, must(a.Cancel(ctx, Filter{State: StateParked})), Result{Changed: 3})
+	equal(t, claimLocal(j, 9, 9), []string{"5", "7"})
+}
+
+func TestFailedLocalWritesLeaveTheClaimsUnchanged(t *testing.T) {
+	ctx, j, large := t.Context(), openAt(t, tempPath(t)), local("k")
+	addLocal(j, "k", "", "", "k")
+	check(t, j.db.script("CREATE TEMP TRIGGER fail BEFORE INSERT ON local_claims BEGIN SELECT raise(ABORT, 'failed'); END"))
+	_, err := j.ClaimLocal(ctx, localretry.Claim{Endpoint: "a", Subscription: "s", Now: epoch, Messages: 9})
+	errorContains(t, err, "failed")
+	check(t, j.db.script("DROP TRIGGER fail; PRAGMA max_page_count = 50"))
+	equal(t, claimLocal(j, 9, 0), []string{"1", "2", "3"})
+
+	later := local("")
+	later.ID, large.Message.Payload = "3", make([]byte, 1<<20)
+	batch := localretry.Batch{Remove: []string{"1"}, Release: []string{"2"}, Reschedule: []localretry.Entry{later}, Add: []localretry.Entry{large}}
+	errorContains(t, j.WriteLocal(ctx, batch), j.db.path, "free some disk space")
+	equal(t, claimLocal(j, 9, 9), nil)
+	equal(t, listed(t, adminAt(t, j.db.path), Filter{}), []string{"1 running", "2 running", "3 running", "4 held"})
+	check(t, j.db.script("PRAGMA max_page_count = 10000"))
+	check(t, j.WriteLocal(ctx, batch))
+	equal(t, claimLocal(j, 9, 9), []string{"2", "3", "4", "5"})
+}
+
+func TestOnlyLocalWritesThatStoreDataAreSynced(t *testing.T) {
+	j, entries := openAt(t, tempPath(t)), []localretry.Entry{local("")}
+	for _, b := range []localretry.Batch{{Add: entries}, {Reschedule: entries}, {DeadLetters: make([]localretry.DeadLetter, 1)}} {
+		writeLocal(j, b)
+		equal(t, j.db.durability, synced)
+		writeLocal(j, localretry.Batch{Remove: []string{"1"}, Release: []string{"2"}})
+		equal(t, j.db.durability, unsynced)
+	}
+}
+
+func TestCrashMarksSurviveReopening(t *testing.T) {
+	ctx, j := t.Context(), openAt(t, tempPath(t))
+	for i, key := range []string{"gone", "", "\x00\xff", "\x00", "\x00"} {
+		check(t, j.SetCrashMark(ctx, key, i+1))
+	}
+	check(t, j.SetCrashMark(ctx, "gone", 0))
+	equal(t, must(reopen(t, j).CrashMarks(ctx)), map[string]int{"": 2, "\x00\xff": 3, "\x00": 5})
+}
+
+func TestHeldKeysSpanPagesAndAreFiltered(t *testing.T) {
+	ctx, j := t.Context(), openAt(t, tempPath(t))
+	keys := []string{"7"}
+	for i := range pageEntries + 1 {
+		keys = append(keys, strconv.Itoa(i))
+	}
+	addLocal(j, keys...)
+	var got []string
+	check(t, j.HeldKeys(ctx, "a", "s", func(key string, n int) { got = append(got, slices.Repeat([]string{key}, n)...) }))
+	equal(t, got, slices.Sorted(slices.Values(keys)))
+	a := adminAt(t, j.db.path)
+	equal(t, must(a.HeldKeys(ctx, Filter{Endpoint: "a"}, 1)), []HeldKey{{"a", "s", "7", 1, "1", "", epoch}})
+	equal(t, must(a.HeldKeys(ctx, Filter{OrderKey: "0"}, 9)), []HeldKey{{"a", "s", "0", 0, "2", "", epoch}})
+	equal(t, must(a.HeldKeys(ctx, Filter{Subscription: "other"}, 9)), nil)
+}
+
+// pagesRead returns how often d has fetched a page since the last call.
+func pagesRead(t *testing.T, d *database) (pages int) {
+	check(t, d.conn.Raw(func(conn any) error {
+		for _, op := range []sqlite.DBStatusOp{sqlite.DBStatusCacheHit, sqlite.DBStatusCacheMiss} {
+			n, _, err := conn.(sqlite.DBStatus).Status(op, true)
+			check(t, err)
+			pages += n
+		}
+		return nil
+	}))
+	return pages
+}
+
+func TestLocalOperationsDoNotScanTheBacklog(t *testing.T) {
+	// With small pages, scanning even the narrowest index reads more than maxPages.
+	const backlog, maxPages = 10_000, 100
+	for name, key := range map[string]func(int) string{"one key": func(int) string { return "0" }, "many keys": strconv.Itoa} {
+		t.Run(name, func(t *testing.T) {
+			ctx, path := t.Context(), tempPath(t)
+			check(t, create(path))
+			d := must(connect(path, readWrite))
+			check(t, d.script("PRAGMA page_size = 512; VACUUM"))
+			check(t, d.close())
+			j, keys := openAt(t, path), make([]string, backlog)
+			for i := range keys {
+				keys[i] = key(i)
+			}
+			addLocal(j, keys...)
+			a, e := adminAt(t, path), local("0")
+			e.ID = "1"
+			must(a.LocalStats(ctx)) // loads the schema
+			letter := localretry.DeadLetter{Letter: dlq.Letter{Endpoint: "a", Subscription: "s"}, Replaces: "1", HoldKey: "0"}
+			for i, operation := range []func(){
+				func() { addLocal(j, "0") },
+				func() { claimLocal(j, 2, 2) },
+				func() { must(j.LocalStats(ctx)) },
+				func() { writeLocal(j, localretry.Batch{Reschedule: []localretry.Entry{e}, Remove: []string{"2"}}) },
+				func() { writeLocal(j, localretry.Batch{DeadLetters: []localretry.DeadLetter{letter}}) },
+				func() { must(j.ExpireDeadLetters(ctx, time.Now())) },
+				func() { must(a.LocalStats(ctx)) },
+				func() { must(a.HeldKeys(ctx, Filter{OrderKey: "0"}, 2)) },
+				func() { must(a.Get(ctx, "9000")) },
+				func() { must(a.List(ctx, Filter{Subscription: "s"}, "5000", 2)) },
+				func() { must(a.List(ctx, Filter{OrderKey: key(9000)}, "", 2)) },
+			} {
+				pagesRead(t, j.db)
+				pagesRead(t, a.db)
+				operation()
+				if n := pagesRead(t, j.db) + pagesRead(t, a.db); n > maxPages {
+					t.Errorf("operation %d read %d pages, want at most %d", i, n, maxPages)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journal
+
+import (
+	"os"
+	"testing"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+// version2 returns a copy of a journal that commit aa26e749 wrote. Never regenerate that file.
+// It has samples(), of which the first is claimed, and has used ID 4. It has dead letters 2 to 5
+// in two groups, with a running and a cancelled replay.
+func version2(t *testing.T) string {
+	path := tempPath(t)
+	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v2.db")), ownerOnly))
+	return path
+}
+
+func TestVersion2MigratesWithEveryRow(t *testing.T) {
+	ctx, path := t.Context(), version2(t)
+	a := adminAt(t, path)
+	contents := func() []any {
+		return []any{
+			must(a.List(ctx, Filter{}, "", 9)), must(a.DeadLetters(ctx, everything, Page{Limit: 9})),
+			must(a.DeadLetterGroups(ctx, everything)), must(a.Replays(ctx, 9)),
+		}
+	}
+	before := contents()
+	j := openAt(t, path)
+	equal(t, must(a.db.version()), schemaVersion)
+	equal(t, contents(), before)
+	equal(t, letterIDs(a, everything, Page{Limit: 9}), "2345")
+	equal(t, groupSizes(a), []string{"2 late *", "2 full"})
+	equal(t, progress(a, "1"), "running: 3 = 1 succeeded, 0 failed, 2 pending")
+	equal(t, progress(a, "2"), "cancelled: 2 = 0 succeeded, 0 failed, 2 pending")
+	equal(t, len(must(j.ReadReplay(ctx, "1", "", 9, 99))), 2)
+
+	addLocal(j, "")
+	equal(t, claimLocal(j, 9, 0), []string{"5"})
+	equal(t, must(j.Stats(ctx)), []host.JournalStats{{Endpoint: "a", Waiting: 2, Parked: 1, NextDue: epoch}})
+	equal(t, must(j.Claim(ctx, host.JournalClaim{Endpoint: "a", Now: epoch, Messages: 9, Bytes: 1 << 20})), samples())
+}
+
+func TestAdminChangesOlderVersionsWithoutMigrating(t *testing.T) {
+	for version, path := range map[int]string{1: version1(t), 2: version2(t)} {
+		ctx, a := t.Context(), adminAt(t, path)
+		equal(t, must(a.LocalStats(ctx)), nil)
+		equal(t, must(a.HeldKeys(ctx, Filter{}, 9)), nil)
+		equal(t, must(a.Cancel(ctx, Filter{OrderKey: "k"})), Result{})
+		equal(t, must(a.Cancel(ctx, Filter{State: StateHeld})), Result{})
+		equal(t, must(a.RunNow(ctx, Filter{})), Result{Changed: 3})
+		equal(t, must(a.Cancel(ctx, Filter{IDs: []string{"2"}})), Result{Changed: 1})
+		equal(t, listed(t, a, Filter{}), []string{"1 parked", "3 waiting"})
+		must(a.DeleteDeadLetters(ctx, everything))
+		equal(t, must(a.db.version()), version)
+	}
+}
