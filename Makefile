@@ -145,6 +145,7 @@ soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts 
 
 KILLS      ?= 2000
 SEED       ?= 1
+BURST      ?= 20000
 TRANSPORTS ?= Pipe File ZeroMQ MQTT Pulsar
 UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ MQTT Pulsar,$(or $(TRANSPORTS),none))
 
@@ -152,7 +153,7 @@ UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ MQTT Pulsar,$(or $(TRANSPORTS
 crash: $(if $(filter MQTT Pulsar,$(TRANSPORTS)),needs) ## kill hosts and plugins KILLS times across TRANSPORTS and check explain's guarantees
 	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use Pipe, File, ZeroMQ, MQTT or Pulsar))
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
-		-seed $(SEED) -kills $$(($(KILLS) / $(words $(TRANSPORTS)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
+		-seed $(SEED) -burst $(BURST) -kills $$(($(KILLS) / $(words $(TRANSPORTS)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
 BENCH  ?= .
 ROUNDS ?= 6

@@ -13,11 +13,13 @@ import (
 
 func TestGuaranteesHoldOnMQTT(t *testing.T) {
 	testGuarantees(t, func(t *testing.T) source {
-		url := mosquitto.Start(t, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}}).URL()
+		url := mosquitto.Start(t, mosquitto.Config{Quiet: true, DefaultLimits: true, Lines: []string{"set_tcp_nodelay true"}}).URL()
 		return source{
 			Plugin:   plugin(t, "mqtt"),
 			Settings: object{"url": url, "client_id": "service", "clean_start": false, "session_expiry": "1h"},
 			sender:   object{"url": url, "client_id": "sender"},
+			// The default of max_queued_messages.
+			queueLimit: 1000,
 		}
 	})
 }
@@ -26,10 +28,11 @@ func TestGuaranteesHoldOnPulsar(t *testing.T) {
 	settings := object{"url": pulsarbroker.Start(t, pulsarbroker.Config{}).URL()}
 	testGuarantees(t, func(t *testing.T) source {
 		return source{
-			Plugin:   plugin(t, "pulsar"),
-			Settings: settings,
-			Options:  object{"subscription": "service", "type": "shared"},
-			sender:   settings,
+			Plugin:         plugin(t, "pulsar"),
+			Settings:       settings,
+			Options:        object{"subscription": "service", "type": "shared"},
+			OrderedOptions: object{"subscription": "service", "type": "failover"},
+			sender:         settings,
 		}
 	})
 }

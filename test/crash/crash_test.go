@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
@@ -19,24 +19,24 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// killsPerRound is small because a later kill can free a message that an earlier one
-// left stuck.
-const killsPerRound = 20
-
 var (
-	killCount = flag.Int("kills", 16, "kills for each transport")
+	killCount = flag.Int("kills", 24, "kills for each transport")
 	seed      = flag.Uint64("seed", 1, "seed for the kill points")
+	burstSize = flag.Int("burst", 100, "retries that fall due together, on top of twice the broker's queue limit")
 )
 
 type object = map[string]any
 
 // source describes the transport under test.
 type source struct {
-	Plugin   host.Plugin
-	Topic    string
-	Settings object
-	Options  object // of the subscription
-	sender   object // the settings of the endpoint that sends the load
+	Plugin         host.Plugin
+	Topic          string
+	Settings       object
+	Options        object // of the subscription
+	OrderedOptions object // replace Options when order is kept, if those do not deliver in order
+
+	sender     object // the settings of the endpoint that sends the load
+	queueLimit int    // the broker drops messages when a subscriber is this far behind
 }
 
 func TestMain(m *testing.M) {
@@ -77,46 +77,51 @@ func TestGuaranteesHoldOnZeroMQ(t *testing.T) {
 	})
 }
 
-// testGuarantees divides the kills into rounds, each with a new source and one victim.
+// suite is the tests of one transport.
+type suite struct {
+	newSource func(*testing.T) source
+	topics    atomic.Int64
+
+	mu  sync.Mutex
+	sum totals
+}
+
 func testGuarantees(t *testing.T, newSource func(*testing.T) source) {
 	t.Parallel()
-	victims := []core.Party{core.PartyHost, core.PartySourcePlugin, core.PartyHost, core.PartyTargetPlugin}
-	if *killCount < len(victims) {
-		t.Fatalf("%d kills are too few: use at least %d for each transport", *killCount, len(victims))
-	}
-	var mu sync.Mutex
-	var sum totals
+	s := &suite{newSource: newSource}
 	t.Cleanup(func() {
-		t.Logf("%s, seed %d: %v", strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), *seed, sum)
-		if sum.safe == 0 {
+		t.Logf("%s, seed %d: %v", strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), *seed, s.sum)
+		if s.sum.safe == 0 {
 			t.Error("Explain calls no message safe, so the test proves nothing")
 		}
 	})
-	rounds := max(len(victims), (*killCount+killsPerRound-1)/killsPerRound)
-	for i := range rounds {
-		victim := victims[i%len(victims)]
-		t.Run(fmt.Sprintf("%d-%v", i, victim), func(t *testing.T) {
-			t.Parallel()
-			dir, err := os.MkdirTemp("", "crash") // t.TempDir is too long for Unix sockets
-			check(t, err)
-			defer os.RemoveAll(dir)
-			r := &round{t: t, progress: make(chan struct{}, 1), service: service{
-				Source: newSource(t), FilePlugin: plugin(t, "file"), Dir: dir, Victim: victim, Seed: *seed<<20 + uint64(i),
-			}}
-			r.service.Source.Topic = fmt.Sprint("jobs", i)
-			defer func() {
-				mu.Lock()
-				defer mu.Unlock()
-				if broken := r.audit(&sum); len(broken) > 0 {
-					t.Errorf("%d messages broke the guarantees %+v:\n%s", len(broken), r.guarantees, strings.Join(broken[:min(len(broken), 10)], "\n"))
-				}
-				if t.Failed() {
-					t.Logf("service log:\n%s", &r.log)
-				}
-			}()
-			r.run((*killCount + i) / rounds)
-		})
-	}
+	s.testKills(t)
+	s.testScenarios(t)
+}
+
+// run runs a parallel test with a new source, and then checks what became of its messages.
+func (s *suite) run(t *testing.T, name string, config service, test func(*round)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		dir, err := os.MkdirTemp("", "crash") // t.TempDir is too long for Unix sockets
+		check(t, err)
+		defer os.RemoveAll(dir)
+		config.Source, config.FilePlugin, config.Dir = s.newSource(t), plugin(t, "file"), dir
+		config.Source.Topic = fmt.Sprint("jobs", s.topics.Add(1))
+		r := newRound(t, config)
+		defer func() {
+			r.close()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if broken := r.audit(&s.sum); len(broken) > 0 {
+				t.Errorf("%d messages broke the guarantees %+v:\n%s", len(broken), r.guarantees, strings.Join(broken[:min(len(broken), 10)], "\n"))
+			}
+			if t.Failed() {
+				t.Logf("service log:\n%s", &r.log)
+			}
+		}()
+		test(r)
+	})
 }
 
 func plugin(t *testing.T, name string) host.Plugin {

@@ -2,14 +2,20 @@
 
 // Package crash tests the guarantees of Host.Explain by killing a service under load.
 //
-// Each round runs a host with a SQLite journal in a child process and repeatedly sends
-// SIGKILL to one party: the host, its source plugin or its dead-letter plugin. The service
-// must then recover and empty its journal. A message may be lost or duplicated only if
-// Explain allows that for the party and for a stage that the message passes through.
+// Each round runs a host in a child process and repeatedly sends SIGKILL to one party: the
+// host, its source plugin or its dead-letter plugin. The service must then recover and empty
+// its journal. A message may be lost or duplicated only if Explain allows that for the party
+// and for a stage that the message passes through.
+//
+// The rounds cover native requeues, copies, and local retries with and without a journal.
+// Where order is kept, no message may first finish before an earlier one of its key.
+//
+// Fixed scenarios cover a burst of due retries, attempt limits across restarts, and a message
+// that crashes the host. Brokers keep their default queue limits.
 //
 // "go test" makes a few kills. For a long run, with the totals of each transport:
 //
-//	make crash KILLS=2000 SEED=1 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar"
+//	make crash KILLS=2000 SEED=1 BURST=20000 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar"
 //
 // The seed selects the kill points, but process scheduling still varies between runs.
 // Brokers are not killed, and SIGKILL does not simulate a power failure.

@@ -9,12 +9,15 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 // A point is a place in the service where a kill can happen.
@@ -26,8 +29,8 @@ const (
 	anyTime             // on a timer, to reach code that has no hook
 	beforeStore
 	afterStore   // before the original is acked
-	afterClaim   // before the copy is published
-	beforeRemove // after the copy was published
+	afterClaim   // before the retry is published or handled
+	beforeRemove // after that
 	afterRemove
 )
 
@@ -113,27 +116,52 @@ func (k *killer) reach(p point) {
 
 // killingJournal adds kill points to a journal and reports the messages that it stores.
 type killingJournal struct {
-	host.BatchJournal
+	*journal.Journal
 	*killer
 }
 
-func (j killingJournal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
-	j.reachIf(len(b.Add) > 0, beforeStore)
-	j.reachIf(len(b.Remove) > 0, beforeRemove)
-	ids, err := j.BatchJournal.Write(ctx, b)
-	if err != nil {
-		return nil, err
-	}
+func (j killingJournal) Write(ctx context.Context, b host.JournalBatch) (ids []string, err error) {
+	var stored []core.Message
 	for _, e := range b.Add {
-		j.report(eventStored, string(e.Copy.Message.Payload))
+		stored = append(stored, e.Copy.Message)
 	}
-	j.reachIf(len(b.Add) > 0, afterStore)
-	j.reachIf(len(b.Remove) > 0, afterRemove)
-	return ids, nil
+	err = j.write(stored, len(b.Remove) > 0, func() error {
+		ids, err = j.Journal.Write(ctx, b)
+		return err
+	})
+	return ids, err
+}
+
+func (j killingJournal) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	var stored []core.Message
+	for _, e := range slices.Concat(b.Add, b.Reschedule) {
+		stored = append(stored, e.Message)
+	}
+	return j.write(stored, len(b.Remove)+len(b.DeadLetters) > 0, func() error { return j.Journal.WriteLocal(ctx, b) })
+}
+
+func (j killingJournal) write(stored []core.Message, removes bool, commit func() error) error {
+	j.reachIf(len(stored) > 0, beforeStore)
+	j.reachIf(removes, beforeRemove)
+	if err := commit(); err != nil {
+		return err
+	}
+	for _, m := range stored {
+		j.report(eventStored, string(m.Payload))
+	}
+	j.reachIf(len(stored) > 0, afterStore)
+	j.reachIf(removes, afterRemove)
+	return nil
 }
 
 func (j killingJournal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
-	entries, err := j.BatchJournal.Claim(ctx, c)
+	entries, err := j.Journal.Claim(ctx, c)
+	j.reachIf(len(entries) > 0, afterClaim)
+	return entries, err
+}
+
+func (j killingJournal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
+	entries, err := j.Journal.ClaimLocal(ctx, c)
 	j.reachIf(len(entries) > 0, afterClaim)
 	return entries, err
 }

@@ -11,21 +11,28 @@ import (
 
 // message is what the test knows about one ID.
 type message struct {
-	accepted bool // the transport confirmed the publish
-	calm     bool // sent after the service recovered from the last kill
-	stored   bool
-	finished int
-	history  []string // EVENT@N, where N is the number of earlier kills
+	accepted      bool // the transport confirmed the publish
+	calm          bool // sent after the service recovered from the last kill
+	stored        int
+	handled, dead int
+	rank          int      // 1 for the first message that the handler was done with, and so on; or 0
+	history       []string // EVENT@N, where N is the number of earlier kills
 }
+
+func (m *message) finished() int { return m.handled + m.dead }
 
 // ledger accounts for the messages of a round.
 type ledger struct {
-	guarantees map[core.Stage]core.Guarantee // for the round's victim
-	messages   []message                     // by ID
-	newest     int                           // the highest ID that has arrived
-	kills      int
-	up         bool // the victim has started since the last kill
-	ready      bool // the subscription has been open
+	mode                       mode
+	workload                   workload
+	guarantees                 map[core.Stage]core.Guarantee // for the round's victim
+	messages                   []message                     // by ID
+	newest                     int                           // the highest ID that has reached the handler
+	ranked                     int
+	storedTotal, finishedTotal int // each message counts once
+	kills                      int
+	up                         bool // the victim has started since the last kill
+	ready                      bool // the subscription has been open in the latest process
 }
 
 func (l *ledger) record(event string, id int) {
@@ -38,13 +45,35 @@ func (l *ledger) record(event string, id int) {
 		l.kills++
 		l.up = false
 	default:
-		l.newest = max(l.newest, id)
-		m := &l.messages[id]
-		m.history = append(m.history, fmt.Sprintf("%s@%d", event, l.kills))
-		m.stored = m.stored || event == eventStored
-		if event == eventFinished {
-			m.finished++
+		l.recordMessage(event, id)
+	}
+}
+
+func (l *ledger) recordMessage(event string, id int) {
+	m := &l.messages[id]
+	m.history = append(m.history, fmt.Sprintf("%s@%d", event, l.kills))
+	if event == eventStored {
+		if m.stored++; m.stored == 1 {
+			l.storedTotal++
 		}
+		return
+	}
+	l.newest = max(l.newest, id)
+	// A dead letter is read later than it is written, so its place is that of the last attempt.
+	if m.rank == 0 && (event == eventHandled || event == eventGaveUp) {
+		l.ranked++
+		m.rank = l.ranked
+	}
+	switch event {
+	case eventHandled:
+		m.handled++
+	case eventDead:
+		m.dead++
+	default:
+		return
+	}
+	if m.finished() == 1 {
+		l.finishedTotal++
 	}
 }
 
@@ -55,8 +84,12 @@ func (l *ledger) allowed(id int) (loss, duplicate bool) {
 		return false, false
 	}
 	// A stored message has survived the first stage.
-	loss, duplicate = !m.stored && (first.MayLose || !m.accepted), first.MayDuplicate
-	for _, stage := range scriptOf(id).stages {
+	loss, duplicate = m.stored == 0 && (first.MayLose || !m.accepted), first.MayDuplicate
+	stages := l.workload.script(id).stages
+	if l.mode.Ordered && l.mode.storesLocally() { // it may wait in the journal behind a retry
+		stages = slices.Concat(stages, retryStages)
+	}
+	for _, stage := range stages {
 		loss = loss || l.guarantees[stage].MayLose
 		duplicate = duplicate || l.guarantees[stage].MayDuplicate
 	}
@@ -66,7 +99,7 @@ func (l *ledger) allowed(id int) (loss, duplicate bool) {
 // complete reports whether every safe message has finished.
 func (l *ledger) complete() bool {
 	for id, m := range slices.Backward(l.messages) {
-		if mayLose, _ := l.allowed(id); m.finished == 0 && !mayLose {
+		if mayLose, _ := l.allowed(id); m.finished() == 0 && !mayLose {
 			return false
 		}
 	}
@@ -85,21 +118,46 @@ func (l *ledger) audit(sum *totals) (broken []string) {
 		if !mayLose && !m.calm {
 			sum.safe++
 		}
-		about := fmt.Sprintf("message %d (%s) %v", id, scriptOf(id).name, m.history)
-		switch {
-		case m.finished == 0 && mayLose:
+		switch n := m.finished(); {
+		case n == 0 && mayLose:
 			sum.lost++
-		case m.finished == 0:
+		case n == 0:
 			sum.wronglyLost++
-			broken = append(broken, "lost "+about)
-		case m.finished > 1 && mayDuplicate:
+			broken = append(broken, "lost "+l.describe(id))
+		case n > 1 && mayDuplicate:
 			sum.duplicated++
-		case m.finished > 1:
+		case n > 1:
 			sum.wronglyDuplicated++
-			broken = append(broken, "duplicated "+about)
+			broken = append(broken, "duplicated "+l.describe(id))
+		}
+	}
+	if l.mode.Ordered {
+		broken = append(broken, l.auditOrder(sum)...)
+	}
+	return broken
+}
+
+// auditOrder describes the messages that first finished before an earlier one of their key.
+// Duplicates may come at any time, and lost messages hold nothing up.
+func (l *ledger) auditOrder(sum *totals) (broken []string) {
+	latest := map[int]int{} // by key, the ID with the highest rank so far
+	for id, m := range l.messages {
+		if m.rank == 0 || !m.accepted { // a failed publish may still arrive, at any time
+			continue
+		}
+		sum.ordered++
+		if earlier, ok := latest[id%keys]; ok && l.messages[earlier].rank > m.rank {
+			sum.outOfOrder++
+			broken = append(broken, l.describe(id)+" overtook "+l.describe(earlier))
+		} else {
+			latest[id%keys] = id
 		}
 	}
 	return broken
+}
+
+func (l *ledger) describe(id int) string {
+	return fmt.Sprintf("message %d (%s) %v", id, l.workload.script(id).name, l.messages[id].history)
 }
 
 type totals struct {
@@ -107,9 +165,10 @@ type totals struct {
 	safe                          int // sent during the kills, and not allowed to be lost
 	lost, wronglyLost             int
 	duplicated, wronglyDuplicated int
+	ordered, outOfOrder           int
 }
 
 func (t totals) String() string {
-	return fmt.Sprintf("%d kills, %d messages (%d safe); lost: %d allowed, %d forbidden; duplicated: %d allowed, %d forbidden",
-		t.kills, t.messages, t.safe, t.lost, t.wronglyLost, t.duplicated, t.wronglyDuplicated)
+	return fmt.Sprintf("%d kills, %d messages (%d safe); lost: %d allowed, %d forbidden; duplicated: %d allowed, %d forbidden; out of order: %d of %d",
+		t.kills, t.messages, t.safe, t.lost, t.wronglyLost, t.duplicated, t.wronglyDuplicated, t.outOfOrder, t.ordered)
 }

@@ -17,10 +17,9 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/tied"
 )
@@ -28,22 +27,42 @@ import (
 // window is how many messages the sender stays ahead of the handler.
 const window = 32
 
-// round drives one service through its kills.
+// round drives one service, and a peer that sends it messages and reads its dead letters.
 type round struct {
 	t        *testing.T
 	service  service
+	copies   bool            // retries are published
 	log      strings.Builder // the service's; read it only when no process runs
 	progress chan struct{}
+	publish  func(id int) error // nil until the first start
+
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	tasks  sync.WaitGroup
 
 	mu sync.Mutex
 	ledger
 	process *os.Process
 	stdin   io.Writer
+	exited  bool
+	exitErr error
 }
 
-// explain reads the guarantees for the victim and returns the points that can occur.
-func (r *round) explain() []point {
-	j, err := r.service.openJournal()
+func newRound(t *testing.T, s service) *round {
+	r := &round{t: t, service: s, progress: make(chan struct{}, 1), ledger: ledger{mode: s.Mode, workload: s.Workload}}
+	r.explain()
+	r.ctx, r.cancel = context.WithCancelCause(t.Context())
+	return r
+}
+
+func (r *round) close() {
+	r.cancel(nil)
+	r.tasks.Wait()
+}
+
+// explain reads the guarantees for the victim.
+func (r *round) explain() {
+	j, err := journal.Open(r.service.journalPath())
 	check(r.t, err)
 	defer j.Close()
 	tables, err := r.service.newHost(j, nil, slog.DiscardHandler).Explain(r.t.Context())
@@ -56,122 +75,54 @@ func (r *round) explain() []point {
 			r.guarantees[g.Stage] = g
 		}
 	}
-	if tables[0].Copies == "" {
-		return handlerPoints // the transport keeps its own retries
-	}
-	return slices.Concat(journalPoints, handlerPoints)
+	r.copies = tables[0].Copies != "" && !r.mode.Local
 }
 
-func (r *round) run(kills int) {
-	points := r.explain()
-	for i := range kills {
-		r.service.Points = append(r.service.Points, points[i%len(points)])
-	}
-	var tasks sync.WaitGroup
-	defer tasks.Wait()
-	ctx, cancel := context.WithCancelCause(r.t.Context())
-	defer cancel(nil)
-	exited := false
-	tasks.Go(func() {
-		if err := r.supervise(ctx); err != nil {
-			cancel(err)
-			return
-		}
-		r.locked(func() { exited = true })
-	})
-	r.await(ctx, "startup", func() bool { return r.ready })
-	peer, publish := r.newPeer()
-	tasks.Go(func() { cancel(peer.Run(ctx)) })
-	r.await(ctx, "the sender", peer.Ready)
-
-	recovered := make(chan struct{})
-	sent := false
-	tasks.Go(func() {
-		r.load(ctx, publish, recovered)
-		r.locked(func() { sent = true })
-	})
-	for i := range kills {
-		r.await(ctx, fmt.Sprint("kill ", i+1), func() bool { return r.kills > i })
-	}
-	var next int
-	r.await(ctx, "the last restart", func() bool { next = len(r.messages); return r.up })
-	r.await(ctx, "a new message to arrive", func() bool { return r.newest >= next })
-	close(recovered)
-	r.await(ctx, "safe messages to finish", func() bool { return sent && r.complete() })
-	r.locked(func() { check(r.t, r.process.Signal(syscall.SIGTERM)) })
-	r.await(ctx, "an empty journal and shutdown", func() bool { return exited && r.complete() })
-}
-
-// newPeer returns a host that reads the dead letters, and a function that sends a message.
-func (r *round) newPeer() (*host.Host, func(context.Context, int) error) {
-	h := host.New(append(patientOptions(slog.DiscardHandler), host.WithDrainLimit(waittest.Timeout))...)
-	dead := r.service.deadLetters(h).Subscription("dead", host.Options(object{"start": "beginning"}))
-	host.Handle(dead, func(_ context.Context, m *host.Message[int]) error {
-		r.locked(func() { r.record(eventFinished, m.Value) })
-		return nil
-	})
-	s := r.service.Source
-	if s.Plugin.Stdio != nil {
-		return h, func(_ context.Context, id int) error {
-			var stdin io.Writer
-			r.locked(func() { stdin = r.stdin })
-			_, err := fmt.Fprintf(stdin, "[%s] %d\n", s.Topic, id)
-			return err
-		}
-	}
-	p := host.To[int](h, h.Endpoint("sender", s.Plugin, s.sender).To(s.Topic))
-	return h, func(ctx context.Context, id int) error {
-		_, err := p.Publish(ctx, id)
-		return err
-	}
-}
-
-// load sends messages as fast as they arrive, and one more window after recovery.
-func (r *round) load(ctx context.Context, publish func(context.Context, int) error, recovered <-chan struct{}) {
-	send := func(calm bool) {
-		var id int
-		r.locked(func() { id, r.messages = len(r.messages), append(r.messages, message{calm: calm}) })
-		err := publish(ctx, id)
-		r.locked(func() { r.messages[id].accepted = err == nil })
-	}
-	probe := time.Tick(50 * time.Millisecond) // a kill may lose the whole window
-	for ctx.Err() == nil {
-		select {
-		case <-probe:
-			send(false)
-		case <-r.progress:
-			var room int
-			r.locked(func() { room = r.newest + window - len(r.messages) })
-			for range room {
-				send(false)
-			}
-		case <-recovered:
-			for range window {
-				send(true)
-			}
-			return
-		}
-	}
-}
-
-// supervise restarts the service after each kill that ends it.
-func (r *round) supervise(ctx context.Context) error {
-	defer tied.Pin()()
+// launch calls run in the background, to run the service.
+func (r *round) launch(run func(service) error) {
 	s := r.service
-	// A host cannot restart a plugin that owns its standard input, so it exits.
-	fatal := s.Victim == core.PartyHost || s.Victim == core.PartySourcePlugin && s.Source.Plugin.Stdio != nil
-	for {
-		before := len(s.Points)
-		err := r.runProcess(ctx, s)
-		r.locked(func() { s.Points = r.service.Points[r.kills:] })
-		if !fatal || len(s.Points) == before {
-			return err
-		}
+	r.locked(func() { r.ready, r.exited = false, false })
+	r.tasks.Go(func() {
+		defer tied.Pin()()
+		err := run(s)
+		r.locked(func() { r.exited, r.exitErr = true, err })
+	})
+}
+
+// start launches the service and waits until messages can be sent to it.
+func (r *round) start(run func(service) error) {
+	r.t.Helper()
+	r.launch(run)
+	r.await("startup", func() bool { return r.ready })
+	if r.publish == nil {
+		r.startPeer()
 	}
+}
+
+// stop signals the service and waits for its end, which must be clean unless it is a kill.
+func (r *round) stop(signal syscall.Signal) {
+	r.t.Helper()
+	r.await("startup", func() bool { return r.ready })
+	r.locked(func() { check(r.t, r.process.Signal(signal)) })
+	r.await(fmt.Sprintf("the exit after signal %d", signal), func() bool { return r.exited })
+	if signal == syscall.SIGKILL {
+		r.locked(func() { r.record(eventKill, 0) })
+	} else {
+		check(r.t, r.exitErr)
+	}
+}
+
+// finish waits for the safe messages, an empty journal and a shutdown.
+func (r *round) finish() {
+	r.t.Helper()
+	r.await("safe messages to finish", r.complete)
+	r.stop(syscall.SIGTERM)
+	// A stored message becomes safe, so the last dead letters may still be on their way.
+	r.await("the last dead letters", r.complete)
 }
 
 // runProcess runs the service once and records its events.
-func (r *round) runProcess(ctx context.Context, s service) error {
+func (r *round) runProcess(s service) error {
 	config, err := json.Marshal(s)
 	if err != nil {
 		return err
@@ -182,7 +133,7 @@ func (r *round) runProcess(ctx context.Context, s service) error {
 	}
 	defer events.Close()
 	defer eventWriter.Close()
-	cmd := exec.CommandContext(ctx, os.Args[0])
+	cmd := exec.CommandContext(r.ctx, os.Args[0])
 	cmd.Env = append(os.Environ(), serviceEnv+"="+string(config), "XDG_RUNTIME_DIR="+s.Dir, "GORACE=halt_on_error=1 atexit_sleep_ms=0")
 	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = &r.log, []*os.File{eventWriter}, tied.Attributes()
 	stdin, err := cmd.StdinPipe()
@@ -194,7 +145,7 @@ func (r *round) runProcess(ctx context.Context, s service) error {
 	}
 	eventWriter.Close()
 	r.locked(func() { r.process, r.stdin = cmd.Process, stdin })
-	defer context.AfterFunc(ctx, func() { events.Close() })()
+	defer context.AfterFunc(r.ctx, func() { events.Close() })()
 	// Plugins inherit the pipe, so its end also means that their ports and locks are free.
 	for lines := bufio.NewScanner(events); lines.Scan(); {
 		var event string
@@ -212,17 +163,29 @@ func (r *round) runProcess(ctx context.Context, s service) error {
 	return cmd.Wait()
 }
 
-// await waits for a condition, which it checks with the lock held.
-func (r *round) await(ctx context.Context, what string, condition func() bool) {
+// await waits for a condition, which it checks with the lock held. It gives up if the service
+// fails, or if no message has been stored or finished for a long time.
+func (r *round) await(what string, condition func() bool) {
 	r.t.Helper()
 	var ok bool
-	waittest.Within(waittest.Timeout, func() bool {
-		ended := ctx.Err() != nil // checked first, so that the condition sees the final state
-		r.locked(func() { ok = condition() })
-		return ok || ended
-	})
+	var err error
+	for before, after := -1, 0; !ok && err == nil && after > before; {
+		before = after
+		waittest.Within(waittest.Timeout, func() bool {
+			err = context.Cause(r.ctx) // checked first, so that the condition sees the final state
+			r.locked(func() {
+				if ok = condition(); r.exited {
+					err = cmp.Or(err, r.exitErr)
+				}
+				if r.workload != mixed { // whose load never ends by itself
+					after = r.storedTotal + r.finishedTotal
+				}
+			})
+			return ok || err != nil
+		})
+	}
 	if !ok {
-		r.t.Fatalf("waiting for %s: %v", what, cmp.Or(context.Cause(ctx), context.DeadlineExceeded))
+		r.t.Fatalf("waiting for %s: %v", what, cmp.Or(err, context.DeadlineExceeded))
 	}
 }
 

@@ -5,11 +5,13 @@ package crash
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -25,13 +27,40 @@ const serviceEnv = "LONGSHORE_CRASH_SERVICE"
 
 // The service reports each event as a line "EVENT VALUE" on file descriptor 3.
 const (
-	eventReady    = "ready"
-	eventUp       = "up"       // the victim has started
-	eventKill     = "kill"     // the value is the point
-	eventFailed   = "failed"   // from here on, the value is a message ID
-	eventStored   = "stored"   // the journal has committed a copy
-	eventFinished = "finished" // handled successfully, or read from the dead letters
+	eventReady   = "ready"
+	eventUp      = "up"     // the victim has started
+	eventKill    = "kill"   // the value is the point
+	eventFailed  = "failed" // from here on, the value is a message ID
+	eventStored  = "stored" // the journal has committed a copy or a local retry
+	eventHandled = "handled"
+	eventGaveUp  = "gave-up" // the handler's result calls for a dead letter
+	eventDead    = "dead"    // the test has read a dead letter; the service does not report this
 )
+
+const workers = 4
+
+// A mode is a way to configure retries.
+type mode struct {
+	Name         string
+	NoJournal    bool
+	BasicJournal bool // only a host.BatchJournal, as a third party's may be
+	Local        bool
+	Ordered      bool
+	StoreDead    bool // in the journal, instead of a file
+}
+
+var (
+	defaultMode    = mode{Name: "default"} // native requeues, or else copies
+	basicJournal   = mode{Name: "basic-journal", BasicJournal: true}
+	local          = mode{Name: "local", Local: true}
+	ordered        = mode{Name: "ordered", Local: true, Ordered: true}
+	orderedStore   = mode{Name: "ordered-store", Local: true, Ordered: true, StoreDead: true}
+	inPlace        = mode{Name: "in-place", Local: true, NoJournal: true}
+	orderedInPlace = mode{Name: "ordered-in-place", Local: true, NoJournal: true, Ordered: true}
+)
+
+// storesLocally reports whether retries wait in the journal, which then counts the attempts.
+func (m mode) storesLocally() bool { return m.Local && !m.NoJournal }
 
 // service is the configuration of the child process.
 type service struct {
@@ -39,40 +68,87 @@ type service struct {
 	FilePlugin host.Plugin
 	Dir        string
 
+	Mode        mode
+	Workload    workload
+	MaxAttempts int
+	Culprit     *culprit
+
 	Victim core.Party
 	Points []point // one for each remaining kill
 	Seed   uint64
 }
 
-func (s *service) openJournal() (*journal.Journal, error) {
-	return journal.Open(filepath.Join(s.Dir, "retries.db"))
-}
+func (s *service) journalPath() string { return filepath.Join(s.Dir, "retries.db") }
 
 func (s *service) deadLetters(h *host.Host) *host.Endpoint {
 	return h.Endpoint("dead", s.FilePlugin, file.Settings{Path: filepath.Join(s.Dir, "dead.ss")})
 }
 
 // newHost builds both the host that runs and the one that is explained.
-func (s *service) newHost(j host.BatchJournal, k *killer, log slog.Handler) *host.Host {
-	h := host.New(append(patientOptions(log), host.WithJournal(killingJournal{j, k}),
-		host.WithRestartBackoff(time.Millisecond, 20*time.Millisecond), host.WithBreaker(10*killsPerRound, time.Minute))...)
-	in := h.Endpoint("source", s.Source.Plugin, s.Source.Settings)
-	handle := func(_ context.Context, m *host.Message[int]) error {
-		k.reach(beforeHandler)
-		err := scriptOf(m.Value).result(m.Attempt())
-		if err == nil {
-			k.report(eventFinished, m.Value)
-		} else {
-			k.report(eventFailed, m.Value)
-		}
-		k.reach(afterHandler)
-		k.reach(anyTime)
-		return err
+func (s *service) newHost(j *journal.Journal, k *killer, log slog.Handler) *host.Host {
+	opts := append(patientOptions(log),
+		host.WithRestartBackoff(time.Millisecond, 20*time.Millisecond), host.WithBreaker(10*killsPerRound, time.Minute))
+	switch {
+	case s.Mode.BasicJournal:
+		opts = append(opts, host.WithJournal(struct{ host.BatchJournal }{killingJournal{j, k}}))
+	case !s.Mode.NoJournal:
+		opts = append(opts, host.WithJournal(killingJournal{j, k}))
 	}
-	host.Handle(in.Subscription(s.Source.Topic, host.Options(s.Source.Options)), handle,
-		host.Workers(4), host.MaxAttempts(maxAttempts), host.DeadLetterTo(s.deadLetters(h).To("dead")))
+	h := host.New(opts...)
+	transportOptions := s.Source.Options
+	if s.Mode.Ordered && s.Source.OrderedOptions != nil {
+		transportOptions = s.Source.OrderedOptions
+	}
+	options := []host.SubscriptionOption{host.Options(transportOptions)}
+	if s.Culprit != nil && s.Culprit.Received > 0 { // the automatic window does not grow while the workers are stuck
+		options = append(options, host.Window(s.Culprit.Received, 1<<20))
+	}
+	in := h.Endpoint("source", s.Source.Plugin, s.Source.Settings)
+	host.Handle(in.Subscription(s.Source.Topic, options...), func(_ context.Context, m *host.Message[int]) error {
+		if s.Culprit != nil {
+			s.Culprit.handle(h, k, m.Value)
+		}
+		return s.handle(k, m)
+	}, s.rules(h)...)
 	return h
 }
+
+func (s *service) rules(h *host.Host) []host.Rule {
+	rules := []host.Rule{host.Workers(workers), host.MaxAttempts(s.MaxAttempts)}
+	if s.Mode.StoreDead {
+		rules = append(rules, host.StoreDeadLetters())
+	} else {
+		rules = append(rules, host.DeadLetterTo(s.deadLetters(h).To("dead")))
+	}
+	switch {
+	case s.Mode.Ordered:
+		rules = append(rules, host.KeepOrder(), host.ByKeyFunc(func(m core.Message) string {
+			id, _ := strconv.Atoi(string(m.Payload)) // the test sends only numbers
+			return strconv.Itoa(id % keys)
+		}))
+	case s.Mode.Local:
+		rules = append(rules, host.LocalRetries())
+	}
+	return rules
+}
+
+func (s *service) handle(k *killer, m *host.Message[int]) error {
+	k.reach(beforeHandler)
+	err := s.Workload.script(m.Value).result(m.Attempt())
+	switch {
+	case err == nil:
+		k.report(eventHandled, m.Value)
+	case errors.Is(err, errDead) || m.Attempt() >= uint64(s.MaxAttempts):
+		k.report(eventGaveUp, m.Value)
+	default:
+		k.report(eventFailed, m.Value)
+	}
+	k.reach(afterHandler)
+	k.reach(anyTime)
+	return err
+}
+
+func counters(h *host.Host) host.Counters { return h.Health().Endpoints[0].Subscriptions[0].Counters }
 
 // patientOptions keep a host from mistaking a slow machine for a hung plugin.
 func patientOptions(log slog.Handler) []host.Option {
@@ -81,13 +157,13 @@ func patientOptions(log slog.Handler) []host.Option {
 	}
 }
 
-// runService runs until it is killed, or until it is idle after SIGTERM.
+// runService runs until it is killed, until SIGINT, or until it is idle after SIGTERM.
 func runService(config string) error {
 	var s service
 	if err := json.Unmarshal([]byte(config), &s); err != nil {
 		return err
 	}
-	j, err := s.openJournal()
+	j, err := journal.Open(s.journalPath())
 	if err != nil {
 		return err
 	}
@@ -95,7 +171,7 @@ func runService(config string) error {
 	k := newKiller(&s, os.NewFile(3, "events"))
 	h := s.newHost(j, k, slog.NewJSONHandler(k, nil))
 
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM)
@@ -108,7 +184,7 @@ func runService(config string) error {
 		// This outlasts the round's own timeout, so a journal that never empties fails the test.
 		waittest.Within(2*waittest.Timeout, func() bool {
 			health := h.Health()
-			return health.Waiting+health.Parked == 0 && health.Endpoints[0].Subscriptions[0].Counters.InWork == 0
+			return health.Waiting+health.Parked == 0 && counters(h).InWork == 0
 		})
 		stop()
 	}()

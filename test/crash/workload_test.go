@@ -4,13 +4,16 @@ package crash
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
-const maxAttempts = 4
+// keys is the number of ordering keys. It shares no factor with the number of mixed scripts,
+// so each key gets all of them.
+const keys = 7
 
 // A script lists the handler's results for a message's first attempts. Later attempts
 // succeed.
@@ -24,18 +27,38 @@ var (
 	errScripted = errors.New("scripted failure")
 	errNow      = host.Retry(errScripted)
 	errLater    = host.RetryAfter(20*time.Millisecond, errScripted)
+	errPostpone = host.RetryAfter(time.Hour, errScripted) // until round.runNow
+	errDead     = host.DeadLetter(errScripted)
 
-	scripts = []script{
-		{"success", nil, nil},
-		{"immediate retry", []error{errNow}, []core.Stage{core.StageRetrySent}},
-		{"delayed retry", []error{errLater}, []core.Stage{core.StageRetryWaiting, core.StageRetrySent}},
-		{"mixed retries", []error{errLater, errNow, errLater}, []core.Stage{core.StageRetryWaiting, core.StageRetrySent}},
-		{"dead letter", []error{host.DeadLetter(errScripted)}, []core.Stage{core.StageDeadLetter}},
-		{"attempt limit", []error{errLater, errLater, errLater, errLater}, []core.Stage{core.StageRetryWaiting, core.StageRetrySent, core.StageDeadLetter}},
-	}
+	retryStages = []core.Stage{core.StageRetryWaiting, core.StageRetrySent}
+	allStages   = []core.Stage{core.StageRetryWaiting, core.StageRetrySent, core.StageDeadLetter}
 )
 
-func scriptOf(id int) script { return scripts[id%len(scripts)] }
+// A workload names a list of scripts, which its messages use in turn.
+type workload int
+
+const (
+	mixed workload = iota
+	succeeding
+	postponedOnce
+	postponedThrice
+)
+
+var scripts = [...][]script{
+	mixed: {
+		{"success", nil, nil},
+		{"immediate retry", []error{errNow}, []core.Stage{core.StageRetrySent}},
+		{"delayed retry", []error{errLater}, retryStages},
+		{"mixed retries", []error{errLater, errNow, errLater}, retryStages},
+		{"dead letter", []error{errDead}, []core.Stage{core.StageDeadLetter}},
+		{"attempt limit", []error{errLater, errLater, errLater, errLater}, allStages},
+	},
+	succeeding:      {{"success", nil, nil}},
+	postponedOnce:   {{"postponed once", []error{errPostpone}, retryStages}},
+	postponedThrice: {{"postponed three times", []error{errPostpone, errPostpone, errPostpone}, allStages}},
+}
+
+func (w workload) script(id int) script { return scripts[w][id%len(scripts[w])] }
 
 func (s script) result(attempt uint64) error {
 	if attempt > uint64(len(s.results)) {
@@ -43,3 +66,6 @@ func (s script) result(attempt uint64) error {
 	}
 	return s.results[attempt-1]
 }
+
+// dies reports whether the script ends in a dead letter.
+func (s script) dies() bool { return slices.Contains(s.stages, core.StageDeadLetter) }

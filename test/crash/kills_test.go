@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package crash
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	// killsPerRound is small because a later kill can free a message that an earlier one
+	// left stuck.
+	killsPerRound = 20
+	// minRounds is how many of the pairings the shortest run covers.
+	minRounds = 8
+)
+
+// Each round takes the next pairing.
+var pairings = []struct {
+	mode   mode
+	victim core.Party
+}{
+	{defaultMode, core.PartyHost},
+	{defaultMode, core.PartySourcePlugin},
+	{basicJournal, core.PartyTargetPlugin},
+	{local, core.PartyHost},
+	{inPlace, core.PartyHost},
+	{orderedStore, core.PartyHost},
+	{ordered, core.PartySourcePlugin},
+	{orderedInPlace, core.PartySourcePlugin},
+
+	{basicJournal, core.PartyHost},
+	{defaultMode, core.PartyTargetPlugin},
+	{local, core.PartySourcePlugin},
+	{local, core.PartyTargetPlugin},
+	{inPlace, core.PartySourcePlugin},
+	{inPlace, core.PartyTargetPlugin},
+	{ordered, core.PartyHost},
+	{ordered, core.PartyTargetPlugin},
+	{orderedStore, core.PartySourcePlugin},
+	{orderedInPlace, core.PartyHost},
+	{orderedInPlace, core.PartyTargetPlugin},
+}
+
+// testKills divides the kills into rounds under load, each with one mode and one victim.
+func (s *suite) testKills(t *testing.T) {
+	if *killCount < minRounds {
+		t.Fatalf("%d kills are too few: use at least %d for each transport", *killCount, minRounds)
+	}
+	rounds := max(minRounds, (*killCount+killsPerRound-1)/killsPerRound)
+	for i := range rounds {
+		p := pairings[i%len(pairings)]
+		config := service{Mode: p.mode, Workload: mixed, MaxAttempts: 4, Victim: p.victim, Seed: *seed<<20 + uint64(i)}
+		s.run(t, fmt.Sprintf("%d-%s-%v", i, p.mode.Name, p.victim), config, func(r *round) {
+			r.killUnderLoad((*killCount + i) / rounds)
+			r.checkEndings()
+		})
+	}
+}
+
+func (r *round) killUnderLoad(kills int) {
+	points := handlerPoints
+	if r.copies || r.mode.storesLocally() {
+		points = slices.Concat(journalPoints, handlerPoints)
+	}
+	for i := range kills {
+		r.service.Points = append(r.service.Points, points[i%len(points)])
+	}
+	r.start(r.supervise)
+	recovered := make(chan struct{})
+	sent := false
+	r.tasks.Go(func() {
+		r.load(recovered)
+		r.locked(func() { sent = true })
+	})
+	for i := range kills {
+		r.await(fmt.Sprint("kill ", i+1), func() bool { return r.kills > i })
+	}
+	var next int
+	r.await("the last restart", func() bool { next = len(r.messages); return r.up })
+	r.await("a new message to arrive", func() bool { return r.newest >= next })
+	close(recovered)
+	r.await("the last messages to be sent", func() bool { return sent })
+	r.finish()
+}
+
+// load sends messages as fast as they arrive, and one more window after recovery.
+func (r *round) load(recovered <-chan struct{}) {
+	probe := time.Tick(50 * time.Millisecond) // a kill may lose the whole window
+	for r.ctx.Err() == nil {
+		select {
+		case <-probe:
+			r.send(false)
+		case <-r.progress:
+			var room int
+			r.locked(func() { room = r.newest + window - len(r.messages) })
+			for range room {
+				r.send(false)
+			}
+		case <-recovered:
+			for range window {
+				r.send(true)
+			}
+			return
+		}
+	}
+}
+
+// supervise restarts the service after each kill that ends it.
+func (r *round) supervise(s service) error {
+	// A host cannot restart a plugin that owns its standard input, so it exits.
+	fatal := s.Victim == core.PartyHost || s.Victim == core.PartySourcePlugin && s.Source.Plugin.Stdio != nil
+	for {
+		before := len(s.Points)
+		err := r.runProcess(s)
+		r.locked(func() { s.Points = r.service.Points[r.kills:] })
+		if !fatal || len(s.Points) == before {
+			return err
+		}
+	}
+}
+
+// checkEndings checks that kills neither used up attempts nor added any. That holds when the
+// journal counts them, because a broker also counts deliveries that no handler has seen.
+func (r *round) checkEndings() {
+	if !r.mode.storesLocally() {
+		return
+	}
+	r.locked(func() {
+		for id, m := range r.messages {
+			if dies := r.workload.script(id).dies(); dies && m.handled > 0 || !dies && m.dead > 0 {
+				r.t.Fatalf("wrong ending for %s", r.describe(id))
+			}
+		}
+	})
+}

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package crash
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// fewMessages fills the workers several times.
+const fewMessages = 5 * workers
+
+// testScenarios runs the fixed sequences of crashes that apply to the transport.
+func (s *suite) testScenarios(t *testing.T) {
+	on := func(transports ...string) bool {
+		return slices.Contains(transports, strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"))
+	}
+	run := func(name string, m mode, w workload, maxAttempts int, test func(*round)) {
+		s.run(t, name, service{Mode: m, Workload: w, MaxAttempts: maxAttempts, Victim: core.PartyHost}, test)
+	}
+	run("BurstOfLocalRetriesIsNotLost", local, postponedOnce, 3, testBurst)
+	if on("Pipe", "ZeroMQ", "MQTT") { // the others requeue
+		run("BurstOfCopiesIsNotLost", defaultMode, postponedOnce, 3, testBurst)
+	}
+	run("AttemptLimitHoldsAcrossRestarts", local, postponedThrice, 3, testAttemptLimit)
+	if on("File", "MQTT", "Pulsar") { // the others do not redeliver
+		run("CrashingMessageIsDeadLetteredAlone", defaultMode, succeeding, 3, testCrashingMessage)
+	}
+	if on("Pipe", "MQTT") { // a stored retry no longer depends on its transport
+		run("CrashingRetryIsDeadLetteredAlone", local, postponedOnce, 3, testCrashingRetry)
+	}
+	if on("File", "Pulsar") { // the others do not count deliveries
+		run("PrefetchedMessagesKeepTheirOnlyAttempt", defaultMode, succeeding, 1, testPrefetched)
+	}
+}
+
+// testBurst makes all retries due during an outage, and kills the host halfway through them.
+func testBurst(r *round) {
+	n := *burstSize + 2*r.service.Source.queueLimit
+	r.postpone(n)
+	r.launch(r.runProcess)
+	r.await("half of the retries", func() bool { return r.finishedTotal >= n/2 })
+	r.stop(syscall.SIGKILL)
+	r.launch(r.runProcess)
+	r.finish()
+	r.wantDead()
+}
+
+// testAttemptLimit runs each of three attempts in a process of its own.
+func testAttemptLimit(r *round) {
+	r.postpone(fewMessages)
+	r.launch(r.runProcess)
+	r.await("the second attempts to be stored", func() bool {
+		return !slices.ContainsFunc(r.messages, func(m message) bool { return m.stored < 2 })
+	})
+	r.stop(syscall.SIGKILL)
+	r.runNow()
+	r.launch(r.runProcess)
+	r.finish()
+	r.locked(func() {
+		want := []string{"failed@0", "stored@0", "failed@0", "stored@0", "gave-up@1", "dead@1"}
+		for id, m := range r.messages {
+			// The dead letter has another reader, which may be ahead.
+			if !slices.Equal(slices.Sorted(slices.Values(m.history)), slices.Sorted(slices.Values(want))) {
+				r.t.Fatalf("got %s, want %v", r.describe(id), want)
+			}
+		}
+	})
+}
+
+func testCrashingMessage(r *round) {
+	r.crashWhileCrowded()
+	r.crashAlone()
+}
+
+func testCrashingRetry(r *round) {
+	r.postpone(fewMessages)
+	r.service.Culprit = &culprit{Crowded: true}
+	r.launch(r.runProcess)
+	r.awaitCrash(1)
+	r.crashAlone()
+}
+
+// testPrefetched crashes once, while most messages wait for a worker.
+func testPrefetched(r *round) {
+	r.crashWhileCrowded()
+	r.service.Culprit = nil
+	r.launch(r.runProcess)
+	r.finish()
+	r.locked(func() {
+		for id := workers; id < len(r.messages); id++ {
+			if m := r.messages[id]; m.handled == 0 || m.dead > 0 {
+				r.t.Errorf("got %s, want it handled", r.describe(id))
+			}
+		}
+	})
+}
+
+// postpone sends messages whose retries get stored, shuts the service down and makes them due.
+func (r *round) postpone(n int) {
+	r.start(r.runProcess)
+	// Several senders hide the broker's round trip. Together they stay below its queue limit.
+	const senders, ahead = 16, 256
+	tokens := make(chan struct{}, ahead)
+	defer close(tokens)
+	for range senders {
+		r.tasks.Go(func() {
+			for range tokens {
+				r.send(false)
+			}
+		})
+	}
+	for i := range n {
+		r.await("the service to keep up", func() bool { return i-r.storedTotal < ahead })
+		tokens <- struct{}{}
+	}
+	r.await("the retries to be stored", func() bool { return r.storedTotal == n })
+	r.stop(syscall.SIGINT)
+	r.runNow()
+}
+
+// runNow makes the stored retries due, as "longshore retries run-now --all" does.
+func (r *round) runNow() {
+	admin, err := journal.OpenAdmin(r.service.journalPath())
+	check(r.t, err)
+	defer admin.Close()
+	_, err = admin.RunNow(r.ctx, journal.Filter{})
+	check(r.t, err)
+}
+
+// crashWhileCrowded sends messages to a service that crashes once it has received them all.
+// By then the first ones occupy the workers, and no handler has seen the rest.
+func (r *round) crashWhileCrowded() {
+	r.service.Culprit = &culprit{Crowded: true, Received: fewMessages}
+	r.start(r.runProcess)
+	for range fewMessages {
+		r.send(false)
+	}
+	r.awaitCrash(1)
+}
+
+// crashAlone follows a first crash. It expects three more, and then the culprit's dead letter.
+func (r *round) crashAlone() {
+	r.service.Culprit = &culprit{}
+	for i := range 3 {
+		r.launch(r.runProcess)
+		r.awaitCrash(2 + i)
+	}
+	r.launch(r.runProcess)
+	r.finish()
+	r.wantDead(culpritID)
+}
+
+// awaitCrash waits until the culprit has killed the host n times.
+func (r *round) awaitCrash(n int) {
+	r.t.Helper()
+	r.await(fmt.Sprint("crash ", n), func() bool { return r.exited && r.kills == n || r.messages[culpritID].finished() > 0 })
+	r.locked(func() {
+		if r.messages[culpritID].finished() > 0 {
+			r.t.Fatalf("%s finished before crash %d", r.describe(culpritID), n)
+		}
+	})
+}
+
+// wantDead checks which messages were dead-lettered.
+func (r *round) wantDead(want ...int) {
+	r.t.Helper()
+	r.locked(func() {
+		for id, m := range r.messages {
+			if dies := slices.Contains(want, id); dies != (m.dead > 0) {
+				r.t.Fatalf("got %s, want dead letters of only %v", r.describe(id), want)
+			}
+		}
+	})
+}
