@@ -28,9 +28,10 @@ func (a *App) demoCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run one handler and retry policy on three transports",
-		Long: `Send the same orders through the file, MQTT and ZeroMQ plugins, and show how each
-retries failures. The demo kills a plugin and restarts a host to show recovery.
-It runs its own MQTT broker, and exits with 1 if the totals do not add up.
+		Long: `Send the same orders through the file, MQTT and ZeroMQ plugins, and show the
+three retry routes: native requeues, local retries and republished copies.
+The demo kills a plugin and restarts a host to show recovery. It runs its own
+MQTT broker, and exits with 1 if the totals do not add up.
 
 SIGINT stops sending and prints the totals so far. A second signal aborts.
 

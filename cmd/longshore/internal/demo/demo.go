@@ -61,8 +61,17 @@ type transport struct {
 	name, about string
 	settings    any
 	options     []host.SubscriptionOption
+	local       bool   // it uses local retries
 	killAt      uint64 // the plugin is killed during this order's retry; 0 for none
 	restartAt   uint64 // the host restarts while this order's retry waits; 0 for none
+}
+
+// rules returns the retry policy, with the transport's route.
+func (t transport) rules(policy ...host.Rule) []host.Rule {
+	if t.local {
+		return append(policy, host.LocalRetries())
+	}
+	return policy
 }
 
 func transports(dir string, b *broker) []transport {
@@ -72,11 +81,12 @@ func transports(dir string, b *broker) []transport {
 		options:  []host.SubscriptionOption{host.Options(file.Subscription{Group: "demo"})},
 		killAt:   43,
 	}, {
-		name: "mqtt", about: "MQTT has acks but no nack, so retries are republished copies",
+		name: "mqtt", about: "others may share the topic, so retries are local and publish nothing",
 		settings:  b.settings(),
+		local:     true,
 		restartAt: 63,
 	}, {
-		name: "zmq", about: "ZeroMQ has no acks, so retries are copies sent to its own queue",
+		name: "zmq", about: "ZeroMQ has no acks, so retries are copies republished to its own queue",
 		settings: zmq.Settings{Pattern: zmq.PatternQueue, Bind: "ipc://" + filepath.Join(dir, "queue")},
 	}}
 }

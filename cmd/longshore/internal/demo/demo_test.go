@@ -21,7 +21,7 @@ func TestTotalsDetectLossAndDuplicates(t *testing.T) {
 		totals totals
 		want   error
 	}{
-		{"balanced", totals{sent: 6, acked: 3, dropped: 2, dead: 1, calls: 13, requeued: 4, copies: 2, redelivered: 1}, nil},
+		{"balanced", totals{sent: 6, acked: 3, dropped: 2, dead: 1, calls: 13, requeued: 3, local: 1, copies: 2, redelivered: 1}, nil},
 		{"lost order", totals{sent: 2, acked: 1, calls: 2}, ErrTotals},
 		{"unexplained call", totals{sent: 2, acked: 2, calls: 3}, ErrTotals},
 	} {

@@ -23,6 +23,7 @@ const orderTimeout = 30 * time.Second
 // every run prints the same totals.
 type service struct {
 	options   Options
+	local     bool
 	killAt    uint64
 	restartAt uint64
 	before    totals // of the previous host
@@ -35,7 +36,7 @@ type service struct {
 }
 
 func newService(t transport, dir string, j host.Journal, before totals, o Options) *service {
-	s := &service{options: o, killAt: t.killAt, restartAt: t.restartAt, before: before, plugin: pluginProcess{endpoint: t.name}}
+	s := &service{options: o, local: t.local, killAt: t.killAt, restartAt: t.restartAt, before: before, plugin: pluginProcess{endpoint: t.name}}
 	var log slog.Handler = slog.NewJSONHandler(&s.plugin, nil)
 	if o.Log.Enabled(context.Background(), slog.LevelInfo) { // by default, hide the expected warnings
 		log = slog.NewMultiHandler(log, o.Log.Handler())
@@ -45,7 +46,7 @@ func newService(t transport, dir string, j host.Journal, before totals, o Option
 	dead := s.host.Endpoint("dead", host.Plugin{Name: "file"}, file.Settings{Path: filepath.Join(dir, "dead.ss")})
 	s.publisher = host.To[uint64](s.host, source.To("orders"))
 	host.Handle(source.Subscription("orders", t.options...), s.observe,
-		host.MaxAttempts(maxAttempts), host.Backoff(host.Constant(retryDelay)), host.DeadLetterTo(dead.To("orders")))
+		t.rules(host.MaxAttempts(maxAttempts), host.Backoff(host.Constant(retryDelay)), host.DeadLetterTo(dead.To("orders")))...)
 	return s
 }
 
@@ -94,7 +95,7 @@ func (s *service) run(ctx context.Context) (totals, error) {
 		if err != nil {
 			return totals{}, err
 		}
-		return s.before.plus(s.host.Health(), sent, s.calls.Load()), nil
+		return s.before.plus(s.host.Health(), sent, s.calls.Load(), s.local), nil
 	}
 }
 

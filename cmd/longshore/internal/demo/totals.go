@@ -14,25 +14,30 @@ var ErrTotals = errors.New("the demo's totals do not add up; rerun with --log-le
 
 // totals compares the demo's own counts (sent, calls) with the host's counters.
 type totals struct {
-	sent, acked, dropped, dead           uint64
-	calls, requeued, copies, redelivered uint64
+	sent, acked, dropped, dead                  uint64
+	calls, requeued, local, copies, redelivered uint64
 }
 
 // plus adds the counters of a host that sent the orders up to last.
-func (t totals) plus(h host.Health, last, calls uint64) totals {
+func (t totals) plus(h host.Health, last, calls uint64, local bool) totals {
 	source, dead := h.Endpoints[0], h.Endpoints[1]
 	c := source.Subscriptions[0].Counters
 	copies := source.Published.Confirmed - (last - t.sent) // only orders and copies are published there
+	if local {
+		t.local += c.Retried - copies
+	} else {
+		t.requeued += c.Retried - copies
+	}
 	return totals{
 		sent: last, acked: t.acked + c.Acked, dropped: t.dropped + c.Dropped, dead: t.dead + dead.Published.Confirmed,
-		calls: t.calls + calls, requeued: t.requeued + c.Retried - copies, copies: t.copies + copies, redelivered: t.redelivered + c.Stale,
+		calls: t.calls + calls, requeued: t.requeued, local: t.local, copies: t.copies + copies, redelivered: t.redelivered + c.Stale,
 	}
 }
 
 func (t totals) finished() uint64 { return t.acked + t.dropped + t.dead }
 
 func (t totals) check() error {
-	if t.sent != t.finished() || t.calls != t.sent+t.requeued+t.copies+t.redelivered {
+	if t.sent != t.finished() || t.calls != t.sent+t.requeued+t.local+t.copies+t.redelivered {
 		return ErrTotals
 	}
 	return nil
@@ -41,6 +46,13 @@ func (t totals) check() error {
 // String formats the two sums that check verifies.
 func (t totals) String() string {
 	return fmt.Sprintf("  %d sent = %d succeeded + %d dropped + %d dead-lettered\n", t.sent, t.acked, t.dropped, t.dead) +
-		fmt.Sprintf("  %d handler calls = %d first + %d requeued + %d copies + %d after a crash\n",
-			t.calls, t.sent, t.requeued, t.copies, t.redelivered)
+		fmt.Sprintf("  %d handler calls = %d first", t.calls, t.sent) + addend(t.requeued, "requeued") +
+		addend(t.local, "local retries") + addend(t.copies, "copies") + addend(t.redelivered, "after a crash") + "\n"
+}
+
+func addend(n uint64, what string) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" + %d %s", n, what)
 }
