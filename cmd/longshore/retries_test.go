@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"io"
 	"path/filepath"
@@ -20,7 +21,9 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -166,7 +169,7 @@ func TestRetriesCancelReportsWhatItLeaves(t *testing.T) {
 	if _, err := j.Claim(t.Context(), host.JournalClaim{Endpoint: "in", Now: time.Now(), Lease: time.Hour, Messages: 1}); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, 1, "Skipped 1 retry that the service is publishing.", "retries", "cancel", file, "1")
+	expect(t, 1, "Skipped 1 retry that the service is running or publishing.", "retries", "cancel", file, "1")
 }
 
 func TestRetriesNeedsOnlyTheJournal(t *testing.T) {
@@ -186,4 +189,72 @@ subscriptions:
 	}
 	holdJournal(t)
 	expect(t, 0, "The journal is empty.", "retries", "list", file)
+}
+
+func TestRetriesOutputShowsLocalRetriesAndHeldKeys(t *testing.T) {
+	want, err := filepath.Abs("testdata/retries-local.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := journaled(t, journaledService)
+	at := time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+	entry := func(subscription, key string, history ...dlq.Attempt) localretry.Entry {
+		return localretry.Entry{
+			Endpoint: "in", Subscription: subscription, OrderKey: key, Due: at, Attempts: uint64(len(history)), History: history,
+			Message: core.Message{Name: "orders/eu", Payload: []byte("x")},
+		}
+	}
+	const binary = "\x1b[2J\t\xff"
+	first, second := dlq.Attempt{Number: 1, Time: at, Error: "busy"}, dlq.Attempt{Number: 2, Time: at, Error: "still\nbusy"}
+	if err := holdJournal(t).WriteLocal(t.Context(), localretry.Batch{
+		DeadLetters: []localretry.DeadLetter{{Letter: dlq.Letter{Endpoint: "in", Subscription: "orders"}, HoldKey: binary}},
+		Add: []localretry.Entry{
+			entry("orders", "alice", first, second), entry("orders", "alice"), entry("orders", binary), entry("orders", binary), entry("old", "", first),
+		},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	for _, args := range [][]string{
+		{"list"}, {"show", "1"}, {"show", "3"}, {"show", "5"}, {"show", "1", "-ojson"}, {"list", "--key", binary, "--limit=1", "-ojson"},
+		{"run-now", "2"}, {"cancel", "--key", "alice", "--yes"}, {"list", "--state", "held"},
+	} {
+		got += expect(t, 0, "", append([]string{"retries", args[0], file}, args[1:]...)...) + "\n"
+	}
+	got = regexp.MustCompile(`\w+ ago`).ReplaceAllString(got, "TIME ago")
+	golden.Compare(t, want, []byte(regexp.MustCompile(`(DUE|ago| -) +`).ReplaceAllString(got, "$1  ")))
+}
+
+func TestOperatorReleasesAKeyFromItsRetryAndItsDeadLetter(t *testing.T) {
+	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
+	t.Setenv("LONGSHORE_TEST_TOPIC", "orders")
+	file := journaled(t, `journal: {path: retries.db}
+endpoints:
+  in: {transport: pipe, stdio: true}
+subscriptions:
+  - from: in
+    name: ${env:LONGSHORE_TEST_TOPIC}
+    exec: grep -v bad
+    forward: {to: in, name: shipped}
+    by_key: customer
+    keep_order: {hold_on_dead_letter: true}
+    dead_letter: {store: true}
+    max_attempts: 2
+    backoff: {delays: [1h], jitter: 0}
+`)
+	cmd := command(t, "run", file, "--stay-up", "--admin", "127.0.0.1:0")
+	line := func(payload string) string {
+		return "[orders] rs1:" + base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x0ccustomer: a\n"+payload)) + "\n"
+	}
+	cmd.Stdin = strings.NewReader(line("bad") + line("good"))
+	url, token, output := startAdmin(t, cmd)
+	awaitResponse(t, url+"api/v1/status", token, `"local_retries":1,"held_keys":1,"held":1`)
+	expect(t, 0, "HELD MESSAGES\norders        in        1              1          1\n", "status", url+"#token="+token)
+	waittest.Until(t, "both messages are stored", func() bool { return retryIDs(t, file) == "1 2" })
+	expect(t, 0, "Local total for orders@in: 1 waiting, 1 held behind 1 key\n", "retries", "list", file)
+
+	expect(t, 0, "Made 1 retry due now.", "retries", "run-now", file, "1")
+	awaitResponse(t, url+"api/v1/held-keys", token, `"held":1,"dead_letter":"1"`)
+	expect(t, 0, "", "dlq", "delete", file, "1", "--yes")
+	output.says(t, "| shipped |")
 }

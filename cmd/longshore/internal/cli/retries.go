@@ -42,7 +42,7 @@ func (a *App) retriesListCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list SERVICE_FILE",
-		Short: "List stored retries, oldest first",
+		Short: "List stored retries, oldest first, and held keys",
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
 			if err != nil {
@@ -61,7 +61,7 @@ func (a *App) retriesShowCommand() *cobra.Command {
 	var output, id string
 	cmd := &cobra.Command{
 		Use:   "show SERVICE_FILE ID",
-		Short: "Show a retry with its headers and payload",
+		Short: "Show a retry with its errors, headers and payload",
 		Args:  fileAndID(&id),
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			detail, err := s.Detail(cmd.Context(), id)

@@ -23,13 +23,21 @@ func (a *App) retriesRunNowCommand() *cobra.Command {
 		Short: "Make retries due now",
 		Long: `Make retries due now. Select them by ID, with filters, or with --all.
 
-A running service notices within a second. A stopped one publishes them when it
-starts. Retries for an endpoint that is not in the service file stay stored.`,
+A running service notices within a second. A stopped one runs them when it
+starts. Orphaned retries stay stored, and held messages still wait for their key.`,
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
 			}
-			_, err := a.change(cmd.Context(), output, "Made %s due now.\n", func(ctx context.Context) (journal.Result, error) {
+			held, err := s.AnyHeld(cmd.Context(), sel.Filter)
+			if err != nil {
+				return err
+			}
+			format := "Made %s due now.\n"
+			if held {
+				format += "Held messages still wait for the retry or dead letter that holds their key.\n"
+			}
+			_, err = a.change(cmd.Context(), output, format, func(ctx context.Context) (journal.Result, error) {
 				return s.RunNow(ctx, sel.Filter)
 			})
 			return err
@@ -52,7 +60,8 @@ func (a *App) retriesCancelCommand() *cobra.Command {
 		Long: `Delete retries permanently, without a dead letter. Select them by ID, with
 filters, or with --all. Filters and --all need confirmation.
 
-Retries that the service is publishing are skipped, and the exit status is 1.`,
+Retries that the service is running or publishing are skipped, and the exit
+status is 1. Cancelling the retry that holds a key releases the next message.`,
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
@@ -96,7 +105,7 @@ func (a *App) change(ctx context.Context, output, format string, apply func(cont
 	r, err := interruptible(ctx, apply)
 	text := fmt.Sprintf(format, retries.Count(r.Changed))
 	if r.Publishing > 0 {
-		text += fmt.Sprintf("Skipped %s that the service is publishing.\n", retries.Count(r.Publishing))
+		text += fmt.Sprintf("Skipped %s that the service is running or publishing.\n", retries.Count(r.Publishing))
 	}
 	return r, errors.Join(err, a.print(output, retries.Change(r), text))
 }

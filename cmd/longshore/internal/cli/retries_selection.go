@@ -17,21 +17,23 @@ import (
 type selection struct{ journal.Filter }
 
 func (s *selection) filterFlags(cmd *cobra.Command) {
-	cmd.Flags().Func("endpoint", "only retries to be published on the endpoint `NAME`", setFilter(&s.Endpoint))
+	cmd.Flags().Func("endpoint", "only retries for the endpoint `NAME`", setFilter(&s.Endpoint))
 	cmd.Flags().Func("subscription", "only retries from the subscription `NAME`", setFilter(&s.Subscription))
-	cmd.Flags().Func("state", "only retries in this `STATE`: waiting, parked or publishing", func(value string) error {
+	cmd.Flags().Func("key", "only messages with this `KEY` under keep_order", setFilter(&s.OrderKey))
+	const states = "waiting, held, running, parked or publishing"
+	cmd.Flags().Func("state", "only retries in this `STATE`: "+states, func(value string) error {
 		switch journal.State(value) {
-		case journal.StateWaiting, journal.StateParked, journal.StatePublishing:
+		case journal.StateWaiting, journal.StateHeld, journal.StateRunning, journal.StateParked, journal.StatePublishing:
 			return setFilter(&s.State)(value)
 		}
-		return errors.New("use waiting, parked or publishing")
+		return errors.New("use " + states)
 	})
 }
 
 // require makes cmd take a service file and exactly one of IDs, filters and --all.
 func (s *selection) require(cmd *cobra.Command) {
 	s.filterFlags(cmd)
-	requireSelection(cmd, "retries", "--state parked", &s.IDs, func() bool { return s.Endpoint != "" || s.Subscription != "" || s.State != "" })
+	requireSelection(cmd, "retries", "--state parked", &s.IDs, func() bool { return s.Endpoint != "" || s.Subscription != "" || s.State != "" || s.OrderKey != "" })
 }
 
 // checkExists fails on an unknown ID, before anything is changed.

@@ -162,6 +162,15 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 				c.Received, c.Acked, c.Retried, c.DeadLettered, c.Dropped, c.InWork)
 		}
 	}
+	title := "\nSUBSCRIPTION\tENDPOINT\tLOCAL RETRIES\tHELD KEYS\tHELD MESSAGES\n"
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			if sub.LocalRetries+sub.HeldKeys+sub.Held > 0 {
+				fmt.Fprintf(text, "%s%s\t%s\t%d\t%d\t%d\n", title, statusText(sub.Name), statusText(e.Name), sub.LocalRetries, sub.HeldKeys, sub.Held)
+				title = ""
+			}
+		}
+	}
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked, %d orphaned\n", s.Waiting, s.Parked, s.Orphaned)
 }
 

@@ -21,6 +21,8 @@
 package config
 
 import (
+	"slices"
+
 	"github.com/longshore-go/longshore/core"
 )
 
@@ -97,6 +99,14 @@ func (f *File) At(path string) Position {
 
 // Has reports whether the file holds a field path.
 func (f *File) Has(path string) bool { _, ok := f.positions[path]; return ok }
+
+// MayHave reports whether the file declares a subscription. A name with a reference that
+// [LoadForJournal] did not expand matches every name.
+func (f *File) MayHave(endpoint, subscription string) bool {
+	return slices.ContainsFunc(f.Subscriptions, func(s *Subscription) bool {
+		return s.From == endpoint && (s.Name == subscription || reference.MatchString(s.Name))
+	})
+}
 
 // parent cuts the last step off a field path.
 func parent(path string) string {

@@ -61,13 +61,7 @@ func (l Letter) Text() string {
 	b.add("Error", l.Error)
 	b.add("Group", l.Group)
 	b.add("Attempts", l.Attempts)
-	for _, a := range l.History {
-		name := fmt.Sprint("Attempt ", a.Number)
-		if a.Replay != "" {
-			name += " of replay " + a.Replay
-		}
-		b.add(name, a.Time.Format(time.RFC3339)+" "+a.Error)
-	}
+	b.addHistory(l.History)
 	if l.Replay != "" {
 		b.add("Pending in replay", l.Replay)
 	}

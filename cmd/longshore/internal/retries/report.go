@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -20,9 +21,12 @@ type Page struct {
 	Retries   []Summary `json:"retries"`
 	NextAfter string    `json:"next_after,omitempty"` // set if more retries match
 	Totals    []Total   `json:"totals"`               // of the whole journal
+
+	LocalTotals []LocalTotal `json:"local_totals"` // of the whole journal
+	HeldKeys    []HeldKey    `json:"held_keys"`    // those with the most held messages first
 }
 
-// Total counts the retries for one destination endpoint.
+// Total counts the copies for one destination endpoint.
 type Total struct {
 	Endpoint string `json:"endpoint"`
 	Waiting  int    `json:"waiting"`
@@ -36,7 +40,7 @@ type Summary struct {
 	State        journal.State `json:"state"`
 	Kind         string        `json:"kind"`
 	Due          time.Time     `json:"due"`
-	Endpoint     string        `json:"endpoint"` // of the destination
+	Endpoint     string        `json:"endpoint"` // of the destination, or of a local retry's subscription
 	Name         string        `json:"name"`
 	From         string        `json:"from"`
 	Subscription string        `json:"subscription"`
@@ -44,14 +48,17 @@ type Summary struct {
 	Failures     int           `json:"publish_failures"`
 	Error        string        `json:"error,omitempty"`
 	Size         int           `json:"payload_bytes"`
-	Orphaned     bool          `json:"orphaned"` // Endpoint is not in the service file
+	Orphaned     bool          `json:"orphaned"`      // Endpoint, or a local retry's subscription, is not in the service file
+	Key          *Bytes        `json:"key,omitempty"` // of a local retry that keeps its order
 
 	preview string
+	local   bool
 }
 
 // Detail is the output of retries show.
 type Detail struct {
 	Summary
+	History []dlq.Attempt `json:"history,omitempty"` // of a local retry
 	Content
 }
 
@@ -78,7 +85,7 @@ type Bytes struct {
 // Change is the output of retries run-now and retries cancel.
 type Change struct {
 	Changed    int `json:"changed"`
-	Publishing int `json:"publishing"` // skipped
+	Publishing int `json:"publishing"` // skipped, because the service is publishing or handling them
 }
 
 const kindDamaged = "damaged"
@@ -88,11 +95,19 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 	s := Summary{
 		ID: e.ID, State: e.State, Kind: "publish", Due: e.Due.UTC(), Endpoint: c.To.Endpoint, Name: c.To.Name,
 		From: c.Endpoint, Subscription: c.Subscription, Attempt: e.Attempt, Failures: e.Failures, Error: e.Reason,
-		Size: len(c.Message.Payload), Orphaned: orphaned, preview: term.Escape(string(c.Message.Payload), cellLimit),
+		Size: len(c.Message.Payload), Orphaned: orphaned, preview: term.Escape(string(c.Message.Payload), cellLimit), local: e.Local,
+	}
+	if e.OrderKey != "" {
+		s.Key = new(newBytes([]byte(e.OrderKey)))
+	}
+	if n := len(e.History); n > 0 {
+		s.Error = e.History[n-1].Error
 	}
 	switch {
 	case e.Err != nil:
 		s.Kind, s.Error = kindDamaged, e.Err.Error()
+	case e.Local:
+		s.Kind = "local"
 	case c.Purpose == pluginapi.PurposeRetry:
 		s.Kind = "retry"
 	case c.Purpose == pluginapi.PurposeDeadLetter:
@@ -102,7 +117,7 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 }
 
 func newDetail(e journal.Entry, orphaned bool) Detail {
-	return Detail{newSummary(e, orphaned), newContent(e.Copy.Message)}
+	return Detail{newSummary(e, orphaned), e.History, newContent(e.Copy.Message)}
 }
 
 func newContent(m core.Message) Content {

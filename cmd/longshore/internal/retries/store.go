@@ -54,11 +54,17 @@ func (s *Store) Page(ctx context.Context, f journal.Filter, after string, limit 
 			p.NextAfter = p.Retries[limit-1].ID
 			break
 		}
-		p.Retries = append(p.Retries, newSummary(e, s.orphaned(e.Copy.To.Endpoint)))
+		p.Retries = append(p.Retries, newSummary(e, s.orphaned(e)))
 	}
 	stats, err := s.Stats(ctx)
 	for _, t := range stats {
-		p.Totals = append(p.Totals, Total{t.Endpoint, t.Waiting, t.Parked, s.orphaned(t.Endpoint)})
+		p.Totals = append(p.Totals, Total{t.Endpoint, t.Waiting, t.Parked, s.file.Endpoints[t.Endpoint] == nil})
+	}
+	if err == nil {
+		p.LocalTotals, err = s.localTotals(ctx)
+	}
+	if err == nil {
+		p.HeldKeys, err = s.heldKeys(ctx, f, max(limit, shownKeys+1))
 	}
 	return p, err
 }
@@ -69,7 +75,7 @@ func (s *Store) Detail(ctx context.Context, id string) (Detail, error) {
 	if err != nil {
 		return Detail{}, err
 	}
-	return newDetail(e, s.orphaned(e.Copy.To.Endpoint)), nil
+	return newDetail(e, s.orphaned(e)), nil
 }
 
 // IDs returns the IDs of the matching retries.
@@ -84,10 +90,11 @@ func (s *Store) IDs(ctx context.Context, f journal.Filter) ([]string, error) {
 	return ids, nil
 }
 
-// CancelIDs cancels exactly the given retries, which may be none or millions.
+// CancelIDs cancels exactly the given retries, which are in stored order and may be none or millions.
 func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, error) {
 	var total journal.Result
-	for batch := range slices.Chunk(ids, batchSize) {
+	// Newest first, or a batch would release held messages that a later one is to cancel.
+	for _, batch := range slices.Backward(slices.Collect(slices.Chunk(ids, batchSize))) {
 		r, err := s.Cancel(ctx, journal.Filter{IDs: batch})
 		total.Changed += r.Changed
 		total.Publishing += r.Publishing
@@ -98,7 +105,12 @@ func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, er
 	return total, nil
 }
 
-func (s *Store) orphaned(endpoint string) bool { return s.file.Endpoints[endpoint] == nil }
+func (s *Store) orphaned(e journal.Entry) bool {
+	if e.Local {
+		return !s.file.MayHave(e.Copy.Endpoint, e.Copy.Subscription)
+	}
+	return s.file.Endpoints[e.Copy.To.Endpoint] == nil
+}
 
 // entries yields the matching entries, and holds at most n in memory.
 func (s *Store) entries(ctx context.Context, f journal.Filter, after string, n int) iter.Seq2[journal.Entry, error] {

@@ -3,13 +3,17 @@
 package retries
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/redact"
 )
 
@@ -19,37 +23,49 @@ const (
 	valueLimit = 4096
 )
 
-const orphanedNote = "not in the service file; add the endpoint again or cancel its retries"
+func orphanedNote(missing string) string {
+	return "not in the service file; add the " + missing + " again or cancel its retries"
+}
 
-// Text formats the page as a table, followed by the journal's totals.
+// Text formats the page as a table, followed by the held keys and the journal's totals.
 func (p Page) Text(now time.Time) string {
-	if len(p.Totals) == 0 && len(p.Retries) == 0 {
+	if len(p.Totals) == 0 && len(p.LocalTotals) == 0 && len(p.Retries) == 0 {
 		return "The journal is empty.\n"
 	}
 	var b strings.Builder
+	var keyTitle string
+	if slices.ContainsFunc(p.Retries, func(s Summary) bool { return s.Key != nil }) {
+		keyTitle = "KEY\t"
+	}
 	if len(p.Retries) == 0 {
 		b.WriteString("No retries match.\n")
 	} else {
-		b.WriteString("ID\tSTATE\tKIND\tDUE\tATTEMPT\tENDPOINT\tNAME\tPAYLOAD\n")
+		b.WriteString("ID\tSTATE\tKIND\tDUE\tATTEMPT\tENDPOINT\tNAME\t" + keyTitle + "PAYLOAD\n")
 	}
 	for _, s := range p.Retries {
 		endpoint := term.Escape(s.Endpoint, valueLimit)
 		if s.Orphaned {
 			endpoint += " (orphaned)"
 		}
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n",
-			s.ID, s.State, s.Kind, s.dueIn(now), s.Attempt, endpoint, term.Escape(s.Name, cellLimit), s.preview)
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t", s.ID, s.State, s.Kind, s.dueIn(now), s.Attempt, endpoint, term.Escape(s.Name, cellLimit))
+		if keyTitle != "" {
+			b.WriteString(term.Escape(string(cmp.Or(s.Key, &Bytes{}).raw), cellLimit) + "\t")
+		}
+		b.WriteString(s.preview + "\n")
 	}
 	if p.NextAfter != "" {
 		fmt.Fprintf(&b, "More retries match. Continue with --after %s.\n", p.NextAfter)
 	}
-	b.WriteString("\n")
+	b.WriteString(heldKeysText(p.HeldKeys, now) + "\n")
 	for _, t := range p.Totals {
 		fmt.Fprintf(&b, "Total for %s: %d waiting, %d parked", term.Escape(t.Endpoint, valueLimit), t.Waiting, t.Parked)
 		if t.Orphaned {
-			b.WriteString(" (" + orphanedNote + ")")
+			b.WriteString(" (" + orphanedNote("endpoint") + ")")
 		}
 		b.WriteString("\n")
+	}
+	for _, t := range p.LocalTotals {
+		b.WriteString(t.text())
 	}
 	return align(b.String())
 }
@@ -60,20 +76,48 @@ func (d Detail) Text(now time.Time) string {
 	b.add("ID", d.ID)
 	b.add("State", d.State)
 	b.add("Kind", d.Kind)
-	b.add("Due", d.Due.Format(time.RFC3339)+" ("+d.dueIn(now)+")")
+	if d.State == journal.StateHeld {
+		b.add("Due", "after the earlier messages of its key")
+	} else {
+		b.add("Due", d.Due.Format(time.RFC3339)+" ("+d.dueIn(now)+")")
+	}
+	if d.local {
+		d.addLocal(&b)
+	} else {
+		d.addCopy(&b)
+	}
+	return b.endWith(d.Content)
+}
+
+func (d Detail) addLocal(b *fields) {
+	b.add("Subscription", core.Destination{Endpoint: d.From, Name: d.Subscription})
+	if d.Orphaned {
+		b.add("Orphaned", d.Subscription+" is "+orphanedNote("subscription"))
+	}
+	b.add("Name", d.Name)
+	if d.Key != nil {
+		b.add("Key", string(d.Key.raw))
+	}
+	b.add("Failed attempts", d.Attempt)
+	if d.Error != "" {
+		b.add("Last error", d.Error)
+	}
+	b.addHistory(d.History)
+}
+
+func (d Detail) addCopy(b *fields) {
 	if d.Subscription != "" {
 		b.add("From", core.Destination{Endpoint: d.From, Name: d.Subscription})
 		b.add("Failed attempt", d.Attempt)
 	}
 	b.add("To", core.Destination{Endpoint: d.Endpoint, Name: d.Name})
 	if d.Orphaned {
-		b.add("Orphaned", d.Endpoint+" is "+orphanedNote)
+		b.add("Orphaned", d.Endpoint+" is "+orphanedNote("endpoint"))
 	}
 	if d.Error != "" {
 		b.add("Publish failures", d.Failures)
 		b.add("Last error", d.Error)
 	}
-	return b.endWith(d.Content)
 }
 
 // fields builds a detail view.
@@ -81,6 +125,16 @@ type fields struct{ strings.Builder }
 
 func (b *fields) add(name string, value any) {
 	_, _ = fmt.Fprintf(b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
+}
+
+func (b *fields) addHistory(history []dlq.Attempt) {
+	for _, a := range history {
+		name := fmt.Sprint("Attempt ", a.Number)
+		if a.Replay != "" {
+			name += " of replay " + a.Replay
+		}
+		b.add(name, a.Time.Format(time.RFC3339)+" "+a.Error)
+	}
 }
 
 // endWith adds a message and returns the whole view.
@@ -109,9 +163,17 @@ func Count(n int) string {
 }
 
 func (s Summary) dueIn(now time.Time) string {
-	switch wait := s.Due.Sub(now).Round(time.Second); {
+	switch {
 	case s.Kind == kindDamaged:
 		return "never"
+	case s.State == journal.StateHeld:
+		return "-"
+	}
+	return relative(s.Due, now)
+}
+
+func relative(t, now time.Time) string {
+	switch wait := t.Sub(now).Round(time.Second); {
 	case wait > 0:
 		return "in " + wait.String()
 	case wait < 0:

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+const shownKeys = 10
+
+// LocalTotal counts the local retries of one subscription.
+type LocalTotal struct {
+	Endpoint     string `json:"endpoint"`
+	Subscription string `json:"subscription"`
+	Waiting      int    `json:"waiting"` // without the held messages
+	HeldKeys     int    `json:"held_keys"`
+	Held         int    `json:"held"`
+	Orphaned     bool   `json:"orphaned"`
+}
+
+// HeldKey is a key whose later messages wait behind a retry or a dead letter.
+type HeldKey struct {
+	Endpoint     string    `json:"endpoint"`
+	Subscription string    `json:"subscription"`
+	Key          Bytes     `json:"key"`
+	Held         int       `json:"held"`
+	Retry        string    `json:"retry,omitempty"`
+	Due          time.Time `json:"due,omitzero"` // of Retry
+	DeadLetter   string    `json:"dead_letter,omitempty"`
+}
+
+func (s *Store) localTotals(ctx context.Context) ([]LocalTotal, error) {
+	stats, err := s.LocalStats(ctx)
+	totals := make([]LocalTotal, len(stats))
+	for i, t := range stats {
+		totals[i] = LocalTotal{t.Endpoint, t.Subscription, t.Waiting - t.Held, t.HeldKeys, t.Held, !s.file.MayHave(t.Endpoint, t.Subscription)}
+	}
+	return totals, err
+}
+
+func (s *Store) heldKeys(ctx context.Context, f journal.Filter, limit int) ([]HeldKey, error) {
+	held, err := s.HeldKeys(ctx, f, limit)
+	keys := make([]HeldKey, len(held))
+	for i, k := range held {
+		keys[i] = HeldKey{k.Endpoint, k.Subscription, newBytes([]byte(k.Key)), k.Held, k.First, k.Due.UTC(), k.DeadLetter}
+	}
+	return keys, err
+}
+
+// AnyHeld reports whether f matches a message that waits for its key.
+func (s *Store) AnyHeld(ctx context.Context, f journal.Filter) (bool, error) {
+	if f.State != "" && f.State != journal.StateHeld {
+		return false, nil
+	}
+	f.State = journal.StateHeld
+	held, err := s.List(ctx, f, "", 1)
+	return len(held) > 0, err
+}
+
+func (t LocalTotal) text() string {
+	text := fmt.Sprintf("Local total for %s: %d waiting", sourceCell(t.Endpoint, t.Subscription), t.Waiting)
+	if t.HeldKeys == 1 {
+		text += fmt.Sprintf(", %d held behind 1 key", t.Held)
+	} else if t.HeldKeys > 1 {
+		text += fmt.Sprintf(", %d held behind %d keys", t.Held, t.HeldKeys)
+	}
+	if t.Orphaned {
+		text += " (" + orphanedNote("subscription") + ")"
+	}
+	return text + "\n"
+}
+
+// heldKeysText formats the first keys as a table, and says how to release them.
+func heldKeysText(keys []HeldKey, now time.Time) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	var byRetry, byLetter string
+	b.WriteString("\nHELD KEY\tSUBSCRIPTION\tHELD\tWAITS FOR\n")
+	for _, k := range keys[:min(len(keys), shownKeys)] {
+		holder := "dead letter " + k.DeadLetter
+		if k.DeadLetter != "" {
+			byLetter = "To release a key from its dead letter: longshore dlq replay, or dlq delete.\n"
+		} else {
+			holder = "retry " + k.Retry + ", due " + relative(k.Due, now)
+			byRetry = "To release a key from its retry: longshore retries run-now, or retries cancel.\n"
+		}
+		fmt.Fprintf(&b, "%s\t%s\t%d\t%s\n", term.Escape(string(k.Key.raw), patternLimit), sourceCell(k.Endpoint, k.Subscription), k.Held, holder)
+	}
+	if len(keys) > shownKeys {
+		b.WriteString("More keys are held. Use --key, or --output json with --limit.\n")
+	}
+	return b.String() + byRetry + byLetter
+}
