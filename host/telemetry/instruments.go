@@ -25,7 +25,7 @@ var (
 	ready    = instrument{"longshore.ready", "", "1 if the host is ready, else 0."}
 	delayed  = instrument{"longshore.delayed.pending", unitMessage, "Delayed retries and publishes that the host holds."}
 	parked   = instrument{"longshore.journal.parked", unitMessage, "Journal entries whose publish failed and will be tried again."}
-	orphaned = instrument{"longshore.journal.orphaned", unitMessage, "Journal entries for endpoints that are not configured or are lost."}
+	orphaned = instrument{"longshore.journal.orphaned", unitMessage, "Journal entries for endpoints or subscriptions that are not configured or are lost."}
 
 	pluginUp    = instrument{"longshore.plugin.up", "", "1 if the plugin is running, else 0."}
 	linkUp      = instrument{"longshore.link.up", "", "1 if the plugin is connected, else 0."}
@@ -40,6 +40,10 @@ var (
 	lost              = instrument{"longshore.lost.messages", unitMessage, "Delivered messages that were lost contrary to the retry policy."}
 	settleFailures    = instrument{"longshore.settle.failures", "{failure}", "Acks and nacks that failed or came too late."}
 	receiveErrors     = instrument{"longshore.receive.errors", "{error}", "Transport errors that belong to no delivery, such as damaged records."}
+
+	localRetries = instrument{"longshore.local_retries.pending", unitMessage, "Messages that wait for a local retry."}
+	heldKeys     = instrument{"longshore.held.keys", "{key}", "Ordering keys that wait for a retry or a dead letter."}
+	heldMessages = instrument{"longshore.held.messages", unitMessage, "Messages that wait behind a held key."}
 )
 
 var subscriptionStates = []host.SubscriptionState{
@@ -93,6 +97,9 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 		c.counter(settlements, count, endpoint, subscription, attribute.String("result", result))
 	}
 	c.gauge(inFlight, int(n.InWork-n.Waiting), endpoint, subscription)
+	c.gauge(localRetries, s.LocalRetries, endpoint, subscription)
+	c.gauge(heldKeys, s.HeldKeys, endpoint, subscription)
+	c.gauge(heldMessages, s.Held, endpoint, subscription)
 	c.counter(lost, n.Lost, endpoint, subscription)
 	c.counter(settleFailures, n.Failed, endpoint, subscription)
 	c.counter(receiveErrors, n.Reports, endpoint, subscription)

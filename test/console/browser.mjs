@@ -81,6 +81,26 @@ test("explains a subscription and describes its plugin", async () => {
   await page.locator("dl div", { hasText: "Lacks" }).getByText("acks", { exact: true }).waitFor();
 });
 
+test("shows held keys as text, and releases them", async () => {
+  await follow("Retries");
+  await see("bank is busy");
+  await see("(hex) ff00");
+  const counts = page.locator("section", { hasText: "Local retries" }).locator("td");
+  assert.deepEqual(await counts.allTextContents(), ["payments on in", "1", "2", "3"]);
+  await follow(`${markup}?&#`);
+  await see("Matching retries");
+  assert.equal(await row('{"payment"').count(), 3);
+  assert.equal(await page.locator("main img").count(), 0);
+  await click("Run now", row("A retry, due"));
+  await see("No retries in the journal");
+
+  await follow("Show all retries");
+  await follow("dead letter #10001");
+  await click("Delete");
+  await click("Delete", dialog);
+  await see("This dead letter is no longer stored");
+});
+
 test("runs a waiting retry now", async () => {
   await follow("Retries");
   await click("Run now", row('{"waiting":true}'));

@@ -26,6 +26,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -36,6 +37,13 @@ subscriptions:
   - from: in
     name: orders
     forward: {to: in, name: shipped}
+  - from: in
+    name: payments
+    forward: {to: in, name: shipped}
+    by_key: customer
+    keep_order: {hold_on_dead_letter: true}
+    dead_letter: {store: true}
+    max_attempts: 3
 `
 
 const markup = "<img src=x onerror=alert()>"
@@ -103,7 +111,24 @@ func seed(t *testing.T, path string) (released []string) {
 	defer j.Close()
 	_, err = j.Write(t.Context(), host.JournalBatch{DeadLetters: letters, Add: []host.JournalEntry{retry}})
 	must(t, err)
-	return append(released, waiting)
+	return append(append(released, waiting), seedHeldKeys(t, j)...)
+}
+
+// seedHeldKeys holds one key with a retry and one with a dead letter, and returns the waiting payloads.
+func seedHeldKeys(t *testing.T, j *journal.Journal) (payloads []string) {
+	letter := dlq.Letter{Endpoint: "in", Subscription: "payments", Time: time.Now(), Error: "card declined"}
+	batch := localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letter, HoldKey: "\xff\x00"}}}
+	for i, key := range []string{markup + "?&#", markup + "?&#", markup + "?&#", "\xff\x00"} {
+		payloads = append(payloads, fmt.Sprintf(`{"payment":%d}`, i))
+		batch.Add = append(batch.Add, localretry.Entry{
+			Endpoint: "in", Subscription: "payments", OrderKey: key, Due: time.Now(),
+			Message: core.Message{Name: "payments", Payload: []byte(payloads[i])},
+		})
+	}
+	first := &batch.Add[0]
+	first.Due, first.Attempts, first.History = time.Now().Add(time.Hour), 1, []dlq.Attempt{{Number: 1, Error: "bank is busy"}}
+	must(t, j.WriteLocal(t.Context(), batch))
+	return payloads
 }
 
 // startService returns the console link. stop shuts the service down and returns its output.

@@ -7,6 +7,7 @@ import { get, post } from "./api.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
 import { chart, legend, sparkline, subscriptionsOf, total } from "./rates.js";
+import { localCard } from "./retries.js";
 import { badge, card, empty, facts, heading, link, source, table } from "./widgets.js";
 
 /** @type {View} */
@@ -43,6 +44,7 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   return [
     heading(subscription, [`Subscription on ${endpoint} `, badge(s.state)], [deadLetters, pauseButton(s)]),
     traffic(status, s),
+    localCard([s], status.journal && link("Show retries", "retries", { endpoint, subscription })),
     explained?.findings?.map((f) => h("p.notice.warn", {}, [f.option, f.message, f.fix].filter(Boolean).join(": "))),
     explained?.profiles.map((profile) => explain(profile, explained.window)),
   ];

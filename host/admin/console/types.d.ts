@@ -28,6 +28,9 @@ export interface Subscription {
   name: string;
   state: string;
   paused?: boolean;
+  local_retries?: number;
+  held_keys?: number;
+  held?: number;
   counters: Counters;
 }
 
@@ -76,7 +79,20 @@ export interface Retry {
   destination: string;
   attempt: number;
   error?: string;
+  endpoint?: string;
+  local?: boolean;
+  key?: Excerpt;
   payload: Excerpt;
+}
+
+export interface HeldKey {
+  endpoint: string;
+  subscription: string;
+  key: Excerpt;
+  held: number;
+  retry?: string;
+  due?: string;
+  dead_letter?: string;
 }
 
 interface Sourced {
@@ -122,6 +138,7 @@ export interface Routes {
   status: Status;
   endpoints: Endpoint[];
   retries: Page<Retry>;
+  "held-keys": Page<HeldKey>;
   replays: Page<Replay>;
   "dead-letters": Page<Letter>;
   "dead-letters/groups": Page<Group> & { total: number };

@@ -122,6 +122,27 @@ func TestQueueTimeRunsFromThePublish(t *testing.T) {
 	})
 }
 
+func TestHeldKeysAreCountedPerSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
+		b.Source("orders", hosttest.Queue())
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		host.Handle(h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders"),
+			func(context.Context, *host.Message[[]byte]) error { return errors.New("busy") },
+			host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), host.Backoff(host.Constant(time.Hour).Jitter(0)))
+		hosttest.Start(t, h, b)
+		for _, key := range "aaaab" {
+			b.Deliver("orders", hosttest.Text("x").With("partition-key", string(key)))
+		}
+		time.Sleep(time.Minute)
+		const labels = `{endpoint="shop",subscription="orders"}`
+		expect(t, scrape(t, metrics), map[string]float64{
+			"longshore_local_retries_pending" + labels: 2, "longshore_held_keys" + labels: 2, "longshore_held_messages" + labels: 3,
+			"longshore_in_flight" + labels: 3,
+		})
+	})
+}
+
 func TestSubscriptionsWithOneNameShareTheirSeries(t *testing.T) {
 	metrics := telemetry.NewMetrics()
 	orders := host.SubscriptionHealth{Name: "orders", Counters: host.Counters{Received: 2}}
