@@ -5,6 +5,7 @@ package journal
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"math"
@@ -58,6 +59,9 @@ var (
 )
 
 func TestLocalStoreAgreesWithAModel(t *testing.T) {
+	if os.Getenv("RAPID_CHECKS") == "" { // each case syncs a file dozens of times
+		check(t, flag.Set("rapid.checks", "25"))
+	}
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
 		path := filepath.Join(must(os.MkdirTemp(dir, "")), "retries.db")
