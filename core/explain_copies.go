@@ -20,17 +20,17 @@ func (x *explainer) copiesText() string {
 	if !copies || to.Local || !shared {
 		return ""
 	}
-	text := "They multiply if several services read " + placeName(to, "their destination") + " and fail the same message."
+	// One line, because a summary without a journal has no more room.
+	const text = "They multiply if several services fail one message; use retry: local or LocalRetries."
 	longest := x.longestRetry()
 	switch stored := x.d.BatchJournal && longest.successPath().has(ActPublishLater); {
-	case !to.Drops:
-	case stored && to.Returns && x.p.Backoff:
+	case !to.Drops, !x.d.Journal, stored && to.Returns && x.p.Backoff:
+		return text
 	case stored && to.Returns:
-		text += " A full queue can drop those sent without a delay."
+		return text + " A full queue at the broker can also drop those sent without a delay."
 	case stored:
-		text += " Stored ones go out at a limited rate, but a slow consumer's full queue still drops them."
+		return text + " Stored ones go out at a limited rate, but are LOST if a consumer's queue overflows."
 	default:
-		text += " A slow consumer's full queue drops them."
+		return text + " They are also LOST if a consumer's queue overflows."
 	}
-	return text + " To avoid this, set retry: local (LocalRetries in Go)."
 }

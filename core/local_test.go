@@ -87,7 +87,7 @@ func TestExplainTellsStoredRetriesFromDeadLetters(t *testing.T) {
 }
 
 func TestExplainNamesTheRisksOfCopies(t *testing.T) {
-	const multiply, drops, limited, undelayed = "multiply", "drops them", "limited rate", "without a delay"
+	const multiply, drops, limited, undelayed = "multiply", "overflows", "limited rate", "without a delay"
 	route := func(retains core.Retention, drops, returns bool) core.Route {
 		r := open
 		r.Caps.Retains, r.Drops, r.Returns = retains, drops, returns
@@ -101,7 +101,7 @@ func TestExplainNamesTheRisksOfCopies(t *testing.T) {
 		want    []string
 	}{
 		"a log":                    {backoff, route(core.RetainTransport, false, false), true, []string{multiply}},
-		"a broker, no journal":     {backoff, route(core.RetainTransport, true, false), false, []string{multiply, drops}},
+		"a broker, no journal":     {backoff, route(core.RetainTransport, true, false), false, []string{multiply}},
 		"read elsewhere":           {backoff, route(core.RetainTransport, true, false), true, []string{multiply, drops, limited}},
 		"read here":                {backoff, route(core.RetainTransport, true, true), true, []string{multiply}},
 		"read here, no backoff":    {thrice, route(core.RetainTransport, true, true), true, []string{multiply, undelayed}},

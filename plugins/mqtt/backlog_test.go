@@ -26,11 +26,13 @@ import (
 
 // backlog is a journal of due retries for the topic "orders" of a broker with default limits.
 type backlog struct {
-	t       *testing.T
-	broker  *mosquitto.Broker
-	path    string
-	n       int
-	options settings.SubscribeOptions
+	t      *testing.T
+	broker *mosquitto.Broker
+	path   string
+	n      int
+
+	receiveMaximum int
+	duplicates     int // allowed
 
 	handled atomic.Int64 // retries, counting duplicates
 	seen    sync.Map     // their payloads
@@ -74,8 +76,10 @@ func (b *backlog) service(each func(retry bool)) (*servicetest.Service, *journal
 	j := b.open()
 	s := servicetest.New(b.t, host.WithJournal(j))
 	s.Closes(j)
-	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(b.t)}, kept(at(b.broker.URL(), clientID)))
-	host.Handle(in.Subscription(b.broker.Name("orders"), host.Options(b.options)), func(_ context.Context, m *host.Message[[]byte]) error {
+	set := kept(at(b.broker.URL(), clientID))
+	set.ReceiveMaximum = b.receiveMaximum
+	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(b.t)}, set)
+	host.Handle(in.Subscription(b.broker.Name("orders")), func(_ context.Context, m *host.Message[[]byte]) error {
 		each(m.Attempt() > 1)
 		if m.Attempt() > 1 {
 			b.seen.Store(string(m.Value), true)
@@ -90,17 +94,16 @@ func (b *backlog) service(each func(retry bool)) (*servicetest.Service, *journal
 func (b *backlog) finish(each func(retry bool)) {
 	b.t.Helper()
 	s, j := b.service(each)
-	s.Start()
-	began := time.Now()
+	s.Launch()
 	s.Eventually("the journal is empty", func() bool {
 		stats, err := j.Stats(b.t.Context())
 		return err == nil && len(stats) == 0
 	})
-	b.t.Logf("took %v", time.Since(began))
+	b.t.Logf("took %v", time.Since(s.Began))
 	s.Stop()
 	distinct := 0
 	b.seen.Range(func(any, any) bool { distinct++; return true })
-	if got := int(b.handled.Load()); got != b.n || distinct != b.n {
+	if got := int(b.handled.Load()); got > b.n+b.duplicates || distinct != b.n {
 		b.t.Errorf("got %d runs of %d retries, want each of %d once\n%s", got, distinct, b.n, s.Log)
 	}
 }
@@ -126,25 +129,17 @@ func TestShutdownDuringABurstDuplicatesNoRetry(t *testing.T) {
 	b.finish(func(bool) {})
 }
 
-// New messages fill the session's queue while the service is down, so the broker drops the first
-// copies.
-func TestRetriesThatAFullQueueDropsArePublishedAgain(t *testing.T) {
+// With a receive maximum of 1 the published copies wait at the broker, which forgets them.
+func TestRetriesLostWithTheSessionArePublishedAgain(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 100)
-	first := servicetest.New(t)
-	in := first.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(b.broker.URL(), clientID)))
-	first.Handle(in.Subscription(b.broker.Name("orders")), servicetest.Always(nil))
-	first.Start()
-	first.Stop()
-	full := func() {
-		b.broker.PublishAll(mosquitto.Message{Topic: "orders", QoS: 1}, strings.Fields(strings.Repeat("new ", 2500))...)
-	}
-	full()
+	b.receiveMaximum, b.duplicates = 1, 8
 	var once sync.Once
-	b.finish(func(retry bool) {
-		if retry {
-			once.Do(full) // and again, while the handler is busy
-		}
+	b.finish(func(bool) {
+		once.Do(func() {
+			b.broker.Stop()
+			b.broker.Start()
+		})
 	})
 }
 
@@ -176,11 +171,10 @@ func TestExplainSaysWhetherCopiesAreAwaited(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 0)
 	for group, want := range map[string]string{"": "until they are handled", "workers": "limited rate"} {
-		b.options.Group = group
 		j := b.open()
 		s := servicetest.New(t, host.WithJournal(j))
 		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(b.broker.URL(), clientID)))
-		s.Handle(in.Subscription("orders", host.Options(b.options)), servicetest.Always(nil), host.Backoff(host.Constant(time.Second)))
+		s.Handle(in.Subscription("orders", host.Options(settings.SubscribeOptions{Group: group})), servicetest.Always(nil), host.Backoff(host.Constant(time.Second)))
 		tables, err := s.Explain(t.Context())
 		if err != nil || j.Close() != nil {
 			t.Fatal(err)
