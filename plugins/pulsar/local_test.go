@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+// The broker does not count the deliveries of a failover subscription.
+func TestLocalRetriesLimitAttemptsOnFailover(t *testing.T) {
+	t.Parallel()
+	s := newService(t, serviceOptions{})
+	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(errors.New("no")),
+		s.dead(host.LocalRetries(), host.MaxAttempts(3))...)
+	s.Start()
+	s.put("t", texts("x")...)
+	s.handled(1, "x", 2, "x", 3, "x")
+	s.letters(1)
+	s.stop(0)
+}
+
+func TestLocalBackoffThatReachesAckTimeoutNeedsJournal(t *testing.T) {
+	t.Parallel()
+	build := func(opts ...host.Option) *service {
+		s := newService(t, serviceOptions{host: opts})
+		s.Handle(s.reads("t", settings.SubscribeOptions{AckTimeout: core.Duration(time.Hour)}), servicetest.Always(errors.New("no")),
+			host.LocalRetries(), host.Backoff(host.Constant(time.Hour)))
+		return s
+	}
+	s := build()
+	s.Refused(s.topic("t"), "Backoff", "ack timeout of 1h", "add a journal")
+
+	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer j.Close()
+	s = build(host.WithJournal(j))
+	s.Start()
+	s.put("t", texts("x")...)
+	s.handled(1, "x")
+	s.stop(0) // the retry waits in the journal, acked
+	servicetest.Expect(t, "warnings about the timeout", s.Log.Lines("level=WARN", "timeout"))
+}
