@@ -105,7 +105,7 @@ func (r *run) build() {
 	r.clock = clock.New()
 	r.retries = retry.New(retry.Options{
 		Logger: o.logger, Clock: r.clock, Outboxes: r.outbox, PublishTimeout: o.publishLimit,
-		Messages: o.waitMessages, Bytes: o.waitBytes, Store: r.newStore(), Route: r.routeOf,
+		Messages: o.waitMessages, Bytes: o.waitBytes, Store: r.newStore(), Route: r.routeOf, Reader: r.readerOf,
 	})
 	if store := r.localStore(); store != nil {
 		r.local, r.crashes = local.NewFeeder(store, o.logger), crash.NewGuard(store, o.logger)

@@ -122,6 +122,7 @@ func (s *subscribed) route() bool {
 	if s.retriesLocally() {
 		s.retry = settlement.LocalRoute(s.on.run.localStore() != nil)
 	}
+	s.retry = s.on.run.classify(s.retry, transportpb.Purpose_PURPOSE_RETRY)
 	return known
 }
 

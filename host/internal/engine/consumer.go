@@ -134,6 +134,13 @@ func (c *Consumer) Detach(cause error) {
 	defer c.mu.Unlock()
 	c.source.Detach(cause)
 	// Loopback copies that are queued here survive the plugin and need not be sent again.
+	c.redeemQueued()
+}
+
+// RedeemQueued tells the scheduler which of its copies wait for a handler.
+func (c *Consumer) RedeemQueued() { c.locked(c.redeemQueued) }
+
+func (c *Consumer) redeemQueued() {
 	c.dispatcher.Sweep(func(item *stream.Item) { c.executor.Redeem(item) })
 }
 

@@ -154,7 +154,7 @@ func (e *Executor) Rewound() {
 func (e *Executor) Redeem(item *stream.Item) *retry.Ticket {
 	m := &item.Delivery().Message
 	token, _ := m.Headers.Get(core.JournalHeader)
-	return e.o.Retries.Redeem(token, core.Destination{Endpoint: e.Origin.Endpoint, Name: m.Name})
+	return e.o.Retries.Redeem(token, core.Destination{Endpoint: e.Origin.Endpoint, Name: m.Name}, e.Origin.Subscription)
 }
 
 // FlushLogs logs suppressed lines.

@@ -120,7 +120,9 @@ func (s *Settlement) observer() func(retry.Outcome) {
 // returnTicket lets the journal forget the row that this delivery was published from.
 func (s *Settlement) returnTicket() {
 	if s.ticket != nil {
-		s.e.o.Retries.Return(s.ticket, s.run.conclusive(&s.decision) && !s.run.effects.has(lost))
+		done := s.run.conclusive(&s.decision) && !s.run.effects.has(lost)
+		leftToBroker := s.run.effects.has(released) && s.ticket.Redelivers()
+		s.e.o.Retries.Return(s.ticket, done || leftToBroker)
 	}
 }
 
