@@ -20,7 +20,8 @@ export async function retriesView(status, params) {
     ["Messages", scope, " that wait for their next attempt. Parked ones could not be published."],
     scope.some(Boolean) && link("Show all retries", "retries"),
   );
-  const counts = `${number(status.waiting)} waiting, ${number(status.parked ?? 0)} parked`;
+  const orHeld = status.journal && subscriptionsOf(status).some((s) => s.held) ? " or held" : "";
+  const counts = `${number(status.waiting)} waiting${orHeld}, ${number(status.parked ?? 0)} parked`;
   const local = localCard(subscriptionsOf(status));
   if (!status.journal) {
     const hint = "Add a journal to list retries and held keys, and keep them after a crash.";
