@@ -246,7 +246,7 @@ func (s *subscribed) begin(ctx context.Context, g *generation) (*stream.Attachme
 		return nil, &refusedError{found}
 	}
 	return &stream.Attachment{
-		Stream: sub, Profiles: profiles, Plugin: s.on.plugin(), Number: g.Generation.Generation(),
+		Stream: sub, Profiles: profiles, Plugin: s.on.plugin(), Number: g.Generation.Generation(), Copies: s.on.outbox.Retries(),
 	}, nil
 }
 

@@ -130,6 +130,7 @@ func (a *attached) breaker(open bool, cause error) {
 
 // link reports the connection to the transport.
 func (a *attached) link(g process.Generation, up bool, reason string) {
+	a.outbox.SetConnected(up)
 	changed := false
 	a.change(func() {
 		changed = a.linkDown == up
@@ -233,6 +234,7 @@ func (e *EndpointError) add(s *subscribed) {
 // optional is only not ready any more.
 func (a *attached) lost(e *EndpointError) {
 	a.setState(EndpointLost, e.Err)
+	a.outbox.Lose(!a.endpoint.plugin.Optional)
 	if a.endpoint.plugin.Optional {
 		a.log.Error("optional endpoint is lost", "error", e)
 		a.mu.Lock()

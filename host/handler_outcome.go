@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
@@ -54,7 +55,23 @@ func (c *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, er
 	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
 	result.Outcome, result.Err = outcomeOf(err)
 	result.Err = printable(result.Err)
+	if explicit == nil && c.awaitsRestart(err) {
+		result.Snooze, result.SnoozeFor = true, restartSnooze
+	}
 	return c.backedOff(d, result)
+}
+
+// restartSnooze is how long a handler that found an endpoint down waits to run again.
+const restartSnooze = time.Second
+
+// awaitsRestart reports whether err is a publish to an endpoint whose plugin is restarting.
+func (c *outcomeMapper) awaitsRestart(err error) bool {
+	e, ok := errors.AsType[*PublishError](err)
+	if !ok || c.serving == nil || !errors.Is(e, ErrEndpointDown) {
+		return false
+	}
+	a := c.serving.on.run.byName[e.To.Endpoint]
+	return a != nil && !a.isGone()
 }
 
 // panicked returns the outcome of a panic in user code.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/process"
 )
 
@@ -51,6 +52,9 @@ func (r *run) retryProblem(status retry.Status) string {
 		}
 		if s.consumer.Waiting().Full {
 			return fmt.Sprintf("subscription %s: %s", s.sub.name, dispatch.WindowFull)
+		}
+		if s.consumer.DelaysFull() {
+			return fmt.Sprintf("subscription %s: %s", s.sub.name, stream.DelaysFull)
 		}
 	}
 	return ""
@@ -256,6 +260,9 @@ func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) 
 	}
 	if out.State == SubscriptionOpen && waiting.Full {
 		out.Reason = dispatch.WindowFull
+	}
+	if out.State == SubscriptionOpen && s.consumer.DelaysFull() {
+		out.Reason = stream.DelaysFull
 	}
 	if out.State == SubscriptionOpen && consumer.Unacked > 0 {
 		out.Reason = fmt.Sprintf("messages left unacked since the subscription opened: %d; the broker may stop delivering; "+

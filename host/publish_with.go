@@ -66,12 +66,13 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 // with those for [Forward] and [HandleReply], which come last. If any cannot be
 // sent, none is. Otherwise they are submitted in order before the next delivery
 // starts, and m is acked once all are confirmed. This is not a transaction: if one
-// is not confirmed, m is retried and the others remain published.
+// is not confirmed, m is retried and the others remain published. While an endpoint
+// restarts or reconnects, its messages wait, and that costs m no attempt.
 //
 // PublishWith returns a [*PublishError] and buffers nothing if v cannot be encoded,
 // the destination would reject it or is not declared, m is not being handled, or
-// the endpoint is down. The handler decides how to respond. [WithTimeout] is also
-// an error; [WithPublishLimit] applies instead.
+// the endpoint is permanently lost. The handler decides how to respond. [WithTimeout]
+// is also an error; [WithPublishLimit] applies instead.
 //
 // If v is a []byte or core.Message, do not modify its bytes until m is settled.
 // Bytes taken from m stay valid for that long.

@@ -114,26 +114,12 @@ func TestOneThatIsNotConfirmedRetriesTheDelivery(t *testing.T) {
 	}
 }
 
-// TestNothingLeavesWhereOneCannot: an endpoint that went down after PublishWith
-// keeps all of it from leaving.
-func TestNothingLeavesWhereOneCannot(t *testing.T) {
+func TestNothingLeavesWhereOneEndpointIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newExchange(t, settings.Settings{}.With("orders", settings.KindA()))
 		q := newQueues()
-		up := make(chan struct{})
-		lives := 0
-		q.connected = func(ctx context.Context, _ []byte) error {
-			if lives++; lives == 1 {
-				return nil
-			}
-			select {
-			case <-up:
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-		other := attach(x.Host, "other", q)
+		q.neverRestart = true
+		other := x.Endpoint("other", host.Plugin{InProcess: q, Optional: true}, nil)
 		a, b := host.To[[]byte](x.Host, x.mem.To("a")), host.To[[]byte](x.Host, other.To("b"))
 		var said atomic.Value
 		var once sync.Once
@@ -162,14 +148,6 @@ func TestNothingLeavesWhereOneCannot(t *testing.T) {
 		}
 		if n := len(x.log.lines("L-ERR", "publish to b@other: endpoint is down")); n == 0 {
 			t.Error("no line says why the first attempt failed")
-		}
-		close(up)
-		if err := x.Wait(x.ctx, "it leaves", func(v memory.View) bool { return len(v.Published("a")) == 1 }); err != nil {
-			t.Fatal(err)
-		}
-		x.settled(t, "orders")
-		if got := q.took("b"); len(got) != 1 {
-			t.Errorf("%d came to the other", len(got))
 		}
 	})
 }

@@ -37,6 +37,10 @@ type run struct {
 	stored    storedRoutes // destinations of journal rows
 	warnings  []Finding    // found at startup
 
+	// Since when nothing was in flight, and the deliveries until then. Only serve uses them.
+	idleSince    time.Time
+	idleReceived uint64
+
 	state      atomic.Int32
 	changed    chan struct{} // a consumer's state may have changed
 	failed     chan error    // the first failure that stops the host
@@ -62,7 +66,7 @@ const discardLimit = 10 * time.Second
 const quietPoll = 20 * time.Millisecond
 
 // regainedWait is how long a caught-up source gets to deliver messages that arrived
-// while it had no credit. If there are none, it does not report catching up again.
+// while it had no credit, and retries. If none come, it does not report catching up again.
 const regainedWait = time.Second
 
 func newRun(h *Host) *run {
@@ -247,7 +251,14 @@ func (r *run) progress(ctx context.Context) progress {
 	}
 	received := r.received()
 	if p := r.look(); p != sourcesDone {
+		r.idleSince = time.Time{}
 		return p
+	}
+	if r.idleSince.IsZero() || r.idleReceived != received {
+		r.idleSince, r.idleReceived = time.Now(), received
+	}
+	if r.expectsRetries() {
+		return sourcesQuieting
 	}
 	// A copy may be on its way back: what the plugins had sent by now is read
 	// before the host believes that nothing is left.
@@ -260,6 +271,18 @@ func (r *run) progress(ctx context.Context) progress {
 		return min(p, sourcesQuieting)
 	}
 	return sourcesDone
+}
+
+// expectsRetries reports whether a caught-up source may yet deliver a message that was requeued
+// or republished. The wait is bounded, because the message may have gone to someone else.
+func (r *run) expectsRetries() bool {
+	for _, s := range r.subs {
+		if due := s.consumer.RetriesDue(); !due.IsZero() && s.consumer.State().CaughtUp &&
+			time.Now().Before(latest(due, r.idleSince.Add(regainedWait))) {
+			return true
+		}
+	}
+	return false
 }
 
 // look takes one snapshot of the sources' progress.

@@ -31,8 +31,7 @@ func TestHandlersSettle(t *testing.T) {
 	var seen []string
 	s := newService()
 	in := attach(s.Host, "in", q)
-	// With a fixed window there is always credit for the retry copy, so the host cannot stop before it.
-	host.Handle(in.Subscription("orders", host.Window(1024, 0)), func(_ context.Context, m *host.Message[parcel]) error {
+	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[parcel]) error {
 		seen = append(seen, fmt.Sprintf("%s %d attempt %d last %v", m.Name(), m.Value.ID, m.Attempt(), m.Last()))
 		switch m.Value.ID {
 		case 2:
@@ -136,18 +135,14 @@ func TestForward(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		in.replay(name)
 	}
-	s := newService()
 	var refused atomic.Int32
 	out.published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 		if m.Message.Name == "c-out" && refused.Add(1) == 1 {
-			// A CaughtUp that arrived after the requeue could stop the host before the redelivery.
-			waittest.Until(t, "c has caught up", func() bool {
-				return s.Health().Endpoints[0].Subscriptions[2].State == host.SubscriptionCaughtUp
-			})
 			return &pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: &core.Fault{Code: core.FaultDenied, Message: "no"}}
 		}
 		return nil
 	}
+	s := newService()
 	ein, eout := attach(s.Host, "in", in), attach(s.Host, "out", out)
 	host.Handle[[]byte](ein.Subscription("a"), nil, host.Forward(eout.To("a-out")))
 	host.Handle(ein.Subscription("b"), func(_ context.Context, m *host.Message[[]byte]) error {

@@ -17,12 +17,13 @@ import (
 
 // conn is the connected endpoint.
 type conn struct {
-	path   string // without symbolic links
-	groups string // the folder of the groups' positions
-	log    *slog.Logger
-	lost   *pluginapi.LossCounter
-	output *output
-	places *places
+	path    string // without symbolic links
+	groups  string // the folder of the groups' positions
+	log     *slog.Logger
+	lost    *pluginapi.LossCounter
+	output  *output
+	places  *places
+	replays replays
 
 	reader atomic.Pointer[reader.Reader] // nil: nothing is read yet
 
@@ -78,7 +79,7 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 // Publish appends messages in order. A receipt is confirmed when the record is
 // with the operating system, with fsync: each when it is on the disk.
 func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
-	c.output.publish(ctx, msgs, done)
+	c.output.publish(ctx, msgs, c.replays.watch(msgs, done))
 }
 
 // ReportResume hands over where the subscriptions stand, at every change.

@@ -25,6 +25,7 @@ type group struct {
 	lost     *pluginapi.LossCounter
 	tracker  *position.Tracker
 	cursor   *reader.Cursor
+	replays  *replays
 
 	// Of the goroutine that receives.
 	batcher batcher
@@ -41,6 +42,7 @@ type group struct {
 	settled  []int              // their places among the verdicts given
 
 	read    atomic.Bool   // all there is, for now
+	copied  atomic.Bool   // a retry copy was appended since Receive last looked
 	wake    chan struct{} // something to hand out again, or to tell
 	mu      sync.Mutex
 	recall  context.CancelFunc // of a wait for new records, nil = none
@@ -165,6 +167,7 @@ func (g *group) Close(context.Context) error {
 	if !g.fresh {
 		g.tracker.Moved(position.Place(g.cursor.Place()))
 	}
+	g.replays.remove(g)
 	g.cursor.Close()
 	if err := g.tracker.Close(); err != nil {
 		return faultOf("close group "+g.settings.Group, err)

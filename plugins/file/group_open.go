@@ -24,13 +24,16 @@ func (c *conn) subscribeGroup(ctx context.Context, from *reader.Reader, r *plugi
 	if err != nil {
 		return nil, positionFault(doing, c.groups, err)
 	}
-	g := &group{name: r.Name, attempts: r.Attempts, settings: o, log: c.log, lost: c.lost, tracker: t, wake: make(chan struct{}, 1)}
+	g := &group{name: r.Name, attempts: r.Attempts, settings: o, log: c.log, lost: c.lost, tracker: t, replays: &c.replays, wake: make(chan struct{}, 1)}
 	if err := g.begin(ctx, from); err != nil {
 		if g.cursor != nil {
 			g.cursor.Close()
 		}
 		_ = t.Close() // it is as it was, and the first error says why
 		return nil, groupFault(doing, err)
+	}
+	if o.Replay {
+		c.replays.add(g)
 	}
 	return pluginapi.Held(g, 0), nil
 }

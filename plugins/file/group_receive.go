@@ -28,6 +28,11 @@ func (g *group) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Bat
 		return pluginapi.Batch{}, g.failed
 	}
 	for {
+		if g.copied.Swap(false) {
+			g.cursor.Resume()
+			g.read.Store(false)
+			g.caught = false
+		}
 		b, err := g.again(ctx, room)
 		if err == nil && len(b.Deliveries)+len(b.Reports) == 0 {
 			if g.read.Load() && g.tracker.Idle() && (g.end || !g.caught) {

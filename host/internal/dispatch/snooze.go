@@ -24,10 +24,10 @@ type snooze struct {
 // must be settled as a retry instead. The caller does not hold the lock.
 func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.HandlerResult) bool {
 	j.extra = cmp.Or(j.extra, new(jobExtra))
-	delay := max(r.Outcome.After, 0)
+	delay := max(cmp.Or(r.SnoozeFor, r.Outcome.After), 0)
 	// Shutdown ends the wait at once, so the limits must not turn it into an attempt.
 	yields := !d.running() && d.executor.Phase() < settlement.Cancelled && j.item.Void() == core.VoidLive && j.item.Returns()
-	if !yields && !d.maySnooze(j, delay) {
+	if !yields && (!d.maySnooze(j, delay) || r.SnoozeFor > 0 && !d.running()) {
 		return false
 	}
 	s.Report(&r)

@@ -124,7 +124,7 @@ func TestSendNothingWhereOneCannotLeave(t *testing.T) {
 		code   core.FaultCode
 	}{
 		"not attached": {[]string{"a", "b@nowhere", "c"}, "b@nowhere", core.FaultNotFound},
-		"down":         {[]string{"a", "b", "c@down"}, "c@down", core.FaultUnavailable},
+		"lost":         {[]string{"a", "b", "c@down"}, "c@down", core.FaultUnavailable},
 		"no UTF-8":     {[]string{"a", "b\xff", "c"}, "b\xff@in", core.FaultInvalid},
 		"the first":    {[]string{"a@down", "b@nowhere"}, "a@down", core.FaultUnavailable},
 	}
@@ -137,6 +137,7 @@ func TestSendNothingWhereOneCannotLeave(t *testing.T) {
 				}, observe)
 				down := outbox.New(outbox.Options{Endpoint: "down"})
 				defer down.Close()
+				down.Lose(false)
 				b.boxes["down"] = down
 				synctest.Wait()
 				b.p.deliver(message(huge))

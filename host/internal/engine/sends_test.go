@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/outbox"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // sending publishes each message and acks with it; a failure is a retry.
@@ -120,26 +121,52 @@ func TestSendInOrderAndPipelined(t *testing.T) {
 	})
 }
 
-// A publish to an endpoint that is down fails at once; its retry waits.
-func TestSendWhileDown(t *testing.T) {
+// Nothing redelivers its message, so shutdown waits for the endpoint until the publish timeout.
+func TestSendFromASourceWithoutAcksWaitsAtShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
-		b := newFixture(t, kindA, sending(&failures), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
+		b := newFixture(t, kindU, sending(&failures))
+		b.box.Detach(nil)
+		b.p.deliver(message("x"))
+		time.Sleep(10*outbox.DefaultTimeout + time.Second)
+		b.consumer.StopIntake()
+		synctest.Wait()
+		if c := b.consumer.Counters(); c.InWork != 1 {
+			t.Errorf("got %+v, want it to wait", c)
+		}
+		time.Sleep(outbox.DefaultTimeout)
+		synctest.Wait()
+		if len(failures) != 1 {
+			t.Errorf("failures %v, want one", failures)
+		}
+	})
+}
+
+func TestSendStopsWaitingWhenTheBrokerTakesItsMessageBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var failures []error
+		b := newFixture(t, kindA, sending(&failures))
 		b.box.Detach(nil)
 		b.p.deliver(message("x"))
 		synctest.Wait()
-		var f *core.Fault
-		if len(failures) != 1 || !errors.As(failures[0], &f) || f.Code != core.FaultUnavailable {
-			t.Errorf("failures %v", failures)
-		}
-		if len(b.texts()) != 0 {
-			t.Errorf("plans %v, want the copy to wait", b.texts())
-		}
-		time.Sleep(2 * outbox.DefaultTimeout)
+		b.p.void(&transportpb.Void{All: true, Returns: true})
 		synctest.Wait()
-		want := []string{"WARN(L-ERR); PUBLISH(own,1)=TRANSIENT; WARN(L-COPY); HOLD(1s); REQUEUE"}
-		if diff := cmp.Diff(want, b.texts()); diff != "" {
-			t.Error(diff)
+		if c := b.consumer.Counters(); c.Stale != 1 || b.box.Missing() != 0 {
+			t.Errorf("got %+v and %d waiting publishes, want a stale delivery and none", c, b.box.Missing())
+		}
+	})
+}
+
+// A fan-out without peers reports that it is disconnected, and confirms all the same.
+func TestSendReachesADisconnectedPluginThatTakesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var failures []error
+		b := newFixture(t, kindA, sending(&failures))
+		b.box.SetConnected(false)
+		b.p.deliver(message("1"), message("2"), message("3"))
+		synctest.Wait()
+		if c := b.consumer.Counters(); c.Acked != 3 {
+			t.Errorf("got %+v, want 3 acks", c)
 		}
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
@@ -112,13 +114,13 @@ func (c *conn) written(batch []*Publish, answers []answer) []answer {
 		case p.stage != stageSending:
 		case c.state == connDetached:
 			delete(c.sent, p.Out.ID)
-			answers = append(answers, b.complete(p, lostReceipt(ErrDown)))
+			answers = b.answer(answers, p, lostReceipt(ErrDown))
 		default:
 			p.stage = stageSent
 		}
 	}
 	for _, a := range c.early {
-		answers = append(answers, b.complete(a.p, a.r))
+		answers = b.answer(answers, a.p, a.r)
 	}
 	clear(c.early)
 	c.early = c.early[:0]
@@ -161,7 +163,7 @@ func (c *conn) match(receipts []frame.Receipt, answers []answer) ([]answer, erro
 			p.stage = stageEarly
 			c.early = append(c.early, answer{p, r})
 		} else {
-			answers = append(answers, b.complete(p, r))
+			answers = b.answer(answers, p, r)
 		}
 	}
 	b.admit()
@@ -193,10 +195,12 @@ func (c *conn) detach(cause error) {
 	c.state, b.conn = connDetached, nil
 	b.mu.After(c.cancel)
 	monitor.Signal(c.wake)
-	for id, p := range c.sent {
-		if p.stage != stageSending { // otherwise the writer answers it
+	for _, id := range slices.Sorted(maps.Keys(c.sent)) {
+		if p := c.sent[id]; p.stage != stageSending { // otherwise the writer answers it
 			delete(c.sent, id)
-			b.fail(p, lostReceipt(cause))
+			if r := lostReceipt(cause); !b.park(p, r) {
+				b.fail(p, r)
+			}
 		}
 	}
 	for p := c.ready.last; p != nil; p = c.ready.last {
@@ -208,6 +212,7 @@ func (c *conn) detach(cause error) {
 			b.others.unshift(p)
 		}
 	}
+	b.parkQueued()
 	b.refuseAll(&b.others)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -55,6 +56,7 @@ type Outbox struct {
 	goroutines  sync.WaitGroup
 	downFault   *core.Fault
 	closedFault *core.Fault
+	retries     expected.Set
 
 	mu           monitor.Monitor
 	conn         *conn // nil while the endpoint is down
@@ -62,6 +64,8 @@ type Outbox struct {
 	copies       queue
 	others       queue
 	delayed      delayed
+	outage       outage
+	lastSeq      uint64
 	usedMessages int
 	usedBytes    int64
 	counts       Counts
@@ -97,7 +101,11 @@ func (b *Outbox) Send(p *Publish) bool {
 		b.mu.Unlock()
 		return true
 	}
-	if fault == nil && (b.closed || p.Kind != KindCopy) {
+	switch {
+	case fault != nil:
+	case p.Waits:
+		fault = b.ended()
+	case b.closed || p.Kind != KindCopy:
 		fault = b.unavailable()
 	}
 	if fault != nil {
@@ -108,13 +116,16 @@ func (b *Outbox) Send(p *Publish) bool {
 		return false
 	}
 	b.counts.Missing++
-	p.stage = stageQueued
+	b.lastSeq++
+	p.stage, p.seq = stageQueued, b.lastSeq
 	switch {
 	case diverted:
 		b.delayed.queued.push(p)
 		b.admitDelayed()
 	case p.Kind == KindCopy:
 		b.copies.push(p)
+	case p.Waits && b.interrupted():
+		b.outage.parked.push(p)
 	default:
 		b.others.push(p)
 	}
@@ -134,7 +145,7 @@ func (b *Outbox) Cancel(p *Publish) bool {
 		b.remove(p)
 		b.admit()
 	default:
-		p.abandoned = true
+		p.abandoned, p.Waits = true, false
 		return false
 	}
 	return true
@@ -154,17 +165,23 @@ func (b *Outbox) AwaitWritten(p *Publish) {
 	<-written
 }
 
-// Unavailable returns why Send would now refuse anything but a copy, or nil.
+// Unavailable returns why Send would refuse even a publish that waits, or nil.
 func (b *Outbox) Unavailable() *core.Fault {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.unavailable()
+	return b.ended()
 }
 
 // Down reports whether r is a refusal because the endpoint was down or closed.
 func (b *Outbox) Down(r frame.Receipt) bool {
 	return r.Fault == b.downFault || r.Fault == b.closedFault
 }
+
+// Closed reports whether r is a refusal because the host is shutting down.
+func (b *Outbox) Closed(r frame.Receipt) bool { return r.Fault == b.closedFault }
+
+// Retries returns the retry copies that were published, for subscriptions to check off.
+func (b *Outbox) Retries() *expected.Set { return &b.retries }
 
 // Counts returns the publish counters.
 func (b *Outbox) Counts() Counts {
@@ -216,13 +233,14 @@ func (b *Outbox) Attach(s link.PublishStream, generation uint64, cancel context.
 		b: b, stream: s, generation: generation, cancel: cancel,
 		wake: make(chan struct{}, 1), ended: make(chan struct{}), sent: make(map[uint64]*Publish),
 	}
+	b.endOutage()
 	b.goroutines.Go(b.conn.write)
 	b.goroutines.Go(b.conn.read)
 	b.admit()
 }
 
-// Detach drops the stream. Sent publishes get an unknown receipt, unsent copies wait
-// for the next stream, and other unsent publishes are refused.
+// Detach drops the stream. Unsent copies and publishes with Waits set wait for the next one.
+// Of the others, sent ones get an unknown receipt and unsent ones are refused.
 func (b *Outbox) Detach(cause error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -261,6 +279,10 @@ func (b *Outbox) Close() {
 		b.conn.detach(ErrDown)
 	}
 	b.refuseAll(&b.copies)
+	b.refuseAll(&b.outage.parked)
+	if b.outage.lag != nil {
+		b.outage.lag.Stop()
+	}
 	b.closeDelayed()
 	b.mu.Unlock()
 	b.goroutines.Wait()
@@ -279,21 +301,28 @@ func (b *Outbox) deliver(answers ...answer) {
 
 // The remaining methods need the lock.
 
-func (b *Outbox) unavailable() *core.Fault {
-	switch {
-	case b.closed, b.conn != nil && b.conn.state == connClosing:
+// ended returns why the endpoint will never publish again, or nil.
+func (b *Outbox) ended() *core.Fault {
+	if b.closed || b.conn != nil && b.conn.state == connClosing {
 		return b.closedFault
-	case b.conn == nil:
-		return b.downFault
-	default:
-		return nil
 	}
+	return b.outage.lost
+}
+
+func (b *Outbox) unavailable() *core.Fault {
+	if f := b.ended(); f != nil || b.conn != nil {
+		return f
+	}
+	return b.downFault
 }
 
 // admit passes queued publishes to the writer while the window has room.
 func (b *Outbox) admit() {
 	if b.conn != nil {
 		b.admitFrom(&b.copies, b.o.Messages, b.o.Bytes)
+		if b.outage.parked.first != nil {
+			b.unpark()
+		}
 		b.admitFrom(&b.others, b.o.Messages-b.o.Messages/4, b.o.Bytes-b.o.Bytes/4)
 	}
 }
@@ -342,6 +371,14 @@ func (b *Outbox) complete(p *Publish, r frame.Receipt) answer {
 	b.remove(p)
 	b.counts.add(r.Status)
 	return answer{p, r}
+}
+
+// answer appends the receipt of a sent publish, unless that waits to be sent again.
+func (b *Outbox) answer(answers []answer, p *Publish, r frame.Receipt) []answer {
+	if b.park(p, r) {
+		return answers
+	}
+	return append(answers, b.complete(p, r))
 }
 
 func (b *Outbox) fail(p *Publish, r frame.Receipt) {

@@ -18,10 +18,15 @@ type Publish struct {
 	More     bool // others are about to follow, so it may wait briefly to share their frame
 	Receiver Receiver
 	Token    uint64 // passed to Receiver
+	// Waits makes it wait while the plugin is down or disconnected, instead of failing. With
+	// ResendUnknown it does so even if it may have been sent.
+	Waits, ResendUnknown bool
 
 	stage      stage
 	checked    bool
 	abandoned  bool // Cancel came too late
+	resends    uint8
+	seq        uint64 // orders the publishes that wait
 	size       int64
 	queuedAt   time.Duration // since the outbox was created; only set for Options.Answered
 	written    chan struct{} // closed when the writer is done with Out; nil unless awaited
@@ -67,6 +72,9 @@ func (p *Publish) Check() *core.Fault {
 	p.checked = f == nil
 	return f
 }
+
+// Resent reports whether an earlier try may have been sent. It is valid after the receipt or Cancel.
+func (p *Publish) Resent() bool { return p.resends > 0 }
 
 // Counts tallies publishes by receipt. Cancelled publishes are not counted.
 type Counts struct {

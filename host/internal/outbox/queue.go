@@ -25,6 +25,24 @@ func (q *queue) unshift(p *Publish) {
 	q.first = p
 }
 
+// insert adds p to a queue that is in the order of Send.
+func (q *queue) insert(p *Publish) {
+	if q.first != nil && p.seq < q.first.seq {
+		q.unshift(p)
+		return
+	}
+	prev := q.last
+	for prev != nil && p.seq < prev.seq {
+		prev = prev.prev
+	}
+	if prev == q.last {
+		q.push(p)
+		return
+	}
+	p.list, p.prev, p.next = q, prev, prev.next
+	p.prev.next, p.next.prev = p, p
+}
+
 func (q *queue) remove(p *Publish) {
 	if p.prev == nil {
 		q.first = p.next

@@ -7,9 +7,11 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // Delays between the tries of a Task. Jitter spreads copies that failed together.
@@ -56,6 +58,7 @@ type Task struct {
 	current   *Publish
 	interrupt core.Result // ResultDone if not interrupted
 	outcome   Outcome
+	expected  bool // it is in Outbox.Retries
 }
 
 // Outcome is how a Task ended.
@@ -125,6 +128,10 @@ func (t *Task) try() {
 	if t.Outbox == nil {
 		t.onReceipt(frame.Receipt{Status: frame.ReceiptRefused, Fault: NotConfigured(t.Endpoint)})
 		return
+	}
+	if m := &t.Message; t.tries == 1 && m.Purpose == uint8(transportpb.Purpose_PURPOSE_RETRY) && m.DeliverAfter == 0 {
+		t.expected = true // before it is sent, because the delivery can precede the receipt
+		t.Outbox.retries.Add(expected.KeyOf(m.Message.Payload), time.Now())
 	}
 	due := t.Deadline
 	if least := time.Now().Add(minReceiptWait); !t.ResendUnknown && due.Before(least) {
@@ -223,6 +230,9 @@ func (t *Task) enter(state taskState, until time.Time) {
 func (t *Task) finish(r core.Result) {
 	t.enter(taskDone, time.Time{})
 	t.outcome.Result = r
+	if sent := r == core.ResultDone && !t.outcome.Unrouted || r == core.ResultUnknown; t.expected && !sent {
+		t.Outbox.retries.Remove(expected.KeyOf(t.Message.Message.Payload))
+	}
 	t.mu.After(func() { t.Done(t.outcome) })
 }
 

@@ -58,7 +58,8 @@ type HandlerResult struct {
 	Stack   string // of a panic
 	Thrown  string // the panic value, if Err does not describe it
 	// Publishes must be confirmed before Outcome applies. If one cannot be sent at all,
-	// none is. They are queued in order before the worker's next delivery, and tried once.
+	// none is. They are queued in order before the worker's next delivery. They wait
+	// for a plugin that is down or disconnected, and are otherwise tried once.
 	Publishes []Publish
 	// Failed returns the result that applies when a publish is not confirmed. err is a
 	// *PublishError. If Failed is nil the delivery is retried.
@@ -68,6 +69,9 @@ type HandlerResult struct {
 	// Snooze runs the handler again after Outcome.After without counting an attempt.
 	// Outcome applies if the snooze limits or the lease do not allow that.
 	Snooze bool
+	// SnoozeFor, if set, replaces Outcome.After as the length of the snooze. Shutdown does not
+	// wait for further snoozes of this kind.
+	SnoozeFor time.Duration
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool
 }

@@ -15,6 +15,8 @@ import (
 
 // sends are the publishes that a handler's result depends on. They are not pooled,
 // because a receipt can arrive after the settlement has moved on.
+//
+// They wait out a restart or reconnect of their endpoint, which is no fault of the message.
 type sends struct {
 	s     *Settlement
 	token uint64 // of the settlement's wait
@@ -50,6 +52,8 @@ func sendAll(s *Settlement) {
 	if s.wait.sends = d; !ok {
 		s.endWait()
 	}
+	returns := s.item.Returns()
+	release := s.leaving() && (returns || s.decision.Journal)
 	e.Lock.Unlock()
 	if !ok {
 		d.complete()
@@ -59,12 +63,74 @@ func sendAll(s *Settlement) {
 		d.all[i].More = more
 		d.all[i].box.Send(&d.all[i].Publish)
 	}
+	if release {
+		d.stopWaiting(returns)
+	}
+}
+
+// leaving reports whether the host is shutting down, or the broker has taken the message back.
+func (s *Settlement) leaving() bool {
+	return s.e.Phase() >= Draining || s.item.Void() == core.VoidReturns
+}
+
+// assumesSent reports whether an inconclusive receipt counts as sent. It does on a source
+// without acks, unless a journal makes the retry dependable.
+func (s *Settlement) assumesSent() bool {
+	return s.decision.Source.Ack == core.AckNone && !s.e.o.Retries.Offloads()
+}
+
+// release stops the wait for an endpoint when the delivery is leaving. A message that neither
+// the broker nor a journal would keep waits on until the publish timeout. The lock is held.
+func (d *sends) release() {
+	if returns := d.s.item.Returns(); returns || d.s.decision.Journal {
+		d.s.e.Lock.After(func() { d.stopWaiting(returns) })
+	}
+}
+
+// stopWaiting fails the publishes that wait for their endpoint. If the message returns, that
+// includes those that a disconnected plugin holds.
+func (d *sends) stopWaiting(returns bool) {
+	stuck := false
+	for i := range d.all {
+		stuck = d.all[i].box.StopWaiting(&d.all[i].Publish) || stuck
+	}
+	if stuck && returns && d.s.claim(d.token) {
+		d.s.item.PinFrame() // sendAll may still be queueing
+		d.timeOut()
+	}
+}
+
+// onAlarm ends the wait, unless an outage has taken up some of the publish timeout. The lock is
+// held.
+func (d *sends) onAlarm() {
+	s := d.s
+	if due := d.lastOutage().Add(s.e.o.PublishTimeout); !s.leaving() && time.Now().Before(due) {
+		s.wait.due = due
+		s.e.Clock.Set(&s.wait.alarm, due)
+		return
+	}
+	s.e.Lock.After(d.timeOut)
+	s.endWait()
+}
+
+// lastOutage returns when one of the endpoints was last down or disconnected.
+func (d *sends) lastOutage() (last time.Time) {
+	for i := range d.all {
+		switch now, ended := d.all[i].box.Outage(); {
+		case now:
+			return time.Now()
+		case ended.After(last):
+			last = ended
+		}
+	}
+	return last
 }
 
 // prepare fills in publish i and reports whether it can be sent.
 func (d *sends) prepare(i int, p *Publish) bool {
 	one := &d.all[i]
 	one.Kind, one.Receiver, one.Token = outbox.KindHandler, d, uint64(i)
+	one.Waits, one.ResendUnknown = true, !d.s.assumesSent()
 	one.Out = frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter}
 	one.Out.Message.Name, one.Caps = p.To.Name, p.Caps
 	if p.WithCarry {
@@ -120,14 +186,16 @@ func (d *sends) cancel() {
 	}
 }
 
-// complete executes the handler's result, or its replacement if a publish failed. On a
-// source without acks an inconclusive receipt counts as sent, unless a journal makes the
-// retry dependable.
+// complete executes the handler's result, or its replacement if a publish failed.
 func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	var failure *PublishError
+	yields := false
 	for i := range d.all {
 		one, p := &d.all[i], &r.result.Publishes[i]
+		if one.Resent() { // a lost in-process transport may still be reading
+			s.item.PinFrame()
+		}
 		if !one.answered || one.receipt.Status == frame.ReceiptConfirmed {
 			continue
 		}
@@ -135,15 +203,16 @@ func (d *sends) complete() {
 		if maybeSent && one.receipt.ID == 0 { // not the plugin's own receipt, so it may still be reading
 			s.item.PinFrame()
 		}
-		if maybeSent && s.decision.Source.Ack == core.AckNone && !s.e.o.Retries.Offloads() {
+		if maybeSent && s.assumesSent() {
 			s.e.log.unconfirmed.Warn("publish was neither confirmed nor refused; counted as sent",
 				"generation", r.generation, "delivery", r.id, "attempt", s.Delivery.Number,
 				"destination", p.To.String(), "error", errtext.Fault(one.receipt.Fault))
 		} else if failure == nil {
 			failure = &PublishError{
-				To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: maybeSent,
+				To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: maybeSent || one.Resent(),
 				Fault: one.receipt.Fault, Down: one.box != nil && one.box.Down(one.receipt),
 			}
+			yields = s.item.Void() == core.VoidLive && s.item.Returns() && one.cutShort(s.e.Phase())
 		}
 	}
 	switch {
@@ -159,5 +228,22 @@ func (d *sends) complete() {
 	default:
 		r.result = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: failure}
 	}
-	s.execute()
+	if !yields {
+		s.execute()
+		return
+	}
+	s.e.Lock.Lock()
+	s.e.Dispatcher.Halt() // or the next message of its key could overtake it
+	s.e.Lock.Unlock()
+	s.Yield(&r.result)
+}
+
+// cutShort reports whether the publish failed because shutdown left no time to wait for its
+// endpoint.
+func (one *send) cutShort(phase Phase) bool {
+	if one.box == nil {
+		return false
+	}
+	outage, _ := one.box.Outage()
+	return one.box.Closed(one.receipt) || phase >= Draining && (outage || one.box.Down(one.receipt))
 }

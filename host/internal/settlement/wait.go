@@ -66,8 +66,7 @@ func (s *Settlement) onAlarm() {
 	switch w := &s.wait; {
 	case w.due.IsZero() || time.Now().Before(w.due): // it fired for an earlier wait
 	case w.kind == waitSends:
-		s.e.Lock.After(w.sends.timeOut)
-		s.endWait()
+		w.sends.onAlarm()
 	default:
 		s.interrupt(core.ResultDone)
 	}
@@ -85,6 +84,8 @@ func (s *Settlement) Voided() {
 		s.interrupt(core.ResultStaleReturns)
 	case waitJournal:
 		s.run.copy.Withdraw()
+	case waitSends:
+		s.wait.sends.release()
 	}
 }
 
@@ -117,6 +118,8 @@ func (s *Settlement) AssumeSettled() bool {
 // anyway, endless tries, and a copy that only this process would read.
 func (s *Settlement) drain() {
 	switch s.wait.kind {
+	case waitSends:
+		s.wait.sends.release()
 	case waitHold:
 		switch held := s.run.copy; {
 		case s.item != nil && s.item.Returns(), held != nil && held.Loopback() && !s.decision.Journal:

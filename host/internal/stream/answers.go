@@ -15,7 +15,7 @@ import (
 type answers struct {
 	awaited map[uint64]*Item
 	stray   map[uint64]int // unanswered lease extensions of recycled items
-	fences  []chan struct{}
+	fences  []func()
 }
 
 func (a *answers) len() uint64 { return uint64(len(a.awaited) + len(a.stray)) }
@@ -37,10 +37,12 @@ func (c *conn) onAnswers(results []frame.SettleResult) error {
 		case n > c.lastID+1 || r.First > c.lastID+1-n:
 			return c.violation("answered verdicts for deliveries %d to %d of %d", r.First, r.First+n-1, c.lastID)
 		case r.First > 0:
+			c.requeues.accepted(r.First, n)
 			c.countUnasked(r, n-c.answerRun(r, n))
 		case len(c.answers.fences) > 0:
-			close(c.answers.fences[0])
+			passed := c.answers.fences[0]
 			c.answers.fences = c.answers.fences[1:]
+			passed()
 		}
 	}
 	return nil
@@ -85,6 +87,7 @@ func (c *conn) answer(id uint64, r *frame.SettleResult) (expected bool) {
 		}
 	default:
 		a.forget(i)
+		c.requeues.answered(id)
 		result := core.ResultDone
 		if r.Status != frame.SettleDone {
 			c.source.status.Failed++

@@ -20,12 +20,13 @@ type conn struct {
 	mu     *monitor.Monitor
 	sink   Sink
 
-	state   connState
-	lastID  uint64
-	window  window
-	out     requests
-	answers answers
-	seek    *seek // nil unless one is unanswered
+	state    connState
+	lastID   uint64
+	window   window
+	out      requests
+	answers  answers
+	requeues requeues
+	seek     *seek // nil unless one is unanswered
 
 	// Used by the reader alone.
 	preparing *frame.Deliveries
@@ -47,10 +48,11 @@ const (
 func newConn(s *Source, a Attachment, limit frame.Credit, sink Sink) *conn {
 	return &conn{
 		Attachment: a, source: s, mu: s.o.Lock, sink: sink,
-		window:  window{limit: limit, size: limit.Messages},
-		answers: answers{awaited: make(map[uint64]*Item), stray: make(map[uint64]int)},
-		wake:    make(chan struct{}, 1),
-		done:    make(chan struct{}),
+		window:   window{limit: limit, size: limit.Messages},
+		answers:  answers{awaited: make(map[uint64]*Item), stray: make(map[uint64]int)},
+		requeues: requeues{overflow: make(map[uint64]struct{})},
+		wake:     make(chan struct{}, 1),
+		done:     make(chan struct{}),
 	}
 }
 

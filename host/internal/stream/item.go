@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -32,6 +33,7 @@ type Item struct {
 	frame *frame.Deliveries // nil after DropFrame
 	index int               // in the frame
 	scope string
+	key   expected.Key  // recognizes the message after a requeue
 	void  atomic.Uint32 // a core.Void
 
 	awaited    bool // the answer to its verdict is outstanding
@@ -90,6 +92,9 @@ func (i *Item) Settle(v frame.VerdictRun) bool {
 			break
 		}
 		v.First, v.Count = i.ID, 1
+		if v.Kind == core.VerdictRequeue {
+			i.conn.requeued(i, &v)
+		}
 		i.conn.queueVerdict(v)
 		if c := i.Caps; v.Kind == core.VerdictRelease && c.Ack == core.AckSingle && c.Requeue == core.RequeueNone && c.Unsettled != core.UnsettledOnTimeout {
 			i.conn.source.status.Unacked++

@@ -64,6 +64,9 @@ func (c *conn) handle(r *frame.SubscribeResponse) error {
 	case r.Void != nil:
 		c.onVoid(r.Void)
 	case r.Sought != nil:
+		if r.Sought.GetNext() > 0 {
+			c.requeues.rewound()
+		}
 		return c.onSought(r.Sought)
 	case r.CaughtUp:
 		if c.source.status.Progress == Reading {
@@ -84,6 +87,7 @@ func (c *conn) onDeliveries(d *frame.Deliveries) (err error) {
 			break
 		}
 		items = append(items, c.admit(d, n, now))
+		c.arrived(items[n], &d.Items[n])
 	}
 	if n := len(items); n > 0 {
 		d.Retain(n)

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -51,7 +52,8 @@ type Attachment struct {
 	Cancel   context.CancelFunc // ends the stream
 	Profiles []core.Capabilities
 	Plugin   string
-	Number   uint64 // of the generation
+	Number   uint64        // of the generation
+	Copies   *expected.Set // the retry copies published to the endpoint; may be nil
 }
 
 // Sink takes the deliveries of one Attachment.
@@ -115,6 +117,8 @@ type Source struct {
 	injected int    // local items that are not recycled
 	free     []*Item
 	leases   leases
+
+	fullLogged time.Time // see DelaysFull
 }
 
 // NewSource returns a source with no stream attached.
@@ -205,10 +209,8 @@ func (s *Source) Fence(ctx context.Context) error {
 		s.o.Lock.Unlock()
 		return ErrDetached
 	}
-	// The plugin answers a verdict for delivery 0 behind all that it has sent.
 	passed := make(chan struct{})
-	c.answers.fences = append(c.answers.fences, passed)
-	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})
+	c.fence(func() { close(passed) })
 	s.o.Lock.Unlock()
 	select {
 	case <-passed:

@@ -71,9 +71,6 @@ func (q *requests) send(to link.SubscribeStream, credit frame.Credit) error {
 }
 
 func (c *conn) queueVerdict(r frame.VerdictRun) {
-	if r.Kind == core.VerdictRequeue {
-		c.source.expectMore()
-	}
 	routine := !r.WantResult && (r.Kind == core.VerdictAck || r.Kind == core.VerdictRelease)
 	if routine && c.out.verdicts < frame.MaxItems && c.backlogged(r.First) {
 		c.linger.Signal(c.wake)
@@ -83,11 +80,19 @@ func (c *conn) queueVerdict(r frame.VerdictRun) {
 	c.out.add(r)
 }
 
+// fence calls passed, with the lock held, once everything that the plugin has sent so far was
+// read. The plugin answers a verdict for delivery 0 behind all of that.
+func (c *conn) fence(passed func()) {
+	c.answers.fences = append(c.answers.fences, passed)
+	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})
+}
+
 // write sends requests when woken. Batches form while it lingers or a send blocks.
 func (c *conn) write() {
 	var q requests
 	for {
 		c.mu.Lock()
+		c.fenceRequeues()
 		q, c.out = c.out, requests{runs: q.runs[:0]}
 		q.stop = q.stop && !c.ended()
 		state, credit := c.state, c.window.credit()

@@ -195,6 +195,13 @@ func (c *Cursor) Place() Place {
 	return Place{Created: c.created, Offset: c.off}
 }
 
+// Resume makes a replay that has caught up read on to the new end of the file.
+func (c *Cursor) Resume() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.quiet = false
+}
+
 // Close ends a Next that is under way and all later calls with [ErrClosed].
 func (c *Cursor) Close() {
 	c.once.Do(func() { close(c.closed) })

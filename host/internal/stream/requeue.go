@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/expected"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// DelaysFull says that a plugin accepts no more delayed requeues, and so returns no credit.
+const DelaysFull = "the plugin's queue of delayed retries is full, so new messages wait until retries fall due; " +
+	"add a journal and set retry: local (LocalRetries in Go)"
+
+// redeliveryTimeout is how long after its delay a requeued message is still expected.
+const redeliveryTimeout = 5 * time.Second
+
+// requeues tracks the messages that were handed back on one stream.
+//
+// A plugin answers verdicts in order, except for delayed requeues that its queue has no room
+// for. So one that is unanswered when a later fence returns shows that the queue is full.
+type requeues struct {
+	expected expected.Set
+
+	// Unanswered delayed requeues, by delivery.
+	unfenced map[uint64]struct{}
+	fenced   map[uint64]struct{} // nil unless their fence is on its way
+	overflow map[uint64]struct{}
+}
+
+// RetriesDue returns when the requeued messages and the endpoint's copies should have arrived,
+// or zero if they all have.
+func (s *Source) RetriesDue() time.Time {
+	if s.conn == nil {
+		return time.Time{}
+	}
+	due := s.conn.requeues.expected.Due()
+	if copies := s.conn.Copies.Due(); copies.After(due) {
+		return copies
+	}
+	return due
+}
+
+// DelaysFull reports whether the plugin's queue of delayed requeues is full.
+func (s *Source) DelaysFull() bool { return s.conn != nil && len(s.conn.requeues.overflow) > 0 }
+
+// arrived notes a delivery that may be a retry.
+func (c *conn) arrived(i *Item, d *frame.Delivery) {
+	if i.Caps.Requeue != core.RequeueNone {
+		if len(d.Identity) > 0 {
+			i.key = expected.KeyOf(d.Identity)
+		} else {
+			i.key = expected.KeyOf(d.Message.Payload)
+		}
+		if set := &c.requeues.expected; !set.Empty() {
+			set.Remove(i.key)
+		}
+	}
+	if !c.Copies.Empty() && d.Message.Headers.Has(core.CountHeader) {
+		c.Copies.Remove(expected.KeyOf(d.Message.Payload))
+	}
+}
+
+// requeued notes the verdict that hands an item back.
+func (c *conn) requeued(i *Item, v *frame.VerdictRun) {
+	c.source.expectMore()
+	q := &c.requeues
+	q.expected.Add(i.key, time.Now().Add(v.Delay).Add(redeliveryTimeout))
+	if v.Delay > 0 && v.WantResult {
+		if q.unfenced == nil {
+			q.unfenced = make(map[uint64]struct{})
+		}
+		q.unfenced[i.ID] = struct{}{}
+	}
+}
+
+// fenceRequeues sends a fence after the latest delayed requeues, unless one is on its way.
+func (c *conn) fenceRequeues() {
+	if q := &c.requeues; len(q.unfenced) > 0 && q.fenced == nil && c.state == connOpen {
+		q.fenced, q.unfenced = q.unfenced, nil
+		c.fence(c.onRequeuesFenced)
+	}
+}
+
+// onRequeuesFenced ends the wait for the answers that the plugin has put off. It does hold those
+// messages, and the answers can take as long as a delay, which would block shutdown.
+func (c *conn) onRequeuesFenced() {
+	s, q := c.source, &c.requeues
+	ids := slices.Sorted(maps.Keys(q.fenced))
+	q.fenced = nil
+	c.fenceRequeues()
+	for _, id := range ids {
+		if c.answer(id, &frame.SettleResult{Status: frame.SettleDone}) {
+			q.overflow[id] = struct{}{}
+		}
+	}
+	if len(q.overflow) > 0 && time.Since(s.fullLogged) >= time.Minute {
+		s.fullLogged = time.Now()
+		c.mu.After(func() { lograte.Log(s.o.Log, slog.LevelWarn, core.LogFull, DelaysFull) })
+	}
+}
+
+// answered notes the final answer to a delivery's verdict.
+func (q *requeues) answered(id uint64) {
+	delete(q.unfenced, id)
+	delete(q.fenced, id)
+}
+
+// accepted notes that the plugin has answered n deliveries from first on.
+func (q *requeues) accepted(first, n uint64) {
+	if n == 1 {
+		delete(q.overflow, first)
+		return
+	}
+	maps.DeleteFunc(q.overflow, func(id uint64, _ struct{}) bool { return id-first < n })
+}
+
+// rewound forgets the messages that a seek has voided.
+func (q *requeues) rewound() {
+	q.expected = expected.Set{}
+	clear(q.overflow)
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package file_test
+
+import (
+	"context"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/file/settings"
+)
+
+// failing returns a service whose group fails more records than the plugin can delay.
+func failing(t *testing.T, rules []host.Rule, opts ...host.Option) (s *service, records uint64) {
+	const n = pluginapi.DefaultMaxHeld + 2000
+	path := newPath(t)
+	refill(t, path, n)
+	s = newService(t, settings.Settings{Path: path}, opts...)
+	host.Handle(s.read("orders", billing), func(context.Context, *host.Message[[]byte]) error {
+		return host.RetryAfter(time.Hour, nil)
+	}, rules...)
+	s.Start()
+	return s, n
+}
+
+func TestAFullDelayQueueIsReportedAndDoesNotBlockShutdown(t *testing.T) {
+	t.Parallel()
+	s, _ := failing(t, nil)
+	s.Eventually("health names the fix", func() bool {
+		h := s.Health()
+		return strings.Contains(h.Reason, "retry: local") && strings.Contains(h.Endpoints[0].Subscriptions[0].Reason, "LocalRetries")
+	})
+	s.Stop()
+	if got := s.Log.Lines("WARN", "L-FULL", "retry: local"); len(got) == 0 {
+		t.Errorf("no warning names the fix:\n%s", s.Log)
+	}
+	if c := s.Health().Endpoints[0].Subscriptions[0].Counters; c.Acked+c.Dropped > 0 {
+		t.Errorf("got %+v, want nothing acked", c)
+	}
+}
+
+func TestLocalRetriesInAJournalAreNotLimitedByTheDelayQueue(t *testing.T) {
+	t.Parallel()
+	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = j.Close() })
+	s, records := failing(t, []host.Rule{host.LocalRetries()}, host.WithJournal(j))
+	s.Eventually("every record waits in the journal", func() bool {
+		h := s.Health()
+		return h.Endpoints[0].Subscriptions[0].Counters.Retried == records && uint64(h.Waiting) == records
+	})
+	if reason := s.Health().Reason; reason != "" {
+		t.Errorf("health reports %q", reason)
+	}
+	s.Stop()
+}
+
+func TestAReplayingGroupFinishesTheRetriesOfAnotherSubscription(t *testing.T) {
+	t.Parallel()
+	s := newService(t, settings.Settings{})
+	input := s.Endpoint("input", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: written(t, "k 1", "k 2")})
+	s.Handle(input.Subscription("k", host.Options(settings.Subscription{Replay: true})), servicetest.Always(host.Retry(nil)),
+		host.MaxAttempts(3), host.Backoff(host.Constant(100*time.Millisecond)), host.RetryTo(s.in.To("again")))
+	s.Handle(s.read("again", settings.Subscription{Group: "g", Replay: true}), servicetest.Always(nil))
+	s.Launch()
+	s.Ended()
+	servicetest.Expect(t, "runs", sorted(s.Runs()), "again 2 1", "again 2 2", "k 1 1", "k 1 2")
+}
+
+func TestKillingTheOutputPluginCostsNoAttempt(t *testing.T) {
+	t.Parallel()
+	const records = 5000
+	path, output := newPath(t), newPath(t)
+	refill(t, path, records)
+	s := newService(t, settings.Settings{Path: path})
+	out := s.Endpoint("out", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: output})
+	host.Handle(s.read("orders", settings.Subscription{Group: "g", Replay: true}), func(_ context.Context, m *host.Message[[]byte]) error {
+		if string(m.Value) == "2500" && m.Attempt() == 1 {
+			kill(t, s, "out")
+		}
+		return nil
+	}, host.MaxAttempts(1), host.Forward(out.To("copies")))
+	s.Launch()
+	s.Ended()
+	seen := map[string]bool{}
+	for _, r := range contents(t, output) {
+		seen[r] = true
+	}
+	if h := s.Health(); len(seen) != records || h.Endpoints[1].Restarts == 0 {
+		t.Errorf("forwarded %d of %d records across %d restarts", len(seen), records, h.Endpoints[1].Restarts)
+	}
+}
+
+// kill kills the plugin of an endpoint.
+func kill(t *testing.T, s *service, endpoint string) {
+	_, rest, _ := strings.Cut(s.Log.Lines("endpoint is up", "endpoint="+endpoint)[0], "pid=")
+	pid, err := strconv.Atoi(strings.Fields(rest)[0])
+	if err == nil {
+		err = syscall.Kill(pid, syscall.SIGKILL)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
