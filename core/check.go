@@ -261,7 +261,7 @@ func (k *checker) retries(s *Capabilities) {
 	switch {
 	case k.p.Empty():
 		k.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages",
-			"set MaxAttempts, DeadLetterTo or Backoff")
+			"set LocalRetries, MaxAttempts, DeadLetterTo or Backoff")
 	case s.Counts == CountNative && k.p.MaxAttempts != 1 && (k.p.capped() || !k.p.DeadLetter):
 		k.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
 			"set DeadLetterTo, and remove MaxAttempts or set it to 1")

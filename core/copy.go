@@ -169,6 +169,10 @@ func (d *draft) rescue(t Target, held time.Duration) uint8 {
 		d.log(LevelWarn, LogCopy)
 	}
 	switch {
+	case d.policy.Local && d.c.Retry.Local && (s.MaxHold == 0 || s.Extend):
+		// Back at the source, it would lose its attempts and its place among its key's messages.
+		d.add(d.step(ActKeep, t, 0))
+		d.end()
 	case s.Requeue == RequeueDelayed:
 		d.requeue(d.longestDelay(), true, LogNack)
 	case s.Requeue == RequeueNow:

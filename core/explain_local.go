@@ -5,7 +5,7 @@ package core
 // localMechanism returns Overview.Retries for local retries.
 func (x *explainer) localMechanism() string {
 	text := "local, because the subscription has no address for copies"
-	if x.p.Local {
+	if x.p.Local && (x.s.Address != "" || x.s.Requeue != RequeueNone) {
 		text = "local, as configured"
 	}
 	text += "; nothing is published, and the host counts attempts"

@@ -69,6 +69,18 @@ func (j *markedJournal) crashOn(r *localRig) host.Handler[[]byte] {
 	}
 }
 
+// restartUntilStable runs hosts until one survives, and returns how many crashed.
+func (j *markedJournal) restartUntilStable(r *localRig, declare func()) (crashes int) {
+	for ; crashes < 10; crashes++ {
+		declare()
+		r.run(r.t)
+		if r.after(10 * time.Minute); !j.setCrashed(false) {
+			break
+		}
+	}
+	return crashes
+}
+
 func TestOnlyTheMessageThatCrashesTheHostIsDeadLettered(t *testing.T) {
 	for name, declare := range map[string]func(*localRig, host.Handler[[]byte]){
 		"workers": func(r *localRig, h host.Handler[[]byte]) {
@@ -89,14 +101,9 @@ func TestOnlyTheMessageThatCrashesTheHostIsDeadLettered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newLocalRig(t, acksOnly(), true)
-				j, crashes := withMarks(r), -1
+				j := withMarks(r)
 				r.send("a", "boom", "c", "d", "e")
-				for crashed := true; crashed && crashes < 10; crashed = j.setCrashed(false) {
-					crashes++
-					declare(r, j.crashOn(r))
-					r.run(t)
-					r.after(time.Minute)
-				}
+				crashes := j.restartUntilStable(r, func() { declare(r, j.crashOn(r)) })
 				// No dead letter is configured, so the store takes it.
 				r.expect("4 5 [boom] 1", crashes, r.acked(), r.deadLetters(), len(r.log.lines("ERROR", "L-CRASH")))
 				stopAtOnce(t, r.service)
@@ -106,16 +113,52 @@ func TestOnlyTheMessageThatCrashesTheHostIsDeadLettered(t *testing.T) {
 	}
 }
 
-func TestSuspectsRunAloneForABoundedTime(t *testing.T) {
+func TestCrashingMessageThatReturnsLateIsStillFound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.CountingQueue(), true)
+		j := withMarks(r)
+		r.send("boom")
+		crashes := j.restartUntilStable(r, func() {
+			r.broker.Delay("orders", 30*time.Second, 1)
+			r.send("ok")
+			host.Handle(r.declare(), j.crashOn(r), host.Workers(4), host.MaxAttempts(1))
+		})
+		r.expect("4 [boom]", crashes, r.deadLetters())
+	})
+}
+
+func TestSlowNeighbourOfACrashingMessageIsSpared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLocalRig(t, acksOnly(), true)
 		j := withMarks(r)
-		j.marks["running"] = 1
-		r.send(slices.Repeat([]string{"a"}, 100)...)
-		r.start(j.crashOn(r), host.Workers(4), host.MaxAttempts(1))
-		r.expect("[a#1@0s a#1@1s a#1@2s]", r.after(2500*time.Millisecond))
-		r.after(20 * time.Second)
-		r.expect("4", len(r.after(time.Second)))
+		r.send("boom", "slow")
+		j.restartUntilStable(r, func() {
+			r.broker.Delay("orders", 30*time.Second, 1)
+			host.Handle(r.declare(), func(ctx context.Context, m *rawMessage) error {
+				if string(m.Value) == "boom" {
+					return j.crashOn(r)(ctx, m)
+				}
+				select {
+				case <-ctx.Done():
+				case <-time.After(45 * time.Second):
+				}
+				return ctx.Err()
+			}, host.Workers(4), host.MaxAttempts(3))
+		})
+		r.expect("[boom] 2", r.deadLetters(), r.acked())
+	})
+}
+
+func TestOneCrashDelaysSlowHandlersForABoundedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		withMarks(r).marks["running"] = 1
+		r.send(slices.Repeat([]string{"a"}, 5)...)
+		r.start(func(context.Context, *rawMessage) error {
+			time.Sleep(time.Minute)
+			return nil
+		}, host.Workers(4), host.MaxAttempts(1))
+		r.expect("[a#1@0s a#1@10s a#1@10s a#1@10s a#1@1m0s]", r.after(3*time.Minute))
 	})
 }
 
@@ -137,12 +180,30 @@ func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
 		r.start(func(_ context.Context, m *rawMessage) error {
 			if string(m.Value) == "slow" {
 				time.Sleep(time.Minute)
+			} else if m.Snoozes() == 0 {
+				return host.Snooze(time.Second, nil)
 			}
 			return nil
 		}, host.MaxAttempts(1), host.StoreDeadLetters())
 		r.send("slow", "prefetched")
 		r.broker.TakeBack("orders")
-		r.expect("[slow#1@0s prefetched#1@1m0s]", r.after(time.Hour))
+		r.expect("[slow#1@0s prefetched#1@1m0s prefetched#1@1m1s]", r.after(time.Hour))
 		r.expect("[slow]", r.deadLetters())
+	})
+}
+
+func TestRedeliveriesUseNoAttemptsOfAStoredLocalRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Group(), true)
+		r.start(func(ctx context.Context, m *rawMessage) error {
+			time.Sleep(time.Second)
+			return failsAsNamed(ctx, m)
+		}, host.LocalRetries(), host.MaxAttempts(2), host.StoreDeadLetters())
+		r.send("a!1")
+		for range 3 {
+			r.broker.TakeBack("orders")
+			r.after(time.Second)
+		}
+		r.expect("[a!1#2@4s] []", r.after(time.Minute), r.deadLetters())
 	})
 }

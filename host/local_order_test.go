@@ -152,8 +152,8 @@ func TestKeepOrderIsRefusedWithBatches(t *testing.T) {
 	}
 }
 
-// Messages fail and snooze at random, while the plugin crashes and the host restarts. A message
-// may finish twice, but never for the first time before an earlier one of its key.
+// Messages fail and snooze at random, while the broker takes them back, the plugin crashes and the
+// host restarts. A message may finish twice, but never for the first time before an earlier one of its key.
 func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 	const keys, perKey = 4, 150
 	for seed := range uint64(4) {
@@ -191,7 +191,9 @@ func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 						r.send(fmt.Sprintf("%c%d", 'a'+key, n))
 					}
 					time.Sleep(time.Duration(draw(20)) * time.Millisecond)
-					if n%50 == 20 {
+					if n%50 == 10 {
+						r.broker.TakeBack("orders")
+					} else if n%50 == 20 {
 						r.broker.Crash(t, "in")
 					} else if n%50 == 45 {
 						r.shutDown(t)
@@ -203,4 +205,51 @@ func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestVoidedFailFastDoesNotStopTheSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, calls := newLocalRig(t, acksOnly(), false), 0
+		r.start(func(context.Context, *rawMessage) error {
+			if calls++; calls > 1 {
+				return nil
+			}
+			time.Sleep(time.Second)
+			return errBroken
+		}, host.ByKey(), host.KeepOrder(), host.OnError(host.Is(errBroken), host.FailFast))
+		r.send("a1")
+		r.broker.TakeBack("orders")
+		r.expect("[a1#1@0s a1#1@1s]", r.after(time.Minute))
+	})
+}
+
+func TestRedeliveredKeyEndsOnItsLastMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Log(), true)
+		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), every(time.Minute))
+		r.send("a1", "a2!1", "a3")
+		r.expect("<nil>", r.sub.Seek(t.Context(), host.Earliest()))
+		runs := r.after(3 * time.Minute)
+		r.expect("a3#1@2m0s", runs[len(runs)-1])
+	})
+}
+
+func TestDeadLetterThatCannotBePublishedKeepsItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Queue(), false)
+		r.broker.FailPublishes("dead", hosttest.Refused, 1)
+		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), host.DeadLetterTo(dest("in", "dead")))
+		r.send("a1!1", "a2")
+		r.expect(`2 ["a1!1"]`, len(r.after(time.Minute)), r.broker.Published("dead"))
+	})
+}
+
+func TestHeldMessagesAreCountedOnceForEachAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), every(time.Second))
+		r.send(slices.Repeat([]string{"a!1", "a", "a", "a"}, 10)...)
+		runs, c := r.after(time.Minute), r.health().Counters
+		r.expect("50 89 40 0 0", len(runs), c.Received, c.Acked, c.Released, c.InWork) // 39 were also received and held
+	})
 }

@@ -311,15 +311,16 @@ func TestRetryRouteFollowsRulesAndCapabilities(t *testing.T) {
 		want    string // in the explanation or the refusal
 	}{
 		"no address, journal":       {noAddress, true, false, []host.Rule{limit}, "local, because"},
+		"no address, no policy":     {noAddress, true, false, nil, "local, because"},
 		"no address, no journal":    {noAddress, false, false, []host.Rule{limit}, "LocalRetries or a journal, or set RetryTo"},
 		"no address, reply handler": {noAddress, true, true, []host.Rule{limit}, "no destination for copies"},
-		"reply handler that asks":   {noAddress, true, true, []host.Rule{limit, host.LocalRetries()}, "local, as configured"},
+		"reply handler that asks":   {noAddress, true, true, []host.Rule{limit, host.LocalRetries()}, "local, "},
 		"own address":               {acksOnly(), true, false, []host.Rule{limit}, "republished copies"},
 		"RetryTo":                   {noAddress, true, false, []host.Rule{limit, host.RetryTo(dest("in", "again"))}, "republished copies"},
 		"source that requeues":      {hosttest.CountingTopic(), true, false, []host.Rule{limit}, "native nacks"},
 		"both routes":               {noAddress, true, false, []host.Rule{host.LocalRetries(), host.RetryTo(dest("in", "x"))}, "contradicts RetryTo"},
 		"backoff at ack timeout":    {hosttest.Lease(), false, false, []host.Rule{host.LocalRetries(), every(30 * time.Second)}, "reaches the ack timeout"},
-		"the same with a journal":   {hosttest.Lease(), true, false, []host.Rule{host.LocalRetries(), every(30 * time.Second)}, "local, as configured"},
+		"the same with a journal":   {hosttest.Lease(), true, false, []host.Rule{host.LocalRetries(), every(30 * time.Second)}, "local, "},
 		"order without a key":       {noAddress, true, false, []host.Rule{host.KeepOrder()}, "needs a key"},
 		"hold without a store":      {noAddress, true, false, []host.Rule{host.ByKey(), host.KeepOrder(host.HoldOnDeadLetter())}, "add StoreDeadLetters"},
 	} {
@@ -348,5 +349,32 @@ func TestSubscriptionWithoutAnAddressRetriesFromTheJournal(t *testing.T) {
 		r.start(failsAsNamed, host.MaxAttempts(3), every(time.Second))
 		r.send("a!9")
 		r.expect("[a!9#1@0s a!9#2@1s a!9#3@2s] 0", r.after(time.Minute), r.Health().Waiting)
+	})
+}
+
+func TestSeekPastAWaitingRetryKeepsIt(t *testing.T) {
+	inBothPlaces(t, hosttest.Log(), func(t *testing.T, r *localRig) {
+		r.start(failsAsNamed, host.LocalRetries(), every(time.Minute))
+		r.send("a!1")
+		r.expect("<nil> [a!1#1@0s a!1#2@1m0s]", r.sub.Seek(t.Context(), host.Latest()), r.after(time.Hour))
+	})
+}
+
+func TestLocalRetriesDoNotPileUpBehindAFailingJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, acksOnly(), true)
+		j := &brokenLocalStore{Journal: r.store.j}
+		r.wrap = j
+		j.broken.Store(true)
+		r.start(func(context.Context, *rawMessage) error { return host.RetryAfter(time.Hour, nil) }, host.LocalRetries())
+		r.broker.Deliver("orders", slices.Repeat([]hosttest.Message{hosttest.Text("a")}, 1000)...)
+		for range 6 {
+			synctest.Wait()
+			r.broker.TakeBack("orders")
+		}
+		r.expect("4096", len(r.after(time.Second)))
+		j.broken.Store(false)
+		r.after(5 * time.Second)
+		r.expect("1000", r.acked())
 	})
 }

@@ -121,6 +121,9 @@ func (s *subscribed) route() bool {
 	}
 	if s.retriesLocally() {
 		s.retry = settlement.LocalRoute(s.on.run.localStore() != nil)
+		// A source that requeues keeps doing so where it can. On any other, nothing is discarded
+		// for lack of a policy.
+		s.policy.Local = rules.local || !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone })
 	}
 	s.retry = s.on.run.classify(s.retry, transportpb.Purpose_PURPOSE_RETRY)
 	return known

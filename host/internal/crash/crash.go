@@ -2,31 +2,29 @@
 
 // Package crash finds a message that crashes the host. After a run that did not shut down, the
 // messages that it may have been handling run one at a time, each behind a mark in the journal.
-// A mark that is still there at the next startup counts a crash against that message alone.
+// A mark that is still there at the next startup counts a crash against that message.
+//
+// One crash must not stall a service with slow handlers, so a message waits only briefly for
+// its turn, and then runs beside others. Once it has a crash against it, it always runs alone.
 package crash
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/monitor"
 )
 
-// Limit is how often a message may crash the host while it runs alone. Fewer could be a
-// coincidence with a kill from outside.
+// Limit is how many crashes count against a message before it is given up. Fewer could be a
+// coincidence with kills from outside.
 const Limit = 3
 
 const (
-	// A subscription's first deliveries are suspects, up to a window of them or for this long.
-	// If the culprit comes later, the next run has fewer messages ahead of it.
-	maxSuspects = 1024
-	maxPeriod   = 10 * time.Second
 	// running is the mark of the host itself.
 	running     = "running"
 	markTimeout = 10 * time.Second
@@ -42,7 +40,11 @@ type Store interface {
 type Guard struct {
 	store Store
 	log   *slog.Logger
-	turn  chan struct{} // holds a token while a suspect runs
+	turn  chan struct{} // holds a token while a suspect runs alone
+	// accused counts the messages with a crash against them that run or wait for the turn. No
+	// other handler starts meanwhile. It changes with mu held.
+	accused atomic.Int32
+	mu      monitor.Monitor
 
 	// Set by Load.
 	loaded, crashed bool
@@ -90,54 +92,9 @@ func (g *Guard) mark(ctx context.Context, key string, count int) {
 	}
 }
 
-// Watch is a Guard as one subscription sees it.
-type Watch struct {
-	g      *Guard
-	prefix string
-	over   atomic.Bool
-
-	mu       sync.Mutex
-	suspects int
-	since    time.Time
-}
-
-// Watch returns the watch of a subscription, or nil if g is nil.
-func (g *Guard) Watch(at core.Destination) *Watch {
-	if g == nil {
-		return nil
-	}
-	return &Watch{g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " "}
-}
-
-// Suspect reports whether the next delivery that survives crashes must run alone.
-func (w *Watch) Suspect() bool {
-	if !w.g.crashed || w.over.Load() {
-		return false
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.suspects++; w.suspects == 1 {
-		w.since = time.Now()
-	}
-	w.over.Store(w.suspects > maxSuspects || time.Since(w.since) > maxPeriod)
-	return !w.over.Load()
-}
-
-// Guilty reports whether a message has reached the Limit.
-func (w *Watch) Guilty(messageID string) bool { return w.g.marks[w.prefix+messageID] >= Limit }
-
-// Enter waits until no other suspect runs, and marks the message. Call leave when its handler
-// has returned. leave is nil if stop was closed first.
-func (w *Watch) Enter(messageID string, stop <-chan struct{}) (leave func()) {
-	g, key := w.g, w.prefix+messageID
-	select {
-	case g.turn <- struct{}{}:
-	case <-stop:
-		return nil
-	}
-	g.mark(context.Background(), key, g.marks[key]+1)
-	return func() {
-		g.mark(context.Background(), key, 0)
-		<-g.turn
-	}
+func (g *Guard) accuse(n int32) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.accused.Add(n)
+	g.mu.Notify()
 }

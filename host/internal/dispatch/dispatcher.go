@@ -9,6 +9,7 @@ package dispatch
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -136,14 +137,20 @@ func (d *Dispatcher) Enter(p settlement.Phase) {
 
 // Sweep implements stream.Sink.
 func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
+	var returning []*key // the broker has taken back their first message
 	discard := func(j job) bool {
 		if mark != nil {
 			mark(j.item)
 		}
+		if j.holdsKey && j.item.Local == nil && j.item.Void() == core.VoidReturns {
+			returning = append(returning, j.key)
+		} else if j.item.Local == nil && slices.Contains(returning, j.key) {
+			j.item.GiveBack() // its own void may be a frame behind
+		}
 		return d.discard(j)
 	}
-	d.queue.removeFunc(discard)
 	d.sweepSnoozed(discard)
+	d.queue.removeFunc(discard)
 	if d.gathering != nil && d.gathering.removeFunc(discard) || d.c.KeepOrder {
 		d.Wake()
 	}
@@ -192,7 +199,7 @@ func (d *Dispatcher) suspended() bool {
 
 // blocked reports whether no delivery may be taken from the queue.
 func (d *Dispatcher) blocked() bool {
-	return d.suspended() || d.limiter.throttled || d.breaker.probing > 0 && d.running()
+	return d.suspended() || d.limiter.throttled || d.executor.Congested() || d.breaker.probing > 0 && d.running()
 }
 
 // take begins the next delivery on s, for the worker that holds keys. It may release

@@ -57,13 +57,11 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	q.f.mu.Lock()
 	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
 	c.Messages, c.Bytes = min(q.Target.Capacity+ahead-queued, limit), maxBytes-q.bytes
+	c.Followers = min(q.followers, ahead, (limit-c.Messages)/2)
 	q.starved = true // until the claim shows otherwise, since an entry may finish meanwhile
 	q.f.mu.Unlock()
 	if !running || c.Messages <= ahead/4 || c.Bytes <= 0 {
 		return readAhead, nil
-	}
-	if q.keepOrder {
-		c.Followers = min(ahead, (limit-c.Messages)/2)
 	}
 	entries, err := q.f.store.ClaimLocal(ctx, c)
 	if err != nil {
@@ -94,7 +92,7 @@ func (q *Queue) inject(entries []localretry.Entry, starved bool) {
 		l.Delivery, l.Past = restore(e)
 		l.Done = func() { q.settle(e, l) }
 		if e.OrderKey != "" && q.keepOrder {
-			if lines[e.OrderKey] == nil {
+			if l.Follower = lines[e.OrderKey] != nil; !l.Follower {
 				lines[e.OrderKey] = &stream.Line{Key: e.OrderKey}
 			}
 			l.Line = lines[e.OrderKey]
@@ -115,8 +113,12 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	delete(q.claimed, e.ID)
 	q.bytes -= int64(e.Message.Size())
 	w, now := q.result(e, l), time.Now()
-	if l.Line != nil && w.frees == "" {
-		l.Line.Stopped = true
+	switch {
+	case l.Line == nil:
+	case w.frees != "":
+		q.followers = min(q.followers+1, maxClaimed)
+	default:
+		l.Line.Stopped, q.followers = true, max(q.followers-1, 0)
 	}
 	if w.op != opRelease {
 		q.pace.get(now)

@@ -32,6 +32,8 @@ type Queue struct {
 	bytes   int64               // of those
 	starved bool                // more entries were due than the subscription had room for
 	pace    pace
+	// followers grows as lines advance and shrinks as they stop, so that little is read in vain.
+	followers int
 }
 
 // Queue adds a subscription. It returns nil if f is nil.

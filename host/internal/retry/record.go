@@ -118,7 +118,7 @@ type Origin struct {
 
 // LogAbandoned logs that shutdown lost n of the origin's copies.
 func (o *Origin) LogAbandoned(n int) {
-	lograte.Log(o.Log, slog.LevelWarn, core.LogAbandoned, fmt.Sprintf("shutdown abandoned %d unpublished copies", n), "count", n)
+	lograte.Log(o.Log, slog.LevelWarn, core.LogAbandoned, fmt.Sprintf("shutdown abandoned %d retries or dead letters", n), "count", n)
 }
 
 // Count is a number of records of one subscription.

@@ -11,27 +11,41 @@ import (
 	"github.com/longshore-go/longshore/host/internal/crash"
 )
 
-var errCrashes = fmt.Errorf("the host crashed %d times while it was handling this message alone", crash.Limit)
+var errCrashes = fmt.Errorf("the host crashed %d times while it was handling this message", crash.Limit)
 
 // Isolate waits, after Open, until a message that may have crashed the host can run alone.
 // The caller calls leave, unless it is nil, when the handler has returned. If run is false the
 // handler must not run, and the caller settles an empty result.
 func (s *Settlement) Isolate() (leave func(), run bool) {
 	watch := s.e.o.Crashes
-	// Replays count their own crashes.
-	if watch == nil || !s.item.Returns() && s.ticket == nil || s.replayed() || !watch.Suspect() {
+	if !watch.Crashed() {
 		return nil, true
 	}
-	id := s.Delivery.ID()
-	if watch.Guilty(id) {
+	var err error
+	switch {
+	case !s.suspect(watch):
+		err = watch.Pass(s.e.running)
+	case watch.Guilty(s.Delivery.ID()):
 		s.run.effects |= crashed
 		return nil, false
+	default:
+		leave, err = watch.Enter(s.e.running, s.Delivery.ID())
 	}
-	if leave = watch.Enter(id, s.e.draining); leave == nil && s.item.Returns() {
+	if err != nil && s.item.Returns() {
 		s.run.effects |= interrupted | yielded
 		return nil, false
 	}
 	return leave, true
+}
+
+// suspect reports whether the previous run may have been handling the message. A broker can
+// return it much later, so a count over the limit makes it a suspect at any time.
+func (s *Settlement) suspect(watch *crash.Watch) bool {
+	if !s.item.Returns() && s.ticket == nil || s.replayed() { // replays count their own crashes
+		return false
+	}
+	limit := s.e.o.Policy.MaxAttempts
+	return watch.Suspect() || limit > 0 && s.item.Delivery().Attempt > limit
 }
 
 // crashPolicy prepares the dead letter of a message that crashes the host, and returns its
@@ -46,24 +60,29 @@ func (s *Settlement) crashPolicy() *core.Policy {
 	return &core.Policy{DeadLetter: true}
 }
 
-// countStarted corrects a broker's count, which includes deliveries that a crash ended before
-// any handler saw them. A message is over the limit only if this run has started its last attempt.
-func (s *Settlement) countStarted() {
+// correctCount corrects a broker's count, which includes deliveries that a crash ended before
+// any handler saw them. A message is over the limit only if this run has made its last attempt.
+func (s *Settlement) correctCount() {
 	e, d := s.e, &s.Delivery
-	limit := e.o.Policy.MaxAttempts
-	if limit > 0 && d.Attempt.Native >= limit {
-		identity := d.Identity
-		if len(identity) == 0 {
-			identity = []byte(d.ID())
-		}
-		if e.history.lastAttempts.update(identity, increment) > 1 && d.Attempt.Native > limit {
+	// With local retries the journal counts failures. The broker's count then matters only for a
+	// handler that keeps missing a fixed ack timeout, since its results are void.
+	c, local := &s.decision.Source, e.o.Policy.Local
+	if limit := e.o.Policy.MaxAttempts; limit > 0 && d.Attempt.Native >= limit && (!local || c.MaxHold > 0 && !c.Extend) {
+		if _, made := e.history.lastAttempts.get(s.identity()); made && d.Attempt.Native > limit {
 			return
 		}
-		d.Attempt.Native = limit
+		d.Attempt.Native, s.lastAttempt = limit, true
 	}
-	if e.o.Policy.Local { // the journal counts the failures
+	if local {
 		d.Attempt.Native = 1
 	}
+}
+
+func (s *Settlement) identity() []byte {
+	if len(s.Delivery.Identity) > 0 {
+		return s.Delivery.Identity
+	}
+	return []byte(s.Delivery.ID())
 }
 
 func saturate(n uint64) uint32 { return uint32(min(n, math.MaxUint32)) }

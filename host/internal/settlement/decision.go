@@ -84,11 +84,6 @@ func (s *Settlement) decide() {
 	if r.effects.has(crashed) {
 		policy = s.crashPolicy()
 	}
-	if s.HoldsKey && d.Outcome.Kind == core.OutcomeFailFast {
-		e.Lock.Lock()
-		e.Dispatcher.Halt() // or the next message of the key would overtake this one
-		e.Lock.Unlock()
-	}
 	if s.replayed() {
 		d.Dead = StoreRoute() // where it already is
 		if p := &e.o.Policy; p.MaxAttempts == 0 && !p.Elapsed && !p.DeadLetter {

@@ -10,6 +10,7 @@ package settlement
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"sync"
 	"sync/atomic"
@@ -88,6 +89,8 @@ type Dispatcher interface {
 	ReleaseKey(key string, wake bool)
 	// Halt starts no more deliveries before the shutdown that is about to begin.
 	Halt()
+	// Wake reports that Executor.Congested has ended.
+	Wake()
 }
 
 // Executor runs the settlements of one subscription.
@@ -106,11 +109,13 @@ type Executor struct {
 	ids      dedupIDs
 	pool     sync.Pool
 	failed   sync.Once
-	phase    atomic.Uint32 // a Phase; written with the lock held
-	draining chan struct{} // closed when shutdown begins
+	phase    atomic.Uint32   // a Phase; written with the lock held
+	running  context.Context // ends when shutdown begins
+	stop     context.CancelFunc
 
 	// Guarded by the lock.
 	active    []*Settlement // begun and not finished
+	storing   int           // of those, the ones that wait for the write of a local retry
 	tally     tally
 	abandoned Abandoned
 }
@@ -118,7 +123,8 @@ type Executor struct {
 // NewExecutor returns an executor. It starts no goroutine.
 func NewExecutor(env Env, o Options) *Executor {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
-	e := &Executor{Env: env, o: o, log: newLogger(env.Origin, env.Clock), ids: dedupIDs{prefix: rand.Text()}, draining: make(chan struct{})}
+	e := &Executor{Env: env, o: o, log: newLogger(env.Origin, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
+	e.running, e.stop = context.WithCancel(context.Background())
 	e.history.o, e.history.log = &e.o, env.Origin.Log
 	e.attempts.limit = maxHistories
 	return e

@@ -29,7 +29,7 @@ type history struct {
 	o             *Options
 	log           *slog.Logger
 	returns       recent[uint32]
-	lastAttempts  recent[uint32] // how often this run has started the last attempt
+	lastAttempts  recent[uint32] // messages whose last attempt this run has made
 	firstFailures recent[time.Time]
 	spans         recent[string]
 	warned        sync.Once

@@ -12,6 +12,10 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
+// maxStoring bounds a subscription's queued writes. The window does not, because a delivery that
+// the broker takes back returns its credit while a failing journal keeps its write.
+const maxStoring = 4096
+
 // LocalRoute returns the route of local retries, which wait in the journal or else in place.
 func LocalRoute(stored bool) core.Route {
 	return core.Route{
@@ -24,6 +28,10 @@ func LocalRoute(stored bool) core.Route {
 // earlier one. The caller holds the lock.
 func (e *Executor) Held(key string) bool { return e.o.Local != nil && e.o.Local.Holds(key) }
 
+// Congested reports whether no delivery may start until the journal has caught up. The caller
+// holds the lock.
+func (e *Executor) Congested() bool { return e.storing >= maxStoring }
+
 // Hold settles a delivery whose key is held, in place of its handler. It returns what Settle does.
 func (s *Settlement) Hold() (reusable bool) {
 	s.Open()
@@ -31,7 +39,9 @@ func (s *Settlement) Hold() (reusable bool) {
 	r.generation, r.id, r.effects = s.item.Generation(), s.item.ID, held|planned
 	d.Outcome, d.Void, d.Spent = core.Outcome{Kind: core.OutcomeRetryAfter}, s.item.Void(), false
 	core.Decide(&core.Policy{Local: true}, &d.Case, &d.plan)
-	s.item.Past = &stream.Past{Attempts: s.Delivery.Number - 1}
+	if s.item.Past = new(stream.Past); d.Source.Counts == core.CountNone {
+		s.item.Past.Attempts = s.Delivery.Attempt.Copies
+	}
 	r.cursor = d.plan.Start()
 	return s.advance(core.ResultDone)
 }
@@ -89,7 +99,12 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 		add = func(done func(error)) { e.o.Local.AddDeadLetter(*letter, key, done) }
 	case r.step.To == core.TargetRetry && s.decision.Retry.Local:
 		entry := local.NewEntry(s.item.Delivery(), s.item.Past, key)
-		entry.Due, entry.Key = time.Now().Add(r.step.Delay), journalKey(s, s.decision.Retry.To, entry.Message.Payload)
+		entry.Due = time.Now().Add(r.step.Delay)
+		// A redelivered run of held messages repeats in full. Skipping those that are still stored
+		// could make an older one the key's last.
+		if !r.effects.has(held) {
+			entry.Key = journalKey(s, s.decision.Retry.To, entry.Message.Payload)
+		}
 		add = func(done func(error)) { e.o.Local.Add(entry, done) }
 	default:
 		return false, false
@@ -99,15 +114,20 @@ func (s *Settlement) storeLocally() (handled, waits bool) {
 	s.HoldsKey = false
 	token := s.await(waitLocal, time.Time{}, nil)
 	add(func(err error) {
+		e.Lock.Lock()
+		if e.storing--; e.storing == maxStoring-1 {
+			e.Dispatcher.Wake()
+		}
+		e.Lock.Unlock()
 		if s.claim(token) {
 			s.onWritten(err)
 		}
 	})
-	if key != "" {
-		e.Lock.Lock()
+	e.Lock.Lock()
+	if e.storing++; key != "" {
 		e.Dispatcher.ReleaseKey(key, true)
-		e.Lock.Unlock()
 	}
+	e.Lock.Unlock()
 	return true, true
 }
 

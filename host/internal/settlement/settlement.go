@@ -28,11 +28,12 @@ type Settlement struct {
 	Key      string
 	HoldsKey bool
 
-	e        *Executor
-	item     *stream.Item // nil once its verdict is answered; written with the lock held
-	index    int          // in Executor.active
-	detached bool         // no worker owns it any more
-	ticket   *retry.Ticket
+	e           *Executor
+	item        *stream.Item // nil once its verdict is answered; written with the lock held
+	index       int          // in Executor.active
+	detached    bool         // no worker owns it any more
+	ticket      *retry.Ticket
+	lastAttempt bool // by the broker's count; see correctCount
 
 	decision decision
 	run      run
@@ -43,7 +44,8 @@ var plainAck = core.Outcome{Kind: core.OutcomeAck}
 
 // Begin assigns an item to an unused settlement. The caller holds the lock.
 func (s *Settlement) Begin(item *stream.Item) {
-	s.item, s.index = item, len(s.e.active)
+	item.Begin()
+	s.item, s.index, s.lastAttempt = item, len(s.e.active), false
 	s.e.active = append(s.e.active, s)
 }
 
@@ -80,7 +82,7 @@ func (s *Settlement) Open() bool {
 	if past := s.item.Past; past != nil {
 		s.recallPast(past)
 	} else if e.o.Crashes != nil && c.Source.Counts == core.CountNative && s.item.Local == nil {
-		s.countStarted()
+		s.correctCount()
 	}
 	c.Attempt = d.Attempt
 	d.Number = d.Attempt.Number(c.Source, c.Retry.State != core.RouteNone)
@@ -94,6 +96,9 @@ func (s *Settlement) Open() bool {
 // Settle executes a handler's result as far as it can without waiting. It reports
 // whether s is unused again. If not, s has detached and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
+	if s.lastAttempt {
+		s.e.history.lastAttempts.update(s.identity(), increment)
+	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
 		s.ack()
 		return true

@@ -55,9 +55,7 @@ func (e *Executor) Enter(p Phase) {
 	if p <= e.Phase() {
 		return
 	}
-	if e.Phase() == Running {
-		close(e.draining)
-	}
+	e.stop()
 	e.phase.Store(uint32(p))
 	for _, s := range e.active {
 		if p == Closed {
@@ -116,8 +114,10 @@ func (e *Executor) Discard(item *stream.Item, snoozes int) {
 		item.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 	}
 	if snoozes == 0 {
+		if item.Counted() {
+			e.tally.add(result, false)
+		}
 		item.Recycle()
-		e.tally.add(result, false)
 		e.Lock.Notify()
 		return
 	}

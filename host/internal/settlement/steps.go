@@ -73,6 +73,11 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		case core.ActPublishLater:
 			return s.handOver()
 		case core.ActStop:
+			if s.HoldsKey { // the next message of the key must not overtake this one
+				s.e.Lock.Lock()
+				s.e.Dispatcher.Halt()
+				s.e.Lock.Unlock()
+			}
 			s.e.fail(s.run.result.Err)
 		}
 		s.run.record(r, s.e.o.Observe != nil)

@@ -20,6 +20,9 @@ type Local struct {
 	Past *Past
 	// Line is nil unless the order of its key is kept.
 	Line *Line
+	// Follower means that it is behind another in its Line. It counts as received only once it
+	// begins, because it may go back to the journal many times before that.
+	Follower bool
 	// Done is called with the lock held when the delivery has ended. It must not block.
 	Done func()
 
@@ -42,6 +45,17 @@ type Line struct {
 	Key string
 	// Stopped means that one of them stays in the journal, so the later ones must not run.
 	Stopped bool
+}
+
+// Counted reports whether the item is in Status.Received.
+func (i *Item) Counted() bool { return i.Local == nil || !i.Local.Follower }
+
+// Begin notes that a worker has taken the item.
+func (i *Item) Begin() {
+	if !i.Counted() {
+		i.Local.Follower = false
+		i.conn.source.status.Received++
+	}
 }
 
 // Injector adds local deliveries to a subscription. One goroutine uses it, without the lock.
@@ -82,10 +96,11 @@ func (in *Injector) injectFrame(locals []*Local) {
 	defer c.mu.Unlock()
 	for i, l := range locals {
 		items[i] = c.admit(f, i, now)
-		items[i].Local, items[i].Past = l, l.Past
+		if items[i].Local, items[i].Past = l, l.Past; !l.Follower {
+			c.source.status.Received++
+		}
 	}
 	c.source.injected += len(items)
-	c.source.status.Received += uint64(len(items))
 	c.sink.Enqueue(items)
 }
 

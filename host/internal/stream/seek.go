@@ -105,7 +105,7 @@ func (c *conn) onSought(a *transportpb.Sought) error {
 func (c *conn) voidBefore(next uint64, rewound bool) {
 	c.source.expectMore()
 	c.sink.Sweep(func(i *Item) {
-		if i.conn == c && i.ID < next {
+		if i.conn == c && i.ID < next && (rewound || i.Past == nil) { // a waiting retry has started
 			i.void.Store(uint32(core.VoidReturns))
 			c.window.refund(i)
 		}

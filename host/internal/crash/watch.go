@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package crash
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// A subscription's first deliveries are suspects, up to a window of them or for this long. If
+// the culprit comes later, the next run has fewer messages ahead of it.
+const (
+	maxSuspects = 1024
+	maxPeriod   = 10 * time.Second
+)
+
+// Watch is a Guard as one subscription sees it.
+type Watch struct {
+	g      *Guard
+	prefix string
+	over   atomic.Bool
+
+	mu       sync.Mutex
+	suspects int
+	until    time.Time
+}
+
+// Watch returns the watch of a subscription, or nil if g is nil.
+func (g *Guard) Watch(at core.Destination) *Watch {
+	if g == nil {
+		return nil
+	}
+	return &Watch{g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " "}
+}
+
+// Crashed reports whether the previous run crashed. Otherwise there are no suspects.
+func (w *Watch) Crashed() bool { return w != nil && w.g.crashed }
+
+// Suspect reports whether the next delivery that survives crashes is among the first ones.
+func (w *Watch) Suspect() bool {
+	if w.over.Load() {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.suspects++; w.suspects == 1 {
+		w.until = time.Now().Add(maxPeriod)
+	}
+	w.over.Store(w.suspects > maxSuspects || !time.Now().Before(w.until))
+	return !w.over.Load()
+}
+
+// Guilty reports whether a message has reached the Limit.
+func (w *Watch) Guilty(messageID string) bool { return w.g.marks[w.prefix+messageID] >= Limit }
+
+// Pass waits until a message that is no suspect may run, or ctx ends.
+func (w *Watch) Pass(ctx context.Context) error {
+	if w.g.accused.Load() == 0 {
+		return nil
+	}
+	return w.g.mu.Wait(ctx, func() bool { return w.g.accused.Load() == 0 })
+}
+
+// Enter waits until a suspect may run, or ctx ends, and marks it. Call leave when its handler
+// has returned.
+func (w *Watch) Enter(ctx context.Context, messageID string) (leave func(), err error) {
+	g, key := w.g, w.prefix+messageID
+	crashes := g.marks[key]
+	var release func()
+	if crashes > 0 {
+		release, err = w.awaitTurn(ctx)
+	} else {
+		release, err = w.tryTurn(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	g.mark(context.Background(), key, crashes+1)
+	return func() {
+		g.mark(context.Background(), key, 0)
+		release()
+	}, nil
+}
+
+// awaitTurn waits for the turn, and keeps every other handler from starting.
+func (w *Watch) awaitTurn(ctx context.Context) (release func(), err error) {
+	g := w.g
+	g.accuse(1)
+	select {
+	case g.turn <- struct{}{}:
+		return func() { <-g.turn; g.accuse(-1) }, nil
+	case <-ctx.Done():
+		g.accuse(-1)
+		return nil, ctx.Err()
+	}
+}
+
+// tryTurn waits for the turn until the end of the period, and then goes without it.
+func (w *Watch) tryTurn(ctx context.Context) (release func(), err error) {
+	w.mu.Lock()
+	period, cancel := context.WithDeadline(ctx, w.until)
+	w.mu.Unlock()
+	defer cancel()
+	select {
+	case w.g.turn <- struct{}{}:
+		return func() { <-w.g.turn }, nil
+	case <-period.Done():
+		return func() {}, cmp.Or(w.Pass(ctx), ctx.Err())
+	}
+}
