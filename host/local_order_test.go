@@ -191,11 +191,12 @@ func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 						r.send(fmt.Sprintf("%c%d", 'a'+key, n))
 					}
 					time.Sleep(time.Duration(draw(20)) * time.Millisecond)
-					if n%50 == 10 {
+					switch n % 50 {
+					case 10:
 						r.broker.TakeBack("orders")
-					} else if n%50 == 20 {
+					case 20:
 						r.broker.Crash(t, "in")
-					} else if n%50 == 45 {
+					case 45:
 						r.shutDown(t)
 						r.start(handler, rules...)
 					}

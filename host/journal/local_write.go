@@ -100,7 +100,8 @@ func (d *database) addToQueue(queue int64, entries []newEntry) error {
 		earliest = never
 		lines    = map[string]any{"": nil}
 	)
-	for done, n := 0, 0; done < len(entries); done += n {
+	var n int
+	for done := 0; done < len(entries); done += n {
 		args, bodies = append(args[:0], queue, lastID+int64(done)), bodies[:0]
 		for n = 0; n < min(len(entries)-done, insertRows) && len(bodies) < insertBytes; n++ {
 			e, start := entries[done+n].Entry, len(bodies)

@@ -9,7 +9,6 @@ package dispatch
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -137,15 +136,9 @@ func (d *Dispatcher) Enter(p settlement.Phase) {
 
 // Sweep implements stream.Sink.
 func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
-	var returning []*key // the broker has taken back their first message
 	discard := func(j job) bool {
 		if mark != nil {
 			mark(j.item)
-		}
-		if j.holdsKey && j.item.Local == nil && j.item.Void() == core.VoidReturns {
-			returning = append(returning, j.key)
-		} else if j.item.Local == nil && slices.Contains(returning, j.key) {
-			j.item.GiveBack() // its own void may be a frame behind
 		}
 		return d.discard(j)
 	}

@@ -61,6 +61,9 @@ func (in *intake) Enqueue(items []*stream.Item) {
 		default:
 			j.key = keyFor(&in.queue, in.keys[i].name)
 		}
+		if in.c.KeepOrder && j.key != nil {
+			item.OrderKey = j.key.name
+		}
 		if item.Past != nil {
 			in.queue.pushDue(j)
 		} else {

@@ -28,6 +28,8 @@ type Item struct {
 	Local *Local
 	// Past is nil unless the item is a local retry.
 	Past *Past
+	// OrderKey is empty unless the order of its key is kept.
+	OrderKey string
 
 	conn  *conn
 	frame *frame.Deliveries // nil after DropFrame
@@ -182,7 +184,7 @@ func (i *Item) Recycle() {
 	if i.Void() != core.VoidLive {
 		i.void.Store(uint32(core.VoidLive))
 	}
-	i.conn, i.Watcher, i.Past, i.scope, i.extendAt = nil, nil, nil, "", 0
+	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
 	c.source.free = append(c.source.free, i)
 }
 

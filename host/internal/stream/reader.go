@@ -145,12 +145,21 @@ func (c *conn) admit(f *frame.Deliveries, index int, now time.Time) *Item {
 
 func (c *conn) onVoid(v *transportpb.Void) {
 	first, count := v.GetFirst(), v.GetCount()
+	returning := make(map[string]uint64) // by ordering key, the first delivery that comes again
 	for i := c.window.first; i != nil; i = i.next {
 		if v.GetAll() || i.ID >= first && i.ID-first < count || count == 0 && i.scope == v.GetScope() {
+			if v.GetReturns() && i.OrderKey != "" && i.Void() == core.VoidLive && returning[i.OrderKey] == 0 {
+				returning[i.OrderKey] = i.ID
+			}
 			i.markVoid(v.GetReturns())
 		}
 	}
-	c.sink.Sweep(nil)
+	// Later messages of those keys must not overtake them. Their own voids may be a frame behind.
+	c.sink.Sweep(func(i *Item) {
+		if id := returning[i.OrderKey]; id != 0 && i.conn == c && i.ID > id {
+			i.GiveBack()
+		}
+	})
 }
 
 // onReport logs a receive error. Unreadable input is only a warning.
