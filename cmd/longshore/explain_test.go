@@ -195,7 +195,7 @@ func TestExplainLocalRetries(t *testing.T) {
 		status      int
 		want        string
 	}{
-		{"", "retry: local", 0, "Retries     local, "},
+		{"", "retry: local", 0, "Retries local, "},
 		{journal, "", 0, "local, because the subscription has no address"},
 		{journal, "by_key: k, keep_order: {hold_on_dead_letter: true}, dead_letter: {store: true}", 0, "and behind its dead letter"},
 		{"", "by_key: k, keep_order: true", 0, "keep_order: order is kept only within one instance"},
