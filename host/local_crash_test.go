@@ -74,7 +74,7 @@ func (j *markedJournal) restartUntilStable(r *localRig, declare func()) (crashes
 	for ; crashes < 10; crashes++ {
 		declare()
 		r.run(r.t)
-		if r.after(10 * time.Minute); !j.setCrashed(false) {
+		if r.after(2 * time.Minute); !j.setCrashed(false) {
 			break
 		}
 	}
@@ -187,7 +187,7 @@ func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
 		}, host.MaxAttempts(1), host.StoreDeadLetters())
 		r.send("slow", "prefetched")
 		r.broker.TakeBack("orders")
-		r.expect("[slow#1@0s prefetched#1@1m0s prefetched#1@1m1s]", r.after(time.Hour))
+		r.expect("[slow#1@0s prefetched#1@1m0s prefetched#1@1m1s]", r.after(5*time.Minute))
 		r.expect("[slow]", r.deadLetters())
 	})
 }

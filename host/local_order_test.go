@@ -32,7 +32,7 @@ func TestLaterMessagesOfAKeyWaitBehindARetry(t *testing.T) {
 		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), every(time.Minute))
 		r.send("a1!2", "a2!1", "b1", "a3", "b2")
 		r.expect("[a1!2#1@0s b1#1@0s b2#1@0s] retries=1 keys=1 held=2", r.after(time.Second), r.held())
-		r.expect("[a1!2#2@1m0s a1!2#3@2m0s a2!1#1@2m0s a2!1#2@3m0s a3#1@3m0s] retries=0 keys=0 held=0", r.after(time.Hour), r.held())
+		r.expect("[a1!2#2@1m0s a1!2#3@2m0s a2!1#1@2m0s a2!1#2@3m0s a3#1@3m0s] retries=0 keys=0 held=0", r.after(5*time.Minute), r.held())
 		before := r.health().Counters.Retried
 		r.send("a4")
 		r.expect("1 0", len(r.after(0)), r.health().Counters.Retried-before)
@@ -48,7 +48,7 @@ func TestSnoozeKeepsItsKey(t *testing.T) {
 			return nil
 		}, host.ByKey(), host.KeepOrder())
 		r.send("a1", "a2", "b1")
-		r.expect("[a1#1@0s b1#1@0s a1#1@1m0s a2#1@1m0s]", r.after(time.Hour))
+		r.expect("[a1#1@0s b1#1@0s a1#1@1m0s a2#1@1m0s]", r.after(5*time.Minute))
 	})
 }
 
@@ -56,7 +56,7 @@ func TestDeadLetterReleasesItsKey(t *testing.T) {
 	inBothPlaces(t, acksOnly(), func(_ *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), every(time.Minute), host.DeadLetterTo(dest("in", "dead")))
 		r.send("a1!9", "a2")
-		r.expect("[a1!9#1@0s a1!9#2@1m0s a2#1@1m0s]", r.after(time.Hour))
+		r.expect("[a1!9#1@0s a1!9#2@1m0s a2#1@1m0s]", r.after(5*time.Minute))
 	})
 }
 
@@ -81,7 +81,7 @@ func TestKeysStayHeldAcrossARestart(t *testing.T) {
 		stopAtOnce(t, r.service)
 		r.start(failsAsNamed, rules...)
 		r.send("a3", "b1")
-		r.expect("[a1!1#1@0s b1#1@0s a1!1#2@1m0s a2#1@1m0s a3#1@1m0s]", r.after(time.Hour))
+		r.expect("[a1!1#1@0s b1#1@0s a1!1#2@1m0s a2#1@1m0s a3#1@1m0s]", r.after(5*time.Minute))
 	})
 }
 

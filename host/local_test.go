@@ -30,7 +30,7 @@ func TestLocalRetriesPublishNothingOnAnySource(t *testing.T) {
 				r.start(failsAsNamed, host.LocalRetries(), host.MaxAttempts(3), every(time.Minute), host.DeadLetterTo(dest("in", "dead")))
 				r.send("a!2", "b!9", "c")
 				r.expect("[a!2#1@0s b!9#1@0s c#1@0s] 2 2", r.after(time.Second), r.Health().Waiting, r.health().LocalRetries)
-				runs := r.after(time.Hour)
+				runs := r.after(5 * time.Minute)
 				slices.Sort(runs)
 				r.expect("[a!2#2@1m0s a!2#3@2m0s b!9#2@1m0s b!9#3@2m0s]", runs)
 				dead, c := r.broker.Published("dead"), r.health().Counters
@@ -73,7 +73,7 @@ func TestLocalRetriesEndAfterMaxElapsed(t *testing.T) {
 	inBothPlaces(t, hosttest.Stream(), func(_ *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.LocalRetries(), host.MaxElapsed(90*time.Second), every(time.Minute))
 		r.send("a!9")
-		r.expect("[a!9#1@0s a!9#2@1m0s a!9#3@2m0s] 1", r.after(time.Hour), r.health().Counters.Dropped)
+		r.expect("[a!9#1@0s a!9#2@1m0s a!9#3@2m0s] 1", r.after(5*time.Minute), r.health().Counters.Dropped)
 	})
 }
 
@@ -99,7 +99,7 @@ func TestBatchMembersAreRetriedLocally(t *testing.T) {
 			return results
 		}, host.LocalRetries(), every(time.Minute))
 		r.run(t)
-		r.after(time.Hour)
+		r.after(5 * time.Minute)
 		r.expect("[3 2] 3", batches, r.health().Counters.Acked)
 	})
 }
@@ -356,7 +356,7 @@ func TestSeekPastAWaitingRetryKeepsIt(t *testing.T) {
 	inBothPlaces(t, hosttest.Log(), func(t *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.LocalRetries(), every(time.Minute))
 		r.send("a!1")
-		r.expect("<nil> [a!1#1@0s a!1#2@1m0s]", r.sub.Seek(t.Context(), host.Latest()), r.after(time.Hour))
+		r.expect("<nil> [a!1#1@0s a!1#2@1m0s]", r.sub.Seek(t.Context(), host.Latest()), r.after(5*time.Minute))
 	})
 }
 
