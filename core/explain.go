@@ -96,7 +96,7 @@ func (x *explainer) rows() []Row {
 		}
 		rows = append(rows, own...)
 	}
-	if x.s.Counts == CountNative && x.p.MaxAttempts > 0 {
+	if x.limitsRedeliveries() {
 		over := class{name: "over cap", attempt: Attempt{Native: x.p.MaxAttempts + 1}}
 		rows = append(rows, x.row(saying{name: "delivered"}, over))
 	}

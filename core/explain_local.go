@@ -54,3 +54,10 @@ func (x *explainer) localJournalText() string {
 	}
 	return "None. " + text + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
 }
+
+// limitsRedeliveries reports whether the source's count can end a message without a handler
+// call. Stored local retries ignore that count, unless a fixed ack timeout can void their results.
+func (x *explainer) limitsRedeliveries() bool {
+	ignored := x.p.Local && x.retry.Store && (x.s.MaxHold == 0 || x.s.Extend)
+	return x.s.Counts == CountNative && x.p.MaxAttempts > 0 && !ignored
+}

@@ -58,7 +58,7 @@ func (x *explainer) results() []OverviewRow {
 	if x.d.Snooze.Times > 0 {
 		out = append(out, OverviewRow{"snooze", []string{"wait", "run again without counting an attempt"}})
 	}
-	if limit := x.p.MaxAttempts; x.s.Counts == CountNative && limit > 0 && limit < math.MaxUint32 {
+	if limit := x.p.MaxAttempts; x.limitsRedeliveries() && limit < math.MaxUint32 {
 		steps := x.stepWords(saying{}, class{attempt: Attempt{Native: limit + 1}})
 		out = append(out, OverviewRow{fmt.Sprintf("not run (redelivered after attempt %d)", limit), steps})
 	}
