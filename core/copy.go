@@ -68,10 +68,7 @@ func (d *draft) publish(t Target, delay, held time.Duration) {
 // settled, the copy waits in memory.
 func (d *draft) settleAndWait(wait time.Duration) {
 	d.plan.Notes |= NoteWindow
-	code := LogUnsettled
-	if d.quiet {
-		code = LogNone
-	}
+	code := d.unsettledCode()
 	ack := d.plan.N
 	if d.acks == AckCumulative {
 		code = LogNone

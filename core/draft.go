@@ -101,6 +101,14 @@ func (d *draft) unsettled() {
 	}
 }
 
+// unsettledCode returns the log code for a verdict that fails.
+func (d *draft) unsettledCode() LogCode {
+	if d.quiet {
+		return LogNone
+	}
+	return LogUnsettled
+}
+
 // late says that the delay asked for is not honoured.
 func (d *draft) late() {
 	d.plan.Notes |= NoteDelay
@@ -134,11 +142,7 @@ func (d *draft) rejected() Action {
 
 // settle writes a verdict that ends the plan, and the line about its failure.
 func (d *draft) settle(a Action) {
-	code := LogUnsettled
-	if d.quiet {
-		code = LogNone
-	}
-	d.verdict(a, code)
+	d.verdict(a, d.unsettledCode())
 	d.end()
 }
 

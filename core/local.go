@@ -20,11 +20,7 @@ func (d *draft) localDelay(asked bool) time.Duration {
 // local writes a retry that the host delivers itself: from the journal, or else in place.
 func (d *draft) local(wait time.Duration) {
 	if d.c.Retry.Store {
-		code := LogUnsettled
-		if d.quiet {
-			code = LogNone
-		}
-		d.store(TargetRetry, wait, code)
+		d.store(TargetRetry, wait, d.unsettledCode())
 		return
 	}
 	if !d.fits(d.c.Held, wait) {

@@ -70,11 +70,7 @@ func (d *draft) requeue(delay time.Duration, longest bool, code LogCode) {
 
 // requeueNow writes a requeue at once.
 func (d *draft) requeueNow() {
-	code := LogUnsettled
-	if d.quiet {
-		code = LogNone
-	}
-	d.requeue(0, false, code)
+	d.requeue(0, false, d.unsettledCode())
 }
 
 // holdAndRequeue writes a requeue at once after a hold.

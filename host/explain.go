@@ -60,7 +60,7 @@ func (s *subscribed) describeComputedRetries(t *core.Table) {
 // nameProfiles gives MQTT's capability sets the names that its users know. The
 // plugin protocol carries no names, so other transports keep the generic ones.
 func nameProfiles(t *core.Table, profiles []core.Capabilities) {
-	if t.Transport != "mqtt" {
+	if t.Transport != mqttTransport {
 		return
 	}
 	for i, c := range profiles {

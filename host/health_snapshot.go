@@ -50,14 +50,23 @@ func (r *run) retryProblem(status retry.Status) string {
 		if r.retries.Full(r.retries.Origin(s.on.endpoint.name, s.sub.name)) {
 			return fmt.Sprintf("subscription %s: %v", s.sub.name, retry.ErrFull)
 		}
-		if s.consumer.Waiting().Full {
-			return fmt.Sprintf("subscription %s: %s", s.sub.name, dispatch.WindowFull)
-		}
-		if s.consumer.DelaysFull() {
-			return fmt.Sprintf("subscription %s: %s", s.sub.name, stream.DelaysFull)
+		if reason := s.stallReason(s.consumer.Waiting()); reason != "" {
+			return fmt.Sprintf("subscription %s: %s", s.sub.name, reason)
 		}
 	}
 	return ""
+}
+
+// stallReason returns why waiting retries keep new messages from arriving, or "".
+func (s *subscribed) stallReason(waiting dispatch.Waiting) string {
+	switch {
+	case waiting.Full:
+		return dispatch.WindowFull
+	case s.consumer.DelaysFull():
+		return stream.DelaysFull
+	default:
+		return ""
+	}
 }
 
 // enter sets the host's state. A nil cause keeps the previous reason.
@@ -258,11 +267,8 @@ func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) 
 	case consumer.CaughtUp:
 		out.State = SubscriptionCaughtUp
 	}
-	if out.State == SubscriptionOpen && waiting.Full {
-		out.Reason = dispatch.WindowFull
-	}
-	if out.State == SubscriptionOpen && s.consumer.DelaysFull() {
-		out.Reason = stream.DelaysFull
+	if out.State == SubscriptionOpen {
+		out.Reason = s.stallReason(waiting)
 	}
 	if out.State == SubscriptionOpen && consumer.Unacked > 0 {
 		out.Reason = fmt.Sprintf("messages left unacked since the subscription opened: %d; the broker may stop delivering; "+

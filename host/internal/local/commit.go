@@ -13,7 +13,8 @@ import (
 
 var errClosed = errors.New("journal is closed")
 
-// write is a queued change. The credit and claim windows bound their number.
+// write is a queued change. The claim window bounds those of claimed entries, and each
+// subscription bounds its new ones.
 type write struct {
 	op     op
 	queue  *Queue
