@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package credential_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/certtest"
+	"github.com/longshore-go/longshore/pluginapi/credential"
+)
+
+func TestLoadReadsTheCurrentFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	settings := credential.TLS{CA: "ca.pem", Cert: "cert.pem", Key: "key.pem", ServerName: "broker"}
+	for range 2 {
+		ca := certtest.NewAuthority()
+		client := ca.Issue("client")
+		if err := errors.Join(ca.Write(settings.CA, ""), client.Write(settings.Cert, settings.Key)); err != nil {
+			t.Fatal(err)
+		}
+		got, err := settings.Load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !got.RootCAs.Equal(ca.Pool()) || !got.Certificates[0].Leaf.Equal(client.Leaf) || got.ServerName != "broker" {
+			t.Errorf("Load() = %+v, want the files just written", got)
+		}
+	}
+}
+
+func TestLoadNamesTheWrongSetting(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ca := certtest.NewAuthority()
+	if err := errors.Join(ca.Issue("a").Write("a.pem", "a.key"), ca.Issue("b").Write("b.pem", "b.key"), os.WriteFile("empty", []byte("\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		settings      credential.TLS
+		setting, want string
+	}{
+		{credential.TLS{CA: "missing"}, "tls_ca", "no such file"},
+		{credential.TLS{CA: "empty"}, "tls_ca", "is empty"},
+		{credential.TLS{CA: "."}, "tls_ca", "not a regular file"},
+		{credential.TLS{CA: "a.key"}, "tls_ca", "contains no certificate"},
+		{credential.TLS{Cert: "a.pem"}, "tls_key", "is required"},
+		{credential.TLS{Key: "a.key"}, "tls_cert", "is required"},
+		{credential.TLS{Cert: "missing", Key: "a.key"}, "tls_cert", "no such file"},
+		{credential.TLS{Cert: "a.pem", Key: "missing"}, "tls_key", "no such file"},
+		{credential.TLS{Cert: "a.pem", Key: "b.key"}, "tls_cert", "does not match"},
+	} {
+		_, err := c.settings.Load()
+		f, ok := errors.AsType[*core.Fault](err)
+		if !ok || f.Code != core.FaultInvalid || f.Diagnostics[0].Path != c.setting || !strings.Contains(f.Error(), c.want) {
+			t.Errorf("%+v: got %v, want an invalid %s with %q", c.settings, err, c.setting, c.want)
+		}
+	}
+}
+
+func TestReadFileRemovesWhatEditorsAdd(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(path, []byte("\uFEFF two words \r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := credential.ReadFile("password_file", path); err != nil || string(got) != " two words " {
+		t.Errorf("ReadFile() = %q, %v, want the password with its spaces", got, err)
+	}
+}
