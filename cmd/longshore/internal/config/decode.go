@@ -38,6 +38,9 @@ type decoder struct {
 	tooLarge   bool
 	incomplete bool // values were skipped, so fields cannot be checked against each other
 
+	lookalikes  []lookalike
+	unavailable bool // see Error.Unavailable
+
 	secrets      map[string]*yaml.Node // file paths by name; nil without a secrets section
 	secretValues map[string]string
 }

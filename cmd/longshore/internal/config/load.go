@@ -100,6 +100,9 @@ func parse(name string, text []byte, env variables) (*File, error) {
 		return nil, err
 	}
 	file.positions, file.warnings = d.positions, d.warnings
+	for _, l := range d.lookalikes {
+		file.warnings = append(file.warnings, l.Problem)
+	}
 	if !d.incomplete {
 		undecoded := make(map[string]bool, len(d.problems))
 		for _, p := range d.problems {
@@ -126,7 +129,7 @@ func decode(name string, text []byte, env variables, v reflect.Value, fill, spli
 			Position: Position{1, 1}, Message: "the file is empty", Fix: fill,
 		}}}
 	}
-	d := &decoder{env: env, positions: map[string]Position{}, secretValues: map[string]string{}}
+	d := &decoder{env: env, positions: map[string]Position{}, secretValues: map[string]string{}, lookalikes: findLookalikes(text)}
 	if v.Type() == reflect.TypeFor[File]() {
 		d.findSecrets(doc.Content[0])
 	}
@@ -144,7 +147,15 @@ func decode(name string, text []byte, env variables, v reflect.Value, fill, spli
 	}
 }
 
-// error returns what was noted.
+// error returns the problems, or else the lookalike characters that caused some of them.
 func (d *decoder) error(name string) *Error {
-	return &Error{File: name, Problems: sorted(d.problems)}
+	lines := make(map[int]bool, len(d.problems))
+	for _, p := range d.problems {
+		lines[p.Line] = true
+	}
+	problems := blame(d.lookalikes, func(line int) bool { return lines[line] })
+	if problems == nil {
+		problems = sorted(d.problems)
+	}
+	return &Error{File: name, Problems: problems, Unavailable: d.unavailable}
 }

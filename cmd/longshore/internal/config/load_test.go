@@ -34,7 +34,7 @@ func TestCommonMistakesNameTheirFix(t *testing.T) {
 		"SQLite format 3\x00":             "pass the service file instead",
 		"journal: {path: ~/retries.db}":   "HOME is not set",
 		"```yaml\nendpoints: {}\n```":     "remove the Markdown code fence",
-		"- from:\u00a0in\n  name: orders": "replace the non-breaking spaces",
+		"- from:\u00a0in\n  name: orders": "no-break space (U+00A0)",
 	} {
 		path := filepath.Join(t.TempDir(), "service.yaml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -21,6 +21,9 @@ type Problem struct {
 type Error struct {
 	File     string
 	Problems []Problem
+	// Unavailable reports that a secret file or environment variable is missing or unusable.
+	// The same file may load later.
+	Unavailable bool
 }
 
 // Error returns a line for each of the first problems, and counts the others.

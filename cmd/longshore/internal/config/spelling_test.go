@@ -175,6 +175,8 @@ func TestMistakesGiveOneErrorWithoutSecrets(t *testing.T) {
 		secret("empty"):                  "is empty",
 		secret("${secret:p}"):            "cannot refer to a secret",
 
+		{top: "secrets: {p: absent}", sub: "http: {url: '${secret:p}'} # no exec"}: "no such file",
+
 		{top: "secrets: {p: pass}", settings: "a: ${secret:q}"}: `unknown secret "q"`,
 	} {
 		_, err := typed.parse()

@@ -32,6 +32,8 @@ func syntaxError(name string, text []byte, err error) *Error {
 		p = Problem{Position: positionOf(text, at), Message: "the file is not UTF-8 text", Fix: "save it as UTF-8"}
 	} else if at := unquotedBrace(text); at >= 0 {
 		p = Problem{Position: positionOf(text, at), Message: "YAML reads this brace as the start of a mapping", Fix: `put the whole value in quotes, as in "${env:NAME}"`}
+	} else if ps := blame(findLookalikes(text), func(line int) bool { return line >= p.Line-1 && line <= p.Line+1 }); ps != nil {
+		return &Error{File: name, Problems: ps}
 	} else {
 		p.Line, p.Fix = commonMistake(text, p.Line, p.Fix)
 	}
@@ -80,8 +82,8 @@ func commonMistake(text []byte, line int, fix string) (int, string) {
 		switch {
 		case bytes.ContainsRune(indent, '\t'):
 			return i + 1, "indent with spaces, not tabs"
-		case bytes.ContainsRune(lines[i], '\u00a0'):
-			return i + 1, "replace the non-breaking spaces on this line with ordinary ones"
+		case bytes.ContainsRune(lines[i], '\u00a0'): // findLookalikes skips block scalars
+			return i + 1, "replace the no-break spaces (U+00A0) on this line with ordinary ones"
 		case bytes.HasPrefix(lines[i], []byte("```")):
 			return i + 1, "remove the Markdown code fence"
 		case starText.Match(lines[i]):

@@ -75,6 +75,7 @@ func (d *decoder) variable(n *yaml.Node, path, text string) string {
 	case !set && strings.ContainsAny(name, ":=|, "):
 		d.fail(n, path, "write ${env:NAME} or ${env:NAME:-DEFAULT}", "invalid variable reference")
 	case !set:
+		d.unavailable = true
 		d.fail(n, path, "set it, or write $${env:"+name+"} for the literal string", "the environment variable %s is not set", name)
 	}
 	return value
@@ -110,6 +111,7 @@ func (d *decoder) secret(n *yaml.Node, path, name string) string {
 	if !ok {
 		var err error
 		if value, err = readSecret(file); err != nil {
+			d.unavailable, d.incomplete = true, true
 			d.fail(source, "secrets."+name, "give the path of a UTF-8 file that holds the secret", "%v", err)
 			return ""
 		}
