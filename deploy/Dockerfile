@@ -16,7 +16,8 @@ WORKDIR /var/lib/longshore
 VOLUME /var/lib/longshore
 ENV TMPDIR=/var/lib/longshore
 EXPOSE 9090
-HEALTHCHECK CMD ["longshore", "status", "127.0.0.1:9090"]
+# Liveness, not readiness: restarting the container cannot end a broker outage.
+HEALTHCHECK --start-period=1m CMD ["longshore", "status", "--live", "127.0.0.1:9090"]
 # tini reaps the processes that handlers leave behind.
 ENTRYPOINT ["tini", "--", "longshore"]
 CMD ["run", "/etc/longshore/service.yaml", "--drain-limit", "20s", "--admin", "0.0.0.0:9090"]

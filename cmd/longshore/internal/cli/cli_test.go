@@ -63,6 +63,7 @@ func TestUsageErrors(t *testing.T) {
 		{"duration", []string{"run", "--drain-limit", "5", "x.yaml"}, `invalid argument "5" for "--drain-limit" flag: use a duration such as 5s or 1m30s`},
 		{"no plugin name", []string{"plugin", "describe"}, "NAME is missing"},
 		{"negative duration", []string{"run", "--drain-limit", "-5s", "x.yaml"}, "or 0 for no timeout"},
+		{"exit status", []string{"run", "--config-exit-status", "0", "x.yaml"}, "use 1 to 125"},
 		{"negative pace", []string{"demo", "--pace", "-5s"}, "or 0 for no pause"},
 		{"unknown plugin command", []string{"plugin", "fetch"}, `unknown command "fetch" for "longshore plugin"`},
 		{"no selection", []string{"retries", "cancel", "x.yaml", "--yes"}, "no retries are selected"},

@@ -21,16 +21,17 @@ import (
 // The exit statuses, as the help text documents them.
 const (
 	ExitOK        = 0
-	ExitInternal  = 1  // a defect, an output that cannot be written, or what has no status of its own
-	ExitUsage     = 2  // wrong arguments, or an error in the service file
-	ExitStart     = 3  // the start was refused: nothing was delivered
-	ExitEndpoint  = 4  // an endpoint was lost for good, a closed standard output included
-	ExitAbandoned = 5  // a stop cut work off at its limit
-	ExitHandler   = 6  // a message stopped the service, as on_undecodable: fail_fast says
-	ExitFailed    = 7  // a case of the conformance suite failed
-	ExitNoPlugin  = 8  // what was to be proved is no plugin
-	ExitSettings  = 9  // the plugin refuses its settings, subscription or destination
-	ExitConnect   = 10 // the plugin does not connect
+	ExitInternal  = 1   // a defect, an output that cannot be written, or what has no status of its own
+	ExitUsage     = 2   // wrong arguments, or an error in the service file
+	ExitStart     = 3   // the start was refused: nothing was delivered
+	ExitEndpoint  = 4   // an endpoint was lost for good, a closed standard output included
+	ExitAbandoned = 5   // a stop cut work off at its limit
+	ExitHandler   = 6   // a message stopped the service, as on_undecodable: fail_fast says
+	ExitFailed    = 7   // a case of the conformance suite failed
+	ExitNoPlugin  = 8   // what was to be proved is no plugin
+	ExitSettings  = 9   // the plugin refuses its settings, subscription or destination
+	ExitConnect   = 10  // the plugin does not connect
+	maxOwnStatus  = 125 // shells use the higher ones
 	exitSignal    = 128
 )
 
@@ -68,9 +69,29 @@ func (e *interruptedError) Error() string {
 	return "interrupted"
 }
 
+// statusError is an error whose exit status the user chose.
+type statusError struct {
+	status int
+	error
+}
+
+func (e *statusError) Unwrap() error { return e.error }
+
+// needsEdit reports whether a service fails in the same way until its file is edited.
+// In doubt it returns false, because a needless restart does less harm than an outage.
+func needsEdit(err error) bool {
+	if file, ok := errors.AsType[*config.Error](err); ok {
+		return !file.Unavailable
+	}
+	// A finding that depends on a file, process or connection has an underlying error.
+	refused, ok := errors.AsType[*host.StartError](err)
+	return ok && len(refused.Findings) > 0 && len(refused.Unwrap()) == 0
+}
+
 // status returns the exit status for what a command returned.
 func status(err error) int {
 	var (
+		chosen      *statusError
 		usage       *usageError
 		file        *config.Error
 		unreadable  *os.PathError
@@ -90,6 +111,8 @@ func status(err error) int {
 	switch {
 	case err == nil:
 		return ExitOK
+	case errors.As(err, &chosen):
+		return chosen.status
 	case errors.As(err, &interrupted):
 		if s, ok := interrupted.signal.(syscall.Signal); ok {
 			return exitSignal + int(s)

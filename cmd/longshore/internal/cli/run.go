@@ -21,9 +21,10 @@ import (
 // runCommand runs a service file.
 func (a *App) runCommand() *cobra.Command {
 	var (
-		drain  time.Duration
-		stayUp bool
-		server *adminServer
+		drain   time.Duration
+		stayUp  bool
+		invalid int
+		server  *adminServer
 	)
 	cmd := &cobra.Command{
 		Use:   "run FILE",
@@ -48,15 +49,23 @@ dead-letter the message. Other statuses retry it.
 			if drain < 0 {
 				return &usageError{cmd.CommandPath(), fmt.Errorf("--drain-limit cannot be %v: use a positive duration, or 0 for no timeout", drain)}
 			}
+			if cmd.Flags().Changed("config-exit-status") && (invalid < 1 || invalid > maxOwnStatus) {
+				return &usageError{cmd.CommandPath(), fmt.Errorf("--config-exit-status cannot be %d: use 1 to %d, such as 78", invalid, maxOwnStatus)}
+			}
 			opts := []host.Option{host.WithDrainLimit(drain)}
 			if stayUp {
 				opts = append(opts, host.StayUp())
 			}
-			return a.run(cmd.Context(), args[0], opts, server)
+			err := a.run(cmd.Context(), args[0], opts, server)
+			if invalid != 0 && needsEdit(err) {
+				return &statusError{invalid, err}
+			}
+			return err
 		},
 	}
 	durationFlag(cmd, &drain, "drain-limit", 0, "shutdown timeout for in-flight messages and waiting retries (0: none)")
 	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running after all input has ended")
+	cmd.Flags().IntVar(&invalid, "config-exit-status", 0, "exit with this `status` instead of 2 or 3 if the service file must be edited")
 	server = a.adminFlags(cmd)
 	return cmd
 }
@@ -90,12 +99,13 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server *
 	if metrics := server.meter(export.Metrics); metrics != nil {
 		opts = append(opts, host.WithMeter(metrics))
 	}
-	if export.Tracer != nil {
-		opts = append(opts, host.WithTracer(export.Tracer))
-	}
 	var resources service.Resources
 	defer resources.Close()
-	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: withoutToken(a.Environ), Resources: &resources})
+	o := service.Options{Logger: log, Host: opts, Environ: withoutToken(a.Environ), Resources: &resources}
+	if export.Tracer != nil {
+		o.Tracer = export.Tracer
+	}
+	h, found := service.Build(f, o)
 	if len(found) > 0 {
 		return inForm(f, &host.StartError{Findings: found})
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/admin"
 )
 
@@ -30,6 +31,7 @@ func (a *App) statusCommand() *cobra.Command {
 	var (
 		output  string
 		timeout time.Duration
+		live    bool
 	)
 	cmd := &cobra.Command{
 		Use:   "status ADDRESS",
@@ -40,7 +42,9 @@ ADDRESS is the service's host:port, or the console link that it printed. With a
 token, from that link or ` + tokenVariable + `, the output also lists endpoints,
 subscriptions and their counters.
 
-The exit status is 0 if the service is ready, and 1 if it is not or does not answer.`,
+The exit status is 0 if the service is ready, and 1 if it is not or does not answer.
+With --live it is 0 while the service runs, even during a broker outage. Use that
+for a health check that restarts the service.`,
 		Example: "  longshore status 127.0.0.1:9090",
 		Args:    exactlyOne("ADDRESS"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,22 +60,35 @@ The exit status is 0 if the service is ready, and 1 if it is not or does not ans
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			s, body, err := fetchStatus(ctx, base, token)
+			route := "api/v1/status"
+			if live {
+				route, token = "livez", ""
+			} else if token == "" {
+				route = "readyz"
+			}
+			s, body, err := fetchStatus(ctx, base.JoinPath(route), token)
 			if err != nil {
 				return fmt.Errorf("get the status of %s: %w", base.Host, err)
 			}
-			if output == "json" {
+			switch {
+			case output == "json":
 				err = writeJSON(a.Out, body)
-			} else {
+			case live:
+				_, err = fmt.Fprintf(a.Out, "The host is %s\n", statusText(s.State))
+			default:
 				err = a.printStatus(s, token != "")
 			}
-			if err == nil && !s.Ready {
+			switch {
+			case err == nil && live && s.State == host.StateStopped:
+				return errors.New("the service has stopped")
+			case err == nil && !live && !s.Ready:
 				return errors.New("the service is not ready")
 			}
 			return err
 		},
 	}
 	outputFlag(cmd, &output, "text", "json")
+	cmd.Flags().BoolVar(&live, "live", false, "check liveness instead of readiness")
 	durationFlag(cmd, &timeout, "timeout", 10*time.Second, "how long to wait for the answer")
 	return cmd
 }
@@ -89,14 +106,13 @@ func parseAdminAddress(address string) (base *url.URL, token string, err error) 
 	return base, token, nil
 }
 
-// fetchStatus falls back to /readyz without a token. Its fields are a subset of the status.
-func fetchStatus(ctx context.Context, base *url.URL, token string) (admin.Status, json.RawMessage, error) {
-	route, header := "readyz", http.Header{}
+// fetchStatus also reads /readyz and /livez, whose fields are a subset of the status.
+func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Status, json.RawMessage, error) {
+	header := http.Header{}
 	if token != "" {
-		route = "api/v1/status"
 		header.Set("Authorization", "Bearer "+token)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath(route).String(), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, route.String(), nil)
 	if err != nil {
 		return admin.Status{}, nil, err
 	}
