@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -122,7 +123,7 @@ func TestPluginList(t *testing.T) {
 	}
 	// A second one of that name is found later and hidden.
 	dir := t.TempDir()
-	if err := os.Symlink("/bin/true", filepath.Join(dir, "longshore-transport-pipe")); err != nil {
+	if err := os.Symlink(truth(t), filepath.Join(dir, "longshore-transport-pipe")); err != nil {
 		t.Fatal(err)
 	}
 	cmd := command(t, "plugin", "list", "-o", "json")
@@ -170,7 +171,11 @@ func TestPluginDescribe(t *testing.T) {
 func truth(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "longshore-transport-true")
-	if err := os.Symlink("/bin/true", path); err != nil {
+	program, err := exec.LookPath("true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(program, path); err != nil {
 		t.Fatal(err)
 	}
 	return path

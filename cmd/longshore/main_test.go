@@ -44,7 +44,11 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
-		bin = dir
+		// The CLI reports where it runs with symbolic links resolved.
+		if bin, err = filepath.EvalSymlinks(dir); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
 		return m.Run()
 	}())
 }

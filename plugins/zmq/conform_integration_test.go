@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -31,7 +32,7 @@ var (
 // refused at once by a local socket, and lost by TCP.
 func TestConformanceDialing(t *testing.T) {
 	t.Parallel()
-	sender := connect(t, binds(settings.PatternQueue, "ipc://"+filepath.Join(t.TempDir(), "s.sock")), pluginapi.Usage{})
+	sender := connect(t, binds(settings.PatternQueue, "ipc://"+filepath.Join(tempdir.Short(t), "s.sock")), pluginapi.Usage{})
 	var turn sync.Mutex // a connection's messages are published by one goroutine at a time
 	plugintest.Run(t, plugintest.Subject{
 		Path:         pluginPath(t),

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -35,7 +36,7 @@ func pair(t *testing.T, pattern, name string, readerBinds bool, address string) 
 
 // addresses are one of each network.
 func addresses(t *testing.T) map[string]string {
-	return map[string]string{"tcp": anyPort, "ipc": "ipc://" + filepath.Join(t.TempDir(), "s.sock")}
+	return map[string]string{"tcp": anyPort, "ipc": "ipc://" + filepath.Join(tempdir.Short(t), "s.sock")}
 }
 
 // Messages go from a sender to a reader, whoever of them binds, as they were.
@@ -293,11 +294,7 @@ func TestAfterClose(t *testing.T) {
 
 // Where the socket cannot be opened again to read, calls say why, until it can.
 func TestExchangeFails(t *testing.T) {
-	outer, err := os.MkdirTemp("", "ls-zmq-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(outer) })
+	outer := tempdir.Short(t)
 	folder := filepath.Join(outer, "run")
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -154,7 +155,7 @@ func TestStopInFlood(t *testing.T) {
 // floodAddress is an address that is taken again and again.
 func floodAddress(t *testing.T, network string) string {
 	if network == "ipc" {
-		return "ipc://" + filepath.Join(t.TempDir(), "s.sock")
+		return "ipc://" + filepath.Join(tempdir.Short(t), "s.sock")
 	}
 	return heldPort(t)
 }

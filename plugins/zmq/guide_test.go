@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -58,11 +59,7 @@ func guidePeer(t *testing.T, name, address string) *zmqtest.Peer {
 // guideSocket is an address for a program that binds.
 func guideSocket(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "ls-guide-") // a test's own folder can be too long
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := tempdir.Short(t)
 	return "ipc://" + filepath.Join(dir, "s")
 }
 

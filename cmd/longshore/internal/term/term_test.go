@@ -12,7 +12,7 @@ import (
 func TestColoursOnTerminalsOnly(t *testing.T) {
 	controller, terminal, err := pty.Open()
 	if err != nil {
-		t.Skipf("no pseudo-terminal here: %v", err)
+		t.Fatal(err)
 	}
 	defer controller.Close()
 	defer terminal.Close()

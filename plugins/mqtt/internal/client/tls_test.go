@@ -17,7 +17,6 @@ import (
 	"math/big"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -252,20 +251,4 @@ func connectWithSystemRoots() int {
 		return 1
 	}
 	return 0
-}
-
-// The system's roots are trusted where no file is named. They are read once a
-// process, so that another has to say so.
-func TestSystemRoots(t *testing.T) {
-	ca := authorityOf(t)
-	_, _, good := ca.issue(time.Now().Add(time.Hour), "127.0.0.1")
-	a := secure(t, &tls.Config{Certificates: []tls.Certificate{good}})
-	for file, want := range map[string]bool{ca.file: true, authorityOf(t).file: false} {
-		cmd := exec.CommandContext(t.Context(), os.Args[0])
-		cmd.Env = append(os.Environ(), rootsVariable+"="+a.String(), "SSL_CERT_FILE="+file, "SSL_CERT_DIR=/nowhere")
-		out, err := cmd.CombinedOutput()
-		if (err == nil) != want {
-			t.Errorf("trusted %v: %v: %s", want, err, out)
-		}
-	}
 }

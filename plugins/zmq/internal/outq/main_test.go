@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -21,7 +22,7 @@ func connected(tb testing.TB, network string) (near, far net.Conn) {
 	tb.Helper()
 	addr := "127.0.0.1:0"
 	if network == "unix" {
-		addr = tb.TempDir() + "/s"
+		addr = tempdir.Short(tb) + "/s"
 	}
 	l, err := net.Listen(network, addr)
 	if err != nil {

@@ -14,12 +14,13 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
 func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
-	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + t.TempDir() + "/s"} {
+	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
 		const many = 100
 		s := serve(t, zmq4.Pull, bound(t, address, func(c *Config) { c.HandshakeTimeout = time.Hour }))
 		for range many {
@@ -64,19 +65,6 @@ func warned(t *testing.T, s *served, since time.Time, words ...string) {
 	}
 }
 
-// descriptors returns how many descriptors the process has.
-func descriptors(t *testing.T) int {
-	t.Helper()
-	all, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		all, err = os.ReadDir("/dev/fd")
-	}
-	if err != nil {
-		t.Skip(err)
-	}
-	return len(all)
-}
-
 // A connection that ends without a word, as probes of ports do, is no line.
 func TestPortProbesAreNotLogged(t *testing.T) {
 	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
@@ -89,7 +77,7 @@ func TestPortProbesAreNotLogged(t *testing.T) {
 
 // A peer of the wrong type is told of with both types.
 func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "ipc://"+t.TempDir()+"/s"))
+	s := serve(t, zmq4.Pull, bound(t, "ipc://"+tempdir.Short(t)+"/s"))
 	nc := raw(t, s.Addresses()[0])
 	began := time.Now()
 	_, _ = zmtp.Open(t.Context(), nc, zmtp.Options{Type: zmq4.Sub, MaxMessage: 1})

@@ -14,6 +14,8 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
@@ -76,7 +78,7 @@ func TestCloseWaitsLingerForPeerThatDoesNotRead(t *testing.T) {
 // Close ends handshakes and peers, tells of nothing, and may be called twice,
 // also at one moment.
 func TestCloseWhileAllIsGoingOn(t *testing.T) {
-	before := descriptors(t)
+	before := leaktest.Descriptors(t)
 	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
 	shaking, there := raw(t, s.Addresses()[0]), foreign(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
@@ -98,7 +100,7 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 	}
 	shaking.Close()
 	there.NetConn().Close()
-	waittest.Until(t, "as many descriptors as before", func() bool { return descriptors(t) <= before })
+	waittest.Until(t, "as many descriptors as before", func() bool { return leaktest.Descriptors(t) <= before })
 }
 
 // A Serve that does not end is named, and the call returns all the same.
@@ -145,7 +147,7 @@ func TestWhyPeersEnd(t *testing.T) {
 
 // A peer that is gone is known by the system before it is read.
 func TestHungUp(t *testing.T) {
-	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + t.TempDir() + "/s"} {
+	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
 		hold := make(chan struct{})
 		s := serve(t, zmq4.Router, bound(t, address, func(c *Config) {
 			c.Serve = func(p *Peer) error { <-hold; return nil }

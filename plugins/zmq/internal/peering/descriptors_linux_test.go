@@ -15,6 +15,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
@@ -56,7 +57,7 @@ func TestWithoutDescriptors(t *testing.T) {
 	address := s.Addresses()[0]
 	early := foreign(t, address, zmq4.Push)
 	s.peers(t, 1)
-	limit := unix.Rlimit{Cur: uint64(descriptors(t) + 10), Max: 1 << 10}
+	limit := unix.Rlimit{Cur: uint64(leaktest.Descriptors(t) + 10), Max: 1 << 10}
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -44,7 +45,7 @@ func entries(t *testing.T, folder string) []string {
 }
 
 func TestStaleFilesAreReplaced(t *testing.T) {
-	folder := t.TempDir()
+	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
 	leave(t, path)
 	s := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
@@ -58,7 +59,7 @@ func TestStaleFilesAreReplaced(t *testing.T) {
 // Of many that find a stale file at one moment one gets the path, and is found
 // there.
 func TestOneOfManyGetsAStalePath(t *testing.T) {
-	folder := t.TempDir()
+	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
 	for range 40 {
 		leave(t, path)
@@ -102,7 +103,7 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 }
 
 func TestLiveFilesAreAConflict(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "s")
+	path := filepath.Join(tempdir.Short(t), "s")
 	s := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
 	f := startFault(t, bound(t, "ipc://"+path))
 	if f.Code != core.FaultConflict || !strings.Contains(f.Message, path) {
@@ -117,7 +118,7 @@ func TestLiveFilesAreAConflict(t *testing.T) {
 
 // A live socket of another kind does not refuse, so it is not stale.
 func TestDatagramSocketsAreAConflict(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "s")
+	path := filepath.Join(tempdir.Short(t), "s")
 	other, err := net.ListenPacket("unixgram", path)
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +143,7 @@ func TestOtherFilesAreLeftAlone(t *testing.T) {
 		{"symbolic link", func(path string) error { return os.Symlink(path+".elsewhere", path) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "s")
+			path := filepath.Join(tempdir.Short(t), "s")
 			if err := c.make(path); err != nil {
 				t.Fatal(err)
 			}
@@ -179,7 +180,7 @@ func TestFilesThatChangeUnderAListener(t *testing.T) {
 		}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "s")
+			path := filepath.Join(tempdir.Short(t), "s")
 			s := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
 			if err := c.change(path); err != nil {
 				t.Fatal(err)
@@ -196,7 +197,7 @@ func TestFilesThatChangeUnderAListener(t *testing.T) {
 }
 
 func TestMissingFoldersAreNamed(t *testing.T) {
-	folder := filepath.Join(t.TempDir(), "missing")
+	folder := filepath.Join(tempdir.Short(t), "missing")
 	f := startFault(t, bound(t, "ipc://"+folder+"/s"))
 	if f.Code != core.FaultNotFound || !strings.Contains(f.Message, folder+" does not exist") {
 		t.Errorf("the fault is %d: %v", f.Code, f)
@@ -205,7 +206,7 @@ func TestMissingFoldersAreNamed(t *testing.T) {
 
 // The old instance leaves alone what the new one has put in its place.
 func TestRollingRestart(t *testing.T) {
-	folder := t.TempDir()
+	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
 	old := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
 	kept := foreign(t, "ipc://"+path, zmq4.Push)

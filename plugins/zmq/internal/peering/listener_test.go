@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -117,7 +118,7 @@ func TestAllInterfaces(t *testing.T) {
 
 // Peers stay when no others are taken.
 func TestStopListening(t *testing.T) {
-	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + t.TempDir() + "/s"} {
+	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
 		s := serve(t, zmq4.Pull, bound(t, address))
 		conn := foreign(t, s.Addresses()[0], zmq4.Push)
 		s.peers(t, 1)

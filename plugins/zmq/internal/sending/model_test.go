@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -87,7 +88,7 @@ func (x *pair) read() {
 // written in order of publishing, but for what was handed back by a lost one.
 func TestPushModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		l, err := net.Listen("unix", t.TempDir()+"/s")
+		l, err := net.Listen("unix", tempdir.Short(t)+"/s")
 		if err != nil {
 			rt.Fatal(err)
 		}
