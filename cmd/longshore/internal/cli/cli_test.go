@@ -151,14 +151,14 @@ func TestBuiltFrom(t *testing.T) {
 
 // What is printed and cannot be written is no usage error.
 func TestUnwritableOutput(t *testing.T) {
-	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	readOnly, err := os.Open(os.DevNull)
 	if err != nil {
-		t.Skipf("no full device here: %v", err)
+		t.Fatal(err)
 	}
-	defer func() { _ = full.Close() }()
+	defer func() { _ = readOnly.Close() }()
 	for _, args := range [][]string{{"version"}, {"version", "-o", "json"}, {"plugin", "list", "-o", "json"}} {
 		var errs bytes.Buffer
-		a := &App{Args: args, Out: full, Err: &errs, Environ: os.Environ(), Lookup: os.LookupEnv}
+		a := &App{Args: args, Out: readOnly, Err: &errs, Environ: os.Environ(), Lookup: os.LookupEnv}
 		if status := a.Main(); status != ExitInternal || !strings.Contains(errs.String(), "write output: ") {
 			t.Errorf("%v: got status %d and %q, want %d", args, status, errs.String(), ExitInternal)
 		}
