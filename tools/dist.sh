@@ -14,13 +14,18 @@ command -v sha256sum >/dev/null || sha256=(shasum -a 256)
 owner=(--uid 0 --gid 0)
 [[ $(tar --version) != *GNU* ]] || owner=(--owner 0 --group 0)
 
+CGO_ENABLED=0 "$go" build -o "$work/releasedocs" ./internal/releasedocs
+revision=$(git rev-parse HEAD 2>/dev/null) || revision=main
+
 for platform in $platforms; do
 	echo "building $platform"
-	CGO_ENABLED=0 GOOS=${platform%/*} GOARCH=${platform#*/} "$go" build -ldflags='-s -w' -o "$work/build/" "$@"
+	target=(env CGO_ENABLED=0 "GOOS=${platform%/*}" "GOARCH=${platform#*/}" "$go")
+	"${target[@]}" build -ldflags='-s -w' -o "$work/build/" "$@"
+	"${target[@]}" list -deps -json=Dir,ImportPath,Standard,Module "$@" | "$work/releasedocs" "$work/build" "$revision"
 	version=$("$go" version -m "$work/build/longshore" | awk '$1 == "mod" { print $3 }' | tr -d '()')
 	name=longshore_${version}_${platform/\//_}
 	mv "$work/build" "$work/$name"
-	cp LICENSE README.md CHANGELOG.md deploy/longshore.service "$work/$name"
+	cp deploy/longshore.service "$work/$name"
 	# COPYFILE_DISABLE keeps macOS metadata files out.
 	COPYFILE_DISABLE=1 tar -C "$work" "${owner[@]}" --numeric-owner -czf "$work/$name.tar.gz" "$name"
 done

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/lockfile"
@@ -31,7 +32,13 @@ func TestInstallFromReleaseArchiveWithoutGo(t *testing.T) {
 	u := newUser(t)
 	// Without -trimpath, the build shares the other tests' cache. Two plugins are enough.
 	u.sh(`make -C "$SRC" dist DIST="$HOME" DISTFLAGS= PROGRAMS='./cmd/longshore $(call plugins,file pipe)' PLATFORMS=` + lockfile.Platform)
-	u.sh(`mkdir bin; tar -xzf longshore_*.tar.gz; mv longshore_*/longshore bin/; ln -s "$(command -v grep)" bin/`)
+	u.sh(`tar -xzf longshore_*.tar.gz; cd longshore_*/; ls LICENSE README.md longshore.service docs/quickstart.md docs/console.png`)
+	linked := strings.Fields(u.sh(`go version -m longshore_*/ | awk '$1 == "dep" { print $2 "@" $3 ":" }'`))
+	if len(linked) == 0 {
+		t.Fatal("go version listed no modules")
+	}
+	u.sh("cat longshore_*/THIRD_PARTY_NOTICES.txt", append(linked, "\nGo: LICENSE\n", "\nGo: src/vendor/golang.org/x/text/LICENSE\n", "Apache License")...)
+	u.sh(`mkdir bin; mv longshore_*/longshore bin/; ln -s "$(command -v grep)" bin/`)
 	u.env = []string{"HOME=" + u.home, "PATH=" + u.home + "/bin"}
 
 	u.sh("! longshore plugin describe file 2>&1", "longshore plugin install file")
