@@ -6,13 +6,13 @@ package bench
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -32,10 +32,7 @@ type zmqNetwork string
 func (n zmqNetwork) ends(s *sample) (pull, push settings.Settings) {
 	address := fmt.Sprint("tcp://127.0.0.1:", freeport.Hold(s))
 	if n == "ipc" {
-		dir, err := os.MkdirTemp("", "bench") // s.TempDir can be too long for a socket
-		s.check(err)
-		s.Cleanup(func() { os.RemoveAll(dir) })
-		address = "ipc://" + filepath.Join(dir, "queue")
+		address = "ipc://" + filepath.Join(tempdir.Short(s), "queue")
 	}
 	return settings.Settings{Pattern: settings.PatternQueue, Bind: address},
 		settings.Settings{Pattern: settings.PatternQueue, Connect: []string{address}}

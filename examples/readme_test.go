@@ -6,7 +6,6 @@ package examples
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 
 // pageScript turns a page's code blocks into a shell script and its expected output.
@@ -51,12 +52,7 @@ func pageScript(t *testing.T, page string) (script, want string) {
 
 func TestReadmeAndQuickstartRun(t *testing.T) {
 	t.Parallel()
-	// t.TempDir is too long for the plugins' Unix sockets on some systems.
-	dir, err := os.MkdirTemp("", "ls-doc")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := tempdir.Short(t)
 	for _, page := range []string{"../README.md", "../docs/quickstart.md"} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			script, want := pageScript(t, page)

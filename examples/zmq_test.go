@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 
 func TestDeadLetters(t *testing.T) {
@@ -19,12 +21,7 @@ func TestDeadLetters(t *testing.T) {
 // checks that the failed messages reach the stream file.
 func checkDeadLetters(t *testing.T, send func(dir string)) {
 	t.Helper()
-	// t.TempDir can be too long for a Unix socket path.
-	dir, err := os.MkdirTemp("", "ls-dead-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := tempdir.Short(t)
 	t.Setenv("WORK", dir)
 	dead := 0
 	_, log := serve(t, "examples/dead-letters/work.yaml", func(line string, p *os.Process) {

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -225,11 +225,7 @@ func untilItsEnd(s grpc.ServerStream) error {
 // serve lets endpoints of the transport hostile attach to h.
 func (h *hostile) serve(t *testing.T) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "ls-h-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := tempdir.Short(t)
 	path := filepath.Join(dir, "socket")
 	lis, err := net.Listen("unix", path)
 	if err != nil {

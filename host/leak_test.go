@@ -5,7 +5,6 @@
 package host_test
 
 import (
-	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -35,11 +35,7 @@ func holding(t *testing.T) held {
 	runtime.GC() // what finalizers and pools let go of
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	fds, err := os.ReadDir("/dev/fd")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return held{runtime.NumGoroutine(), len(fds), m.HeapAlloc}
+	return held{runtime.NumGoroutine(), leaktest.Descriptors(t), m.HeapAlloc}
 }
 
 // upAgain waits until the plugin was started again n times and is up: a host

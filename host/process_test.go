@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -39,11 +40,7 @@ func newBench(t *testing.T) *bench {
 // runtimeFolder makes the folder of this process' sockets for a test.
 func runtimeFolder(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "ls-h-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := tempdir.Short(t)
 	t.Setenv("XDG_RUNTIME_DIR", dir)
 	return dir
 }

@@ -61,7 +61,7 @@ func flags(t *testing.T, fd int) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return f
+	return f & unix.O_NONBLOCK // macOS also reports whether the file was written to
 }
 
 // bothWays runs a test on descriptors that came blocking and non-blocking, and

@@ -6,6 +6,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -34,7 +35,12 @@ type server struct {
 // startServer starts a server; args are added to its configuration.
 func startServer(t *testing.T, args ...string) *server {
 	t.Helper()
-	s := &server{t: t, dir: t.TempDir(), args: args}
+	dir, err := os.MkdirTemp("/tmp", "redis") // t.TempDir can be too long for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	s := &server{t: t, dir: dir, args: args}
 	t.Cleanup(s.kill)
 	s.start()
 	s.client = redis.NewClient(&redis.Options{Network: "unix", Addr: s.socket()})

@@ -19,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -54,7 +55,7 @@ func equal[T any](t failer, got, want T) {
 	}
 }
 
-func tempPath(t *testing.T) string { return filepath.Join(t.TempDir(), "retries.db") }
+func tempPath(t *testing.T) string { return filepath.Join(tempdir.Real(t), "retries.db") }
 
 func openAt(t *testing.T, path string) *Journal {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -24,7 +25,7 @@ import (
 func byHand(t *testing.T, args ...string) (cmd *exec.Cmd, line string) {
 	t.Helper()
 	cmd = exec.Command(pluginPath(), append([]string{"--listen"}, args...)...)
-	cmd.Env = append(os.Environ(), "TMPDIR="+shortDir(t))
+	cmd.Env = append(os.Environ(), "TMPDIR="+tempdir.Short(t))
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +124,7 @@ func TestReattachment(t *testing.T) {
 }
 
 func TestReattachRefuses(t *testing.T) {
-	gone := filepath.Join(shortDir(t), "socket")
+	gone := filepath.Join(tempdir.Short(t), "socket")
 	for _, address := range []string{"relative", "unix:relative", gone, ""} {
 		t.Setenv(handshake.EnvReattach, "test="+address)
 		_, err := Start(t.Context(), 1, mode(t, ""))

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -239,8 +240,8 @@ func startHost(t *testing.T, s hostSetup) *hostProc {
 	if s.config.End == 0 {
 		s.config.End = 500 * time.Millisecond
 	}
-	h := &hostProc{t: t, events: make(chan event, 1024), stderr: &capture{}, root: shortDir(t), waited: make(chan struct{})}
-	server, err := control.Listen(filepath.Join(shortDir(t), "control"), s.hold)
+	h := &hostProc{t: t, events: make(chan event, 1024), stderr: &capture{}, root: tempdir.Short(t), waited: make(chan struct{})}
+	server, err := control.Listen(filepath.Join(tempdir.Short(t), "control"), s.hold)
 	if err != nil {
 		t.Fatal(err)
 	}

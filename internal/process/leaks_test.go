@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -35,14 +36,7 @@ func measure(t *testing.T) usage {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	open, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		open, err = os.ReadDir("/dev/fd")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return usage{runtime.NumGoroutine(), len(open), m.HeapAlloc}
+	return usage{runtime.NumGoroutine(), leaktest.Descriptors(t), m.HeapAlloc}
 }
 
 // A restart leaves nothing in the host.

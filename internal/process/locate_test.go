@@ -40,22 +40,13 @@ func binary(t *testing.T) []byte {
 // As many right reasons as there are ways to be wrong, each at once.
 func TestWrongFiles(t *testing.T) {
 	const file = handshake.FilePrefix + "test"
-	other := binary(t)
-	const machine, aarch64, x86 = 18, 0xb7, 0x3e // e_machine in the ELF header
-	other[machine] = aarch64
-	if runtime.GOARCH == "arm64" {
-		other[machine] = x86
-	}
+	other := foreignBinary()
 	link := filepath.Join(t.TempDir(), file)
 	if err := os.Symlink("/nowhere/at/all", link); err != nil {
 		t.Fatal(err)
 	}
 	folder := filepath.Join(t.TempDir(), file)
 	if err := os.Mkdir(folder, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	truth := filepath.Join(t.TempDir(), file)
-	if err := os.Symlink("/bin/true", truth); err != nil {
 		t.Fatal(err)
 	}
 	tests := []struct {
@@ -73,14 +64,14 @@ func TestWrongFiles(t *testing.T) {
 		{name: "mode 0644", path: write(t, file, 0o644, other), stage: StageCheck, want: "not executable (mode 0644)"},
 		{name: "text", path: write(t, file, 0o755, []byte("hello\n")), stage: StageExec, want: "neither a binary nor a script"},
 		{name: "empty", path: write(t, file, 0o755, nil), stage: StageExec, want: "is empty"},
-		{name: "another architecture", path: write(t, file, 0o755, other), stage: StageExec, want: "ELF binary for"},
+		{name: "another architecture", path: write(t, file, 0o755, other), stage: StageExec, want: "ELF binary for vax"},
 		{name: "windows", path: write(t, file, 0o755, windowsBinary()), stage: StageExec, want: "Windows binary"},
 		{name: "no interpreter", path: write(t, file, 0o755, []byte("#!/nowhere/python -u\n")), stage: StageExec, want: "interpreter /nowhere/python"},
-		{name: "not a plugin", path: truth, stage: StageHandshake, want: "exited with status 0 before its handshake"},
+		{name: "not a plugin", path: write(t, file, 0o755, []byte("#!/bin/sh\n")), stage: StageHandshake, want: "exited with status 0 before its handshake"},
 		{name: "another protocol version", path: pluginPath(), mode: "version", stage: StageHandshake, want: "version 99"},
 		{name: "wrong checksum", path: pluginPath(), checksum: "sha256:" + strings.Repeat("ab", 32), stage: StageCheck, want: "checksum is sha256:"},
 		{name: "no checksum", path: pluginPath(), checksum: "md5:abc", stage: StageCheck, want: `"md5:abc" is not a valid checksum`},
-		{name: "another name", path: "/bin/true", stage: StageLocate, want: "must be named " + file},
+		{name: "another name", path: "/bin/sh", stage: StageLocate, want: "must be named " + file},
 	}
 	seen := map[string]string{}
 	for _, tt := range tests {
@@ -106,6 +97,11 @@ func TestWrongFiles(t *testing.T) {
 			}
 		})
 	}
+}
+
+// foreignBinary is the header of an ELF executable for a VAX.
+func foreignBinary() []byte {
+	return append([]byte("\x7fELF\x02\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\x4b\x00\x01"), make([]byte, 64)...)
 }
 
 // windowsBinary is the beginning of one.

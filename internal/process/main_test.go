@@ -138,17 +138,6 @@ func state(pid int) string {
 	return rest[:1]
 }
 
-// shortDir is a folder short enough for sockets, which t.TempDir may not be.
-func shortDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("/tmp", "lsp")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
-}
-
 // leftIn returns the private directories in a folder.
 func leftIn(t *testing.T, dir string) []string {
 	t.Helper()

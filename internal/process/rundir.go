@@ -67,7 +67,7 @@ func makeRunDir(root string) (*runDir, error) {
 	}
 	longest := len(root) + len("/") + len(handshake.RunDirPrefix) + randomDigits
 	if longest > runDirLimit {
-		return nil, fmt.Errorf("too long by %d bytes: the socket path would exceed the system's limit of 107 bytes", longest-runDirLimit)
+		return nil, fmt.Errorf("too long by %d bytes: a Unix socket path holds only about 100", longest-runDirLimit)
 	}
 	path, err := os.MkdirTemp(root, handshake.RunDirPrefix)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -17,7 +18,7 @@ import (
 // can.
 func TestTempFolders(t *testing.T) {
 	long := func(n int) string {
-		dir := filepath.Join(shortDir(t), strings.Repeat("d", n))
+		dir := filepath.Join(tempdir.Short(t), strings.Repeat("d", n))
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -25,6 +26,7 @@ func TestTempFolders(t *testing.T) {
 	}
 	file := write(t, "file", 0o600, nil)
 	tests := []struct{ name, dir, reason string }{
+		{"as long as on macOS", long(49), "too long"},
 		{"60 characters", long(60), "too long"},
 		{"95 characters", long(95), "too long"},
 		{"200 characters", long(200), "too long"},
@@ -58,7 +60,7 @@ func TestTempFolders(t *testing.T) {
 	}
 
 	t.Run("order", func(t *testing.T) {
-		runtime, temp := shortDir(t), shortDir(t)
+		runtime, temp := tempdir.Short(t), tempdir.Short(t)
 		t.Setenv("XDG_RUNTIME_DIR", runtime)
 		t.Setenv("TMPDIR", temp)
 		for _, want := range []string{runtime, temp, "/tmp"} {

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -25,7 +26,7 @@ import (
 // privateRoot lets private directories be made in a folder of the test's own.
 func privateRoot(t *testing.T) string {
 	t.Helper()
-	root := shortDir(t)
+	root := tempdir.Short(t)
 	t.Setenv("XDG_RUNTIME_DIR", root)
 	return root
 }
@@ -88,7 +89,7 @@ func TestStartFails(t *testing.T) {
 					cancel(errStartLimit)
 				}
 			})
-			t.Setenv(control.EnvArg, shortDir(t))
+			t.Setenv(control.EnvArg, tempdir.Short(t))
 			o := mode(t, tt.mode)
 			o.Endpoint = "in"
 			_, err := Start(ctx, 1, o)
@@ -123,7 +124,7 @@ func TestStartFails(t *testing.T) {
 // hang. The returned function checks that plugins ran and that all have exited.
 func watchPlugins(t *testing.T, onHang func()) (exited func()) {
 	t.Helper()
-	s, err := control.Listen(filepath.Join(shortDir(t), "control"), func(step string) bool {
+	s, err := control.Listen(filepath.Join(tempdir.Short(t), "control"), func(step string) bool {
 		if step == "hang" {
 			onHang()
 		}
@@ -220,7 +221,7 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 	for _, name := range []string{"grandchild", "runaway"} {
 		for _, how := range []string{"stop", "kill -9"} {
 			t.Run(name+" "+how, func(t *testing.T) {
-				file := filepath.Join(shortDir(t), "pid")
+				file := filepath.Join(tempdir.Short(t), "pid")
 				t.Setenv(control.EnvArg, file)
 				p := start(t, mode(t, name))
 				child := readPID(t, file)
@@ -378,7 +379,7 @@ func suspend(t *testing.T, pid int) {
 // A plugin sees the allow-list, what is passed on by name, and what the
 // start needs; neither secrets nor proxies.
 func TestEnvironment(t *testing.T) {
-	file := filepath.Join(shortDir(t), "env")
+	file := filepath.Join(tempdir.Short(t), "env")
 	t.Setenv(control.EnvArg, file)
 	t.Setenv("SECRET", "x")
 	t.Setenv("all_proxy", "socks5://127.0.0.1:0")

@@ -106,7 +106,7 @@ func (m *terminal) flags() int {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	return flags
+	return flags & unix.O_NONBLOCK // macOS also reports whether the file was written to
 }
 
 // In the foreground a stdio plugin reads the terminal, an

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
@@ -120,7 +121,7 @@ func TestFileInTheMaking(t *testing.T) {
 // Whatever stands at the path, nothing is written to what is no stream file, and
 // the fault names the path.
 func TestConnectRefuses(t *testing.T) {
-	dir := t.TempDir()
+	dir := tempdir.Real(t)
 	put := func(name, text string) string {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -162,7 +163,7 @@ func TestConnectRefuses(t *testing.T) {
 // A folder that is not there is named in full, and what a shell would have made of
 // the path is told of.
 func TestConnectTellsOfPathsThatAreTakenAsWritten(t *testing.T) {
-	t.Chdir(t.TempDir())
+	t.Chdir(tempdir.Real(t))
 	here, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)

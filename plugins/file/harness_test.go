@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/file/settings"
@@ -36,7 +37,7 @@ func TestMain(m *testing.M) {
 // newPath is a path in a folder of the test's own.
 func newPath(t testing.TB) string {
 	t.Helper()
-	return filepath.Join(t.TempDir(), "orders.ss")
+	return filepath.Join(tempdir.Real(t), "orders.ss")
 }
 
 // bench is an endpoint that is called directly.

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -118,12 +119,21 @@ func (s *stage) plugin() int {
 	return pid
 }
 
-// peak is the most memory a process had, in MiB, from /proc.
+// peak returns the most memory that a process has used, in MiB. Only Linux records
+// that, so elsewhere it returns the current use.
 func peak(t *testing.T, pid int) int {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		out, err := exec.Command("ps", "-o", "rss=", "-p", strconv.Itoa(pid)).Output()
+		kb, parseErr := strconv.Atoi(strings.TrimSpace(string(out)))
+		if err := errors.Join(err, parseErr); err != nil {
+			t.Fatal(err)
+		}
+		return kb >> 10
+	}
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
-		t.Skipf("no /proc here: %v", err)
+		t.Fatal(err)
 	}
 	m := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(data)
 	if m == nil {

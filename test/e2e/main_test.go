@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 		os.Exit(childMain(config))
 	}
 	paralleltest.AtMost(4)
-	root, err := os.MkdirTemp("", "ls-k-") // short: sockets are put below it
+	root, err := os.MkdirTemp("/tmp", "ls-k-") // short: sockets are put below it
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

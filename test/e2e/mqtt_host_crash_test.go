@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 
 // The host of a client id is killed under load, twice, and the next
@@ -27,7 +28,7 @@ endpoints:
 subscriptions:
   - {from: broker, name: t, forward: {to: broker, name: out}}
 `, b.URL(), mqttClient))
-	dir := socketFolder(t)
+	dir := tempdir.Short(t)
 	came := map[string]bool{}
 	take := func(upTo int) {
 		for len(came) < upTo {

@@ -14,19 +14,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
-
-// socketFolder is a short folder of a process's own for the sockets of plugins.
-func socketFolder(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "ls-k-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
-}
 
 // inFolder makes a process put its sockets there.
 func inFolder(dir string) func(*exec.Cmd) {
@@ -58,7 +48,7 @@ subscriptions:
   - {from: mem, name: outgoing, forward: {to: mem, name: done}}
   - {from: mem, name: orders, forward: {to: mem, name: done}}
 `, inYAML(t, set)))
-	dir := socketFolder(t)
+	dir := tempdir.Short(t)
 	start := func() (*process, *os.File) {
 		input, feed, err := os.Pipe()
 		b.must(err)
@@ -140,7 +130,7 @@ func TestSignalToTheGroup(t *testing.T) {
 			}
 			fmt.Fprintf(&subs, "  - {from: pipe, name: orders, exec: {command: [sh, -c, %q]}, forward: {to: pipe, name: out}, retry_to: {to: pipe, name: orders}}\n", script)
 			path := serviceFile(t, file.String()+"subscriptions:\n"+subs.String())
-			sockets := socketFolder(t)
+			sockets := tempdir.Short(t)
 			out := &book{}
 			input, feed, err := os.Pipe()
 			b.must(err)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -16,7 +17,7 @@ import (
 func TestDialingSideReconnects(t *testing.T) {
 	t.Parallel()
 	const rounds, each = 3, 20
-	address := "ipc://" + filepath.Join(socketFolder(t), "s.sock")
+	address := "ipc://" + filepath.Join(tempdir.Short(t), "s.sock")
 	s := newService(t)
 	in := s.zmq("in", dialing(settings.PatternFanOut, address))
 	runs := s.notes(in.Subscription("events"), acks, s.elsewhere())
@@ -26,7 +27,7 @@ func TestDialingSideReconnects(t *testing.T) {
 		p := startChild(t, childConfig{
 			Endpoints: []childEndpoint{{Name: "out", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternFanOut, address)}},
 			Publish:   &childPublish{To: "out", Name: "events", Prefix: fmt.Sprintf("r%d", r), Count: each, Size: 100, Routed: true},
-		}, inFolder(socketFolder(t)))
+		}, inFolder(tempdir.Short(t)))
 		for range each {
 			if e := p.next("stored"); e.Error != "" {
 				t.Errorf("round %d: %s", r, e.Error)

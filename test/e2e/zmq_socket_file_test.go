@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -22,13 +23,13 @@ import (
 // the file that it has left.
 func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(socketFolder(t), "s.sock")
+	path := filepath.Join(tempdir.Short(t), "s.sock")
 	c := childConfig{
 		Endpoints:     []childEndpoint{{Name: "in", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternQueue, "ipc://"+path)}},
 		Subscriptions: []childSubscription{{From: "in", Name: "jobs", Tells: true}},
 	}
 	push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{"ipc://" + path}})
-	p := startChild(t, c, inFolder(socketFolder(t)))
+	p := startChild(t, c, inFolder(tempdir.Short(t)))
 	p.next("ready")
 	push.Sees("HANDSHAKE_SUCCEEDED")
 	push.Send("jobs", "", "x")

@@ -5,7 +5,6 @@
 package memtest
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -29,13 +29,7 @@ type Bench struct {
 func Start(tb testing.TB) *Bench {
 	tb.Helper()
 	b := Broker(tb)
-	// A test's own folder can be too long for a socket.
-	dir, err := os.MkdirTemp("", "ls-mem-")
-	if err != nil {
-		tb.Fatalf("make the broker's folder: %v", err)
-	}
-	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
-	address := filepath.Join(dir, "broker")
+	address := filepath.Join(tempdir.Short(tb), "broker")
 	if err := b.Listen(address); err != nil {
 		tb.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
@@ -99,7 +100,7 @@ func payload(key string, seq uint64, size int) []byte {
 	return p
 }
 
-func pathOf(t testing.TB) string { return filepath.Join(t.TempDir(), "orders.ss") }
+func pathOf(t testing.TB) string { return filepath.Join(tempdir.Real(t), "orders.ss") }
 
 // open returns a reader that is closed with the test.
 func open(t testing.TB, path string, o Options) *Reader {

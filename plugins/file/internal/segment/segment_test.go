@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 
 func TestMain(m *testing.M) {
@@ -23,14 +24,7 @@ func TestMain(m *testing.M) {
 }
 
 // folder is a test's folder under the one name that it has.
-func folder(t *testing.T) string {
-	t.Helper()
-	dir, err := filepath.EvalSymlinks(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
+func folder(t *testing.T) string { return tempdir.Real(t) }
 
 func touch(t *testing.T, paths ...string) {
 	t.Helper()

@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
@@ -42,14 +42,7 @@ func (c *clock) now() time.Time {
 }
 
 // folder is a test's folder under the one name that it has.
-func folder(t testing.TB) string {
-	t.Helper()
-	dir, err := filepath.EvalSymlinks(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
+func folder(t testing.TB) string { return tempdir.Real(t) }
 
 func open(t testing.TB, path string, o Options) *Writer {
 	t.Helper()

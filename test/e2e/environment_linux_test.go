@@ -38,7 +38,7 @@ subscriptions:
 	for endpoint, pid := range p.plugins() {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 		if err != nil {
-			t.Skip("no /proc here")
+			t.Fatal(err)
 		}
 		got := map[string]string{}
 		for v := range strings.SplitSeq(string(text), "\x00") {

@@ -10,13 +10,14 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 
 // A service works without a home directory, and with a full or read-only temporary
 // directory. If no directory is writable, startup fails and names each with the reason.
 func TestUnusualTempDirectories(t *testing.T) {
 	t.Parallel()
-	full := socketFolder(t)
+	full := tempdir.Short(t)
 	for name, tt := range map[string]struct {
 		env     []string
 		mounts  string // shell commands within mount points of its own

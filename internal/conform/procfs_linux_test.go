@@ -14,21 +14,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-func needProc(t *testing.T) {
-	t.Helper()
-	if why := procReason(); why != "" {
-		t.Skip(why)
-	}
-}
-
 func TestHeld(t *testing.T) {
-	needProc(t)
 	before := held(os.Getpid())
-	path := filepath.Join(t.TempDir(), "file")
+	path := filepath.Join(tempdir.Real(t), "file")
 	f, err := os.Create(path)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +47,6 @@ func TestHeld(t *testing.T) {
 // TestFamily finds a child in a session of its own, and one whose parent has
 // ended, by the folder in its environment.
 func TestFamily(t *testing.T) {
-	needProc(t)
 	dir := t.TempDir()
 	start := func(script string) (*exec.Cmd, int) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", script)
@@ -106,7 +98,6 @@ func TestFamily(t *testing.T) {
 }
 
 func TestNonblocking(t *testing.T) {
-	needProc(t)
 	var fds [2]int
 	if err := unix.Pipe(fds[:]); err != nil {
 		t.Fatal(err)
