@@ -10,18 +10,25 @@ cd "$(dirname "$0")/.."
 scratch=$(mktemp -d)
 mosquitto=
 pulsar=
-declare -A running=()
-trap 'for p in "${!running[@]}"; do wait "$p" || true; done; for p in $mosquitto $pulsar; do kill "$p"; wait "$p" || true; done; rm -rf "$scratch"' EXIT
+running=() # indexed by process ID
+trap '[ "${#running[@]}" = 0 ] || wait "${!running[@]}" || true; for p in $mosquitto $pulsar; do kill "$p"; wait "$p" || true; done; rm -rf "$scratch"' EXIT
 card() { # NAME ARGS: writes one report
 	local name=$1
 	shift
 	bin/longshore conform "bin/longshore-transport-${name%%-*}" "$@" --card "$dir/$name.json" --card "$dir/$name.md" | tail -n 1 | sed "s/^/$name: /"
 }
-ended() { # waits for one run and returns its status
-	local p status=0
-	wait -n -p p "${!running[@]}" || status=$?
-	unset "running[$p]"
-	return "$status"
+ended() { # waits for any run and returns its status; macOS's bash 3.2 has no wait -n
+	local p
+	while :; do
+		for p in "${!running[@]}"; do
+			if ! kill -0 "$p" 2>/dev/null; then
+				unset "running[$p]"
+				wait "$p"
+				return
+			fi
+		done
+		sleep 0.1
+	done
 }
 mosquitto() { # starts Mosquitto on a port that is free and sets port
 	local try
