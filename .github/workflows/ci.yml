@@ -19,6 +19,18 @@ jobs:
           cache-dependency-path: '**/go.sum'
       - run: .ci/run
 
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          check-latest: true
+      - run: make demo
+      - run: make test
+
   release:
     if: github.ref_type == 'tag'
     needs: test
