@@ -4,6 +4,7 @@ package host
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
@@ -23,19 +24,21 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 	if e.forwards {
 		payloads = e.replaced
 	}
+	headers, optional := replaceHeaders(e.headers(), e.newHeaders)
 	to := c.serving.resolve(c.rules.forward)
 	if t := c.rules.forwardTemplate; t != nil && len(payloads) > 0 {
 		var err error
-		if to.Name, err = t.Expand(e.name(), e.headers()); err != nil {
+		if to.Name, err = t.Expand(e.name(), append(slices.Clip(headers), optional...)); err != nil {
 			return nil, fmt.Errorf("forward: %w", err)
 		}
 		if to == c.serving.own() {
 			return nil, fmt.Errorf("forward to %v: the message would come back to this subscription", to)
 		}
 	}
-	headers := forwarded(e.headers())
+	headers = forwarded(headers)
 	for _, payload := range payloads {
 		m := core.Message{Name: to.Name, Headers: headers, Payload: payload}
+		addOptional(&m, c.serving.declared.Forward.Caps, optional)
 		if e.delivery.Trace != nil {
 			addTrace(&m, c.serving.declared.Forward.Caps, e.traceHeaders()...)
 		}
@@ -44,6 +47,33 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 		})
 	}
 	return publishes, nil
+}
+
+// replaceHeaders applies [Message.ReplaceHeaders]. It returns optional headers separately.
+func replaceHeaders(received, changes core.Headers) (headers, optional core.Headers) {
+	if len(changes) == 0 {
+		return received, nil
+	}
+	names := make([]string, len(changes))
+	for i, h := range changes {
+		names[i] = h.Name
+	}
+	headers = slices.Clip(received.Without(names...))
+	for _, h := range changes {
+		switch {
+		case h.Value == nil:
+		case optionalHeader(h.Name) && !received.Has(h.Name):
+			optional = append(optional, h)
+		default:
+			headers = append(headers, h)
+		}
+	}
+	return headers, optional
+}
+
+// optionalHeader reports whether a header is one that web servers add without being asked.
+func optionalHeader(name string) bool {
+	return strings.EqualFold(name, headerContentType) || strings.EqualFold(name, headerTraceParent) || strings.EqualFold(name, headerTraceState)
 }
 
 // The headers of the runtime's own, which a forwarded message leaves behind.

@@ -82,6 +82,14 @@ func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }
 // duplicates the others.
 func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.forwards = payloads, true }
 
+// ReplaceHeaders sets headers of the messages that [Forward] publishes, in place of the
+// received ones with the same names. A nil value removes the header. A later call undoes an
+// earlier one. Retries and dead letters keep the original headers.
+//
+// A content type or trace context that the received message lacked is omitted if the
+// destination would refuse it, or if it would put a bare payload into an envelope.
+func (m *Message[T]) ReplaceHeaders(headers ...core.Header) { m.e.newHeaders = headers }
+
 // OnNotAcked registers undo to be called if the delivery does not end in an ack.
 // That happens when the handler or its middleware fails after this call, or when a
 // publish for [Forward] or [HandleReply] is not confirmed. Use it to roll back a

@@ -39,15 +39,16 @@ type envelope struct {
 	from     *Subscription
 	ctx      context.Context //nolint:containedctx // the handler's, for what it publishes without naming one
 
-	replaced [][]byte
-	reply    any // what the handler of HandleReply returned
-	undo     []func(error)
-	held     atomic.Pointer[publishBuffer] // by PublishWith; nil = nothing
-	guard    *nextGuard                    // through its middleware; nil = there is none
-	index    int                           // in its batch
-	forwards bool                          // replaced is set
-	replies  bool                          // reply is set
-	cloned   bool                          // it is not the handler's
+	replaced   [][]byte
+	newHeaders core.Headers // from ReplaceHeaders
+	reply      any          // what the handler of HandleReply returned
+	undo       []func(error)
+	held       atomic.Pointer[publishBuffer] // by PublishWith; nil = nothing
+	guard      *nextGuard                    // through its middleware; nil = there is none
+	index      int                           // in its batch
+	forwards   bool                          // replaced is set
+	replies    bool                          // reply is set
+	cloned     bool                          // it is not the handler's
 }
 
 // envelopeOf returns m's envelope, or nil if m is nil or embeds a nil.
@@ -62,7 +63,7 @@ func envelopeOf(m Incoming) (e *envelope) {
 
 // done resets the envelope for reuse. Rarely used fields are cleared only if set.
 func (e *envelope) done() {
-	if e.forwards || e.replies || e.undo != nil {
+	if e.forwards || e.replies || e.undo != nil || e.newHeaders != nil {
 		*e = envelope{self: e.self, from: e.from}
 		return
 	}

@@ -71,12 +71,18 @@ func (p propagator) StartPublishing(ctx context.Context, o *Outgoing) (context.C
 	return within, end
 }
 
-// addTrace adds trace headers to a message that has no traceparent. Where headers need an
+// addTrace adds trace headers to a message that has no traceparent.
+func addTrace(m *core.Message, to core.Publishing, headers ...core.Header) {
+	if len(headers) > 0 && !m.Headers.Has(headerTraceParent) {
+		addOptional(m, to, headers)
+	}
+}
+
+// addOptional adds headers while the destination accepts them. Where headers need an
 // envelope, it leaves a bare payload bare, since other programs may read it. Those
 // transports do not write their own sequence header.
-func addTrace(m *core.Message, to core.Publishing, headers ...core.Header) {
-	if len(headers) == 0 || m.Headers.Has(headerTraceParent) ||
-		to.Headers == core.HeadersEnveloped && len(m.Headers.Without("stream-sequence")) == 0 {
+func addOptional(m *core.Message, to core.Publishing, headers core.Headers) {
+	if len(headers) == 0 || to.Headers == core.HeadersEnveloped && len(m.Headers.Without("stream-sequence")) == 0 {
 		return
 	}
 	for _, h := range headers {

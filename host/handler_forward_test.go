@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+func TestReplaceHeaders(t *testing.T) {
+	header := func(name, value string) core.Header { return core.Header{Name: name, Value: []byte(value)} }
+	csv := header("content-type", "text/csv")
+	for name, tt := range map[string]struct {
+		to                core.HeaderMode
+		received, changes core.Headers
+		want              string
+	}{
+		"sets, replaces and removes": {
+			to:       core.HeadersNativeText,
+			received: core.Headers{header("A", "1"), header("b", "1"), header("a", "2"), header("c", "1")},
+			changes:  core.Headers{header("a", "3"), {Name: "C"}, header("d", ""), header("x-longshore-reason", "own")},
+			want:     `[b="1" a="3" d=""]`,
+		},
+		"adds a content type":                {to: core.HeadersNativeText, changes: core.Headers{csv}, want: `[content-type="text/csv"]`},
+		"leaves a bare payload bare":         {to: core.HeadersEnveloped, changes: core.Headers{csv}, want: "[]"},
+		"replaces a type in an envelope":     {to: core.HeadersEnveloped, received: core.Headers{header("Content-Type", "a/b")}, changes: core.Headers{csv}, want: `[content-type="text/csv"]`},
+		"adds a type beside other headers":   {to: core.HeadersEnveloped, changes: core.Headers{csv, header("a", "1")}, want: `[a="1" content-type="text/csv"]`},
+		"omits a type that would be refused": {to: core.HeadersNone, changes: core.Headers{csv}, want: "[]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in, out := newQueues(), newQueues()
+			out.publishing.Headers = tt.to
+			in.take(core.Message{Name: "in", Payload: []byte("x"), Headers: tt.received}, nil)
+			in.put("in", "next")
+			in.replay("in")
+			s := newService()
+			host.Handle(attach(s.Host, "in", in).Subscription("in"), func(_ context.Context, m *host.Message[[]byte]) error {
+				if string(m.Value) == "x" {
+					m.ReplaceHeaders(tt.changes...)
+				}
+				return nil
+			}, host.Forward(attach(s.Host, "out", out).To("out")), host.ReuseBuffers())
+			s.run(t)
+			if err := s.result(t); err != nil {
+				t.Fatal(err)
+			}
+			took := out.took("out")
+			if got := fmt.Sprint([]core.Header(took[0].Headers)); got != tt.want || len(took[1].Headers) > 0 {
+				t.Errorf("got %s and then %v, want %s and then none", got, took[1].Headers, tt.want)
+			}
+		})
+	}
+}
