@@ -161,7 +161,7 @@ func (s *subscribed) checkPolicy(profiles []core.Capabilities, known []Finding) 
 	}
 	var found []Finding
 	for _, f := range slices.Concat(s.policyFindings(profiles, retry), s.holdFindings(profiles),
-		s.waitFindings(profiles), s.reactionFindings(profiles)) {
+		s.waitFindings(profiles), s.discardFindings(profiles)) {
 		if f.Places == nil {
 			f.Places = places(s.placeOf(f.Option))
 		}

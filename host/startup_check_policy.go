@@ -65,37 +65,39 @@ func (s *subscribed) waitsInMemory(source core.Capabilities, delay time.Duration
 	return plan.Notes&core.NoteWindow != 0
 }
 
-// reactionFindings warn of reactions that ask for a dead letter where there is
-// none: they drop.
-func (s *subscribed) reactionFindings(profiles []core.Capabilities) (found []Finding) {
-	rules := s.rules()
-	drops := slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Reject != core.RejectDeadLetters })
-	if s.policy.DeadLetter || !drops {
+// discardFindings lists, in one warning, the failures that discard a message because
+// neither the subscription nor the transport has a dead-letter destination.
+func (s *subscribed) discardFindings(profiles []core.Capabilities) []Finding {
+	if s.policy.DeadLetter || !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Reject != core.RejectDeadLetters }) {
 		return nil
 	}
-	add := func(option string, ps ...place) {
-		f := s.at()
-		f.Option, f.Warning, f.Places = option, true, places(ps...)
-		f.Message = "AsDeadLetter drops the message: neither the subscription nor the transport has a dead-letter destination"
-		f.Fix = "add DeadLetterTo, or use AsDrop"
-		found = append(found, f)
-	}
-	var ps []place
-	for i := range rules.errors {
-		if c := &rules.errors[i]; c.reaction == AsDeadLetter && !slices.Contains(ps, c.place) {
-			ps = append(ps, c.place)
+	f, rules := s.at(), s.rules()
+	var failures []string
+	add := func(failure string, r Reaction, at place) {
+		if r != AsDeadLetter && r != NeverRetry {
+			return
+		}
+		if failures = append(failures, failure); !slices.Contains(f.Places, string(at)) {
+			f.Places = append(f.Places, places(at)...)
 		}
 	}
-	if len(ps) > 0 {
-		add("OnError", ps...)
+	for i := range rules.errors {
+		c := &rules.errors[i]
+		add("error "+c.words, c.reaction, c.place)
 	}
-	if rules.panics == AsDeadLetter {
-		add("OnPanic", s.placeOf("OnPanic"))
+	add("a panic", rules.panics, s.placeOf("OnPanic"))
+	add("an undecodable message", rules.undecodable, s.placeOf("OnUndecodable"))
+	// Without a limit, a dead-letter destination would end all retries.
+	f.Fix = "add DeadLetterTo and MaxAttempts, or give these failures the outcome AsDrop"
+	if s.policy.MaxAttempts > 0 || s.policy.Elapsed {
+		failures, f.Fix = append(failures, "a failed last attempt"), "add DeadLetterTo"
 	}
-	if rules.undecodable == AsDeadLetter {
-		add("OnUndecodable", s.placeOf("OnUndecodable"))
+	if len(failures) == 0 {
+		return nil
 	}
-	return found
+	f.Option, f.Warning = "DeadLetterTo", true
+	f.Message = "there is no dead-letter destination, so these failures discard a message: " + strings.Join(failures, ", ")
+	return []Finding{f}
 }
 
 // checkCounts warns when dead letters arrive with an attempt count that already

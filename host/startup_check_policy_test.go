@@ -73,8 +73,9 @@ func TestRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
 				c.change(q)
 			}
 			s := newService(c.opts...)
-			host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks,
-				append(c.rules, host.MaxAttempts(3), host.Backoff(host.Exponential(time.Second, time.Minute)))...)
+			in := attach(s.Host, "in", q)
+			host.Handle(in.Subscription("orders"), acks,
+				append(c.rules, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")), host.Backoff(host.Exponential(time.Second, time.Minute)))...)
 			got := strings.Join(warned(t, s), "\n")
 			if c.want == "" && got != "" || !strings.HasPrefix(got, c.want) {
 				t.Errorf("got %q, want %q", got, c.want)
@@ -103,7 +104,7 @@ func TestCapsThatDeadLettersUseUp(t *testing.T) {
 			s := newService()
 			in := attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
-			host.Handle(in.Subscription("dead"), acks, host.MaxAttempts(c.limit))
+			host.Handle(in.Subscription("dead"), acks, host.MaxAttempts(c.limit), host.DeadLetterTo(in.To("last")))
 			if d := cmp.Diff(c.want, warned(t, s)); d != "" {
 				t.Errorf("warned (-want +got):\n%s", d)
 			}
@@ -111,7 +112,7 @@ func TestCapsThatDeadLettersUseUp(t *testing.T) {
 	}
 }
 
-func TestReactionsWithoutDeadLetter(t *testing.T) {
+func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 	rules := func() []host.Rule {
 		return []host.Rule{
 			host.OnError(host.Is(errors.ErrUnsupported), host.AsDeadLetter), host.OnPanic(host.AsDeadLetter), host.OnUndecodable(host.AsDeadLetter),
@@ -122,7 +123,8 @@ func TestReactionsWithoutDeadLetter(t *testing.T) {
 		dead   bool
 		want   string
 	}{
-		"it drops":              {reject: core.RejectDrops, want: "[OnError OnPanic OnUndecodable]"},
+		"it drops": {reject: core.RejectDrops, want: "[DeadLetterTo there is no dead-letter destination, so these failures discard a message: " +
+			"error Is(unsupported operation), a panic, an undecodable message FIX add DeadLetterTo and MaxAttempts, or give these failures the outcome AsDrop]"},
 		"the source has one":    {reject: core.RejectDeadLetters, want: "[]"},
 		"the subscription does": {reject: core.RejectDrops, dead: true, want: "[]"},
 	} {
@@ -136,15 +138,7 @@ func TestReactionsWithoutDeadLetter(t *testing.T) {
 				rs = append(rs, host.DeadLetterTo(in.To("dead")), host.MaxAttempts(2))
 			}
 			host.Handle(in.Subscription("orders"), acks, rs...)
-			var got []string
-			for _, w := range warned(t, s) {
-				option, rest, _ := strings.Cut(w, " ")
-				got = append(got, option)
-				if !strings.HasPrefix(rest, "AsDeadLetter drops the message") {
-					t.Error(rest)
-				}
-			}
-			if fmt.Sprint(got) != c.want {
+			if got := fmt.Sprint(warned(t, s)); got != c.want {
 				t.Errorf("got %v, want %v", got, c.want)
 			}
 		})

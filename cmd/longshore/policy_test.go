@@ -183,8 +183,7 @@ subscriptions:
 	r := finish(t, command(t, "explain", "-o", "json", file)) // explain does not connect
 	for _, want := range []string{
 		"add journal: {path: FILE}",
-		"a dead-letter exit status such as 70 drops the message",
-		"add dead_letter, or use on_exit: {70: drop}",
+		"discard a message: exit status 70, a failed last attempt",
 	} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("the output lacks %q:\n%s%s", want, r.out, r.err)

@@ -16,7 +16,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -64,6 +66,7 @@ type Input struct {
 	Endpoint, Subscription string
 	Message                core.Message
 	Attempt                uint64
+	Trace                  core.Headers // traceparent, tracestate and baggage, each if known
 }
 
 // process returns a command whose process group is terminated when ctx ends.
@@ -74,10 +77,10 @@ func (c *Command) process(ctx context.Context, env []string) *exec.Cmd {
 	return cmd
 }
 
-// Run runs the program once and returns its standard output where Payload is
-// set. Its error is an *ExitError, ctx's error where that ended the command, or
+// Run runs the program once and returns its standard output and the headers that it
+// wrote, if Payload is set. Its error is an *ExitError, ctx's error where that ended the command, or
 // explains why it could not run: see ErrStart and ErrBusy.
-func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
+func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 	unpin := tied.Pin()
 	defer unpin()
 	limited, cancel := context.WithTimeout(ctx, c.Timeout)
@@ -86,22 +89,29 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 	for _, name := range left {
 		c.Logger.Debug("header omitted from the environment", "header", name)
 	}
-	cmd := c.process(limited, env)
-	cmd.Stdin = bytes.NewReader(in.Message.Payload)
-	stdout, stderr := &output{max: maxLogged}, &output{max: maxLogged}
+	stdout, stderr, headers := &output{max: maxLogged}, &output{max: maxLogged}, &output{max: maxHeaders}
+	outputs := []*output{stdout, stderr}
 	if c.Payload {
 		stdout.max = maxPayload
+		outputs, env = append(outputs, headers), append(env, envOutputHeaders+"=/dev/fd/3")
+	} else {
+		env = append(env, envOutputHeaders+"="+os.DevNull)
 	}
+	cmd := c.process(limited, env)
+	cmd.Stdin = bytes.NewReader(in.Message.Payload)
 	var pipes []*capture
-	for _, to := range []*output{stdout, stderr} {
+	for _, to := range outputs {
 		pipe, err := newCapture(to)
 		if err != nil {
-			return nil, c.startError(err)
+			return core.Message{}, c.startError(err)
 		}
 		defer closeAll(pipe.r, pipe.w)
 		pipes = append(pipes, pipe)
 	}
 	cmd.Stdout, cmd.Stderr = pipes[0].w, pipes[1].w
+	for _, pipe := range pipes[2:] {
+		cmd.ExtraFiles = append(cmd.ExtraFiles, pipe.w)
+	}
 	terminate := cmd.Cancel
 	var ended atomic.Bool // by us
 	graceEnd := sync.OnceValue(func() time.Time { return time.Now().Add(endGrace) })
@@ -111,7 +121,7 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 		return terminate()
 	}
 	if err := cmd.Start(); err != nil {
-		return nil, c.startError(err)
+		return core.Message{}, c.startError(err)
 	}
 	err := cmd.Wait()
 	for _, pipe := range pipes {
@@ -126,22 +136,45 @@ func (c *Command) Run(ctx context.Context, in Input) ([]byte, error) {
 	}
 	c.log("stderr", stderr)
 	if ended.Load() && ctx.Err() != nil {
-		return nil, ctx.Err()
+		return core.Message{}, ctx.Err()
 	}
 	state := cmd.ProcessState
 	if status := state.ExitCode(); status > 0 && !ended.Load() {
 		if err := c.checkScript(status); err != nil {
-			return nil, err
+			return core.Message{}, err
 		}
 	}
 	if ended.Load() || state == nil || !state.Success() {
-		return nil, c.exitError(state, ended.Load(), stderr, err)
+		return core.Message{}, c.exitError(state, ended.Load(), stderr, err)
 	}
 	if !c.Payload {
-		return nil, nil
+		return core.Message{}, nil
 	}
-	if stdout.cut > 0 {
-		return nil, fmt.Errorf("command %s: output of %d bytes exceeds the payload limit of %d", c.Path, maxPayload+stdout.cut, maxPayload)
+	return c.message(stdout, headers)
+}
+
+// message returns what a successful command wrote.
+func (c *Command) message(stdout, headers *output) (core.Message, error) {
+	switch {
+	case stdout.cut > 0:
+		return core.Message{}, c.tooLarge(maxPayload + stdout.cut)
+	case headers.cut > 0:
+		return core.Message{}, fmt.Errorf("command %s: the headers in $%s exceed the limit of %d bytes", c.Path, envOutputHeaders, maxHeaders)
 	}
-	return stdout.kept, nil
+	m := core.Message{Payload: stdout.kept}
+	for line := range bytes.Lines(headers.kept) {
+		if line = bytes.TrimSpace(line); len(line) == 0 {
+			continue
+		}
+		name, value, ok := strings.Cut(string(line), ":")
+		if !ok || name == "" {
+			return core.Message{}, fmt.Errorf("command %s: invalid line %.40q in $%s; write one \"name: value\" per line", c.Path, line, envOutputHeaders)
+		}
+		m.Headers = append(m.Headers, core.Header{Name: strings.TrimSpace(name), Value: []byte(strings.TrimSpace(value))})
+	}
+	return m, nil
+}
+
+func (c *Command) tooLarge(size int) error {
+	return fmt.Errorf("command %s: output of %d bytes exceeds the payload limit of %d", c.Path, size, maxPayload)
 }

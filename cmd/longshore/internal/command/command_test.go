@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -80,8 +81,8 @@ func TestPayloadGoesThrough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(payload, got) {
-		t.Errorf("got %d bytes, want the %d that went in", len(got), len(payload))
+	if !bytes.Equal(payload, got.Payload) {
+		t.Errorf("got %d bytes, want the %d that went in", len(got.Payload), len(payload))
 	}
 }
 
@@ -115,10 +116,39 @@ LONGSHORE_HEADER_CONTENT_TYPE=text/plain; q=1
 LONGSHORE_HEADER_GR__E=7
 LONGSHORE_HEADER_X_TENANT=acme, the last counts
 LONGSHORE_NAME=orders
+LONGSHORE_OUTPUT_HEADERS=/dev/fd/3
 LONGSHORE_SUBSCRIPTION=orders
 `
-	if diff := cmp.Diff(want, string(got)); diff != "" {
+	if diff := cmp.Diff(want, string(got.Payload)); diff != "" {
 		t.Errorf("environment (-want +got):\n%s", diff)
+	}
+}
+
+func TestMessageTraceContextReplacesThatOfTheProcess(t *testing.T) {
+	c, _ := shell(t, `printf %s "$TRACEPARENT,$TRACESTATE,$BAGGAGE"`)
+	c.Env = append(c.Env, "TRACEPARENT=old", "TRACESTATE=old")
+	in := input("")
+	in.Trace = core.Headers{{Name: "traceparent", Value: []byte("new")}, {Name: "baggage", Value: []byte("a=1")}}
+	if got, err := c.Run(t.Context(), in); err != nil || string(got.Payload) != "new,,a=1" {
+		t.Errorf("got %q, %v", got.Payload, err)
+	}
+}
+
+func TestCommandWritesHeaders(t *testing.T) {
+	c, _ := shell(t, `cat >>"$LONGSHORE_OUTPUT_HEADERS"`)
+	for text, want := range map[string]string{
+		"content-type: text/csv\r\n\nurl:a:b\nempty:": `[content-type="text/csv" url="a:b" empty=""] <nil>`,
+		"a=1":                                `invalid line "a=1"`,
+		strings.Repeat("a: 1\n", maxHeaders): "exceed the limit of 524288 bytes",
+	} {
+		out, err := c.Run(t.Context(), input(text))
+		if got := fmt.Sprint([]core.Header(out.Headers), err); !strings.Contains(got, want) {
+			t.Errorf("%.40q: got %.200s, want %s", text, got, want)
+		}
+	}
+	c.Payload = false
+	if _, err := c.Run(t.Context(), input("a: 1")); err != nil {
+		t.Errorf("without forward: %v", err)
 	}
 }
 
@@ -135,8 +165,8 @@ func TestManyHeaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, _ := strconv.Atoi(strings.TrimSpace(string(got))); n < 1000 || n > 2000 {
-		t.Errorf("got %s headers, want what fits %d bytes", got, maxHeaders)
+	if n, _ := strconv.Atoi(strings.TrimSpace(string(got.Payload))); n < 1000 || n > 2000 {
+		t.Errorf("got %s headers, want what fits %d bytes", got.Payload, maxHeaders)
 	}
 }
 
@@ -144,8 +174,8 @@ func TestOutputGoesToTheLog(t *testing.T) {
 	c, log := shell(t, `echo out; echo err >&2; head -c 100000 /dev/zero | tr '\0' 'x'`)
 	c.Payload = false
 	got, err := c.Run(t.Context(), input(""))
-	if err != nil || got != nil {
-		t.Fatalf("got %q, %v; want neither", got, err)
+	if err != nil || got.Payload != nil {
+		t.Fatalf("got %q, %v; want neither", got.Payload, err)
 	}
 	for _, want := range []string{"msg=out ", "msg=err ", "stream=stdout", "stream=stderr", `msg="command output truncated"`} {
 		if !strings.Contains(log.String(), want) {
@@ -180,8 +210,8 @@ func TestLeftBehindIsEnded(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	c, _ := shell(t, `sleep 3600 & echo $! > `+pidFile+`; echo done`)
 	got, err := c.Run(t.Context(), input(""))
-	if err != nil || string(got) != "done\n" {
-		t.Errorf("got %q, %v; want its output", got, err)
+	if err != nil || string(got.Payload) != "done\n" {
+		t.Errorf("got %q, %v; want its output", got.Payload, err)
 	}
 	gone(t, pidFile)
 }

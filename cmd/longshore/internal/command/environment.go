@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/longshore-go/longshore/core"
 )
 
 // What the environment holds besides that of this process. A header's name is
@@ -18,6 +20,8 @@ const (
 	envEndpoint     = "LONGSHORE_ENDPOINT"
 	envSubscription = "LONGSHORE_SUBSCRIPTION"
 	envLeftOut      = "LONGSHORE_HEADERS_LEFT_OUT"
+	// envOutputHeaders names the file to which a command writes the headers to forward.
+	envOutputHeaders = "LONGSHORE_OUTPUT_HEADERS"
 )
 
 // Limits of the headers in an environment: a text of it can have 128 KiB on
@@ -31,7 +35,7 @@ const (
 func sourceEnvironment(own []string, in Input) (env []string) {
 	for _, e := range own {
 		name, _, _ := strings.Cut(e, "=")
-		stale := name == envName || name == envAttempt || name == envEndpoint || name == envSubscription || name == envLeftOut
+		stale := name == envName || name == envAttempt || name == envEndpoint || name == envSubscription || name == envLeftOut || name == envOutputHeaders
 		if !stale && !strings.HasPrefix(name, envHeader) {
 			env = append(env, e)
 		}
@@ -47,6 +51,7 @@ func environment(own []string, in Input) (env, left []string) {
 		envName+"="+strings.ReplaceAll(in.Message.Name, "\x00", ""),
 		envAttempt+"="+strconv.FormatUint(in.Attempt, 10),
 	)
+	env = withTrace(env, in.Trace)
 	headers, total := map[string]string{}, 0
 	for _, h := range slices.Backward(in.Message.Headers) {
 		name := envHeader + variable(h.Name)
@@ -70,6 +75,21 @@ func environment(own []string, in Input) (env, left []string) {
 		env = append(env, envLeftOut+"="+list[:min(len(list), maxHeader)])
 	}
 	return env, left
+}
+
+// withTrace replaces the trace context of this process by a message's, in the variables
+// that OpenTelemetry defines.
+func withTrace(env []string, trace core.Headers) []string {
+	if len(trace) > 0 {
+		env = slices.DeleteFunc(env, func(e string) bool {
+			name, _, _ := strings.Cut(e, "=")
+			return name == "TRACEPARENT" || name == "TRACESTATE" || name == "BAGGAGE"
+		})
+	}
+	for _, h := range trace {
+		env = append(env, variable(h.Name)+"="+string(h.Value))
+	}
+	return env
 }
 
 // variable turns a header's name into that of a variable.

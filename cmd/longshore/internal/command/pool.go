@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+
+	"github.com/longshore-go/longshore/core"
 )
 
 // Pool runs a persistent command. It keeps one process for each concurrent call
@@ -18,17 +20,20 @@ type Pool struct {
 	closed bool
 }
 
-// Run sends a message to a process and returns the reply's payload, or nil if it has
-// none. Its errors are those of [Command.Run], and [*ReplyError].
-func (p *Pool) Run(ctx context.Context, in Input) ([]byte, error) {
+// Run sends a message to a process and returns the reply's headers and payload, which is nil
+// if it has none. Its errors are those of [Command.Run], and [*ReplyError].
+func (p *Pool) Run(ctx context.Context, in Input) (core.Message, error) {
 	for { // ends at the latest with a new worker, which never returns errRetired
 		w, err := p.get(in)
 		if err != nil {
-			return nil, err
+			return core.Message{}, err
 		}
 		out, err := w.exchange(ctx, in)
 		if !w.stopped {
 			p.put(w)
+		}
+		if p.Command.Payload && len(out.Payload) > maxPayload {
+			return core.Message{}, p.Command.tooLarge(len(out.Payload))
 		}
 		if !errors.Is(err, errRetired) {
 			return out, err

@@ -34,7 +34,7 @@ func workerPID(t *testing.T, p *Pool) string {
 	if err != nil {
 		t.Error(err)
 	}
-	return string(out)
+	return string(out.Payload)
 }
 
 func TestWorkerIsReusedAndItsOtherOutputLogged(t *testing.T) {
@@ -111,6 +111,29 @@ func TestCloseEndsAWorkersChildren(t *testing.T) {
 	gone(t, pidFile)
 }
 
+func TestReplyIsFoundAfterProgressOutput(t *testing.T) {
+	c, log := shell(t, prelude+`next; printf ...; reply`)
+	p := &Pool{Command: c}
+	pid := workerPID(t, p)
+	p.Close()
+	if pid == "" || !strings.Contains(log.String(), "msg=... ") {
+		t.Errorf("got payload %q and log %q", pid, log)
+	}
+}
+
+func TestErrorNamesTheLimitThatAReplyExceeds(t *testing.T) {
+	const repeat = `repeat() { dd if=/dev/zero bs=$1 count=$2 2>/dev/null | tr '\0' $3; }; next; printf %s "${line%%,*},\"payload\":"; `
+	for script, want := range map[string]string{
+		`dd if=/dev/zero bs=1048576 count=129`:       "exceeds the limit of 134217728 bytes",
+		`repeat 10001 1 [; repeat 10001 1 ]; echo }`: "nesting limit of 10000",
+		`printf '"'; repeat 1048577 64 x; echo '"}'`: "exceeds the payload limit of 67108864",
+	} {
+		if _, err := pool(t, repeat+script+"; next").Run(t.Context(), input("x")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
 func TestRequestEncoding(t *testing.T) {
 	for value, want := range map[string]string{
 		"":     `"headers":{"k":""},"payload":""}`,
@@ -127,27 +150,33 @@ func TestRequestEncoding(t *testing.T) {
 
 func TestReplyDecoding(t *testing.T) {
 	for line, want := range map[string]string{
-		`{"id":"a"}`:                                     "no payload",
-		"\ufeff" + `{"id":"a","payload":null}`:           "no payload",
-		`{"id":"a","payload":""}`:                        "<>",
-		`{"id":"a","payload":"\u00e9\n"}`:                "<é\n>",
-		`{"id":"a","payload":[9007199254740993]}`:        "<[9007199254740993]>",
-		`{"id":"a","payload_base64":"/w=="}`:             "<\xff>",
-		`{"id":"a","error":"\u001b[2J"}`:                 `replied retry: \x1b[2J`,
-		`{"id":"a","outcome":"nack"}`:                    `unknown outcome "nack"`,
-		`{"id":"a","outcom":"retry"}`:                    `unknown field "outcom"`,
-		`{"delay":"soon","id":"a"}`:                      "invalid reply",
-		`{"id":"a","payload":1,"payload_base64":"/w=="}`: "both",
-		`{"id":"a","payload":"caf` + "\xe9\"}":           "not UTF-8",
-		`{"id":"b"}`:                                     "not a reply",
-		`{"id":[1]}`:                                     "not a reply",
-		`{"id":"a"`:                                      "not a reply",
+		`{"id":"a"}`:                                                           "no payload",
+		`{"id":"a","payload":null}`:                                            "no payload",
+		`{"id":"a","payload":""}`:                                              "<>",
+		`{"id":"a","payload":"\u00e9\n"}`:                                      "<é\n>",
+		`{"id":"a","payload":[9007199254740993]}`:                              "<[9007199254740993]>",
+		`{"id":"a","payload_base64":"/w=="}`:                                   "<\xff>",
+		`{"id":"a","error":"\u001b[2J"}`:                                       `replied retry: \x1b[2J`,
+		`{"id":"a","outcome":"nack"}`:                                          `unknown outcome "nack"`,
+		`{"id":"a","outcom":"retry"}`:                                          `unknown field "outcom"`,
+		`{"delay":"soon","id":"a"}`:                                            "invalid reply",
+		`{"id":"a","payload":1,"payload_base64":"/w=="}`:                       "both",
+		`{"id":"a","payload":"caf` + "\xe9\"}":                                 "not UTF-8",
+		`{"id":"a","headers":{"b":null,"a":""},"headers_base64":{"c":"/w=="}}`: `no payload a="" b removed c="\xff"`,
 	} {
 		got := "no payload"
-		if out, err := decodeReply("a", []byte(line)); err != nil {
+		out, err := decodeReply([]byte(line))
+		if err != nil {
 			got = err.Error()
-		} else if out != nil {
-			got = "<" + string(out) + ">"
+		} else if out.Payload != nil {
+			got = "<" + string(out.Payload) + ">"
+		}
+		for _, h := range out.Headers {
+			if h.Value == nil {
+				got += " " + h.Name + " removed"
+			} else {
+				got += " " + h.String()
+			}
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", line, got, want)

@@ -25,6 +25,7 @@ type request struct {
 	Attempt       uint64            `json:"attempt"`
 	Headers       map[string]string `json:"headers"`
 	HeadersBase64 map[string][]byte `json:"headers_base64,omitempty"`
+	Trace         map[string]string `json:"trace,omitempty"`
 	Payload       *string           `json:"payload,omitempty"`
 	PayloadBase64 []byte            `json:"payload_base64,omitempty"`
 }
@@ -32,7 +33,10 @@ type request struct {
 func encodeRequest(id string, in Input) []byte {
 	r := request{
 		ID: id, Name: in.Message.Name, Attempt: in.Attempt,
-		Headers: map[string]string{}, HeadersBase64: map[string][]byte{},
+		Headers: map[string]string{}, HeadersBase64: map[string][]byte{}, Trace: map[string]string{},
+	}
+	for _, h := range in.Trace {
+		r.Trace[h.Name] = string(h.Value)
 	}
 	for _, h := range in.Message.Headers {
 		if name := strings.ToLower(h.Name); utf8.Valid(h.Value) {
@@ -54,12 +58,14 @@ func encodeRequest(id string, in Input) []byte {
 
 // reply is the line that a persistent command writes.
 type reply struct {
-	ID            string          `json:"id"`
-	Outcome       string          `json:"outcome"`
-	Error         string          `json:"error"`
-	Delay         *core.Duration  `json:"delay"`
-	Payload       json.RawMessage `json:"payload"`
-	PayloadBase64 []byte          `json:"payload_base64"`
+	ID            string             `json:"id"`
+	Outcome       string             `json:"outcome"`
+	Error         string             `json:"error"`
+	Delay         *core.Duration     `json:"delay"`
+	Headers       map[string]*string `json:"headers"`
+	HeadersBase64 map[string][]byte  `json:"headers_base64"`
+	Payload       json.RawMessage    `json:"payload"`
+	PayloadBase64 []byte             `json:"payload_base64"`
 }
 
 // ReplyError is a reply with an outcome other than ack.
@@ -73,32 +79,44 @@ func (e *ReplyError) Error() string {
 	return "command replied " + e.Outcome + ": " + term.Escape(cmp.Or(e.Reason, "no reason given"), maxLine)
 }
 
-var errNotReply = errors.New("not a reply")
+// Is reports whether target is the reply's Outcome.
+func (e *ReplyError) Is(target error) bool { return target == Outcome(e.Outcome) }
 
-// decodeReply returns a reply's payload, or nil if it has none. A line without the
-// request's id is errNotReply, so that stray output never settles a message.
-func decodeReply(id string, line []byte) ([]byte, error) {
-	line = bytes.TrimPrefix(line, []byte("\xef\xbb\xbf"))
+// Outcome is the outcome of a reply. It matches a [*ReplyError] in errors.Is.
+type Outcome string
+
+func (o Outcome) Error() string { return "reply " + string(o) }
+
+// decodeReply returns a reply's headers and payload, which is nil if it has none.
+func decodeReply(text []byte) (core.Message, error) {
 	var r reply
-	d := json.NewDecoder(bytes.NewReader(line))
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields() // a misspelt outcome field must not ack
-	err := d.Decode(&r)
-	if err != nil { // decoding may have stopped before the id
-		var head struct{ ID, Attempt any }
-		// A line with an attempt is the request, printed for debugging.
-		if json.Unmarshal(line, &head) != nil || head.ID != id || head.Attempt != nil {
-			return nil, errNotReply
-		}
-		return nil, fmt.Errorf("invalid reply: %s; the fields are id, outcome, error, delay, payload and payload_base64",
+	switch err := d.Decode(&r); {
+	case tooDeep(err):
+		return core.Message{}, errors.New("invalid reply: it exceeds the nesting limit of 10000 levels; send the payload as a string")
+	case err != nil:
+		return core.Message{}, fmt.Errorf("invalid reply: %s; the fields are id, outcome, error, delay, headers, headers_base64, payload and payload_base64",
 			term.Escape(err.Error(), maxLine))
+	case r.Outcome == "ack" || r.Outcome == "" && r.Error == "" && r.Delay == nil:
+		payload, err := r.payload()
+		return core.Message{Headers: r.headers(), Payload: payload}, err
 	}
-	if r.ID != id {
-		return nil, errNotReply
+	return core.Message{}, r.failure()
+}
+
+// headers returns the headers in name order. A null becomes a nil value.
+func (r *reply) headers() (hs core.Headers) {
+	for name, value := range r.Headers {
+		if hs = append(hs, core.Header{Name: name}); value != nil {
+			hs[len(hs)-1].Value = []byte(*value)
+		}
 	}
-	if r.Outcome == "ack" || r.Outcome == "" && r.Error == "" && r.Delay == nil {
-		return r.payload()
+	for name, value := range r.HeadersBase64 {
+		hs = append(hs, core.Header{Name: name, Value: value})
 	}
-	return nil, r.failure()
+	slices.SortStableFunc(hs, func(a, b core.Header) int { return strings.Compare(a.Name, b.Name) })
+	return hs
 }
 
 func (r *reply) payload() ([]byte, error) {

@@ -4,6 +4,7 @@ package command
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/tied"
 )
 
@@ -38,7 +40,7 @@ type worker struct {
 
 	stdin, stdout *os.File
 	unread        *os.File // the process's end of stdin, to see what it left there
-	replies       *bufio.Scanner
+	replies       *bufio.Reader
 	stderr        lineLogger
 
 	replied, stopped bool
@@ -58,9 +60,8 @@ func startWorker(c *Command, env []string) (*worker, error) {
 	life, terminate := context.WithCancel(context.Background())
 	w := &worker{
 		command: c, cmd: c.process(life, env), terminate: terminate, exited: make(chan struct{}),
-		stdin: stdin, stdout: stdout, unread: unread, replies: bufio.NewScanner(stdout), stderr: lineLogger{command: c},
+		stdin: stdin, stdout: stdout, unread: unread, replies: bufio.NewReaderSize(stdout, 64<<10), stderr: lineLogger{command: c},
 	}
-	w.replies.Buffer(nil, maxReply)
 	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = unread, childOut, &w.stderr
 	started := make(chan error)
 	go w.supervise(started)
@@ -87,26 +88,41 @@ func (w *worker) supervise(started chan<- error) {
 }
 
 // exchange sends a request and waits for its reply. It stops the worker if none comes.
-func (w *worker) exchange(ctx context.Context, in Input) ([]byte, error) {
+func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 	w.setDeadline(time.Now().Add(w.command.Timeout))
 	defer context.AfterFunc(ctx, func() { w.setDeadline(time.Now()) })()
 
 	id := strconv.FormatUint(rand.Uint64(), 36)
 	sent, err := w.stdin.Write(encodeRequest(id, in))
-	if err != nil {
-		return nil, w.fail(ctx, sent, err)
-	}
-	stray := output{max: maxLogged}
+	stray, advice := output{max: maxLogged}, adviceReply
 	defer w.command.log("stdout", &stray)
-	for w.replies.Scan() && w.replies.Err() == nil {
-		out, err := decodeReply(id, w.replies.Bytes())
-		if !errors.Is(err, errNotReply) {
-			w.replied = true
-			return out, err
+	for err == nil {
+		var line []byte
+		// A worker may exit after a reply that lacks its newline.
+		if line, err = w.readLine(); err != nil && !errors.Is(err, io.EOF) {
+			break
 		}
-		_, _ = fmt.Fprintf(&stray, "%s\n", w.replies.Bytes())
+		other, text, why := findReply(id, line)
+		_, _ = stray.Write(other)
+		if text != nil {
+			w.replied = true
+			return decodeReply(text)
+		}
+		advice = cmp.Or(why, advice)
 	}
-	return nil, w.fail(ctx, sent, w.replies.Err())
+	return core.Message{}, w.fail(ctx, sent, err, advice)
+}
+
+// readLine reads a line in linear time, which a bufio.Scanner on a pipe does not.
+func (w *worker) readLine() (line []byte, err error) {
+	for err = bufio.ErrBufferFull; errors.Is(err, bufio.ErrBufferFull); {
+		var part []byte
+		if part, err = w.replies.ReadSlice('\n'); len(line)+len(part) > maxReply {
+			return nil, bufio.ErrTooLong
+		}
+		line = append(line, part...)
+	}
+	return line, err
 }
 
 func (w *worker) setDeadline(t time.Time) {
@@ -116,7 +132,7 @@ func (w *worker) setDeadline(t time.Time) {
 }
 
 // fail stops a worker that did not reply to a request of sent bytes, and explains why.
-func (w *worker) fail(ctx context.Context, sent int, cause error) error {
+func (w *worker) fail(ctx context.Context, sent int, cause error, advice string) error {
 	timedOut, tooLong := errors.Is(cause, os.ErrDeadlineExceeded), errors.Is(cause, bufio.ErrTooLong)
 	grace := exitGrace
 	if timedOut || tooLong {
@@ -128,11 +144,11 @@ func (w *worker) fail(ctx context.Context, sent int, cause error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case tooLong:
-		return fmt.Errorf("command %s: output line exceeds %d bytes", w.command.Path, maxReply)
+		return fmt.Errorf("command %s: output line exceeds the limit of %d bytes; send a smaller reply", w.command.Path, maxReply)
 	case timedOut && !received && !w.replied:
 		return fmt.Errorf("%w: it never read its input: %w; raise exec.timeout if it needs longer to start", ErrStart, err)
 	case timedOut:
-		return fmt.Errorf("%w; reply with one line of JSON that has the request's id, and flush it", err)
+		return fmt.Errorf("%w; %s", err, advice)
 	case !received && w.replied:
 		w.command.Logger.Info("restarting command", "reason", err.Error())
 		return errRetired

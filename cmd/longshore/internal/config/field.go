@@ -40,13 +40,14 @@ func fieldsOf(t reflect.Type) []field {
 		if !ok {
 			continue
 		}
+		name, _, _ = strings.Cut(name, ",")
 		f := field{
 			index:    sf.Index,
 			name:     name,
 			required: sf.Tag.Get("required") == "true",
 			unless:   sf.Tag.Get("unless"),
 			format:   sf.Tag.Get("format"),
-			env:      sf.Tag.Get("env") == "true",
+			env:      t.Field(sf.Index[0]).Tag.Get("env") == "true" || sf.Tag.Get("env") == "true", // an embedded struct passes it on
 			doc:      sf.Tag.Get("doc"),
 			min:      sf.Tag.Get("min"),
 			max:      sf.Tag.Get("max"),

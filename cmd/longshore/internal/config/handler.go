@@ -3,9 +3,12 @@
 package config
 
 import (
+	"net/url"
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/longshore-go/longshore/pluginapi/credential"
 )
 
 // DefaultExecTimeout is how long a command or an HTTP request may take by default.
@@ -29,6 +32,9 @@ type HTTP struct {
 
 	Headers  map[string]string `json:"headers" env:"true" doc:"Headers for every request, such as Authorization or Content-Type." like:"^[A-Za-z0-9][A-Za-z0-9_.-]*$" as:"an HTTP header name"`
 	OnStatus map[string]string `json:"on_status" doc:"Outcomes by response status, overriding the built-in mapping." like:"^[2-5]([0-9][0-9]|xx)$" as:"a status from 200 to 599, or a class such as 4xx" enum:"ack,retry,drop,dead_letter,give_up,snooze,fail_fast"`
+
+	TokenFile      string `json:"token_file" env:"true" doc:"File with a bearer token for the Authorization header, read again when it changes."`
+	credential.TLS `env:"true"`
 }
 
 // handler checks a subscription's handler.
@@ -65,6 +71,16 @@ func (c *checker) http(path string, s *Subscription) {
 			c.fail(at, "remove it from the value", "contains a line break or another control character")
 		case strings.EqualFold(name, "Content-Length"), strings.EqualFold(name, "Transfer-Encoding"):
 			c.fail(at, "remove it", "is set automatically")
+		case strings.EqualFold(name, "Authorization") && s.HTTP.TokenFile != "":
+			c.fail(at, "remove one of them", "cannot be combined with token_file")
+		}
+	}
+	if u, err := url.Parse(s.HTTP.URL); err == nil {
+		if u.User != nil && s.HTTP.TokenFile != "" {
+			c.fail(path+".http.token_file", "remove one of them", "cannot be combined with a user name in url")
+		}
+		if u.Scheme == "http" && s.HTTP.TLS != (credential.TLS{}) {
+			c.fail(path+".http.url", "use https://, or remove the tls_ fields", "does not use TLS")
 		}
 	}
 	for status, outcome := range s.HTTP.OnStatus {

@@ -78,6 +78,13 @@ func (f *File) SnoozeOf(s *Subscription) *Snooze {
 	return snooze
 }
 
+// Limited reports whether max_attempts or max_elapsed applies to s.
+func (f *File) Limited(s *Subscription) bool {
+	limited := s.MaxAttempts > 0 || s.MaxElapsed > 0
+	f.eachDefaults(s, func(_ string, d *Defaults) { limited = limited || d.MaxAttempts > 0 || d.MaxElapsed > 0 })
+	return limited
+}
+
 // KeepOrderOf returns the keep_order that applies to s, or nil if none does.
 func (f *File) KeepOrderOf(s *Subscription) *KeepOrder {
 	order := s.KeepOrder

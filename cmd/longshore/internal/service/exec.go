@@ -28,10 +28,11 @@ const (
 
 // execHandler passes each message to a command.
 type execHandler struct {
-	run      func(context.Context, command.Input) ([]byte, error)
+	run      func(context.Context, command.Input) (core.Message, error)
 	config   *config.Exec
 	exits    map[int]string
 	failures failurePolicy
+	tracer   host.PropagatingTracer
 }
 
 func newExecHandler(f *config.File, s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
@@ -49,7 +50,7 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 	if err := c.CheckLineEndings(); err != nil {
 		c.Logger.Warn(err.Error(), "code", core.LogCheck.String())
 	}
-	e := &execHandler{run: c.Run, config: s.Exec, exits: exits(f, s), failures: failures}
+	e := &execHandler{run: c.Run, config: s.Exec, exits: exits(f, s), failures: failures, tracer: o.Tracer}
 	if s.Exec.Persistent {
 		pool := &command.Pool{Command: c}
 		o.Resources.add(pool.Close)
@@ -62,18 +63,20 @@ func (e *execHandler) handle(ctx context.Context, m *host.Message[[]byte]) error
 	began := time.Now()
 	out, err := e.run(ctx, command.Input{
 		Endpoint: m.Endpoint(), Subscription: m.Subscription(), Attempt: m.Attempt(), Message: message(m),
+		Trace: traceContext(ctx, e.tracer, m),
 	})
+	m.ReplaceHeaders(out.Headers...)
 	switch {
 	case err != nil:
 		return e.outcome(m, began, err)
-	case e.config.Persistent && out == nil:
+	case e.config.Persistent && out.Payload == nil:
 		m.ReplaceAll()
 	case e.config.SplitLines:
-		return forwardLines(m, out)
+		return forwardLines(m, out.Payload)
 	case e.config.TrimNewline:
-		m.Replace(trimNewline(out))
+		m.Replace(trimNewline(out.Payload))
 	default:
-		m.Replace(out)
+		m.Replace(out.Payload)
 	}
 	return nil
 }
@@ -87,11 +90,8 @@ func (e *execHandler) outcome(m *host.Message[[]byte], began time.Time, err erro
 		return host.Snooze(defaultSnoozeDelay, err)
 	}
 	if reply, ok := errors.AsType[*command.ReplyError](err); ok {
-		switch reply.Outcome {
-		case config.ExitDrop:
+		if reply.Outcome == config.ExitDrop {
 			return host.Drop(err)
-		case config.ExitDeadLetter:
-			return host.DeadLetter(err)
 		}
 		return e.failures.outcome(reply.Outcome, reply.Delay, err)
 	}

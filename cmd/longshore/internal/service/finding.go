@@ -24,8 +24,8 @@ const (
 	optionsField  = "options."
 )
 
-// exitStatus is how a host writes the rule of an exit status.
-var exitStatus = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+)\)`)
+// handlerResult matches the host's name for a rule of handlerRules.
+var handlerResult = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+|reply [a-z_]+)\)`)
 
 // field returns the field of the form behind an option that a host names; paths
 // such as settings.loopback are the form's own.
@@ -123,20 +123,8 @@ var formTokens = func() *regexp.Regexp {
 
 // inForm applies formNames to whole words. Quoted strings are the user's and stay unchanged.
 func inForm(text string) string {
+	text = handlerResult.ReplaceAllString(text, "$1")
 	return formTokens.ReplaceAllStringFunc(text, func(token string) string { return cmp.Or(formNames[token], token) })
-}
-
-// told is inForm for what is said of an option. Exit statuses mean something
-// where the file does not say so.
-func told(option, text string) string {
-	text = inForm(text)
-	if option != inForm("OnError") {
-		return text
-	}
-	return strings.NewReplacer(
-		"dead_letter drops the message", "a dead-letter exit status such as 70 drops the message",
-		"or use drop", "or use on_exit: {70: drop}",
-	).Replace(text)
 }
 
 // Describe writes a finding for the reader of a service file: with its line, and
@@ -147,7 +135,7 @@ func Describe(f *config.File, fd host.Finding) string {
 		fd.Option = optionsField + fd.Option // as the transport's inspection names it
 	}
 	at := f.At(path(f, fd))
-	fd.Message, fd.Fix, fd.Places = told(fd.Option, fd.Message), told(fd.Option, fd.Fix), nil // the places are in this program
+	fd.Message, fd.Fix, fd.Places = inForm(fd.Message), inForm(fd.Fix), nil // the places are in this program
 	return fmt.Sprintf("%s:%d:%d: %s", f.Name(), at.Line, at.Column, strings.ReplaceAll(fd.String(), lockfile.Target, f.Name()))
 }
 
@@ -161,14 +149,14 @@ func Tables(tables []core.Table) []core.Table {
 			p := &out[i].Profiles[k]
 			p.Rows = slices.Clone(p.Rows)
 			for r := range p.Rows {
-				p.Rows[r].Outcome = exitStatus.ReplaceAllString(p.Rows[r].Outcome, "$1")
+				p.Rows[r].Outcome = handlerResult.ReplaceAllString(p.Rows[r].Outcome, "$1")
 			}
 		}
 		out[i].Findings = slices.Clone(out[i].Findings)
 		for k := range out[i].Findings {
 			fd := &out[i].Findings[k]
 			fd.Option = field(fd.Option)
-			fd.Message, fd.Fix = told(fd.Option, fd.Message), told(fd.Option, fd.Fix)
+			fd.Message, fd.Fix = inForm(fd.Message), inForm(fd.Fix)
 		}
 	}
 	return out

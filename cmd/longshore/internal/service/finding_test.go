@@ -80,14 +80,6 @@ func TestDescribe(t *testing.T) {
 			"service.yaml:5:41: subscription orders of endpoint in: settings.limits.bytes: is too low; use 8",
 		},
 		{
-			"exit status without a dead letter", host.Finding{
-				Endpoint: "in", Subscription: "orders", Option: "OnError", Message: "AsDeadLetter drops the message: there is none",
-				Fix: "add DeadLetterTo, or use AsDrop",
-			},
-			"service.yaml:10:5: subscription orders of endpoint in: exec.on_exit: a dead-letter exit status such as 70 " +
-				"drops the message: there is none; add dead_letter, or use on_exit: {70: drop}",
-		},
-		{
 			"rule that is missing", host.Finding{
 				Endpoint: "in", Subscription: "orders", Option: "RetryTo", Message: "there is no destination for copies",
 				Fix: "name one with RetryTo or RetryToFunc",

@@ -5,11 +5,13 @@ package service
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/command"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/tracecontext"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
@@ -49,13 +51,17 @@ func handler(h *host.Host, f *config.File, s *config.Subscription, o Options) (h
 		handle, err = newExecHandler(f, s, o, failures)
 	case s.HTTP != nil:
 		option = "http.url"
-		handle, err = newHTTPHandler(s, o, failures)
+		handle, err = newHTTPHandler(f, s, o, failures)
 	}
-	if err != nil {
-		return func(context.Context, *host.Message[[]byte]) error { return err },
-			[]host.Finding{{Endpoint: s.From, Subscription: s.Name, Option: option, Message: err.Error(), Err: err}}
+	if err == nil {
+		return handle, nil
 	}
-	return handle, nil
+	found := host.Finding{Endpoint: s.From, Subscription: s.Name, Option: option, Message: err.Error(), Err: err}
+	if fault, ok := errors.AsType[*core.Fault](err); ok { // about a credential file
+		d := fault.Diagnostics[0]
+		found.Option, found.Message, found.Fix = "http."+d.Path, d.Message, d.Fix
+	}
+	return func(context.Context, *host.Message[[]byte]) error { return err }, []host.Finding{found}
 }
 
 // handlerRules returns the rules that map a handler's errors to outcomes.
@@ -63,18 +69,34 @@ func handlerRules(f *config.File, s *config.Subscription, o Options) []host.Rule
 	switch {
 	case s.Exec != nil:
 		rs := execRules(exits(f, s))
+		if s.Exec.Persistent {
+			rs = append(rs, host.OnError(host.Is(command.Outcome(config.ExitDeadLetter)), host.AsDeadLetter))
+		}
 		if o.Resources != nil { // explain shows message outcomes, and this is a setup error
 			rs = append(rs, host.OnError(host.Is(command.ErrStart), host.FailFast))
 		}
 		return rs
 	case s.HTTP != nil:
-		return httpRules(statuses(s.HTTP))
+		return httpRules(statuses(f, s))
 	}
 	return nil
 }
 
 func message(m *host.Message[[]byte]) core.Message {
 	return core.Message{Name: m.Name(), Headers: m.Headers(), Payload: m.Payload()}
+}
+
+// traceContext returns the trace headers for a handler: those of the attempt's span if
+// tracing is on, and otherwise the producer's.
+func traceContext(ctx context.Context, tracer host.PropagatingTracer, m *host.Message[[]byte]) core.Headers {
+	var own core.Headers
+	if tracer != nil {
+		own = tracer.TraceHeaders(ctx)
+	}
+	if own.Has(tracecontext.Parent) {
+		return own
+	}
+	return append(tracecontext.From(m.Header), own...)
 }
 
 const (

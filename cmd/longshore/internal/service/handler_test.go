@@ -16,10 +16,14 @@ import (
 	"testing"
 	"time"
 
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -31,6 +35,15 @@ type handlerService struct {
 }
 
 func startHandler(t *testing.T, source core.Capabilities, fields string, payloads ...string) handlerService {
+	t.Helper()
+	s := startTracedHandler(t, nil, source, fields)
+	for _, p := range payloads {
+		s.broker.Deliver("in", hosttest.Text(p))
+	}
+	return s
+}
+
+func startTracedHandler(t *testing.T, tracer host.PropagatingTracer, source core.Capabilities, fields string) handlerService {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "service.yaml")
 	text := "endpoints: {e: {transport: file}}\nsubscriptions:\n" +
@@ -47,15 +60,12 @@ func startHandler(t *testing.T, source core.Capabilities, fields string, payload
 	b.Source("in", source)
 	h, found := Build(f, Options{
 		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Host: []host.Option{b.Replace()}, Environ: os.Environ(), Resources: resources,
+		Tracer: tracer,
 	})
 	if len(found) > 0 {
 		t.Fatal(found)
 	}
-	s := handlerService{hosttest.Start(t, h, b), b, h}
-	for _, p := range payloads {
-		b.Deliver("in", hosttest.Text(p))
-	}
-	return s
+	return handlerService{hosttest.Start(t, h, b), b, h}
 }
 
 func (s handlerService) published(t *testing.T, name string, want ...string) {
@@ -92,14 +102,64 @@ func statusServer(t *testing.T, retryAfter string) string {
 
 func TestHTTPStatusOutcomes(t *testing.T) {
 	for _, tt := range []struct{ onStatus, out, dead string }{
-		{"", "200@1 202@1 302@2 408@2 429@2 500@2 503@2", "404 409"},
-		{"202: retry, 3xx: drop, 409: ack, 4xx: retry, 5xx: dead_letter, 503: retry", "200@1 202@2 404@2 408@2 429@2 503@2", "500"},
+		{"", "200@1 202@1 302@2 401@2 403@2 404@2 407@2 408@2 429@2 500@2 503@2", "409"},
+		{"202: retry, 3xx: drop, 409: ack, 4xx: retry, 5xx: dead_letter, 503: retry", "200@1 202@2 401@2 403@2 404@2 407@2 408@2 429@2 503@2", "500"},
+		{"401: dead_letter, 403: dead_letter, 404: dead_letter, 407: dead_letter", "200@1 202@1 302@2 408@2 429@2 500@2 503@2", "401 403 404 407 409"},
 	} {
 		fields := fmt.Sprintf("max_attempts: 2, http: {url: %q, on_status: {%s}}", statusServer(t, ""), tt.onStatus)
-		s := startHandler(t, hosttest.Group(), fields, strings.Fields("200 202 204 302 404 408 409 429 500 503")...)
+		s := startHandler(t, hosttest.Group(), fields, strings.Fields("200 202 204 302 401 403 404 407 408 409 429 500 503")...)
 		s.Wait()
 		s.published(t, "out", strings.Fields(tt.out)...)
 		s.published(t, "dead", strings.Fields(tt.dead)...)
+	}
+}
+
+func TestTemporaryStatusesDependOnTheLimitAndTheClass(t *testing.T) {
+	for _, tt := range []struct{ defaults, onStatus, of401, of404 string }{
+		{"", "", "retry", "dead_letter"},
+		{"max_elapsed: 1h", "", "retry", "retry"},
+		{"max_attempts: 3", "4xx: drop", "retry", "retry"},
+		{"", "4xx: drop", "retry", "drop"},
+		{"max_attempts: 3", "4xx: fail_fast", "fail_fast", "fail_fast"},
+	} {
+		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file}}\n"+
+			"subscriptions: [{from: e, name: in, http: {url: 'http://localhost', on_status: {%s}}}]", tt.defaults, tt.onStatus))
+		if table := statuses(f, f.Subscriptions[0]); table.outcome(401) != tt.of401 || table.outcome(404) != tt.of404 {
+			t.Errorf("%+v: got %v", tt, table)
+		}
+	}
+}
+
+func TestHandlersGetTheAttemptsSpanAndReturnHeaders(t *testing.T) {
+	const trace, producer = "0123456789abcdef0123456789abcdef", "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/csv")
+		w.Header().Set("Longshore-Header-Region", "eu")
+		fmt.Fprint(w, r.Header.Get("Traceparent"), " ", r.Header.Get("Baggage"))
+	}))
+	defer server.Close()
+	for name, fields := range map[string]string{
+		"HTTP":    fmt.Sprintf("http: {url: %q}", server.URL),
+		"command": shellHandler(`printf 'content-type: text/csv\nregion: eu' >&3; echo $TRACEPARENT $BAGGAGE`, ""),
+		"persistent": workerHandler(`*) trace=${line#*'"trace":'}; ` +
+			`reply ',"headers":{"content-type":"text/csv","region":"eu"},"payload":'"${trace%%\}*}}";;`),
+	} {
+		t.Run(name, func(t *testing.T) {
+			spans := tracetest.NewSpanRecorder()
+			tracer := telemetry.NewTracer(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)), telemetry.ContinueTraces())
+			s := startTracedHandler(t, tracer, hosttest.Group(), fields)
+			s.broker.Deliver("in", hosttest.Text("x").With("Content-Type", "a/b").With("traceparent", producer).With("baggage", "a=1"))
+			s.Wait()
+			out, span := s.broker.Published("out")[0], spans.Ended()[0].SpanContext().SpanID().String()
+			if got := string(out.Payload); !strings.Contains(got, trace+"-"+span) || !strings.Contains(got, "a=1") {
+				t.Errorf("the handler saw %s, want span %s and the baggage", got, span)
+			}
+			if got := out.Headers.Without("baggage", "traceparent").String(); got != (core.Headers{
+				{Name: "content-type", Value: []byte("text/csv")}, {Name: "region", Value: []byte("eu")},
+			}).String() {
+				t.Errorf("forwarded with %s", got)
+			}
+		})
 	}
 }
 
@@ -229,5 +289,56 @@ func TestCRLFScriptIsReportedAtStartup(t *testing.T) {
 	_, found := Build(f, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if len(found) > 0 || !strings.Contains(log.String(), `WARN msg="handler.sh: the script has CRLF`) {
 		t.Errorf("got findings %v and log %q, want only a warning", found, log.String())
+	}
+}
+
+func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
+	const prefix = "there is no dead-letter destination, so these failures discard a message: "
+	const both = "; add dead_letter and max_attempts, or give these failures the outcome drop"
+	for fields, want := range map[string]string{
+		"http: {url: 'http://localhost'}":                                      prefix + "HTTP 4xx" + both,
+		"http: {url: 'http://localhost'}, max_attempts: 3":                     prefix + "HTTP 4xx, a failed last attempt; add dead_letter",
+		"http: {url: 'http://localhost', on_status: {4xx: drop}}":              "",
+		"http: {url: 'http://localhost'}, dead_letter: {to: e, name: dead}":    "",
+		"exec: {command: [cat], on_exit: {1: give_up}}":                        prefix + "exit status 1, exit status 70" + both,
+		"exec: {command: [cat], on_exit: {70: drop}}":                          "",
+		"exec: {command: [cat], persistent: true}, max_elapsed: 1h, floor: 1s": prefix + "reply dead_letter, a failed last attempt; add dead_letter",
+	} {
+		b := hosttest.NewBroker()
+		b.Source("in", hosttest.Group())
+		f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, backoff: {delays: [1s]}, "+fields+"}]")
+		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace()}})
+		tables, err := h.Explain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, fd := range Tables(tables)[0].Findings {
+			if fd.Option == "dead_letter" {
+				got += fd.Message + "; " + fd.Fix
+			}
+		}
+		if got != want {
+			t.Errorf("%s:\ngot  %q\nwant %q", fields, got, want)
+		}
+	}
+}
+
+func TestUnusableHTTPCredentialsAreNamedAtStartup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("token", []byte("Bearer secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for fields, want := range map[string]string{
+		"token_file: missing": "http.token_file: stat missing: no such file",
+		"token_file: token":   "http.token_file: token does not hold one token",
+		"tls_ca: token":       "http.tls_ca: token contains no certificate",
+		"tls_cert: token":     "http.tls_key: is required with tls_cert",
+	} {
+		f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, http: {url: 'https://localhost', "+fields+"}}]")
+		_, found := Build(f, Options{Logger: slog.New(slog.DiscardHandler)})
+		if len(found) != 1 || !strings.Contains(found[0].String(), want) || strings.Contains(found[0].String(), "secret") {
+			t.Errorf("%s: got %v, want %s", fields, found, want)
+		}
 	}
 }

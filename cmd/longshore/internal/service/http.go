@@ -30,9 +30,17 @@ type statusOutcome struct {
 // statusTable maps response statuses to outcomes. The first match applies.
 type statusTable []statusOutcome
 
-func statuses(c *config.HTTP) statusTable {
+func statuses(f *config.File, s *config.Subscription) statusTable {
 	outcomes := map[string]string{"2xx": outcomeAck, "408": config.ExitRetry, "429": config.ExitRetry, "4xx": config.ExitDeadLetter}
-	maps.Copy(outcomes, c.OnStatus)
+	// Refused credentials and missing routes say nothing about the message, so they follow
+	// only a class outcome that keeps it.
+	if class := s.HTTP.OnStatus["4xx"]; class != config.ExitSnooze && class != config.ExitFailFast {
+		outcomes["401"], outcomes["403"], outcomes["407"] = config.ExitRetry, config.ExitRetry, config.ExitRetry
+		if f.Limited(s) { // a 404 may also mean that the message's subject is gone
+			outcomes["404"] = config.ExitRetry
+		}
+	}
+	maps.Copy(outcomes, s.HTTP.OnStatus)
 	var t statusTable
 	for _, status := range slices.Sorted(maps.Keys(outcomes)) { // a status sorts before its class
 		t = append(t, statusOutcome{webhook.Status(status), outcomes[status]})
@@ -69,10 +77,11 @@ func httpRules(t statusTable) []host.Rule {
 	return rs
 }
 
-func newHTTPHandler(s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
-	table := statuses(s.HTTP)
+func newHTTPHandler(f *config.File, s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
+	table := statuses(f, s)
 	client, err := webhook.New(webhook.Config{
 		URL: s.HTTP.URL, Headers: s.HTTP.Headers, Body: s.Forward != nil,
+		TLS: s.HTTP.TLS, TokenFile: s.HTTP.TokenFile, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
 		Timeout: cmp.Or(time.Duration(s.HTTP.Timeout), config.DefaultExecTimeout),
 		Success: func(code int) bool { return code/100 == 2 && table.outcome(code) == outcomeAck },
 	})
@@ -82,7 +91,7 @@ func newHTTPHandler(s *config.Subscription, o Options, failures failurePolicy) (
 	o.Resources.add(client.Close)
 	return func(ctx context.Context, m *host.Message[[]byte]) error {
 		began := time.Now()
-		body, err := client.Post(ctx, message(m), m.Attempt())
+		out, err := client.Post(ctx, webhook.Input{Message: message(m), Attempt: m.Attempt(), Trace: traceContext(ctx, o.Tracer, m)})
 		switch status, ok := errors.AsType[*webhook.StatusError](err); {
 		case ok:
 			return failures.outcome(table.outcome(status.Code), status.RetryAfter, err)
@@ -90,10 +99,11 @@ func newHTTPHandler(s *config.Subscription, o Options, failures failurePolicy) (
 			return cmp.Or(failures.interrupted(m, began, serverSignalLag, err), host.Retry(err))
 		case err != nil:
 			return host.Retry(err)
-		case body == nil:
+		case out.Payload == nil:
 			m.ReplaceAll()
 		default:
-			m.Replace(body)
+			m.Replace(out.Payload)
+			m.ReplaceHeaders(out.Headers...)
 		}
 		return nil
 	}, nil

@@ -26,13 +26,13 @@ func (h formHandler) Handle(ctx context.Context, r slog.Record) error {
 	if !finding {
 		return h.Handler.Handle(ctx, r)
 	}
-	said := slog.NewRecord(r.Time, r.Level, told(option, r.Message), r.PC)
+	said := slog.NewRecord(r.Time, r.Level, inForm(r.Message), r.PC)
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "place" {
 			return true // it is in this program
 		}
 		if a.Value.Kind() == slog.KindString && a.Key != "endpoint" && a.Key != "subscription" {
-			text := told(option, a.Value.String())
+			text := inForm(a.Value.String())
 			if a.Key == "option" {
 				text = option
 			}

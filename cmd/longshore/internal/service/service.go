@@ -21,6 +21,8 @@ type Options struct {
 	Logger  *slog.Logger
 	Host    []host.Option // beside the logger
 	Environ []string      // of the commands
+	// Tracer, if set, traces the host, and passes each attempt's span to its handler.
+	Tracer host.PropagatingTracer
 	// Resources receives what handlers keep open. It is nil if the host is only explained.
 	Resources *Resources
 }
@@ -33,6 +35,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		o.Logger.Warn(warning, "code", core.LogCheck.String())
 	}
 	opts := append(slices.Clone(o.Host), LockOption(f), host.WithLogger(slog.New(formHandler{o.Logger.Handler()})))
+	if o.Tracer != nil {
+		opts = append(opts, host.WithTracer(o.Tracer))
+	}
 	if f.Defaults != nil {
 		opts = append(opts, host.WithDefaults(policy(&f.Defaults.Policy)...))
 	}

@@ -3,67 +3,106 @@
 package webhook
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/longshore-go/longshore/cmd/longshore/internal/tracecontext"
 	"github.com/longshore-go/longshore/core"
 )
 
-// headerPrefix keeps message headers apart from the request's own.
-const headerPrefix = "Longshore-Header-"
+const (
+	// headerPrefix keeps message headers apart from those of a request or response.
+	headerPrefix = "Longshore-Header-"
+	// queryHeader repeats, as a query string, the headers whose names servers drop. An alias
+	// with hyphens would not do: some servers join its value to the original's.
+	queryHeader = "Longshore-Headers"
+)
 
 // Common servers refuse more than 100 headers or 8 KiB with a 4xx status, which
 // would dead-letter the message.
 const (
 	maxHeaders     = 64
 	maxHeaderBytes = 6 << 10
-	maxTracestate  = 512 // what W3C Trace Context asks to propagate
+	maxTotalBytes  = 7 << 10 // with the trace context and queryHeader
 )
 
-// headers returns a request's headers. The configured ones take precedence.
-func headers(configured http.Header, m core.Message, attempt uint64) http.Header {
+// requestHeaders returns a request's headers. The configured ones take precedence.
+func requestHeaders(configured http.Header, in Input) http.Header {
 	h := http.Header{
-		"Longshore-Name":    {escape(m.Name)},
-		"Longshore-Attempt": {strconv.FormatUint(attempt, 10)},
+		"Longshore-Name":    {escape(in.Name)},
+		"Longshore-Attempt": {strconv.FormatUint(in.Attempt, 10)},
 	}
 	if configured["Content-Type"] == nil {
-		h["Content-Type"] = []string{contentType(m.Payload)}
+		h["Content-Type"] = []string{requestType(in.Message)}
 	}
 	count, size := 0, 0
-	for _, mh := range m.Headers {
-		name, value := headerPrefix+url.QueryEscape(mh.Name), escape(string(mh.Value))
-		if n := size + len(name) + len(value); count < maxHeaders && n <= maxHeaderBytes {
-			h.Add(name, value)
+	var query []string
+	for _, mh := range in.Headers {
+		name, value := url.QueryEscape(mh.Name), escape(string(mh.Value))
+		if n := size + len(headerPrefix) + len(name) + len(value); count < maxHeaders && n <= maxHeaderBytes {
+			h.Add(headerPrefix+name, value)
 			count, size = count+1, n
+			if strings.ContainsAny(name, "_.~+%") {
+				query = append(query, url.QueryEscape(strings.ToLower(mh.Name))+"="+url.QueryEscape(string(mh.Value)))
+			}
 		}
 	}
-	if omitted := len(m.Headers) - count; omitted > 0 {
+	if omitted := len(in.Headers) - count; omitted > 0 {
 		h.Set("Longshore-Headers-Left-Out", strconv.Itoa(omitted))
 	}
-	if parent, ok := m.Headers.Get("traceparent"); ok && validTraceparent(string(parent)) {
-		h.Set("Traceparent", string(parent))
-		state, _ := m.Headers.Get("tracestate")
-		if len(state) > 0 && len(state) <= maxTracestate && !bytes.ContainsFunc(state, unprintable) {
-			h.Set("Tracestate", string(state))
+	fits := func(n int) bool {
+		ok := size+n <= maxTotalBytes
+		if ok {
+			size += n
 		}
+		return ok
+	}
+	for _, t := range in.Trace {
+		if fits(len(t.Name) + len(t.Value)) {
+			h.Set(t.Name, string(t.Value))
+		}
+	}
+	if query = slices.DeleteFunc(query, func(pair string) bool { return !fits(len(pair) + 1) }); len(query) > 0 {
+		h.Set(queryHeader, strings.Join(query, "&"))
 	}
 	maps.Copy(h, configured)
 	return h
 }
 
-// contentType labels JSON, because web frameworks parse a body only with that label.
-func contentType(payload []byte) string {
-	if p := bytes.TrimSpace(payload); len(p) > 0 && (p[0] == '{' || p[0] == '[') && json.Valid(payload) {
-		return "application/json"
+// responseHeaders returns the message headers that a response sets, with lower-case names.
+func responseHeaders(h http.Header, body []byte) (hs core.Headers) {
+	values, _ := url.ParseQuery(strings.Join(h[queryHeader], "&")) // keeps the valid pairs
+	named := map[string][]string{}
+	for name, vs := range values {
+		named[strings.ToLower(name)] = vs
 	}
-	return "application/octet-stream"
+	for name, vs := range h {
+		if name, ok := strings.CutPrefix(name, headerPrefix); ok {
+			decoded := make([]string, len(vs))
+			for i, v := range vs {
+				decoded[i] = unescape(url.PathUnescape, v)
+			}
+			named[strings.ToLower(unescape(url.QueryUnescape, name))] = decoded
+		}
+	}
+	if t := responseType(h.Get("Content-Type"), body); t != "" && named[contentType] == nil {
+		named[contentType] = []string{t}
+	}
+	for _, t := range tracecontext.From(h.Get) {
+		named[t.Name] = []string{string(t.Value)}
+	}
+	delete(named, "")
+	for _, name := range slices.Sorted(maps.Keys(named)) {
+		for _, v := range named[name] {
+			hs = append(hs, core.Header{Name: name, Value: []byte(v)})
+		}
+	}
+	return hs
 }
 
 func unprintable(r rune) bool { return r < ' ' || r > '~' }
@@ -80,13 +119,10 @@ func escape(s string) string {
 	return string(out) + s[done:]
 }
 
-var traceparent = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-[!-~]{0,200})?$`)
-
-func validTraceparent(s string) bool {
-	m := traceparent.FindStringSubmatch(s)
-	if m == nil {
-		return false
+// unescape returns s unchanged if it is not encoded, as in "50%".
+func unescape(decode func(string) (string, error), s string) string {
+	if decoded, err := decode(s); err == nil {
+		return decoded
 	}
-	version, trace, span, extra := m[1], m[2], m[3], m[4]
-	return version != "ff" && (version != "00" || extra == "") && strings.Trim(trace, "0") != "" && strings.Trim(span, "0") != ""
+	return s
 }

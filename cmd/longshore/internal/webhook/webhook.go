@@ -6,14 +6,18 @@ package webhook
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"math"
+	"log/slog"
+	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
 )
 
 const (
@@ -35,17 +39,29 @@ type Config struct {
 	Success func(status int) bool
 	// Body makes Post return the response body.
 	Body bool
+	// The files of TLS and TokenFile are read again when they change.
+	TLS       credential.TLS
+	TokenFile string
+	Logger    *slog.Logger
+}
+
+// Input is what a request carries.
+type Input struct {
+	core.Message
+	Attempt uint64
+	Trace   core.Headers // traceparent, tracestate and baggage, each if known
 }
 
 // Client posts messages over reused connections. It is safe for concurrent use.
 type Client struct {
-	config    Config
-	template  *http.Request
-	transport *http.Transport // unlike an http.Client, it follows no redirects
+	config   Config
+	template *http.Request
+	conns    *reloaded[*connections]
+	token    *reloaded[string] // nil without a token file
 }
 
 // New returns a client. Its errors, like those of Post, omit the URL's credentials,
-// path and query, which may be secret.
+// path and query, which may be secret. An unusable file is a *core.Fault.
 func New(c Config) (*Client, error) {
 	r, err := http.NewRequest(http.MethodPost, c.URL, nil)
 	if err != nil || r.URL.Scheme != "http" && r.URL.Scheme != "https" || r.URL.Hostname() == "" {
@@ -62,49 +78,81 @@ func New(c Config) (*Client, error) {
 	if host := r.Header.Get("Host"); host != "" {
 		r.Host = host
 	}
-	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, math.MaxInt // bounded by the number of workers
-	t.DisableCompression = !c.Body
-	return &Client{config: c, template: r, transport: t}, nil
+	client := &Client{config: c, template: r}
+	if c.TokenFile != "" {
+		if client.token, err = newReloaded(c.Logger, client.readToken, c.TokenFile); err != nil {
+			return nil, err
+		}
+	}
+	if client.conns, err = newReloaded(c.Logger, client.connect, c.TLS.CA, c.TLS.Cert, c.TLS.Key); err != nil {
+		return nil, err
+	}
+	return client, nil
 }
 
-// Close closes idle connections.
-func (c *Client) Close() { c.transport.CloseIdleConnections() }
+// connect replaces the connections, so that the next request uses the current TLS files.
+// Requests in flight finish on the old ones.
+func (c *Client) connect() (*connections, error) {
+	config, err := c.config.TLS.Load()
+	if err != nil {
+		return nil, err
+	}
+	if c.conns != nil {
+		c.conns.value.close()
+	}
+	return newConnections(config, c.config), nil
+}
 
-// Post sends a message and returns the response body, or nil if that is empty or not
-// wanted. An unsuccessful status is a [*StatusError].
-func (c *Client) Post(ctx context.Context, m core.Message, attempt uint64) ([]byte, error) {
+func (c *Client) readToken() (string, error) {
+	data, err := credential.ReadFile("token_file", c.config.TokenFile)
+	token := string(bytes.TrimSpace(data))
+	if err == nil && (token == "" || strings.Contains(token, " ") || strings.ContainsFunc(token, unprintable)) {
+		err = &core.Fault{Code: core.FaultInvalid, Message: "load credentials", Diagnostics: []core.Diagnostic{{
+			Path: "token_file", Message: c.config.TokenFile + " does not hold one token", Fix: `write only the token, in ASCII and without "Bearer"`,
+		}}}
+	}
+	return token, err
+}
+
+// Close closes idle connections. Call it after the last Post has returned.
+func (c *Client) Close() { c.conns.value.close() }
+
+// Post sends a message and returns the response's body and message headers. The payload is
+// nil if the body is empty or not wanted. An unsuccessful status is a [*StatusError].
+func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	resp, err := c.transport.RoundTrip(c.request(ctx, m, attempt))
+	resp, err := c.conns.get().send(ctx, func(ctx context.Context) *http.Request { return c.request(ctx, in) })
 	if err != nil {
-		return nil, c.failure(ctx, err)
+		return core.Message{}, c.failure(ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if !c.config.Success(resp.StatusCode) {
-		return nil, newStatusError(resp)
+		return core.Message{}, newStatusError(resp)
 	}
 	if !c.config.Body {
 		_, _ = io.CopyN(io.Discard, resp.Body, maxUnused) // the status has decided
-		return nil, nil
+		return core.Message{}, nil
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxPayload+1))
 	switch {
 	case err != nil:
-		return nil, c.failure(ctx, err)
+		return core.Message{}, c.failure(ctx, err)
 	case len(body) > maxPayload:
-		return nil, fmt.Errorf("post to %s: the response exceeds the payload limit of %d bytes", c.template.URL.Host, maxPayload)
+		return core.Message{}, fmt.Errorf("post to %s: the response exceeds the payload limit of %d bytes", c.template.URL.Host, maxPayload)
 	case len(body) == 0:
-		return nil, nil
+		return core.Message{}, nil
 	}
-	return body, nil
+	return core.Message{Headers: responseHeaders(resp.Header, body), Payload: body}, nil
 }
 
-func (c *Client) request(ctx context.Context, m core.Message, attempt uint64) *http.Request {
+func (c *Client) request(ctx context.Context, in Input) *http.Request {
 	r := c.template.WithContext(ctx)
-	r.Header = headers(c.template.Header, m, attempt)
-	if len(m.Payload) > 0 {
-		payload := m.Payload
+	r.Header = requestHeaders(c.template.Header, in)
+	if c.token != nil {
+		r.Header.Set("Authorization", "Bearer "+c.token.get())
+	}
+	if payload := in.Payload; len(payload) > 0 {
 		r.ContentLength = int64(len(payload))
 		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(payload)), nil }
 		r.Body, _ = r.GetBody()
@@ -116,5 +164,18 @@ func (c *Client) failure(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("post to %s: timed out after %v; check the server or raise http.timeout", c.template.URL.Host, c.config.Timeout)
 	}
-	return fmt.Errorf("post to %s: %w: %w", c.template.URL.Host, ErrConnection, err)
+	return fmt.Errorf("post to %s: %w: %w%s", c.template.URL.Host, ErrConnection, err, tlsAdvice(err))
+}
+
+// tlsAdvice names the setting that may fix a failed handshake.
+func tlsAdvice(err error) string {
+	switch op, _ := errors.AsType[*net.OpError](err); {
+	case errors.As(err, new(x509.HostnameError)):
+		return "; use a name from the server's certificate in http.url or http.tls_server_name"
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return "; set http.tls_ca to the authority that signed the server's certificate"
+	case op != nil && op.Op == "remote error":
+		return "; check http.tls_cert and http.tls_key"
+	}
+	return ""
 }

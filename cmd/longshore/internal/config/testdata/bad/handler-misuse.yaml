@@ -9,3 +9,6 @@ subscriptions:
       url: http://localhost
       headers: {Authorization: "secret\n", content-length: "1"}
       on_status: {429: snooze, 600: drop}
+  - from: in
+    name: credentials
+    http: {url: "http://user:secret@localhost", token_file: token, tls_ca: ca.pem, headers: {authorization: x}}

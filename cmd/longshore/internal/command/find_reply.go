@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
+)
+
+// adviceReply ends the error of a worker that timed out, unless findReply knows more.
+const adviceReply = "reply with one line of JSON that has the request's id, and flush it"
+
+// maxCandidates bounds the search in a line that is full of braces.
+const maxCandidates = 16
+
+// logLabel matches the end of a log message that quotes JSON, such as "sending " or
+// "job=". Progress output, such as "." or "50% " or "loading... ", does not match.
+var logLabel = regexp.MustCompile(`([=:"']|[\pL:](\S*[^\s.])?[ \t]+)$`)
+
+// findReply splits a line of output into the reply to request id and the other output
+// before it. Without a reply, advice may say why the line was not taken for one.
+//
+// A worker's log can mention the id before the work is done, and must never ack the message.
+func findReply(id string, line []byte) (other, reply []byte, advice string) {
+	line = bytes.TrimPrefix(line, []byte("\xef\xbb\xbf"))
+	last := bytes.LastIndex(line, []byte(`"`+id+`"`))
+	for at, tries := 0, 0; at < last && tries < maxCandidates; tries++ {
+		brace := bytes.IndexByte(line[at:last], '{')
+		if brace < 0 {
+			break
+		}
+		at += brace
+		var head struct{ ID, Attempt any }
+		d := json.NewDecoder(bytes.NewReader(line[at:]))
+		err := d.Decode(&head)
+		before, end := line[:at], at+int(d.InputOffset())
+		switch {
+		case tooDeep(err) && !logLabel.Match(tail(before)):
+			return before, line[at:], ""
+		case err != nil:
+			advice = "a line with the request's id is not valid JSON: " + term.Escape(err.Error(), maxLine)
+			// Continue after the valid part, which may contain objects that are not replies.
+			syntax, ok := errors.AsType[*json.SyntaxError](err)
+			if !ok {
+				return line, nil, advice
+			}
+			at += max(int(syntax.Offset)-1, 1)
+		case head.ID != id || head.Attempt != nil: // with an attempt, it is the request
+			at = end
+		case len(bytes.TrimSpace(before)) == 0:
+			return nil, line[at:end], ""
+		case logLabel.Match(tail(before)) || len(bytes.TrimSpace(line[end:])) > 0:
+			return line, nil, "a line with the request's id looks like a log message; write all but replies to standard error"
+		default:
+			return before, line[at:end], ""
+		}
+	}
+	return line, nil, advice
+}
+
+func tail(b []byte) []byte { return b[max(0, len(b)-maxLine):] }
+
+// tooDeep reports whether err is encoding/json's nesting limit, which has no type of its own.
+func tooDeep(err error) bool {
+	return err != nil && strings.HasSuffix(err.Error(), "exceeded max depth")
+}

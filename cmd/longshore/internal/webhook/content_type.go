@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package webhook
+
+import (
+	"bytes"
+	"encoding/json"
+	"mime"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	contentType = "content-type"
+	typeJSON    = "application/json"
+	typeBytes   = "application/octet-stream"
+	// maxContentType leaves room for parameters such as a multipart boundary.
+	maxContentType = 256
+)
+
+// requestType returns the message's own type if it is valid. Otherwise it labels JSON,
+// because web frameworks parse a body only with that label.
+func requestType(m core.Message) string {
+	switch t := m.Headers.Value(contentType); {
+	case mediaType(t) != "":
+		return t
+	case isJSON(m.Payload):
+		return typeJSON
+	}
+	return typeBytes
+}
+
+// responseType returns the type to forward, or "" if the response names no valid one.
+func responseType(t string, body []byte) string {
+	switch mediaType(t) {
+	case "":
+		return ""
+	case "text/plain", "text/html", typeBytes:
+		// Frameworks use these for any body, and typed consumers would drop it as undecodable.
+		if isJSON(body) {
+			return typeJSON
+		}
+	}
+	return t
+}
+
+// mediaType returns t without parameters, or "" if t is not one valid media type.
+func mediaType(t string) string {
+	if len(t) > maxContentType || strings.ContainsFunc(t, unprintable) {
+		return ""
+	}
+	base, _, err := mime.ParseMediaType(t)
+	if err != nil || !strings.Contains(base, "/") || strings.Contains(base, "*") {
+		return ""
+	}
+	return base
+}
+
+// isJSON reports whether payload is a JSON object or array.
+func isJSON(payload []byte) bool {
+	p := bytes.TrimSpace(payload)
+	return len(p) > 0 && (p[0] == '{' || p[0] == '[') && json.Valid(payload)
+}

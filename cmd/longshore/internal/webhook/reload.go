@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package webhook
+
+import (
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+)
+
+// reloaded is a value that is loaded again whenever one of its files changes.
+type reloaded[T any] struct {
+	paths []string
+	load  func() (T, error)
+	log   *slog.Logger
+
+	mu      sync.Mutex
+	value   T
+	loaded  []os.FileInfo // of the files that value is from
+	lastErr string        // so that each failure is logged once
+}
+
+// newReloaded loads the value for the first time. It ignores empty paths.
+func newReloaded[T any](log *slog.Logger, load func() (T, error), paths ...string) (*reloaded[T], error) {
+	r := &reloaded[T]{paths: slices.DeleteFunc(paths, func(p string) bool { return p == "" }), load: load, log: log}
+	r.loaded = r.stat()
+	var err error
+	r.value, err = load()
+	return r, err
+}
+
+// get returns the current value. While the files are unusable, as in the middle of a
+// rotation, that is the last good one.
+func (r *reloaded[T]) get() T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.stat() // before the load, so that a change during it is seen next time
+	if slices.EqualFunc(now, r.loaded, unchanged) {
+		return r.value
+	}
+	switch value, err := r.load(); {
+	case err == nil:
+		r.value, r.loaded, r.lastErr = value, now, ""
+		r.log.Info("reloaded credentials", "files", r.paths)
+	case err.Error() != r.lastErr:
+		r.lastErr = err.Error()
+		r.log.Warn("cannot reload credentials; using the previous ones", "error", err)
+	}
+	return r.value
+}
+
+// stat returns nil for each file that is missing.
+func (r *reloaded[T]) stat() []os.FileInfo {
+	infos := make([]os.FileInfo, len(r.paths))
+	for i, path := range r.paths {
+		infos[i], _ = os.Stat(path)
+	}
+	return infos
+}
+
+func unchanged(a, b os.FileInfo) bool {
+	return a != nil && b != nil && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}
