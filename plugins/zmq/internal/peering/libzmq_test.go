@@ -14,6 +14,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -33,7 +34,7 @@ for i in range(int(arg[1])):
 hear()
 `, address, fmt.Sprint(messages))
 	s.peers(t, 1)
-	before, began := descriptors(t), time.Now()
+	before, began := leaktest.Descriptors(t), time.Now()
 	for range 300 {
 		nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
 		if err != nil {
@@ -43,7 +44,7 @@ hear()
 		nc.Close()
 	}
 	waittest.Until(t, "300 failed handshakes", func() bool { n := s.Counters(); return n.Failed == 300 && n.Handshakes == 0 })
-	if now := descriptors(t); now > before+1 {
+	if now := leaktest.Descriptors(t); now > before+1 {
 		t.Errorf("%d descriptors, %d before", now, before)
 	}
 	warned(t, s, began, "handshake failed", "peer=tcp://127.0.0.1:", "HTTP", "times=")
