@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,17 +20,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
-
-func tempFile(t *testing.T, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // issuer starts an OAuth2 server that exchanges the secret "hunter2" for token.
 func issuer(t *testing.T, token string) settings.URL {
@@ -61,10 +53,12 @@ func TestSecuredBroker(t *testing.T) {
 		"acknowledgmentAtBatchIndexLevelEnabled=true",
 	}})
 	for name, test := range map[string]func(*testing.T, *pulsarbroker.Broker){
-		"authentication":         testAuthentication,
-		"renewal and revocation": testRenewalAndRevocation,
-		"forbidden dead letter":  testForbiddenDeadLetter,
-		"batch index acks":       func(t *testing.T, b *pulsarbroker.Broker) { testBatches(t, b, true) },
+		"authentication":            testAuthentication,
+		"renewal and revocation":    testRenewalAndRevocation,
+		"revoked forward":           testRevokedForward,
+		"refused second connection": testRefusedSecondConnection,
+		"forbidden dead letter":     testForbiddenDeadLetter,
+		"batch index acks":          func(t *testing.T, b *pulsarbroker.Broker) { testBatches(t, b, true) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -132,12 +126,63 @@ func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
 	s.put("t", texts("x")...)
 	s.handled(1, "x")
 	b.Revoke(s.namespace(), "shop")
-	err := s.Wait()
-	if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultDenied {
-		t.Errorf("got %v, want a denial", err)
+	s.unready("AuthorizationError")
+	s.put("t", texts("y")...)
+	b.Grant(s.namespace(), "shop", "consume")
+	s.Eventually("the service is ready", s.Ready)
+	s.handled(1, "y")
+	s.stop(0)
+}
+
+// unready waits until the service is unready for a reason.
+func (s *service) unready(reason string) {
+	s.t.Helper()
+	s.Eventually("the service is unready with "+reason, func() bool {
+		return !s.Ready() && strings.Contains(s.Health().Endpoints[0].Reason, reason)
+	})
+}
+
+// The message has one attempt, which the wait must not use up.
+func testRevokedForward(t *testing.T, b *pulsarbroker.Broker) {
+	s := isolated(t, serviceOptions{broker: b, set: func(set *settings.Settings) {
+		set.Token, set.TLSCA = core.NewSecret(b.Token("shop")), b.CA()
+	}})
+	b.Grant(s.namespace(), "shop", "consume", "produce")
+	host.Handle[[]byte](s.reads("t", settings.SubscribeOptions{}), nil, s.dead(host.MaxAttempts(1), host.Forward(s.in.To(s.topic("out"))))...)
+	s.Start()
+	s.put("t", texts("before")...)
+	s.left(0)
+	b.Grant(s.namespace(), "shop", "consume")
+	s.unready("AuthorizationError")
+	s.put("t", texts("during")...)
+	s.Eventually("the message is in flight", func() bool { return s.counters().Received == 2 })
+	b.Grant(s.namespace(), "shop", "consume", "produce")
+	s.Eventually("the service is ready", s.Ready)
+	s.stop(0)
+	if out, dead := b.Stats(s.topic("out")).MsgInCounter, b.Stats(s.topic("q")).MsgInCounter; out != 2 || dead != 0 {
+		t.Errorf("got %d forwarded and %d dead, want 2 and 0", out, dead)
 	}
-	if e, ok := errors.AsType[*host.EndpointError](err); !ok || e.Subscription != s.topic("t") {
-		t.Errorf("got %v, want an EndpointError that names the subscription", err)
+}
+
+// An older connection stays open, as when only one broker of a cluster restarts.
+func testRefusedSecondConnection(t *testing.T, b *pulsarbroker.Broker) {
+	file := tempFile(t, b.Token("admin"))
+	c, err := configure(t, settings.Settings{
+		URL: settings.URL(b.PlainURL()), TokenFile: file, Connections: 64,
+		OperationTimeout: core.Duration(time.Second), PublishTimeout: core.Duration(time.Minute),
+	}).Connect(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(t.Context())
+	await, receipts := watchLink(t, c), make(chan pluginapi.Receipt, 1)
+	os.WriteFile(file, []byte("expired"), 0o600)
+	c.Publish(t.Context(), []pluginapi.Outgoing{servicetest.Message("second-connection", "x")}, func(_ int, r pluginapi.Receipt) { receipts <- r })
+	await("second-connection: Failed to establish")
+	os.WriteFile(file, []byte(b.Token("admin")), 0o600)
+	await("")
+	if r := waittest.Receive(t, receipts); r.Fault != nil {
+		t.Error(r.Fault)
 	}
 }
 

@@ -28,6 +28,8 @@ type endpoint struct {
 	log      *slog.Logger
 	lost     *pluginapi.LossCounter
 
+	chunkTimeout time.Duration // set only by tests
+
 	// Results of the last Inspect.
 	readers []reader
 	dead    []topic.Name // dead-letter topics that need a subscription

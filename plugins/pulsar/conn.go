@@ -95,7 +95,9 @@ func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (plugina
 		}
 		return nil, f
 	}
-	f, err := feed.Open(ctx, r.feed(c.client))
+	config := r.feed(c.client)
+	config.ChunkTimeout = c.endpoint.chunkTimeout
+	f, err := feed.Open(ctx, config)
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,9 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -90,23 +93,104 @@ func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
 	trusting.stop(0)
 }
 
-func TestDiscardedMessagesAreLoggedAsLost(t *testing.T) {
+// With an odd queue size, the permits run out between the two chunks of a message.
+func TestChunkTimerLosesNothingWhileTheQueueIsFull(t *testing.T) {
 	t.Parallel()
-	p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
-		if kind == proxy.Message && bytes.HasSuffix(frame, []byte("corrupt")) {
-			frame[len(frame)-1]++
+	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+		const n, size = 40, 1000
+		s := newService(t, serviceOptions{})
+		var messages []*lib.ProducerMessage
+		for i := range n {
+			messages = append(messages, &lib.ProducerMessage{Payload: fmt.Appendf(nil, "%*d", size, i)})
+		}
+		s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: size / 2}, "t", messages...)
+		e := servicetest.Configure(t, pulsar.New(), settings.Settings{URL: settings.URL(s.b.URL()), DefaultSubscription: sub}, nil, s.Log)
+		pulsar.SetChunkTimeout(e, time.Microsecond)
+		c, err := e.Connect(t.Context(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close(t.Context())
+		ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
+		defer cancel()
+		o.ReceiverQueue, o.TrustChunks, o.InitialPosition = 5, true, settings.PositionEarliest
+		paused, err := c.Subscribe(ctx, registration(t, s.topic("t"), o))
+		if err != nil {
+			t.Fatal(err)
+		}
+		waittest.Until(t, "the timer fires", func() bool { return len(s.Log.Lines("chunk", "position=")) > 0 })
+		for got := map[string]bool{}; len(got) < n; {
+			b, err := paused.Receive(ctx, pluginapi.Room{Messages: n, Bytes: n * size})
+			if err != nil {
+				t.Fatalf("got %d of %d messages: %v", len(got), n, err)
+			}
+			for _, d := range b.Deliveries {
+				got[string(d.Message.Payload)] = true
+			}
+		}
+		if backlog := s.b.Backlog(s.topic("t"), sub); backlog != 2*n {
+			t.Errorf("got %d unacked chunks, want %d", backlog, 2*n)
 		}
 	})
-	s := newService(t, serviceOptions{url: p.URL()})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
-	s.Start()
-	ids := s.put("t", texts("", "corrupt", "next")...)
-	s.handled(1, "next")
-	for i, id := range ids[:2] {
-		s.logs("ERROR", "L-LOST", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()), fmt.Sprint("lost=", i+1))
+}
+
+func TestCorruptMessageStaysUnacked(t *testing.T) {
+	t.Parallel()
+	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+		p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
+			if kind == proxy.Message && bytes.HasSuffix(frame, []byte("corrupt")) {
+				frame[len(frame)-1]++
+			}
+		})
+		s := newService(t, serviceOptions{url: p.URL()})
+		s.Handle(s.reads("t", o), servicetest.Always(nil))
+		s.Start()
+		id := s.put("t", texts("corrupt", "next")...)[0]
+		s.handled(nth(o, 1), "next")
+		s.logs("WARN", "stays unacked", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()))
+		s.stop(1)
+
+		direct := startService(t, o, servicetest.Always(nil))
+		direct.handled(nth(o, 1), "corrupt")
+		direct.stop(0)
+	})
+}
+
+func TestEmptyMessagesArriveEmpty(t *testing.T) {
+	t.Parallel()
+	s := startService(t, settings.SubscribeOptions{}, func(m *host.Message[[]byte]) error {
+		if len(m.Value) > 0 || len(m.Headers()) > 1 || len(m.Headers()) == 1 && !m.Headers().Has("a") {
+			t.Errorf("got %q with headers %q", m.Value, m.Headers())
+		}
+		return nil
+	})
+	for _, codec := range []lib.CompressionType{lib.NoCompression, lib.LZ4, lib.ZLib, lib.ZSTD} {
+		s.putWith(lib.ProducerOptions{DisableBatching: true, CompressionType: codec}, "t",
+			&lib.ProducerMessage{Payload: []byte{}}, &lib.ProducerMessage{Payload: []byte{}, Properties: map[string]string{"a": "b"}})
+		s.handled(1, "", 1, "")
 	}
-	s.Eventually("both messages are counted as lost", func() bool { return s.Health().Endpoints[0].Lost == 2 })
 	s.stop(0)
+	servicetest.Expect(t, "warnings about the library's version", s.Log.Lines("untested"))
+}
+
+func TestBinaryKeysGetOneWarningPerTopic(t *testing.T) {
+	t.Parallel()
+	s := newService(t, serviceOptions{})
+	topics := []string{"batched", "single"}
+	for _, name := range append(topics, "text") {
+		s.Handle(s.reads(name, settings.SubscribeOptions{}), servicetest.Always(nil))
+	}
+	s.Start()
+	s.put("text", &lib.ProducerMessage{Key: "AAH/", Payload: []byte("x")})
+	pulsarbroker.RunJava(t, "testdata/BinaryKeys.java", s.b.URL(), s.topic(""))
+	s.Ran(5)
+	s.Stop()
+	for _, name := range topics {
+		if got := s.Log.Lines("WARN", "binary key", s.topic(name)); len(got) != 1 {
+			t.Errorf("%s: got warnings %q, want one", name, got)
+		}
+	}
+	servicetest.Expect(t, "warnings about text keys", s.Log.Lines("binary key", s.topic("text")))
 }
 
 func TestEncryptedMessageStaysUnacked(t *testing.T) {

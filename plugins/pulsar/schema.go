@@ -4,12 +4,13 @@ package pulsar
 
 import (
 	"encoding/json"
+	"os"
+	"strings"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
-	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -26,11 +27,13 @@ func (c schemaCache) load(s *settings.Schema) (lib.Schema, error) {
 	}
 	definition := s.Definition
 	if s.File != "" {
-		data, err := client.ReadFile("schema.file", s.File)
+		data, err := os.ReadFile(s.File)
 		if err != nil {
-			return nil, err
+			f := fault.Refusal(core.FaultInvalid, "%v", err)
+			f.Diagnostics = []core.Diagnostic{{Path: "schema.file", Fix: "use a readable file"}}
+			return nil, f
 		}
-		definition = string(data)
+		definition = strings.TrimSpace(string(data))
 	}
 	schema, err := parseSchema(s.Type, definition)
 	if err != nil {

@@ -3,22 +3,17 @@
 package pulsarbroker
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
+	"errors"
 	"fmt"
-	"math/big"
-	"net"
 	"os"
 	"path/filepath"
-	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/certtest"
 )
 
 // administrator is the role of the kit and of the broker's own clients.
@@ -79,55 +74,10 @@ func (s *secrets) lines(c Config, tlsPort int) []string {
 
 // certificates makes the authority and its certificates.
 func (s *secrets) certificates() error {
-	from, to := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
-	authority := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "test authority"}, NotBefore: from, NotAfter: to, IsCA: true,
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	key, err := s.sign("ca", authority, authority, nil)
-	if err != nil {
-		return err
-	}
-	for name, cert := range map[string]*x509.Certificate{
-		"server": {
-			Subject: pkix.Name{CommonName: "localhost"}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		},
-		"client": {Subject: pkix.Name{CommonName: "client"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}},
-	} {
-		cert.NotBefore, cert.NotAfter = from, to
-		if _, err := s.sign(name, cert, authority, key); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// sign signs a certificate of a new key, by itself where there is no signer, and
-// writes both as NAME.pem and NAME-key.pem.
-func (s *secrets) sign(name string, of, by *x509.Certificate, signer *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	if signer == nil {
-		signer = key
-	}
-	if of.SerialNumber, err = rand.Int(rand.Reader, big.NewInt(1<<62)); err != nil {
-		return nil, err
-	}
-	cert, err := x509.CreateCertificate(rand.Reader, of, by, &key.PublicKey, signer)
-	if err != nil {
-		return nil, fmt.Errorf("sign a certificate: %w", err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
-	for file, block := range map[string]*pem.Block{name: {Type: "CERTIFICATE", Bytes: cert}, name + "-key": {Type: "PRIVATE KEY", Bytes: private}} {
-		if err := os.WriteFile(s.path(file+".pem"), pem.EncodeToMemory(block), 0o600); err != nil {
-			return nil, err
-		}
-	}
-	return key, nil
+	authority := certtest.NewAuthority()
+	return errors.Join(
+		authority.Write(s.path("ca.pem"), ""),
+		authority.Issue("localhost", "127.0.0.1").Write(s.path("server.pem"), s.path("server-key.pem")),
+		authority.Issue("client").Write(s.path("client.pem"), s.path("client-key.pem")),
+	)
 }

@@ -4,10 +4,10 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
-	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,6 +16,7 @@ import (
 	"github.com/apache/pulsar-client-go/pulsar/auth"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -23,24 +24,24 @@ import (
 // keeps dialing for unfinished requests after Close.
 type credentials struct {
 	auth.Provider
-	ctx context.Context
+	ctx      context.Context
+	settings *settings.Settings
 }
 
-func newCredentials(ctx context.Context, s *settings.Settings) (credentials, error) {
-	c := credentials{auth.NewAuthDisabled(), ctx}
+func newCredentials(ctx context.Context, s *settings.Settings, tokens *tokenSource) (credentials, error) {
+	c := credentials{auth.NewAuthDisabled(), ctx, s}
 	var err error
 	switch {
 	case !s.Token.IsZero():
 		c.Provider = auth.NewAuthenticationToken(s.Token.Reveal())
 	case s.TokenFile != "":
 		c.Provider = auth.NewAuthenticationTokenFromSupplier(func() (string, error) {
-			token, err := ReadFile("token_file", s.TokenFile)
-			return string(token), err
+			token, err := credential.ReadFile("token_file", s.TokenFile)
+			return string(bytes.TrimSpace(token)), err
 		})
 		_, err = c.GetData()
 	case s.OAuth2 != nil:
-		source := &tokenSource{ctx: ctx, settings: s.OAuth2, timeout: time.Duration(s.OperationTimeout)}
-		c.Provider = auth.NewAuthenticationTokenFromSupplier(source.token)
+		c.Provider = auth.NewAuthenticationTokenFromSupplier(tokens.token)
 	case s.Username != "":
 		c.Provider, err = auth.NewAuthenticationBasic(s.Username, s.Password.Reveal())
 	case s.TLSCert != "":
@@ -57,6 +58,11 @@ func (c credentials) GetData() ([]byte, error) {
 		return nil, context.Cause(c.ctx)
 	}
 	return c.Provider.GetData()
+}
+
+// GetTLSCertificate is called for each TLS connection, whatever the authentication method.
+func (c credentials) GetTLSCertificate() (*tls.Certificate, error) {
+	return loadCertificate(c.settings)
 }
 
 // credentialSetting names the setting to correct when authentication fails.
@@ -85,14 +91,26 @@ type tokenSource struct {
 
 type oauth2Provider struct {
 	auth.Provider
-	secret string
+	key oauth2Key
 }
 
+type oauth2Key struct {
+	ID     string `json:"client_id"`
+	Secret string `json:"client_secret"`
+	file   string // the key file's content, from which the library reads further fields
+}
+
+// forget makes the next connection fetch a new token.
+func (t *tokenSource) forget() { t.current.Store(nil) }
+
 func (t *tokenSource) token() (string, error) {
+	key, err := loadOAuth2Key(t.settings)
+	if err != nil {
+		return "", err
+	}
 	p := t.current.Load()
-	if p == nil {
-		var err error
-		if p, err = newOAuth2Provider(t.settings); err != nil {
+	if p == nil || p.key != key {
+		if p, err = newOAuth2Provider(t.settings, key); err != nil {
 			return "", err
 		}
 		t.current.Store(p)
@@ -103,8 +121,8 @@ func (t *tokenSource) token() (string, error) {
 	if err == nil {
 		return string(token), nil
 	}
-	t.current.Store(nil) // it may be stuck, or its key file may have changed
-	text := oneLine(redact(err.Error(), p.secret))
+	t.forget() // the provider may be stuck
+	text := oneLine(redact(err.Error(), key.Secret))
 	f := settingFault(core.FaultDenied, "get an OAuth2 token: "+text, "oauth2", "check the issuer, the client credentials and the audience")
 	rejections := []string{"invalid_", "unauthorized_client", "access_denied"} // RFC 6749 error codes
 	if !slices.ContainsFunc(rejections, func(code string) bool { return strings.Contains(text, code) }) {
@@ -113,42 +131,35 @@ func (t *tokenSource) token() (string, error) {
 	return "", f
 }
 
-func newOAuth2Provider(s *settings.OAuth2) (*oauth2Provider, error) {
-	key := struct {
-		ID     string `json:"client_id"`
-		Secret string `json:"client_secret"`
-	}{s.ClientID, s.ClientSecret.Reveal()}
-	data, err := json.Marshal(key)
-	if s.KeyFile != "" {
-		data, err = ReadFile("oauth2.key_file", s.KeyFile)
+func loadOAuth2Key(s *settings.OAuth2) (key oauth2Key, err error) {
+	if s.KeyFile == "" {
+		return oauth2Key{ID: s.ClientID, Secret: s.ClientSecret.Reveal()}, nil
 	}
+	data, err := credential.ReadFile("oauth2.key_file", s.KeyFile)
 	if err != nil {
-		return nil, err
+		return key, err
 	}
 	if json.Unmarshal(data, &key) != nil || key.ID == "" || key.Secret == "" {
-		return nil, settingFault(core.FaultInvalid, "the key file has no credentials", "oauth2.key_file", "use a JSON file with client_id and client_secret")
+		return key, settingFault(core.FaultInvalid, "the key file has no credentials", "oauth2.key_file", "use a JSON file with client_id and client_secret")
+	}
+	key.file = string(data)
+	return key, nil
+}
+
+func newOAuth2Provider(s *settings.OAuth2, key oauth2Key) (*oauth2Provider, error) {
+	inline, err := json.Marshal(key)
+	if err != nil {
+		return nil, err
 	}
 	p, err := auth.NewAuthenticationOAuth2WithParams(map[string]string{
 		auth.ConfigParamType:      auth.ConfigParamTypeClientCredentials,
 		auth.ConfigParamIssuerURL: string(s.IssuerURL),
 		auth.ConfigParamAudience:  s.Audience,
 		auth.ConfigParamScope:     s.Scope,
-		auth.ConfigParamKeyFile:   "data://" + string(data),
+		auth.ConfigParamKeyFile:   "data://" + cmp.Or(key.file, string(inline)),
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &oauth2Provider{p, key.Secret}, p.Init()
-}
-
-// ReadFile returns the trimmed content of the file that a setting names.
-func ReadFile(setting, path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
-	if data = bytes.TrimSpace(data); err == nil && len(data) == 0 {
-		err = fmt.Errorf("%s is empty", path)
-	}
-	if err != nil {
-		return nil, settingFault(core.FaultInvalid, err.Error(), setting, "use a readable, non-empty file")
-	}
-	return data, nil
+	return &oauth2Provider{p, key}, p.Init()
 }

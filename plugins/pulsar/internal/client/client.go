@@ -8,16 +8,19 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"runtime/debug"
 	"sync"
 	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 	libbackoff "github.com/apache/pulsar-client-go/pulsar/backoff"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/internal/wait"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -45,10 +48,15 @@ type Client struct {
 // Connect returns a client once a broker has accepted a connection. It retries
 // temporary failures until connect_timeout.
 func Connect(ctx context.Context, address Address, s *settings.Settings, log *slog.Logger, lost *pluginapi.LossCounter) (*Client, error) {
+	info, _ := debug.ReadBuildInfo()
+	checkVersion(log, info)
 	c := &Client{Settings: s, Log: log, listing: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.Link = newLink(log.With("server", address.String()), c.cancel)
-	c.events = &observer{settings: s, log: log, link: c.Link, lost: lost}
+	c.events = &observer{settings: s, log: log, link: c.Link, guard: guard{log: log, lost: lost}}
+	if s.OAuth2 != nil {
+		c.events.tokens = &tokenSource{ctx: c.ctx, settings: s.OAuth2, timeout: time.Duration(s.OperationTimeout)}
+	}
 	err := c.open(address)
 	if err != nil {
 		c.cancel(err)
@@ -85,7 +93,7 @@ func (c *Client) open(address Address) error {
 	if err != nil {
 		return err
 	}
-	if o.Authentication, err = newCredentials(c.ctx, s); err != nil {
+	if o.Authentication, err = newCredentials(c.ctx, s, c.events.tokens); err != nil {
 		return err
 	}
 	c.Client, err = lib.NewClient(o)
@@ -105,9 +113,17 @@ func (c *Client) redial() {
 	}
 }
 
-// Context is canceled at shutdown, or when brokers reject the client permanently.
+// Context is canceled at shutdown, or when brokers reject the first connection.
 // Its cause gives the reason.
 func (c *Client) Context() context.Context { return c.ctx }
+
+// ProducerRefusal returns the refusal behind a failed reconnect of a producer for n, or nil
+// if it failed for another reason. Call it from the producer's backoff policy.
+func (c *Client) ProducerRefusal(n topic.Name) *core.Fault {
+	denial, _ := c.events.denials.LoadAndDelete(n.Base())
+	why, _ := denial.(*core.Fault)
+	return cmp.Or(why, c.Link.Rejection())
+}
 
 // MaxMessageSize returns the largest message size that a broker has announced.
 func (c *Client) MaxMessageSize() int { return int(c.events.maxMessageSize.Load()) }

@@ -65,7 +65,11 @@ func Explain(doing string, err error) *core.Fault {
 // connectFault explains a failed connection attempt.
 func connectFault(err error, s *settings.Settings) *core.Fault {
 	if f, ok := errors.AsType[*core.Fault](err); ok {
-		return f
+		if len(f.Diagnostics) == 0 || f.Diagnostics[0].Message == "" {
+			return f
+		}
+		d := f.Diagnostics[0] // the health reason shows only the fault's message
+		return settingFault(f.Code, "load "+d.Path+": "+d.Message, d.Path, d.Fix)
 	}
 	text := oneLine(redact(err.Error(), s.Token.Reveal(), s.Password.Reveal()))
 	switch {
@@ -85,6 +89,14 @@ func connectFault(err error, s *settings.Settings) *core.Fault {
 	f := settingFault(core.FaultUnavailable, text, "url", fixUnreachable)
 	f.Transient = true
 	return f
+}
+
+// temporary returns f as an outage. The host then waits for its end, and does not count
+// a failed publish against the message.
+func temporary(f *core.Fault) *core.Fault {
+	c := *f
+	c.Code, c.Transient = core.FaultUnavailable, true
+	return &c
 }
 
 func settingFault(code core.FaultCode, text, setting, fix string) *core.Fault {

@@ -6,19 +6,16 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// rejectionGrace is how long rejected credentials are retried after they have
-// worked once. They may be in the middle of a renewal.
-const rejectionGrace = time.Minute
-
-// Link tracks whether the client has a connection to any broker.
+// Link tracks whether the client has a connection to any broker, and whether brokers
+// refuse any of its consumers or producers. Only the first connection can fail permanently.
 type Link struct {
 	log  *slog.Logger
 	fail func(error) // ends the client
@@ -29,8 +26,14 @@ type Link struct {
 	changed            chan struct{} // closed and replaced when up changes
 	failure            *core.Fault   // of the last attempt
 	attempts           int
-	rejectedAt         time.Time
+	rejection          *core.Fault // see Rejection
+	refusals           []refusal   // oldest first
 	report             func(pluginapi.LinkState)
+}
+
+type refusal struct {
+	of     any
+	reason string
 }
 
 func newLink(log *slog.Logger, fail func(error)) *Link {
@@ -70,7 +73,44 @@ func (l *Link) Fault() *core.Fault {
 	}
 	f := *l.failure
 	f.Message += fmt.Sprintf(" (tries: %d)", l.attempts)
+	if l.wasUp {
+		return temporary(&f)
+	}
 	return &f
+}
+
+// Rejection returns why the last connection attempt failed, if credentials or certificates
+// were the cause and an older connection keeps the link up. Otherwise it returns nil.
+func (l *Link) Rejection() *core.Fault {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rejection
+}
+
+// Refuse reports the link as down until Accept, because a broker refuses a consumer or
+// producer. Up does not change. Refuse returns why as a temporary fault.
+func (l *Link) Refuse(of any, why *core.Fault) *core.Fault {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.ContainsFunc(l.refusals, func(r refusal) bool { return r.of == of }) {
+		if l.refusals = append(l.refusals, refusal{of, why.Message}); len(l.refusals) == 1 {
+			l.notify()
+		}
+	}
+	return temporary(why)
+}
+
+// Accept undoes Refuse, if it was called.
+func (l *Link) Accept(of any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.IndexFunc(l.refusals, func(r refusal) bool { return r.of == of })
+	if i < 0 {
+		return
+	}
+	if l.refusals = slices.Delete(l.refusals, i, i+1); i == 0 {
+		l.notify()
+	}
 }
 
 // Watch calls report with the current state and every change. It must not block.
@@ -98,7 +138,7 @@ func (l *Link) dialed() {
 func (l *Link) connected(host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wasUp, l.failure, l.attempts, l.rejectedAt = true, nil, 0, time.Time{}
+	l.wasUp, l.failure, l.attempts, l.rejection = true, nil, 0, nil
 	if !l.up {
 		l.log.Info("Pulsar connected", "host", host)
 		l.set(true)
@@ -109,22 +149,19 @@ func (l *Link) failed(f *core.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.up {
+		if l.rejection = f; f.Transient {
+			l.rejection = nil
+		}
 		return
 	}
-	first := l.failure == nil || l.failure.Code != f.Code
+	first := l.failure == nil || l.failure.Code != f.Code || !slices.Equal(l.failure.Diagnostics, f.Diagnostics)
 	l.failure = f
 	l.attempts++
 	if first && !l.stopped {
 		l.log.Warn("Pulsar connection attempt failed", "reason", f.Message, "tries", l.attempts)
 		l.notify()
 	}
-	switch {
-	case f.Transient, l.wasUp && f.Code == core.FaultUnsupported: // a load balancer may answer during an outage
-	case !l.wasUp:
-		l.fail(f)
-	case l.rejectedAt.IsZero():
-		l.rejectedAt = time.Now()
-	case time.Since(l.rejectedAt) >= rejectionGrace:
+	if !f.Transient && !l.wasUp {
 		l.fail(f)
 	}
 }
@@ -138,7 +175,7 @@ func (l *Link) closed() {
 }
 
 func (l *Link) set(up bool) {
-	l.up = up
+	l.up, l.rejection = up, nil
 	close(l.changed)
 	l.changed = make(chan struct{})
 	l.notify()
@@ -148,6 +185,8 @@ func (l *Link) set(up bool) {
 func (l *Link) notify() {
 	switch {
 	case l.report == nil || l.stopped:
+	case l.up && len(l.refusals) > 0:
+		l.report(pluginapi.LinkState{Reason: l.refusals[0].reason})
 	case l.up:
 		l.report(pluginapi.LinkState{Up: true})
 	case l.failure != nil:

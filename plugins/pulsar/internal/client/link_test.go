@@ -36,20 +36,38 @@ func TestLinkIsUpWhileAnyBrokerIsConnected(t *testing.T) {
 	}
 }
 
-func TestRejectedCredentialsGetTimeToBeRenewed(t *testing.T) {
+func TestRejectionAfterAConnectionIsAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var ended error
-		l := newLink(slog.New(slog.DiscardHandler), func(err error) { ended = err })
+		l := newLink(slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
 		l.dialed()
 		l.connected("broker:6650")
-		for _, want := range []bool{false, false, true} {
-			l.closed()
-			if l.failed(&core.Fault{Code: core.FaultDenied}); (ended != nil) != want {
-				t.Fatalf("got %v, want ended = %v", ended, want)
-			}
-			time.Sleep(rejectionGrace / 2)
+		l.closed()
+		for range 3 {
+			l.failed(&core.Fault{Code: core.FaultDenied})
+			time.Sleep(time.Hour)
+		}
+		if f := l.Fault(); !f.Transient || f.Code != core.FaultUnavailable {
+			t.Errorf("got %#v, want a transient unavailable fault", f)
 		}
 	})
+}
+
+func TestLinkIsReportedDownUntilTheLastRefusalEnds(t *testing.T) {
+	l := newLink(slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
+	l.connected("broker:6650")
+	var got []pluginapi.LinkState
+	l.Watch(func(s pluginapi.LinkState) { got = append(got, s) })
+	for _, name := range []string{"a", "b", "a"} {
+		if f := l.Refuse(name, &core.Fault{Code: core.FaultDenied, Message: name}); !f.Transient || f.Code != core.FaultUnavailable {
+			t.Errorf("got %#v, want a transient unavailable fault", f)
+		}
+	}
+	for _, name := range []string{"a", "c", "b"} {
+		l.Accept(name)
+	}
+	if want := []pluginapi.LinkState{{Up: true}, {Reason: "a"}, {Reason: "b"}, {Up: true}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 func TestLinkFaultGivesTheLastFailureAndTheAttempts(t *testing.T) {

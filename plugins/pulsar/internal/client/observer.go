@@ -11,32 +11,36 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	liblog "github.com/apache/pulsar-client-go/pulsar/log"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // observer handles the events that the library reveals only to its logger. It
-// depends on the library's wording, so run the integration tests after an upgrade.
+// depends on the library's wording, so see testedVersions before an upgrade.
 type observer struct {
 	settings *settings.Settings
 	log      *slog.Logger
 	link     *Link
-	lost     *pluginapi.LossCounter
+	guard    guard
+	tokens   *tokenSource // nil without OAuth2
 
 	maxMessageSize atomic.Int32
 	listing        atomic.Pointer[listing]
+	denials        sync.Map // by topic: why a producer could not reconnect, until its backoff asks
 }
 
 func (o *observer) observe(text string, fields liblog.Fields) {
-	chunk, expired := strings.CutPrefix(text, "Removing chunk message-id")
 	switch {
+	case o.guard.observe(text, fields):
 	case text == "Connection is ready":
 		_, host, _ := strings.Cut(fmt.Sprint(fields["remote_addr"]), "://")
 		o.link.connected(host)
@@ -46,23 +50,14 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 		o.link.dialed()
 		fallthrough
 	case hasPrefix(text, "Failed to load auth credentials", "Failed to perform initial handshake", "Failed to establish connection"):
-		err, ok := fields["error"].(error)
-		if !ok {
-			err = errors.New(text)
+		o.onConnectFailure(text, fields)
+	case hasPrefix(text, "Failed to reconnect to broker"):
+		err, _ := fields["error"].(error)
+		if n, bad := topic.ParseListed(fmt.Sprint(fields["topic"])); bad == nil && err != nil {
+			if why := Explain("reconnect producer", err); why.Code == core.FaultDenied {
+				o.denials.Store(n.Base(), why)
+			}
 		}
-		o.link.failed(connectFault(err, o.settings))
-	case text == "Discarding corrupted message":
-		id := fields["msgID"]
-		if m, ok := id.(interface {
-			GetLedgerId() uint64
-			GetEntryId() uint64
-		}); ok {
-			id = fmt.Sprintf("%d:%d", m.GetLedgerId(), m.GetEntryId())
-		}
-		o.discarded(fields, id, fmt.Sprintf("it is corrupt, or empty without properties (%v)", fields["validationError"]),
-			"make the producer add a property to empty messages, or enable its batching")
-	case expired:
-		o.discarded(fields, chunk, "it is a chunk of an incomplete message", "check whether the producer sent the message again")
 	case hasPrefix(text, "Received send error from server"):
 		o.log.Warn("Pulsar broker rejected a message", "error", oneLine(text))
 	case o.log.Enabled(context.Background(), slog.LevelDebug):
@@ -70,11 +65,19 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 	}
 }
 
-func (o *observer) discarded(fields liblog.Fields, id any, reason, fix string) {
-	o.lost.Add(1)
-	o.log.Error("Pulsar message was discarded by the client library", "code", core.LogLost.String(),
-		"topic", fields["topic"], "subscription", fields["subscription"], "position", id,
-		"lost", o.lost.Total(), "error", reason, "fix", fix)
+func (o *observer) onConnectFailure(text string, fields liblog.Fields) {
+	err, ok := fields["error"].(error)
+	if !ok {
+		err = errors.New(text)
+	}
+	if hasPrefix(text, "Failed to configure TLS") {
+		err = tlsFault(err)
+	}
+	f := connectFault(err, o.settings)
+	if f.Code == core.FaultDenied && o.tokens != nil {
+		o.tokens.forget() // a token can be revoked before it expires
+	}
+	o.link.failed(f)
 }
 
 func hasPrefix(s string, prefixes ...string) bool {
@@ -107,11 +110,29 @@ func (l *logger) Debug(args ...any) {
 }
 
 func (l *logger) Debugf(format string, args ...any) {
-	if listing := l.listing.Load(); listing != nil && strings.HasPrefix(format, "Received command: %") {
-		if command, ok := args[0].(proto.Message); ok {
-			listing.observe(command)
-		}
+	if format != "Received command: %s -- payload: %v" {
+		return
 	}
+	command, ok := args[0].(proto.Message)
+	if !ok {
+		return
+	}
+	if entry, ok := args[1].(buffer); ok {
+		l.guard.onEntry(command, entry)
+	} else if listing := l.listing.Load(); listing != nil {
+		listing.observe(command)
+	}
+}
+
+// subcommand returns a field of a command from the broker, or nil. The library's protocol
+// types are internal.
+func subcommand(command proto.Message, name protoreflect.Name) any {
+	m := command.ProtoReflect()
+	field := m.Descriptor().Fields().ByName(name)
+	if field == nil || !m.Has(field) {
+		return nil
+	}
+	return m.Get(field).Message().Interface()
 }
 
 func (l *logger) WithFields(f liblog.Fields) liblog.Entry { return l.SubLogger(f) }

@@ -5,25 +5,24 @@ package client
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
 // configureTLS checks the TLS files and sets the options. The files are read again
 // for each connection.
 func configureTLS(o *lib.ClientOptions, s *settings.Settings) error {
-	if _, err := loadRoots(s); err != nil {
-		return err
-	}
-	if _, err := loadCertificate(s); err != nil {
+	if _, err := loadTLS(s); err != nil {
 		return err
 	}
 	// TLSValidateHostname stays off: it would check every broker against the URL's first
 	// host. Without it, crypto/tls checks the host that was dialed.
-	o.TLSTrustCertsFilePath, o.TLSCertificateFile, o.TLSKeyFilePath = s.TLSCA, s.TLSCert, s.TLSKey
+	o.TLSTrustCertsFilePath = s.TLSCA
 	o.TLSMinVersion = tls.VersionTLS12
 	if !*s.TLSVerifyHostname {
 		o.TLSConfig = &tls.Config{
@@ -37,13 +36,13 @@ func configureTLS(o *lib.ClientOptions, s *settings.Settings) error {
 }
 
 func verifyChain(chain []*x509.Certificate, s *settings.Settings) error {
-	roots, err := loadRoots(s)
+	c, err := loadTLS(s)
 	if err != nil {
 		return err
 	}
-	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-	for _, c := range chain[1:] {
-		o.Intermediates.AddCert(c)
+	o := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
+	for _, issuer := range chain[1:] {
+		o.Intermediates.AddCert(issuer)
 	}
 	if _, err := chain[0].Verify(o); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
@@ -51,38 +50,24 @@ func verifyChain(chain []*x509.Certificate, s *settings.Settings) error {
 	return nil
 }
 
-// loadRoots returns the trusted authorities, or nil for the system's.
-func loadRoots(s *settings.Settings) (*x509.CertPool, error) {
-	if s.TLSCA == "" {
-		return nil, nil
-	}
-	data, err := ReadFile("tls_ca", s.TLSCA)
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(data) {
-		return nil, settingFault(core.FaultInvalid, s.TLSCA+" contains no certificate", "tls_ca", "use a PEM file")
-	}
-	return pool, nil
+func loadTLS(s *settings.Settings) (*tls.Config, error) {
+	return credential.TLS{CA: s.TLSCA, Cert: s.TLSCert, Key: s.TLSKey}.Load()
 }
 
 // loadCertificate returns the client certificate, which is empty if none is set.
 func loadCertificate(s *settings.Settings) (*tls.Certificate, error) {
-	if s.TLSCert == "" {
-		return &tls.Certificate{}, nil
+	c, err := loadTLS(s)
+	if err != nil || len(c.Certificates) == 0 {
+		return &tls.Certificate{}, err
 	}
-	cert, err := ReadFile("tls_cert", s.TLSCert)
-	if err != nil {
-		return nil, err
+	return &c.Certificates[0], nil
+}
+
+// tlsFault explains why the library could not configure a connection. It reads only
+// tls_ca itself; the other files fail with a fault.
+func tlsFault(err error) error {
+	if errors.As(err, new(*core.Fault)) {
+		return err
 	}
-	key, err := ReadFile("tls_key", s.TLSKey)
-	if err != nil {
-		return nil, err
-	}
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return nil, settingFault(core.FaultInvalid, err.Error(), "tls_cert", "use a PEM certificate and its matching key")
-	}
-	return &pair, nil
+	return settingFault(core.FaultInvalid, "load tls_ca: "+err.Error(), "tls_ca", "use a readable PEM file")
 }

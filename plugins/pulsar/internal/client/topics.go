@@ -61,7 +61,7 @@ func (c *Client) Topics(ctx context.Context, namespace string) ([]string, error)
 	if names := l.names.Load(); names != nil {
 		return *names, nil
 	}
-	return nil, fault.Refusal(core.FaultUnsupported, "this version of pulsar-client-go does not log topic listings; build the plugin with the version in longshore's go.mod")
+	return nil, fault.Refusal(core.FaultUnsupported, "this version of pulsar-client-go does not log topic listings; %s", fixVersion)
 }
 
 // listing collects the answer to one Topics call.
@@ -71,12 +71,7 @@ type listing struct {
 }
 
 func (l *listing) observe(command proto.Message) {
-	m := command.ProtoReflect()
-	field := m.Descriptor().Fields().ByName("getTopicsOfNamespaceResponse")
-	if field == nil || !m.Has(field) {
-		return
-	}
-	answer, ok := m.Get(field).Message().Interface().(interface{ GetTopics() []string })
+	answer, ok := subcommand(command, "getTopicsOfNamespaceResponse").(interface{ GetTopics() []string })
 	if !ok {
 		return
 	}

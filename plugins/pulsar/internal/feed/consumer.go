@@ -3,6 +3,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -21,9 +22,9 @@ const (
 	// 2^nackPrecision ms, so a coarse precision sends them all at the next tick.
 	nackDelay     = 30 * time.Millisecond
 	nackPrecision = 16
-	// chunkExpiry is when the library acks the chunks of an incomplete message. It
-	// keeps a goroutine that long for every chunked message.
-	chunkExpiry = 10 * time.Minute
+	// chunkTimeout is when an incomplete message is logged. The library keeps a goroutine
+	// that long for every chunked message. The client's guard prevents its ack.
+	chunkTimeout = 10 * time.Minute
 )
 
 var types = map[string]lib.SubscriptionType{
@@ -59,7 +60,7 @@ func (p *partition) subscribe(ctx context.Context) error {
 		EnableBatchIndexAcknowledgment: true,
 		StartMessageIDInclusive:        true,          // or a seek acks its target
 		AutoDiscoveryPeriod:            math.MaxInt64, // the feed does this
-		ExpireTimeOfIncompleteChunk:    chunkExpiry,
+		ExpireTimeOfIncompleteChunk:    cmp.Or(p.feed.config.ChunkTimeout, chunkTimeout),
 		// The default action nacks an encrypted message until the consumer stalls.
 		Decryption:        &lib.MessageDecryptionInfo{ConsumerCryptoFailureAction: crypto.ConsumerCryptoFailureActionConsume},
 		BackOffPolicyFunc: c.reconnecting,
@@ -94,6 +95,14 @@ func (c *consumer) reconnecting() libbackoff.Policy {
 type reconnectPolicy struct {
 	libbackoff.Policy
 	consumer *consumer
+}
+
+// Next follows a failed attempt. After a rejection the partition takes over, to report it.
+func (r reconnectPolicy) Next() time.Duration {
+	if why := r.consumer.partition.client.Link.Rejection(); why != nil {
+		r.consumer.cancel(why)
+	}
+	return r.Policy.Next()
 }
 
 func (r reconnectPolicy) Reset() { r.consumer.signalReconnect() }

@@ -34,6 +34,8 @@ type Config struct {
 	Topics  map[topic.Name]string     // with the names that handlers see
 	Pattern *topic.Pattern            // instead of Topics
 	Intake  intake.Config
+
+	ChunkTimeout time.Duration // for tests; 0 is the default
 }
 
 // Feed is an open subscription.

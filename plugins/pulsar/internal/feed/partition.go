@@ -21,7 +21,7 @@ import (
 )
 
 // maxRejections is how many permanent errors in a row end the subscription. A broker
-// that is starting can deny a request by mistake.
+// that is starting can reject a request by mistake. Denials are never permanent.
 const maxRejections = 3
 
 // partition keeps one partition subscribed. The library reconnects its consumer. The
@@ -92,6 +92,7 @@ func (p *partition) resubscribe() bool {
 		defer p.client.Dispose(context.Background(), p.standIn)
 		p.standIn = nil
 	}
+	defer p.client.Link.Accept(p)
 	delays, rejections, warned := client.Backoff(), 0, false
 	for p.client.Link.Await(p.ctx, true) {
 		err := p.subscribe(p.ctx)
@@ -99,7 +100,13 @@ func (p *partition) resubscribe() bool {
 			p.lane.Reset()
 			return true
 		}
-		why := client.Explain("subscribe to "+p.Scope, err)
+		doing := "subscribe to " + p.Scope
+		why := client.Explain(doing, err)
+		if rejection := p.client.Link.Rejection(); why.Code == core.FaultDenied {
+			why = p.client.Link.Refuse(p, why)
+		} else if why.Transient && rejection != nil {
+			why = p.client.Link.Refuse(p, client.Explain(doing, rejection))
+		}
 		if why.Transient || why.Code == core.FaultNotFound {
 			rejections = 0
 		} else if rejections++; rejections == maxRejections {

@@ -5,6 +5,7 @@ package outbox
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -35,6 +36,10 @@ type lane struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wake    chan struct{}
+
+	// Owned by run.
+	opened  bool // it has had a producer
+	refused bool // it keeps the link down
 
 	// Guarded by Outbox.mu.
 	posts    []*post     // oldest first; the first has no receipt yet
@@ -79,24 +84,60 @@ func (l *lane) run() {
 		return
 	}
 	l.setObstacle(nil)
-	delays := client.Backoff()
-	for l.await(l.ctx, nil) {
+	link, delays := o.client.Link, client.Backoff()
+	defer link.Accept(l)
+	// The host sends nothing while the link is down, so a refused lane does not wait for messages.
+	for l.refused && link.Await(l.ctx, true) || l.await(l.ctx, nil) {
 		p, err := newProducer(l.ctx, o.client, l.to)
-		if err == nil {
-			delays.Reset()
-			l.setObstacle(nil)
-			l.publish(p)
+		if err != nil {
+			if l.onOpenFailure(client.Explain("create producer", err)) {
+				wait.For(l.ctx, delays.Next())
+			}
 			continue
 		}
-		why := client.Explain("create producer", err)
-		l.setObstacle(why)
-		// This quota policy asks for an error. The other one asks producers to wait.
-		if l.ctx.Err() == nil && (!why.Transient || strings.Contains(why.Message, "ProducerBlockedQuotaExceededException")) {
-			l.fail(why, func(*post) bool { return true })
-			continue
-		}
-		wait.For(l.ctx, delays.Next())
+		delays.Reset()
+		l.opened = true
+		l.accept()
+		l.publish(p)
 	}
+}
+
+// onOpenFailure reports whether the messages wait for another attempt. If not, they have failed.
+func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
+	switch rejection := l.outbox.client.Link.Rejection(); {
+	case l.ctx.Err() != nil:
+	case why.Transient && rejection != nil:
+		l.refuse(rejection)
+	case why.Code == core.FaultDenied && l.opened:
+		l.refuse(why)
+	// This quota policy asks for an error. The other one asks producers to wait.
+	case !why.Transient || strings.Contains(why.Message, "ProducerBlockedQuotaExceededException"):
+		// A topic that was never allowed must not stop the others, but it may be granted later.
+		why.Transient = why.Transient || why.Code == core.FaultDenied
+		l.accept()
+		l.fail(why, func(*post) bool { return true })
+		return false
+	case !l.refused:
+		l.setObstacle(why)
+	}
+	return true
+}
+
+// refuse reports the link as down until the lane has a producer again.
+func (l *lane) refuse(why *core.Fault) {
+	c := l.outbox.client
+	why = fault.Of(l.to.Topic.String(), why)
+	if !l.refused {
+		c.Log.Warn("Pulsar topic cannot be published to for now", "error", why)
+	}
+	l.refused = true
+	l.setObstacle(c.Link.Refuse(l, why))
+}
+
+func (l *lane) accept() {
+	l.refused = false
+	l.setObstacle(nil)
+	l.outbox.client.Link.Accept(l)
 }
 
 // publish sends messages until the producer fails or the lane ends.
@@ -105,6 +146,9 @@ func (l *lane) publish(p *producer) {
 		if next, m := l.take(p); next != nil {
 			p.send(m, func(id lib.MessageID, _ *lib.ProducerMessage, err error) { l.finish(next, p.receipt(id, err)) })
 		}
+	}
+	if why, ok := errors.AsType[*core.Fault](context.Cause(p.ctx)); ok {
+		l.refuse(why)
 	}
 	l.outbox.client.Dispose(context.Background(), p)
 	// A closing producer does not call back for every message.
@@ -185,7 +229,7 @@ func (l *lane) fail(why *core.Fault, match func(*post) bool) {
 		}
 		p, r := l.posts[0], pluginapi.Refused(why)
 		if p.producer != nil {
-			p.producer.cancel()
+			p.producer.cancel(nil)
 			r = unknown(why)
 		}
 		done := l.remove(p)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
+	libbackoff "github.com/apache/pulsar-client-go/pulsar/backoff"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -36,7 +37,7 @@ var compressions = map[string]lib.CompressionType{
 type producer struct {
 	inner       lib.Producer
 	ctx         context.Context
-	cancel      context.CancelFunc // has the producer replaced
+	cancel      context.CancelCauseFunc // has the producer replaced
 	topic       topic.Name
 	base        string // the topic's full name
 	partitioned bool
@@ -50,13 +51,30 @@ func newProducer(ctx context.Context, c *client.Client, to Destination) (*produc
 		return nil, err
 	}
 	o := producerOptions(c, to)
-	inner, err := client.Call(ctx, func() (lib.Producer, error) { return c.CreateProducer(o) })
-	if err != nil {
+	p := &producer{topic: to.Topic, base: to.Topic.Base().String(), partitioned: partitions[0] != to.Topic, batching: !o.DisableBatching}
+	p.ctx, p.cancel = context.WithCancelCause(ctx)
+	o.BackOffPolicyFunc = func() libbackoff.Policy { return reconnectPolicy{client.Backoff(), c, p} }
+	if p.inner, err = client.Call(ctx, func() (lib.Producer, error) { return c.CreateProducer(o) }); err != nil {
+		p.cancel(nil)
 		return nil, err
 	}
-	p := &producer{inner: inner, topic: to.Topic, base: to.Topic.Base().String(), partitioned: partitions[0] != to.Topic, batching: !o.DisableBatching}
-	p.ctx, p.cancel = context.WithCancel(ctx)
 	return p, nil
+}
+
+// reconnectPolicy ends a producer that a broker refuses, with the refusal as the cause. The
+// library would keep trying in silence.
+type reconnectPolicy struct {
+	libbackoff.Policy
+	client   *client.Client
+	producer *producer
+}
+
+// Next follows a failed attempt.
+func (r reconnectPolicy) Next() time.Duration {
+	if why := r.client.ProducerRefusal(r.producer.topic); why != nil {
+		r.producer.cancel(why)
+	}
+	return r.Policy.Next()
 }
 
 func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
@@ -72,7 +90,6 @@ func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
 		BatchingMaxSize:                 uint(min(128<<10, c.MaxMessageSize()/2)), // the library's default, with room for metadata
 		EnableChunking:                  s.Chunking && !to.Topic.NonPersistent,
 		PartitionsAutoDiscoveryInterval: time.Duration(s.DiscoveryInterval),
-		BackOffPolicyFunc:               client.Backoff,
 	}
 	o.MessageRouter = router(s.KeyHashing, &o)
 	switch {
@@ -118,7 +135,7 @@ func (p *producer) recoverClosed() {
 		if fmt.Sprint(r) != "send on closed channel" {
 			panic(r)
 		}
-		p.cancel()
+		p.cancel(nil)
 	}
 }
 
@@ -129,8 +146,10 @@ func (p *producer) receipt(id lib.MessageID, err error) pluginapi.Receipt {
 		if why.Code == core.FaultTooLarge {
 			return pluginapi.Refused(why)
 		}
-		p.cancel()
-		why.Transient = why.Transient || why.Code == core.FaultCanceled
+		p.cancel(nil)
+		if why.Code == core.FaultCanceled || why.Code == core.FaultDenied {
+			why.Code, why.Transient = core.FaultUnavailable, true
+		}
 		return unknown(why)
 	}
 	r := pluginapi.Confirmed()

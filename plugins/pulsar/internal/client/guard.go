@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync"
+
+	liblog "github.com/apache/pulsar-client-go/pulsar/log"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
+)
+
+// guard keeps the library from acking messages that it has not delivered. No option turns
+// those acks off, but the library calls its logger before each, on the same goroutine.
+//
+// The library also acks messages from before the target of a seek, so the feed replaces a
+// consumer that has sought.
+type guard struct {
+	log  *slog.Logger
+	lost *pluginapi.LossCounter
+
+	topics     sync.Map // by the id of an open consumer
+	binaryKeys sync.Map // topics that have had their warning
+}
+
+// buffer holds an entry that the library is about to read.
+type buffer interface {
+	ReadableSlice() []byte
+	Clear()
+	Write([]byte)
+}
+
+// observe reports whether it has handled a log line.
+func (g *guard) observe(text string, fields liblog.Fields) bool {
+	switch chunk, removing := strings.CutPrefix(text, "Removing chunk message-id"); {
+	case removing:
+		g.onChunkRemoval(chunk, fields)
+	case text == "Discarding corrupted message":
+		g.onCorruptEntry(fields)
+	case text == "Connected consumer":
+		g.topics.Store(fields["consumerID"], fields["topic"])
+	case strings.HasPrefix(text, "Closing consumer="):
+		g.topics.Delete(fields["consumerID"])
+	default:
+		return false
+	}
+	return true
+}
+
+// onEntry repairs an entry in place.
+func (g *guard) onEntry(command proto.Message, b buffer) {
+	var e message.Entry
+	if !e.Parse(b.ReadableSlice()) {
+		return
+	}
+	if e.BinaryKey() {
+		g.warnOfBinaryKey(command)
+	}
+	if repaired := e.Repair(); repaired != nil {
+		b.Clear()
+		b.Write(repaired)
+	}
+}
+
+func (g *guard) warnOfBinaryKey(command proto.Message) {
+	m, ok := subcommand(command, "message").(interface{ GetConsumerId() uint64 })
+	if !ok {
+		return
+	}
+	topic, _ := g.topics.Load(m.GetConsumerId())
+	if _, warned := g.binaryKeys.LoadOrStore(topic, true); !warned {
+		g.log.Warn("Pulsar message has a binary key, which is delivered and republished as base64 text", "topic", topic,
+			"fix", "decode the key in consumers of forwarded messages and dead letters, or publish text keys")
+	}
+}
+
+// onChunkRemoval stops the library's chunk timer before it acks anything. The timer cannot
+// tell an abandoned message from one whose other chunks wait at the broker, as they do
+// while the queue is full. Its goroutine has no other job, and defers its unlocks.
+func (g *guard) onChunkRemoval(chunk string, fields liblog.Fields) {
+	if strings.Contains(string(debug.Stack()), ".discardChunkIfExpire(") {
+		g.log.Warn("Pulsar message is still missing chunks and stays unacked",
+			"topic", fields["topic"], "subscription", fields["subscription"], "position", chunk,
+			"fix", "none if the subscription is paused or behind; if the producer failed in mid-message, expire the message")
+		runtime.Goexit()
+	}
+	g.discarded(fields, chunk, "it is a chunk of a message that its producer began again", "check that the second copy was delivered")
+}
+
+// onCorruptEntry changes the id that the library is about to ack to -1:-1, which precedes
+// all entries. A redelivery may be intact, or another client may have the codec.
+func (g *guard) onCorruptEntry(fields liblog.Fields) {
+	reason := fmt.Sprintf("it is corrupt (%v)", fields["validationError"])
+	id, ok := fields["msgID"].(interface {
+		proto.Message
+		GetLedgerId() uint64
+		GetEntryId() uint64
+	})
+	if !ok {
+		g.discarded(fields, fields["msgID"], reason, fixVersion)
+		return
+	}
+	g.log.Warn("Pulsar message cannot be read and stays unacked", "topic", fields["topic"], "subscription", fields["subscription"],
+		"position", fmt.Sprintf("%d:%d", id.GetLedgerId(), id.GetEntryId()), "error", reason+"; consume it with another client, or expire it")
+	m := id.ProtoReflect()
+	for _, name := range []protoreflect.Name{"ledgerId", "entryId"} {
+		m.Set(m.Descriptor().Fields().ByName(name), protoreflect.ValueOfUint64(math.MaxUint64))
+	}
+}
+
+func (g *guard) discarded(fields liblog.Fields, id any, reason, fix string) {
+	g.lost.Add(1)
+	g.log.Error("Pulsar message was discarded by the client library", "code", core.LogLost.String(),
+		"topic", fields["topic"], "subscription", fields["subscription"], "position", id,
+		"lost", g.lost.Total(), "error", reason, "fix", fix)
+}
