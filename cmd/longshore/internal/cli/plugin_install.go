@@ -97,7 +97,7 @@ func (a *App) pluginRemoveCommand() *cobra.Command {
 // storeAction adapts a command that changes the user's plugin directory.
 func (a *App) storeAction(run func(context.Context, *install.Store, string) error) func(*cobra.Command, []string) error {
 	return a.pluginAction(func(ctx context.Context, args []string, _ *slog.Logger) error {
-		store, err := install.Open(process.DataDir())
+		store, err := install.Open(ctx, process.DataDir(), a.Err)
 		if err != nil {
 			return &pluginError{err}
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -42,7 +43,7 @@ With a directory, lock the plugins in it, for a Go service's host.WithLockFile.`
 			if err != nil {
 				return err
 			}
-			before, after, err := target.update(ctx, add)
+			before, after, err := target.update(ctx, add, a.Err)
 			if err != nil {
 				return target.failed(err)
 			}
@@ -115,26 +116,20 @@ func serviceLockTarget(f *config.File, log *slog.Logger) lockTarget {
 }
 
 // update rewrites the lock file and returns its old and new entries.
-func (t lockTarget) update(ctx context.Context, add []string) (before, after map[string]lockfile.Plugin, err error) {
-	lock, err := lockfile.Read(t.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		lock = lockfile.New()
-	} else if err != nil {
-		return nil, nil, err
-	}
-	before = maps.Clone(lock.Plugins)
-	if err := install.Lock(ctx, lock, t.plugins); err != nil {
-		return nil, nil, err
-	}
-	for _, path := range add {
-		if err := install.AddPlatform(ctx, lock, path); err != nil {
-			return nil, nil, fmt.Errorf("--add %s: %w", path, err)
+func (t lockTarget) update(ctx context.Context, add []string, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
+	err = install.EditLock(ctx, t.path, process.DataDir(), progress, func(lock *lockfile.File) error {
+		before, after = maps.Clone(lock.Plugins), lock.Plugins
+		if err := install.Lock(ctx, lock, t.plugins); err != nil {
+			return err
 		}
-	}
-	if err := lock.Write(t.path); err != nil {
-		return nil, nil, fmt.Errorf("write %s: %w; check that its directory is writable", t.path, err)
-	}
-	return before, lock.Plugins, nil
+		for _, path := range add {
+			if err := install.AddPlatform(ctx, lock, path); err != nil {
+				return fmt.Errorf("--add %s: %w", path, err)
+			}
+		}
+		return nil
+	})
+	return before, after, err
 }
 
 func (t lockTarget) verify(ctx context.Context) error {

@@ -100,7 +100,7 @@ func (r response) install(t *testing.T, s *Store) error {
 }
 
 func open(t *testing.T) *Store {
-	s, err := Open(t.TempDir())
+	s, err := Open(t.Context(), t.TempDir(), io.Discard)
 	check(t, err)
 	t.Cleanup(s.Close)
 	return s
@@ -172,11 +172,6 @@ func TestDownloadIsRememberedWithoutItsToken(t *testing.T) {
 	check(t, response{body: wrapper(t, "1")}.install(t, s))
 	_, err := s.Origin("file")
 	wantError(t, err, "/release; run longshore plugin install with the new URL")
-}
-
-func TestStoreHasOneWriter(t *testing.T) {
-	_, err := Open(open(t).dir)
-	wantError(t, err, "wait for other")
 }
 
 func TestResolveRefusesBadArguments(t *testing.T) {

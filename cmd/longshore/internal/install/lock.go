@@ -6,17 +6,58 @@ import (
 	"cmp"
 	"context"
 	"debug/buildinfo"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/longshore-go/longshore/internal/lockfile"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
+
+// EditLock reads or creates the lock file at path, calls edit and writes the result. Until
+// it returns, other edits of that file wait, and so do changes to the plugins in storeDir.
+func EditLock(ctx context.Context, path, storeDir string, progress io.Writer, edit func(*lockfile.File) error) error {
+	// Locking the directory leaves no extra file in the project. The lock file itself
+	// cannot be locked, because it may not exist yet and each write replaces it.
+	for _, guard := range []struct {
+		dir, file string
+		how       int
+	}{{storeDir, storeLock, unix.LOCK_SH}, {filepath.Dir(path), "", unix.LOCK_EX}} {
+		if guard.dir == "" {
+			continue
+		}
+		f, err := os.Open(filepath.Join(guard.dir, guard.file))
+		if err != nil {
+			continue // there is no store yet, or the write below reports the directory
+		}
+		defer func() { _ = f.Close() }()
+		// On a file system without flock, one command at a time must still work.
+		if err := acquire(ctx, f, guard.how, guard.dir, progress); err != nil && !errors.Is(err, errCannotLock) {
+			return err
+		}
+	}
+	lock, err := lockfile.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		lock = lockfile.New()
+	} else if err != nil {
+		return err
+	}
+	if err := edit(lock); err != nil {
+		return err
+	}
+	if err := lock.Write(path); err != nil {
+		return fmt.Errorf("write %s: %w; check that its directory is writable", path, err)
+	}
+	return nil
+}
 
 // Lock records the current build of each plugin. Other entries stay, because the
 // service files of a directory share one lock file.

@@ -26,6 +26,7 @@ import (
 const (
 	stagingDir = ".staging" // inside the store, because a rename is atomic only within a file system
 	sourcesDir = ".sources" // a file per plugin, with the install argument that upgrades it
+	storeLock  = ".lock"
 )
 
 // Store is a directory of installed plugins. One process at a time can open it.
@@ -40,22 +41,22 @@ type Plugin struct {
 	Description *transportpb.DescribeResponse
 }
 
-// Open creates and locks the store in dir.
-func Open(dir string) (*Store, error) {
+// Open creates and locks the store in dir. It waits for other commands that use the store.
+func Open(ctx context.Context, dir string, progress io.Writer) (*Store, error) {
 	if !filepath.IsAbs(dir) {
 		return nil, errors.New("there is no plugin directory; set HOME or XDG_DATA_HOME to an absolute path")
 	}
 	var lock *os.File
 	err := os.MkdirAll(filepath.Join(dir, sourcesDir), 0o755)
 	if err == nil {
-		lock, err = os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o644)
+		lock, err = os.OpenFile(filepath.Join(dir, storeLock), os.O_CREATE|os.O_RDWR, 0o644)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the plugin directory: %w; make it writable, or set XDG_DATA_HOME", err)
 	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := acquire(ctx, lock, unix.LOCK_EX, dir, progress); err != nil {
 		_ = lock.Close()
-		return nil, fmt.Errorf("lock %s: %w; wait for other longshore plugin commands to finish", dir, err)
+		return nil, err
 	}
 	return &Store{dir: dir, lock: lock}, nil
 }
