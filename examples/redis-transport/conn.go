@@ -70,7 +70,7 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	}
 	err = c.client.XGroupCreateMkStream(ctx, r.Name, o.Group, start).Err()
 	if err != nil && code(err) != "BUSYGROUP" { // BUSYGROUP: the group exists
-		return nil, c.endpoint.fault(err)
+		return nil, c.fault(err)
 	}
 	s := newSubscription(c, r, o.Group)
 	c.mu.Lock()

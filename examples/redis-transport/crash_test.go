@@ -34,6 +34,9 @@ func TestWrongPassword(t *testing.T) {
 		var got core.FaultCode
 		if f, ok := errors.AsType[*core.Fault](err); ok {
 			got = f.Code
+			if f.Transient {
+				t.Errorf("%s: a wrong password is transient at startup", more)
+			}
 		}
 		if got != want {
 			t.Errorf("%s: %v, want code %v", more, err, want)
@@ -70,9 +73,10 @@ func TestServerIsKilled(t *testing.T) {
 	r.settle(acked, pluginapi.Verdict{Kind: core.VerdictExtend, Hold: time.Second}, pluginapi.ResultFailed)
 	r.none(200 * time.Millisecond)
 	s.start()
-	if st := <-states; !st.Up {
-		t.Errorf("state %+v, want up", st)
-	}
+	s.until("the link is up", func() bool {
+		r.receive(time.Millisecond, pluginapi.Room{})
+		return len(states) > 0 && (<-states).Up
+	})
 	r.ack(acked, pluginapi.ResultDone)
 	r.settle(requeued, pluginapi.Verdict{Kind: core.VerdictRequeue}, pluginapi.ResultDone)
 	if d := r.next(); string(d.Message.Payload) != "requeued" || d.Attempt != 2 {

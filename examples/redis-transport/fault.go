@@ -22,6 +22,15 @@ func code(err error) string {
 	return word
 }
 
+// fault classifies an error after a successful Connect. The settings worked once, so a
+// refusal is now an outage, even for bad credentials. Only a key of another type is
+// permanent.
+func (c *conn) fault(err error) *core.Fault {
+	f := c.endpoint.fault(err)
+	f.Transient = f.Code != core.FaultConflict
+	return f
+}
+
 // fault classifies an error for the host, which adds the operation's name.
 func (e *endpoint) fault(err error) *core.Fault {
 	f := &core.Fault{Message: "redis at " + e.settings.Address + ": " + err.Error()}

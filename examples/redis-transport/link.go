@@ -32,7 +32,7 @@ func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 }
 
 func (c *conn) watch(ctx context.Context, report func(pluginapi.LinkState)) {
-	up := true
+	last := pluginapi.LinkState{Up: true}
 	timer := time.NewTimer(pingUp)
 	defer timer.Stop()
 	for {
@@ -41,20 +41,32 @@ func (c *conn) watch(ctx context.Context, report func(pluginapi.LinkState)) {
 		case <-ctx.Done():
 			return
 		}
-		err := c.client.Ping(ctx).Err()
+		state := c.probe(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if now := err == nil; now != up {
-			up = now
-			state := pluginapi.LinkState{Up: up}
-			if !up {
-				state.Reason = c.endpoint.fault(err).Message
-			}
+		if state != last {
+			last = state
 			report(state)
 		}
-		timer.Reset(pause(up))
+		timer.Reset(pause(state.Up))
 	}
+}
+
+// probe pings the server and checks the subscriptions. A replica, or a server that has
+// revoked our permissions, still answers pings.
+func (c *conn) probe(ctx context.Context) pluginapi.LinkState {
+	if err := c.client.Ping(ctx).Err(); err != nil {
+		return pluginapi.LinkState{Reason: c.fault(err).Message}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for s := range c.subs {
+		if f := s.outage.Load(); f != nil {
+			return pluginapi.LinkState{Reason: f.Message}
+		}
+	}
+	return pluginapi.LinkState{Up: true}
 }
 
 func pause(up bool) time.Duration {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/redis/go-redis/v9"
@@ -17,20 +18,23 @@ func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func
 	for i, m := range msgs {
 		adds[i] = pipe.XAdd(ctx, &redis.XAddArgs{Stream: m.Message.Name, Values: fieldsOf(m.Message)})
 	}
-	_, _ = pipe.Exec(ctx) // each command has its own error
+	_, failed := pipe.Exec(ctx)
 	for i, add := range adds {
-		done(i, c.receipt(add))
+		id, err := add.Result()
+		if id == "" { // go-redis sets no error on the commands if the login fails
+			err = cmp.Or(err, failed, errAnswer)
+		}
+		done(i, c.receipt(id, err))
 	}
 }
 
 // receipt classifies a publish result. Only a server reply or a failed dial is
 // certain. After any other error, the message may have arrived.
-func (c *conn) receipt(add *redis.StringCmd) pluginapi.Receipt {
-	id, err := add.Result()
+func (c *conn) receipt(id string, err error) pluginapi.Receipt {
 	if err == nil {
 		return pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Position: []byte(id)}
 	}
-	r := pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: c.endpoint.fault(err)}
+	r := pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: c.fault(err)}
 	if sent(err) {
 		r.Status = pluginapi.ReceiptUnknown
 	}

@@ -39,7 +39,7 @@ func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict) []plu
 	for i := range vs {
 		switch {
 		case err != nil:
-			results[i] = pluginapi.Result{Status: pluginapi.ResultFailed, Fault: s.conn.endpoint.fault(err)}
+			results[i] = pluginapi.Result{Status: pluginapi.ResultFailed, Fault: s.conn.fault(err)}
 		case there[i] == 0:
 			results[i] = pluginapi.Result{Status: pluginapi.ResultStale}
 		default:

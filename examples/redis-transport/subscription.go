@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Backoff for Receive while the server is unreachable.
+// Backoff for Receive during an outage.
 const (
 	firstPause = 50 * time.Millisecond
 	lastPause  = time.Second
@@ -33,6 +33,7 @@ type subscription struct {
 	waiterID atomic.Int64  // of its connection on the server
 	woken    chan struct{} // capacity 1: there is something for Receive
 	leases   leases
+	outage   atomic.Pointer[core.Fault] // why Receive is backing off, or nil
 	closing  sync.Once
 
 	// Used only by Receive.
@@ -131,9 +132,10 @@ func (s *subscription) deliver(entries []entry, b *pluginapi.Batch) {
 func (s *subscription) survive(ctx context.Context, err error, b *pluginapi.Batch) error {
 	if err == nil {
 		s.pause = firstPause
+		s.outage.Store(nil)
 		return nil
 	}
-	fault := s.conn.endpoint.fault(err)
+	fault := s.conn.fault(err)
 	switch {
 	case code(err) == "NOGROUP":
 		b.Voids = append(b.Voids, pluginapi.Void{All: true})
@@ -141,6 +143,7 @@ func (s *subscription) survive(ctx context.Context, err error, b *pluginapi.Batc
 	case !fault.Transient || errors.Is(err, redis.ErrClosed):
 		return fault
 	}
+	s.outage.Store(fault)
 	s.sleep(ctx, time.Now().Add(s.pause))
 	s.pause = min(2*s.pause, lastPause)
 	return nil
@@ -155,7 +158,7 @@ func (s *subscription) Close(ctx context.Context) error {
 		_ = s.waiter.Close()
 	})
 	if err != nil && code(err) != "NOGROUP" {
-		return s.conn.endpoint.fault(err)
+		return s.conn.fault(err)
 	}
 	return nil
 }
