@@ -42,8 +42,8 @@ type Config struct {
 	// an end of the connection that it left.
 	Serve func(p *Peer) error
 	// Link, if any, is called by the dialing side: up while at least one peer is
-	// connected, and down first when one could not be reached. Calls come one
-	// after the other.
+	// connected, and down first when one could not be reached, and again when a lookup
+	// or handshake fails for a new reason. Calls come one after the other.
 	Link func(up bool, reason string)
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,11 +18,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
+
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -131,10 +136,51 @@ func TestSilentListenerIsRedialedAfterHandshakeTimeout(t *testing.T) {
 	})
 }
 
+func TestFailedLookupOrHandshakeOnReconnectIsReportedAndRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts []func() (net.Conn, error)
+		peer := func(stays time.Duration) func() (net.Conn, error) {
+			return func() (net.Conn, error) {
+				near, far := zmqtest.Pipe(t)
+				go func() {
+					_, _ = zmtp.Open(t.Context(), far, zmtp.Options{Type: zmq4.Pull, MaxMessage: 1})
+					if stays > 0 {
+						time.AfterFunc(stays, func() { far.Close() })
+					}
+				}()
+				return near, nil
+			}
+		}
+		noHost := func() (net.Conn, error) {
+			return nil, &net.OpError{Op: "dial", Err: &net.DNSError{Name: "h", Err: fmt.Sprint("no answer on port ", len(attempts))}}
+		}
+		http := func() (net.Conn, error) {
+			near, far := zmqtest.Pipe(t)
+			go io.Copy(io.Discard, far)
+			_, err := io.WriteString(far, "HTTP/1.1 503")
+			return near, err
+		}
+		attempts = append(attempts, peer(time.Second), noHost, noHost, http, http, peer(0))
+		s := serve(t, zmq4.Push, dials(t, func(context.Context, Address) (net.Conn, error) {
+			next := attempts[0]
+			attempts = attempts[1:]
+			return next()
+		}, "tcp://h:1"))
+		time.Sleep(time.Minute)
+		wants := []string{"true", ErrLeft.Error(), "lookup h", "speaks HTTP", "true"}
+		if got := s.links(); !slices.EqualFunc(got, wants, strings.Contains) {
+			t.Errorf("got link states %q, want %q", got, wants)
+		}
+		if got := s.log.with("level=WARN", "cannot connect"); len(got) != 2 {
+			t.Errorf("got warnings %q, want one for the lookup and one for the handshake", got)
+		}
+	})
+}
+
 func TestReconnectsAfterPeerRestarts(t *testing.T) {
 	for _, c := range []struct{ name, address string }{
 		{"tcp", fmt.Sprintf("tcp://127.0.0.1:%d", freeport.Hold(t))},
-		{"ipc", "ipc://" + t.TempDir() + "/s"},
+		{"ipc", "ipc://" + tempdir.Short(t) + "/s"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			other := serve(t, zmq4.Pull, bound(t, c.address))
@@ -176,7 +222,7 @@ func trim(all []string) []string {
 
 // Of several addresses each has its lines; the link is up while one is.
 func TestSeveralAddresses(t *testing.T) {
-	folder := t.TempDir()
+	folder := tempdir.Short(t)
 	first, second := "ipc://"+filepath.Join(folder, "1"), "ipc://"+filepath.Join(folder, "2")
 	one := serve(t, zmq4.Pull, bound(t, first))
 	two := serve(t, zmq4.Pull, bound(t, second))
@@ -228,7 +274,7 @@ func TestPeersThatRefuse(t *testing.T) {
 
 // The peer's files come and go: a path without a socket is dialed until it is one.
 func TestPathsThatAppear(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "s")
+	path := filepath.Join(tempdir.Short(t), "s")
 	s := serve(t, zmq4.Push, connected(t, "ipc://"+path))
 	waittest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], syscall.ENOENT.Error()) {
@@ -239,36 +285,5 @@ func TestPathsThatAppear(t *testing.T) {
 	other.end(t)
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file: %v", err)
-	}
-}
-
-// A connection of a port to itself is no peer.
-func TestSelf(t *testing.T) {
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := os.NewFile(uintptr(fd), "self") // whose end closes it
-	defer f.Close()
-	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
-	name, err := syscall.Getsockname(fd)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Connect(fd, name); err != nil {
-		t.Skipf("the system refuses it: %v", err)
-	}
-	nc, err := net.FileConn(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
-	if !isSelf(nc) {
-		t.Error("it is taken for a peer")
-	}
-	if isSelf(foreign(t, serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0")).Addresses()[0], zmq4.Push).NetConn()) {
-		t.Error("a peer is taken for this very port")
 	}
 }

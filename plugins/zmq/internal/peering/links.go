@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync"
 
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -75,22 +76,20 @@ func (l *links) lost(i int, err error) {
 	l.tell()
 }
 
-// failed says that an address could not be reached. The first time in a row is
-// told, and further on what a peer that is there has against us, once.
+// failed records that an address could not be reached. It reports the first failure in a
+// row, and after that each new obstacle that needs more than a restart of the peer.
 func (l *links) failed(i int, err error) {
 	why := bare(err).Error()
-	reason := fmt.Sprintf("%s: %s", l.addresses[i], why)
-	var handshake *zmtp.HandshakeError
-	shaken := errors.As(err, &handshake)
+	found := obstacle(err)
 	l.mu.Lock()
 	first := !l.down[i]
-	news := shaken && l.refused[i] != why
-	if shaken {
-		l.refused[i] = why
+	news := found != "" && l.refused[i] != found
+	if news {
+		l.refused[i] = found
 	}
 	l.down[i] = true
-	if l.up == 0 && !l.state.known {
-		l.state = linkState{known: true, reason: reason}
+	if l.up == 0 && (!l.state.known || news) {
+		l.state = linkState{known: true, reason: fmt.Sprintf("%s: %s", l.addresses[i], why)}
 	}
 	l.mu.Unlock()
 	switch {
@@ -100,6 +99,17 @@ func (l *links) failed(i int, err error) {
 		l.log.Debug("cannot connect to peer", "peer", l.addresses[i].String(), "reason", why)
 	}
 	l.tell()
+}
+
+// obstacle identifies a failed handshake or name lookup, and is empty for other errors.
+func obstacle(err error) string {
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		return "lookup" // its text can contain a new port each time
+	}
+	if _, ok := errors.AsType[*zmtp.HandshakeError](err); ok {
+		return bare(err).Error()
+	}
+	return ""
 }
 
 // tell calls Link until it knows the latest state. One goroutine does so at a
@@ -114,7 +124,7 @@ func (l *links) tell() {
 		return
 	}
 	l.telling = true
-	for l.told.known != l.state.known || l.told.up != l.state.up {
+	for l.told != l.state {
 		l.told = l.state
 		state := l.told
 		l.mu.Unlock()

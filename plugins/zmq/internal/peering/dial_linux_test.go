@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package peering
+
+import (
+	"net"
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/go-zeromq/zmq4"
+)
+
+// A connection of a port to itself is no peer. macOS refuses such a connection.
+func TestSelf(t *testing.T) {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := os.NewFile(uintptr(fd), "self") // whose end closes it
+	defer f.Close()
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		t.Fatal(err)
+	}
+	name, err := syscall.Getsockname(fd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Connect(fd, name); err != nil {
+		t.Fatal(err)
+	}
+	nc, err := net.FileConn(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	if !isSelf(nc) {
+		t.Error("it is taken for a peer")
+	}
+	if isSelf(foreign(t, serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0")).Addresses()[0], zmq4.Push).NetConn()) {
+		t.Error("a peer is taken for this very port")
+	}
+}
