@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-zeromq/zmq4"
 
@@ -70,7 +71,10 @@ func (d *dealer) serve(p *peering.Peer) error {
 	d.peers[p] = struct{}{}
 	d.mu.Unlock()
 	d.push.Attach(p)
-	p.Conn.Reader().Share(zmtp.Sharing{Budget: d.budget, Done: p.Context().Done(), End: p.Close})
+	p.Conn.Reader().Share(zmtp.Sharing{
+		Budget: d.budget, Done: p.Context().Done(), End: p.Close,
+		Held: func(waited time.Duration) { p.KeepAlive(waited, false) },
+	})
 	decoder := message.Decoder{Framing: d.endpoint.framing, Name: message.ReplyName}
 	err := p.Read(func(f *zmtp.Frames) error {
 		if f.Command == "" {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -137,6 +138,10 @@ func (s *socket) serve(p *peering.Peer) error {
 	if e, ok := errors.AsType[*zmtp.ProtocolError](err); ok && e.Limit == s.endpoint.wireLimit() {
 		return fmt.Errorf("%w (max_message is %d)", err, s.endpoint.settings.MaxMessage)
 	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%w: the connection ended mid-message, so messages are lost; the peer crashed, "+
+			"or a heartbeat timed out or reset its closed socket", err)
+	}
 	return err
 }
 
@@ -208,6 +213,10 @@ func (s *socket) close(ctx context.Context) error {
 }
 
 func (s *socket) end(ctx context.Context) error {
+	if s.reader == "" {
+		// A sender waits for its backlog and then for the peers' queues. Both share one linger.
+		defer time.AfterFunc(time.Duration(s.endpoint.settings.Linger), s.peers.Hurry).Stop()
+	}
 	switch s.kind {
 	case zmq4.Push:
 		s.push.Close(ctx)

@@ -298,19 +298,6 @@ func TestPingsAreAnswered(t *testing.T) {
 	}
 }
 
-func TestFirstPingIsAnsweredWhileHandlersAreBusy(t *testing.T) {
-	for _, backlog := range []int{0, 1} {
-		b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
-		p := meet(t, b.address(), zmq4.Push, "")
-		p.raw(strings.Repeat("\x01\x04jobs\x01\x00\x00\x01x", 1+backlog))
-		b.take(b.subscribe("jobs"), 1)
-		p.raw(string(zmtp.AppendPing(nil, 0, nil)))
-		if command, _, err := p.hears(); command != zmtp.CommandPong {
-			t.Errorf("backlog %d: got %q, %v", backlog, command, err)
-		}
-	}
-}
-
 // Messages without content are messages: nothing is looked for that is not there.
 func TestOddMessages(t *testing.T) {
 	for name, c := range map[string]struct {

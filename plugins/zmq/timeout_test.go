@@ -126,6 +126,18 @@ func TestShutdownWaitsLingerForAPeerToRead(t *testing.T) {
 	}
 }
 
+func TestShutdownWaitsLingerOnlyOnceWhenTheSendQueueIsFull(t *testing.T) {
+	for pattern, kind := range map[string]zmq4.SocketType{settings.PatternQueue: zmq4.Pull, settings.PatternFanOut: zmq4.Sub} {
+		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
+			b, _ := connectToPipe(t, settings.Settings{Pattern: pattern, Linger: linger, SendQueue: 1}, pluginapi.Usage{}, kind)
+			for range 3 {
+				b.post()
+			}
+			takes(t, want, func() { b.end() })
+		})
+	}
+}
+
 func TestShutdownWaitsLingerAndAtLeast200msForSendersToDisconnect(t *testing.T) {
 	wants := map[time.Duration]time.Duration{0: time.Second, 50 * time.Millisecond: 200 * time.Millisecond}
 	withDurations(t, "linger", wants, func(t *testing.T, linger core.Duration, want time.Duration) {

@@ -144,6 +144,8 @@ func (b *batch) from(f *feed, quantum int) (more bool) {
 		b.in.fromOwn(b, quantum)
 		return false
 	}
+	f.parsing.Lock()
+	defer f.parsing.Unlock()
 	copies := f.reader.Buffered() <= copyMost
 	if copies {
 		b.memory.reserve(f.reader.Buffered())

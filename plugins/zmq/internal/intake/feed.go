@@ -4,7 +4,7 @@ package intake
 
 import (
 	"encoding/hex"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/go-zeromq/zmq4"
@@ -28,10 +28,11 @@ type feed struct {
 	replyTo   core.Header // with Source.ReplyTo
 	delimited bool        // a REQ peer, whose messages always have an envelope
 
-	turn   chan struct{}
-	held   *time.Ticker // runs during await
-	err    error        // why the connection must go
-	pinged atomic.Bool  // the peer wants signs of life
+	turn chan struct{}
+	held *time.Ticker // runs during await
+	err  error        // why the connection must go
+
+	parsing sync.Mutex // held during the feed's turn, so that await can search the reader's buffer
 }
 
 // headerReplyTo is the header with the reply address.
@@ -51,7 +52,8 @@ func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
 // share makes the reader share the memory for large messages, until stop.
 func (f *feed) share(stop <-chan struct{}) {
 	f.reader.Share(zmtp.Sharing{
-		Budget: f.in.budget, Done: f.peer.Context().Done(), Stop: stop, End: f.peer.Close, Held: f.sign,
+		Budget: f.in.budget, Done: f.peer.Context().Done(), Stop: stop, End: f.peer.Close,
+		Held: func(d time.Duration) { f.peer.KeepAlive(d, false) },
 	})
 }
 
@@ -68,9 +70,6 @@ func (f *feed) serve() error {
 				return nil
 			}
 			return err
-		}
-		if b := f.reader.Unparsed(); len(b) <= sniffBytes {
-			f.sniff(b)
 		}
 		if !f.in.offer(f) {
 			return nil
@@ -96,22 +95,9 @@ func (f *feed) fill() error {
 	return nil
 }
 
-// heldSign is how often a peer that is not read is shown that we live: its PING
-// lies behind messages for which there is no room. A quarter of the shortest
-// heartbeat in use.
-const heldSign = 250 * time.Millisecond
-
-// sniffBytes bounds the search for a PING, to keep it off the path of bulk reads.
-const sniffBytes = 32 << 10
-
-// sniff looks for a peer's first PING among bytes that must wait for a busy handler.
-// Sending PONGs to every peer instead would lose messages: data sent to a peer that
-// has closed its socket resets the connection.
-func (f *feed) sniff(unparsed []byte) {
-	if !f.pinged.Load() && zmtp.HasPing(unparsed) {
-		f.pinged.Store(true)
-	}
-}
+// keepAliveEvery is how often a peer that is not being read is sent a PONG. It is a
+// quarter of the shortest heartbeat timeout in use.
+const keepAliveEvery = 250 * time.Millisecond
 
 // await waits until Receive has taken what was read, or Stop does not want it.
 func (f *feed) await() {
@@ -121,30 +107,28 @@ func (f *feed) await() {
 	default:
 	}
 	if f.held == nil {
-		f.held = time.NewTicker(heldSign)
+		f.held = time.NewTicker(keepAliveEvery)
 	}
-	f.held.Reset(heldSign)
+	f.held.Reset(keepAliveEvery)
 	defer f.held.Stop()
-	for {
+	for since := time.Now(); ; since = time.Now() {
 		select {
 		case <-f.turn:
+			f.peer.Stalled(time.Since(since))
 			return
 		case <-f.held.C:
-			if !f.pinged.Load() {
-				f.sniff(f.peer.Peek(make([]byte, sniffBytes)))
-			}
-			f.sign()
+			f.peer.KeepAlive(time.Since(since), f.pingBuffered())
 		}
 	}
 }
 
-// sign shows a peer that wants it that we live. Any PONG counts as a sign of life,
-// asked for or not. A peer that does not read it will not read the answer to its
-// next PING either.
-func (f *feed) sign() {
-	if f.pinged.Load() {
-		_ = f.peer.Out.Control(zmtp.AppendPong(nil, nil))
-	}
+// pingBuffered searches the unparsed bytes for a PING. In a large message it searches only
+// the end, where the latest read is.
+func (f *feed) pingBuffered() bool {
+	f.parsing.Lock()
+	defer f.parsing.Unlock()
+	b := f.reader.Unparsed()
+	return zmtp.HasPing(b[max(len(b)-2*fewRead, 0):])
 }
 
 // command carries out what the peer says beside its messages. Anything but a
@@ -156,6 +140,5 @@ func (f *feed) command(fr *zmtp.Frames) error {
 	if fr.Command != zmtp.CommandPing {
 		return nil
 	}
-	f.pinged.Store(true)
 	return f.peer.Ping(fr.Body)
 }

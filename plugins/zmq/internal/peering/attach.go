@@ -52,6 +52,7 @@ func (p *Peering) serve(peer *Peer) error {
 	case hasLeft(err):
 		err = leaving(peer, err)
 	}
+	p.warnIfTimedOut(peer)
 	p.remove(peer)
 	p.drop(peer, err)
 	return err

@@ -12,12 +12,12 @@ const noticeEvery = time.Second
 
 // notices bound the lines that others can cause, each kind for itself.
 type notices struct {
-	accept, tooMany, handshake, dropped Notice
+	accept, tooMany, handshake, dropped, timedOut Notice
 }
 
 // all are the kinds.
-func (n *notices) all() [4]*Notice {
-	return [...]*Notice{&n.accept, &n.tooMany, &n.handshake, &n.dropped}
+func (n *notices) all() [5]*Notice {
+	return [...]*Notice{&n.accept, &n.tooMany, &n.handshake, &n.dropped, &n.timedOut}
 }
 
 // Notice bounds one kind of log line to one a second. The zero value is ready; its

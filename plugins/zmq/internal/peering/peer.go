@@ -26,6 +26,7 @@ type Peer struct {
 	ttl    atomic.Int64  // what the peer has asked for; 0 = nothing
 	read   atomic.Uint64 // bytes of our messages that a PONG has shown it to have read
 	poke   chan struct{} // the watcher's; nil without one
+	stall  stall
 }
 
 // NewPeer returns a peer that nobody watches: without heartbeats, and whose TTL

@@ -28,10 +28,10 @@ func poll(nc net.Conn, events int16) (int16, error) {
 	return got, err
 }
 
-// Peek copies unread bytes into buf without consuming them or waiting.
-func (p *Peer) Peek(buf []byte) []byte {
-	n := 0
-	_ = control(p.Conn.NetConn(), func(fd int) (err error) { // the reader reports errors
+// peek returns up to limit unread bytes without consuming them or waiting.
+func peek(nc net.Conn, limit int) []byte {
+	buf, n := make([]byte, limit), 0
+	_ = control(nc, func(fd int) (err error) { // the reader reports errors
 		n, _, err = unix.Recvfrom(fd, buf, unix.MSG_PEEK|unix.MSG_DONTWAIT)
 		return err
 	})

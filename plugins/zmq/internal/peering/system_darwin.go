@@ -31,3 +31,12 @@ func peerPID(nc *net.UnixConn) int {
 
 // unanswered is not known here: the system's own limits hold.
 func unanswered(net.Conn) (age time.Duration, outstanding bool) { return 0, false }
+
+// unread returns how many bytes wait in the socket buffer, or 0 if that is unknown.
+func unread(nc net.Conn) (n int) {
+	_ = control(nc, func(fd int) (err error) { // the reader reports errors
+		n, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_NREAD)
+		return err
+	})
+	return n
+}

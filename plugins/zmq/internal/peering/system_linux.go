@@ -49,3 +49,12 @@ func unanswered(nc net.Conn) (age time.Duration, outstanding bool) {
 	})
 	return age, outstanding && err == nil
 }
+
+// unread returns how many bytes wait in the socket buffer, or 0 if that is unknown.
+func unread(nc net.Conn) (n int) {
+	_ = control(nc, func(fd int) (err error) { // the reader reports errors
+		n, err = unix.IoctlGetInt(fd, unix.SIOCINQ)
+		return err
+	})
+	return n
+}

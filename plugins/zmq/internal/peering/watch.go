@@ -36,6 +36,7 @@ func (p *Peer) Ping(body []byte) error {
 	if !ok {
 		return errNoPing
 	}
+	p.notePing()
 	if p.ttl.Swap(int64(ttl)) != int64(ttl) && p.poke != nil {
 		select {
 		case p.poke <- struct{}{}:

@@ -91,7 +91,7 @@ func TestPeerWithUnreadBytesDoesNotTimeOut(t *testing.T) {
 	s.peers(t, 1)
 	peer := s.Peers()[0]
 	send(t, conn, "m1")
-	waittest.Until(t, "the bytes arrive", func() bool { return len(peer.Peek(make([]byte, 1))) > 0 })
+	waittest.Until(t, "the bytes arrive", func() bool { return unread(peer.Conn.NetConn()) > 0 })
 	w := newWatch(peer)
 	if w.timesOut(10, time.Second) {
 		t.Error("timed out with unread bytes")

@@ -57,10 +57,10 @@ func (b *Budget) Held() int64 {
 // Sharing is what a reader does about the others that share its budget.
 type Sharing struct {
 	Budget *Budget
-	Done   <-chan struct{} // ends a wait: the connection has ended
-	Stop   <-chan struct{} // ends a wait: nothing is read any more; nil = never
-	End    func(error)     // ends the connection, of a peer that is slow
-	Held   func()          // called now and then while the peer is not read; nil = not
+	Done   <-chan struct{}     // ends a wait: the connection has ended
+	Stop   <-chan struct{}     // ends a wait: nothing is read any more; nil = never
+	End    func(error)         // ends the connection, of a peer that is slow
+	Held   func(time.Duration) // called periodically while the peer is not read, with the period; may be nil
 }
 
 // claim is a reader's part of a budget, a [slab.Claim].
@@ -93,7 +93,7 @@ func (c *claim) Take(n int64) error {
 		case <-changed:
 		case <-tick.C:
 			if c.Held != nil {
-				c.Held()
+				c.Held(budgetTick)
 			}
 		case <-c.Done:
 			return net.ErrClosed

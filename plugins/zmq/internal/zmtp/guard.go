@@ -25,6 +25,7 @@ const (
 	signatureFirst = 0xff
 	signatureLast  = 0x7f
 	majorAt        = 10
+	minorAt        = 11
 	mechanismAt    = 12
 	mechanismEnd   = 32
 	serverAt       = 32
@@ -48,6 +49,7 @@ type guard struct {
 	out     []byte // written by the library and not yet sent
 	checked []byte // read from the peer and not yet taken by the library
 	ready   ready  // what the peer's READY says
+	pongs   bool   // the peer's version is 3.1 or later
 }
 
 // Write keeps what the library writes until it reads.
@@ -174,6 +176,7 @@ func (g *guard) greeting() error {
 		return g.refuse(StageGreeting, "as-server is %d: the peer does not speak ZMTP", b[serverAt])
 	}
 	g.stage, g.checked = StageReady, b
+	g.pongs = b[majorAt] > versionMajor || b[minorAt] > 0
 	return nil
 }
 

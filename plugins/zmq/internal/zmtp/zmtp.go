@@ -39,6 +39,7 @@ type Conn struct {
 	peer     zmq4.SocketType
 	identity []byte
 	reader   *Reader
+	pongs    bool
 }
 
 // PeerType returns the socket type that the peer said it has.
@@ -46,6 +47,9 @@ func (c *Conn) PeerType() zmq4.SocketType { return c.peer }
 
 // PeerIdentity returns the identity that the peer gave itself, empty = none.
 func (c *Conn) PeerIdentity() []byte { return c.identity }
+
+// AcceptsPongs reports whether the peer announced ZMTP 3.1, which added heartbeats.
+func (c *Conn) AcceptsPongs() bool { return c.pongs }
 
 // NetConn returns the connection itself, for writing and closing.
 func (c *Conn) NetConn() net.Conn { return c.nc }
@@ -81,7 +85,7 @@ func Open(ctx context.Context, nc net.Conn, o Options) (*Conn, error) {
 		_ = nc.Close()
 		return nil, g.failure(ctx, err)
 	}
-	return &Conn{nc: nc, peer: g.ready.socket, identity: g.ready.identity, reader: NewReader(nc, o.MaxMessage)}, nil
+	return &Conn{nc: nc, peer: g.ready.socket, identity: g.ready.identity, pongs: g.pongs, reader: NewReader(nc, o.MaxMessage)}, nil
 }
 
 // check refuses what the library panics at, cuts off, or cannot mean.

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package zmq_test
+
+import (
+	"bytes"
+	"errors"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-zeromq/zmq4"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
+	"github.com/longshore-go/longshore/plugins/zmq/settings"
+)
+
+// senders are the peers whose messages can wait for busy handlers, by pattern.
+var senders = map[string]zmq4.SocketType{
+	settings.PatternQueue: zmq4.Push, settings.PatternFanOut: zmq4.Pub, settings.PatternRPC: zmq4.Dealer,
+}
+
+var ping = string(zmtp.AppendPing(nil, 0, nil))
+
+const lateHeartbeat = "its heartbeat waited behind unread messages"
+
+// pong fails unless a PONG arrives. It skips a subscription.
+func (p *stranger) pong() {
+	p.t.Helper()
+	for {
+		command, _, err := p.hears()
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		if command == zmtp.CommandPong {
+			return
+		}
+	}
+}
+
+func TestFirstPingInTheSocketBufferIsAnsweredWhileHandlersAreBusy(t *testing.T) {
+	t.Parallel()
+	for pattern, kind := range senders {
+		t.Run(pattern, func(t *testing.T) {
+			t.Parallel()
+			b := connect(t, binds(pattern, anyPort), reading("jobs"))
+			p := meet(t, b.address(), kind, "")
+			p.raw(strings.Repeat("\x01\x04jobs\x01\x00\x00\x01x", 2))
+			b.take(b.subscribe("jobs"), 1)
+			p.say("jobs", "", strings.Repeat("x", 40<<10))
+			p.raw(ping)
+			p.pong()
+		})
+	}
+}
+
+func TestFirstPingInTheReadBufferIsAnsweredWhileHandlersAreBusy(t *testing.T) {
+	for pattern, kind := range senders {
+		t.Run(pattern, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, p := connectToPipe(t, settings.Settings{Pattern: pattern}, reading("jobs"), kind)
+				p.raw("\x00\x01x" + ping)
+				for range 3 {
+					takes(t, 250*time.Millisecond, p.pong)
+				}
+			})
+		})
+	}
+}
+
+// ZMTP 3.0 peers may reject a heartbeat, and it resets the connection of a sender that has
+// closed its socket.
+func TestSenderWithoutHeartbeatsIsSentNothingWhileHandlersAreBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, reading("jobs"), zmq4.Push)
+		p.say("jobs", "", "1")
+		_ = p.nc.SetReadDeadline(time.Now().Add(30 * time.Second))
+		if command, _, err := p.hears(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("got %q, %v, want nothing", command, err)
+		}
+	})
+}
+
+func TestIPCSenderIsKeptAliveWithoutAPingOnlyIfItSpeaksZMTP31(t *testing.T) {
+	t.Parallel()
+	b := connect(t, binds(settings.PatternQueue, "ipc://"+tempdir.Short(t)+"/s"), reading("jobs"))
+	old, current := meet(t, b.address(), zmq4.Push, ""), reach(t, b.address())
+	old.say("jobs", "", "1")
+	var err error
+	if current.conn, err = zmtp.Open(t.Context(), zmtp31{current.nc}, zmtp.Options{Type: zmq4.Push, MaxMessage: 1 << 20}); err != nil {
+		t.Fatal(err)
+	}
+	_ = current.nc.SetDeadline(time.Now().Add(servicetest.Limit))
+	current.say("jobs", "", "2")
+	current.pong()
+	current.pong()
+	_ = old.nc.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
+	if command, _, err := old.hears(); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the ZMTP 3.0 peer got %q, %v, want nothing", command, err)
+	}
+}
+
+// zmtp31 raises the version in a greeting from 3.0 to 3.1.
+type zmtp31 struct{ net.Conn }
+
+func (c zmtp31) Write(b []byte) (int, error) {
+	return c.Conn.Write(bytes.Replace(b, []byte("\x7f\x03\x00"), []byte("\x7f\x03\x01"), 1))
+}
+
+func TestDisconnectAfterAHiddenFirstPingIsLogged(t *testing.T) {
+	for name, c := range map[string]struct {
+		busy, heartbeat time.Duration
+		last            string
+		want            int
+	}{
+		"long stall":        {busy: 1001 * time.Millisecond, last: ping, want: 1},
+		"short stall":       {busy: 999 * time.Millisecond, last: ping},
+		"peer never pinged": {busy: 2 * time.Second},
+		"heartbeat is set":  {busy: 2 * time.Second, last: ping, heartbeat: time.Second},
+	} {
+		for pattern, kind := range senders {
+			t.Run(name+"/"+pattern, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					b, p := connectToPipe(t, settings.Settings{Pattern: pattern, Heartbeat: core.Duration(c.heartbeat)}, reading("jobs"), kind)
+					p.say("jobs", "", "1")
+					p.raw(c.last + "\x01\x04jobs\x01\x00\x00\x012") // stays in the sender's buffer
+					time.Sleep(c.busy)
+					b.take(b.subscribe("jobs"), 2)
+					p.nc.Close()
+					synctest.Wait()
+					if got := b.log.Lines("level=WARN", lateHeartbeat, "set heartbeat"); len(got) != c.want {
+						t.Errorf("got %d warnings, want %d:\n%s", len(got), c.want, b.log)
+					}
+				})
+			})
+		}
+	}
+}
