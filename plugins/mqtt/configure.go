@@ -93,7 +93,7 @@ func (w *diagnostics) user(user *client.Credentials, s *settings.Settings) {
 	}
 }
 
-// tls checks the TLS settings. The files are read in Connect.
+// tls checks the TLS settings. The files are read at each connect.
 func (w *diagnostics) tls(server client.Address, s *settings.Settings) {
 	if !server.TLS {
 		for _, f := range []struct{ path, value string }{

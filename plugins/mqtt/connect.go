@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
@@ -88,10 +89,7 @@ func (c *conn) openAll(ctx context.Context, byName map[string][]reader) error {
 // open registers the routes before connecting, because a resumed session delivers
 // messages immediately.
 func (c *conn) open(ctx context.Context, name string, readers []reader) (*connection, error) {
-	config, err := c.endpoint.session(name)
-	if err != nil {
-		return nil, err
-	}
+	config := c.endpoint.session(name)
 	config.State = c.links.add(name)
 	o := &connection{Session: session.New(config), routes: make(map[string]*route)}
 	for i := range readers {
@@ -111,13 +109,14 @@ func (c *conn) drop(name string, o *connection) {
 	c.links.remove(name)
 }
 
-func (e *endpoint) session(name string) (session.Config, error) {
+func (e *endpoint) session(name string) session.Config {
 	s := &e.settings
-	c := session.Config{
+	return session.Config{
 		Persistent: e.persistent(), Expiry: time.Duration(s.SessionExpiry), Log: e.log,
 		Client: client.Config{
 			Addresses: e.addresses, PasswordFile: s.PasswordFile, ConnectTimeout: time.Duration(s.ConnectTimeout), Log: e.log,
-			Connect: e.connectPacket(name),
+			Connect: e.connectPacket(name), ALPN: e.alpn(),
+			TLS: credential.TLS{CA: s.TLSCA, Cert: s.TLSCert, Key: s.TLSKey, ServerName: s.TLSServerName},
 		},
 		Intake: intake.Config{
 			Log: e.log, Lost: e.lost, ReceiveMaximum: s.ReceiveMaximum, OrderedAcks: s.OrderedAcks,
@@ -129,14 +128,6 @@ func (e *endpoint) session(name string) (session.Config, error) {
 			FirstID: outbox.MaxID + 1 - s.PublishWindow,
 		},
 	}
-	if e.addresses[0].TLS {
-		files := client.TLSFiles{CA: s.TLSCA, Cert: s.TLSCert, Key: s.TLSKey, ServerName: s.TLSServerName, ALPN: e.alpn()}
-		var err error
-		if c.Client.TLS, err = files.Load(); err != nil {
-			return c, err
-		}
-	}
-	return c, nil
 }
 
 // connectPacket returns the CONNECT of a connection. Only the main one has the will.

@@ -37,7 +37,12 @@ type service struct {
 // newService returns a service that has no handlers yet.
 func newService(t *testing.T, b *mosquitto.Broker, changes ...func(*settings.Settings)) *service {
 	t.Helper()
-	s := &service{Service: servicetest.New(t, host.WithDrainLimit(servicetest.Limit)), t: t, b: b}
+	return newServiceWith(t, b, host.WithDrainLimit(servicetest.Limit), changes...)
+}
+
+func newServiceWith(t *testing.T, b *mosquitto.Broker, option host.Option, changes ...func(*settings.Settings)) *service {
+	t.Helper()
+	s := &service{Service: servicetest.New(t, option), t: t, b: b}
 	set := at(b.URL(), b.Name(clientID))
 	for _, change := range changes {
 		change(&set)

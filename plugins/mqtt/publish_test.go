@@ -125,9 +125,8 @@ func TestPublishUnrouted(t *testing.T) {
 	}
 }
 
-// What the access list forbids is refused, and for good. Mosquitto ends the
-// connection behind its answer.
-func TestPublishDenied(t *testing.T) {
+// Mosquitto disconnects after its answer.
+func TestDeniedPublishIsTransient(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Users: map[string]string{"ann": "secret"}, ACL: []string{"user ann", "topic write ok/#"}})
 	for _, qos := range []int{1, 2} {
@@ -135,7 +134,7 @@ func TestPublishDenied(t *testing.T) {
 			s.Username, s.Password = "ann", core.NewSecret("secret")
 		})
 		r := d.publish(outgoing(t, "no", 1, settings.PublishOptions{QoS: new(qos)})...)[0]
-		if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultDenied || r.Fault.Transient || !strings.Contains(r.Fault.Message, "not authorized (0x87)") {
+		if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultDenied || !r.Fault.Transient || !strings.Contains(r.Fault.Message, "not authorized (0x87)") {
 			t.Errorf("QoS %d: %d %v", qos, r.Status, r.Fault)
 		}
 		d.confirmed(outgoing(t, "ok/x", 1, settings.PublishOptions{QoS: new(2)})...)

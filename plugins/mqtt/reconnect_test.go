@@ -5,7 +5,7 @@
 package mqtt_test
 
 import (
-	"errors"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -61,38 +61,44 @@ func (h *held) back(session string) {
 	h.Eventually("the reconnect is logged", func() bool { return len(h.Log.Lines("MQTT connected again: session "+session)) > 0 })
 }
 
-// A retry in flight is left to a persistent session. With a clean session, its copy
-// is logged as lost.
-func TestPermanentRefusalOnReconnectEndsService(t *testing.T) {
+func TestServiceOutlastsRefusedCredentials(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]struct {
-		set   func(*settings.Settings)
-		codes map[string]int
-	}{
-		"persistent session": {keptSession, nil},
-		"clean session":      {cleanSession, map[string]int{"L-LOST": 1}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			h := hold(t, mosquitto.Start(t, restartable), tt.set, nil)
-			h.b.Stop()
-			h.b.Configure(mosquitto.Config{Persistent: true, DefaultLimits: true, Users: map[string]string{"ann": "secret"}})
-			h.b.Start()
-			h.Eventually("the shutdown is logged", func() bool { return len(h.Log.Lines("host is shutting down")) > 0 })
-			h.goOn <- host.Retry(nil)
-			e, ok := errors.AsType[*host.EndpointError](h.Wait())
-			if !ok || e.Endpoint != "in" {
-				t.Fatalf("the host ended with %v\n%s", h.Wait(), h.Log)
-			}
-			h.sent()
-			h.codes(tt.codes)
-			if tt.codes != nil {
-				return
-			}
-			h.b.Stop()
-			h.b.Configure(restartable)
-			h.b.Start()
-			expectRedelivery(t, h.b, 1)
-		})
+	h := hold(t, mosquitto.Start(t, restartable), keptSession, nil)
+	h.b.Stop()
+	h.b.Configure(mosquitto.Config{Persistent: true, DefaultLimits: true, Users: map[string]string{"ann": "secret"}})
+	h.b.Start()
+	h.Eventually("the refusal is logged", func() bool { return len(h.Log.Lines("level=WARN", "(0x87)", "check the username")) > 0 })
+	h.Eventually("the service is not ready", func() bool { return !h.Health().Ready })
+	h.goOn <- host.Retry(nil)
+	h.b.Stop()
+	h.b.Configure(restartable)
+	h.b.Start()
+	servicetest.Expect(t, "runs", h.Ran(1), "t 1 x")
+	h.Eventually("the service is ready", func() bool { return h.Health().Ready })
+	h.stop()
+	h.codes(nil)
+}
+
+func TestRenewedCertificatesAreUsedWithoutARestart(t *testing.T) {
+	t.Parallel()
+	b := mosquitto.Start(t, mosquitto.Config{TLS: true, ClientCertificates: true, DefaultLimits: true})
+	set := at(b.URL(), clientID)
+	set.TLSCA = b.CA()
+	set.TLSCert, set.TLSKey = b.Certificate()
+	d := opened(t, set, topics(t, "a"))
+	s, states := d.subscribe(registration(t, "a", settings.SubscribeOptions{})), d.states()
+	b.Stop()
+	os.Remove(set.TLSKey)
+	waittest.Until(t, "the state names the missing file", func() bool {
+		l := states.last()
+		return !l.Up && strings.Contains(l.Reason, "tls_key")
+	})
+	b.RenewCertificates()
+	b.Start()
+	d.confirmed(servicetest.Message("a", "1"))
+	d.receive(s, 1)
+	if l := states.last(); !l.Up {
+		t.Errorf("got %+v", l)
 	}
 }
 

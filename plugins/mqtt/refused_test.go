@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -34,8 +35,8 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// A second client under the same id ends the first for good: subscriptions with
-// the reason, publishes refused, and nothing is connected again.
+// A second client with the same id ends the first one's subscriptions, and it does not
+// reconnect. Its publishes fail as during an outage, so that they cost no attempts.
 func TestTakenOver(t *testing.T) {
 	t.Parallel()
 	url := "mqtt://" + embed(t, false).address
@@ -53,8 +54,13 @@ func TestTakenOver(t *testing.T) {
 		}
 	}
 	r := d.publish(servicetest.Message("x", "1"))[0]
-	if r.Status != pluginapi.ReceiptRefused || r.Fault.Transient || r.Fault.Code != core.FaultConflict {
+	if r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient || r.Fault.Code != core.FaultUnavailable {
 		t.Errorf("%+v %v", r, r.Fault)
+	}
+	retry := servicetest.Message("x", "1")
+	retry.Purpose = pluginapi.PurposeRetry
+	if r := d.publish(retry)[0]; r.Status != pluginapi.ReceiptRefused || r.Fault.Transient {
+		t.Errorf("a copy would delay the shutdown: %+v %v", r, r.Fault)
 	}
 	if _, err := d.conn.Subscribe(d.ctx, registration(t, "c", settings.SubscribeOptions{})); err == nil {
 		t.Error("subscribed")
@@ -65,6 +71,25 @@ func TestTakenOver(t *testing.T) {
 	if p.Accepted() != 1 || p.Open() != 1 {
 		t.Errorf("%d connections were made, %d are open", p.Accepted(), p.Open())
 	}
+}
+
+func TestForwardCostsNoAttemptAfterATakeover(t *testing.T) {
+	t.Parallel()
+	from, to := embed(t, false), "mqtt://"+embed(t, false).address
+	s := servicetest.New(t)
+	plugin := host.Plugin{Name: "mqtt", Path: pluginPath(t)}
+	in, out := s.Endpoint("in", plugin, kept(at("mqtt://"+from.address, "in"))), s.Endpoint("out", plugin, at(to, "out"))
+	s.Handle(in.Subscription("t"), servicetest.Always(nil), host.Forward(out.To("done")), host.MaxAttempts(1))
+	s.Start()
+	opened(t, at(to, "out"), pluginapi.Usage{})
+	s.Eventually("the service is not ready", func() bool { return !s.Health().Ready })
+	from.publish("t", "x")
+	s.Started(1)
+	s.Cancel()
+	s.Ended()
+
+	d := opened(t, kept(at("mqtt://"+from.address, "in")), topics(t, "t"))
+	d.one(d.subscribe(registration(t, "t", settings.SubscribeOptions{})))
 }
 
 // A filter that the server refuses is named with its reason, and the others live.

@@ -196,7 +196,7 @@ func TestQoS2OriginalIsAckedOnlyAfterItsCopyIsComplete(t *testing.T) {
 func TestRefusedDeadLetterLeavesMessageUnacked(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{DefaultLimits: true, Lines: []string{"allow_anonymous true"}, ACL: []string{"pattern readwrite t"}})
-	s := newService(t, b, keptSession)
+	s := newServiceWith(t, b, host.WithPublishLimit(time.Second), keptSession)
 	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("denied")))
 	s.Start()
 	s.put("t", "x", 1)

@@ -97,7 +97,7 @@ func (b *Broker) Configure(c Config) {
 	b.tb.Helper()
 	b.c = c
 	if c.TLS && b.tls == nil {
-		b.tls = newCertificates(b.tb, b.folder)
+		b.RenewCertificates()
 	}
 	b.write("mosquitto.conf", b.configuration()...)
 }

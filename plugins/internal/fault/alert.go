@@ -8,21 +8,20 @@ import (
 	"reflect"
 )
 
-// The alerts of TLS that tell of the moment (RFC 8446, section 6).
+// TLS alerts that describe a temporary condition (RFC 8446, section 6).
 const (
 	alertInternal     = 80
 	alertUserCanceled = 90
 )
 
-// RefusedByPeer reports whether err says that the other side has ended a TLS connection
-// with an alert that trying again does not help against.
+// RefusedByPeer reports whether err is a TLS alert by which the peer rejects our
+// certificate or settings.
 func RefusedByPeer(err error) bool {
 	alert, ok := remoteAlert(err)
 	return ok && alert != alertInternal && alert != alertUserCanceled
 }
 
-// remoteAlert is the alert by which the other side has ended a TLS connection. Package
-// tls gives it as a number of a type of its own.
+// remoteAlert returns the alert that the peer sent. Package tls does not export its type.
 func remoteAlert(err error) (byte, bool) {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "remote error" || op.Err == nil {

@@ -45,7 +45,8 @@ type Settings struct {
 	ConnectTimeout core.Duration `json:"connect_timeout,omitempty" default:"30s" min:"100ms" max:"10m" doc:"Timeout for a connection attempt, shared equally among the URLs."`
 	// Will is the last-will message.
 	Will *Will `json:"will,omitempty" doc:"Message that the broker publishes after a crash or lost connection."`
-	// TLSCA is a PEM file of trusted authorities. The default is the system's roots.
+	// TLSCA is a PEM file of trusted authorities. The default is the system's roots. It is
+	// read at each connect, as TLSCert and TLSKey are.
 	TLSCA string `json:"tls_ca,omitempty" doc:"PEM file of trusted authorities; defaults to the system's roots."`
 	// TLSCert is a PEM file with the client certificate.
 	TLSCert string `json:"tls_cert,omitempty" doc:"PEM file with the client certificate."`

@@ -26,7 +26,7 @@ func NewInstance() Instance {
 // Carry describes the origin of a delivery.
 type Carry struct {
 	Instance Instance
-	Link     uint64 // the connection's number
+	Serial   uint64 // counts the session's arrivals, because packet identifiers are reused
 	ID       uint16 // packet identifier; 0 at QoS 0
 	QoS      byte
 	Deadline int64 // expiry in Unix milliseconds, or 0
@@ -49,11 +49,11 @@ const (
 	atInstance = 1
 	atQoS      = atInstance + len(Instance{})
 	atID       = atQoS + 1
-	atLink     = atID + 2
+	atSerial   = atID + 2
 )
 
 // Size is the longest encoding.
-const Size = atLink + 2*binary.MaxVarintLen64
+const Size = atSerial + 2*binary.MaxVarintLen64
 
 // Append appends the encoding of c.
 func Append(dst []byte, c *Carry) []byte {
@@ -61,19 +61,19 @@ func Append(dst []byte, c *Carry) []byte {
 	dst = append(dst, c.Instance[:]...)
 	dst = append(dst, c.QoS)
 	dst = binary.BigEndian.AppendUint16(dst, c.ID)
-	dst = binary.AppendUvarint(dst, c.Link)
+	dst = binary.AppendUvarint(dst, c.Serial)
 	return binary.AppendUvarint(dst, uint64(max(c.Deadline, 0)))
 }
 
 // Parse decodes a carry. It reports false for another transport's data.
 func Parse(b []byte) (c Carry, ok bool) {
-	if len(b) < atLink || b[0] != version || b[atQoS] > 2 {
+	if len(b) < atSerial || b[0] != version || b[atQoS] > 2 {
 		return Carry{}, false
 	}
 	c.Instance = Instance(b[atInstance:atQoS])
 	c.QoS, c.ID = b[atQoS], binary.BigEndian.Uint16(b[atID:])
-	rest := b[atLink:]
-	link, n := binary.Uvarint(rest)
+	rest := b[atSerial:]
+	serial, n := binary.Uvarint(rest)
 	if n <= 0 {
 		return Carry{}, false
 	}
@@ -81,6 +81,6 @@ func Parse(b []byte) (c Carry, ok bool) {
 	if m <= 0 || n+m != len(rest) || deadline > math.MaxInt64 {
 		return Carry{}, false
 	}
-	c.Link, c.Deadline = link, int64(deadline)
+	c.Serial, c.Deadline = serial, int64(deadline)
 	return c, true
 }

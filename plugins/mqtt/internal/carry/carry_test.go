@@ -15,10 +15,10 @@ func TestCarry(t *testing.T) {
 		t.Fatal("two instances are alike")
 	}
 	for name, c := range map[string]Carry{
-		"plain":   {Instance: i, Link: 1, ID: 7, QoS: 1},
+		"plain":   {Instance: i, Serial: 1, ID: 7, QoS: 1},
 		"zero":    {},
-		"expires": {Instance: i, Link: 3, ID: 256, QoS: 2, Deadline: 1_796_000_000_123},
-		"largest": {Instance: i, Link: math.MaxUint64, ID: math.MaxUint16, QoS: 2, Deadline: math.MaxInt64},
+		"expires": {Instance: i, Serial: 3, ID: 256, QoS: 2, Deadline: 1_796_000_000_123},
+		"largest": {Instance: i, Serial: math.MaxUint64, ID: math.MaxUint16, QoS: 2, Deadline: math.MaxInt64},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := Append(nil, &c)
@@ -72,8 +72,8 @@ func TestExpiry(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	i := Instance{1, 2, 3, 4, 5, 6, 7, 8}
-	f.Add(Append(nil, &Carry{Instance: i, Link: 7, ID: 1, QoS: 1}))
-	f.Add(Append(nil, &Carry{Instance: i, Link: 300, ID: 2, QoS: 2, Deadline: 1_796_000_000_123}))
+	f.Add(Append(nil, &Carry{Instance: i, Serial: 7, ID: 1, QoS: 1}))
+	f.Add(Append(nil, &Carry{Instance: i, Serial: 300, ID: 2, QoS: 2, Deadline: 1_796_000_000_123}))
 	f.Add([]byte(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, ok := Parse(b)

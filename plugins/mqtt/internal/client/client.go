@@ -60,7 +60,8 @@ type Client struct {
 	lastErr    error
 	final      *core.Fault
 
-	warnedFailure, warnedFlapping time.Time
+	warnedFailure  map[string]time.Time // by the failure's fix
+	warnedFlapping time.Time
 }
 
 // New returns a client that is not yet connected.
@@ -69,6 +70,7 @@ func New(config Config) *Client {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	config.Connect.Properties = cmp.Or(config.Connect.Properties, &paho.ConnectProperties{})
 	c := &Client{config: config, times: defaultTimes(), address: config.Addresses[0], up: make(chan struct{}), done: make(chan struct{})}
+	c.warnedFailure = map[string]time.Time{}
 	c.life, c.stop = context.WithCancel(context.Background())
 	return c
 }
@@ -158,19 +160,20 @@ func (c *Client) run() {
 		if c.life.Err() != nil {
 			return
 		}
-		// After a takeover, trying another node would evict the other client in turn.
-		if f := c.fatal(err); f == nil {
+		f := c.diagnose(err)
+		// After a takeover, trying another node would evict the other client in turn. An
+		// unusable file is the same for all nodes.
+		if f.Transient {
 			refusals = 0
-		} else if refusals++; refusals == len(addresses) || f.Code == core.FaultConflict {
+		} else if refusals++; refusals == len(addresses) || f.Code == core.FaultConflict || is[*core.Fault](err) {
 			if c.final = f; c.links > 0 {
 				c.config.Handler.Fatal(f)
 			}
 			return
 		}
 		c.lastErr = fmt.Errorf("%s: %w", c.name(), err)
-		if c.failures++; due(&c.warnedFailure) {
-			c.log(slog.LevelWarn, "MQTT connection failed, retrying", "reason", err, "attempts", c.failures)
-			c.failures = 0
+		if l == nil {
+			c.reportFailure(f)
 		}
 		delays.Limit = c.times.backoffLast
 		if l != nil && c.shortLived >= flapping {
@@ -179,6 +182,19 @@ func (c *Client) run() {
 		if !wait.For(c.life, delays.Next()) {
 			return
 		}
+	}
+}
+
+// reportFailure passes on a failed attempt. It logs each kind of failure at once, and
+// then at intervals.
+func (c *Client) reportFailure(f *core.Fault) {
+	if c.links > 0 {
+		c.config.Handler.Retrying(f)
+	}
+	c.failures++
+	if fix := f.Diagnostics[0].Fix; time.Since(c.warnedFailure[fix]) >= warnInterval {
+		c.log(slog.LevelWarn, "MQTT connection failed, retrying", "reason", f.Error(), "attempts", c.failures)
+		c.warnedFailure[fix], c.failures = time.Now(), 0
 	}
 }
 
@@ -233,7 +249,7 @@ func (c *Client) serve(l *Link) error {
 	if !errors.Is(err, ErrClosed) {
 		// The host warns about the lost connection.
 		c.log(slog.LevelDebug, "MQTT connection lost", "reason", err)
-		c.warnedFailure, c.failures = time.Now(), 0
+		c.warnedFailure[unreachableAdvice.fix], c.failures = time.Now(), 0
 	}
 	c.config.Handler.Down(l, err)
 	return err
@@ -263,19 +279,11 @@ func (c *Client) detectFlapping(uptime time.Duration, err error) {
 		c.shortLived = 0
 		return
 	}
-	if c.shortLived++; c.shortLived >= flapping && due(&c.warnedFlapping) {
+	if c.shortLived++; c.shortLived >= flapping && time.Since(c.warnedFlapping) >= warnInterval {
+		c.warnedFlapping = time.Now()
 		c.log(slog.LevelWarn, "MQTT connections keep dropping: is another client connected under this client_id?",
 			"client_id", c.config.Connect.ClientID, "connections", c.shortLived, "reason", err)
 	}
-}
-
-// due reports whether a warning may be repeated, and records the time if so.
-func due(last *time.Time) bool {
-	if time.Since(*last) < warnInterval {
-		return false
-	}
-	*last = time.Now()
-	return true
 }
 
 func (c *Client) log(level slog.Level, msg string, args ...any) {

@@ -94,7 +94,7 @@ func TestCloseInEveryState(t *testing.T) {
 		"ending": func(srv *server, s *subject) {
 			srv.welcome()
 			l := <-s.ups
-			l.abort(errors.New("enough"))
+			l.Abort(errors.New("enough"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

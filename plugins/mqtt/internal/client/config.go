@@ -3,27 +3,27 @@
 package client
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"math"
 	"net"
-	"os"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // Config configures a [Client].
 type Config struct {
-	Addresses []Address   // tried in turn
-	TLS       *tls.Config // nil means the system's roots
+	Addresses []Address // tried in turn
+	// TLS names the files that are read before each attempt.
+	TLS  credential.TLS
+	ALPN []string
 	// Connect is the template for each CONNECT.
 	Connect paho.Connect
 	// PasswordFile, if set, is read before each attempt.
@@ -51,6 +51,8 @@ type Handler interface {
 	Progress(l *Link)
 	// Down is called when l has ended and [Link.Written] is final.
 	Down(l *Link, err error)
+	// Retrying is called after each failed attempt to reconnect.
+	Retrying(f *core.Fault)
 	// Fatal is called when a client that has been connected gives up.
 	Fatal(f *core.Fault)
 }
@@ -100,28 +102,17 @@ func (c *Config) connectPacket(reconnect bool) (*paho.Connect, error) {
 	p.CleanStart = p.CleanStart && (!reconnect || c.sessionExpiry() == 0)
 	if c.PasswordFile != "" {
 		var err error
-		if p.Password, err = readPassword(c.PasswordFile); err != nil {
-			return nil, &passwordFileError{err}
+		if p.Password, err = credential.ReadFile("password_file", c.PasswordFile); err != nil {
+			return nil, err
+		}
+		if len(p.Password) > packet.MaxString {
+			return nil, &core.Fault{Code: core.FaultInvalid, Message: "load credentials", Diagnostics: []core.Diagnostic{{
+				Path: "password_file", Message: fmt.Sprintf("%s has %d bytes", c.PasswordFile, len(p.Password)), Fix: "use at most 65535 bytes",
+			}}}
 		}
 	}
 	p.UsernameFlag, p.PasswordFlag = p.Username != "", len(p.Password) > 0
 	return &p, nil
-}
-
-// readPassword reads a file without its byte order mark and final line break.
-func readPassword(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > packet.MaxString {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d bytes", path, packet.MaxString)
-	}
-	b, err := os.ReadFile(path)
-	if b = bytes.TrimRight(bytes.TrimPrefix(b, []byte("\uFEFF")), "\r\n"); err == nil && len(b) == 0 {
-		err = fmt.Errorf("%s is empty", path)
-	}
-	return b, err
 }
 
 // times holds the delays that tests shorten.

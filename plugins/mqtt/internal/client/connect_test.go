@@ -128,8 +128,7 @@ func TestRefusals(t *testing.T) {
 // ended are the codes of a DISCONNECT behind which there is no further
 // connection.
 var ended = map[byte]core.FaultCode{
-	0x8A: core.FaultDenied, 0x8C: core.FaultDenied, 0x8E: core.FaultConflict,
-	0x9D: core.FaultUnavailable,
+	0x8E: core.FaultConflict,
 	0x9E: core.FaultUnsupported, 0xA1: core.FaultUnsupported, 0xA2: core.FaultUnsupported,
 }
 
@@ -419,15 +418,33 @@ func TestNoProxy(t *testing.T) {
 	trap.nobody()
 }
 
-func TestReconnectSurvivesUnspecificRefusals(t *testing.T) {
+func TestReconnectSurvivesRefusals(t *testing.T) {
 	srv := serve(t)
 	s, _, p := up(t, srv, Config{})
 	p.raw("\xe0\x00") // a DISCONNECT without a reason code
-	for _, code := range []byte{packet.CodeError, packet.CodeImplementation} {
-		srv.accept().admit(refusal(code))
+	for code := packet.CodeError; code <= packet.CodeWildcardsUnsupported; code++ {
+		if _, fatal := ended[code]; !fatal {
+			srv.accept().admit(refusal(code))
+			s.retrying(t, packet.Describe(code))
+		}
 	}
 	srv.welcome()
 	waittest.Receive(t, s.ups)
+}
+
+func TestRepeatedFailureIsLoggedOnce(t *testing.T) {
+	srv := serve(t)
+	s, _, p := up(t, srv, Config{})
+	began := time.Now()
+	p.nc.Close()
+	for range 3 {
+		srv.accept().admit(refusal(packet.CodeCredentials))
+	}
+	srv.welcome()
+	waittest.Receive(t, s.ups)
+	if n := strings.Count(s.log.String(), "check the username and password"); n == 0 || n > 1+int(time.Since(began)/warnInterval) {
+		t.Errorf("got %d warnings:\n%s", n, s.log)
+	}
 }
 
 func TestFailover(t *testing.T) {
@@ -436,21 +453,26 @@ func TestFailover(t *testing.T) {
 	s.start(t)
 	a.accept().admit(refusal(packet.CodeMoved))
 	b.welcome().raw(farewell(packet.CodeUseAnother))
-	a.welcome().nc.Close()
+	a.welcome().raw(farewell(packet.CodeTakenOver))
+	faultWith(t, waittest.Receive(t, s.fatals), core.FaultConflict, a.address().String())
+	b.nobody()
+}
 
-	// The client gives up only when every broker refuses it.
-	b.accept().admit(refusal(packet.CodeBanned))
+func TestStartupFailsWhenEveryBrokerRefuses(t *testing.T) {
+	a, b := serve(t), serve(t)
+	started := subjectOf(t, Config{Addresses: []Address{a.address(), b.address()}}).start(t)
 	a.accept().admit(refusal(packet.CodeBanned))
-	faultWith(t, waittest.Receive(t, s.fatals), core.FaultDenied, "banned", a.address().String())
-	if len(s.ups) != 2 {
-		t.Errorf("got %d connections, want 2", len(s.ups))
-	}
+	b.accept().admit(refusal(packet.CodeBanned))
+	faultWith(t, waittest.Receive(t, started), core.FaultDenied, "banned", b.address().String())
 }
 
 func TestPasswordFileIsReadAtEachConnect(t *testing.T) {
 	srv := serve(t)
 	config := Config{Addresses: []Address{srv.address()}, PasswordFile: filepath.Join(t.TempDir(), "password")}
 	faultWith(t, subjectOf(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "no such file")
+
+	os.WriteFile(config.PasswordFile, make([]byte, packet.MaxString+1), 0o600)
+	faultWith(t, subjectOf(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "65535")
 
 	os.WriteFile(config.PasswordFile, []byte("hunter0\n"), 0o600)
 	s := subjectOf(t, config)

@@ -32,6 +32,11 @@ func (s socket) close() {
 // dial connects to the current address. It ignores proxy environment variables,
 // which are usually meant for web clients.
 func (c *Client) dial(ctx context.Context) (socket, error) {
+	secure, err := c.config.TLS.Load()
+	if err != nil {
+		return socket{}, err
+	}
+	secure.ServerName, secure.NextProtos = cmp.Or(secure.ServerName, c.address.Host), c.config.ALPN
 	tcp, err := c.dialTCP(ctx)
 	if err != nil {
 		return socket{}, err
@@ -41,7 +46,7 @@ func (c *Client) dial(ctx context.Context) (socket, error) {
 		setUserTimeout(s.raw, c.times.stall)
 	}
 	if c.address.TLS {
-		s.stream, err = startTLS(ctx, tcp, c.config.TLS, c.address.Host)
+		s.stream, err = startTLS(ctx, tcp, secure)
 	}
 	if err == nil && c.address.Path != "" {
 		s.stream, err = startWebSocket(ctx, s.stream, c.address)
@@ -76,9 +81,7 @@ func rawOf(conn net.Conn) syscall.RawConn {
 	return nil
 }
 
-func startTLS(ctx context.Context, conn net.Conn, config *tls.Config, host string) (net.Conn, error) {
-	config = cmp.Or(config.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
-	config.ServerName = cmp.Or(config.ServerName, host)
+func startTLS(ctx context.Context, conn net.Conn, config *tls.Config) (net.Conn, error) {
 	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)

@@ -49,7 +49,7 @@ func FuzzServer(f *testing.F) {
 		if err == nil {
 			t.Fatal("a connection that has ended has no reason")
 		}
-		c.fatal(err)
+		c.diagnose(err)
 		if len(h.ups) != len(h.downs) {
 			t.Errorf("%d beginnings, %d ends", len(h.ups), len(h.downs))
 		}

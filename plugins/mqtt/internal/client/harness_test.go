@@ -37,6 +37,7 @@ type recorder struct {
 	packets   chan got
 	downs     chan error
 	fatals    chan *core.Fault
+	retries   chan *core.Fault
 	onUp      func(l *Link)
 	onMessage func(l *Link) error
 }
@@ -44,7 +45,7 @@ type recorder struct {
 func newRecorder() *recorder {
 	return &recorder{
 		ups: make(chan *Link, 100), packets: make(chan got, 10_000),
-		downs: make(chan error, 100), fatals: make(chan *core.Fault, 10),
+		downs: make(chan error, 100), fatals: make(chan *core.Fault, 10), retries: make(chan *core.Fault, 1),
 	}
 }
 
@@ -75,6 +76,27 @@ func (r *recorder) Down(_ *Link, err error) {
 	default:
 	}
 }
+
+func (r *recorder) Retrying(f *core.Fault) {
+	select {
+	case r.retries <- f:
+	default:
+	}
+}
+
+// retrying waits for a failed reconnect whose fault contains text, and for its warning.
+func (s *subject) retrying(t *testing.T, text string) {
+	t.Helper()
+	var f *core.Fault
+	for f == nil || !strings.Contains(f.Error(), text) {
+		f = waittest.Receive(t, s.retries)
+	}
+	if !f.Transient {
+		t.Errorf("not transient: %v", f)
+	}
+	waittest.Until(t, "the fix is logged", func() bool { return strings.Contains(s.log.String(), f.Diagnostics[0].Fix) })
+}
+
 func (r *recorder) Fatal(f *core.Fault) { r.fatals <- f }
 
 // logged is a log that tests read.

@@ -66,7 +66,7 @@ func (l *Link) Publish(p *packets.Publish) (mark uint64, ok bool) {
 	before := l.out.publishEnd.Load()
 	_, err := l.paho.PublishWithOptions(noWait, paho.PublishFromPacketPublish(p), paho.PublishOptions{Method: paho.PublishMethod_AsyncSend})
 	if err != nil {
-		l.abort(err)
+		l.Abort(err)
 	}
 	mark = l.out.publishEnd.Load()
 	return mark, mark > before
@@ -93,7 +93,7 @@ func (l *Link) Unsubscribe(id uint16, filter string) bool {
 // sent interprets the result of a Paho call that was made with noWait.
 func (l *Link) sent(err error) bool {
 	if !errors.Is(err, context.Canceled) {
-		l.abort(err)
+		l.Abort(err)
 	}
 	return !l.out.closing.Load()
 }
@@ -157,8 +157,8 @@ func (l *Link) disconnect(cause error, code byte) {
 	_, _ = (&packets.Disconnect{ReasonCode: code}).WriteTo(l.out) // the writer never fails
 }
 
-// abort disconnects because of a protocol violation.
-func (l *Link) abort(err error) {
+// Abort disconnects because of a protocol violation.
+func (l *Link) Abort(err error) {
 	code := packet.CodeProtocolError
 	if p, ok := errors.AsType[*packet.ProtocolError](err); ok {
 		code = p.Code

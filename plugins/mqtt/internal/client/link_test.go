@@ -160,7 +160,7 @@ func TestEndOfADeafServer(t *testing.T) {
 		s.start(t)
 		p := <-peers
 		p.admit(connack)
-		waittest.Receive(t, s.ups).abort(errors.New("enough"))
+		waittest.Receive(t, s.ups).Abort(errors.New("enough"))
 		p.expect(packets.DISCONNECT)
 		waittest.Receive(t, s.downs)
 		waittest.Receive(t, peers).admit(connack)

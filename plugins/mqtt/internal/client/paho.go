@@ -98,7 +98,7 @@ func (m sessionManager) dispatch(p packets.Packet) {
 		err = l.handler.Packet(l, p)
 	}
 	if err != nil {
-		l.abort(err)
+		l.Abort(err)
 	}
 }
 

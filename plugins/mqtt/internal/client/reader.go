@@ -131,7 +131,7 @@ func (r *reader) fail(err error) error {
 	_, violation := errors.AsType[*packet.ProtocolError](err)
 	switch {
 	case r.connected && (violation || l.aborted.Load()):
-		l.abort(err)
+		l.Abort(err)
 		_, _ = io.Copy(io.Discard, l.socket.stream) // until the broker has read our DISCONNECT
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		err = fmt.Errorf("the broker closed the connection within a packet: %w", err)

@@ -52,9 +52,6 @@ func (e *ReasonError) Error() string {
 // handshakeError reports that the peer did not answer like an MQTT 5 broker.
 type handshakeError struct{ error }
 
-// passwordFileError reports that the password file is unusable.
-type passwordFileError struct{ error }
-
 // advice classifies a failure and names the setting to change.
 type advice struct {
 	code         core.FaultCode
@@ -80,54 +77,58 @@ var adviceByCode = map[byte]advice{
 	packet.CodeWildcardsUnsupported:   {core.FaultUnsupported, "", "subscribe without wildcards"},
 }
 
-// fatal returns a fault if retrying the current address cannot help.
-func (c *Client) fatal(err error) *core.Fault {
-	a := tlsAdvice(err)
-	if e, ok := errors.AsType[*ReasonError](err); ok && !c.retryable(e) {
-		a = cmp.Or(adviceByCode[e.Code], advice{core.FaultUnavailable, "url", "check the broker's log"})
-	}
-	// These are configuration mistakes only at startup. Later, a load balancer may
-	// answer for an absent broker, or the file may be in the middle of a rotation.
-	if c.links == 0 {
-		switch {
-		case is[*handshakeError](err):
-			err = fmt.Errorf("the peer is not an MQTT 5 broker: %w", err)
-			a = advice{core.FaultUnsupported, "url", "check the broker's MQTT version, " + checkURL}
-		case is[*passwordFileError](err):
-			a = advice{core.FaultInvalid, "password_file", "name a readable file that contains the password"}
-		}
-	}
-	if a == (advice{}) {
-		return nil
-	}
-	return &core.Fault{Code: a.code, Message: c.name() + ": " + err.Error(), Diagnostics: []core.Diagnostic{{Path: a.setting, Fix: a.fix}}}
-}
-
 const checkURL = "the port, the scheme (mqtt://, mqtts://, ws:// or wss://) and any WebSocket path"
 
-func (c *Client) retryable(e *ReasonError) bool {
-	if e.Packet == packets.DISCONNECT {
-		// "Not authorized" is retried: brokers send it for one forbidden publish or an
-		// expired token. If access is revoked, the next CONNACK says so.
-		switch e.Code {
-		case packet.CodeTakenOver, packet.CodeBanned, packet.CodeAuthMethod, packet.CodeMoved,
-			packet.CodeSharedUnsupported, packet.CodeIdentifiersUnsupported, packet.CodeWildcardsUnsupported:
-			return false
-		}
-		return true
+var unreachableAdvice = advice{core.FaultUnavailable, "url", "check that the broker is running, " + checkURL}
+
+// diagnose describes a failure and its fix. The fault is transient unless retrying the
+// current address cannot help.
+//
+// Most failures are configuration mistakes only before the first connection. Later, a
+// file or certificate may be in the middle of a rotation, the broker's authentication
+// backend may be down, or a load balancer may answer for an absent broker.
+func (c *Client) diagnose(err error) *core.Fault {
+	connected := c.links > 0
+	if is[*core.Fault](err) { // from a TLS or password file
+		f := fault.Of(c.name(), err)
+		f.Transient = connected
+		return f
 	}
-	switch e.Code {
-	case packet.CodeUnavailable, packet.CodeBusy, packet.CodeQuota, packet.CodeConnectionRate, packet.CodeUseAnother:
-		return true
-	case packet.CodeError, packet.CodeImplementation:
-		return c.links > 0
-	case packet.CodeCredentials, packet.CodeNotAuthorized:
-		return c.links > 0 && c.config.PasswordFile != "" // a new password may be on its way
+	a, transient := tlsAdvice(err), connected
+	switch reason, ok := errors.AsType[*ReasonError](err); {
+	case ok:
+		a = cmp.Or(adviceByCode[reason.Code], advice{core.FaultUnavailable, "url", "check the broker's log"})
+		transient = reason.retryable(connected)
+	case is[*handshakeError](err):
+		err = fmt.Errorf("the peer is not an MQTT 5 broker: %w", err)
+		a = advice{core.FaultUnsupported, "url", "check the broker's MQTT version, " + checkURL}
+	case a == advice{}:
+		a, transient = unreachableAdvice, true
 	}
-	return false
+	f := a.fault(c.name() + ": " + err.Error())
+	f.Transient = transient
+	return f
 }
 
-// tlsAdvice returns the zero advice unless err is a permanent TLS failure.
+func (a advice) fault(message string) *core.Fault {
+	return &core.Fault{Code: a.code, Message: message, Diagnostics: []core.Diagnostic{{Path: a.setting, Fix: a.fix}}}
+}
+
+// retryable reports whether a later attempt may succeed. connected says that an earlier
+// one did.
+func (e *ReasonError) retryable(connected bool) bool {
+	switch e.Code {
+	case packet.CodeTakenOver, packet.CodeSharedUnsupported, packet.CodeIdentifiersUnsupported, packet.CodeWildcardsUnsupported:
+		return false
+	case packet.CodeUnavailable, packet.CodeBusy, packet.CodeQuota, packet.CodeConnectionRate, packet.CodeUseAnother:
+		return true
+	case packet.CodeBanned, packet.CodeAuthMethod, packet.CodeMoved:
+		return connected
+	}
+	return connected || e.Packet == packets.DISCONNECT
+}
+
+// tlsAdvice returns the zero advice unless a TLS setting or certificate explains err.
 func tlsAdvice(err error) advice {
 	certificate, invalid := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
@@ -149,10 +150,10 @@ func is[E error](err error) bool { return errors.As(err, new(E)) }
 
 // unreachable is the fault of a Start whose context has ended.
 func (c *Client) unreachable(cause error) *core.Fault {
-	f := &core.Fault{Transient: true, Diagnostics: []core.Diagnostic{{Path: "url", Fix: "check that the broker is running, " + checkURL}}}
-	switch {
+	f := unreachableAdvice.fault("")
+	switch f.Transient = true; {
 	case c.lastErr != nil:
-		f.Code, f.Message = core.FaultUnavailable, c.lastErr.Error()
+		f.Message = c.lastErr.Error()
 	case errors.Is(cause, context.Canceled):
 		f.Code, f.Message = core.FaultCanceled, c.name()+": not connected yet: "+cause.Error()
 	default:

@@ -4,91 +4,45 @@ package client
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/certtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi/credential"
 )
 
-// authority signs certificates.
-type authority struct {
-	t    *testing.T
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-	file string // PEM
-}
-
-func authorityOf(t *testing.T) *authority {
+// written returns the files of a certificate and its key.
+func written(t *testing.T, c certtest.Certificate) (cert, key string) {
 	t.Helper()
-	a := &authority{t: t}
-	a.key, _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test authority"}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &a.key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.cert, _ = x509.ParseCertificate(der)
-	a.file = filepath.Join(t.TempDir(), "ca.pem")
-	writePEM(t, a.file, "CERTIFICATE", der)
-	return a
-}
-
-func writePEM(t *testing.T, file, kind string, der []byte) {
-	t.Helper()
-	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// issue returns files with a certificate and its key, and both as package tls has
-// them.
-func (a *authority) issue(until time.Time, names ...string) (cert, key string, pair tls.Certificate) {
-	a.t.Helper()
-	k, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "leaf"}, NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: until,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	for _, n := range names {
-		if ip := net.ParseIP(n); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, n)
-		}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &k.PublicKey, a.key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	kder, _ := x509.MarshalPKCS8PrivateKey(k)
-	dir := a.t.TempDir()
+	dir := t.TempDir()
 	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	writePEM(a.t, cert, "CERTIFICATE", der)
-	writePEM(a.t, key, "PRIVATE KEY", kder)
-	if pair, err = tls.LoadX509KeyPair(cert, key); err != nil {
-		a.t.Fatal(err)
+	if err := c.Write(cert, key); err != nil {
+		t.Fatal(err)
 	}
-	return cert, key, pair
+	return cert, key
+}
+
+func presenting(c certtest.Certificate) *tls.Config {
+	return &tls.Config{Certificates: []tls.Certificate{c.Certificate}}
+}
+
+// asking is presenting, and requires a client certificate from ca.
+func asking(c, ca certtest.Certificate) *tls.Config {
+	config := presenting(c)
+	config.ClientCAs, config.ClientAuth = ca.Pool(), tls.RequireAndVerifyClientCert
+	return config
 }
 
 // secure accepts TLS connections and admits who does MQTT over them.
@@ -122,48 +76,41 @@ func secure(t *testing.T, config *tls.Config) Address {
 }
 
 func TestTLS(t *testing.T) {
-	ca, other := authorityOf(t), authorityOf(t)
-	later, past := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
-	_, _, good := ca.issue(later, "127.0.0.1", "localhost")
-	_, _, expired := ca.issue(past, "127.0.0.1")
-	_, _, named := ca.issue(later, "broker.example")
-	cert, key, _ := ca.issue(later, "client")
-	strangeCert, strangeKey, _ := other.issue(later, "client")
-	clients := x509.NewCertPool()
-	clients.AddCert(ca.cert)
-	asks := &tls.Config{Certificates: []tls.Certificate{good}, ClientCAs: clients, ClientAuth: tls.RequireAndVerifyClientCert}
+	ca, other := certtest.NewAuthority(), certtest.NewAuthority()
+	caFile, _ := written(t, ca)
+	otherFile, _ := written(t, other)
+	good, named := ca.Issue("127.0.0.1", "localhost"), ca.Issue("broker.example")
+	expired := ca.IssueUntil(time.Now().Add(-time.Hour), "127.0.0.1")
+	cert, key := written(t, ca.Issue("client"))
+	strangeCert, strangeKey := written(t, other.Issue("client"))
+	asks := asking(good, ca)
 	asksOld := asks.Clone()
 	asksOld.MaxVersion = tls.VersionTLS12
-	of := func(c tls.Certificate) *tls.Config { return &tls.Config{Certificates: []tls.Certificate{c}} }
-	old := of(good)
+	old := presenting(good)
 	old.MaxVersion = tls.VersionTLS11
 	for name, c := range map[string]struct {
 		server *tls.Config
-		files  TLSFiles
+		files  credential.TLS
 		code   core.FaultCode // 0 = it connects
 		words  []string
 	}{
-		"own authority":                       {server: of(good), files: TLSFiles{CA: ca.file}},
-		"client certificate":                  {server: asks, files: TLSFiles{CA: ca.file, Cert: cert, Key: key}},
-		"client certificate, TLS 1.2":         {server: asksOld, files: TLSFiles{CA: ca.file, Cert: cert, Key: key}},
-		"a name given":                        {server: of(named), files: TLSFiles{CA: ca.file, ServerName: "broker.example"}},
-		"unknown authority":                   {of(good), TLSFiles{CA: other.file}, core.FaultDenied, []string{"tls_ca", "unknown authority"}},
-		"the system does not know it":         {of(good), TLSFiles{}, core.FaultDenied, []string{"tls_ca"}},
-		"another name":                        {of(named), TLSFiles{CA: ca.file}, core.FaultDenied, []string{"tls_server_name", "127.0.0.1"}},
-		"expired":                             {of(expired), TLSFiles{CA: ca.file}, core.FaultDenied, []string{"expired", "clock"}},
-		"no client certificate":               {asks, TLSFiles{CA: ca.file}, core.FaultDenied, []string{"tls_cert", "certificate required"}},
-		"no client certificate, TLS 1.2":      {asksOld, TLSFiles{CA: ca.file}, core.FaultDenied, []string{"tls_cert"}},
-		"another's client certificate":        {asks, TLSFiles{CA: ca.file, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
-		"another's, TLS 1.2":                  {asksOld, TLSFiles{CA: ca.file, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
-		"a version of TLS that is not secure": {old, TLSFiles{CA: ca.file}, core.FaultDenied, []string{"protocol version"}},
+		"own authority":                       {server: presenting(good), files: credential.TLS{CA: caFile}},
+		"client certificate":                  {server: asks, files: credential.TLS{CA: caFile, Cert: cert, Key: key}},
+		"client certificate, TLS 1.2":         {server: asksOld, files: credential.TLS{CA: caFile, Cert: cert, Key: key}},
+		"a name given":                        {server: presenting(named), files: credential.TLS{CA: caFile, ServerName: "broker.example"}},
+		"unknown authority":                   {presenting(good), credential.TLS{CA: otherFile}, core.FaultDenied, []string{"tls_ca", "unknown authority"}},
+		"the system does not know it":         {presenting(good), credential.TLS{}, core.FaultDenied, []string{"tls_ca"}},
+		"another name":                        {presenting(named), credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_server_name", "127.0.0.1"}},
+		"expired":                             {presenting(expired), credential.TLS{CA: caFile}, core.FaultDenied, []string{"expired", "clock"}},
+		"no client certificate":               {asks, credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_cert", "certificate required"}},
+		"no client certificate, TLS 1.2":      {asksOld, credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_cert"}},
+		"another's client certificate":        {asks, credential.TLS{CA: caFile, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
+		"another's, TLS 1.2":                  {asksOld, credential.TLS{CA: caFile, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
+		"a version of TLS that is not secure": {old, credential.TLS{CA: caFile}, core.FaultDenied, []string{"protocol version"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			config, err := c.files.Load()
-			if err != nil {
-				t.Fatal(err)
-			}
-			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: config}, func(c *Client) { c.times.abort = waittest.Timeout })
-			err = waittest.Receive(t, s.start(t))
+			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: c.files}, func(c *Client) { c.times.abort = waittest.Timeout })
+			err := waittest.Receive(t, s.start(t))
 			if c.code != 0 {
 				faultWith(t, err, c.code, append(c.words, "mqtts://127.0.0.1")...)
 				return
@@ -206,33 +153,65 @@ func TestTLSCut(t *testing.T) {
 	s.mustClose(t)
 }
 
-func TestTLSFilesRefuse(t *testing.T) {
-	ca := authorityOf(t)
-	cert, key, _ := ca.issue(time.Now().Add(time.Hour), "client")
-	_, otherKey, _ := ca.issue(time.Now().Add(time.Hour), "client")
-	rubbish := filepath.Join(t.TempDir(), "rubbish")
-	os.WriteFile(rubbish, []byte("no certificate"), 0o600)
-	for name, c := range map[string]struct {
-		files TLSFiles
-		path  string
-	}{
-		"no such authority":  {TLSFiles{CA: "/nowhere/ca.pem"}, "tls_ca"},
-		"rubbish":            {TLSFiles{CA: rubbish}, "tls_ca"},
-		"no key":             {TLSFiles{Cert: cert}, "tls_key"},
-		"no certificate":     {TLSFiles{Key: key}, "tls_cert"},
-		"no such cert":       {TLSFiles{Cert: "/nowhere", Key: key}, "tls_cert"},
-		"no such key":        {TLSFiles{Cert: cert, Key: "/nowhere"}, "tls_key"},
-		"another's key":      {TLSFiles{Cert: cert, Key: otherKey}, "tls_cert"},
-		"rubbish for a cert": {TLSFiles{Cert: rubbish, Key: key}, "tls_cert"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			_, err := c.files.Load()
-			f, ok := errors.AsType[*core.Fault](err)
-			if !ok || f.Code != core.FaultInvalid || len(f.Diagnostics) != 1 || f.Diagnostics[0].Path != c.path || f.Diagnostics[0].Fix == "" {
-				t.Errorf("%v", err)
-			}
-		})
+func TestUnusableTLSFileFailsStartupAtOnce(t *testing.T) {
+	srv := serve(t)
+	a := srv.address()
+	a.TLS = true
+	s := subjectOf(t, Config{Addresses: []Address{a, a}, TLS: credential.TLS{CA: filepath.Join(t.TempDir(), "missing")}})
+	faultWith(t, s.Start(t.Context()), core.FaultInvalid, "tls_ca", "no such file")
+	srv.nobody()
+	if log := s.log.String(); log != "" {
+		t.Errorf("logged %s", log)
 	}
+}
+
+func TestReconnectSurvivesCertificateRotation(t *testing.T) {
+	ca, next := certtest.NewAuthority(), certtest.NewAuthority()
+	var files credential.TLS
+	files.CA, _ = written(t, ca)
+	files.Cert, files.Key = written(t, ca.Issue("client"))
+	var server atomic.Pointer[tls.Config]
+	server.Store(asking(ca.Issue("127.0.0.1"), ca))
+	a := secure(t, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return server.Load(), nil }})
+	s := subjectOf(t, Config{Addresses: []Address{a}, TLS: files}, func(c *Client) { c.times.abort = waittest.Timeout })
+	s.start(t)
+	l := waittest.Receive(t, s.ups)
+
+	server.Store(presenting(ca.IssueUntil(time.Now().Add(-time.Hour), "127.0.0.1")))
+	l.cut(ErrLost)
+	s.retrying(t, "renew the broker's certificate")
+	server.Store(presenting(ca.Issue("elsewhere.example")))
+	s.retrying(t, "tls_server_name")
+	server.Store(asking(next.Issue("127.0.0.1"), next))
+	s.retrying(t, "unknown authority")
+	next.Write(files.CA, "")
+	s.retrying(t, "use a client certificate that the broker accepts")
+	renewed := next.Issue("client")
+	renewed.Write(files.Cert, "")
+	s.retrying(t, "private key does not match")
+	os.Remove(files.Key)
+	s.retrying(t, "no such file")
+	renewed.Write(files.Cert, files.Key)
+	waittest.Receive(t, s.ups)
+}
+
+func TestReconnectSurvivesAnAnswerWithoutTLS(t *testing.T) {
+	ca, srv := certtest.NewAuthority(), serve(t)
+	a := srv.address()
+	a.TLS = true
+	caFile, _ := written(t, ca)
+	s := subjectOf(t, Config{Addresses: []Address{a}, TLS: credential.TLS{CA: caFile}})
+	s.start(t)
+	welcome := func() *peer {
+		p := peerOf(t, tls.Server(srv.accept().nc, presenting(ca.Issue("127.0.0.1"))))
+		p.admit(connack)
+		waittest.Receive(t, s.ups)
+		return p
+	}
+	welcome().nc.Close()
+	srv.accept().raw("HTTP/1.1 503 Service Unavailable\r\n\r\n")
+	s.retrying(t, "use the broker's TLS port")
+	welcome()
 }
 
 // rootsVariable has this test's process be a client that trusts the system's roots, of a

@@ -8,7 +8,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // Nothing is sent again on one connection, and yet some servers do.
@@ -18,16 +17,15 @@ func TestSentAgainOnOneLink(t *testing.T) {
 		again   sent
 		want    []string // deliveries
 		answers []string
-		code    byte
 	}{
-		"waits":   {func(*bench, *receiver) {}, q1(7, "a", "x", "a").again(), []string{"a x"}, nil, 0},
-		"in hand": {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "x", "a").again(), nil, nil, 0},
-		"let go":  {func(_ *bench, rc *receiver) { rc.letGo(rc.one()) }, q1(7, "a", "x", "a").again(), []string{"a x"}, nil, 0},
+		"waits":   {func(*bench, *receiver) {}, q1(7, "a", "x", "a").again(), []string{"a x"}, nil},
+		"in hand": {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "x", "a").again(), nil, nil},
+		"let go":  {func(_ *bench, rc *receiver) { rc.letGo(rc.one()) }, q1(7, "a", "x", "a").again(), []string{"a x"}, nil},
 		"acked, so it is a new one": {func(_ *bench, rc *receiver) { rc.done(rc.one()) }, q1(7, "a", "x", "a").again(),
-			[]string{"a x"}, []string{"PUBACK 7"}, 0},
-		"another one under an identifier in use": {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "y", "a"), nil, nil, packet.CodeProtocolError},
-		"the same without DUP":                   {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "x", "a"), nil, nil, 0},
-		"of another quality":                     {func(_ *bench, rc *receiver) { rc.one() }, q2(7, "a", "x", "a").again(), nil, nil, packet.CodeProtocolError},
+			[]string{"a x"}, []string{"PUBACK 7"}},
+		"another one under an identifier in use": {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "y", "a"), []string{"a y"}, nil},
+		"the same without DUP":                   {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "x", "a"), []string{"a x"}, nil},
+		"of another quality":                     {func(_ *bench, rc *receiver) { rc.one() }, q2(7, "a", "x", "a").again(), []string{"a x"}, nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +37,7 @@ func TestSentAgainOnOneLink(t *testing.T) {
 			b.send(tt.again)
 			want(t, "deliveries", texts(rc.all()), tt.want)
 			want(t, "answers", b.answers(), tt.answers)
-			want(t, "the link's end", b.link.over(), tt.code)
+			want(t, "the link's end", b.link.over(), byte(0))
 		})
 	}
 }

@@ -14,16 +14,29 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// maxExcess bounds the queued bytes that arrived beyond the receive maximum. We
-// tolerate some, because Mosquitto 2.0.11 sends its whole queue after the first ack.
-const maxExcess = 64 << 20
+// maxFollowers bounds the entries that wait for an earlier one with their identifier.
+const maxFollowers = 1 << 18
 
-// Message queues a PUBLISH for its subscriptions. An error means that l must end.
-func (in *Intake) Message(l Link, p *packets.Publish, identifiers []uint32) error {
-	it := item{publish: p, size: message.Size(p), link: l.Number()}
+// arrival is a PUBLISH that has not been routed yet.
+type arrival struct {
+	publish     *packets.Publish
+	identifiers []uint32
+	deadline    int64 // expiry in Unix milliseconds, or 0
+}
+
+func newArrival(p *packets.Publish, identifiers []uint32) arrival {
+	a := arrival{publish: p, identifiers: identifiers}
 	if seconds := p.Properties.MessageExpiry; seconds != nil {
-		it.deadline = time.Now().UnixMilli() + int64(*seconds)*1000
+		a.deadline = time.Now().UnixMilli() + int64(*seconds)*1000
 	}
+	return a
+}
+
+// accept queues a message for its subscriptions. For QoS 1 and 2, backlog.mu must be
+// held.
+func (in *Intake) accept(l Link, a arrival) error {
+	p := a.publish
+	it := item{publish: p, size: message.Size(p), deadline: a.deadline}
 	var hash uint64
 	if p.QoS > 0 {
 		hash = in.hash(p)
@@ -42,7 +55,9 @@ func (in *Intake) Message(l Link, p *packets.Publish, identifiers []uint32) erro
 			return err
 		}
 	}
-	routes := in.match(p.Topic, identifiers)
+	in.serial++
+	it.serial = in.serial
+	routes := in.match(p.Topic, a.identifiers)
 	if len(routes) == 0 {
 		in.warnings.count(unmatched, p.Topic)
 		if e != nil {
@@ -52,11 +67,8 @@ func (in *Intake) Message(l Link, p *packets.Publish, identifiers []uint32) erro
 	for _, rt := range routes {
 		in.enqueue(rt, it, e)
 	}
-	if e != nil && in.excess > maxExcess {
-		return &packet.ProtocolError{
-			Code: packet.CodeReceiveMaximum, Type: packets.PUBLISH,
-			Reason: fmt.Sprintf("%d unacked messages exceed receive_maximum (%d) by %d bytes", in.flight, in.c.ReceiveMaximum, in.excess),
-		}
+	if e != nil && in.excess >= maxExcess {
+		in.backlog.full.Store(true)
 	}
 	return nil
 }
@@ -68,14 +80,17 @@ func (in *Intake) Pubrel(l Link, id uint16) {
 	if in.live != l || in.closed {
 		return
 	}
-	code := packet.CodeIDNotFound // an earlier process received it, or the PUBREL is repeated
-	if e := in.ids[id]; e != nil && e.qos == 2 && e.state != stateHeld {
-		if code = packet.CodeSuccess; e.link == in.number {
-			in.flight--
-		}
-		delete(in.ids, id)
+	e := in.ids[id]
+	if e == nil || e.qos != 2 || e.state == stateHeld {
+		// An earlier process received it, or the PUBREL is repeated.
+		in.send(packet.Ack{Type: packets.PUBCOMP, ID: id, Code: packet.CodeIDNotFound})
+		return
 	}
-	in.send(packet.Ack{Type: packets.PUBCOMP, ID: id, Code: code})
+	if e.link == in.number {
+		in.flight--
+	}
+	in.send(packet.Ack{Type: packets.PUBCOMP, ID: id})
+	in.complete(e)
 }
 
 // hash distinguishes a redelivery from a new message that reuses the packet
@@ -95,14 +110,14 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 		sameLink, same := old.link == in.number, old.hash == hash && old.qos == p.QoS
 		var repeat bool
 		switch {
+		case sameLink && in.reused(old, same && p.Duplicate):
+			return in.follow(old, &entry{id: p.PacketID, qos: p.QoS, hash: hash})
 		case old.state == stateReceived:
 			// It is the same message until PUBREL (4.3.3), unless the broker discarded
 			// that one while we were disconnected.
 			repeat = same || sameLink
-		case sameLink && same: // forbidden by 4.4, but some brokers do it
+		case sameLink: // forbidden by 4.4, but some brokers do it
 			repeat = !old.released
-		case sameLink:
-			return nil, &packet.ProtocolError{Code: packet.CodeProtocolError, Type: packets.PUBLISH, Reason: fmt.Sprintf("packet identifier %d is in use", old.id)}
 		default:
 			repeat = same && (p.Duplicate || old.qos == 2)
 		}
@@ -119,6 +134,30 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 	}
 	e := &entry{id: p.PacketID, qos: p.QoS, hash: hash}
 	in.ids[e.id] = e
+	in.takeSlot(e)
+	return e, nil
+}
+
+// reused reports whether a packet with old's identifier on old's link is another
+// message. resent says that it looks like a retransmission of old.
+//
+// Mosquitto counts through the identifiers without skipping those in use. Beyond the
+// receive maximum that is common, and identical messages must not be taken for one.
+func (in *Intake) reused(old *entry, resent bool) bool {
+	return in.overrun || len(old.followers) > 0 || !resent && old.state != stateReceived
+}
+
+// follow adds e behind the entries that have its identifier. It is delivered as usual,
+// but acked after them, because the broker applies an ack to the oldest.
+func (in *Intake) follow(first, e *entry) (*entry, error) {
+	if in.followers == maxFollowers {
+		return nil, &packet.ProtocolError{
+			Code: packet.CodeProtocolError, Type: packets.PUBLISH,
+			Reason: fmt.Sprintf("%d messages have a packet identifier that is in use", in.followers),
+		}
+	}
+	in.followers++
+	e.follows, first.followers = true, append(first.followers, e)
 	in.takeSlot(e)
 	return e, nil
 }
@@ -159,9 +198,9 @@ func (in *Intake) enqueue(rt *Route, it item, e *entry) {
 	}
 	switch {
 	case e != nil:
-		it.handle = e.newHandle(rc)
+		it.handle = e.newHandle(rc, it.serial)
 		if it.excess = in.overLimit(); it.excess {
-			in.excess += int64(it.size)
+			in.excess += it.memory()
 		}
 	case rc == nil && rt.opened:
 		return

@@ -13,6 +13,11 @@ type entry struct {
 	link     uint64 // the link that it last arrived on
 	hash     uint64
 	handles  []*handle // that are still unsettled
+
+	// Only the oldest entry with an identifier is in Intake.ids. It lists the others,
+	// which are all of its link.
+	followers []*entry
+	follows   bool // it is in such a list
 }
 
 type state uint8
@@ -25,16 +30,10 @@ const (
 
 // handle is one subscription's delivery of a packet.
 type handle struct {
-	delivered
+	serial   uint64 // identifies the delivery, as its carry does
 	entry    *entry // nil unless fate is fateQueued or fateHanded
 	receiver *Receiver
 	fate     fate
-}
-
-// delivered identifies a delivery, as its carry does.
-type delivered struct {
-	link uint64
-	id   uint16
 }
 
 type fate uint8
@@ -48,8 +47,8 @@ const (
 	fateOrphan              // still in an inbox, but the broker has forgotten it
 )
 
-func (e *entry) newHandle(rc *Receiver) *handle {
-	h := &handle{delivered: delivered{e.link, e.id}, entry: e, receiver: rc}
+func (e *entry) newHandle(rc *Receiver, serial uint64) *handle {
+	h := &handle{serial: serial, entry: e, receiver: rc}
 	e.handles = append(e.handles, h)
 	return h
 }
@@ -67,16 +66,45 @@ func (h *handle) release() {
 	h.detach(fateOver)
 }
 
-// void forgets e and ends its deliveries with fateReturns or fateGone.
+// complete ends e's exchange, and passes its identifier on.
+func (in *Intake) complete(e *entry) {
+	if len(e.followers) == 0 {
+		delete(in.ids, e.id)
+		return
+	}
+	next := e.followers[0]
+	next.follows, next.followers = false, e.followers[1:]
+	in.ids[e.id] = next
+	in.followers--
+	if next.state == stateSettled {
+		in.ack(next)
+	}
+}
+
+// void forgets e and its followers, and ends their deliveries with fateReturns or
+// fateGone.
 func (in *Intake) void(e *entry, f fate) {
 	delete(in.ids, e.id)
+	in.voidHandles(e, f)
+	in.voidFollowers(e, f)
+}
+
+func (in *Intake) voidFollowers(e *entry, f fate) {
+	for _, follower := range e.followers {
+		in.voidHandles(follower, f)
+	}
+	in.followers -= len(e.followers)
+	e.followers = nil
+}
+
+func (in *Intake) voidHandles(e *entry, f fate) {
 	for len(e.handles) > 0 {
 		switch h := e.handles[0]; {
 		case h.fate == fateHanded:
 			h.detach(f)
 			h.receiver.void(h)
 			if f == fateReturns {
-				in.returns[h.delivered] = struct{}{}
+				in.returns[h.serial] = struct{}{}
 			}
 		case f == fateReturns:
 			h.detach(fateOver)

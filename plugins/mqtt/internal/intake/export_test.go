@@ -25,6 +25,9 @@ func (rc *Receiver) OnDisk() (n int) {
 	return n
 }
 
+// Spooled counts the messages in the backlog's file.
+func (in *Intake) Spooled() int { return int(in.backlog.spool.count) }
+
 type State struct {
 	Entries, Flight, Volatile int
 	Bytes                     int64
@@ -53,7 +56,7 @@ func (in *Intake) Unsound() string {
 				volatile.messages++
 				volatile.bytes += int64(it.size)
 			} else if it.excess {
-				excess += int64(it.size)
+				excess += it.memory()
 			}
 			if it.handle.queued() && !slices.Contains(it.handle.entry.handles, it.handle) {
 				return "a handle is missing from its entry"
@@ -63,11 +66,15 @@ func (in *Intake) Unsound() string {
 			return "an inbox has wrong totals"
 		}
 	}
-	flight := 0
+	flight, followers := 0, 0
 	for _, e := range in.ids {
 		if e.link == in.number {
 			flight++
 		}
+		flight, followers = flight+len(e.followers), followers+len(e.followers)
+	}
+	if followers != in.followers {
+		return "the followers are miscounted"
 	}
 	if volatile != in.volatile || excess != in.excess || in.live != nil && flight != in.flight {
 		return fmt.Sprint("got ", in.volatile, in.excess, in.flight, ", want ", volatile, excess, flight)

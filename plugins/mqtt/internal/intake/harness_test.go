@@ -53,6 +53,13 @@ func (l *link) Flush() {
 	l.pieces++
 }
 
+func (l *link) Abort(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	bad, _ := errors.AsType[*packet.ProtocolError](err)
+	l.ended, l.code, l.dead = bad, bad.Code, true
+}
+
 // die makes what is written be lost.
 func (l *link) die() {
 	l.mu.Lock()
@@ -139,9 +146,8 @@ func (b *bench) send(list ...sent) {
 			continue
 		}
 		p, identifiers := s.publish()
-		if bad, ok := errors.AsType[*packet.ProtocolError](b.in.Message(b.link, p, identifiers)); ok {
-			b.link.ended, b.link.code = bad, bad.Code
-			b.link.die()
+		if err := b.in.Message(b.link, p, identifiers); err != nil {
+			b.link.Abort(err)
 			return
 		}
 	}

@@ -16,9 +16,11 @@ type item struct {
 	volatile bool     // counted in Intake.volatile
 	excess   bool     // counted in Intake.excess
 	deadline int64    // expiry in Unix milliseconds, or 0
-	link     uint64
+	serial   uint64
 	size     int
 }
+
+func (it *item) memory() int64 { return int64(it.size) + itemOverhead }
 
 // inbox is a queue of messages in arrival order.
 type inbox struct {
@@ -85,7 +87,7 @@ func (in *Intake) unreserve(it *item) {
 		in.volatile.bytes -= int64(it.size)
 	}
 	if it.excess {
-		in.excess -= int64(it.size)
+		in.excess -= it.memory()
 	}
 	it.volatile, it.excess = false, false
 }

@@ -4,7 +4,8 @@
 // to its subscriptions, acks it when all of them have, and tracks unacked messages
 // across reconnects.
 //
-// One mutex guards an [Intake] with its routes and receivers. Unexported methods
+// One mutex guards an [Intake] with its routes and receivers, except for its backlog.
+// Unexported methods
 // expect it to be held, unless they lock it themselves.
 package intake
 
@@ -28,6 +29,8 @@ type Link interface {
 	// Ack buffers an ack until Flush. It reports false if the link has ended.
 	Ack(packet.Ack) bool
 	Flush()
+	// Abort ends the link because of err.
+	Abort(err error)
 }
 
 // Config configures an [Intake]. A zero limit means unlimited.
@@ -44,8 +47,9 @@ type Config struct {
 
 // Intake holds the incoming state of a session. It is safe for concurrent use.
 type Intake struct {
-	c    Config
-	seed maphash.Seed
+	c       Config
+	seed    maphash.Seed
+	backlog backlog
 
 	mu         sync.Mutex
 	live       Link   // nil while disconnected
@@ -55,11 +59,13 @@ type Intake struct {
 	fault      *core.Fault
 	closed     bool
 
-	ids     map[uint16]*entry
-	order   []*entry               // with OrderedAcks: the live link's unacked packets, oldest first
-	flight  int                    // receive-maximum slots in use on the live link
-	overrun bool                   // the live link has exceeded the receive maximum
-	returns map[delivered]struct{} // see Returns
+	ids       map[uint16]*entry
+	followers int                 // entries that wait behind those in ids
+	order     []*entry            // with OrderedAcks: the live link's unacked packets, oldest first
+	flight    int                 // receive-maximum slots in use on the live link
+	overrun   bool                // the live link has exceeded the receive maximum
+	returns   map[uint64]struct{} // by serial; see Returns
+	serial    uint64              // of the latest arrival
 
 	routes  map[string]*Route
 	byID    map[uint32]*Route
@@ -67,7 +73,7 @@ type Intake struct {
 	matched []*Route // scratch space for match
 
 	volatile usage // queued messages that have no ack
-	excess   int64 // queued bytes that arrived beyond the receive maximum
+	excess   int64 // memory of queued messages that arrived beyond the receive maximum
 	warnings warnings
 }
 
@@ -122,12 +128,16 @@ func (in *Intake) receivers(yield func(*Receiver) bool) {
 
 // Close drops the queued messages without acking them, and logs any losses.
 func (in *Intake) Close() {
+	unread := in.dropBacklog()
 	in.mu.Lock()
 	defer in.unlock()
 	if in.closed {
 		return
 	}
 	in.closed, in.live = true, nil
+	if !in.persistent {
+		in.warnings.unread += unread
+	}
 	for b := range in.inboxes {
 		in.abandon(b)
 	}

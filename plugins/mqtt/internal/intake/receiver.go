@@ -83,6 +83,7 @@ func (rc *Receiver) poll(room pluginapi.Room) (b pluginapi.Batch, ok bool, err e
 		err = rc.fault
 	}
 	rc.in.unlock()
+	rc.in.refill()
 
 	clear(rc.deliveries)
 	if len(rc.batch)+len(b.Voids) == 0 {
@@ -148,7 +149,7 @@ func (rc *Receiver) decode() (_ []pluginapi.Delivery, err error) {
 			d.Profile = ProfileNoAcks
 		}
 		carries = carry.Append(carries[len(carries):], &carry.Carry{
-			Instance: rc.in.c.Instance, Link: it.link, ID: it.publish.PacketID, QoS: it.publish.QoS, Deadline: it.deadline,
+			Instance: rc.in.c.Instance, Serial: it.serial, ID: it.publish.PacketID, QoS: it.publish.QoS, Deadline: it.deadline,
 		})
 		d.Carry = slices.Clip(carries)
 		rc.deliveries = append(rc.deliveries, d)

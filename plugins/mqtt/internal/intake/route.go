@@ -87,6 +87,7 @@ func (rt *Route) Fail(f *core.Fault) {
 // Remove deletes a route whose receivers are closed, and acks its queued messages.
 func (rt *Route) Remove() {
 	in := rt.in
+	defer in.refill()
 	in.mu.Lock()
 	defer in.unlock()
 	if rt.removed {

@@ -19,12 +19,14 @@ type Session struct {
 // Up starts a link. In a resumed session, unacked QoS 1 deliveries become void and
 // arrive again, while QoS 2 deliveries continue. In a new session both are void.
 func (in *Intake) Up(l Link, s Session) {
+	unread := in.dropBacklog()
 	in.mu.Lock()
 	defer in.unlock()
 	in.live, in.number, in.persistent = l, l.Number(), s.Persistent
 	in.flight, in.overrun, in.order = 0, false, nil
-	in.returns = map[delivered]struct{}{}
+	in.returns = map[uint64]struct{}{}
 	if !s.Present {
+		in.warnings.unread += unread
 		// Voids that the host has not seen yet must no longer promise a redelivery.
 		for rc := range in.receivers {
 			for _, h := range rc.voids {
@@ -38,6 +40,8 @@ func (in *Intake) Up(l Link, s Session) {
 			in.void(e, fateGone)
 		case e.state == stateHeld && (e.qos == 1 || e.released):
 			in.void(e, fateReturns)
+		default:
+			in.voidFollowers(e, fateReturns)
 		}
 	}
 	in.prune()
@@ -61,7 +65,7 @@ func (in *Intake) Fail(f *core.Fault) {
 		return
 	}
 	in.fault, in.live = f, nil
-	in.returns = map[delivered]struct{}{}
+	in.returns = map[uint64]struct{}{}
 	outcome := fateGone
 	if in.persistent {
 		outcome = fateReturns
@@ -80,7 +84,7 @@ func (in *Intake) Fail(f *core.Fault) {
 func (in *Intake) Returns(c *carry.Carry) bool {
 	in.mu.Lock()
 	defer in.unlock()
-	_, ok := in.returns[delivered{c.Link, c.ID}]
+	_, ok := in.returns[c.Serial]
 	return ok && c.Instance == in.c.Instance
 }
 

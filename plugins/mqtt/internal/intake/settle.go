@@ -68,19 +68,21 @@ func (in *Intake) ack(e *entry) {
 	e.state = stateSettled
 	// On a new link the identifier may belong to another message, so wait until the
 	// broker has sent this one again.
-	if in.live == nil || e.link != in.number {
+	if in.live == nil || e.link != in.number || e.follows {
 		return
 	}
 	if !in.c.OrderedAcks {
 		in.sendAck(e)
 		return
 	}
-	for ; len(in.order) > 0; in.order = in.order[1:] {
-		switch oldest := in.order[0]; {
-		case in.ids[oldest.id] != oldest: // void
-		case oldest.state == stateHeld:
+	for len(in.order) > 0 {
+		oldest := in.order[0]
+		current := in.ids[oldest.id] == oldest // else void, or a follower
+		if oldest.follows || current && oldest.state == stateHeld {
 			return
-		case oldest.state == stateSettled:
+		}
+		in.order = in.order[1:] // first, because sendAck may ack a follower
+		if current && oldest.state == stateSettled {
 			in.sendAck(oldest)
 		}
 	}
@@ -93,7 +95,7 @@ func (in *Intake) sendAck(e *entry) {
 		in.send(packet.Ack{Type: packets.PUBREC, ID: e.id})
 	} else if in.send(packet.Ack{Type: packets.PUBACK, ID: e.id}) {
 		in.flight--
-		delete(in.ids, e.id)
+		in.complete(e)
 	}
 }
 

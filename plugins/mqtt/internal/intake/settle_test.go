@@ -155,7 +155,6 @@ func TestLateAckAfterSessionResumed(t *testing.T) {
 	want(t, "late ack", rc.ack(d), []pluginapi.ResultStatus{pluginapi.ResultStale})
 	want(t, "answers", b.answers(), none)
 	d = rc.one()
-	want(t, "link of its carry", d.carry.Link, uint64(2))
 	rc.done(d)
 	want(t, "answers", b.answers(), []string{"PUBACK 7"})
 	b.again()

@@ -9,39 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
-	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
-
-// What waits beyond the window is bounded by its bytes.
-func TestBeyondTheWindow(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 2 })
-	rc := b.open("a", 1)
-	b.up(intake.Session{})
-	large := q1(0, "a", strings.Repeat("x", 4<<20-100), "a")
-	id := uint16(0)
-	next := func() {
-		id++
-		large.id = id
-		b.send(large)
-	}
-	for range 2 + 16 { // within the window, and beyond it
-		next()
-	}
-	want(t, "deliveries", len(rc.all()), 18)
-	for range 16 { // what is handed out does not count
-		next()
-	}
-	want(t, "the link's end", b.link.over(), byte(0))
-	next()
-	want(t, "the link's end", b.link.over(), packet.CodeReceiveMaximum)
-	b.again()
-	large.dup = true
-	id = 0
-	for range 2 + 16 {
-		next()
-	}
-	want(t, "the next link's end", b.link.over(), byte(0))
-}
 
 func TestReceiveMaximumIsCounted(t *testing.T) {
 	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 2 })

@@ -61,10 +61,10 @@ func (o *Outbox) end(why *core.Fault) {
 	}
 	o.unlink(EndOther)
 	for e := o.released.first; e != nil; e = o.released.first {
-		o.finish(e, unsent(e, why))
+		o.finish(e, o.unsent(e, why))
 	}
 	for e := o.queue.first; e != nil; e = o.queue.first {
-		o.finish(e, unsent(e, why))
+		o.finish(e, o.unsent(e, why))
 	}
 	o.unlock()
 }
@@ -114,7 +114,7 @@ func (o *Outbox) ring(alarm uint64) {
 				next = due
 			}
 		default:
-			o.finish(e, unsent(e, why))
+			o.finish(e, o.unsent(e, why))
 		}
 		e = following
 	}

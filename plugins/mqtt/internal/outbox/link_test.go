@@ -43,7 +43,7 @@ func TestNewSession(t *testing.T) {
 	r.up(Server{})
 	r.wantSent("PUBLISH q1 #1 t/0\nPUBLISH q2 #4 t/3\n")
 	for _, i := range []int{rec, pub} {
-		if f := r.want(i, pluginapi.ReceiptUnknown).Fault; f.Code != core.FaultUnavailable {
+		if f := r.want(i, pluginapi.ReceiptUnknown).Fault; f.Code != core.FaultUnavailable || !f.Transient {
 			t.Errorf("%v", f)
 		}
 	}
@@ -79,7 +79,7 @@ func TestCopiesOfVoidDeliveries(t *testing.T) {
 	r := newRig(t, Config{Returns: func(c *carry.Carry) bool { return returns && c.ID == 7 }})
 	r.up(Server{})
 	stems := func(id uint16) func(*Post) {
-		return func(p *Post) { p.Copy, p.Carried, p.Carry = true, true, carry.Carry{Link: 1, ID: id, QoS: 1} }
+		return func(p *Post) { p.Copy, p.Carried, p.Carry = true, true, carry.Carry{Serial: 1, ID: id, QoS: 1} }
 	}
 	r.w.stuck = true
 	given := r.add(1, stems(7))
@@ -112,7 +112,7 @@ func TestCopyThatWasWritten(t *testing.T) {
 	returns := false
 	r := newRig(t, Config{Returns: func(*carry.Carry) bool { return returns }})
 	r.up(Server{})
-	written := r.add(1, func(p *Post) { p.Copy, p.Carried, p.Carry = true, true, carry.Carry{Link: 1, ID: 7, QoS: 1} })
+	written := r.add(1, func(p *Post) { p.Copy, p.Carried, p.Carry = true, true, carry.Carry{Serial: 1, ID: 7, QoS: 1} })
 	r.down()
 	returns = true
 	r.up(Server{Present: true})

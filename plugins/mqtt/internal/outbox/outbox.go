@@ -183,7 +183,7 @@ func (o *Outbox) refuses(p *Post, size int) *core.Fault {
 	name := p.Message.Name
 	switch {
 	case o.failed != nil:
-		return because(fault.PublishTo(name), o.failed)
+		return o.because(p, o.failed)
 	case o.closed:
 		return fault.Closed(fault.PublishTo(name))
 	case o.count >= maxMessages || o.bytes+int64(size) > maxBytes && o.count > 0:

@@ -64,7 +64,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		packet.CodeError:          {core.FaultUnavailable, true, "unspecified error (0x80)"},
 		packet.CodeImplementation: {core.FaultUnavailable, true, "implementation specific error (0x83)"},
-		packet.CodeNotAuthorized:  {core.FaultDenied, false, "not authorized (0x87)"},
+		packet.CodeNotAuthorized:  {core.FaultDenied, true, "not authorized (0x87)"},
 		packet.CodeTopicInvalid:   {core.FaultInvalid, false, "topic name invalid (0x90)"},
 		packet.CodeIDInUse:        {core.FaultConflict, true, "packet identifier in use (0x91)"},
 		packet.CodeTooLarge:       {core.FaultTooLarge, false, "packet too large (0x95)"},

@@ -12,7 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// refusals classifies PUBACK and PUBREC reason codes.
+// refusals classifies PUBACK and PUBREC reason codes. "Not authorized" is transient,
+// because brokers also send it while a token is renewed or their ACL backend is down.
 var refusals = map[byte]struct {
 	code      core.FaultCode
 	transient bool
@@ -20,7 +21,7 @@ var refusals = map[byte]struct {
 }{
 	packet.CodeError:          {core.FaultUnavailable, true, "check the broker's log"},
 	packet.CodeImplementation: {core.FaultUnavailable, true, "check the broker's log"},
-	packet.CodeNotAuthorized:  {core.FaultDenied, false, "allow the user or the client id to publish to it"},
+	packet.CodeNotAuthorized:  {core.FaultDenied, true, "allow the user or the client id to publish to it"},
 	packet.CodeTopicInvalid:   {core.FaultInvalid, false, "use a topic that the broker accepts"},
 	packet.CodeIDInUse:        {core.FaultConflict, true, "give each instance its own client_id"},
 	packet.CodeTooLarge:       {core.FaultTooLarge, false, "shorten it, or raise the broker's limit"},
@@ -72,7 +73,7 @@ func tooLarge(name string, size, limit int, setting string) *core.Fault {
 
 func sessionLost(e *entry) *core.Fault {
 	return &core.Fault{
-		Code: core.FaultUnavailable,
+		Code: core.FaultUnavailable, Transient: true,
 		Message: fault.PublishTo(e.post.Message.Name) + ": the session was lost before the broker confirmed the message," +
 			" which may have arrived; it is not resent, because QoS 2 forbids duplicates",
 		Diagnostics: []core.Diagnostic{{Fix: "set session_expiry, so that the broker keeps the session over a reconnect"}},
@@ -84,10 +85,12 @@ func returning(name string) *core.Fault {
 		"%s: the session was resumed, so the original is redelivered; the copy was not sent", fault.PublishTo(name))
 }
 
-func because(doing string, why *core.Fault) *core.Fault {
-	f := *why
-	f.Message = doing + ": " + why.Message
-	return &f
+// because returns p's fault. After Fail, that of a copy is permanent: its original is
+// not affected by the difference, and retrying it would only delay the shutdown.
+func (o *Outbox) because(p *Post, why *core.Fault) *core.Fault {
+	f := fault.Of(fault.PublishTo(p.Message.Name), why)
+	f.Transient = f.Transient && (o.failed == nil || !p.Copy)
+	return f
 }
 
 // expire returns the receipt of an expired message. A copy is confirmed, since the
@@ -111,8 +114,8 @@ func (o *Outbox) expire(e *entry) pluginapi.Receipt {
 
 // unsent returns "refused" if the broker cannot have the message, and "unknown"
 // otherwise.
-func unsent(e *entry, why *core.Fault) pluginapi.Receipt {
-	f := because(fault.PublishTo(e.post.Message.Name), why)
+func (o *Outbox) unsent(e *entry, why *core.Fault) pluginapi.Receipt {
+	f := o.because(&e.post, why)
 	if e.maybe || e.rel {
 		f.Message += "; the broker had not confirmed the message, which may have arrived"
 		return pluginapi.Unknown(f)

@@ -102,13 +102,14 @@ var all = client.Limits{MaximumQoS: 2, Wildcards: true, Shared: true, Identifier
 // desk is subscriptions with a log.
 type desk struct {
 	*subscriptions
-	t   *testing.T
-	log bytes.Buffer
+	t      *testing.T
+	log    bytes.Buffer
+	reason string // the last reported, "" while up
 }
 
 func newDesk(t *testing.T) *desk {
 	d := &desk{t: t}
-	d.subscriptions = newSubscriptions(slog.New(slog.NewTextHandler(&d.log, nil)))
+	d.subscriptions = newSubscriptions(slog.New(slog.NewTextHandler(&d.log, nil)), func(_ bool, reason string) { d.reason = reason })
 	t.Cleanup(func() { d.end(fault.Closed("subscribe")) })
 	return d
 }

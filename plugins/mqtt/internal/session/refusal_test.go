@@ -59,12 +59,37 @@ func TestSubscribeRefused(t *testing.T) {
 		if r.failed != nil {
 			t.Error(r.failed)
 		}
-		d.reply(a.id, packet.CodeNotAuthorized)
-		if r.failed == nil || r.failed.Code != core.FaultDenied || r.failed.Transient {
+		d.reply(a.id, packet.CodeFilterInvalid)
+		if r.failed == nil || r.failed.Code != core.FaultInvalid || r.failed.Transient {
 			t.Errorf("%+v", r.failed)
 		}
 		time.Sleep(time.Minute)
 		expect(t, w.said(t))
+	})
+}
+
+func TestDeniedResubscribeIsRetriedAndReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, w, r := newDesk(t), &wire{}, &target{}
+		d.up(w, false, all)
+		a := d.declare(jobs(), r)
+		d.begin(a)
+		d.reply(a.id, 1)
+		d.down()
+		d.up(w, false, all)
+		d.reply(a.id, packet.CodeNotAuthorized)
+		d.down()
+		d.up(w, true, all) // a reconnect does not hide the refusal
+		if !strings.Contains(d.reason, "not authorized (0x87); allow the user") {
+			t.Errorf("got reason %q", d.reason)
+		}
+		d.reply(a.id, packet.CodeNotAuthorized)
+		time.Sleep(lastPause)
+		synctest.Wait()
+		d.reply(a.id, 1)
+		if d.reason != "" || r.failed != nil {
+			t.Errorf("after the grant: got reason %q and fault %v", d.reason, r.failed)
+		}
 	})
 }
 

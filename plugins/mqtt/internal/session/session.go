@@ -31,7 +31,8 @@ type Config struct {
 
 	Persistent bool          // the session should outlive this process
 	Expiry     time.Duration // as requested
-	// State receives connection changes. It must not block.
+	// State receives the session's state, which is up while it is connected and no
+	// resubscribe is refused. It must not block or call the session.
 	State func(up bool, reason string)
 	Log   *slog.Logger
 }
@@ -55,7 +56,7 @@ func New(c Config) *Session {
 	if c.State == nil {
 		c.State = func(bool, string) {}
 	}
-	s := &Session{c: c, instance: carry.NewInstance(), subs: newSubscriptions(c.Log)}
+	s := &Session{c: c, instance: carry.NewInstance(), subs: newSubscriptions(c.Log, c.State)}
 	c.Intake.Instance = s.instance
 	s.in = intake.New(c.Intake)
 	c.Outbox.Returns = s.in.Returns
@@ -158,7 +159,6 @@ func (h *handler) Up(l *client.Link) {
 		Present: l.Present(), ReceiveMaximum: int(server.ReceiveMaximum), MaximumQoS: server.MaximumQoS,
 		NoRetain: !server.Retain, MaxPacket: int(server.MaxPacket),
 	})
-	h.c.State(true, "")
 }
 
 func (h *handler) Message(l *client.Link, p *packets.Publish, identifiers []uint32) error {
@@ -190,10 +190,14 @@ func (h *handler) Down(l *client.Link, err error) {
 	}
 }
 
+func (h *handler) Retrying(f *core.Fault) { h.c.State(false, f.Error()) }
+
 func (h *handler) Fatal(f *core.Fault) {
 	h.c.State(false, f.Error())
 	h.subs.end(f)
-	h.out.Fail(f)
+	// The messages are not at fault. The host makes them wait, as during an outage,
+	// instead of using up their attempts.
+	h.out.Fail(&core.Fault{Code: core.FaultUnavailable, Transient: true, Message: f.Message, Diagnostics: f.Diagnostics})
 	h.in.Fail(f)
 }
 

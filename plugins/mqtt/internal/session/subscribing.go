@@ -25,7 +25,7 @@ const (
 	lastID  = 0xffff
 )
 
-// Backoff after a transient refusal.
+// Backoff after a refused resubscribe.
 const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 5 * time.Second
@@ -60,13 +60,15 @@ type sub struct {
 	proven  bool      // granted at least once
 	again   time.Time // earliest retry
 	retries int
+	refusal *core.Fault   // of the resubscribe that is being retried
 	done    chan struct{} // closed at the first response
 	fault   *core.Fault
 }
 
 // subscriptions keeps filters subscribed across lost sessions and transient refusals.
 type subscriptions struct {
-	log *slog.Logger
+	log   *slog.Logger
+	state func(up bool, reason string)
 
 	mu     sync.Mutex
 	link   link // nil while disconnected
@@ -79,8 +81,8 @@ type subscriptions struct {
 	ended  *core.Fault
 }
 
-func newSubscriptions(log *slog.Logger) *subscriptions {
-	return &subscriptions{log: log, asks: make(map[uint16]*sub), next: firstID}
+func newSubscriptions(log *slog.Logger, state func(up bool, reason string)) *subscriptions {
+	return &subscriptions{log: log, state: state, asks: make(map[uint16]*sub), next: firstID}
 }
 
 // declare registers a filter, so that overlaps are found before subscribing.
@@ -182,7 +184,23 @@ func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 		}
 	}
 	s.ask()
+	s.report()
 	s.mu.Unlock()
+}
+
+// report passes on the state of a live connection. s.mu must be held, which orders the
+// report before that of a disconnect.
+func (s *subscriptions) report() {
+	if s.link == nil {
+		return
+	}
+	for _, u := range s.subs {
+		if u.refusal != nil {
+			s.state(false, u.refusal.Error())
+			return
+		}
+	}
+	s.state(true, "")
 }
 
 func (s *subscriptions) down() {
@@ -209,6 +227,10 @@ func (s *subscriptions) end(why *core.Fault) {
 // answer sets the stage and wakes the waiters. s.mu must be held.
 func (s *subscriptions) answer(u *sub, to stage, why *core.Fault) {
 	u.stage = to
+	if u.refusal != nil {
+		u.refusal = nil
+		s.report()
+	}
 	if u.done != nil {
 		u.fault = why
 		close(u.done)
@@ -307,19 +329,21 @@ func (s *subscriptions) granted(u *sub, qos byte) {
 	s.answer(u, granted, nil)
 }
 
-// refused fails a first request. For a resubscribe, it retries transient refusals.
-// s.mu must be held.
+// refused fails a first request. For a resubscribe, it retries unless the broker
+// cannot serve the filter: a denial may come from an authorization backend that is
+// down. s.mu must be held.
 func (s *subscriptions) refused(u *sub, f *core.Fault) {
 	switch {
 	case !u.proven:
 		s.answer(u, off, f)
-	case f.Transient:
+	case f.Code != core.FaultUnsupported && f.Code != core.FaultInvalid:
 		if u.retries == 0 {
 			s.log.Warn("the broker refused to resubscribe; retrying", "filter", u.filter.Wire(), "error", f.Error())
 		}
 		delay := backoff.Jitter(backoff.Delay(firstPause, lastPause, u.retries), 0.5)
 		u.retries++
-		u.stage, u.again = wanted, time.Now().Add(delay)
+		u.stage, u.again, u.refusal = wanted, time.Now().Add(delay), f
+		s.report()
 	default:
 		s.log.Error("the broker refused to resubscribe", "filter", u.filter.Wire(), "error", f.Error())
 		u.proven = false

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package intake
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/eclipse/paho.golang/packets"
+)
+
+const (
+	maxSpool    = 1 << 30
+	spoolBuffer = 64 << 10
+)
+
+// spool is a queue of arrivals in an unlinked temporary file. The zero value is empty.
+type spool struct {
+	count  uint64
+	size   int64 // of the file, which only reset shrinks
+	files  []*os.File
+	writer *bufio.Writer
+	reader *bufio.Reader
+}
+
+// spoolHeader precedes a message's subscription identifiers and its packet.
+type spoolHeader struct {
+	Deadline    int64
+	Identifiers uint32
+}
+
+func (s *spool) open() error {
+	w, err := os.CreateTemp("", "longshore-mqtt-")
+	if err != nil {
+		return err
+	}
+	r, err := os.Open(w.Name())
+	s.files = []*os.File{w, r}
+	if err = errors.Join(err, os.Remove(w.Name())); err != nil {
+		s.reset()
+		return err
+	}
+	s.writer, s.reader = bufio.NewWriterSize(w, spoolBuffer), bufio.NewReaderSize(r, spoolBuffer)
+	return nil
+}
+
+func (s *spool) push(a arrival) error {
+	if s.size >= maxSpool {
+		return fmt.Errorf("it has reached its limit of %d MiB", maxSpool>>20)
+	}
+	if s.files == nil {
+		if err := s.open(); err != nil {
+			return err
+		}
+	}
+	// The writer keeps its first error, and returns it for the packet.
+	header := spoolHeader{a.deadline, uint32(len(a.identifiers))}
+	_ = binary.Write(s.writer, binary.NativeEndian, header)
+	_ = binary.Write(s.writer, binary.NativeEndian, a.identifiers)
+	n, err := a.publish.WriteTo(s.writer)
+	if err != nil {
+		return err
+	}
+	s.size += n + int64(binary.Size(header)+binary.Size(a.identifiers))
+	s.count++
+	return nil
+}
+
+// pop removes the oldest arrival. There must be one.
+func (s *spool) pop() (arrival, error) {
+	if err := s.writer.Flush(); err != nil {
+		return arrival{}, err
+	}
+	var header spoolHeader
+	if err := binary.Read(s.reader, binary.NativeEndian, &header); err != nil {
+		return arrival{}, err
+	}
+	a := arrival{deadline: header.Deadline, identifiers: make([]uint32, header.Identifiers)}
+	if err := binary.Read(s.reader, binary.NativeEndian, a.identifiers); err != nil {
+		return arrival{}, err
+	}
+	p, err := packets.ReadPacket(s.reader)
+	if err != nil {
+		return arrival{}, err
+	}
+	a.publish = p.Content.(*packets.Publish)
+	s.count--
+	return a, nil
+}
+
+func (s *spool) reset() {
+	for _, f := range s.files {
+		_ = f.Close() // nothing is kept
+	}
+	*s = spool{}
+}
