@@ -137,7 +137,7 @@ func (a *attached) link(g process.Generation, up bool, reason string) {
 		a.linkDown = !up
 		if changed && up {
 			a.status.set(EndpointUp, "")
-		} else if changed {
+		} else if !up { // a failed reconnect may know a better reason
 			a.status.set(EndpointDisconnected, cmp.Or(reason, "the connection is lost"))
 		}
 	})

@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 	"github.com/longshore-go/longshore/internal/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // summary writes what a host is at in a few words, with the times since began.
@@ -353,5 +354,41 @@ func TestHealthWithoutEntries(t *testing.T) {
 	_ = h.Run(t.Context())
 	if text, err = json.Marshal(h.Health()); err != nil || !strings.Contains(string(text), `"subscriptions":[]`) {
 		t.Errorf("got %s, %v", text, err)
+	}
+}
+
+// reporting is a transport that lets a test report the state of its connection.
+type reporting struct {
+	*queues
+	reporter chan func(pluginapi.LinkState)
+}
+
+func (l reporting) Describe() pluginapi.Spec {
+	spec := l.queues.Describe()
+	spec.LinkStates = true
+	return spec
+}
+
+func (l reporting) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return l, nil }
+
+func (l reporting) Connect(context.Context, []byte) (pluginapi.Conn, error) {
+	return reportingConn{&queueConn{q: l.queues}, l.reporter}, nil
+}
+
+type reportingConn struct {
+	*queueConn
+	reporter chan func(pluginapi.LinkState)
+}
+
+func (c reportingConn) ReportLink(report func(pluginapi.LinkState)) { c.reporter <- report }
+
+func TestHealthHasTheLatestReasonOfAnOutage(t *testing.T) {
+	s, l := newService(), reporting{newQueues(), make(chan func(pluginapi.LinkState), 1)}
+	host.Handle(s.Endpoint("in", host.Plugin{InProcess: l}, nil).Subscription("orders"), acks)
+	s.serve(t)
+	report := waittest.Receive(t, l.reporter)
+	for _, reason := range []string{"connection lost", "certificate has expired"} {
+		report(pluginapi.LinkState{Reason: reason})
+		waittest.Until(t, reason, func() bool { h := s.Health(); return !h.Ready && h.Endpoints[0].Reason == reason })
 	}
 }

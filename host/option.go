@@ -159,7 +159,8 @@ func WithRestartBackoff(first, longest time.Duration) Option {
 
 // WithBreaker shuts down the host when one plugin crashes the given number of times
 // within the given period. For an optional endpoint the host keeps running but is
-// not ready. The default is 5 crashes in 2 minutes.
+// not ready. The default is 5 crashes in 2 minutes. A restarted plugin that cannot reach its
+// broker, or whose credentials are refused, has not crashed: it is tried until it connects.
 func WithBreaker(crashes int, within time.Duration) Option {
 	return Option{name: "WithBreaker", place: caller(), set: func(o *options) *problem {
 		o.crashes, o.crashesWithin = crashes, within

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 )
@@ -85,10 +86,14 @@ func (r *StdioReader) Close() error { return r.p.close() }
 // a time; Close may be called from any.
 type StdioWriter struct{ p *polled }
 
-// pipeAtom is what a pipe that polls as writable takes without blocking on
-// every system: PIPE_BUF on Linux. More could block beyond the reach of a
-// context.
-const pipeAtom = 4096
+// pipeAtom returns PIPE_BUF, which a pipe that polls as writable takes without blocking. More
+// could block beyond the reach of a context.
+func pipeAtom() int {
+	if runtime.GOOS == "linux" {
+		return 4096
+	}
+	return 512
+}
 
 // Write blocks until all of p is written and returns the number of bytes written.
 // It returns ctx.Err() if ctx is done first, os.ErrClosed after Close, and an error
@@ -101,7 +106,7 @@ func (w *StdioWriter) Write(ctx context.Context, p []byte) (int, error) {
 		if err := w.p.wait(ctx, unix.POLLOUT); err != nil {
 			return done, err
 		}
-		n, err := unix.Write(w.p.fd, p[done:min(len(p), done+pipeAtom)])
+		n, err := unix.Write(w.p.fd, p[done:min(len(p), done+pipeAtom())])
 		if n > 0 {
 			done += n
 		}

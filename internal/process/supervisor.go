@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -35,8 +36,9 @@ type heart interface {
 // Hooks are called by a Supervisor, one at a time. A nil hook is not called.
 type Hooks struct {
 	// Up is called with each started generation; an error ends the generation.
-	// A *core.Fault that is not transient ends the supervisor as well. Its
-	// context ends when the generation is lost.
+	// A *core.Fault that is not transient ends the supervisor as well, except for
+	// refused credentials after a generation has been up. Its context ends when the
+	// generation is lost.
 	Up func(ctx context.Context, g Generation) error
 	// Down is called when a generation that was up is lost. Its process is
 	// dead; cause is a *link.LostError.
@@ -78,15 +80,22 @@ func (s *Supervisor) First() <-chan struct{} { return s.first }
 // heartbeats, kills a hung generation, and returns when the last generation is
 // gone.
 func (s *Supervisor) Run(ctx context.Context) error {
+	outages := 0 // in a row
 	for n := uint64(1); ; n++ {
 		began := time.Now()
 		lost := s.live(ctx, n)
 		switch {
 		case lost == nil:
 			return nil
+		case lost.outage:
+			if outages++; !sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
+				return nil
+			}
+			continue
 		case lost.final, lost.unborn && n == 1 && !s.breaker.policy.Optional:
 			return lost.cause
 		}
+		outages = 0
 		pause, crash := s.breaker.crash(began, time.Now(), lost)
 		if crash != nil && (!s.breaker.policy.Optional || crash.Never && lost.lived) {
 			return crash
@@ -107,6 +116,7 @@ type loss struct {
 	unborn bool // it did not start
 	lived  bool // it was up
 	final  bool // no other generation would mend it
+	outage bool // the plugin works, but its broker is away or refuses the credentials
 }
 
 // live lives one generation. nil is the end of ctx.
@@ -181,6 +191,8 @@ func (s *Supervisor) refuse(ctx context.Context, g Generation, w *watch, err err
 	died := closed(g.Done())
 	_ = g.End(s.Ending)
 	switch {
+	case isFault && !died && closed(s.first) && isOutage(fault):
+		return &loss{cause: err, outage: true}
 	case isFault && !fault.Transient:
 		return &loss{cause: err, final: true}
 	case ctx.Err() != nil:
@@ -189,6 +201,11 @@ func (s *Supervisor) refuse(ctx context.Context, g Generation, w *watch, err err
 		err = &link.LostError{Cause: exitError(g, nil)}
 	}
 	return &loss{cause: err, stderr: g.Stderr()}
+}
+
+// isOutage reports whether a fault can end by itself, given that the same settings worked before.
+func isOutage(f *core.Fault) bool {
+	return f.Code == core.FaultDenied || f.Transient && (f.Code == core.FaultUnavailable || f.Code == core.FaultTimeout)
 }
 
 // down ends a generation that was up.

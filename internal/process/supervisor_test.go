@@ -287,6 +287,28 @@ func TestWhatIsNotStartedAgain(t *testing.T) {
 }
 
 // A hung plugin is found by its heartbeats alone, also while Up waits for it.
+func TestRestartDuringAnOutageKeepsTrying(t *testing.T) {
+	for _, fault := range []*core.Fault{{Code: core.FaultDenied}, {Code: core.FaultUnavailable, Transient: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+			defer cancel()
+			s, back := new(scene), false
+			s.up = func(ctx context.Context, f *fake) error {
+				if f.n == 1 {
+					return dies(time.Second)(ctx, f)
+				}
+				if back = time.Since(s.began) > time.Hour; !back {
+					return fmt.Errorf("connect: %w", fault)
+				}
+				return nil
+			}
+			if err := s.supervisor(RestartPolicy{First: time.Second, Max: time.Minute}).Run(ctx); err != nil || !back || len(s.starts) > 70 {
+				t.Errorf("code %d: got %v after %d starts, up again: %v", fault.Code, err, len(s.starts), back)
+			}
+		})
+	}
+}
+
 func TestHungPluginIsKilled(t *testing.T) {
 	for _, where := range []string{"while up", "during Up"} {
 		t.Run(where, func(t *testing.T) {
