@@ -37,7 +37,7 @@ type heart interface {
 type Hooks struct {
 	// Up is called with each started generation; an error ends the generation.
 	// A *core.Fault that is not transient ends the supervisor as well, except for
-	// refused credentials after a generation has been up. Its context ends when the
+	// an outage after a generation has been up. Its context ends when the
 	// generation is lost.
 	Up func(ctx context.Context, g Generation) error
 	// Down is called when a generation that was up is lost. Its process is
@@ -205,7 +205,14 @@ func (s *Supervisor) refuse(ctx context.Context, g Generation, w *watch, err err
 
 // isOutage reports whether a fault can end by itself, given that the same settings worked before.
 func isOutage(f *core.Fault) bool {
-	return f.Code == core.FaultDenied || f.Transient && (f.Code == core.FaultUnavailable || f.Code == core.FaultTimeout)
+	switch f.Code {
+	case core.FaultDenied, core.FaultUnavailable, core.FaultTimeout:
+		return true
+	case core.FaultInvalid, core.FaultUnsupported: // a half-written credential file, or a load balancer's answer
+		return len(f.Diagnostics) > 0
+	default:
+		return false
+	}
 }
 
 // down ends a generation that was up.

@@ -288,7 +288,10 @@ func TestWhatIsNotStartedAgain(t *testing.T) {
 
 // A hung plugin is found by its heartbeats alone, also while Up waits for it.
 func TestRestartDuringAnOutageKeepsTrying(t *testing.T) {
-	for _, fault := range []*core.Fault{{Code: core.FaultDenied}, {Code: core.FaultUnavailable, Transient: true}} {
+	for _, fault := range []*core.Fault{
+		{Code: core.FaultDenied}, {Code: core.FaultUnavailable, Transient: true},
+		{Code: core.FaultInvalid, Diagnostics: []core.Diagnostic{{Path: "password_file"}}},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 			defer cancel()

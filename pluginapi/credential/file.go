@@ -9,8 +9,10 @@ package credential
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/longshore-go/longshore/core"
 )
@@ -34,6 +36,9 @@ func ReadFile(setting, path string) ([]byte, error) {
 
 // readRegular refuses pipes and devices, which could block or never end.
 func readRegular(path string) ([]byte, error) {
+	if strings.Contains(path, "-----BEGIN") { // an error about the path would print a key
+		return nil, errors.New("is the content of a PEM file instead of its path")
+	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err

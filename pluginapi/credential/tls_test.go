@@ -45,6 +45,7 @@ func TestLoadNamesTheWrongSetting(t *testing.T) {
 	}{
 		{credential.TLS{CA: "missing"}, "tls_ca", "no such file"},
 		{credential.TLS{CA: "empty"}, "tls_ca", "is empty"},
+		{credential.TLS{Cert: "a.pem", Key: "-----BEGIN PRIVATE KEY-----"}, "tls_key", "instead of its path"},
 		{credential.TLS{CA: "."}, "tls_ca", "not a regular file"},
 		{credential.TLS{CA: "a.key"}, "tls_ca", "contains no certificate"},
 		{credential.TLS{Cert: "a.pem"}, "tls_key", "is required"},

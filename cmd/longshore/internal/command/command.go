@@ -124,8 +124,11 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		return core.Message{}, c.startError(err)
 	}
 	err := cmd.Wait()
-	for _, pipe := range pipes {
+	for _, pipe := range pipes[:2] {
 		pipe.finish(graceEnd())
+	}
+	for _, pipe := range pipes[2:] {
+		pipe.finish(time.Now()) // a background process inherits it without knowing
 	}
 	// Nothing of the group may outlive the message. That it is gone already is
 	// the common case.

@@ -18,9 +18,9 @@ const adviceReply = "reply with one line of JSON that has the request's id, and 
 // maxCandidates bounds the search in a line that is full of braces.
 const maxCandidates = 16
 
-// logLabel matches the end of a log message that quotes JSON, such as "sending " or
-// "job=". Progress output, such as "." or "50% " or "loading... ", does not match.
-var logLabel = regexp.MustCompile(`([=:"']|[\pL:](\S*[^\s.])?[ \t]+)$`)
+// progress matches the end of output that lacks its newline, such as "...", "50% " or "done".
+// Any other text before JSON may be a log message that quotes it, such as "job=" or "INFO - ".
+var progress = regexp.MustCompile(`(^[.\s]*|\d% ?|[\pL\d.#*{}\r])$`)
 
 // findReply splits a line of output into the reply to request id and the other output
 // before it. Without a reply, advice may say why the line was not taken for one.
@@ -40,7 +40,7 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 		err := d.Decode(&head)
 		before, end := line[:at], at+int(d.InputOffset())
 		switch {
-		case tooDeep(err) && !logLabel.Match(tail(before)):
+		case tooDeep(err) && progress.Match(tail(before)):
 			return before, line[at:], ""
 		case err != nil:
 			advice = "a line with the request's id is not valid JSON: " + term.Escape(err.Error(), maxLine)
@@ -54,7 +54,7 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 			at = end
 		case len(bytes.TrimSpace(before)) == 0:
 			return nil, line[at:end], ""
-		case logLabel.Match(tail(before)) || len(bytes.TrimSpace(line[end:])) > 0:
+		case !progress.Match(tail(before)) || len(bytes.TrimSpace(line[end:])) > 0:
 			return line, nil, "a line with the request's id looks like a log message; write all but replies to standard error"
 		default:
 			return before, line[at:end], ""

@@ -11,7 +11,7 @@ import (
 const aReply = `{"payload":{"id":"b"},"id":"a"}`
 
 func TestReplyIsFoundAfterOtherOutput(t *testing.T) {
-	for _, before := range []string{"", " ", "\ufeff", ".", ". . ", "done", "loading... ", "50% ", "step 1\r", "{", "{x}", `{"level":"info"}`} {
+	for _, before := range []string{"", " ", "\ufeff", ".", ". . ", "done", "loading...", "50% ", "step 1\r", "{", "{x}", `{"level":"info"}`} {
 		if _, got, advice := findReply("a", []byte(before+aReply+"\r\n")); string(got) != aReply {
 			t.Errorf("after %q: got %q, %s", before, got, advice)
 		}
@@ -26,6 +26,10 @@ func TestLogsThatMentionTheIDAreNotReplies(t *testing.T) {
 		`.{"id":"a","attempt":1}`:           "",
 		`{"level":"info","job":{"id":"a"}}`: "",
 		`processing {"id":"a"}`:             "looks like a log message",
+		`INFO - {"id":"a"}`:                 "looks like a log message",
+		`[4711] {"id":"a"}`:                 "looks like a log message",
+		`INFO|{"id":"a"}`:                   "looks like a log message",
+		`processing... {"id":"a"}`:          "looks like a log message",
 		`[INFO] {"id":"a"}`:                 "looks like a log message",
 		`10:00:01 {"id":"a"}`:               "looks like a log message",
 		`job={"id":"a"}`:                    "looks like a log message",

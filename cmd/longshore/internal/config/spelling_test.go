@@ -178,6 +178,8 @@ func TestMistakesGiveOneErrorWithoutSecrets(t *testing.T) {
 		{top: "secrets: {p: absent}", sub: "http: {url: '${secret:p}'} # no exec"}: "no such file",
 
 		{top: "secrets: {p: pass}", settings: "a: ${secret:q}"}: `unknown secret "q"`,
+
+		{top: "secrets: {p: pass}", settings: "token_file: ${secret:p}"}: "takes a path",
 	} {
 		_, err := typed.parse()
 		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "\n") || strings.Contains(got, "hush") {

@@ -15,6 +15,8 @@ var (
 	reference = regexp.MustCompile(`\$?\$\{(env|secret):([^}]*)\}`)
 	// foreignReference matches other tools' spellings, such as ${X}, ${{ env.X }} and $env:X.
 	foreignReference = regexp.MustCompile(`\$\{+ *(?i:env[:.] *)?([A-Za-z_]\w*)[^}]*\}|\$\{?env:(\w+)|\$\(([A-Z_][A-Z0-9_]*)\)`)
+	// credentialField matches the fields that name a file of credentials.
+	credentialField = regexp.MustCompile(`(_file|\.tls_ca|\.tls_cert|\.tls_key)$`)
 	// pathField matches the fields that hold file paths. Elsewhere ~/ may start a topic or password.
 	pathField = regexp.MustCompile(`^secrets\.|(^|[._])(path|file|dir|groups|tls_ca|tls_cert|tls_key)$`)
 )
@@ -116,6 +118,12 @@ func (d *decoder) secret(n *yaml.Node, path, name string) string {
 			return ""
 		}
 		d.secretValues[name] = value
+	}
+	if credentialField.MatchString(path) {
+		if _, err := os.Stat(value); err != nil { // a later error about the path would print the secret
+			d.fail(n, path, "give the secret file's own path", "takes a path, but gets the content of secret %q", name)
+			return ""
+		}
 	}
 	return value
 }

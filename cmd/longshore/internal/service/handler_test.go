@@ -114,6 +114,31 @@ func TestHTTPStatusOutcomes(t *testing.T) {
 	}
 }
 
+func TestExpiredTokenOpensTheBreakerAndLosesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	rotate := func(token string) {
+		if err := os.WriteFile("token", []byte(token), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer new" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		io.WriteString(w, "x")
+	}))
+	defer server.Close()
+	rotate("expired")
+	all := slices.Repeat([]string{"x"}, 50)
+	s := startHandler(t, hosttest.Group(), fmt.Sprintf("max_elapsed: 1h, backoff: {delays: [10ms]}, circuit_breaker: {pause: 50ms, longest: 50ms}, "+
+		"http: {url: %q, token_file: token}", server.URL), all...)
+	waittest.Until(t, "the breaker opens", func() bool { return s.host.Health().Endpoints[0].Subscriptions[0].State == host.SubscriptionTripped })
+	rotate("new")
+	s.Wait()
+	s.published(t, "out", all...)
+	s.published(t, "dead")
+}
+
 func TestTemporaryStatusesDependOnTheLimitAndTheClass(t *testing.T) {
 	for _, tt := range []struct{ defaults, onStatus, of401, of404 string }{
 		{"", "", "retry", "dead_letter"},

@@ -206,10 +206,12 @@ func (rc *Receiver) Close() {
 	rc.StopIntake()
 	rc.in.mu.Lock()
 	defer rc.in.unlock()
-	for _, e := range rc.in.ids {
-		for _, h := range slices.Clone(e.handles) {
-			if h.receiver == rc && h.fate == fateHanded {
-				h.release()
+	for _, first := range rc.in.ids {
+		for _, e := range append([]*entry{first}, first.followers...) {
+			for _, h := range slices.Clone(e.handles) {
+				if h.receiver == rc && h.fate == fateHanded {
+					h.release()
+				}
 			}
 		}
 	}
