@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -75,7 +77,7 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (pa
 		if len(f.IDs) > 0 || f.OrderKey != "" {
 			width = last // an index finds these
 		}
-		for from := parseID(after); err == nil && from < last; width *= 2 {
+		for from := stored.ParseID(after); err == nil && from < last; width *= 2 {
 			width = min(width, last-from)
 			var more []Entry
 			more, err = a.db.list(f, from, from+width, limit-len(page))
@@ -124,7 +126,7 @@ func (d *database) list(f Filter, after, last int64, limit int) (entries []Entry
 	}
 	n, size = 0, 0
 	err = d.since(localVersion, func() error { return d.scanLocal(f.ofLocal(after, last, running), limit, running, add) })
-	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(parseID(a.ID), parseID(b.ID)) })
+	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(stored.ParseID(a.ID), stored.ParseID(b.ID)) })
 	return entries, err
 }
 
@@ -137,7 +139,7 @@ func checkPage(after string, limit int) error {
 	if limit < 1 {
 		return fmt.Errorf("list %d entries: use a limit of at least 1", limit)
 	}
-	if after != "" && parseID(after) == 0 {
+	if after != "" && stored.ParseID(after) == 0 {
 		return fmt.Errorf("list entries after %q: use the ID of an entry", after)
 	}
 	return nil

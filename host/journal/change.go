@@ -5,6 +5,8 @@ package journal
 import (
 	"context"
 	"time"
+
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // Result counts the entries that matched in [Admin.RunNow] or [Admin.Cancel].
@@ -25,7 +27,7 @@ type edit struct {
 // RunNow makes the matching entries due now. A held entry still waits for the earlier ones
 // of its key. RunNow skips and counts as [Admin.Cancel] does.
 func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
-	now := nanos(time.Now())
+	now := stored.Nanos(time.Now())
 	return a.change(ctx, f, edit{apply: func(w *database, ids []int64) error {
 		_, err := w.exec("UPDATE entries SET lease = NULL, due = min(due, ?) WHERE "+inList, now, numberList(ids))
 		return err

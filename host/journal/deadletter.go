@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 )
@@ -27,7 +29,7 @@ func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, erro
 	var n int64
 	err := j.db.write(ctx, synced, func() (err error) {
 		n, err = j.db.exec("DELETE FROM letters WHERE id IN (SELECT id FROM letters l WHERE time < ? AND "+runningReplay+" IS NULL LIMIT ?)",
-			nanos(t), pageEntries)
+			stored.Nanos(t), pageEntries)
 		return err
 	})
 	if err != nil {
@@ -50,12 +52,12 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 		}
 		n, err := d.exec(`INSERT OR IGNORE INTO letters (group_id, time, key, message_id, error, details, message)
 			VALUES (?, ?, CAST(nullif(?, '') AS BLOB), ?, ?, ?, ?)`,
-			groups[k], nanos(l.Time), l.Key, l.MessageID, l.Error, string(details), appendCopy(nil, &host.Copy{Message: l.Message, Carry: l.Carry}))
+			groups[k], stored.Nanos(l.Time), l.Key, l.MessageID, l.Error, string(details), stored.AppendCopy(nil, &host.Copy{Message: l.Message, Carry: l.Carry}))
 		if err != nil {
 			return err
 		}
 		if id := groups[k]; n > 0 {
-			last[id] = max(last[id], nanos(l.Time))
+			last[id] = max(last[id], stored.Nanos(l.Time))
 		}
 		added[groups[k]] += n
 	}
@@ -72,19 +74,19 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 func (d *database) letters(query string, args []any, order string, size int) (page []DeadLetter, err error) {
 	var (
 		row              DeadLetter
-		stored           int64
+		saved            int64
 		details, message []byte
 	)
 	err = d.each(`SELECT l.id, group_id, coalesce(`+runningReplay+`, ''), endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message
 		FROM letters l CROSS JOIN letter_groups g ON g.id = group_id WHERE l.id IN (`+query+`) ORDER BY l.id `+order, args,
-		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &stored, &row.Key, &row.MessageID, &row.Error, &details, &message},
+		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message},
 		func() bool {
 			l := row
-			c, err := decodeCopy(message)
+			c, err := stored.DecodeCopy(message)
 			if json.Unmarshal(details, &l.Details) != nil || err != nil {
-				l.Err = errDamagedLetter
+				l.Err = stored.ErrDamagedLetter
 			}
-			l.Time, l.Message, l.Carry = time.Unix(0, stored), c.Message, c.Carry
+			l.Time, l.Message, l.Carry = time.Unix(0, saved), c.Message, c.Carry
 			page, size = append(page, l), size-l.Message.Size()
 			return size > 0
 		})

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // Page selects a part of a list.
@@ -25,7 +27,7 @@ func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (le
 	if p.NewestFirst {
 		order, after = "DESC", "id < ?"
 	}
-	where.andIf(p.After != "", after, parseID(p.After))
+	where.andIf(p.After != "", after, stored.ParseID(p.After))
 	err = a.readSince(ctx, deadLetterVersion, func() (err error) {
 		letters, err = a.db.letters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, pageBytes)
 		return err

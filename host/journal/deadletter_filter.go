@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"strings"
 	"time"
+
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // DeadLetterFilter selects the dead letters that match all of its non-empty fields. The
@@ -28,7 +30,7 @@ func (f DeadLetterFilter) where() condition {
 }
 
 func (f DeadLetterFilter) ofGroups() (c condition) {
-	c.andIf(f.Group != "", "id = ?", parseID(f.Group))
+	c.andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
 	c.andIf(f.Endpoint != "", "endpoint = ?", f.Endpoint)
 	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
 	return c
@@ -38,8 +40,8 @@ func (f DeadLetterFilter) ofLetters() (c condition) {
 	c.andIf(len(f.IDs) > 0, inList, idList(f.IDs))
 	c.andIf(f.MessageID != "", "message_id = ?", f.MessageID)
 	c.andIf(f.Error != "", "instr(error, ?) > 0", f.Error)
-	c.andIf(!f.Since.IsZero(), "+time >= ?", nanos(f.Since)) // the plus keeps SQLite reading in ID order
-	c.andIf(!f.Until.IsZero(), "+time < ?", nanos(f.Until))
+	c.andIf(!f.Since.IsZero(), "+time >= ?", stored.Nanos(f.Since)) // the plus keeps SQLite reading in ID order
+	c.andIf(!f.Until.IsZero(), "+time < ?", stored.Nanos(f.Until))
 	return c
 }
 

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
@@ -146,7 +148,7 @@ func TestReplayRemovesOnlyLettersThatSucceeded(t *testing.T) {
 	check(t, j.db.script("UPDATE letters SET message = x'00' WHERE id = 1"))
 	page := must(j.ReadReplay(ctx, "1", "", 9, 1))
 	equal(t, []any{len(page), page[0].ID}, []any{1, "2"})
-	equal(t, must(a.DeadLetter(ctx, "1")).Err, errDamagedLetter)
+	equal(t, must(a.DeadLetter(ctx, "1")).Err, stored.ErrDamagedLetter)
 	page[0].Error = "full"
 	check(t, j.RecordReplay(ctx, "1", dlq.Progress{Succeeded: []string{"3"}, Failed: page}))
 	equal(t, groupSizes(a), []string{"2 late", "1 full"})

@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -38,8 +40,8 @@ func (d *database) scan(where string, args []any, next func(e Entry, leased bool
 		FROM entries WHERE `+where, args,
 		[]any{&id, &endpoint, &subscription, &due, &leased, &e.Key, &attempt, &failures, &e.Reason, &message},
 		func() bool {
-			e.ID, e.Due, e.Attempt, e.Failures = formatID(id), time.Unix(0, due), uint64(attempt), int(failures)
-			e.Copy, e.Err = decodeCopy(message)
+			e.ID, e.Due, e.Attempt, e.Failures = stored.FormatID(id), time.Unix(0, due), uint64(attempt), int(failures)
+			e.Copy, e.Err = stored.DecodeCopy(message)
 			e.Copy.To.Endpoint, e.Copy.Subscription = endpoint, subscription
 			return next(e, leased)
 		})
@@ -64,7 +66,7 @@ func (d *database) take(where string, args []any, messages int, bytes int64) ([]
 		return len(entries) < messages && size < bytes
 	})
 	if err == nil {
-		_, err = d.park(damaged, never, errDamaged.Error())
+		_, err = d.park(damaged, never, stored.ErrDamaged.Error())
 	}
 	return entries, err
 }

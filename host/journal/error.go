@@ -17,12 +17,9 @@ var (
 	// ErrNotFound means that no retry, dead letter or replay has the given ID.
 	ErrNotFound = errors.New("no such entry")
 
-	errCorrupt       = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")
-	errNotJournal    = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
-	errForeign       = errors.New("the file is another application's SQLite database: use another path")
-	errDamaged       = errors.New("the stored message is damaged and cannot be published: cancel this entry")
-	errDamagedLocal  = errors.New("the stored message is damaged and cannot be retried: cancel this entry")
-	errDamagedLetter = errors.New("the stored message is damaged and cannot be replayed: delete this dead letter")
+	errCorrupt    = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")
+	errNotJournal = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
+	errForeign    = errors.New("the file is another application's SQLite database: use another path")
 )
 
 // resultCode returns the primary SQLite result code for err, or 0.

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -70,8 +72,8 @@ func (in *inserter) insertSome(entries []host.JournalEntry) error {
 		if e.Key != "" {
 			key = []byte(e.Key)
 		}
-		in.messages = appendCopy(in.messages, &e.Copy)
-		in.args = append(in.args, nanos(e.Due), key, int64(e.Attempt), in.messages[start:])
+		in.messages = stored.AppendCopy(in.messages, &e.Copy)
+		in.args = append(in.args, stored.Nanos(e.Due), key, int64(e.Attempt), in.messages[start:])
 	}
 	added, err := in.db.exec(`INSERT OR IGNORE INTO entries (endpoint, subscription, reason, failures, id, due, key, attempt, message)
 		SELECT ?, ?, ?, ?, ? + column1, column2, column3, column4, column5 FROM `+numberedRows(n), in.args...)
@@ -87,7 +89,7 @@ func (in *inserter) insertSome(entries []host.JournalEntry) error {
 				return err
 			}
 		}
-		in.ids = append(in.ids, formatID(id))
+		in.ids = append(in.ids, stored.FormatID(id))
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -116,7 +118,7 @@ func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, err
 		}
 		for _, e := range b.Reschedule {
 			if _, err := j.db.exec("UPDATE entries SET due = ?, failures = ?, reason = ?, lease = NULL WHERE id = ?",
-				nanos(e.Due), e.Failures, e.Reason, parseID(e.ID)); err != nil {
+				stored.Nanos(e.Due), e.Failures, e.Reason, stored.ParseID(e.ID)); err != nil {
 				return err
 			}
 		}
@@ -137,7 +139,7 @@ func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, err
 func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	var entries []host.JournalEntry
 	err := j.db.write(ctx, unsynced, func() (err error) {
-		args := []any{c.Endpoint, nanos(c.Now)}
+		args := []any{c.Endpoint, stored.Nanos(c.Now)}
 		if _, err := j.db.exec("UPDATE entries SET lease = NULL WHERE endpoint = ? AND lease <= ?", args...); err != nil {
 			return err
 		}
@@ -149,7 +151,7 @@ func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.Journa
 		for i := range entries {
 			ids[i] = entries[i].ID
 		}
-		_, err = j.db.exec("UPDATE entries SET lease = ? WHERE "+inList, nanos(c.Now.Add(c.Lease)), idList(ids))
+		_, err = j.db.exec("UPDATE entries SET lease = ? WHERE "+inList, stored.Nanos(c.Now.Add(c.Lease)), idList(ids))
 		return err
 	})
 	if err != nil {

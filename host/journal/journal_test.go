@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
@@ -227,7 +229,7 @@ func TestDamagedEntryIsParkedAndBlocksNothing(t *testing.T) {
 	equal(t, must(j.Stats(t.Context())), []host.JournalStats{{Endpoint: "a", Waiting: 1, Parked: 2, NextDue: epoch.Add(time.Minute)}})
 	a := adminAt(t, j.db.path)
 	e := must(a.Get(t.Context(), "2"))
-	equal(t, []any{e.State, e.Err, e.Reason}, []any{StateParked, errDamaged, errDamaged.Error()})
+	equal(t, []any{e.State, e.Err, e.Reason}, []any{StateParked, stored.ErrDamaged, stored.ErrDamaged.Error()})
 	equal(t, must(a.Cancel(t.Context(), Filter{State: StateParked})), Result{Changed: 2})
 }
 

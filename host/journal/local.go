@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -18,13 +20,13 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {
 		level = synced
 	}
-	returned, removed := parseIDs(b.Release), parseIDs(b.Remove)
+	returned, removed := stored.ParseIDs(b.Release), stored.ParseIDs(b.Remove)
 	for i := range b.Reschedule {
-		returned = append(returned, parseID(b.Reschedule[i].ID))
+		returned = append(returned, stored.ParseID(b.Reschedule[i].ID))
 	}
 	for i := range b.DeadLetters {
 		if id := b.DeadLetters[i].Replaces; id != "" {
-			removed = append(removed, parseID(id))
+			removed = append(removed, stored.ParseID(id))
 		}
 	}
 	j.claimsMu.Lock()

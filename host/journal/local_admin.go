@@ -6,6 +6,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -93,12 +95,12 @@ func (d *database) scanLocal(where condition, n int, running bool, next func(Ent
 		[]any{&row.ID, &c.Endpoint, &c.Subscription, &due, &row.Key, &row.OrderKey, &row.State, &body},
 		func() bool {
 			e := row
-			stored, err := decodeLocal(body)
+			saved, err := stored.DecodeLocal(body)
 			if e.Err = err; err != nil {
 				e.Reason = err.Error()
 			}
-			c.Message, c.To = stored.Message, core.Destination{Endpoint: c.Endpoint, Name: stored.Message.Name}
-			e.Copy, e.Due, e.Attempt, e.History = c, time.Unix(0, due), stored.Attempts, stored.History
+			c.Message, c.To = saved.Message, core.Destination{Endpoint: c.Endpoint, Name: saved.Message.Name}
+			e.Copy, e.Due, e.Attempt, e.History = c, time.Unix(0, due), saved.Attempts, saved.History
 			return next(e)
 		})
 }

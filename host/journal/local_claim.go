@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -95,7 +97,7 @@ func (c *claimer) run(all claims) error {
 	if err := c.takeDue(); err != nil || len(c.ids) == 0 {
 		return err
 	}
-	if _, err := c.db.exec("UPDATE local_queues SET cursor = ? WHERE id = ?", nanos(c.entries[len(c.entries)-1].Due), c.queue.id); err != nil {
+	if _, err := c.db.exec("UPDATE local_queues SET cursor = ? WHERE id = ?", stored.Nanos(c.entries[len(c.entries)-1].Due), c.queue.id); err != nil {
 		return err
 	}
 	if err := c.takeFollowers(); err != nil {
@@ -111,7 +113,7 @@ func (c *claimer) full() bool { return len(c.ids) > 0 && c.size >= c.Bytes }
 func (c *claimer) takeDue() error {
 	for len(c.ids) < c.Messages && !c.full() {
 		// A further round finds this claim's entries again, followed by new ones.
-		ids, _, err := c.db.unclaimed(c.queue, nanos(c.Now), c.Messages)
+		ids, _, err := c.db.unclaimed(c.queue, stored.Nanos(c.Now), c.Messages)
 		if err != nil || len(ids) == len(c.ids) {
 			return err
 		}
@@ -176,10 +178,10 @@ func (c *claimer) read(from string, args []any, next func(id int64, e *localretr
 	return c.db.each("SELECT e.id, due, coalesce(e.key, ''), "+orderKeyOf+", body FROM "+from, args, []any{&id, &due, &key, &orderKey, &body},
 		func() bool {
 			var err error
-			if e, err = decodeLocal(body); err != nil {
+			if e, err = stored.DecodeLocal(body); err != nil {
 				return next(id, nil)
 			}
-			e.ID, e.Endpoint, e.Subscription, e.Due, e.Key, e.OrderKey = formatID(id), c.Endpoint, c.Subscription, time.Unix(0, due), key, orderKey
+			e.ID, e.Endpoint, e.Subscription, e.Due, e.Key, e.OrderKey = stored.FormatID(id), c.Endpoint, c.Subscription, time.Unix(0, due), key, orderKey
 			return next(id, &e)
 		})
 }

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
@@ -31,7 +33,7 @@ type modelEntry struct {
 
 func (e *modelEntry) line() modelLine { return modelLine{e.Subscription, e.OrderKey} }
 
-func byID(a, b *modelEntry) int { return cmp.Compare(parseID(a.ID), parseID(b.ID)) }
+func byID(a, b *modelEntry) int { return cmp.Compare(stored.ParseID(a.ID), stored.ParseID(b.ID)) }
 
 type modelLetter struct {
 	id, key string

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"modernc.org/sqlite"
 
 	"github.com/longshore-go/longshore/core"
@@ -135,7 +137,7 @@ func TestDamagedLocalEntryHoldsOnlyItsLine(t *testing.T) {
 	equal(t, claimLocal(j, 2, 9), []string{"2", "4"})
 	equal(t, must(j.LocalStats(ctx)), []localretry.Stats{{Endpoint: "a", Subscription: "s", Waiting: 7, Held: 3, HeldKeys: 2}})
 	a := adminAt(t, j.db.path)
-	equal(t, must(a.Get(ctx, "6")).Err, errDamagedLocal)
+	equal(t, must(a.Get(ctx, "6")).Err, stored.ErrDamagedLocal)
 
 	writeLocal(j, localretry.Batch{Remove: []string{"2", "4"}})
 	must(a.RunNow(ctx, Filter{}))

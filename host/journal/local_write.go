@@ -8,6 +8,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -61,7 +63,7 @@ func arrange(entries []localretry.Entry) (groups [][]newEntry) {
 	}
 	index, keys, latest := make(map[source]int), make(map[string]bool), make(map[line]int64)
 	for i := range entries {
-		e := newEntry{&entries[i], nanos(entries[i].Due)}
+		e := newEntry{&entries[i], stored.Nanos(entries[i].Due)}
 		if e.Key != "" {
 			if keys[e.Key] {
 				continue
@@ -114,8 +116,8 @@ func (d *database) addToQueue(queue int64, entries []newEntry) error {
 			if e.Key != "" {
 				key = e.Key
 			}
-			due := nanos(e.Due)
-			earliest, bodies = min(earliest, due), appendLocal(bodies, e)
+			due := stored.Nanos(e.Due)
+			earliest, bodies = min(earliest, due), stored.AppendLocal(bodies, e)
 			args = append(args, lines[e.OrderKey], due, key, bodies[start:])
 		}
 		inserted, err := d.exec(`INSERT OR IGNORE INTO local_entries (queue, id, line, held, due, key, body)
@@ -143,8 +145,8 @@ func (d *database) rescheduleLocal(entries []localretry.Entry) error {
 	var body []byte
 	for i := range entries {
 		e := &entries[i]
-		body = appendLocal(body[:0], e)
-		if _, err := d.exec("UPDATE local_entries SET damaged = FALSE, due = ?, body = ? WHERE id = ?", nanos(e.Due), body, parseID(e.ID)); err != nil {
+		body = stored.AppendLocal(body[:0], e)
+		if _, err := d.exec("UPDATE local_entries SET damaged = FALSE, due = ?, body = ? WHERE id = ?", stored.Nanos(e.Due), body, stored.ParseID(e.ID)); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -31,7 +33,7 @@ func (j *Journal) Forget(ctx context.Context, row string) error {
 func (j *Journal) Park(ctx context.Context, c host.Copy, row, reason string) error {
 	return j.db.write(ctx, synced, func() error {
 		now := time.Now()
-		changed, err := j.db.park([]string{row}, nanos(now), reason)
+		changed, err := j.db.park([]string{row}, stored.Nanos(now), reason)
 		if err == nil && changed == 0 {
 			_, err = j.db.add([]host.JournalEntry{{Copy: c, Due: now, Failures: 1, Reason: reason}})
 		}
@@ -54,7 +56,7 @@ func (j *Journal) Due(ctx context.Context, n int) ([]host.Row, error) {
 	rows := make([]host.Row, len(entries))
 	for i, e := range entries {
 		rows[i] = host.Row{ID: e.ID, Copy: e.Copy, Delay: time.Until(e.Due)}
-		j.returned = parseID(e.ID)
+		j.returned = stored.ParseID(e.ID)
 	}
 	return rows, nil
 }

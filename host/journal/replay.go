@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
@@ -22,7 +24,7 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 		var page []DeadLetter
 		if err := j.db.read(ctx, func() (err error) {
 			page, err = j.db.letters("SELECT letter FROM replay_queue WHERE replay = (SELECT id FROM replays WHERE id = ? AND ended IS NULL) AND letter > ? ORDER BY letter LIMIT ?",
-				[]any{parseID(id), parseID(after), n}, "ASC", size)
+				[]any{stored.ParseID(id), stored.ParseID(after), n}, "ASC", size)
 			return err
 		}); err != nil || len(page) == 0 {
 			return nil, err
@@ -40,7 +42,7 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 
 // RecordReplay implements [dlq.Store].
 func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) error {
-	d, replay := j.db, parseID(id)
+	d, replay := j.db, stored.ParseID(id)
 	return d.write(ctx, synced, func() error {
 		if c := p.Checkpoint; c != nil {
 			if _, err := d.exec("UPDATE replays SET starts = ?, failed_in_a_row = ? WHERE id = ?", c.Starts, c.FailedInARow, replay); err != nil {
@@ -80,7 +82,7 @@ func (d *database) updateLetter(l *dlq.Letter) error {
 	if err != nil {
 		return err
 	}
-	n, err := d.exec("UPDATE letters SET group_id = ?, error = ?, details = ? WHERE id = ?", group, l.Error, string(details), parseID(l.ID))
+	n, err := d.exec("UPDATE letters SET group_id = ?, error = ?, details = ? WHERE id = ?", group, l.Error, string(details), stored.ParseID(l.ID))
 	if err == nil && n == 0 { // it was deleted meanwhile
 		_, err = d.exec("DELETE FROM letter_groups WHERE id = ? AND size = 0", group)
 	}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/stored"
+
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
@@ -45,7 +47,7 @@ func (a *Admin) Replays(ctx context.Context, limit int) ([]dlq.Replay, error) {
 
 // Replay returns one replay, or an error that matches [ErrNotFound].
 func (a *Admin) Replay(ctx context.Context, id string) (dlq.Replay, error) {
-	replays, err := a.replays(ctx, "id = ?", parseID(id))
+	replays, err := a.replays(ctx, "id = ?", stored.ParseID(id))
 	if err != nil {
 		return dlq.Replay{}, err
 	}
@@ -62,7 +64,7 @@ func (a *Admin) CancelReplay(ctx context.Context, id string) error {
 		return err
 	}
 	return a.withWriter(func(w *database) error {
-		return w.write(ctx, synced, func() error { return w.endReplay(parseID(id), dlq.ReplayCancelled, "") })
+		return w.write(ctx, synced, func() error { return w.endReplay(stored.ParseID(id), dlq.ReplayCancelled, "") })
 	})
 }
 
@@ -96,14 +98,14 @@ func (r replayRequest) add(w *database, page string) (total int64, err error) {
 		id := r.ids[s.source]
 		if id == "" {
 			if err := w.get("INSERT INTO replays (endpoint, subscription, requested, rate, trial, keep_going) VALUES (?, ?, ?, ?, ?, ?) RETURNING id",
-				[]any{s.endpoint, s.subscription, nanos(time.Now()), r.Rate, r.Trial, r.KeepGoing}, &id); err != nil {
+				[]any{s.endpoint, s.subscription, stored.Nanos(time.Now()), r.Rate, r.Trial, r.KeepGoing}, &id); err != nil {
 				return 0, err
 			}
 			r.ids[s.source] = id
 		}
-		n, err := w.exec("INSERT INTO replay_queue SELECT value, ? FROM json_each(?) WHERE TRUE ON CONFLICT DO UPDATE SET replay = excluded.replay", parseID(id), s.letters)
+		n, err := w.exec("INSERT INTO replay_queue SELECT value, ? FROM json_each(?) WHERE TRUE ON CONFLICT DO UPDATE SET replay = excluded.replay", stored.ParseID(id), s.letters)
 		if err == nil {
-			_, err = w.exec("UPDATE replays SET total = total + ?1, pending = pending + ?1 WHERE id = ?2", n, parseID(id))
+			_, err = w.exec("UPDATE replays SET total = total + ?1, pending = pending + ?1 WHERE id = ?2", n, stored.ParseID(id))
 		}
 		if err != nil {
 			return 0, err

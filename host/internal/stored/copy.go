@@ -1,23 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package journal
+// Package stored holds what the SQLite and PostgreSQL journals share apart from SQL: the
+// encoding of messages, IDs and times, and the grouping of errors. The encodings are stored
+// formats.
+package stored
 
 import (
 	"encoding/binary"
 	"hash/crc32"
-	"strconv"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// appendCopy appends a value for the message column. The column holds the parts of a copy
+// AppendCopy appends a value for the message column. The column holds the parts of a copy
 // that queries do not need: a purpose byte, seven fields, two fields for each header, and
 // a big-endian CRC-32 of all that. A field is a uvarint of its length plus one, then its
 // bytes. Zero stands for nil, which some transports distinguish from empty.
-func appendCopy(buf []byte, c *host.Copy) []byte {
+func AppendCopy(buf []byte, c *host.Copy) []byte {
 	b := append(buf, byte(c.Purpose))
 	for _, s := range [...]string{c.To.Name, c.Message.Name, c.Endpoint, c.DedupID} {
 		b = appendField(b, s)
@@ -51,11 +52,11 @@ func appendNullable(b, v []byte) []byte {
 	return appendField(b, v)
 }
 
-// decodeCopy reverses appendCopy. The result shares memory with b.
-func decodeCopy(b []byte) (host.Copy, error) {
+// DecodeCopy reverses AppendCopy. The result shares memory with b.
+func DecodeCopy(b []byte) (host.Copy, error) {
 	r := verified(b)
 	if len(r.rest) == 0 {
-		return host.Copy{}, errDamaged
+		return host.Copy{}, ErrDamaged
 	}
 	c := host.Copy{Purpose: pluginapi.Purpose(r.rest[0])}
 	r.rest = r.rest[1:]
@@ -63,7 +64,7 @@ func decodeCopy(b []byte) (host.Copy, error) {
 	c.Carry, c.Options, c.Message.Payload = r.next(), r.next(), r.next()
 	c.Message.Headers = r.headers()
 	if r.failed {
-		return host.Copy{}, errDamaged
+		return host.Copy{}, ErrDamaged
 	}
 	return c, nil
 }
@@ -108,41 +109,4 @@ func (r *fieldReader) headers() (headers core.Headers) {
 		headers = append(headers, core.Header{Name: string(r.next()), Value: r.next()})
 	}
 	return headers
-}
-
-// nanos returns Unix nanoseconds. Unlike UnixNano it saturates, so that a huge delay does
-// not wrap into the past.
-func nanos(t time.Time) int64 { return int64(t.Sub(time.Unix(0, 0))) }
-
-func formatID(id int64) string { return strconv.FormatInt(id, 10) }
-
-// parseID returns 0, which no entry has, for a string that is not an ID.
-func parseID(s string) int64 {
-	id, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || s[0] < '1' {
-		return 0
-	}
-	return id
-}
-
-func parseIDs(ids []string) []int64 {
-	numbers := make([]int64, len(ids))
-	for i, id := range ids {
-		numbers[i] = parseID(id)
-	}
-	return numbers
-}
-
-// idList returns a JSON array for json_each, so that one parameter binds any number of IDs.
-func idList(ids []string) string { return numberList(parseIDs(ids)) }
-
-func numberList(ids []int64) string {
-	b := []byte{'['}
-	for i, id := range ids {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = strconv.AppendInt(b, id, 10)
-	}
-	return string(append(b, ']'))
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package journal
+package stored
 
 import (
 	"encoding/binary"
@@ -11,10 +11,10 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// appendLocal appends a value for the body column: the attempt count, the length of the
+// AppendLocal appends a value for the body column: the attempt count, the length of the
 // history and its attempts, three fields, two fields for each header, and a checksum.
-// Numbers are uvarints. Fields and the checksum are those of appendCopy.
-func appendLocal(buf []byte, e *localretry.Entry) []byte {
+// Numbers are uvarints. Fields and the checksum are those of AppendCopy.
+func AppendLocal(buf []byte, e *localretry.Entry) []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint(buf, e.Attempts), uint64(len(e.History)))
 	for _, a := range e.History {
 		for _, n := range [...]uint64{a.Number, uint64(a.Time.Unix()), uint64(a.Time.Nanosecond())} {
@@ -26,8 +26,8 @@ func appendLocal(buf []byte, e *localretry.Entry) []byte {
 	return appendChecksum(appendHeaders(b, e.Message.Headers), len(buf))
 }
 
-// decodeLocal reverses appendLocal. The result shares memory with b.
-func decodeLocal(b []byte) (localretry.Entry, error) {
+// DecodeLocal reverses AppendLocal. The result shares memory with b.
+func DecodeLocal(b []byte) (localretry.Entry, error) {
 	r := verified(b)
 	e := localretry.Entry{Attempts: r.number()}
 	for n := r.number(); n > 0 && !r.failed; n-- {
@@ -38,7 +38,7 @@ func decodeLocal(b []byte) (localretry.Entry, error) {
 	name := string(r.next())
 	e.State, e.Message = r.next(), core.Message{Name: name, Payload: r.next(), Headers: r.headers()}
 	if r.failed {
-		return localretry.Entry{}, errDamagedLocal
+		return localretry.Entry{}, ErrDamagedLocal
 	}
 	return e, nil
 }
