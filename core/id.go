@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// IDHeader is the header in which a producer can set [Message.ID]. longshore never adds it.
+	// IDHeader is the header in which a producer can set [Message.ID]. longshore adds it only
+	// to messages that go through the outbox.
 	IDHeader = "message-id"
 	// FailedSpanHeader holds the W3C traceparent of the attempt that produced a retry copy or
 	// dead letter. It is added only while tracing.

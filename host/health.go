@@ -31,9 +31,23 @@ type Health struct {
 	// Orphaned is the number of messages in a [BatchJournal] for endpoints or subscriptions that
 	// are not configured or are permanently lost.
 	Orphaned int `json:"orphaned,omitempty"`
+	// Outbox is the number of messages that transactions have committed and that are not yet
+	// published, up to 10,000. With a shared journal, this and the three counts above cover all replicas.
+	Outbox int `json:"outbox,omitempty"`
+	// Replicas lists the live hosts that share the journal, oldest first. It is empty unless the
+	// journal is shared.
+	Replicas []Replica `json:"replicas,omitempty"`
 	// Endpoints lists the endpoints in registration order. It is empty until Run is
 	// called.
 	Endpoints []EndpointHealth `json:"endpoints"`
+}
+
+// Replica is a running host of a service whose journal is shared.
+type Replica struct {
+	Name    string    `json:"name"` // the machine's name and the process ID
+	Started time.Time `json:"started"`
+	Seen    time.Time `json:"seen"`           // its latest heartbeat
+	Self    bool      `json:"self,omitempty"` // it is the host that reports
 }
 
 // State is a stage in a host's lifecycle.

@@ -130,12 +130,16 @@ func (o *boundDestination) delayFault(out *frame.Outgoing) *core.Fault {
 	}
 	switch {
 	case out.DeliverAfter < 0:
-		return refused(core.FaultInvalid, "invalid delay %v; use a positive duration, or 0 for none", out.DeliverAfter)
+		return negativeDelay(out.DeliverAfter)
 	case o.caps.MaxDelay == 0:
 		return refused(core.FaultUnsupported, "the destination cannot delay messages; remove WithDelay%s", alternative)
 	default:
 		return refused(core.FaultUnsupported, "a delay of %v is not below the destination's limit of %v; use a shorter delay%s", out.DeliverAfter, o.caps.MaxDelay, alternative)
 	}
+}
+
+func negativeDelay(d time.Duration) *core.Fault {
+	return refused(core.FaultInvalid, "invalid delay %v; use a positive duration, or 0 for none", d)
 }
 
 // validateHeaders looks for a header that the destination cannot carry. It leaves a binary

@@ -3,6 +3,8 @@
 package host
 
 import (
+	"context"
+	"fmt"
 	"sync"
 
 	"github.com/longshore-go/longshore/host/internal/engine"
@@ -34,6 +36,32 @@ func (s *Subscription) Pause() {
 func (s *Subscription) Resume() {
 	s.exists("Subscription.Resume")
 	s.pause(false)
+}
+
+// PauseAll is like [Subscription.Pause] for all replicas that share the host's journal. The others
+// follow within about a second, and replicas that start later start paused, until
+// [Subscription.ResumeAll]. After an error, this host is paused and the others may not be.
+func (s *Subscription) PauseAll(ctx context.Context) error {
+	s.exists("Subscription.PauseAll")
+	return s.pauseAll(ctx, true)
+}
+
+// ResumeAll is like [Subscription.Resume] for all replicas; see [Subscription.PauseAll].
+func (s *Subscription) ResumeAll(ctx context.Context) error {
+	s.exists("Subscription.ResumeAll")
+	return s.pauseAll(ctx, false)
+}
+
+func (s *Subscription) pauseAll(ctx context.Context, on bool) error {
+	s.pause(on)
+	store := s.endpoint.host.options.sharedStore()
+	if store == nil {
+		return nil
+	}
+	if err := store.SetPaused(ctx, s.endpoint.To(s.name), on); err != nil {
+		return fmt.Errorf("subscription %s has changed on this replica, but perhaps not on the others: %w", s.name, err)
+	}
+	return nil
 }
 
 // Paused reports whether [Subscription.Pause] is in effect. It ignores the state of

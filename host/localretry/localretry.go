@@ -56,6 +56,9 @@ type Entry struct {
 	Attempts uint64        // failed so far; 0 if the message has only waited in line
 	History  []dlq.Attempt // the known attempts, oldest first
 	State    []byte        // opaque host data, to be returned unchanged
+	// Recovered is set by a store that replicas share, if the entry's previous claim ended with the
+	// crash of its host. The message may have caused that.
+	Recovered bool
 }
 
 // Batch is a group of writes. An ID that does not exist is ignored.

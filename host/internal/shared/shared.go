@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package shared is the contract between a host and a journal that several replicas use at
+// once. It is internal so that it can change; package pgjournal implements it.
+package shared
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// ErrUnavailable marks a failure of the database or the connection, which says nothing about a
+// message.
+var ErrUnavailable = errors.New("the database is unavailable")
+
+// Journal is implemented by a host.Journal that replicas share.
+type Journal interface{ Shared() Store }
+
+// Store is the part of a shared journal that a single host does not need.
+type Store interface {
+	Membership
+	Outbox
+	// HeldAmong returns those of a subscription's order keys that have a line in the journal.
+	HeldAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
+	// BeginInbox starts a transaction and inserts a mark. It waits for any other transaction with
+	// the same mark, and returns nil if the mark is already committed.
+	BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (InboxTx, error)
+}
+
+// Membership is a host's place among the replicas of its service.
+type Membership interface {
+	// Join registers the host and keeps its lease until Leave.
+	Join(ctx context.Context, m Member) error
+	// Leave ends the host's claims.
+	Leave(ctx context.Context)
+	// View returns the result of the latest heartbeat, without I/O. It must not be modified.
+	View() *View
+	// SetPaused stores a pause for all replicas, and returns once View includes it.
+	SetPaused(ctx context.Context, at core.Destination, paused bool) error
+}
+
+// Member describes a host to the other replicas.
+type Member struct {
+	Endpoints     []string
+	Subscriptions []core.Destination
+	// Connected reports whether an endpoint can publish now.
+	Connected func(endpoint string) bool
+	// Changed is called after each heartbeat, one call at a time.
+	Changed func(*View)
+}
+
+// View is what a replica knows after a heartbeat.
+type View struct {
+	Lease    Lease
+	Replicas []Replica // the live ones, oldest first
+	Pauses   map[core.Destination]Pause
+	// Relays lists the endpoints whose outbox this replica publishes.
+	Relays []string
+	// Outbox counts waiting messages by endpoint, up to a limit.
+	Outbox map[string]int
+	Err    error // why the latest heartbeat failed; the other fields are then older
+}
+
+// Lease is a replica's right to its claims.
+type Lease struct {
+	// Owner identifies the replica. It changes if the others have taken over its work.
+	Owner int64
+	Until time.Time // by this process's monotonic clock, a margin before any takeover
+}
+
+// Covers reports whether work that was claimed or looked up under an earlier lease may start now.
+func (l Lease) Covers(earlier Lease) bool {
+	return l.Owner == earlier.Owner && time.Now().Before(l.Until)
+}
+
+// Replica is a live host of the service.
+type Replica struct {
+	ID            int64
+	Name          string
+	Started, Seen time.Time
+	Endpoints     []string
+	Subscriptions []core.Destination
+}
+
+// Pause is the stored state of a subscription. Version grows with each request.
+type Pause struct {
+	Paused  bool
+	Version int64
+}
+
+// Outbox holds the messages that transactions have committed. A lane is the messages of one
+// destination, or rarely of several, in commit order.
+type Outbox interface {
+	// ReadOutbox returns the first messages of up to n lanes that are not busy, and whether it
+	// may have missed others. Successive calls take the lanes in turn.
+	ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]Outgoing, more bool, err error)
+	// SettleOutbox deletes messages. Those with a Due time become ordinary copies.
+	SettleOutbox(ctx context.Context, done []Outgoing) error
+}
+
+// Outgoing is a message in the outbox.
+type Outgoing struct {
+	ID, Lane int64 // assigned by the store
+	Endpoint string
+	Out      frame.Outgoing
+	Due      time.Time // zero unless it is delayed or parked
+	Reason   string    // why it is parked
+}
+
+// InboxTx is the transaction of one handler call.
+type InboxTx interface {
+	// Context returns ctx with the transaction, for the handler.
+	Context(ctx context.Context) context.Context
+	// Commit adds messages to the outbox and commits.
+	Commit(ctx context.Context, messages []Outgoing) error
+	// Rollback reports whether the connection was lost. It does nothing after Commit.
+	Rollback() (lost bool)
+}

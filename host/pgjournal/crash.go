@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// CrashMarks implements [localretry.Store]. It returns this replica's marks and those of crashed
+// replicas. Each of those counts, even if they all stored the same number.
+func (j *Journal) CrashMarks(ctx context.Context) (map[string]int, error) {
+	rows, _ := j.db.pool.Query(ctx, `SELECT key, greatest(max(count), count(crashed)) FROM longshore.crash_marks
+		WHERE service = $1 AND (crashed IS NOT NULL OR replica = $2) GROUP BY key`, j.db.service, j.replica.view.Load().Lease.Owner)
+	var key []byte
+	var count int
+	marks := make(map[string]int)
+	_, err := pgx.ForEachRow(rows, []any{&key, &count}, func() error { marks[string(key)] = count; return nil })
+	return marks, j.db.describe(err)
+}
+
+// SetCrashMark implements [localretry.Store].
+func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error {
+	d := j.db
+	owner, err := j.replica.owner(ctx)
+	if err != nil {
+		return err
+	}
+	return d.describe(d.transact(ctx, owner, func(b *pgx.Batch) {
+		b.Queue("SET LOCAL synchronous_commit = off")
+		if count == 0 {
+			b.Queue("DELETE FROM longshore.crash_marks WHERE service = $1 AND hash = $2 AND (crashed IS NOT NULL OR replica = $3)", d.service, hash(key), owner)
+			return
+		}
+		b.Queue(`INSERT INTO longshore.crash_marks (service, hash, replica, key, count) SELECT $1, $2, $3::int, $4, $5::int WHERE `+isLive("$3")+`
+			ON CONFLICT (service, hash, replica) DO UPDATE SET count = $5`, d.service, hash(key), owner, []byte(key), count)
+	}))
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// fixes has advice for the SQLSTATE codes that a configuration or an operator can cause.
+var fixes = map[string]string{
+	"28000": "check the user name, and the server's pg_hba.conf",
+	"28P01": "check the user name and password",
+	"3D000": "create the database, or correct its name",
+	"42501": `grant the privileges in docs/postgres.md, and run "longshore journal migrate" as a role that may create tables`,
+	"25006": "connect to the primary server",
+	"53100": "free some disk space on the server",
+	"53300": "raise max_connections, or use PgBouncer",
+}
+
+// describe adds the database's address, but no credentials, and the fix if one is known.
+func (d *database) describe(err error) error {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && fixes[e.Code] != "" {
+		err = fmt.Errorf("%w: %s", err, fixes[e.Code])
+	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) {
+		err = fmt.Errorf("%w: check that PostgreSQL is running, and the URL's host, port and sslmode", err)
+	}
+	c := d.pool.Config().ConnConfig
+	return fmt.Errorf("journal %s/%s: %w", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), c.Database, oneLine{err})
+}
+
+// oneLine joins the lines that pgx writes for the addresses it has tried.
+type oneLine struct{ error }
+
+func (e oneLine) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }
+func (e oneLine) Unwrap() error { return e.error }
+
+// unavailable reports whether err is a failure of the server or the connection, as opposed to a
+// refusal of the transaction's contents.
+func unavailable(err error) bool {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		// Connection errors, exhausted resources, shutdowns and system errors, or a failover.
+		class := e.Code[:min(2, len(e.Code))]
+		return class == "08" || class == "53" || class == "58" || strings.HasPrefix(e.Code, "57P") || e.Code == "25006" ||
+			errors.As(err, new(*pgconn.ConnectError))
+	}
+	return errors.As(err, new(net.Error)) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) ||
+		errors.Is(err, context.Canceled) || errors.Is(err, pgconn.ErrConnClosed) || errors.As(err, new(*pgconn.ConnectError))
+}

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// maxCounted bounds the outbox rows that a heartbeat counts.
+const maxCounted = 10_000
+
+// Join implements shared.Membership.
+func (s sharedStore) Join(ctx context.Context, m shared.Member) error {
+	r := s.j.replica
+	return r.exclusively(ctx, func() error {
+		if r.member.Changed != nil {
+			return errors.New("another host has used this journal: call pgjournal.Open for each host")
+		}
+		r.member = m
+		if err := r.start(ctx); err != nil {
+			return err
+		}
+		// Now, so that the host learns of a crash before its first message.
+		return r.db.describe(r.takeOver(ctx))
+	})
+}
+
+// Leave implements shared.Membership.
+func (s sharedStore) Leave(ctx context.Context) { _ = s.j.replica.leave(ctx) } // a takeover makes up for a failure
+
+// View implements shared.Membership.
+func (s sharedStore) View() *shared.View { return s.j.replica.view.Load() }
+
+// SetPaused implements shared.Membership.
+func (s sharedStore) SetPaused(ctx context.Context, at core.Destination, paused bool) error {
+	r, d := s.j.replica, s.j.db
+	if err := d.transact(ctx, 0, func(b *pgx.Batch) {
+		b.Queue(`INSERT INTO longshore.pauses AS p (service, hash, endpoint, subscription, paused) VALUES ($1, $2, $3, $4, $5)
+			ON CONFLICT (service, hash) DO UPDATE SET paused = $5, version = p.version + 1`,
+			d.service, hash(at.Endpoint, at.Name), []byte(at.Endpoint), []byte(at.Name), paused)
+	}); err != nil {
+		return d.describe(err)
+	}
+	return r.exclusively(ctx, func() error { return r.heartbeat(ctx) })
+}
+
+// heartbeat renews the lease and replaces the view. The caller has the turn.
+func (r *replica) heartbeat(ctx context.Context) error {
+	if r.life.Err() != nil {
+		return errLeft
+	}
+	old := r.view.Load()
+	view, err := r.renew(ctx, old.Lease.Owner)
+	if errors.Is(err, pgx.ErrNoRows) { // it is new, or the others have taken over
+		var owner int64
+		if err = r.db.pool.QueryRow(ctx, "INSERT INTO longshore.replicas (service, member, started) VALUES ($1, $2, $3) RETURNING id",
+			r.db.service, encodeMember(r.member), time.Unix(0, r.db.nanos(r.started))).Scan(&owner); err == nil {
+			old = &shared.View{Lease: shared.Lease{Owner: owner}}
+			view, err = r.renew(ctx, owner)
+		}
+	}
+	if err != nil {
+		view, r.failed = new(*old), time.Now()
+		view.Err = r.db.describe(err)
+		if r.life.Err() == nil {
+			r.db.pool.Reset() // after a failover the other connections are dead too
+		}
+	}
+	r.view.Store(view)
+	r.settled.Store(time.Since(r.failed) > settleTime)
+	if r.member.Changed != nil && r.life.Err() == nil {
+		r.member.Changed(view)
+	}
+	return view.Err
+}
+
+// renew returns pgx.ErrNoRows if owner has no live row.
+func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) {
+	d, sent := r.db, time.Now()
+	view := &shared.View{
+		Lease:  shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},
+		Pauses: map[core.Destination]shared.Pause{}, Outbox: map[string]int{},
+	}
+	var now time.Time
+	err := d.transact(ctx, owner, func(b *pgx.Batch) {
+		b.Queue("UPDATE longshore.replicas SET seen = clock_timestamp(), member = $2 WHERE id = $1 AND NOT dead RETURNING seen", owner, encodeMember(r.member)).
+			QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
+		d.readReplicas(b, &view.Replicas)
+		d.readPauses(b, view.Pauses)
+		r.leaseRelays(b, owner, view)
+	})
+	if err == nil {
+		d.noteClock(now, sent)
+	}
+	return view, err
+}
+
+// readReplicas queues a query for the live replicas.
+func (d *database) readReplicas(b *pgx.Batch, into *[]shared.Replica) {
+	b.Queue("SELECT id, member, started, seen FROM longshore.replicas WHERE service = $1 AND NOT dead AND seen > now() - $2::interval ORDER BY started, id",
+		d.service, takeoverAfter).Query(func(rows pgx.Rows) (err error) {
+		*into, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (r shared.Replica, err error) {
+			var member []byte
+			err = row.Scan(&r.ID, &member, &r.Started, &r.Seen)
+			r.Started, r.Seen = d.time(r.Started.UnixNano()), d.time(r.Seen.UnixNano())
+			decodeMember(member, &r)
+			return r, err
+		})
+		return err
+	})
+}
+
+func (d *database) readPauses(b *pgx.Batch, into map[core.Destination]shared.Pause) {
+	b.Queue("SELECT endpoint, subscription, paused, version FROM longshore.pauses WHERE service = $1", d.service).Query(func(rows pgx.Rows) error {
+		var endpoint, subscription []byte
+		var p shared.Pause
+		_, err := pgx.ForEachRow(rows, []any{&endpoint, &subscription, &p.Paused, &p.Version}, func() error {
+			into[core.Destination{Endpoint: string(endpoint), Name: string(subscription)}] = p
+			return nil
+		})
+		return err
+	})
+}
+
+// leaseRelays queues the statements that take the free relays of the connected endpoints, give
+// up the others, and count the outbox.
+func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
+	connected := [][]byte{}
+	for _, endpoint := range r.member.Endpoints {
+		if r.member.Connected(endpoint) {
+			connected = append(connected, []byte(endpoint))
+		}
+	}
+	service := r.db.service
+	b.Queue(`INSERT INTO longshore.relays (service, endpoint) SELECT $1::text, e FROM unnest($2::bytea[]) e
+		WHERE NOT EXISTS (SELECT FROM longshore.relays WHERE service = $1 AND endpoint = e)
+		AND (SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = e ORDER BY lane LIMIT 1) IS NOT NULL
+		ORDER BY e ON CONFLICT DO NOTHING`, service, connected)
+	b.Queue(`UPDATE longshore.relays SET owner = CASE WHEN owner IS NULL THEN $2::int END WHERE service = $1 AND endpoint IN (
+		SELECT endpoint FROM longshore.relays WHERE service = $1
+		AND CASE WHEN endpoint = ANY($3) THEN owner IS NULL AND `+isLive("$2")+` ELSE owner = $2 END FOR UPDATE SKIP LOCKED)`, service, owner, connected)
+	b.Queue("SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $2", service, owner).Query(func(rows pgx.Rows) error {
+		var endpoint []byte
+		_, err := pgx.ForEachRow(rows, []any{&endpoint}, func() error { view.Relays = append(view.Relays, string(endpoint)); return nil })
+		return err
+	})
+	b.Queue("SELECT endpoint, count(*) FROM (SELECT endpoint FROM longshore.outbox WHERE service = $1 ORDER BY endpoint LIMIT $2) o GROUP BY 1",
+		service, maxCounted).Query(func(rows pgx.Rows) error {
+		var endpoint []byte
+		var n int
+		_, err := pgx.ForEachRow(rows, []any{&endpoint, &n}, func() error { view.Outbox[string(endpoint)] = n; return nil })
+		return err
+	})
+}
+
+// storedMember is the member column. Names are bytes, which JSON keeps even if they are not UTF-8.
+type storedMember struct {
+	Name          string      `json:"name"`
+	Endpoints     [][]byte    `json:"endpoints"`
+	Subscriptions [][2][]byte `json:"subscriptions"`
+}
+
+func encodeMember(m shared.Member) []byte {
+	machine, _ := os.Hostname() // the process ID alone will do
+	s := storedMember{Name: fmt.Sprintf("%s:%d", machine, os.Getpid())}
+	for _, e := range m.Endpoints {
+		s.Endpoints = append(s.Endpoints, []byte(e))
+	}
+	for _, at := range m.Subscriptions {
+		s.Subscriptions = append(s.Subscriptions, [2][]byte{[]byte(at.Endpoint), []byte(at.Name)})
+	}
+	b, _ := json.Marshal(s) // strings and bytes always encode
+	return b
+}
+
+func decodeMember(b []byte, into *shared.Replica) {
+	var s storedMember
+	_ = json.Unmarshal(b, &s) // a damaged row must not stop the other replicas
+	into.Name = s.Name
+	for _, e := range s.Endpoints {
+		into.Endpoints = append(into.Endpoints, string(e))
+	}
+	for _, at := range s.Subscriptions {
+		into.Subscriptions = append(into.Subscriptions, core.Destination{Endpoint: string(at[0]), Name: string(at[1])})
+	}
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// rollbackTimeout bounds a rollback. After it, closing the connection does the same.
+const rollbackTimeout = 5 * time.Second
+
+type inboxKey struct{}
+
+// InboxTx returns the transaction of a handler with the [host.Inbox] rule, from the handler's
+// context, or nil for any other context. The host commits it if the handler returns nil, and
+// otherwise rolls it back, so its own Commit and Rollback only return an error.
+func InboxTx(ctx context.Context) pgx.Tx {
+	tx, _ := ctx.Value(inboxKey{}).(pgx.Tx)
+	return tx
+}
+
+var errHostsTx = errors.New("the host ends the inbox transaction; return nil to commit it, or an error to roll it back")
+
+// handlerTx keeps a handler from committing the mark without the outgoing messages.
+type handlerTx struct{ pgx.Tx }
+
+func (handlerTx) Commit(context.Context) error   { return errHostsTx }
+func (handlerTx) Rollback(context.Context) error { return errHostsTx }
+
+// BeginInbox implements shared.Store.
+func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (shared.InboxTx, error) {
+	d, lease := s.j.db, s.View().Lease
+	if !lease.Covers(lease) { // no takeover could end the transaction
+		return nil, fmt.Errorf("%w: this replica's lease has expired", shared.ErrUnavailable)
+	}
+	tx, err := s.j.app.Begin(ctx)
+	if err != nil {
+		return nil, d.inboxError("begin", err)
+	}
+	t := inboxTx{d, tx}
+	tag, err := tx.Exec(ctx, `INSERT INTO longshore.inbox (mark, service, expires)
+		SELECT $3::bytea, $4::text, now() + $5::bigint * interval '1 microsecond' FROM pg_advisory_xact_lock_shared($1::int, $2::int) ON CONFLICT DO NOTHING`,
+		lockReplica, int32(lease.Owner), digest(d.service, string(mark))[:markBytes], d.service, retention.Microseconds())
+	if err != nil || tag.RowsAffected() == 0 {
+		t.Rollback()
+		return nil, d.inboxError("begin", err)
+	}
+	return t, nil
+}
+
+// markBytes makes a collision impossible in practice, and keeps the index small.
+const markBytes = 20
+
+type inboxTx struct {
+	db *database
+	tx pgx.Tx
+}
+
+func (t inboxTx) Context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, inboxKey{}, handlerTx{t.tx})
+}
+
+func (t inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
+	var b pgx.Batch
+	for i := range messages {
+		b.Queue(insertOutbox, t.db.outboxRow(new(copyOf(&messages[i])), messages[i].Due)...)
+	}
+	if b.Len() > 0 {
+		if err := t.tx.SendBatch(ctx, &b).Close(); err != nil {
+			return t.db.inboxError("commit", err)
+		}
+	}
+	return t.db.inboxError("commit", t.tx.Commit(ctx))
+}
+
+func (t inboxTx) Rollback() (lost bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
+	defer cancel()
+	return unavailable(t.tx.Rollback(ctx))
+}
+
+func (d *database) inboxError(step string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case unavailable(err):
+		return fmt.Errorf("%s inbox transaction: %w: %w", step, shared.ErrUnavailable, d.describe(err))
+	}
+	return fmt.Errorf("%s inbox transaction: %w", step, d.describe(err))
+}

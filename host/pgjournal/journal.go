@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// Journal is one service's journal in a PostgreSQL database. Each host needs a Journal of its
+// own. It is safe for concurrent use.
+type Journal struct {
+	db      *database
+	app     *pgxpool.Pool // the caller's, for inbox transactions
+	replica *replica
+	cursors laneCursors
+}
+
+// Option configures [Open].
+type Option func(*options)
+
+type options struct{ noMigration bool }
+
+// WithoutMigration makes [Open] fail if the schema is missing or out of date, instead of
+// updating it. Use it when the service's role may not create tables, and run [Migrate] or
+// "longshore journal migrate" before each deploy.
+func WithoutMigration() Option { return func(o *options) { o.noMigration = true } }
+
+var serviceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`)
+
+// Open checks the database, brings its schema up to date, and returns the journal of a service.
+// All replicas of a service use the same name, of up to 100 letters, digits, dots, hyphens and
+// underscores.
+//
+// Inbox transactions use pool. For everything else the journal opens up to 4 connections of its
+// own with the same configuration, so that busy handlers cannot starve it.
+func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Option) (*Journal, error) {
+	if !serviceName.MatchString(service) {
+		return nil, fmt.Errorf("open journal: invalid service name %.120q: use up to 100 letters, digits, dots, hyphens and underscores", service)
+	}
+	var o options
+	for _, opt := range opts {
+		opt(&o)
+	}
+	db, err := connect(ctx, pool, service)
+	if err != nil {
+		return nil, err
+	}
+	if err := db.prepare(ctx, !o.noMigration); err != nil {
+		db.close()
+		return nil, db.describe(err)
+	}
+	return &Journal{db: db, app: pool, replica: newReplica(db)}, nil
+}
+
+// Close hands this replica's claims to the others and closes the journal's own connections.
+// Call it after the host's Run has returned. It does not close the pool that [Open] was given.
+// Closing twice is harmless.
+func (j *Journal) Close(ctx context.Context) error {
+	err := j.replica.leave(ctx)
+	j.db.close()
+	return j.db.describe(err)
+}
+
+// Shared is for package host.
+func (j *Journal) Shared() shared.Store { return sharedStore{j} }
+
+// sharedStore keeps the methods of shared.Store out of the public API.
+type sharedStore struct{ j *Journal }
+
+var errNoPool = errors.New("open journal: the pool is nil: pass the result of pgxpool.New")

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// minServerVersion is PostgreSQL 14, in the form of server_version_num.
+const minServerVersion = 140000
+
+var (
+	//go:embed schema/1_replicas.sql
+	replicasSchema string
+	//go:embed schema/1_messages.sql
+	messagesSchema string
+)
+
+// migration is one step of the schema. Released steps never change: append a new one.
+type migration struct {
+	script string
+	// oldest is the lowest schema version whose programs still work after this step. It must not
+	// exceed the previous release's version, so that rolling deploys and rollbacks work.
+	oldest int
+}
+
+// migrations[n] upgrades version n to n+1.
+var migrations = []migration{{replicasSchema + messagesSchema, 1}}
+
+// Migrate creates or updates the schema "longshore", which all services in the database share,
+// and returns its versions before and after. It is safe to run at any time, also from several
+// processes at once.
+func Migrate(ctx context.Context, pool *pgxpool.Pool) (from, to int, err error) {
+	db, err := connect(ctx, pool, "")
+	if err != nil {
+		return 0, 0, err
+	}
+	defer db.close()
+	if err = db.checkServer(ctx); err == nil {
+		from, err = db.migrate(ctx)
+	}
+	return from, max(from, len(migrations)), db.describe(err)
+}
+
+// prepare checks that the journal can work, after migrating if that is allowed and needed.
+func (d *database) prepare(ctx context.Context, migrate bool) error {
+	if err := d.checkServer(ctx); err != nil {
+		return err
+	}
+	version, err := schemaVersion(ctx, d.pool)
+	switch {
+	case err != nil || version >= len(migrations):
+	case migrate:
+		_, err = d.migrate(ctx)
+	default:
+		err = fmt.Errorf(`the schema has version %d, and this program needs %d: run "longshore journal migrate"`, version, len(migrations))
+	}
+	if err != nil {
+		return err
+	}
+	return d.checkPrivileges(ctx)
+}
+
+func (d *database) checkServer(ctx context.Context) error {
+	var (
+		version int
+		standby bool
+		now     time.Time
+	)
+	if err := d.pool.Ping(ctx); err != nil { // so that connecting does not blur the clock reading
+		return err
+	}
+	sent := time.Now()
+	err := d.pool.QueryRow(ctx, "SELECT current_setting('server_version_num')::int, pg_is_in_recovery(), clock_timestamp()").Scan(&version, &standby, &now)
+	if err != nil {
+		return err
+	}
+	d.noteClock(now, sent)
+	return supported(version, standby)
+}
+
+func supported(version int, standby bool) error {
+	switch {
+	case version < minServerVersion:
+		return fmt.Errorf("PostgreSQL %d is not supported: use version %d or later", version/10000, minServerVersion/10000)
+	case standby:
+		return errors.New("the server is a read-only standby: connect to the primary")
+	}
+	return nil
+}
+
+// checkPrivileges names a missing privilege now, instead of at the first failed message.
+func (d *database) checkPrivileges(ctx context.Context) error {
+	var privilege, table, role string
+	err := d.pool.QueryRow(ctx, `
+		SELECT p, relname, current_user FROM pg_class c, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p
+		WHERE relnamespace = 'longshore'::regnamespace AND relkind = 'r' AND NOT has_table_privilege(c.oid, p) LIMIT 1`).Scan(&privilege, &table, &role)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("role %s lacks the %s privilege on longshore.%s: run GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA longshore TO %s",
+		role, privilege, table, pgx.Identifier{role}.Sanitize())
+}
+
+type rowQuerier interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
+}
+
+// schemaVersion returns 0 for a database without the schema. It refuses one that this program
+// cannot use.
+func schemaVersion(ctx context.Context, q rowQuerier) (version int, err error) {
+	var exists bool
+	err = q.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'longshore' AND tablename = 'migrations')").Scan(&exists)
+	if err != nil || !exists {
+		return 0, err
+	}
+	var oldest int
+	err = q.QueryRow(ctx, "SELECT coalesce(max(version), 0), coalesce(max(oldest), 0) FROM longshore.migrations").Scan(&version, &oldest)
+	if err == nil && oldest > len(migrations) {
+		err = fmt.Errorf("the schema has version %d, which is too new for this program's %d: upgrade longshore", version, len(migrations))
+	}
+	return version, err
+}
+
+// migrate applies the missing steps in one transaction, and returns the version that it found.
+func (d *database) migrate(ctx context.Context) (from int, err error) {
+	err = pgx.BeginTxFunc(ctx, d.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+		// The timeout frees the lock if this process stalls.
+		if _, err := tx.Exec(ctx, fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = '10s'; SELECT pg_advisory_xact_lock(%d, 0)", lockMigration)); err != nil {
+			return err
+		}
+		if from, err = schemaVersion(ctx, tx); err != nil {
+			return err
+		}
+		for version := from; version < len(migrations); version++ {
+			if _, err := tx.Exec(ctx, migrations[version].script); err != nil {
+				return fmt.Errorf("migrate to version %d: %w", version+1, err)
+			}
+			if _, err := tx.Exec(ctx, "INSERT INTO longshore.migrations (version, oldest) VALUES ($1, $2)", version+1, migrations[version].oldest); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return from, err
+}

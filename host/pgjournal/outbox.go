@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/stored"
+)
+
+// maxEndpoint keeps an endpoint's name well within an index entry.
+const maxEndpoint = 1024
+
+const insertOutbox = "INSERT INTO longshore.outbox (service, endpoint, lane, due, message) VALUES ($1, $2, $3, $4, $5)"
+
+var errNoTx = errors.New("the transaction is nil; begin one first")
+
+// Tx returns the service's outbox within tx, for [host.PublishTx] and [host.Publisher.PublishTx].
+// The transaction must be on the journal's database.
+func (j *Journal) Tx(tx pgx.Tx) host.Tx {
+	return outboxTx{j.db, func(ctx context.Context, args []any) error {
+		if tx == nil {
+			return errNoTx
+		}
+		_, err := tx.Exec(ctx, insertOutbox, args...)
+		return err
+	}}
+}
+
+// SQLTx is like [Journal.Tx] for package database/sql, with any PostgreSQL driver.
+func (j *Journal) SQLTx(tx *sql.Tx) host.Tx {
+	return outboxTx{j.db, func(ctx context.Context, args []any) error {
+		if tx == nil {
+			return errNoTx
+		}
+		_, err := tx.ExecContext(ctx, insertOutbox, args...)
+		return err
+	}}
+}
+
+type outboxTx struct {
+	db     *database
+	insert func(ctx context.Context, args []any) error
+}
+
+// Enqueue implements host.Tx.
+func (t outboxTx) Enqueue(ctx context.Context, c host.Copy, delay time.Duration) error {
+	if len(c.To.Endpoint) > maxEndpoint {
+		return fmt.Errorf("the endpoint's name exceeds %d bytes; use a shorter one", maxEndpoint)
+	}
+	var due time.Time
+	if delay > 0 {
+		due = time.Now().Add(delay)
+	}
+	return t.db.describe(t.insert(ctx, t.db.outboxRow(&c, due)))
+}
+
+// outboxRow returns the parameters of insertOutbox. They have types that every driver takes.
+func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
+	var nanos any
+	if !due.IsZero() {
+		nanos = d.nanos(due)
+	}
+	return []any{d.service, []byte(c.To.Endpoint), hash(c.To.Name), nanos, stored.AppendCopy(nil, c)}
+}

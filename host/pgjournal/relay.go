@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// What one read takes from a lane. A crash can publish that many again.
+const (
+	laneMessages = 256
+	laneBytes    = 256 << 10 // exceeded by at most one message
+)
+
+// laneCursors holds, by endpoint, the lane after which the next read starts.
+type laneCursors struct{ sync.Map }
+
+// readLanes skips from lane to lane in the index, so a long lane does not slow down the others.
+// IDs can commit out of order, so each lane is read from its start.
+const readLanes = `
+WITH RECURSIVE lanes (lane) AS (
+	SELECT $3::bigint
+	UNION ALL
+	SELECT (SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane > l.lane ORDER BY lane LIMIT 1)
+	FROM lanes l WHERE l.lane IS NOT NULL
+)
+SELECT l.lane, m.id, m.due, m.message FROM (SELECT lane FROM lanes WHERE lane > $3 AND lane <> ALL($4) LIMIT $5) l, LATERAL (
+	SELECT id, due, message, sum(octet_length(message)) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - octet_length(message) AS before
+	FROM (SELECT id, due, message FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane ORDER BY id LIMIT $6) first
+) m WHERE before < $7 ORDER BY l.lane, m.id`
+
+// ReadOutbox implements shared.Outbox.
+func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
+	d := s.j.db
+	cursor, resumed := s.j.cursors.LoadAndDelete(endpoint)
+	if !resumed {
+		cursor = int64(-1)
+	}
+	var (
+		lane, id int64
+		due      *int64
+		message  []byte
+	)
+	err = d.transact(ctx, 0, func(b *pgx.Batch) {
+		b.Queue(preferIndexes)
+		b.Queue(readLanes, d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, laneMessages, laneBytes).Query(func(rows pgx.Rows) error {
+			_, err := pgx.ForEachRow(rows, []any{&lane, &id, &due, &message}, func() error {
+				if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
+					lanes = append(lanes, nil)
+				}
+				o := decodeOutgoing(message)
+				if o.ID, o.Lane, o.Endpoint = id, lane, endpoint; due != nil && o.Reason == "" {
+					o.Due = d.time(*due)
+				}
+				lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
+				return nil
+			})
+			return err
+		})
+	})
+	if err != nil {
+		return nil, false, d.describe(err)
+	}
+	if len(lanes) == n {
+		s.j.cursors.Store(endpoint, lane)
+	}
+	return lanes, resumed || len(lanes) == n, nil
+}
+
+// decodeOutgoing parks a damaged message permanently, with its bytes as the payload.
+func decodeOutgoing(message []byte) shared.Outgoing {
+	c, err := stored.DecodeCopy(message)
+	if err != nil {
+		return shared.Outgoing{Out: frame.Outgoing{Message: core.Message{Payload: message}}, Due: time.Unix(0, math.MaxInt64), Reason: err.Error()}
+	}
+	c.Message.Name = c.To.Name
+	return shared.Outgoing{Out: frame.Outgoing{Message: c.Message, Purpose: uint8(c.Purpose), Carry: c.Carry, DedupID: c.DedupID, Options: c.Options}}
+}
+
+func copyOf(o *shared.Outgoing) host.Copy {
+	return host.Copy{
+		To: core.Destination{Endpoint: o.Endpoint, Name: o.Out.Message.Name}, Message: o.Out.Message,
+		Purpose: pluginapi.Purpose(o.Out.Purpose), Carry: o.Out.Carry, DedupID: o.Out.DedupID, Options: o.Out.Options,
+	}
+}
+
+// SettleOutbox implements shared.Outbox. It needs no fence: a replica that has lost the relay
+// reports only messages that it has published or is keeping.
+func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
+	var (
+		endpoints  [][]byte
+		lanes, ids []int64
+		copies     []host.JournalEntry
+	)
+	for i := range done {
+		o := &done[i]
+		endpoints, lanes, ids = append(endpoints, []byte(o.Endpoint)), append(lanes, o.Lane), append(ids, o.ID)
+		if o.Due.IsZero() {
+			continue
+		}
+		e := host.JournalEntry{Copy: copyOf(o), Due: o.Due, Key: "outbox-" + stored.FormatID(o.ID), Reason: o.Reason}
+		if o.Reason != "" {
+			e.Failures = 1
+		}
+		copies = append(copies, e)
+	}
+	d := s.j.db
+	return d.describe(d.transact(ctx, s.View().Lease.Owner, func(b *pgx.Batch) {
+		b.Queue(preferIndexes)
+		b.Queue("SET LOCAL synchronous_commit = off") // losing this commit only publishes duplicates
+		d.addCopies(b, copies, nil)
+		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
+			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)
+			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[]) d (endpoint, lane, id)))`, d.service, endpoints, lanes, ids)
+	}))
+}

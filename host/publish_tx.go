@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// Tx is a journal's outbox within a database transaction. Package pgjournal makes one from a
+// pgx.Tx or a *sql.Tx.
+type Tx interface {
+	// Enqueue stores a message that is published after the commit, and not before delay has passed.
+	Enqueue(ctx context.Context, c Copy, delay time.Duration) error
+}
+
+// PublishTx encodes v and stores it in the outbox, as part of tx. A replica of the journal's
+// service publishes it at least once after the commit, and never after a rollback. The endpoint
+// need not be connected.
+//
+// A message without a [core.IDHeader] gets a random one, so that consumers can recognise
+// duplicates. For each destination, a message that is stored after another has committed is
+// published after it, unless that one is delayed or parked. A message that the transport refuses
+// is parked; see [WithJournal].
+//
+// Errors have type [*PublishError]. Roll back after one.
+func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOption) error {
+	c := p.made().newCall()
+	defer p.p.free(c)
+	o, err := prepare(p.p, c, &v, opts)
+	if err != nil {
+		return err
+	}
+	limit := c.limit
+	store := func(ctx context.Context, out *frame.Outgoing) error {
+		if o.caps.Headers != core.HeadersNone {
+			identify(&out.Message, "")
+		}
+		if fault := o.validate(out); fault != nil {
+			return refuse(o.to, fault)
+		}
+		return enqueue(ctx, tx, o.to, out, limit)
+	}
+	if p.p.first == nil {
+		return store(ctx, &c.out)
+	}
+	w := &chainEnd{to: o.to, many: true}
+	w.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {
+		return Receipt{}, false, store(ctx, new(m.frame()))
+	}
+	if _, _, err := w.through(ctx, p.p.first, o.outgoing(&c.out)); err != nil {
+		return o.failed(err, false)
+	}
+	return nil
+}
+
+// PublishTx is like [Publisher.PublishTx] for a program that runs no host. to names an endpoint of
+// the service that owns the journal. v is encoded with the built-in codecs, no middleware runs,
+// and the destination's limits are not checked until the message is published.
+func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts ...SendOption) error {
+	var s send
+	for _, opt := range opts {
+		if opt != nil {
+			opt(&s)
+		}
+	}
+	switch to = s.destination(to); {
+	case s.err != nil:
+		return refuse(to, s.err)
+	case to.Endpoint == "" || to.Name == "":
+		return refuse(to, errors.New("the destination is incomplete; set its Endpoint and Name"))
+	case s.after < 0:
+		return refuse(to, negativeDelay(s.after))
+	}
+	var out frame.Outgoing
+	if err := fill(&out, &s, &boundDestination{to: to, caps: core.Publishing{Headers: core.HeadersNativeText}}, nil, "", &v); err != nil {
+		return refuse(to, err)
+	}
+	identify(&out.Message, "")
+	return enqueue(ctx, tx, to, &out, s.limit)
+}
+
+func enqueue(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoing, timeout time.Duration) error {
+	if tx == nil {
+		return refuse(to, errors.New("the transaction is nil; pass one from the journal's Tx or SQLTx"))
+	}
+	if fault := out.Check(); fault != nil {
+		return refuse(to, fault)
+	}
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	c := Copy{To: to, Message: out.Message, Purpose: pluginapi.PurposeApplication, DedupID: out.DedupID, Options: out.Options}
+	if err := tx.Enqueue(ctx, c, out.DeliverAfter); err != nil {
+		return refuse(to, err)
+	}
+	return nil
+}
+
+// identify gives m a random ID, unless it has one other than inherited.
+func identify(m *core.Message, inherited string) {
+	if id := m.Headers.Value(core.IDHeader); id == "" || id == inherited {
+		m.Headers = append(slices.Clip(m.Headers.Without(core.IDHeader)), core.Header{Name: core.IDHeader, Value: []byte(rand.Text())})
+	}
+}
