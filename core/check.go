@@ -31,6 +31,8 @@ type Declared struct {
 	BatchJournal   bool // the journal is a host.BatchJournal
 	KeepOrder      bool // later messages of a key wait behind one that is retried
 	HoldKey        bool // and behind its stored dead letter
+	SharedJournal  bool // all replicas use one journal
+	Inbox          bool // the handler's work and publishes commit in one transaction
 }
 
 // Reaction is the outcome that a failure maps to. The zero value selects the

@@ -34,8 +34,8 @@ func (k *checker) order(s *Capabilities) {
 	case s.Order == OrderNone:
 		k.warn("KeepOrder", "order is kept only within one instance: this source does not keep a key in order or on one replica",
 			"run one instance, or use a subscription that keeps each key on one replica")
-	case s.Order == OrderPerScope && k.retry.Store:
+	case s.Order == OrderPerScope && k.retry.Store && !k.d.SharedJournal:
 		k.warn("KeepOrder", "order is kept only within one instance: if a key moves to another replica, its waiting messages stay in this journal",
-			"run one instance for each journal and source")
+			"run one instance for each journal and source, or share a PostgreSQL journal")
 	}
 }

@@ -13,6 +13,9 @@ type leaving struct {
 
 // leavings are the publishes that an ack waits for, in their order.
 func (x *explainer) leavings() []leaving {
+	if x.d.Inbox { // they commit with the handler's work, and the outbox publishes them
+		return nil
+	}
 	var out []leaving
 	if to := &x.d.Forward; to.State == RouteOpen {
 		out = append(out, leaving{"FORWARD(" + routeName(to, "") + ")", to, "as an error"})

@@ -174,6 +174,9 @@ func (x *explainer) actionWords(s Step, c *Case, delay string) []string {
 // outputWords describes the publishes that precede the ack of a success.
 func (x *explainer) outputWords() []string {
 	var words []string
+	if x.d.Inbox {
+		words = append(words, "commit the inbox transaction")
+	}
 	for _, l := range x.leavings() {
 		verb := "publish to "
 		switch l.to {

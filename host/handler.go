@@ -106,10 +106,10 @@ func (h *registration) declare(s *Subscription, defaults ...[]Rule) []Finding {
 	}
 	h.rules, _ = resolve(h.own, func(r Rule) bool {
 		c := h.misfit(r.name)
-		if c != nil && r.name == "Middleware" { // somebody may rely on it
+		if c != nil && (r.name == "Middleware" || r.name == "Inbox") { // somebody may rely on it
 			add(Finding{
 				Option: r.name, Message: "the default is not used: it " + c.message, Fix: c.fix + ", or add NoDefaults",
-				Places: places(r.place, h.place), Warning: true,
+				Places: places(r.place, h.place), Warning: r.name != "Inbox",
 			})
 		}
 		return c == nil
@@ -137,6 +137,8 @@ func (h *registration) misfit(rule string) *problem {
 	switch {
 	case (rule == "ReplyTo" || rule == "ReplyOn") && h.as != "HandleReply":
 		return &problem{"cannot be used with " + h.as + ", which does not reply", "use HandleReply, or omit the rule"}
+	case rule == "Inbox" && h.as == "HandleBatch":
+		return &problem{"gives each message its own transaction and cannot be used with HandleBatch", "use Handle"}
 	case rule == "Middleware" && h.as == "HandleBatch":
 		return &problem{"wraps single deliveries and cannot be used with HandleBatch", "move its logic into the handler"}
 	}

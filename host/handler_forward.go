@@ -36,8 +36,11 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 		}
 	}
 	headers = forwarded(headers)
-	for _, payload := range payloads {
+	for i, payload := range payloads {
 		m := core.Message{Name: to.Name, Headers: headers, Payload: payload}
+		if i > 0 {
+			m.Headers = numbered(headers, i+1)
+		}
 		addOptional(&m, c.serving.declared.Forward.Caps, optional)
 		if e.delivery.Trace != nil {
 			addTrace(&m, c.serving.declared.Forward.Caps, e.traceHeaders()...)
@@ -47,6 +50,16 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 		})
 	}
 	return publishes, nil
+}
+
+// numbered gives the nth message that is forwarded for one delivery an ID of its own, so that an
+// inbox does not take it for a duplicate of the first.
+func numbered(hs core.Headers, n int) core.Headers {
+	id, ok := hs.Get(core.IDHeader)
+	if !ok || len(id) == 0 {
+		return hs
+	}
+	return append(hs.Without(core.IDHeader), core.Header{Name: core.IDHeader, Value: fmt.Appendf(nil, "%s/%d", id, n)})
 }
 
 // replaceHeaders applies [Message.ReplaceHeaders]. It returns optional headers separately.

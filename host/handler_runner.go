@@ -166,6 +166,10 @@ func (r *runner[T]) outcome(ctx context.Context, m *Message[T], result *settleme
 		*result = r.undecodable(m.e.delivery, err)
 		return
 	}
+	if r.rules.inbox != nil {
+		r.inInbox(ctx, &m.e, result, func(ctx context.Context) error { return r.run(ctx, m) })
+		return
+	}
 	if err := r.run(ctx, m); err != nil {
 		*result = r.classify(ctx, m.e.delivery, err)
 		return

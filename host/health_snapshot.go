@@ -27,6 +27,7 @@ func (h *Host) Health() Health {
 		now.Ready = now.State == StateServing && r.ready()
 		retries := r.retryStatus()
 		now.Waiting, now.Parked, now.Orphaned = retries.Waiting, retries.Parked, retries.Orphaned
+		r.addReplicas(&now)
 		if now.State == StateServing {
 			now.Reason = r.retryProblem(retries)
 		}

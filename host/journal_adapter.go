@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/shared"
+
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -20,10 +22,14 @@ func (r *run) newStore() retry.Store {
 	case nil:
 		return nil
 	case BatchJournal:
-		return retry.NewDurable(retry.DurableOptions{
+		o := retry.DurableOptions{
 			Journal: batchAdapter{j}, Logger: r.log, PublishTimeout: r.opts.publishLimit,
 			Configured: func(endpoint string) bool { return r.byName[endpoint] != nil && !r.byName[endpoint].isGone() },
-		})
+		}
+		if r.shared != nil {
+			o.NewKey = shared.NewKeys()
+		}
+		return retry.NewDurable(o)
 	default:
 		return retry.NewWriteThrough(journalAdapter{j}, r.log)
 	}

@@ -2,7 +2,22 @@
 
 package host
 
-import "github.com/longshore-go/longshore/host/internal/shared"
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/relay"
+	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+)
+
+// leaveTimeout bounds the last step of shutdown. If it expires, the other replicas take over.
+const leaveTimeout = 300 * time.Millisecond
 
 // sharedStore returns nil unless replicas share the journal.
 func (o *options) sharedStore() shared.Store {
@@ -10,4 +25,88 @@ func (o *options) sharedStore() shared.Store {
 		return j.Shared()
 	}
 	return nil
+}
+
+// newRelay returns nil unless the journal is shared.
+func (r *run) newRelay() *relay.Relay {
+	if r.shared == nil {
+		return nil
+	}
+	o := relay.Options{Store: r.shared, Log: r.log, Clock: r.clock, PublishTimeout: r.opts.publishLimit}
+	for _, a := range r.endpoints {
+		o.Endpoints = append(o.Endpoints, relay.Endpoint{Name: a.endpoint.name, Outbox: a.outbox, Caps: convert.ToPublishing(a.spec.GetPublishing())})
+	}
+	return relay.New(o)
+}
+
+// join registers the host as a replica, if the journal is shared.
+func (r *run) join(ctx context.Context) error {
+	if r.shared == nil {
+		return nil
+	}
+	var last shared.View
+	m := shared.Member{
+		Connected: func(endpoint string) bool { return r.byName[endpoint].ready() },
+		Changed:   func(now *shared.View) { r.follow(&last, now); last = *now },
+	}
+	for _, a := range r.endpoints {
+		m.Endpoints = append(m.Endpoints, a.endpoint.name)
+	}
+	for _, s := range r.subs {
+		if s.rules().collect == nil {
+			m.Subscriptions = append(m.Subscriptions, s.on.endpoint.To(s.sub.name))
+		}
+	}
+	err := r.shared.Join(ctx, m)
+	r.joined = err == nil
+	return err
+}
+
+// follow acts on what has changed between two heartbeats.
+func (r *run) follow(last, now *shared.View) {
+	first := last.Lease.Owner == 0
+	for _, s := range r.subs {
+		// An old request to resume must not undo a pause that this host starts with.
+		at := s.on.endpoint.To(s.sub.name)
+		if p := now.Pauses[at]; p.Version > last.Pauses[at].Version && (p.Paused || !first) {
+			s.sub.pause(p.Paused)
+			s.on.log.Info("subscription was paused or resumed for all replicas", "subscription", s.sub.name, "paused", p.Paused)
+		}
+	}
+	if !first && now.Lease.Owner != last.Lease.Owner {
+		lograte.Log(r.log, slog.LevelWarn, core.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
+			"fix", "check for long pauses of the process or the network")
+	}
+	for _, gone := range last.Replicas {
+		if now.Err == nil && !slices.ContainsFunc(now.Replicas, func(r shared.Replica) bool { return r.ID == gone.ID }) && gone.ID != last.Lease.Owner {
+			r.log.Info("replica has left or is silent", "replica", strconv.Quote(gone.Name))
+		}
+	}
+	r.nudge()
+}
+
+func (r *run) leave() {
+	if r.joined {
+		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+		defer cancel()
+		r.shared.Leave(ctx)
+	}
+}
+
+// addReplicas adds what a shared journal knows to h.
+func (r *run) addReplicas(h *Health) {
+	if r.shared == nil {
+		return
+	}
+	view := r.shared.View()
+	for _, replica := range view.Replicas {
+		h.Replicas = append(h.Replicas, Replica{Name: replica.Name, Started: replica.Started, Seen: replica.Seen, Self: replica.ID == view.Lease.Owner})
+	}
+	for endpoint, n := range view.Outbox {
+		if slices.ContainsFunc(view.Replicas, func(r shared.Replica) bool { return slices.Contains(r.Endpoints, endpoint) }) {
+			h.Outbox += n
+		} else {
+			h.Orphaned += n
+		}
+	}
 }

@@ -46,6 +46,7 @@ func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOp
 		if fault := o.validate(out); fault != nil {
 			return refuse(o.to, fault)
 		}
+		o.on.run.relay.Expect()
 		return enqueue(ctx, tx, o.to, out, limit)
 	}
 	if p.p.first == nil {

@@ -49,6 +49,7 @@ type ruleSet struct {
 	forwardRules
 	dispatchRules
 	localRules
+	inbox        *inboxRules // nil without Inbox
 	afterSettle  func(context.Context, Settled)
 	finalFailure func(context.Context, Failure)
 	contentType  string // assumed of messages that name none

@@ -24,7 +24,8 @@ type localRules struct {
 // subscription's [Window], and a crash or a lost connection starts its count again.
 //
 // With such a journal, a subscription that has no address for copies retries locally without
-// this rule, unless it replies.
+// this rule, unless it replies. With a journal that replicas share, local retries replace all
+// copies, unless [RetryTo] asks for them.
 func LocalRetries() Rule {
 	return Rule{"LocalRetries", caller(), func(s *ruleSet) *problem {
 		s.local = true
@@ -44,7 +45,7 @@ func HoldOnDeadLetter() KeepOrderOption { return func(s *ruleSet) { s.holdKey = 
 // A message that is dead-lettered, dropped or left to the transport releases its key.
 //
 // It implies [LocalRetries], and cannot be used with [HandleBatch]. The order kept is that of
-// arrival at this host.
+// arrival at this host, or at any replica that shares its journal.
 func KeepOrder(opts ...KeepOrderOption) Rule {
 	return Rule{"KeepOrder", caller(), func(s *ruleSet) *problem {
 		s.local, s.keepOrder = true, true
@@ -63,6 +64,10 @@ func KeepOrder(opts ...KeepOrderOption) Rule {
 func (s *subscribed) retriesLocally() bool {
 	if rules := s.rules(); rules.local || rules.redirects() {
 		return rules.local
+	}
+	// A copy can be stranded in the broker session of a replica that never returns.
+	if s.on.run.shared != nil && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts != core.CountNative }) {
+		return true
 	}
 	if s.on.run.localStore() == nil || s.sub.handled.as == "HandleReply" || !s.own().IsZero() {
 		return false

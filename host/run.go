@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/relay"
+	"github.com/longshore-go/longshore/host/internal/shared"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/crash"
@@ -34,6 +37,9 @@ type run struct {
 	local     *local.Feeder // nil, like crashes, unless the journal keeps local retries
 	crashes   *crash.Guard
 	replays   *replay.Replayer
+	shared    shared.Store // nil, like relay, unless replicas share the journal
+	relay     *relay.Relay
+	joined    bool         // as a replica
 	stored    storedRoutes // destinations of journal rows
 	warnings  []Finding    // found at startup
 
@@ -71,7 +77,7 @@ const regainedWait = time.Second
 
 func newRun(h *Host) *run {
 	r := &run{
-		host: h, opts: &h.options, log: h.options.logger,
+		host: h, opts: &h.options, log: h.options.logger, shared: h.options.sharedStore(),
 		byName:  make(map[string]*attached),
 		changed: make(chan struct{}, 1),
 		failed:  make(chan error, 1),
@@ -156,7 +162,7 @@ func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
 // ready reports whether everything serves.
 func (r *run) ready() bool {
-	if r.state.Load() != stateServing || r.retries.Status().Err != nil || r.local.Status().Err != nil {
+	if r.state.Load() != stateServing || r.retries.Status().Err != nil || r.local.Status().Err != nil || r.relay.Err() != nil {
 		return false
 	}
 	for _, a := range r.endpoints {
@@ -287,7 +293,7 @@ func (r *run) expectsRetries() bool {
 
 // look takes one snapshot of the sources' progress.
 func (r *run) look() progress {
-	busy := r.retries.Busy() || r.local.Status().Busy || r.replays.Busy()
+	busy := r.retries.Busy() || r.local.Status().Busy || r.replays.Busy() || r.relay.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
 		ended := state.Ended && state.Fault == nil || s.isGone()

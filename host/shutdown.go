@@ -60,6 +60,7 @@ func (r *run) stop(cause error) error {
 	for _, w := range r.retries.Drain(ctx) {
 		lost.copies(w)
 	}
+	r.relay.Stop(ctx)
 	r.eachSubscription(func(s *subscribed) { // what hooks publish needs the endpoints
 		if s.hooks != nil {
 			lost.hooks(s, s.hooks.drain(ctx))
@@ -117,6 +118,7 @@ func (r *run) eachSubscription(f func(s *subscribed)) {
 func (r *run) close(drain context.Context, lost *abandoned) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, closeLimitLate))
 	defer cancel()
+	r.relay.Close()
 	r.replays.Close(ctx)
 	r.local.Close(ctx)
 	r.crashes.Close(ctx)
@@ -134,6 +136,7 @@ func (r *run) close(drain context.Context, lost *abandoned) {
 		return nil
 	})
 	r.retries.Close(ctx)
+	r.leave()
 	r.clock.Close()
 	r.finish()
 }

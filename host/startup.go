@@ -58,6 +58,7 @@ func (r *run) start(ctx context.Context) error {
 	}
 	r.log.Info("host is ready", "endpoints", len(r.endpoints), "subscriptions", len(r.subs))
 	r.local.Start()
+	r.relay.Start()
 	r.replays = r.startReplays()
 	return nil
 }
@@ -108,7 +109,7 @@ func (r *run) build() {
 		Messages: o.waitMessages, Bytes: o.waitBytes, Store: r.newStore(), Route: r.routeOf, Reader: r.readerOf,
 	})
 	if store := r.localStore(); store != nil {
-		r.local, r.crashes = local.NewFeeder(store, o.logger), crash.NewGuard(store, o.logger)
+		r.local, r.crashes = local.NewFeeder(store, r.shared, o.logger), crash.NewGuard(store, r.shared, o.logger)
 	}
 	for _, a := range r.endpoints {
 		a.opened = make(chan error, 1)
@@ -118,6 +119,7 @@ func (r *run) build() {
 			Broken: a.broken, Answered: a.published(), Delayer: a.newDelayer(),
 		})
 	}
+	r.relay = r.newRelay()
 	for _, s := range r.subs {
 		s.hooks = newHooks(s)
 		s.sub.handled.runs.serve(s)
@@ -142,7 +144,7 @@ func (s *subscribed) consumerOptions() engine.Options {
 	o.Options = settlement.Options{
 		Policy: s.policy, RetryTo: s.retry, Dead: s.dead, Causes: s.causes, Collect: rules.collect,
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.placeOf("MaxElapsed")),
-		Local: r.local.Queue(at, rules.keepOrder, rules.holdKey), Crashes: r.crashes.Watch(at), HoldKey: rules.holdKey,
+		Local: r.local.Queue(at, rules.keepOrder, rules.holdKey), Crashes: r.crashes.Watch(at), HoldKey: rules.holdKey, Inbox: rules.inbox != nil,
 		Outboxes: r.outbox, Retries: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Err: err})
@@ -226,6 +228,9 @@ func (a *attached) openFindings(err error) []Finding {
 
 // restore takes over what previous runs left in the journal.
 func (r *run) restore(ctx context.Context) error {
+	if err := r.join(ctx); err != nil {
+		return err
+	}
 	if err := r.local.Load(ctx); err != nil {
 		return err
 	}

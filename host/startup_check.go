@@ -70,6 +70,8 @@ func (s *subscribed) route() bool {
 		ByKey:          rules.keyed(),
 		KeepOrder:      rules.keepOrder,
 		HoldKey:        rules.holdKey,
+		SharedJournal:  s.on.run.shared != nil,
+		Inbox:          rules.inbox != nil,
 		Batch:          s.sub.handled.most,
 	}
 	if !s.sub.handled.idle { // else nobody says it

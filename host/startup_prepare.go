@@ -114,7 +114,7 @@ func (s *subscribed) assemble() []Finding {
 	for i := range found {
 		found[i].Endpoint, found[i].Subscription = f.Endpoint, f.Subscription
 	}
-	found = slices.Concat(found, s.idleKeys(), s.orderFindings())
+	found = slices.Concat(found, s.idleKeys(), s.orderFindings(), s.inboxFindings())
 	var err error
 	if s.options, err = encodeSettings(s.sub.options); err != nil {
 		f.Option, f.Message, f.Err = "options", err.Error(), err

@@ -35,6 +35,8 @@ type Details struct {
 	Attempts  uint64    `json:"attempts"`             // made before it was stored; 0 if unknown
 	Replays   int       `json:"replays"`              // failed replays
 	History   []Attempt `json:"history,omitempty"`    // the known attempts, oldest first
+	// Identity is the transport's ID of the message. It is kept only for host.Inbox.
+	Identity []byte `json:"identity,omitempty"`
 	// Unreadable means that the transport could not decode the message. No handler gets it.
 	Unreadable bool `json:"unreadable,omitempty"`
 }

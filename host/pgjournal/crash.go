@@ -13,11 +13,8 @@ import (
 func (j *Journal) CrashMarks(ctx context.Context) (map[string]int, error) {
 	rows, _ := j.db.pool.Query(ctx, `SELECT key, greatest(max(count), count(crashed)) FROM longshore.crash_marks
 		WHERE service = $1 AND (crashed IS NOT NULL OR replica = $2) GROUP BY key`, j.db.service, j.replica.view.Load().Lease.Owner)
-	var key []byte
-	var count int
 	marks := make(map[string]int)
-	_, err := pgx.ForEachRow(rows, []any{&key, &count}, func() error { marks[string(key)] = count; return nil })
-	return marks, j.db.describe(err)
+	return marks, j.db.describe(scanCounts(rows, marks))
 }
 
 // SetCrashMark implements [localretry.Store].
@@ -36,4 +33,20 @@ func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error
 		b.Queue(`INSERT INTO longshore.crash_marks (service, hash, replica, key, count) SELECT $1, $2, $3::int, $4, $5::int WHERE `+isLive("$3")+`
 			ON CONFLICT (service, hash, replica) DO UPDATE SET count = $5`, d.service, hash(key), owner, []byte(key), count)
 	}))
+}
+
+// readCrashes queues a query for the marks of other replicas that have crashed. It includes
+// silent ones, so that every replica knows their marks by the time their work is taken over.
+func (d *database) readCrashes(b *pgx.Batch, into map[string]int) {
+	b.Queue(`SELECT key, greatest(max(count), count(*)) FROM longshore.crash_marks m WHERE service = $1
+		AND NOT EXISTS (SELECT FROM longshore.replicas WHERE id = m.replica AND seen > now() - $2::interval) GROUP BY key`,
+		d.service, takeoverAfter/2).Query(func(rows pgx.Rows) error { return scanCounts(rows, into) })
+}
+
+// scanCounts reads rows of a name and a number.
+func scanCounts(rows pgx.Rows, into map[string]int) error {
+	var name []byte
+	var n int
+	_, err := pgx.ForEachRow(rows, []any{&name, &n}, func() error { into[string(name)] = n; return nil })
+	return err
 }

@@ -88,8 +88,8 @@ func (r *replica) heartbeat(ctx context.Context) error {
 func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) {
 	d, sent := r.db, time.Now()
 	view := &shared.View{
-		Lease:  shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},
-		Pauses: map[core.Destination]shared.Pause{}, Outbox: map[string]int{},
+		At: sent, Lease: shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},
+		Pauses: map[core.Destination]shared.Pause{}, Outbox: map[string]int{}, Crashes: map[string]int{},
 	}
 	var now time.Time
 	err := d.transact(ctx, owner, func(b *pgx.Batch) {
@@ -97,6 +97,7 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 			QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
 		d.readReplicas(b, &view.Replicas)
 		d.readPauses(b, view.Pauses)
+		d.readCrashes(b, view.Crashes)
 		r.leaseRelays(b, owner, view)
 	})
 	if err == nil {
@@ -155,12 +156,7 @@ func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
 		return err
 	})
 	b.Queue("SELECT endpoint, count(*) FROM (SELECT endpoint FROM longshore.outbox WHERE service = $1 ORDER BY endpoint LIMIT $2) o GROUP BY 1",
-		service, maxCounted).Query(func(rows pgx.Rows) error {
-		var endpoint []byte
-		var n int
-		_, err := pgx.ForEachRow(rows, []any{&endpoint, &n}, func() error { view.Outbox[string(endpoint)] = n; return nil })
-		return err
-	})
+		service, maxCounted).Query(func(rows pgx.Rows) error { return scanCounts(rows, view.Outbox) })
 }
 
 // storedMember is the member column. Names are bytes, which JSON keeps even if they are not UTF-8.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -20,6 +21,7 @@ type Journal struct {
 	app     *pgxpool.Pool // the caller's, for inbox transactions
 	replica *replica
 	cursors laneCursors
+	closing sync.Once
 }
 
 // Option configures [Open].
@@ -63,8 +65,11 @@ func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Optio
 // Call it after the host's Run has returned. It does not close the pool that [Open] was given.
 // Closing twice is harmless.
 func (j *Journal) Close(ctx context.Context) error {
-	err := j.replica.leave(ctx)
-	j.db.close()
+	var err error
+	j.closing.Do(func() {
+		err = j.replica.leave(ctx)
+		j.db.close()
+	})
 	return j.db.describe(err)
 }
 

@@ -108,11 +108,13 @@ func (r *replica) leave(ctx context.Context) error {
 	r.stop()
 	defer r.routines.Wait()
 	return r.exclusively(ctx, func() error {
-		owner := r.view.Swap(&shared.View{Err: errLeft}).Lease.Owner
-		if owner == 0 {
-			return nil
+		if owner := r.view.Load().Lease.Owner; owner != 0 {
+			if err := r.db.retire(ctx, 0, owner, false); err != nil {
+				return err
+			}
 		}
-		return r.db.retire(ctx, 0, owner, false)
+		r.view.Store(new(shared.View))
+		return nil
 	})
 }
 

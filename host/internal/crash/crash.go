@@ -4,6 +4,9 @@
 // messages that it may have been handling run one at a time, each behind a mark in the journal.
 // A mark that is still there at the next startup counts a crash against that message.
 //
+// With a shared journal, the marks of every dead replica count, and a retry that is taken over
+// from one is a suspect too.
+//
 // One crash must not stall a service with slow handlers, so a message waits only briefly for
 // its turn, and then runs beside others. Once it has a crash against it, it always runs alone.
 package crash
@@ -14,6 +17,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
@@ -38,9 +43,10 @@ type Store interface {
 
 // Guard lets one suspect of the whole host run at a time. A nil Guard does nothing.
 type Guard struct {
-	store Store
-	log   *slog.Logger
-	turn  chan struct{} // holds a token while a suspect runs alone
+	store    Store
+	replicas shared.Membership // nil unless the journal is shared
+	log      *slog.Logger
+	turn     chan struct{} // holds a token while a suspect runs alone
 	// accused counts the messages with a crash against them that run or wait for the turn. No
 	// other handler starts meanwhile. It changes with mu held.
 	accused atomic.Int32
@@ -52,8 +58,8 @@ type Guard struct {
 }
 
 // NewGuard returns a guard. Load must return before the first message is handled.
-func NewGuard(store Store, log *slog.Logger) *Guard {
-	return &Guard{store: store, log: log, turn: make(chan struct{}, 1)}
+func NewGuard(store Store, replicas shared.Membership, log *slog.Logger) *Guard {
+	return &Guard{store: store, replicas: replicas, log: log, turn: make(chan struct{}, 1)}
 }
 
 // Load reads the marks of earlier runs, and marks this one as running.
@@ -64,7 +70,7 @@ func (g *Guard) Load(ctx context.Context) (err error) {
 	if g.marks, err = g.store.CrashMarks(ctx); err != nil {
 		return fmt.Errorf("read crash marks: %w", err)
 	}
-	g.loaded, g.crashed = true, g.marks[running] > 0
+	g.loaded, g.crashed = true, g.count(running) > 0
 	if g.crashed {
 		lograte.Log(g.log, slog.LevelInfo, core.LogCrash, "the previous run did not shut down; the first messages run one at a time")
 	}
@@ -72,9 +78,18 @@ func (g *Guard) Load(ctx context.Context) (err error) {
 	return nil
 }
 
-// Close deletes all marks, because the host is shutting down in order.
+// count returns how many crashes have left a mark.
+func (g *Guard) count(key string) int {
+	if g.replicas != nil {
+		return g.replicas.View().Crashes[key]
+	}
+	return g.marks[key]
+}
+
+// Close deletes all marks, because the host is shutting down in order. A replica's own marks go
+// when it leaves, and the others still need the rest.
 func (g *Guard) Close(ctx context.Context) {
-	if g == nil || !g.loaded {
+	if g == nil || !g.loaded || g.replicas != nil {
 		return
 	}
 	marks, _ := g.store.CrashMarks(ctx) // leftover marks only make the next startup careful

@@ -26,9 +26,10 @@ type Watch struct {
 	prefix string
 	over   atomic.Bool
 
-	mu       sync.Mutex
-	suspects int
-	until    time.Time
+	mu        sync.Mutex
+	suspects  int
+	until     time.Time
+	recovered time.Time // the latest call of Recovered
 }
 
 // Watch returns the watch of a subscription, or nil if g is nil.
@@ -39,12 +40,23 @@ func (g *Guard) Watch(at core.Destination) *Watch {
 	return &Watch{g: g, prefix: strconv.Quote(at.Endpoint) + " " + strconv.Quote(at.Name) + " "}
 }
 
-// Crashed reports whether the previous run crashed. Otherwise there are no suspects.
-func (w *Watch) Crashed() bool { return w != nil && w.g.crashed }
+// Alert reports whether there can be suspects.
+func (w *Watch) Alert() bool { return w != nil && (w.g.crashed || w.g.replicas != nil) }
+
+// Recovered notes a suspect that was taken over from a dead replica. A takeover starts a new period.
+func (w *Watch) Recovered() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	if now.Sub(w.recovered) > maxPeriod/2 {
+		w.until = now.Add(maxPeriod)
+	}
+	w.recovered = now
+}
 
 // Suspect reports whether the next delivery that survives crashes is among the first ones.
 func (w *Watch) Suspect() bool {
-	if w.over.Load() {
+	if !w.g.crashed || w.over.Load() {
 		return false
 	}
 	w.mu.Lock()
@@ -57,7 +69,7 @@ func (w *Watch) Suspect() bool {
 }
 
 // Guilty reports whether a message has reached the Limit.
-func (w *Watch) Guilty(messageID string) bool { return w.g.marks[w.prefix+messageID] >= Limit }
+func (w *Watch) Guilty(messageID string) bool { return w.g.count(w.prefix+messageID) >= Limit }
 
 // Pass waits until a message that is no suspect may run, or ctx ends.
 func (w *Watch) Pass(ctx context.Context) error {
@@ -71,7 +83,7 @@ func (w *Watch) Pass(ctx context.Context) error {
 // has returned.
 func (w *Watch) Enter(ctx context.Context, messageID string) (leave func(), err error) {
 	g, key := w.g, w.prefix+messageID
-	crashes := g.marks[key]
+	crashes := g.count(key)
 	var release func()
 	if crashes > 0 {
 		release, err = w.awaitTurn(ctx)

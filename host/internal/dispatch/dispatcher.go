@@ -215,7 +215,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *heldKeys) (job, bool) 
 	}
 	if s.HoldsKey {
 		d.queue.pin(keys)
-		j.held = j.item.Local == nil && !j.holdsKey && d.executor.Held(s.Key)
+		j.held = j.item.Local == nil && !j.holdsKey && d.executor.Held(s.Key, j.lookup)
 	}
 	if !j.held {
 		d.limiter.permits = max(d.limiter.permits-1, 0)

@@ -19,6 +19,8 @@ func (q *fifo[T]) push(v T) {
 	q.items = append(q.items, v)
 }
 
+func (q *fifo[T]) first() *T { return &q.items[q.head] }
+
 func (q *fifo[T]) pop() T {
 	var zero T
 	v := q.items[q.head]

@@ -62,7 +62,9 @@ func (in *intake) Enqueue(items []*stream.Item) {
 			j.key = keyFor(&in.queue, in.keys[i].name)
 		}
 		if in.c.KeepOrder && j.key != nil {
-			item.OrderKey = j.key.name
+			if item.OrderKey = j.key.name; item.Local == nil {
+				j.lookup = in.executor.Ask(j.key.name)
+			}
 		}
 		if item.Past != nil {
 			in.queue.pushDue(j)

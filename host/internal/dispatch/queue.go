@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/local"
+
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
@@ -20,6 +22,8 @@ type job struct {
 	item  *stream.Item
 	key   *key      // nil if it has none
 	extra *jobExtra // nil for most jobs
+	// lookup, if set, asks a shared journal whether the key is held. The job waits for the answer.
+	lookup *local.Lookup
 	// holdsKey means that the job has run before and kept its key, under Config.KeepOrder.
 	holdsKey bool
 	// held means that the job goes to the journal unhandled, behind an earlier one of its key.
@@ -72,7 +76,10 @@ type queue struct {
 func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.backlog }
 
 // ready reports whether pop may find a job.
-func (q *queue) ready() bool { return q.arrived.len() > 0 || q.due.len() > 0 || q.freed.len() > 0 }
+func (q *queue) ready() bool { return q.hasArrival() || q.due.len() > 0 || q.freed.len() > 0 }
+
+// hasArrival reports whether the oldest new job may start.
+func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.first().lookup.Done() }
 
 // pushDue queues a retry.
 func (q *queue) pushDue(j job) {
@@ -83,7 +90,7 @@ func (q *queue) pushDue(j job) {
 
 // next takes a job from arrived or due, which must not both be empty.
 func (q *queue) next() job {
-	if q.due.len() == 0 || !q.dueNext && q.arrived.len() > 0 {
+	if q.due.len() == 0 || !q.dueNext && q.hasArrival() {
 		q.dueNext = true
 		return q.arrived.pop()
 	}
@@ -109,7 +116,7 @@ func (q *queue) pop(h *heldKeys) (job, bool) {
 		k.refs--
 		return k.backlog.pop(), true
 	}
-	for q.arrived.len() > 0 || q.due.len() > 0 {
+	for q.hasArrival() || q.due.len() > 0 {
 		j := q.next()
 		switch k := j.key; {
 		case k == nil, j.holdsKey:

@@ -93,7 +93,7 @@ func NewConsumer(o Options) *Consumer {
 	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Origin: origin}, o.Options)
 	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
 	if o.Local != nil {
-		o.Local.Target = local.Target{Injector: c.NewInjector(), Capacity: o.Concurrency(), Queued: c.queuedRetries}
+		o.Local.Target = local.Target{Injector: c.NewInjector(), Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.wake}
 	}
 	return c
 }

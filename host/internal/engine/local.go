@@ -35,3 +35,9 @@ func (c *Consumer) queuedRetries() (n int, running bool) {
 	defer c.mu.Unlock()
 	return c.dispatcher.Stored()
 }
+
+func (c *Consumer) wake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dispatcher.Wake()
+}

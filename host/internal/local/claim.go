@@ -4,7 +4,10 @@ package local
 
 import (
 	"context"
+	"strings"
 	"time"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/monitor"
@@ -31,6 +34,8 @@ type Target struct {
 	Capacity int
 	// Queued returns how many injected entries wait for a worker, and whether any can start.
 	Queued func() (n int, running bool)
+	// Answered is called when a Lookup is done.
+	Answered func()
 }
 
 // pace estimates how many entries the handlers finish in readAhead.
@@ -63,12 +68,13 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	if !running || c.Messages <= ahead/4 || c.Bytes <= 0 {
 		return readAhead, nil
 	}
+	lease := q.f.lease()
 	entries, err := q.f.store.ClaimLocal(ctx, c)
 	if err != nil {
 		return 0, err
 	}
 	full := len(entries) >= c.Messages
-	q.inject(entries, full)
+	q.inject(entries, lease, full)
 	switch {
 	case len(entries) == 0:
 		return linger, nil // the journal's clock may be behind ours
@@ -80,15 +86,22 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	}
 }
 
-func (q *Queue) inject(entries []localretry.Entry, starved bool) {
+func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved bool) {
 	locals, injected := make([]stream.Local, len(entries)), make([]*stream.Local, len(entries))
 	lines := make(map[string]*stream.Line)
+	var leased func() bool
+	if q.f.shared != nil {
+		leased = func() bool { return q.f.leased(lease) }
+	}
 	q.f.mu.Lock()
 	q.starved = starved
 	for i := range entries {
 		e, l := &entries[i], &locals[i]
-		q.claimed[e.ID] = struct{}{}
-		q.bytes += int64(e.Message.Size())
+		if q.claimed[e.ID] == nil { // or else an attempt from before a takeover is still running
+			q.bytes += int64(e.Message.Size())
+		}
+		q.claimed[e.ID] = e
+		l.Leased, l.Recovered = leased, e.Recovered
 		l.Delivery, l.Past = restore(e)
 		l.Done = func() { q.settle(e, l) }
 		if e.OrderKey != "" && q.keepOrder {
@@ -107,7 +120,10 @@ func (q *Queue) inject(entries []localretry.Entry, starved bool) {
 func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
-	if _, ok := q.claimed[e.ID]; !ok { // Close has released it
+	if q.claimed[e.ID] != e { // Close has released it, or it was claimed again
+		if l.Line != nil {
+			l.Line.Stopped = true
+		}
 		return
 	}
 	delete(q.claimed, e.ID)
@@ -134,7 +150,7 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 
 // result returns the write for an entry's verdict.
 func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
-	w := write{queue: q, entry: localretry.Entry{ID: e.ID}}
+	w := write{queue: q, claim: e.ID, entry: localretry.Entry{ID: e.ID}}
 	switch kind := l.Verdict.Kind; {
 	case kind == core.VerdictRequeue:
 		w.op, w.entry = opReschedule, *e
@@ -149,7 +165,7 @@ func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
 		w.op, w.frees = opRemove, e.OrderKey
 	default:
 		w.op, w.letter = opDeadLetter, &localretry.DeadLetter{Letter: *l.Letter, Replaces: e.ID}
-		if e.Key == "" { // its source does not identify redeliveries
+		if e.Key == "" || strings.HasPrefix(e.Key, shared.GeneratedKey) { // its source does not identify redeliveries
 			w.letter.Key = ""
 		}
 		if q.holdKey {

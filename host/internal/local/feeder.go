@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/shared"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
@@ -37,9 +39,12 @@ const (
 //  3. Close writes the last results.
 type Feeder struct {
 	store     localretry.Store
+	shared    shared.Store  // nil unless replicas share the journal
+	newKey    func() string // likewise
 	log       *slog.Logger
 	queues    map[core.Destination]*Queue
 	now, soon chan struct{} // wake the goroutine, at once or after linger
+	ask       chan struct{} // wakes it for lookups
 	open      context.Context
 	close     context.CancelFunc
 	worker    sync.WaitGroup
@@ -61,11 +66,14 @@ type Status struct {
 	Err      error // why the journal does not work, or nil
 }
 
-// NewFeeder returns a feeder without queues.
-func NewFeeder(store localretry.Store, log *slog.Logger) *Feeder {
+// NewFeeder returns a feeder without queues. replicas is nil unless the journal is shared.
+func NewFeeder(store localretry.Store, replicas shared.Store, log *slog.Logger) *Feeder {
 	f := &Feeder{
 		store: store, log: log, queues: make(map[core.Destination]*Queue),
-		now: make(chan struct{}, 1), soon: make(chan struct{}, 1),
+		now: make(chan struct{}, 1), soon: make(chan struct{}, 1), ask: make(chan struct{}, 1),
+	}
+	if replicas != nil {
+		f.shared, f.newKey = replicas, shared.NewKeys()
 	}
 	f.open, f.close = context.WithCancel(context.Background())
 	return f
@@ -150,23 +158,33 @@ func (f *Feeder) run() {
 	defer timer.Stop()
 	for f.open.Err() == nil {
 		wait, err := f.round()
-		now, soon := f.now, f.soon
 		if f.report(err); err != nil {
-			now, soon, wait = nil, nil, pollInterval
+			f.sleep(timer, pollInterval, nil, nil, nil)
+		} else {
+			f.sleep(timer, wait, f.now, f.soon, f.ask)
 		}
-		f.sleep(timer, wait, now, soon)
 	}
 }
 
-func (f *Feeder) sleep(timer *time.Timer, wait time.Duration, now, soon <-chan struct{}) {
+// sleep waits for the next round. It answers lookups meanwhile, if they need no commit.
+func (f *Feeder) sleep(timer *time.Timer, wait time.Duration, now, soon, ask <-chan struct{}) {
 	deadline := time.Now().Add(wait)
 	timer.Reset(wait)
-	select {
-	case <-soon:
-		f.sleep(timer, min(time.Until(deadline), linger), now, nil)
-	case <-now:
-	case <-timer.C:
-	case <-f.open.Done():
+	for {
+		select {
+		case <-soon:
+			timer.Reset(min(time.Until(deadline), linger))
+			soon = nil
+			continue
+		case <-ask:
+			if f.lookUpAlone() {
+				continue
+			}
+		case <-now:
+		case <-timer.C:
+		case <-f.open.Done():
+		}
+		return
 	}
 }
 
@@ -174,7 +192,11 @@ func (f *Feeder) sleep(timer *time.Timer, wait time.Duration, now, soon <-chan s
 func (f *Feeder) round() (wait time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(f.open, journalTimeout)
 	defer cancel()
+	f.mu.Lock()
+	lookups := f.takeLookups()
+	f.mu.Unlock()
 	written, writeErr := f.commit(ctx)
+	writeErr = f.lookUp(ctx, lookups, writeErr)
 	stats, err := f.readStats(ctx)
 	f.mu.Lock()
 	f.unseen -= written
@@ -182,7 +204,8 @@ func (f *Feeder) round() (wait time.Duration, err error) {
 	f.mu.Notify()
 	f.mu.Unlock()
 	wait = pollInterval
-	if err != nil || stopped {
+	// In a shared journal, a failed write may have been applied and must not be repeated after a claim.
+	if err != nil || stopped || f.shared != nil && (writeErr != nil || !f.leased(f.lease())) {
 		return wait, cmp.Or(writeErr, err)
 	}
 	for _, s := range stats {

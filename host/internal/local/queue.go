@@ -28,9 +28,10 @@ type Queue struct {
 	// Guarded by the feeder's lock.
 	keys    keyCounts
 	stats   localretry.Stats
-	claimed map[string]struct{} // injected and not yet settled
-	bytes   int64               // of those
-	starved bool                // more entries were due than the subscription had room for
+	claimed map[string]*localretry.Entry // injected and not yet settled
+	lookups lookups
+	bytes   int64 // of those
+	starved bool  // more entries were due than the subscription had room for
 	pace    pace
 	// followers grows as lines advance and shrinks as they stop, so that little is read in vain.
 	followers int
@@ -41,7 +42,7 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, holdKey bool) *Queue {
 	if f == nil {
 		return nil
 	}
-	f.queues[at] = &Queue{f: f, at: at, keepOrder: keepOrder, holdKey: holdKey, keys: newKeyCounts(), claimed: make(map[string]struct{})}
+	f.queues[at] = &Queue{f: f, at: at, keepOrder: keepOrder, holdKey: holdKey, keys: newKeyCounts(), claimed: make(map[string]*localretry.Entry)}
 	return f.queues[at]
 }
 
@@ -49,12 +50,13 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, holdKey bool) *Queue {
 // shutdown has given up on it. Entries are stored in the order of the calls.
 func (q *Queue) Add(e localretry.Entry, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
+	e.Key = q.f.keyOr(e.Key)
 	q.add(write{op: opAdd, entry: e, holds: e.OrderKey, done: done})
 }
 
 // AddDeadLetter is like Add for a dead letter that holds an ordering key.
 func (q *Queue) AddDeadLetter(l dlq.Letter, key string, done func(error)) {
-	key = orderKey(key)
+	key, l.Key = orderKey(key), q.f.keyOr(l.Key)
 	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, holds: key, done: done})
 }
 
@@ -62,15 +64,22 @@ func (q *Queue) add(w write) {
 	w.queue = q
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
-	q.keys.add(w.holds, 1)
+	if q.f.shared == nil {
+		q.keys.add(w.holds, 1)
+	} else if w.holds != "" {
+		q.lookups.noteAdd(w.holds)
+	}
 	q.f.enqueue(w)
 }
 
 // Holds reports whether a new message with the ordering key must go to the journal, because
-// earlier ones may wait there.
-func (q *Queue) Holds(key string) bool {
+// earlier ones may wait there. l is the message's result of Ask.
+func (q *Queue) Holds(key string, l *Lookup) bool {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
+	if l != nil {
+		return !q.f.leased(l.lease) || q.lookups.holds(l, orderKey(key))
+	}
 	return len(q.keys.buckets) > 0 && q.keys.has(orderKey(key))
 }
 
@@ -86,7 +95,7 @@ func (q *Queue) Stats() localretry.Stats {
 
 // loadKeys replaces the key counts. No commit may run meanwhile.
 func (q *Queue) loadKeys(ctx context.Context) error {
-	if !q.keepOrder {
+	if !q.keepOrder || q.f.shared != nil {
 		return nil
 	}
 	keys := newKeyCounts()

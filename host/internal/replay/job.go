@@ -189,7 +189,7 @@ func (j *job) startNew() time.Duration {
 
 func (j *job) start(m *message) {
 	m.attempt++
-	m.local = &stream.Local{Done: func() { j.results <- m }, Delivery: frame.Delivery{
+	m.local = &stream.Local{Identity: m.Identity, Done: func() { j.results <- m }, Delivery: frame.Delivery{
 		Message: m.Message, Attempt: m.attempt, Carry: m.Carry,
 		Identity: fmt.Appendf(nil, "replay-%s-%x-%s", j.ID, j.Requested.UnixNano(), m.ID), // new in each replay, which restarts MaxElapsed
 	}}

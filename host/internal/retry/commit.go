@@ -28,6 +28,13 @@ const (
 )
 
 func (d *Durable) enqueue(w write) {
+	switch r := w.Record; {
+	case d.o.NewKey == nil:
+	case w.op == opAdd && r.Key == "":
+		r.Key = d.o.NewKey()
+	case w.op == opAddLetter && r.Letter.Key == "":
+		r.Letter.Key = d.o.NewKey()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.phase == phaseAborted {

@@ -75,6 +75,8 @@ type DurableOptions struct {
 	PublishTimeout time.Duration
 	// Configured reports whether an endpoint exists. Records for others are left alone.
 	Configured func(endpoint string) bool
+	// NewKey, if set, supplies the key of each new record that has none.
+	NewKey func() string
 }
 
 // Durable is a Store whose records wait on disk. One goroutine commits the writes that

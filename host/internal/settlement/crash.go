@@ -18,7 +18,7 @@ var errCrashes = fmt.Errorf("the host crashed %d times while it was handling thi
 // handler must not run, and the caller settles an empty result.
 func (s *Settlement) Isolate() (leave func(), run bool) {
 	watch := s.e.o.Crashes
-	if !watch.Crashed() {
+	if !watch.Alert() {
 		return nil, true
 	}
 	var err error
@@ -31,11 +31,17 @@ func (s *Settlement) Isolate() (leave func(), run bool) {
 	default:
 		leave, err = watch.Enter(s.e.running, s.Delivery.ID())
 	}
-	if err != nil && s.item.Returns() {
+	if err != nil && s.item.Returns() || s.takenOver() {
 		s.run.effects |= interrupted | yielded
-		return nil, false
+		return leave, false
 	}
 	return leave, true
+}
+
+// takenOver reports whether another replica may have claimed the delivery since this one did.
+func (s *Settlement) takenOver() bool {
+	l := s.item.Local
+	return l != nil && l.Leased != nil && !l.Leased()
 }
 
 // suspect reports whether the previous run may have been handling the message. A broker can
@@ -43,6 +49,10 @@ func (s *Settlement) Isolate() (leave func(), run bool) {
 func (s *Settlement) suspect(watch *crash.Watch) bool {
 	if !s.item.Returns() && s.ticket == nil || s.replayed() { // replays count their own crashes
 		return false
+	}
+	if l := s.item.Local; l != nil && l.Recovered {
+		watch.Recovered()
+		return true
 	}
 	limit := s.e.o.Policy.MaxAttempts
 	return watch.Suspect() || limit > 0 && s.item.Delivery().Attempt > limit

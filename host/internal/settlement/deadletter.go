@@ -90,6 +90,9 @@ func (s *Settlement) noteFailure() []dlq.Attempt {
 // newLetterRecord completes l with the message. The result shares no memory with the delivery.
 func newLetterRecord(s *Settlement, l *dlq.Letter) *retry.Record {
 	l.Message, l.Carry, l.Unreadable = s.Delivery.Message.Clone(), bytes.Clone(s.item.Delivery().Carry), s.Delivery.Undecodable != nil
+	if s.e.o.Inbox {
+		l.Identity = bytes.Clone(s.Delivery.Identity)
+	}
 	if from := s.e.o.Collect; from != nil {
 		readCause(l, *from)
 	}

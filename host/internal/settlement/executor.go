@@ -54,6 +54,8 @@ type Options struct {
 	Crashes *crash.Watch
 	// HoldKey makes a stored dead letter hold its ordering key.
 	HoldKey bool
+	// Inbox keeps the transport's identity of a message through dead letters and replays.
+	Inbox bool
 
 	Outboxes func(endpoint string) *outbox.Outbox // nil for an unknown endpoint
 	Retries  *retry.Scheduler

@@ -29,6 +29,9 @@ type Delivery struct {
 	Value       any    // the decoded message, in a batch
 	Trace       *Trace // nil unless a tracer links attempts
 	MessageID   string // empty until ID is called
+	// These are set only under Options.Inbox, and only until the handler has returned.
+	FirstIdentity []byte // like Identity, but the same in a replay
+	Carry         []byte
 }
 
 // ID returns the ID of the message, which it computes once.
@@ -41,6 +44,7 @@ func (d *Delivery) ID() string {
 
 // dropData clears the fields that point into the frame.
 func (d *Delivery) dropData() {
+	d.FirstIdentity, d.Carry = nil, nil
 	d.Message, d.Scope, d.Identity, d.Position, d.Undecodable, d.Value = core.Message{}, "", nil, nil, nil, nil
 }
 
@@ -48,7 +52,7 @@ func (d *Delivery) dropData() {
 func (d *Delivery) cloneData() {
 	d.Message, d.Scope = d.Message.Clone(), strings.Clone(d.Scope)
 	d.Identity, d.Position = bytes.Clone(d.Identity), bytes.Clone(d.Position)
-	d.Undecodable, d.Value = nil, nil
+	d.Undecodable, d.Value, d.FirstIdentity, d.Carry = nil, nil, nil, nil
 }
 
 // HandlerResult is what a handler returned.

@@ -26,7 +26,13 @@ func LocalRoute(stored bool) core.Route {
 
 // Held reports whether a new message with the ordering key must wait in the journal, behind an
 // earlier one. The caller holds the lock.
-func (e *Executor) Held(key string) bool { return e.o.Local != nil && e.o.Local.Holds(key) }
+func (e *Executor) Held(key string, l *local.Lookup) bool {
+	return e.o.Local != nil && e.o.Local.Holds(key, l)
+}
+
+// Ask starts the lookup that Held needs with a shared journal, and otherwise returns nil. The
+// caller holds the lock.
+func (e *Executor) Ask(key string) *local.Lookup { return e.o.Local.Ask(key) }
 
 // Congested reports whether no delivery may start until the journal has caught up. The caller
 // holds the lock.

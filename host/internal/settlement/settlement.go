@@ -55,6 +55,11 @@ func (s *Settlement) Open() bool {
 	e, d, in := s.e, &s.Delivery, s.item.Delivery()
 	d.Message, d.Scope, d.Identity, d.Position = in.Message, in.Scope, in.Identity, in.Position
 	d.Received = s.item.Received
+	if e.o.Inbox {
+		if d.FirstIdentity, d.Carry = in.Identity, in.Carry; s.replayed() && s.item.Local.Identity != nil {
+			d.FirstIdentity = s.item.Local.Identity
+		}
+	}
 	if in.Undecodable != nil {
 		d.Undecodable = errtext.SanitizeFault(in.Undecodable)
 	}

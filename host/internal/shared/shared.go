@@ -6,7 +6,10 @@ package shared
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -55,6 +58,7 @@ type Member struct {
 
 // View is what a replica knows after a heartbeat.
 type View struct {
+	At       time.Time // when the heartbeat began
 	Lease    Lease
 	Replicas []Replica // the live ones, oldest first
 	Pauses   map[core.Destination]Pause
@@ -62,7 +66,9 @@ type View struct {
 	Relays []string
 	// Outbox counts waiting messages by endpoint, up to a limit.
 	Outbox map[string]int
-	Err    error // why the latest heartbeat failed; the other fields are then older
+	// Crashes counts the crash marks that dead or silent replicas have left.
+	Crashes map[string]int
+	Err     error // why the latest heartbeat failed; the other fields are then older
 }
 
 // Lease is a replica's right to its claims.
@@ -120,3 +126,13 @@ type InboxTx interface {
 	// Rollback reports whether the connection was lost. It does nothing after Commit.
 	Rollback() (lost bool)
 }
+
+// NewKeys returns a source of unique keys for entries that have none. A commit whose reply is
+// lost is repeated, and only a key keeps the repetition from being stored.
+func NewKeys() func() string {
+	prefix, n := GeneratedKey+rand.Text()[:16], new(atomic.Uint64)
+	return func() string { return fmt.Sprintf("%s%012x", prefix, n.Add(1)) }
+}
+
+// GeneratedKey begins each key from NewKeys.
+const GeneratedKey = "~"

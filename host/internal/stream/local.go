@@ -23,6 +23,12 @@ type Local struct {
 	// Follower means that it is behind another in its Line. It counts as received only once it
 	// begins, because it may go back to the journal many times before that.
 	Follower bool
+	// Leased, if set, reports whether this replica may still start the delivery.
+	Leased func() bool
+	// Recovered means that the replica that had claimed it before has crashed.
+	Recovered bool
+	// Identity is the one that a dead letter had when it arrived, if that was stored.
+	Identity []byte
 	// Done is called with the lock held when the delivery has ended. It must not block.
 	Done func()
 

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+const (
+	// inboxTimeout bounds the wait for the database, a connection or a concurrent duplicate. The
+	// message is then snoozed, so the default SnoozeLimit covers an outage of about 50 minutes.
+	inboxTimeout = 30 * time.Second
+	inboxPause   = 250 * time.Millisecond
+)
+
+var errNoInboxID = errors.New("the inbox cannot identify the message; have its producer set the " + core.IDHeader + " header, or use InboxID")
+
+// inInbox calls the handler in a transaction, unless the message is a duplicate, and fills result.
+func (c *outcomeMapper) inInbox(ctx context.Context, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) {
+	tx, err := c.beginInbox(ctx, e)
+	if tx != nil {
+		defer tx.Rollback() // also after a panic
+		err = c.commitAfter(ctx, tx, e, result, handler)
+	} else if err == nil {
+		result.Outcome.Kind = core.OutcomeAck
+	}
+	if errors.Is(err, shared.ErrUnavailable) {
+		err = Snooze(restartSnooze, err)
+	}
+	if err != nil {
+		*result = c.classify(ctx, e.delivery, err)
+	}
+}
+
+// beginInbox returns neither a transaction nor an error for a duplicate.
+func (c *outcomeMapper) beginInbox(ctx context.Context, e *envelope) (shared.InboxTx, error) {
+	mark, r := c.inboxMark(e), c.serving.on.run
+	if mark == nil {
+		return nil, errNoInboxID
+	}
+	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
+	defer cancel()
+	for {
+		tx, err := r.shared.BeginInbox(ctx, mark, c.rules.inbox.retention)
+		if !errors.Is(err, shared.ErrUnavailable) || ctx.Err() != nil || r.stopping() {
+			return tx, err
+		}
+		time.Sleep(inboxPause)
+	}
+}
+
+// inboxMark returns what all duplicates of a message have in common, or nil. It is a stored format.
+func (c *outcomeMapper) inboxMark(e *envelope) []byte {
+	id, mark := e.headers().Value(core.IDHeader), fmt.Appendf(nil, "%q %q ", c.from.endpoint.name, c.from.name)
+	f := c.rules.inbox.id
+	if f != nil {
+		id = f(e.message)
+	}
+	switch identity := e.delivery.FirstIdentity; {
+	case id != "":
+		return append(append(mark, "id "...), id...)
+	case f == nil && len(identity) > 0: // with the payload, because a replaced stream can reuse identities
+		return append(fmt.Appendf(mark, "transport %x ", identity), e.payload()...)
+	}
+	return nil
+}
+
+// commitAfter calls the handler, and commits its publishes with its work if it succeeds.
+func (c *outcomeMapper) commitAfter(ctx context.Context, tx shared.InboxTx, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) error {
+	if err := handler(tx.Context(ctx)); err != nil {
+		// A timeout closes the connection too, and is the handler's own failure.
+		if explicit, _ := outcomeIn(err); tx.Rollback() && explicit == nil && !errors.Is(err, context.DeadlineExceeded) {
+			return fmt.Errorf("%w: %w", shared.ErrUnavailable, err)
+		}
+		return err
+	}
+	if c.acked(e, result); result.Outcome.Kind != core.OutcomeAck {
+		return nil
+	}
+	messages := make([]shared.Outgoing, len(result.Publishes))
+	for i, p := range result.Publishes {
+		m := &messages[i]
+		m.Endpoint, m.Out = p.To.Endpoint, frame.Outgoing{Message: p.Message, Purpose: p.Purpose, DedupID: p.DedupID, Options: p.Options}
+		m.Out.Message.Name = p.To.Name
+		identify(&m.Out.Message, e.headers().Value(core.IDHeader))
+		if p.WithCarry {
+			m.Out.Carry = e.delivery.Carry
+		}
+		if p.DeliverAfter > 0 {
+			m.Due = time.Now().Add(p.DeliverAfter)
+		}
+		if fault := m.Out.Check(); fault != nil {
+			return refuse(p.To, fault)
+		}
+	}
+	result.Publishes, result.Failed = nil, nil
+	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
+	defer cancel()
+	if len(messages) > 0 {
+		defer c.serving.on.run.relay.Expect()
+	}
+	return tx.Commit(ctx, messages)
+}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+const (
+	// pollInterval is the longest wait from a commit to its publish. Polling works through
+	// PgBouncer, and unlike NOTIFY it does not serialize the application's commits.
+	pollInterval = 40 * time.Millisecond
+	// idleInterval is how often a replica that is not the relay looks whether it has become it.
+	idleInterval  = 200 * time.Millisecond
+	errorInterval = time.Second
+	storeTimeout  = 30 * time.Second
+	// stopTimeout bounds the wait for receipts at shutdown. A missing one costs only a duplicate.
+	stopTimeout = 5 * time.Second
+	// maxLanes is how many destinations of an endpoint are published side by side.
+	maxLanes = 64
+	// parkDelay is when a parked message is tried again.
+	parkDelay = 5 * time.Second
+)
+
+// pump relays one endpoint. Each lane that it reads has a goroutine.
+type pump struct {
+	Endpoint
+	r       *Relay
+	results chan result
+	err     atomic.Pointer[error]
+
+	// Used by run alone.
+	busy     map[int64]struct{} // lanes that are being published or recorded
+	finished []int64            // of those, the ones to record
+	done     []shared.Outgoing  // their messages
+}
+
+type result struct {
+	lane int64
+	done []shared.Outgoing
+}
+
+func newPump(r *Relay, e Endpoint) *pump {
+	return &pump{Endpoint: e, r: r, results: make(chan result, maxLanes), busy: make(map[int64]struct{})}
+}
+
+// leads reports whether this replica is the endpoint's relay.
+func (p *pump) leads() bool {
+	view := p.r.Store.View()
+	return p.r.running.Err() == nil && view.Lease.Covers(view.Lease) && slices.Contains(view.Relays, p.Name)
+}
+
+func (p *pump) run() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	stop := p.r.running.Done()
+	for {
+		wait, err := p.round()
+		results := p.results
+		if p.err.Store(nil); err != nil && p.r.running.Err() == nil {
+			p.err.Store(&err)
+			wait, results = errorInterval, nil
+		}
+		if stop == nil && (len(p.busy) == 0 || err != nil) {
+			return
+		}
+		timer.Reset(wait)
+		select {
+		case r := <-results:
+			p.note(r)
+		case <-timer.C:
+		case <-stop:
+			stop = nil
+		case <-p.r.open.Done():
+			return
+		}
+		for len(p.results) > 0 {
+			p.note(<-p.results)
+		}
+	}
+}
+
+func (p *pump) note(r result) {
+	p.finished, p.done = append(p.finished, r.lane), append(p.done, r.done...)
+}
+
+// round records the finished lanes, starts new ones, and returns when to look again.
+func (p *pump) round() (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(p.r.open, storeTimeout)
+	defer cancel()
+	if len(p.done) > 0 {
+		if err := p.r.Store.SettleOutbox(ctx, p.done); err != nil {
+			return 0, err
+		}
+	}
+	for _, lane := range p.finished {
+		delete(p.busy, lane)
+	}
+	p.finished, p.done = nil, nil
+	if down, _ := p.Outbox.Outage(); down || !p.leads() || len(p.busy) == maxLanes {
+		return idleInterval, nil
+	}
+	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, slices.Collect(maps.Keys(p.busy)), maxLanes-len(p.busy))
+	for _, messages := range lanes {
+		p.busy[messages[0].Lane] = struct{}{}
+		p.r.goroutines.Go(func() { p.results <- result{messages[0].Lane, p.publishLane(messages)} })
+	}
+	if more {
+		return 0, err
+	}
+	return pollInterval, err
+}
+
+// publishLane publishes messages in order, and returns those that can leave the outbox.
+func (p *pump) publishLane(messages []shared.Outgoing) []shared.Outgoing {
+	ticker, outcome := time.NewTicker(idleInterval), make(chan outbox.Outcome, 1)
+	defer ticker.Stop()
+	for i := range messages {
+		m, began := &messages[i], time.Now()
+		if m.Due.After(began) {
+			continue // the journal keeps it until then
+		}
+		if !p.leads() {
+			return messages[:i]
+		}
+		if p.Caps.Headers == core.HeadersNone {
+			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
+		}
+		o := p.publish(m, ticker.C, outcome)
+		switch down, recovered := p.Outbox.Outage(); {
+		case o.Result == core.ResultDone:
+			m.Due = time.Time{}
+		case o.Result == core.ResultCut, down, recovered.After(began): // no fault of the message
+			return messages[:i]
+		default:
+			m.Due, m.Reason = time.Now().Add(parkDelay), errtext.Fault(o.Fault)
+			lograte.Log(p.r.Log, slog.LevelWarn, core.LogCopy, "outbox message could not be published", "message_id", m.Out.Message.ID(),
+				"destination", core.Destination{Endpoint: p.Name, Name: m.Out.Message.Name}.String(), "error", m.Reason, "then", core.ActPark.String())
+		}
+	}
+	return messages
+}
+
+// publish tries m until the publish timeout, or until this replica is no longer the relay.
+func (p *pump) publish(m *shared.Outgoing, check <-chan time.Time, outcome chan outbox.Outcome) outbox.Outcome {
+	t := &outbox.Task{
+		Outbox: p.Outbox, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out, ResendUnknown: true,
+		Deadline: time.Now().Add(p.r.PublishTimeout), Done: func(o outbox.Outcome) { outcome <- o },
+	}
+	t.Start()
+	for {
+		select {
+		case o := <-outcome:
+			return o
+		case <-check:
+			if !p.leads() {
+				t.Interrupt(core.ResultCut)
+			}
+		case <-p.r.open.Done():
+			t.Abandon()
+			return <-outcome
+		}
+	}
+}

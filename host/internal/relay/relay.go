@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package relay publishes the messages that transactions have committed to a shared journal's
+// outbox, and then deletes them. One replica at a time does so for each endpoint.
+//
+// A destination has one message in flight. With more, a transport could refuse one and accept
+// the next, which would break their order.
+package relay
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// Endpoint is where a relay publishes.
+type Endpoint struct {
+	Name   string
+	Outbox *outbox.Outbox
+	Caps   core.Publishing
+}
+
+// Options configure a Relay.
+type Options struct {
+	Store          shared.Store
+	Log            *slog.Logger
+	Clock          *clock.Clock
+	PublishTimeout time.Duration
+	Endpoints      []Endpoint
+}
+
+// Relay publishes a host's share of the outbox. A nil Relay does nothing.
+type Relay struct {
+	Options
+	running, open context.Context // until Stop, and until Close
+	stop, close   context.CancelFunc
+	goroutines    sync.WaitGroup
+	pumps         []*pump
+	expected      atomic.Pointer[time.Time]
+}
+
+// New returns a relay that has not started.
+func New(o Options) *Relay {
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, outbox.DefaultTimeout)
+	r := &Relay{Options: o}
+	r.open, r.close = context.WithCancel(context.Background())
+	r.running, r.stop = context.WithCancel(r.open)
+	r.expected.Store(new(time.Time))
+	for _, e := range o.Endpoints {
+		r.pumps = append(r.pumps, newPump(r, e))
+	}
+	return r
+}
+
+// Start begins to publish.
+func (r *Relay) Start() {
+	if r != nil {
+		for _, p := range r.pumps {
+			r.goroutines.Go(p.run)
+		}
+	}
+}
+
+// Expect notes that this host has added to the outbox, which the latest heartbeat has not counted.
+func (r *Relay) Expect() {
+	if r != nil {
+		r.expected.Store(new(time.Now()))
+	}
+}
+
+// Busy reports whether the outbox may have messages for this host's endpoints.
+func (r *Relay) Busy() bool {
+	if r == nil {
+		return false
+	}
+	view := r.Store.View()
+	return !view.At.After(*r.expected.Load()) || slices.ContainsFunc(r.Endpoints, func(e Endpoint) bool { return view.Outbox[e.Name] > 0 })
+}
+
+// Err returns why the replica's heartbeat or the outbox does not work, or nil.
+func (r *Relay) Err() error {
+	if r == nil {
+		return nil
+	}
+	err := r.Store.View().Err
+	for _, p := range r.pumps {
+		if failed := p.err.Load(); failed != nil {
+			err = cmp.Or(err, *failed)
+		}
+	}
+	return err
+}
+
+// Stop starts no more publishes, and records those in flight unless ctx ends first.
+func (r *Relay) Stop(ctx context.Context) {
+	if r != nil {
+		r.stop()
+		ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+		defer cancel()
+		_ = monitor.Join(ctx, &r.goroutines) // unrecorded messages are published again
+	}
+}
+
+// Close abandons the publishes in flight.
+func (r *Relay) Close() {
+	if r != nil {
+		r.close()
+		r.goroutines.Wait()
+	}
+}
