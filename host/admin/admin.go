@@ -35,6 +35,9 @@ type Options struct {
 	// Journal gives access to waiting retries and dead letters. Open it on the host's
 	// journal file, and close it after the server has stopped.
 	Journal *journal.Admin
+	// Inspector is like Journal, for any kind of journal. For PostgreSQL, pass the result of
+	// the journal's Admin method. Set at most one of the two.
+	Inspector journal.Inspector
 	// Reword, if set, edits explain tables before they are shown. Programs with their own
 	// configuration format use it to replace the names of Go options.
 	Reword func([]core.Table) []core.Table
@@ -44,6 +47,12 @@ type Options struct {
 func New(h *host.Host, o Options) (http.Handler, error) {
 	if h == nil {
 		return nil, errors.New("admin handler has no host: pass the result of host.New")
+	}
+	if o.Journal != nil {
+		if o.Inspector != nil {
+			return nil, errors.New("admin handler has two journals: set either Journal or Inspector")
+		}
+		o.Inspector = o.Journal
 	}
 	g, err := newGuard(o.Token, o.Hosts)
 	if err != nil {
@@ -55,12 +64,12 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 	}
 
 	api := http.NewServeMux()
-	hostAPI{h, o.Journal != nil, o.Reword}.register(api)
-	if o.Journal != nil {
-		retryAPI{o.Journal}.register(api)
-		deadLetterAPI{o.Journal}.register(api)
+	hostAPI{h, o.Inspector != nil, o.Reword}.register(api)
+	if o.Inspector != nil {
+		retryAPI{o.Inspector}.register(api)
+		deadLetterAPI{o.Inspector}.register(api)
 	}
-	api.Handle("/", unknownRoute(o.Journal != nil))
+	api.Handle("/", unknownRoute(o.Inspector != nil))
 
 	mux := http.NewServeMux()
 	mux.Handle("GET /livez", g.probe(livez(h)))

@@ -87,6 +87,27 @@ func equal[T any](t *testing.T, got, want T) {
 	}
 }
 
+func TestInspectorServesTheJournalRoutes(t *testing.T) {
+	f := newFixture(t)
+	o := Options{Token: testToken, Inspector: emptyInspector{}}
+	var err error
+	f.handler, err = New(f.host, o)
+	must(t, err)
+	f.expect(request("GET /api/v1/status"), 200, `"journal":true`)
+	f.expect(request("GET /api/v1/retries"), 200, `"items":[]`)
+
+	o.Journal = new(journal.Admin)
+	if _, err := New(f.host, o); err == nil || !strings.Contains(err.Error(), "either Journal or Inspector") {
+		t.Errorf("got %v, want an error about two journals", err)
+	}
+}
+
+type emptyInspector struct{ journal.Inspector }
+
+func (emptyInspector) List(context.Context, journal.Filter, string, int) ([]journal.Entry, error) {
+	return nil, nil
+}
+
 func TestHealthChecksFollowTheLifecycle(t *testing.T) {
 	f := newFixture(t)
 	f.expect(request("GET /livez"), 200, "new")

@@ -13,7 +13,7 @@ import (
 )
 
 // deadLetterAPI serves the dead-letter store and its replays.
-type deadLetterAPI struct{ journal *journal.Admin }
+type deadLetterAPI struct{ journal journal.Inspector }
 
 type deadLetter struct {
 	ID           string    `json:"id"`

@@ -16,7 +16,8 @@ import (
 
 func ExampleNew() {
 	h := host.New()
-	// For retries and dead letters, also set Journal to the result of journal.OpenAdmin.
+	// For retries and dead letters, also set Inspector to the result of journal.OpenAdmin,
+	// or of a PostgreSQL journal's Admin method.
 	handler, err := admin.New(h, admin.Options{Token: rand.Text()})
 	if err != nil {
 		log.Fatal(err)

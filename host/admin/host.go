@@ -3,6 +3,7 @@
 package admin
 
 import (
+	"context"
 	"net/http"
 	"slices"
 
@@ -27,8 +28,8 @@ type endpoint struct {
 func (a hostAPI) register(mux *http.ServeMux) {
 	mux.Handle("GET /status", jsonHandler(a.status))
 	mux.Handle("GET /endpoints", jsonHandler(a.endpoints))
-	mux.Handle("POST /subscriptions/pause", a.control((*host.Subscription).Pause))
-	mux.Handle("POST /subscriptions/resume", a.control((*host.Subscription).Resume))
+	mux.Handle("POST /subscriptions/pause", a.control((*host.Subscription).PauseAll))
+	mux.Handle("POST /subscriptions/resume", a.control((*host.Subscription).ResumeAll))
 }
 
 func (a hostAPI) status(*http.Request) (any, error) {
@@ -66,7 +67,7 @@ func capabilities(d host.EndpointDescription) map[string]bool {
 	}
 }
 
-func (a hostAPI) control(change func(*host.Subscription)) jsonHandler {
+func (a hostAPI) control(change func(*host.Subscription, context.Context) error) jsonHandler {
 	return func(r *http.Request) (any, error) {
 		var target struct {
 			Endpoint     string `json:"endpoint"`
@@ -79,7 +80,9 @@ func (a hostAPI) control(change func(*host.Subscription)) jsonHandler {
 		if s == nil {
 			return nil, errorf(http.StatusNotFound, "no running subscription %q on endpoint %q: see /api/v1/status", target.Subscription, target.Endpoint)
 		}
-		change(s)
+		if err := change(s, r.Context()); err != nil {
+			return nil, errorf(http.StatusServiceUnavailable, "%w; repeat the request when the journal is available", err)
+		}
 		return map[string]bool{"paused": s.Paused()}, nil
 	}
 }

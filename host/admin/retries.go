@@ -10,7 +10,7 @@ import (
 )
 
 // retryAPI serves the retries that wait in the journal.
-type retryAPI struct{ journal *journal.Admin }
+type retryAPI struct{ journal journal.Inspector }
 
 type retry struct {
 	ID           string        `json:"id"`

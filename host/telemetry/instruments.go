@@ -23,9 +23,10 @@ var (
 	sendDuration    = instrument{"messaging.client.operation.duration", unitSecond, "Time from a publish to its receipt."}
 
 	ready    = instrument{"longshore.ready", "", "1 if the host is ready, else 0."}
-	delayed  = instrument{"longshore.delayed.pending", unitMessage, "Delayed retries and publishes that the host holds."}
+	delayed  = instrument{"longshore.delayed.pending", unitMessage, "Delayed retries and publishes that wait in the journal or in memory."}
 	parked   = instrument{"longshore.journal.parked", unitMessage, "Journal entries whose publish failed and will be tried again."}
 	orphaned = instrument{"longshore.journal.orphaned", unitMessage, "Journal entries for endpoints or subscriptions that are not configured or are lost."}
+	outbox   = instrument{"longshore.outbox.pending", unitMessage, "Committed outbox messages that are not yet published, up to 10,000."}
 
 	pluginUp    = instrument{"longshore.plugin.up", "", "1 if the plugin is running, else 0."}
 	linkUp      = instrument{"longshore.link.up", "", "1 if the plugin is connected, else 0."}
@@ -56,6 +57,7 @@ func (m *Metrics) collectHost(c *collection, h host.Health) {
 	c.gauge(delayed, h.Waiting)
 	c.gauge(parked, h.Parked)
 	c.gauge(orphaned, h.Orphaned)
+	c.gauge(outbox, h.Outbox)
 	for _, e := range h.Endpoints {
 		m.collectEndpoint(c, &e)
 		for _, s := range e.Subscriptions {

@@ -151,6 +151,23 @@ test("deletes a group only after confirmation", async () => {
   assert.deepEqual(await groupCounts(), ["5,000"]);
 });
 
+test("lists replicas as text, and says what a pause applies to", async () => {
+  const now = new Date().toISOString();
+  const replicas = [
+    { name: "web-1:7", started: now, seen: now, self: true },
+    { name: `${markup}\u202e`, started: now, seen: now },
+  ];
+  await page.route("**/api/v1/status", async (route) => {
+    const status = await (await route.fetch()).json();
+    await route.fulfill({ json: { ...status, replicas, outbox: 10_000 } });
+  });
+  await open("subscriptions");
+  for (const text of [`${markup}\\u202e`, "Outbox: 10,000 or more waiting", /apply to all replicas/]) await see(text);
+  await row("web-1:7").getByText("this replica").waitFor();
+  assert.equal(await page.locator("main img").count(), 0);
+  await page.unrouteAll({ behavior: "wait" });
+});
+
 test("follows the system theme until it is switched", async () => {
   const background = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
   const light = await background();

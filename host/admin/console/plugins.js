@@ -9,8 +9,9 @@ import { badge, card, codeBlock, facts, heading, time } from "./widgets.js";
 /** @type {View} */
 export async function pluginsView(status) {
   const described = new Map((await get("endpoints")).map((e) => [e.name, e]));
+  const scope = status.replicas && " These are this replica's plugins.";
   return [
-    heading("Plugins", "Each endpoint runs its own plugin. Some capabilities depend on its settings."),
+    heading("Plugins", ["Each endpoint runs its own plugin. Some capabilities depend on its settings.", scope]),
     status.endpoints.map((e) => plugin(e, described.get(e.name))),
   ];
 }

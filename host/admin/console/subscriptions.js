@@ -7,8 +7,11 @@ import { get, post } from "./api.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
 import { chart, legend, sparkline, subscriptionsOf, total } from "./rates.js";
+import { replicasCard } from "./replicas.js";
 import { localCard } from "./retries.js";
 import { badge, card, empty, facts, heading, link, source, table } from "./widgets.js";
+
+const replicaNote = "The counters are this replica's. Pause and Resume apply to all replicas.";
 
 /** @type {View} */
 export async function subscriptionsView(status) {
@@ -25,12 +28,13 @@ export async function subscriptionsView(status) {
     ["Retried", (s) => number(s.counters.retried), "right"],
     ["Dead", (s) => number(s.counters.dead_lettered), "right"],
     ["In flight", (s) => number(s.counters.in_work), "right"],
-    ["Actions", pauseButton, "right"],
+    ["Actions", (s) => pauseButton(status, s), "right"],
   ]);
   return [
-    heading("Subscriptions", "Deliveries since the service started."),
+    heading("Subscriptions", status.replicas ? replicaNote : "Deliveries since the service started."),
     traffic(status),
     h("section.card", {}, rows.length ? list : empty("No subscriptions", "This service is not reading any messages.")),
+    replicasCard(status),
   ];
 }
 
@@ -41,8 +45,9 @@ export async function subscriptionView(status, { endpoint, subscription }) {
   const tables = (await get("endpoints")).find((e) => e.name === endpoint)?.explain;
   const explained = tables?.find((t) => t.subscription === subscription);
   const deadLetters = status.journal && link("Show dead letters", "dead-letters", { endpoint, subscription });
+  const subtitle = [`Subscription on ${endpoint} `, badge(s.state), status.replicas && ` ${replicaNote}`];
   return [
-    heading(subscription, [`Subscription on ${endpoint} `, badge(s.state)], [deadLetters, pauseButton(s)]),
+    heading(subscription, subtitle, [deadLetters, pauseButton(status, s)]),
     traffic(status, s),
     localCard([s], status.journal && link("Show retries", "retries", { endpoint, subscription })),
     explained?.findings?.map((f) => h("p.notice.warn", {}, [f.option, f.message, f.fix].filter(Boolean).join(": "))),
@@ -63,11 +68,11 @@ function traffic(status, only) {
   return [facts(totals, "tiles"), card("Messages per second", legend(only), chart(only))];
 }
 
-/** @param {Source & {paused?: boolean}} s */
-function pauseButton({ endpoint, subscription, paused }) {
+/** @param {Status} status @param {Source & {paused?: boolean}} s */
+function pauseButton({ replicas }, { endpoint, subscription, paused }) {
   return button(paused ? "Resume" : "Pause", async () => {
     await post(`subscriptions/${paused ? "resume" : "pause"}`, { endpoint, subscription });
-    return `${paused ? "Resumed" : "Paused"} ${subscription}.`;
+    return `${paused ? "Resumed" : "Paused"} ${subscription}${replicas ? " on all replicas" : ""}.`;
   });
 }
 

@@ -8,7 +8,16 @@ export interface Status {
   journal: boolean;
   waiting: number;
   parked?: number;
+  outbox?: number;
+  replicas?: Replica[];
   endpoints: EndpointHealth[];
+}
+
+export interface Replica {
+  name: string;
+  started: string;
+  seen: string;
+  self?: boolean;
 }
 
 export interface EndpointHealth {
