@@ -5,7 +5,6 @@ package journal
 import (
 	"context"
 	"math"
-	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"modernc.org/sqlite"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -48,64 +46,6 @@ func claimLocal(j *Journal, messages, followers int) (ids []string) {
 	return ids
 }
 
-func localSample() localretry.Entry {
-	return localretry.Entry{
-		ID: "1", Endpoint: "e\x00\xff", Subscription: "'; --\x00", Message: samples()[0].Copy.Message, Due: epoch,
-		Key: "\x00k\xff", OrderKey: "\x00o\xff", Attempts: math.MaxUint64, State: []byte{},
-		History: []dlq.Attempt{{}, {Number: math.MaxUint64, Time: epoch, Error: "bad\x00\xff", Replay: "7"}},
-	}
-}
-
-func TestLocalEntriesRoundTripExactly(t *testing.T) {
-	full := localSample()
-	empty := localretry.Entry{ID: "2", Endpoint: full.Endpoint, Subscription: full.Subscription, Due: epoch}
-	large := empty
-	large.ID, large.Message.Payload = "3", make([]byte, 3<<20)
-	want, j := []localretry.Entry{full, empty, large}, openAt(t, tempPath(t))
-	writeLocal(j, localretry.Batch{Add: want})
-	j = reopen(t, j)
-	equal(t, must(adminAt(t, j.db.path).List(t.Context(), Filter{OrderKey: full.OrderKey}, "", 9)), []Entry{{
-		State: StateWaiting, Local: true, OrderKey: full.OrderKey, History: full.History,
-		JournalEntry: host.JournalEntry{ID: "1", Due: epoch, Key: full.Key, Attempt: full.Attempts, Copy: host.Copy{
-			Message: full.Message, Endpoint: full.Endpoint, Subscription: full.Subscription, To: core.Destination{Endpoint: full.Endpoint, Name: "name"},
-		}},
-	}})
-	equal(t, must(j.ClaimLocal(t.Context(), localretry.Claim{Endpoint: full.Endpoint, Subscription: full.Subscription, Now: epoch, Messages: 9, Bytes: 1 << 30})), want)
-}
-
-func TestCopiesAndLocalEntriesShareOnlyTheirIDSequence(t *testing.T) {
-	ctx, j := t.Context(), openAt(t, tempPath(t))
-	addLocal(j, "k")
-	equal(t, add(j, entry("a", 0)), []string{"2"})
-	addLocal(j, "k", "")
-	writeLocal(j, localretry.Batch{Remove: []string{"2", "4"}})
-	check(t, j.Forget(ctx, "1"))
-	j = reopen(t, j)
-	addLocal(j, "")
-	equal(t, len(must(j.Due(ctx, 9))), 1)
-	equal(t, must(j.Stats(ctx)), []host.JournalStats{{Endpoint: "a", Waiting: 1, NextDue: epoch}})
-	equal(t, claim(j, 0, 9), []string{"2"})
-	equal(t, claimLocal(j, 1, 0), []string{"1"})
-
-	a := adminAt(t, j.db.path)
-	all := []string{"1 running", "2 publishing", "3 held", "5 waiting"}
-	equal(t, listed(t, a, Filter{Endpoint: "a"}), all)
-	for i, state := range []State{StateRunning, StatePublishing, StateHeld, StateWaiting} {
-		equal(t, listed(t, a, Filter{State: state}), all[i:i+1])
-	}
-	equal(t, listed(t, a, Filter{OrderKey: "k"}), []string{"1 running", "3 held"})
-	equal(t, must(a.Cancel(ctx, Filter{})), Result{Changed: 2, Publishing: 2})
-}
-
-func TestListEndsAMixedPageAtItsByteLimit(t *testing.T) {
-	j, large, largeCopy := openAt(t, tempPath(t)), local(""), entry("a", 0)
-	large.Message.Payload = make([]byte, pageBytes/2)
-	largeCopy.Copy.Message = large.Message
-	writeLocal(j, localretry.Batch{Add: []localretry.Entry{large}})
-	add(j, largeCopy, entry("a", 0))
-	equal(t, len(must(adminAt(t, j.db.path).List(t.Context(), Filter{}, "", 9))), 2)
-}
-
 func TestFollowersAreSharedEvenlyAndClaimedOnce(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	addLocal(j, "x", "", "y", "x", "x", "x", "y", "y", "y")
@@ -120,14 +60,6 @@ func TestBatchCanReplaceAnEntryByOneWithItsKey(t *testing.T) {
 	writeLocal(j, localretry.Batch{Add: []localretry.Entry{e}})
 	writeLocal(j, localretry.Batch{Add: []localretry.Entry{e}, Remove: []string{"1"}})
 	equal(t, claimLocal(j, 9, 0), []string{"2"})
-}
-
-func TestCancellingWaitingEntriesSparesThoseThatItReleases(t *testing.T) {
-	j := openAt(t, tempPath(t))
-	addLocal(j, slices.Concat([]string{"k"}, make([]string, pageEntries), []string{"k"})...)
-	a := adminAt(t, j.db.path)
-	equal(t, must(a.Cancel(t.Context(), Filter{State: StateWaiting})), Result{Changed: pageEntries + 1})
-	equal(t, listed(t, a, Filter{}), []string{"1002 waiting"})
 }
 
 func TestDamagedLocalEntryHoldsOnlyItsLine(t *testing.T) {
@@ -179,27 +111,8 @@ func TestOnlyLocalWritesThatStoreDataAreSynced(t *testing.T) {
 
 func TestCrashMarksSurviveReopening(t *testing.T) {
 	ctx, j := t.Context(), openAt(t, tempPath(t))
-	for i, key := range []string{"gone", "", "\x00\xff", "\x00", "\x00"} {
-		check(t, j.SetCrashMark(ctx, key, i+1))
-	}
-	check(t, j.SetCrashMark(ctx, "gone", 0))
-	equal(t, must(reopen(t, j).CrashMarks(ctx)), map[string]int{"": 2, "\x00\xff": 3, "\x00": 5})
-}
-
-func TestHeldKeysSpanPagesAndAreFiltered(t *testing.T) {
-	ctx, j := t.Context(), openAt(t, tempPath(t))
-	keys := []string{"7"}
-	for i := range pageEntries + 1 {
-		keys = append(keys, strconv.Itoa(i))
-	}
-	addLocal(j, keys...)
-	var got []string
-	check(t, j.HeldKeys(ctx, "a", "s", func(key string, n int) { got = append(got, slices.Repeat([]string{key}, n)...) }))
-	equal(t, got, slices.Sorted(slices.Values(keys)))
-	a := adminAt(t, j.db.path)
-	equal(t, must(a.HeldKeys(ctx, Filter{Endpoint: "a"}, 1)), []HeldKey{{"a", "s", "7", 1, "1", "", epoch}})
-	equal(t, must(a.HeldKeys(ctx, Filter{OrderKey: "0"}, 9)), []HeldKey{{"a", "s", "0", 0, "2", "", epoch}})
-	equal(t, must(a.HeldKeys(ctx, Filter{Subscription: "other"}, 9)), nil)
+	check(t, j.SetCrashMark(ctx, "k", 2))
+	equal(t, must(reopen(t, j).CrashMarks(ctx)), map[string]int{"k": 2})
 }
 
 // pagesRead returns how often d has fetched a page since the last call.

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journaltest
+
+import (
+	"io/fs"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+var adminChecks = []check{
+	{"Inspector/ListFiltersAndPages", inspector, listFilters},
+	{"Inspector/BadArgumentsAreRefused", inspector, badArguments},
+	{"Inspector/ChangesSkipClaimedEntries", inspector, changesSkipClaims},
+	{"Inspector/CancelSpansPagesWhileTheHostWrites", inspector, cancelWhileWriting},
+	{"Inspector/CopiesWithAnyBytesAreFound", inspector, inspectAwkwardCopies},
+	{"Inspector/LocalEntriesWithAnyBytesAreFound", inspector | locals, inspectAwkwardLocals},
+	{"Inspector/CopiesAndLocalEntriesShareOneList", inspector | locals, mixedList},
+	{"Inspector/PageEndsAtItsByteLimit", inspector | locals, pageEndsAtBytes},
+	{"Inspector/CancelOfWaitingEntriesSparesThoseItReleases", inspector | locals, cancelSparesReleased},
+	{"Inspector/HeldKeysAreFiltered", inspector | locals, heldKeyFilters},
+}
+
+// list reads one entry at a time, and returns "NAME:STATE" for each.
+func (s *suite) list(f journal.Filter) (got []string) {
+	s.Helper()
+	for after := ""; len(got) < many; {
+		page := must(s.admin.List(s.ctx, f, after, 1))
+		if len(page) == 0 {
+			break
+		}
+		equal(s, "length of a List page with limit 1", len(page), 1)
+		after, got = page[0].ID, append(got, page[0].Copy.Message.Name+":"+string(page[0].State))
+	}
+	return got
+}
+
+// addStates stores copies that are publishing, waiting, waiting for endpoint b, and parked.
+func (s *suite) addStates() (ids []string) {
+	s.Helper()
+	late, parked := entry("late", 0), entry("failed", 0)
+	late.Due = at(0).Add(200 * year)
+	parked.Due, parked.Failures, parked.Copy.Subscription = late.Due, 1, "t"
+	for _, e := range []host.JournalEntry{entry("claimed", 0), late, elsewhere("other", 0), parked} {
+		ids = append(ids, s.add(e)...)
+	}
+	s.claimAll("a")
+	return ids
+}
+
+func listFilters(s *suite) {
+	ids := s.addStates()
+	equal(s, "HostRunning after a claim", must(s.admin.HostRunning()), true)
+	equal(s, "the Inspector's Stats", must(s.admin.Stats(s.ctx)), s.stats())
+	for _, c := range []struct {
+		filter journal.Filter
+		want   string
+	}{
+		{journal.Filter{}, "claimed:publishing late:waiting other:waiting failed:parked"},
+		{journal.Filter{Endpoint: "a", State: journal.StateWaiting}, "late:waiting"},
+		{journal.Filter{Subscription: "t"}, "failed:parked"},
+		{journal.Filter{State: journal.StateParked}, "failed:parked"},
+		{journal.Filter{State: journal.StatePublishing}, "claimed:publishing"},
+		{journal.Filter{IDs: append(unknownIDs(ids[0]), ids[3], ids[1], ids[3])}, "late:waiting failed:parked"},
+		{journal.Filter{OrderKey: "k"}, ""},
+	} {
+		equal(s, "List matching "+show(c.filter), s.list(c.filter), names(c.want))
+	}
+}
+
+func badArguments(s *suite) {
+	ids, late := s.addStates(), journal.Filter{State: "late"}
+	s.fails("Cancel with an unknown state", errorOf(s.admin.Cancel(s.ctx, late)), nil)
+	s.fails("RunNow with an unknown state", errorOf(s.admin.RunNow(s.ctx, late)), nil)
+	s.fails("List with an unknown state", errorOf(s.admin.List(s.ctx, late, "", 1)), nil)
+	s.fails("List with limit 0", errorOf(s.admin.List(s.ctx, journal.Filter{}, "", 0)), nil)
+	s.fails("HeldKeys with limit 0", errorOf(s.admin.HeldKeys(s.ctx, journal.Filter{}, 0)), nil)
+	s.fails("DeadLetters with limit 0", errorOf(s.admin.DeadLetters(s.ctx, everything, journal.Page{})), nil)
+	s.fails("Replays with limit 0", errorOf(s.admin.Replays(s.ctx, 0)), nil)
+	for _, o := range []dlq.ReplayOptions{{Rate: math.NaN()}, {Rate: math.Inf(1)}, {Rate: -1}, {Trial: -1}} {
+		s.fails("RequestReplay with "+show(o), errorOf(s.admin.RequestReplay(s.ctx, everything, o)), fs.ErrInvalid)
+	}
+	unknown := unknownIDs(ids[1])
+	for _, id := range unknown {
+		s.fails("Get of "+show(id), errorOf(s.admin.Get(s.ctx, id)), journal.ErrNotFound)
+		s.fails("DeadLetter of "+show(id), errorOf(s.admin.DeadLetter(s.ctx, id)), journal.ErrNotFound)
+		s.fails("Replay of "+show(id), errorOf(s.admin.Replay(s.ctx, id)), journal.ErrNotFound)
+		s.fails("CancelReplay of "+show(id), s.admin.CancelReplay(s.ctx, id), journal.ErrNotFound)
+	}
+	equal(s, "Cancel of unknown IDs", must(s.admin.Cancel(s.ctx, journal.Filter{IDs: unknown})), journal.Result{})
+	equal(s, "number of entries after the refused calls", len(s.list(journal.Filter{})), len(ids))
+}
+
+func changesSkipClaims(s *suite) {
+	ids := s.addStates()
+	equal(s, "RunNow of a claimed and a parked entry", must(s.admin.RunNow(s.ctx, journal.Filter{IDs: []string{ids[0], ids[3]}})), journal.Result{Changed: 1, Publishing: 1})
+	equal(s, "Claim after RunNow", s.claim(time.Now().Add(time.Hour), 9), names("failed"))
+	equal(s, "Cancel of two claimed entries and a waiting one", must(s.admin.Cancel(s.ctx, journal.Filter{Endpoint: "a"})), journal.Result{Changed: 1, Publishing: 2})
+	s.write(host.JournalBatch{Reschedule: []host.JournalEntry{{ID: ids[0], Due: at(0)}, {ID: ids[3], Due: at(0), Failures: 2}}})
+	equal(s, "List after the leases have ended", s.list(journal.Filter{}), names("claimed:waiting other:waiting failed:parked"))
+	equal(s, "Cancel of all entries", must(s.admin.Cancel(s.ctx, journal.Filter{})), journal.Result{Changed: 3})
+	equal(s, "Stats after Cancel", s.stats(), nil)
+}
+
+func cancelWhileWriting(s *suite) {
+	s.add(slices.Repeat([]host.JournalEntry{entry("m", 0)}, 2*many)...)
+	var result journal.Result
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = s.admin.Cancel(s.ctx, journal.Filter{Endpoint: "a"})
+		done <- err
+	}()
+	written := 0
+	for ; written == 0 || len(done) == 0; written++ {
+		s.add(elsewhere("m", 0))
+	}
+	ok(<-done)
+	equal(s, "Cancel for endpoint a", result, journal.Result{Changed: 2 * many})
+	equal(s, "Stats after Cancel", s.stats(), []host.JournalStats{{Endpoint: "b", Waiting: written, NextDue: at(0)}})
+}
+
+func inspectAwkwardCopies(s *suite) {
+	entries := each(awkwardStrings(), func(text string) host.JournalEntry {
+		return host.JournalEntry{Copy: awkwardCopy(text), Due: at(0), Key: text, Attempt: 1, Failures: 2, Reason: text}
+	})
+	for i, id := range s.add(entries...) {
+		want := journal.Entry{JournalEntry: entries[i], State: journal.StateParked}
+		want.ID = id
+		equal(s, "Get", must(s.admin.Get(s.ctx, id)), want)
+		for _, f := range []journal.Filter{{Endpoint: want.Key}, {Subscription: want.Key}} {
+			equal(s, "List matching "+show(f), must(s.admin.List(s.ctx, f, "", 9)), []journal.Entry{want})
+		}
+	}
+}
+
+func inspectAwkwardLocals(s *suite) {
+	entries := each(awkwardStrings(), awkwardLocal)
+	s.addLocal(entries...)
+	for _, e := range entries {
+		want := journal.Entry{State: journal.StateWaiting, Local: true, OrderKey: e.OrderKey, History: e.History, JournalEntry: host.JournalEntry{
+			Due: e.Due, Key: e.Key, Attempt: e.Attempts,
+			Copy: host.Copy{Message: e.Message, Endpoint: e.Endpoint, Subscription: e.Subscription, To: core.Destination{Endpoint: e.Endpoint, Name: e.Message.Name}},
+		}}
+		for _, f := range []journal.Filter{{Endpoint: e.Endpoint}, {Subscription: e.Subscription}, {OrderKey: e.OrderKey}} {
+			got := must(s.admin.List(s.ctx, f, "", 9))
+			equal(s, "number of entries matching "+show(f), len(got), 1)
+			want.ID = got[0].ID
+			equal(s, "List matching "+show(f), got[0], want)
+			equal(s, "HeldKeys matching "+show(f), must(s.admin.HeldKeys(s.ctx, f, 9)),
+				[]journal.HeldKey{{Endpoint: e.Endpoint, Subscription: e.Subscription, Key: e.OrderKey, First: want.ID, Due: e.Due}})
+		}
+		equal(s, "Get", must(s.admin.Get(s.ctx, want.ID)), want)
+	}
+}
+
+func mixedList(s *suite) {
+	s.addLocal(local("first", "k", 0))
+	s.add(entry("copy", 0))
+	s.addLocal(local("second", "k", 0))
+	s.addLocal(local("single", "", 1))
+	s.claimAll("a")
+	s.claimLocal(1)
+	all := names("first:running copy:publishing second:held single:waiting")
+	equal(s, "List", s.list(journal.Filter{Endpoint: "a", Subscription: "s"}), all)
+	for i, state := range []journal.State{journal.StateRunning, journal.StatePublishing, journal.StateHeld, journal.StateWaiting} {
+		equal(s, "List of state "+string(state), s.list(journal.Filter{State: state}), all[i:i+1])
+	}
+	equal(s, "List of an order key", s.list(journal.Filter{OrderKey: "k"}), names("first:running second:held"))
+	equal(s, "Cancel of all entries", must(s.admin.Cancel(s.ctx, journal.Filter{})), journal.Result{Changed: 2, Publishing: 2})
+}
+
+func pageEndsAtBytes(s *suite) {
+	large, largeCopy := local("m", "", 0), entry("m", 0)
+	large.Message.Payload = make([]byte, 8<<20)
+	largeCopy.Copy.Message = large.Message
+	s.addLocal(large)
+	s.add(largeCopy, entry("m", 0))
+	equal(s, "length of a List page that begins with two messages of 8 MiB", len(must(s.admin.List(s.ctx, journal.Filter{}, "", 9))), 2)
+}
+
+func cancelSparesReleased(s *suite) {
+	s.addLocal(slices.Concat([]localretry.Entry{local("first", "k", 0)}, slices.Repeat([]localretry.Entry{local("m", "", 0)}, many), []localretry.Entry{local("second", "k", 0)})...)
+	equal(s, "Cancel of the waiting entries", must(s.admin.Cancel(s.ctx, journal.Filter{State: journal.StateWaiting})), journal.Result{Changed: many + 1})
+	equal(s, "List after Cancel", s.list(journal.Filter{}), names("second:waiting"))
+}
+
+func heldKeyFilters(s *suite) {
+	s.addLocal(local("m", "short", 0), local("m", "long", 0), local("m", "long", 0))
+	for want, f := range map[string]journal.Filter{"long": {Endpoint: "a"}, "short": {OrderKey: "short"}, "": {Subscription: "other"}} {
+		equal(s, "the first of the HeldKeys matching "+show(f), each(must(s.admin.HeldKeys(s.ctx, f, 1)), func(k journal.HeldKey) string { return k.Key }), names(want))
+	}
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journaltest
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"time"
+)
+
+// maxShown bounds a value in a failure message, because some are megabytes long.
+const maxShown = 600
+
+// difference describes the first difference between two values, or returns "". Times may differ
+// by less than a second. Nil equals empty, except in bytes, where transports tell them apart.
+func difference[T any](got, want T) string {
+	return differenceAt("", reflect.ValueOf(&got).Elem(), reflect.ValueOf(&want).Elem())
+}
+
+func differenceAt(path string, got, want reflect.Value) string {
+	var same bool
+	switch g, w := got.Interface(), want.Interface(); {
+	case got.Type() == reflect.TypeFor[time.Time]():
+		same = g.(time.Time).Sub(w.(time.Time)).Abs() < time.Second
+	case got.Type() == reflect.TypeFor[[]byte]():
+		same = bytes.Equal(got.Bytes(), want.Bytes()) && got.IsNil() == want.IsNil()
+	case got.Kind() == reflect.Struct:
+		for i := range got.NumField() {
+			if d := differenceAt(path+"."+got.Type().Field(i).Name, got.Field(i), want.Field(i)); d != "" {
+				return d
+			}
+		}
+		return ""
+	case got.Kind() == reflect.Slice && got.Len() == want.Len() && got.Type().Elem().Kind() == reflect.Struct:
+		for i := range got.Len() {
+			if d := differenceAt(fmt.Sprintf("%s[%d]", path, i), got.Index(i), want.Index(i)); d != "" {
+				return d
+			}
+		}
+		return ""
+	case got.Kind() == reflect.Slice || got.Kind() == reflect.Map:
+		same = got.Len()+want.Len() == 0 || reflect.DeepEqual(g, w)
+	default:
+		same = reflect.DeepEqual(g, w)
+	}
+	if same {
+		return ""
+	}
+	if path != "" {
+		path += ": "
+	}
+	return fmt.Sprintf("%sgot %s, want %s", path, show(got.Interface()), show(want.Interface()))
+}
+
+func show(v any) string {
+	var text string
+	switch v := v.(type) {
+	case string, []string:
+		text = fmt.Sprintf("%q", v)
+	case []byte:
+		if v == nil {
+			return "nil"
+		}
+		text = fmt.Sprintf("%q", v)
+	case map[string]int:
+		text = fmt.Sprintf("%#v", v)
+	default:
+		text = fmt.Sprintf("%q", fmt.Sprintf("%+v", v)) // for the escapes
+		text = text[1 : len(text)-1]
+	}
+	if len(text) > maxShown {
+		text = text[:maxShown/2] + " … " + text[len(text)-maxShown/2:]
+		if r := reflect.ValueOf(v); r.Kind() == reflect.String || r.Kind() == reflect.Slice || r.Kind() == reflect.Map {
+			text += fmt.Sprintf(" (length %d)", r.Len())
+		}
+	}
+	return text
+}

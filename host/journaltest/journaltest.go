@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package journaltest checks that a journal keeps the contracts of [host.Journal] and of the
+// optional interfaces that it implements. Longshore's SQLite and PostgreSQL journals pass it.
+//
+// # Caveats
+//
+// The suite uses one host at a time, and cannot make a database fail or lose power. Test
+// durability, failed transactions and takeovers between replicas yourself.
+package journaltest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// Store is an open journal.
+type Store struct {
+	// Journal is the value for [host.WithJournal].
+	Journal host.Journal
+	// Inspector reads and changes the same data. It is optional.
+	Inspector journal.Inspector
+	// Close closes both, as after a clean shutdown. It is optional.
+	Close func() error
+}
+
+// Run runs the suite as subtests of t. Each subtest calls create once. It must set up an empty
+// database and return a function that opens it. To simulate a restart, the subtest closes the
+// [Store] and calls that function again. The subtests run one at a time, unless create calls
+// t.Parallel.
+//
+// A subtest is skipped if it needs a [host.BatchJournal], a dlq.Store, a localretry.Store or an
+// Inspector that the store lacks. IDs can have any form. Times may be rounded to a second.
+func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
+	for _, c := range allChecks() {
+		t.Run(c.name, func(t *testing.T) { c.run(t, create(t)) })
+	}
+}
+
+func allChecks() []check {
+	return slices.Concat(plainChecks, copyChecks, letterChecks, replayChecks, localChecks, adminChecks, modelChecks())
+}
+
+// needs is a set of optional interfaces.
+type needs int
+
+const (
+	batches needs = 1 << iota
+	letters
+	locals
+	inspector
+)
+
+// check is one subtest.
+type check struct {
+	name  string
+	needs needs
+	body  func(s *suite)
+}
+
+func (c check) run(tb testing.TB, open func() (Store, error)) {
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case failedCall:
+			tb.Fatal(string(p))
+		default:
+			panic(p)
+		}
+	}()
+	s := &suite{TB: tb, ctx: tb.Context(), opener: open}
+	s.open()
+	defer s.close()
+	for _, part := range []struct {
+		need needs
+		has  bool
+		name string
+	}{
+		{batches | letters | locals | inspector, s.batch != nil, "host.BatchJournal"},
+		{letters | locals, s.letters != nil, "dlq.Store"},
+		{locals, s.local != nil, "localretry.Store"},
+		{inspector, s.admin != nil, "journal.Inspector"},
+	} {
+		if c.needs&part.need != 0 && !part.has {
+			tb.Skip("the store has no", part.name)
+		}
+	}
+	c.body(s)
+}

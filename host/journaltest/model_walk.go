@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journaltest
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// Short walks keep the list of steps before a failure readable.
+const (
+	walks     = 12
+	walkSteps = 50
+)
+
+// The two subscriptions of a walk, sorted.
+const mainSubscription, otherSubscription = "s", "t\x00\xff"
+
+func modelChecks() (checks []check) {
+	for seed := range uint64(walks) {
+		checks = append(checks, check{fmt.Sprint("Lines/AgreeWithAModel/seed=", seed), locals, func(s *suite) {
+			(&walk{suite: s, random: rand.New(rand.NewPCG(seed, 0))}).run()
+		}})
+	}
+	return checks
+}
+
+// walk applies random steps to a store and to a model, and compares them after each. Like a
+// host, it changes only the entries that it has claimed.
+type walk struct {
+	*suite
+	model  model
+	random *rand.Rand
+	made   int // messages
+	steps  []string
+}
+
+func (w *walk) run() {
+	finished := false
+	defer func() {
+		if !finished {
+			w.Logf("the steps were:\n%s", strings.Join(w.steps, "\n"))
+		}
+	}()
+	steps := []func(){w.writeBatch, w.writeBatch, w.writeBatch, w.claimSome, w.claimSome, w.claimSome, w.deleteLetter, w.restart}
+	if w.admin != nil {
+		steps = append(steps, w.change)
+	}
+	for range walkSteps {
+		pick(w, steps...)()
+		w.compare()
+	}
+	finished = true
+}
+
+func (w *walk) note(format string, args ...any) {
+	w.steps = append(w.steps, fmt.Sprintf(format, args...))
+}
+
+func pick[T any](w *walk, choices ...T) T { return choices[w.random.IntN(len(choices))] }
+
+func (w *walk) subscription() string {
+	return pick(w, mainSubscription, mainSubscription, mainSubscription, otherSubscription)
+}
+
+func (w *walk) orderKey() string { return pick(w, "", "k", "k", "k\x00\xff") }
+
+// due may return a time that only RunNow brings within reach.
+func (w *walk) due() time.Time {
+	return pick(w, at(0), at(0), at(w.random.IntN(6)), at(w.random.IntN(6)), at(0).Add(200*year))
+}
+
+// newEntry returns a new message, or what looks like the redelivery of an earlier one.
+func (w *walk) newEntry(keyed bool) localretry.Entry {
+	w.made++
+	e := local(fmt.Sprint("m", w.made), w.orderKey(), 0)
+	e.Subscription, e.Due = w.subscription(), w.due()
+	if keyed {
+		e.Key = fmt.Sprint(e.Subscription, "/", e.OrderKey, "/", pick(w, 0, w.made, w.made))
+	}
+	return e
+}
+
+func (w *walk) letter(e localretry.Entry) localretry.DeadLetter {
+	l := localretry.DeadLetter{Replaces: e.ID, HoldKey: pick(w, "", e.OrderKey)}
+	l.Letter = dlq.Letter{MessageID: e.Message.Name, Endpoint: "a", Subscription: e.Subscription, Time: at(0)}
+	if e.Key != "" {
+		l.Key = e.Key + "/" + l.HoldKey
+	}
+	w.note("  dead letter %s of %q, Key %q, HoldKey %q, Replaces %q", l.MessageID, l.Subscription, l.Key, l.HoldKey, l.Replaces)
+	w.model.addLetter(l)
+	return l
+}
+
+func (w *walk) writeBatch() {
+	var b localretry.Batch
+	keyed, removedKeys := pick(w, true, false), make(map[string]bool)
+	w.note("WriteLocal")
+	for _, e := range w.model.where(func(e *modelEntry) bool { return e.claimed }) {
+		switch w.random.IntN(6) {
+		case 0, 1:
+			w.note("  remove %s", e.Message.Name)
+			b.Remove, removedKeys[e.Key] = append(b.Remove, e.ID, e.ID), e.Key != ""
+			w.model.remove(e)
+		case 2:
+			w.note("  release %s", e.Message.Name)
+			b.Release, e.claimed = append(b.Release, e.ID), false
+		case 3:
+			e.Due, e.Attempts, e.State, e.claimed = w.due(), e.Attempts+1, []byte{1}, false
+			e.History = append(e.History, dlq.Attempt{Number: e.Attempts, Time: at(0), Error: "\xff"})
+			w.note("  reschedule %s to %d", e.Message.Name, e.Due.Unix())
+			b.Reschedule = append(b.Reschedule, e.Entry)
+		case 4:
+			b.DeadLetters = append(b.DeadLetters, w.letter(e.Entry))
+			w.model.remove(e)
+		}
+	}
+	if w.random.IntN(6) == 0 {
+		b.DeadLetters = append(b.DeadLetters, w.letter(w.newEntry(keyed)))
+	}
+	for range w.random.IntN(6) {
+		if e := w.newEntry(keyed); !removedKeys[e.Key] { // the order of Add and Remove is open
+			w.note("  add %s to %q, Key %q, OrderKey %q, due %d", e.Message.Name, e.Subscription, e.Key, e.OrderKey, e.Due.Unix())
+			b.Add = append(b.Add, e)
+			w.model.add(e)
+		}
+	}
+	ok(w.local.WriteLocal(w.ctx, b))
+	if keyed && !slices.ContainsFunc(b.DeadLetters, func(l localretry.DeadLetter) bool { return l.Key == "" }) {
+		w.note("the same WriteLocal again, as when the reply to a commit is lost")
+		ok(w.local.WriteLocal(w.ctx, b))
+	}
+}
+
+// claimSome accepts any order among equal due times, and any valid followers.
+func (w *walk) claimSome() {
+	c := localretry.Claim{
+		Endpoint: "a", Subscription: w.subscription(), Now: pick(w, at(w.random.IntN(6)), at(0).Add(100*year)),
+		Messages: pick(w, 0, 1, 2, 4, 4), Followers: w.random.IntN(6), Bytes: 1 + w.random.Int64N(40),
+	}
+	got := must(w.local.ClaimLocal(w.ctx, c))
+	w.note("ClaimLocal of %q at %d, Messages %d, Followers %d, Bytes %d: %s", c.Subscription, c.Now.Unix(), c.Messages, c.Followers, c.Bytes, each(got, localName))
+	ready := slices.DeleteFunc(w.model.ready(c.Subscription), func(e *modelEntry) bool { return e.Due.After(c.Now) })
+	fit := (int(c.Bytes)-1)/message("").Size() + 1
+	due := min(len(ready), c.Messages, fit)
+	if most := min(due+c.Followers, fit); len(got) < due || len(got) > most {
+		w.Fatalf("ClaimLocal: got %d entries, want %d to %d", len(got), due, most)
+	}
+	var returned []*modelEntry
+	for i, g := range got {
+		e := w.model.named(g.Message.Name)
+		switch {
+		case e == nil || e.claimed:
+			w.Fatalf("ClaimLocal: got %s, which is removed, claimed or a duplicate, want an unclaimed entry", g.Message.Name)
+		case i < due && (!slices.Contains(ready, e) || !e.Due.Equal(ready[i].Due)):
+			w.Fatalf("ClaimLocal: got %s (%s) at index %d, want %s or another first entry with its due time", g.Message.Name, w.model.state(e), i, ready[i].Message.Name)
+		case i >= due && !w.model.canFollow(e, returned, c.Now):
+			w.Fatalf("ClaimLocal: got %s as a follower, want one that is due and directly behind a returned entry", g.Message.Name)
+		}
+		e.ID, e.claimed, returned = cmp.Or(e.ID, g.ID), true, append(returned, e)
+		equal(w.suite, "ClaimLocal", g, e.Entry)
+	}
+}
+
+func (w *walk) change() {
+	f := journal.Filter{OrderKey: w.orderKey(), State: pick(w, "", journal.StateWaiting, journal.StateHeld, journal.StateRunning)}
+	if len(w.model.entries) > 0 && pick(w, true, false) {
+		f = journal.Filter{IDs: []string{pick(w, w.model.entries...).ID}}
+	} else if pick(w, true, false) {
+		f.Endpoint, f.Subscription = "a", w.subscription()
+	}
+	matches := w.model.where(func(e *modelEntry) bool {
+		return cmp.Or(f.OrderKey, e.OrderKey) == e.OrderKey && cmp.Or(f.State, w.model.state(e)) == w.model.state(e) &&
+			cmp.Or(f.Subscription, e.Subscription) == e.Subscription && (f.IDs == nil || f.IDs[0] == e.ID)
+	})
+	cancel, name, change := pick(w, true, false), "RunNow", w.admin.RunNow
+	if cancel {
+		name, change = "Cancel", w.admin.Cancel
+	}
+	w.note("%s matching %s", name, show(f))
+	var want journal.Result
+	got := must(change(w.ctx, f))
+	for _, e := range matches {
+		if e.claimed {
+			want.Publishing++
+		} else if want.Changed++; cancel {
+			w.model.remove(e)
+		} else if e.Due.After(time.Now()) {
+			e.Due = must(w.admin.Get(w.ctx, e.ID)).Due
+			equal(w.suite, e.Message.Name+" is still due much later after RunNow", time.Until(e.Due) > time.Minute, false)
+		}
+	}
+	equal(w.suite, name, got, want)
+}
+
+func (w *walk) deleteLetter() {
+	if w.admin == nil || len(w.model.letters) == 0 || w.random.IntN(3) == 0 {
+		w.note("ExpireDeadLetters")
+		equal(w.suite, "letters that expired", w.expire(time.Now()), len(w.model.letters))
+		w.model.letters = nil
+		return
+	}
+	i := w.random.IntN(len(w.model.letters))
+	f := journal.DeadLetterFilter{MessageID: w.model.letters[i].messageID}
+	w.model.letters = slices.Delete(w.model.letters, i, i+1)
+	if pick(w, true, false) {
+		w.note("DeleteDeadLetters %s", f.MessageID)
+		equal(w.suite, "DeleteDeadLetters", must(w.admin.DeleteDeadLetters(w.ctx, f)), 1)
+		return
+	}
+	w.note("successful replay of %s", f.MessageID)
+	ok(w.letters.RecordReplay(w.ctx, w.replay(f).ID, dlq.Progress{Succeeded: each(w.deadLetters(f), letterID)}))
+}
+
+func (w *walk) restart() {
+	w.note("close and open")
+	w.reopen()
+	for _, e := range w.model.entries {
+		e.claimed = false
+	}
+}
+
+func (w *walk) compare() {
+	stats := w.model.stats(mainSubscription, otherSubscription)
+	equal(w.suite, "LocalStats", w.localStats(), stats)
+	for _, name := range []string{mainSubscription, otherSubscription} {
+		equal(w.suite, "HeldKeys of "+show(name), w.lines("a", name), w.model.lines(name))
+	}
+	if w.admin != nil {
+		equal(w.suite, "the Inspector's LocalStats", must(w.admin.LocalStats(w.ctx)), stats)
+		w.compareEntries()
+		w.compareHeldKeys()
+	}
+}
+
+func (w *walk) compareEntries() {
+	list := must(w.admin.List(w.ctx, journal.Filter{}, "", math.MaxInt))
+	equal(w.suite, "messages in List", sorted(each(list, func(e journal.Entry) string { return e.Copy.Message.Name })),
+		sorted(each(w.model.entries, func(e *modelEntry) string { return e.Message.Name })))
+	for _, got := range list {
+		e, want := w.model.named(got.Copy.Message.Name), got
+		e.ID = cmp.Or(e.ID, got.ID)
+		want.ID, want.State, want.OrderKey, want.Attempt, want.Due, want.History = e.ID, w.model.state(e), e.OrderKey, e.Attempts, e.Due, e.History
+		equal(w.suite, e.Message.Name+" in List", got, want)
+	}
+}
+
+func (w *walk) compareHeldKeys() {
+	stored := w.deadLetters(everything)
+	equal(w.suite, "DeadLetters", each(stored, messageID), each(w.model.letters, func(l modelLetter) string { return l.messageID }))
+	keys := must(w.admin.HeldKeys(w.ctx, journal.Filter{}, math.MaxInt))
+	equal(w.suite, "number of the Inspector's HeldKeys", len(keys), len(w.model.lines(mainSubscription))+len(w.model.lines(otherSubscription)))
+	equal(w.suite, "the Inspector's HeldKeys are sorted by Held", slices.IsSortedFunc(keys, func(a, b journal.HeldKey) int { return b.Held - a.Held }), true)
+	for _, k := range keys {
+		l := line{k.Subscription, k.Key}
+		entries := w.model.inLine(l)
+		want := journal.HeldKey{Endpoint: "a", Subscription: k.Subscription, Key: k.Key, Held: len(entries)}
+		switch holders := w.model.holders(l); {
+		case len(holders) > 0:
+			want.DeadLetter = stored[slices.Index(w.model.letters, holders[0])].ID
+		case len(entries) > 0:
+			want.Held, want.First, want.Due = len(entries)-1, entries[0].ID, entries[0].Due
+		default:
+			w.Fatalf("the Inspector's HeldKeys: got %s, want no such line", show(k))
+		}
+		equal(w.suite, "the Inspector's held key "+show(k.Key), k, want)
+	}
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journaltest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// suite is one subtest with its store. The interfaces that the store lacks are nil.
+type suite struct {
+	testing.TB
+	ctx    context.Context
+	opener func() (Store, error)
+	closer func() error
+
+	plain   host.Journal
+	batch   host.BatchJournal
+	letters dlq.Store
+	local   localretry.Store
+	admin   journal.Inspector
+}
+
+func (s *suite) open() {
+	store, err := s.opener()
+	if err != nil {
+		s.Fatalf("open the store: %v", err)
+	}
+	if store.Journal == nil {
+		s.Fatal("open the store: Store.Journal is nil: set it to the journal to test")
+	}
+	s.plain, s.admin, s.closer = store.Journal, store.Inspector, store.Close
+	s.batch, _ = s.plain.(host.BatchJournal)
+	s.letters, _ = s.plain.(dlq.Store)
+	s.local, _ = s.plain.(localretry.Store)
+}
+
+func (s *suite) close() {
+	if s.closer == nil {
+		return
+	}
+	if err := s.closer(); err != nil {
+		s.Errorf("close the store: %v", err)
+	}
+	s.closer = nil
+}
+
+func (s *suite) reopen() {
+	s.close()
+	s.open()
+}
+
+// failedCall is the panic of must and ok, which check.run turns into a failure.
+type failedCall string
+
+// must returns the result of a call that has to succeed.
+func must[T any](v T, err error) T {
+	failOn(err)
+	return v
+}
+
+// ok is like must, for a call without a result.
+func ok(err error) { failOn(err) }
+
+func failOn(err error) {
+	if err != nil {
+		_, file, line, _ := runtime.Caller(2)
+		panic(failedCall(fmt.Sprintf("the call at %s:%d: got error %s, want none", filepath.Base(file), line, show(err.Error()))))
+	}
+}
+
+// equal ends the subtest if got differs from want. what names the value and the situation.
+func equal[T any](s *suite, what string, got, want T) {
+	s.Helper()
+	if d := difference(got, want); d != "" {
+		s.Fatalf("%s: %s", what, d)
+	}
+}
+
+// fails ends the subtest unless err matches want. A nil want matches any error.
+func (s *suite) fails(what string, err, want error) {
+	s.Helper()
+	switch {
+	case want != nil && !errors.Is(err, want):
+		s.Fatalf("%s: got error %v, want one that matches %q", what, err, want)
+	case err == nil:
+		s.Fatalf("%s: got no error, want one", what)
+	}
+}
+
+// errorOf drops the result of a call.
+func errorOf[T any](_ T, err error) error { return err }
+
+// each maps a slice.
+func each[T, U any](all []T, f func(T) U) (mapped []U) {
+	for _, v := range all {
+		mapped = append(mapped, f(v))
+	}
+	return mapped
+}
