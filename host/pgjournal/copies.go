@@ -4,20 +4,131 @@ package pgjournal
 
 import (
 	"context"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// addCopies queues the insertion of copies. If ids is not nil, it receives their IDs.
-func (d *database) addCopies(b *pgx.Batch, entries []host.JournalEntry, ids *[]string) {}
+var (
+	_ host.BatchJournal = (*Journal)(nil)
+	_ dlq.Store         = (*Journal)(nil)
+	_ localretry.Store  = (*Journal)(nil)
+)
 
-// releaseClaims queues the release of everything that a replica has claimed.
-func (d *database) releaseClaims(b *pgx.Batch, owner int64, crashed bool) {}
+// Write implements [host.BatchJournal]. It does not reschedule or remove an entry that another
+// replica has claimed, or whose claim this replica has lost.
+func (j *Journal) Write(ctx context.Context, batch host.JournalBatch) (ids []string, err error) {
+	d := j.db
+	letters := make([]letterRow, len(batch.DeadLetters))
+	for i := range letters {
+		if letters[i], err = d.letterRow(&batch.DeadLetters[i]); err != nil {
+			return nil, d.describe(err)
+		}
+	}
+	rescheduled, rows := latestByID(batch.Reschedule, func(e *host.JournalEntry) (string, []any) {
+		return e.ID, []any{d.nanos(e.Due), e.Failures, []byte(e.Reason)}
+	})
+	if err := j.settle(ctx, func(b *pgx.Batch, f *fence) {
+		d.findCopies(b, d.insertCopies(b, copyRows(batch.Add)), &ids)
+		f.queue(b, "DELETE FROM longshore.entries", false, batch.Remove) // first, while the claims last
+		queueRows(b, "UPDATE longshore.entries SET "+unclaim+`, damaged = false, due = u.due, failures = u.failures, reason = u.reason
+			FROM unnest($5::bigint[], $6::bigint[], $7::bigint[], $8::bytea[]) u (entry, due, failures, reason)
+			WHERE id = entry AND NOT local AND `+fenced, rows, f.args(rescheduled)...)
+		d.insertLetters(b, f, letters)
+	}); err != nil {
+		return nil, err
+	}
+	return ids, nil
+}
 
-// HeldAmong implements shared.Store.
-func (s sharedStore) HeldAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error) {
-	return nil, nil
+// latestByID returns the IDs of entries, and for the last entry with each ID a row that starts
+// with it. An UPDATE would apply any one of them.
+func latestByID[T any](entries []T, row func(*T) (id string, columns []any)) (ids []string, rows [][]any) {
+	seen := make(map[string]bool, len(entries))
+	for i := range slices.Backward(entries) {
+		if id, columns := row(&entries[i]); !seen[id] {
+			seen[id], ids, rows = true, append(ids, id), append(rows, append([]any{stored.ParseID(id)}, columns...))
+		}
+	}
+	return ids, rows
+}
+
+// addCopies queues the insertion of copies, for a transaction that does not have the lock yet.
+func (d *database) addCopies(b *pgx.Batch, entries []host.JournalEntry) {
+	if len(entries) > 0 {
+		d.lockMessages(b)
+		d.insertCopies(b, copyRows(entries))
+	}
+}
+
+func copyRows(entries []host.JournalEntry) []entryRow {
+	rows := make([]entryRow, len(entries))
+	for i := range entries {
+		c := &entries[i].Copy
+		rows[i] = entryRow{JournalEntry: entries[i], endpoint: c.To.Endpoint, subscription: c.Subscription, size: c.Message.Size(), body: stored.AppendCopy(nil, c)}
+	}
+	return rows
+}
+
+// insertCopies queues the insertion of copies, and returns their dedup values.
+func (d *database) insertCopies(b *pgx.Batch, copies []entryRow) (dedups [][]byte) {
+	queues, rows := d.newQueueSet(), make([][]any, len(copies))
+	for i := range copies {
+		e := &copies[i]
+		dedups = append(dedups, d.dedup("copy", e.Key))
+		rows[i] = []any{
+			queues.id(false, e.endpoint, ""), d.nanos(e.Due), e.size, int64(e.Attempt), e.Failures,
+			[]byte(e.subscription), dedups[i], []byte(e.Key), []byte(e.Reason), e.body,
+		}
+	}
+	queues.create(b)
+	queueRows(b, `INSERT INTO longshore.entries (service, local, queue, due, size, attempt, failures, subscription, dedup, key, reason, body)
+		SELECT $1, false, * FROM unnest($2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bytea[], $8::bytea[], $9::bytea[], $10::bytea[], $11::bytea[])
+		ON CONFLICT (dedup) WHERE dedup IS NOT NULL DO NOTHING`, rows, d.service)
+	return dedups
+}
+
+// findCopies queues the lookup of an ID for each dedup value.
+func (d *database) findCopies(b *pgx.Batch, dedups [][]byte, ids *[]string) {
+	if len(dedups) > 0 {
+		b.Queue("SELECT ARRAY(SELECT (SELECT id::text FROM longshore.entries WHERE dedup = d) FROM unnest($1::bytea[]) d)", dedups).QueryRow(scanInto(ids))
+	}
+}
+
+// Claim implements [host.BatchJournal]. A lease also ends when its replica leaves or is taken over.
+func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) (entries []host.JournalEntry, err error) {
+	d := j.db
+	rows, err := j.take(ctx, claimQuery, func(owner int64) []any {
+		return []any{d.copyQueue(c.Endpoint), owner, d.nanos(c.Now), d.nanos(c.Now.Add(c.Lease)), max(c.Messages, 0), 0, c.Bytes, []int64{}}
+	})
+	for i := range rows {
+		entries = append(entries, rows[i].JournalEntry)
+	}
+	return entries, err
+}
+
+// Stats implements [host.BatchJournal]. The result is sorted by endpoint. It omits endpoints
+// that only other live replicas have.
+func (j *Journal) Stats(ctx context.Context) ([]host.JournalStats, error) {
+	if err := j.sweep(ctx); err != nil {
+		return nil, err
+	}
+	all, err := j.db.stats(ctx)
+	return slices.DeleteFunc(all, func(s host.JournalStats) bool {
+		return j.replica.servedElsewhere(core.Destination{Endpoint: s.Endpoint})
+	}), j.db.describe(err)
+}
+
+func (d *database) stats(ctx context.Context) (all []host.JournalStats, err error) {
+	var s host.JournalStats
+	err = d.each(ctx, "SELECT endpoint, entries - parked, parked, least("+earliestDue+", "+earliestLease+`, $2)
+		FROM longshore.queues q WHERE service = $1 AND NOT local AND entries > 0 ORDER BY endpoint`, []any{d.service, never},
+		[]any{text(&s.Endpoint), &s.Waiting, &s.Parked, d.instant(&s.NextDue)}, func() { all = append(all, s) })
+	return all, err
 }

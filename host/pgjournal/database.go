@@ -33,6 +33,10 @@ type database struct {
 	pool    *pgxpool.Pool
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
+
+	// Callers wait for these without a connection, so that they leave one for the heartbeat.
+	writing   slot // for lockMessages
+	searching slot // for Admin's queries
 }
 
 func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database, error) {
@@ -46,7 +50,7 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 	c.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	c.ConnConfig.DescriptionCacheCapacity = max(c.ConnConfig.DescriptionCacheCapacity, 128)
 	pool, err := pgxpool.NewWithConfig(ctx, c)
-	return &database{pool: pool, service: service}, err
+	return &database{pool: pool, service: service, writing: make(slot, 1), searching: make(slot, 1)}, err
 }
 
 func (d *database) close() {

@@ -21,6 +21,7 @@ type Journal struct {
 	app     *pgxpool.Pool // the caller's, for inbox transactions
 	replica *replica
 	cursors laneCursors
+	claims  claims
 	closing sync.Once
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -41,4 +42,17 @@ func DecodeLocal(b []byte) (localretry.Entry, error) {
 		return localretry.Entry{}, ErrDamagedLocal
 	}
 	return e, nil
+}
+
+// ShowLocal decodes a body into the form in which a local retry is listed among copies. It sets
+// the Copy, Attempt and Reason of e, and returns the history.
+func ShowLocal(e *host.JournalEntry, endpoint, subscription string, body []byte) ([]dlq.Attempt, error) {
+	saved, err := DecodeLocal(body)
+	if err != nil {
+		e.Reason = err.Error()
+	}
+	e.Attempt, e.Copy = saved.Attempts, host.Copy{
+		Message: saved.Message, Endpoint: endpoint, Subscription: subscription, To: core.Destination{Endpoint: endpoint, Name: saved.Message.Name},
+	}
+	return saved.History, err
 }

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"fmt"
+	"io/fs"
+	"math"
+
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+// PageBytes bounds the memory of a page. With PageEntries it also bounds how long a change
+// keeps the host from writing.
+const (
+	PageBytes   = 16 << 20
+	PageEntries = 1000
+)
+
+// What to tell a user about an unknown ID.
+const (
+	HintEntry  = "it may have been retried or cancelled"
+	HintLetter = "it may have been replayed or deleted"
+	HintReplay = "use the ID of a replay"
+)
+
+// CheckPage checks the position and size of a page.
+func CheckPage(after string, limit int) error {
+	if limit < 1 {
+		return fmt.Errorf("list %d entries: use a limit of at least 1", limit)
+	}
+	if after != "" && ParseID(after) == 0 {
+		return fmt.Errorf("list entries after %q: use the ID of an entry", after)
+	}
+	return nil
+}
+
+// CheckState checks the state of a filter.
+func CheckState(state string) error {
+	switch state {
+	case "", "waiting", "parked", "publishing", "held", "running":
+		return nil
+	}
+	return fmt.Errorf("unknown state %q: use waiting, parked, publishing, held or running", state)
+}
+
+// CheckReplay checks the options of a replay and fills in the defaults.
+func CheckReplay(o *dlq.ReplayOptions) error {
+	if o.Rate < 0 || math.IsNaN(o.Rate) || math.IsInf(o.Rate, 0) || o.Trial < 0 {
+		return fmt.Errorf("request replay: %w: rate %v, trial %d: use positive numbers, or 0 for the defaults", fs.ErrInvalid, o.Rate, o.Trial)
+	}
+	if o.Trial == 0 {
+		o.Trial = dlq.DefaultTrial
+	}
+	return nil
+}
+
+// First returns the result of a lookup by ID, or the error missing if the page is empty.
+func First[T any](page []T, err, missing error) (first T, _ error) {
+	if err != nil {
+		return first, err
+	}
+	if len(page) == 0 {
+		return first, missing
+	}
+	return page[0], nil
+}

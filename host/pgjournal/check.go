@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/shared"
+)
+
+// A transaction is old after this time, or after this many later transactions. PostgreSQL hides
+// the start time of another role's transactions.
+const (
+	oldTransaction    = 5 * time.Minute
+	oldTransactionAge = 100_000
+)
+
+// Check returns the live replicas of the service, oldest first, and warnings about conditions in
+// the database that slow the journal down. Each warning ends with its fix.
+func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings []string, err error) {
+	var live []shared.Replica
+	var pid int
+	if err := j.db.transact(ctx, 0, func(b *pgx.Batch) {
+		j.db.readReplicas(b, &live)
+		queueEach(b, `SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND usesysid IS NOT NULL AND coalesce(backend_xmin, backend_xid) IS NOT NULL
+			AND (xact_start < now() - $1::interval OR greatest(age(backend_xmin), age(backend_xid)) > $2) AND pid <> pg_backend_pid()
+			ORDER BY age(backend_xid) DESC NULLS LAST, xact_start LIMIT 1`, []any{oldTransaction, oldTransactionAge}, []any{&pid}, func() {
+			warnings = append(warnings, fmt.Sprintf("an old transaction in PostgreSQL process %d keeps vacuum from removing finished retries, which slows the journal down: "+
+				"end it, and set idle_in_transaction_session_timeout", pid))
+		})
+	}); err != nil {
+		return nil, nil, j.db.describe(err)
+	}
+	self := j.replica.view.Load().Lease.Owner
+	for _, r := range live {
+		replicas = append(replicas, host.Replica{Name: r.Name, Started: r.Started, Seen: r.Seen, Self: r.ID == self})
+	}
+	return replicas, warnings, nil
+}

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// runningReplay is the ID of the running replay that the letter l is in, or NULL.
+const runningReplay = "(SELECT id FROM longshore.replays WHERE id = l.replay AND ended IS NULL)"
+
+// groupOf is the group for the columns queue and pattern.
+var groupOf = fmt.Sprintf("longshore.group_of(queue, pattern, %d, '%s')", stored.MaxGroups, stored.OtherErrors)
+
+// letterRow is a dead letter to insert.
+type letterRow struct {
+	dlq.Letter
+	dedup, details, message []byte
+	replaces                string   // the ID of a local retry
+	holds                   []string // order keys
+}
+
+func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
+	details, err := json.Marshal(l.Details)
+	return letterRow{Letter: *l, dedup: d.dedup("letter", l.Key), details: details, message: stored.LetterMessage(l)}, err
+}
+
+// insertLetters queues the insertion of dead letters, except those that replace an entry behind
+// the fence.
+func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
+	var rows, holds [][]any
+	var replaced []string
+	queues := d.newQueueSet()
+	for i := range letters {
+		l := &letters[i]
+		var entry any
+		if l.replaces != "" {
+			entry, replaced = stored.ParseID(l.replaces), append(replaced, l.replaces)
+		}
+		queue := queues.id(true, l.Endpoint, l.Subscription)
+		rows = append(rows, []any{
+			entry, queue, []byte(stored.Pattern(l.Error)), d.nanos(l.Time), l.Message.Size(),
+			l.dedup, []byte(l.Key), []byte(l.MessageID), []byte(l.Error), l.details, l.message,
+		})
+		for _, key := range l.holds {
+			holds = append(holds, []any{entry, l.dedup, d.line(l.Endpoint, l.Subscription, key), queue, []byte(key)})
+		}
+	}
+	const allowed = " WHERE entry IS NULL OR entry = ANY(ARRAY(SELECT id FROM longshore.entries WHERE local AND " + fenced + ")) ON CONFLICT DO NOTHING"
+	args := f.args(replaced)
+	queues.create(b)
+	queueRows(b, `INSERT INTO longshore.letters (service, group_id, queue, time, size, dedup, key, message_id, error, details, message)
+		SELECT $1::text, `+groupOf+`, queue, time, size, dedup, key, message_id, error, details, message
+		FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[], $13::bytea[], $14::bytea[], $15::bytea[])
+		u (entry, queue, pattern, time, size, dedup, key, message_id, error, details, message)`+allowed, rows, args...)
+	queueRows(b, `INSERT INTO longshore.holds SELECT (SELECT id FROM longshore.letters WHERE dedup = u.dedup), line, queue, key
+		FROM unnest($5::bigint[], $6::bytea[], $7::bigint[], $8::bigint[], $9::bytea[]) u (entry, dedup, line, queue, key)`+allowed, holds, args...)
+}
+
+// letters reads the first n matching letters, up to a total size.
+func (d *database) letters(ctx context.Context, where *condition, order string, n, size int) (page []journal.DeadLetter, err error) {
+	var row journal.DeadLetter
+	var details, message []byte
+	query := "SELECT id, group_id, coalesce(" + runningReplay + "::text, ''), " + namesOf("l") + ", time, key, message_id, error, details, message FROM " +
+		firstBytes("SELECT * FROM longshore.letters WHERE "+where.String()+" ORDER BY "+order+" LIMIT "+where.arg(max(n, 0)), order, where.arg(size)) + " l ORDER BY " + order
+	err = d.each(ctx, query, where.args, []any{
+		&row.ID, &row.Group, &row.Replay, text(&row.Endpoint), text(&row.Subscription), d.instant(&row.Time),
+		text(&row.Key), text(&row.MessageID), text(&row.Error), &details, &message,
+	}, func() {
+		l := row
+		l.Err = stored.DecodeLetter(&l.Letter, details, message)
+		page = append(page, l)
+	})
+	return page, err
+}
+
+// ExpireDeadLetters implements [dlq.Store].
+func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {
+	return j.deleteLetters(ctx, `ARRAY(SELECT id FROM longshore.letters l WHERE queue = ANY(ARRAY(SELECT id FROM longshore.queues WHERE service = $1))
+		AND time < $2 AND `+runningReplay+" IS NULL LIMIT $3)", j.db.service, j.db.nanos(t), stored.PageEntries)
+}
+
+// deleteLetters deletes the letters in an array of IDs.
+func (j *Journal) deleteLetters(ctx context.Context, ids string, args ...any) (n int, err error) {
+	if err := j.change(ctx, func(b *pgx.Batch) {
+		b.Queue("WITH gone AS (DELETE FROM longshore.letters WHERE id = ANY("+ids+") RETURNING 1) SELECT count(*) FROM gone", args...).QueryRow(scanInto(&n))
+	}); err != nil {
+		return 0, err
+	}
+	return n, nil
+}

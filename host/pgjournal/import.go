@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
+)
+
+// Imported counts what [Journal.Import] has moved.
+type Imported struct {
+	Copies      int `json:"copies"` // including parked ones
+	Local       int `json:"local"`  // local retries, including held ones
+	DeadLetters int `json:"dead_letters"`
+	Replays     int `json:"replays"` // only running ones are imported
+	Skipped     int `json:"skipped"` // messages that an earlier call has imported
+}
+
+// Import adds the retries, dead letters and running replays of a SQLite journal to this service,
+// with new IDs. It does not change the file, which no host may have open (journal.ErrInUse).
+//
+// It imports everything or nothing. A second call with the same file adds nothing, even if the
+// messages have been handled since. While it runs, the service's replicas cannot store or
+// claim retries.
+func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, error) {
+	from, err := openSource(ctx, sqlitePath)
+	if err != nil {
+		return Imported{}, err
+	}
+	defer from.close()
+	im := &importer{d: j.db, from: from}
+	if err := j.db.writing.with(ctx, func() error {
+		return pgx.BeginTxFunc(ctx, j.db.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error { im.tx = tx; return im.run(ctx) })
+	}); err != nil {
+		return Imported{}, j.db.describe(fmt.Errorf("import %s: %w", sqlitePath, err))
+	}
+	return im.Imported, nil
+}
+
+// importer is one call of Import.
+type importer struct {
+	Imported
+	d       *database
+	from    *source
+	tx      pgx.Tx
+	replays map[int64]*dlq.Replay // by their ID in the file
+}
+
+func (im *importer) run(ctx context.Context) (err error) {
+	d := im.d
+	if err := im.send(ctx, func(b *pgx.Batch) {
+		b.Queue("SET LOCAL idle_in_transaction_session_timeout = '30s'") // frees the lock if this process stalls
+		d.lockMessages(b)
+	}); err != nil {
+		return err
+	}
+	if im.replays, err = im.from.replays(ctx); err != nil {
+		return err
+	}
+	if err := importAll(ctx, im, im.from.copies, &im.Copies, func(b *pgx.Batch, page []entryRow) { d.insertCopies(b, page) }); err != nil {
+		return err
+	}
+	if err := importAll(ctx, im, im.from.local, &im.Local, d.insertLocal); err != nil {
+		return err
+	}
+	if err := importAll(ctx, im, im.from.letters, &im.DeadLetters, im.insertLetters); err != nil {
+		return err
+	}
+	for _, r := range im.replays {
+		if r.ID != "" {
+			im.Replays++
+		}
+	}
+	return im.from.checkStopped()
+}
+
+func (im *importer) send(ctx context.Context, queue func(b *pgx.Batch)) error {
+	var b pgx.Batch
+	queue(&b)
+	return im.tx.SendBatch(ctx, &b).Close()
+}
+
+// visitor takes a row of the file with its size, and what sets it apart from the rows of all files.
+type visitor[T any] func(row T, size int, identity ...string) error
+
+// importAll inserts the rows that read finds, a page at a time, unless their fingerprints are known.
+func importAll[T any](ctx context.Context, im *importer, read func(context.Context, visitor[T]) error, count *int, insert func(*pgx.Batch, []T)) error {
+	var (
+		page         []T
+		fingerprints [][]byte
+		bytes        int
+	)
+	flush := func() error {
+		var fresh []T
+		var i int
+		if err := im.send(ctx, func(b *pgx.Batch) {
+			queueEach(b, `WITH added AS (INSERT INTO longshore.imports SELECT unnest($1::bytea[]) ON CONFLICT DO NOTHING RETURNING fingerprint)
+				SELECT i - 1 FROM unnest($1) WITH ORDINALITY u (fingerprint, i) JOIN added USING (fingerprint) ORDER BY i`,
+				[]any{fingerprints}, []any{&i}, func() { fresh = append(fresh, page[i]) })
+		}); err != nil {
+			return err
+		}
+		*count, im.Skipped = *count+len(fresh), im.Skipped+len(page)-len(fresh)
+		page, fingerprints, bytes = nil, nil, 0
+		return im.send(ctx, func(b *pgx.Batch) { insert(b, fresh) })
+	}
+	if err := read(ctx, func(row T, size int, identity ...string) error {
+		page, fingerprints, bytes = append(page, row), append(fingerprints, digest(append(identity, im.d.service)...)), bytes+size
+		if len(page) < stored.PageEntries && bytes < stored.PageBytes {
+			return nil
+		}
+		return flush()
+	}); err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (im *importer) insertLetters(b *pgx.Batch, page []sourceLetter) {
+	letters, pending := make([]letterRow, len(page)), make(map[*dlq.Replay][][]byte)
+	var replays []*dlq.Replay
+	for i := range page {
+		letters[i] = page[i].letterRow
+		letters[i].dedup = im.d.dedup("letter", letters[i].Key)
+		if r := im.replays[page[i].replay]; r != nil {
+			if pending[r] = append(pending[r], letters[i].dedup); len(pending[r]) == 1 {
+				replays = append(replays, r)
+			}
+		}
+	}
+	im.d.insertLetters(b, &fence{service: im.d.service}, letters)
+	for _, r := range replays {
+		im.d.enlist(b, r, "dedup = ANY($2)", pending[r])
+	}
+}

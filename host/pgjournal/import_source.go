@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"database/sql"
+	"encoding/hex"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// The versions of the SQLite format that added tables. A later version needs a change here.
+const (
+	sqliteLetters = 2
+	sqliteLocal   = 3
+)
+
+// source is a snapshot of a SQLite journal. It reads the tables directly, because journal.Admin
+// does not show everything, and so that a damaged message stays as it is.
+type source struct {
+	admin   *journal.Admin
+	db      *sql.DB
+	tx      *sql.Tx
+	version int
+}
+
+func openSource(ctx context.Context, path string) (*source, error) {
+	admin, err := journal.OpenAdmin(path) // it refuses what is not a journal
+	if err != nil {
+		return nil, err
+	}
+	s := &source{admin: admin}
+	if err := s.begin(ctx, path); err != nil {
+		s.close()
+		return nil, fmt.Errorf("journal %s: %w", path, err)
+	}
+	return s, nil
+}
+
+func (s *source) begin(ctx context.Context, path string) (err error) {
+	if err := s.checkStopped(); err != nil {
+		return err
+	}
+	if path, err = filepath.Abs(path); err != nil {
+		return err
+	}
+	if s.db, err = sql.Open("sqlite", (&url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro&_pragma=busy_timeout(10000)"}).String()); err != nil {
+		return err
+	}
+	if s.tx, err = s.db.BeginTx(ctx, nil); err != nil {
+		return err
+	}
+	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteLocal {
+		err = fmt.Errorf("format %d cannot be imported: upgrade longshore", s.version)
+	}
+	return err
+}
+
+func (s *source) checkStopped() error {
+	running, err := s.admin.HostRunning()
+	if running {
+		return journal.ErrInUse
+	}
+	return err
+}
+
+// close ignores errors, because nothing was written.
+func (s *source) close() {
+	if s.tx != nil {
+		_ = s.tx.Rollback()
+	}
+	if s.db != nil {
+		_ = s.db.Close()
+	}
+	_ = s.admin.Close()
+}
+
+// each scans the rows of a query into dest and calls next, unless the file predates a version.
+func (s *source) each(ctx context.Context, version int, query string, dest []any, next func() error) error {
+	if s.version < version {
+		return nil
+	}
+	rows, err := s.tx.QueryContext(ctx, query)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for err == nil && rows.Next() {
+		if err = rows.Scan(dest...); err == nil {
+			err = next()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return rows.Err()
+}
+
+func (s *source) copies(ctx context.Context, visit visitor[entryRow]) error {
+	return s.entries(ctx, 1, false, "SELECT id, endpoint, subscription, '', coalesce(key, ''), due, attempt, failures, reason, message FROM entries ORDER BY id", visit)
+}
+
+func (s *source) local(ctx context.Context, visit visitor[entryRow]) error {
+	return s.entries(ctx, sqliteLocal, true, `SELECT e.id, endpoint, subscription, coalesce((SELECT key FROM local_lines WHERE id = e.line), ''), coalesce(key, ''), due, 0, 0, '', body
+		FROM local_entries e CROSS JOIN local_queues q ON q.id = e.queue ORDER BY e.id`, visit)
+}
+
+func (s *source) entries(ctx context.Context, version int, local bool, query string, visit visitor[entryRow]) error {
+	row := entryRow{local: local}
+	var due int64
+	return s.each(ctx, version, query, []any{&row.id, &row.endpoint, &row.subscription, &row.orderKey, &row.Key, &due, &row.attempt, &row.Failures, &row.Reason, &row.body}, func() error {
+		e := row
+		_ = e.decode() // a claim parks it if it is damaged
+		e.Due, e.size, e.body = time.Unix(0, due), e.Copy.Message.Size()+e.retry.Message.Size(), append([]byte{}, e.body...)
+		return visit(e, len(e.body), "entry", e.ID, fmt.Sprint(due), e.endpoint, e.subscription, e.Key, string(e.body))
+	})
+}
+
+type sourceLetter struct {
+	letterRow
+	replay int64 // its ID in the file
+}
+
+func (s *source) letters(ctx context.Context, visit visitor[sourceLetter]) error {
+	holds := "''"
+	if s.version >= sqliteLocal {
+		holds = "coalesce((SELECT group_concat(hex(k.key), ' ') FROM local_holds h JOIN local_lines k ON k.id = h.line WHERE h.letter = l.id), '')"
+	}
+	var (
+		row                    sourceLetter
+		saved                  int64
+		keys, details, message string
+	)
+	return s.each(ctx, sqliteLetters, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message,
+		coalesce((SELECT replay FROM replay_queue WHERE letter = l.id), 0), `+holds+" FROM letters l CROSS JOIN letter_groups g ON g.id = group_id ORDER BY l.id",
+		[]any{&row.ID, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &row.replay, &keys}, func() error {
+			l := row
+			l.Time, l.details, l.message = time.Unix(0, saved), []byte(details), []byte(message)
+			_ = stored.DecodeLetter(&l.Letter, l.details, l.message) // only for the size
+			for key := range strings.FieldsSeq(keys) {
+				b, _ := hex.DecodeString(key) // SQLite has encoded it
+				l.holds = append(l.holds, string(b))
+			}
+			return visit(l, len(message)+len(details), "letter", l.ID, fmt.Sprint(saved), l.Endpoint, l.Subscription, l.Key, message)
+		})
+}
+
+// replays returns the running replays by their ID, which it omits from the values.
+func (s *source) replays(ctx context.Context) (map[int64]*dlq.Replay, error) {
+	var r dlq.Replay
+	var id, requested int64
+	all := make(map[int64]*dlq.Replay)
+	return all, s.each(ctx, sqliteLetters, `SELECT id, endpoint, subscription, requested, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row
+		FROM replays WHERE state = 'running'`,
+		[]any{&id, &r.Endpoint, &r.Subscription, &requested, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow},
+		func() error {
+			r.Requested = time.Unix(0, requested)
+			all[id] = new(r)
+			return nil
+		})
+}
