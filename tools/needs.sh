@@ -14,6 +14,8 @@ command -v sqlite3 >/dev/null || missing+=(sqlite3)
 command -v redis-server >/dev/null || missing+=(redis-server)
 PATH=$PATH:/usr/sbin command -v mosquitto >/dev/null || missing+=(mosquitto)
 command -v mosquitto_sub >/dev/null || missing+=(mosquitto-clients)
+command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql)
+PATH=$PATH:/usr/sbin command -v pgbouncer >/dev/null || missing+=(pgbouncer)
 command -v promtool >/dev/null || missing+=(prometheus)
 command -v python3 >/dev/null || missing+=(python3)
 python3 -m pip --version >/dev/null 2>&1 || python3 -c 'import ensurepip' >/dev/null 2>&1 || missing+=(python3-venv)
@@ -37,13 +39,20 @@ if [ ${#missing[@]} -gt 0 ]; then
 	export DEBIAN_FRONTEND=noninteractive
 	# Keep the packages from starting their services: tests start their own brokers.
 	policy=/usr/sbin/policy-rc.d
-	ours=0
+	temporary=()
+	trap '[ ${#temporary[@]} = 0 ] || "${sudo[@]}" rm -f "${temporary[@]}"' EXIT
 	if [ ! -e "$policy" ]; then
-		ours=1
+		temporary+=("$policy")
 		printf '#!/bin/sh\nexit 101\n' | "${sudo[@]}" tee "$policy" >/dev/null
 		"${sudo[@]}" chmod +x "$policy"
 	fi
-	trap '[ "$ours" = 0 ] || "${sudo[@]}" rm -f "$policy"' EXIT
+	if [[ " ${missing[*]} " = *" postgresql "* ]]; then
+		# Tests create their own clusters too.
+		setting=/etc/postgresql-common/createcluster.d/longshore-needs.conf
+		temporary+=("$setting")
+		"${sudo[@]}" mkdir -p "$(dirname "$setting")"
+		echo 'create_main_cluster = false' | "${sudo[@]}" tee "$setting" >/dev/null
+	fi
 	"${sudo[@]}" apt-get update -qq
 	candidate=$(apt-cache policy cargo | sed -n 's/^  Candidate: //p')
 	if dpkg --compare-versions "$candidate" lt "$rust"; then
@@ -57,7 +66,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 	fi
 	echo "installing ${missing[*]}"
 	"${sudo[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-	for service in redis-server mosquitto prometheus; do
+	for service in redis-server mosquitto prometheus postgresql pgbouncer; do
 		case " ${missing[*]} " in
 		# Do not start newly installed servers at boot either.
 		*" $service "*) "${sudo[@]}" systemctl disable --quiet "$service" 2>/dev/null || true ;;
