@@ -9,16 +9,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host"
-)
-
-// pageBytes bounds the memory of a page. With pageEntries it also bounds how long a change
-// keeps the host from writing.
-const (
-	pageBytes   = 16 << 20
-	pageEntries = 1000
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // Admin inspects and changes a journal, whether or not a host has it open. A running host
@@ -67,7 +59,7 @@ func (a *Admin) Stats(ctx context.Context) ([]host.JournalStats, error) { return
 // after is the last ID of the previous page, or empty for the first page. A page ends early
 // at 16 MiB of messages, so only an empty page marks the end.
 func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (page []Entry, err error) {
-	if err := cmp.Or(checkPage(after, limit), f.check()); err != nil {
+	if err := cmp.Or(stored.CheckPage(after, limit), stored.CheckState(string(f.State))); err != nil {
 		return nil, err
 	}
 	err = a.db.read(ctx, func() error {
@@ -99,7 +91,7 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (pa
 func pageLength(entries []Entry, limit int) int {
 	size := 0
 	for i := range entries {
-		if size += entries[i].Copy.Message.Size(); i+1 == limit || size >= pageBytes {
+		if size += entries[i].Copy.Message.Size(); i+1 == limit || size >= stored.PageBytes {
 			return i + 1
 		}
 	}
@@ -115,7 +107,7 @@ func (d *database) list(f Filter, after, last int64, limit int) (entries []Entry
 	var n, size int
 	add := func(e Entry) bool {
 		entries, n, size = append(entries, e), n+1, size+e.Copy.Message.Size()
-		return n < limit && size < pageBytes
+		return n < limit && size < stored.PageBytes
 	}
 	copies := f.ofCopies(after, last, running)
 	if err := d.scan(copies.String()+" ORDER BY id", copies.args, func(e Entry, leased bool) bool {
@@ -135,24 +127,12 @@ func (a *Admin) readSince(ctx context.Context, version int, f func() error) erro
 	return a.db.read(ctx, func() error { return a.db.since(version, f) })
 }
 
-func checkPage(after string, limit int) error {
-	if limit < 1 {
-		return fmt.Errorf("list %d entries: use a limit of at least 1", limit)
-	}
-	if after != "" && stored.ParseID(after) == 0 {
-		return fmt.Errorf("list entries after %q: use the ID of an entry", after)
-	}
-	return nil
+func (a *Admin) notFound(id, hint string) error {
+	return describe(a.db.path, fmt.Errorf("%w %q: %s", ErrNotFound, id, hint))
 }
 
 // Get returns one entry, or an error that matches [ErrNotFound].
 func (a *Admin) Get(ctx context.Context, id string) (Entry, error) {
 	page, err := a.List(ctx, Filter{IDs: []string{id}}, "", 1)
-	if err != nil {
-		return Entry{}, err
-	}
-	if len(page) == 0 {
-		return Entry{}, describe(a.db.path, fmt.Errorf("%w %q: it may have been retried or cancelled", ErrNotFound, id))
-	}
-	return page[0], nil
+	return stored.First(page, err, a.notFound(id, stored.HintEntry))
 }

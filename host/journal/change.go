@@ -55,7 +55,7 @@ func (a *Admin) Cancel(ctx context.Context, f Filter) (Result, error) {
 // change applies edits page by page. It searches outside the write transactions, which
 // leaves the host time to write.
 func (a *Admin) change(ctx context.Context, f Filter, edits ...edit) (total Result, err error) {
-	if err := f.check(); err != nil {
+	if err := stored.CheckState(string(f.State)); err != nil {
 		return total, err
 	}
 	// Without this bound, RunNow would chase the retries that it causes.
@@ -106,8 +106,8 @@ func (a *Admin) findPage(ctx context.Context, f Filter, e edit, after, last int6
 		}
 		var id, size, total int64
 		where := filter(after, last, running)
-		return a.db.each(query+" WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, pageEntries), []any{&id, &size},
-			func() bool { ids, total = append(ids, id), total+size; return total < pageBytes })
+		return a.db.each(query+" WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, stored.PageEntries), []any{&id, &size},
+			func() bool { ids, total = append(ids, id), total+size; return total < stored.PageBytes })
 	})
 	return ids, err
 }

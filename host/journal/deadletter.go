@@ -7,10 +7,8 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // runningReplay is the ID of the running replay that the letter l is in, or NULL.
@@ -29,7 +27,7 @@ func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, erro
 	var n int64
 	err := j.db.write(ctx, synced, func() (err error) {
 		n, err = j.db.exec("DELETE FROM letters WHERE id IN (SELECT id FROM letters l WHERE time < ? AND "+runningReplay+" IS NULL LIMIT ?)",
-			stored.Nanos(t), pageEntries)
+			stored.Nanos(t), stored.PageEntries)
 		return err
 	})
 	if err != nil {
@@ -52,7 +50,7 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 		}
 		n, err := d.exec(`INSERT OR IGNORE INTO letters (group_id, time, key, message_id, error, details, message)
 			VALUES (?, ?, CAST(nullif(?, '') AS BLOB), ?, ?, ?, ?)`,
-			groups[k], stored.Nanos(l.Time), l.Key, l.MessageID, l.Error, string(details), stored.AppendCopy(nil, &host.Copy{Message: l.Message, Carry: l.Carry}))
+			groups[k], stored.Nanos(l.Time), l.Key, l.MessageID, l.Error, string(details), stored.LetterMessage(l))
 		if err != nil {
 			return err
 		}
@@ -82,11 +80,7 @@ func (d *database) letters(query string, args []any, order string, size int) (pa
 		[]any{&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message},
 		func() bool {
 			l := row
-			c, err := stored.DecodeCopy(message)
-			if json.Unmarshal(details, &l.Details) != nil || err != nil {
-				l.Err = stored.ErrDamagedLetter
-			}
-			l.Time, l.Message, l.Carry = time.Unix(0, saved), c.Message, c.Carry
+			l.Time, l.Err = time.Unix(0, saved), stored.DecodeLetter(&l.Letter, details, message)
 			page, size = append(page, l), size-l.Message.Size()
 			return size > 0
 		})

@@ -5,7 +5,6 @@ package journal
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/longshore-go/longshore/host/internal/stored"
 )
@@ -20,7 +19,7 @@ type Page struct {
 // DeadLetters returns a page of matching dead letters, by default in the order they were
 // stored. A page ends early at 16 MiB of messages, so only an empty page marks the end.
 func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (letters []DeadLetter, err error) {
-	if err := checkPage(p.After, p.Limit); err != nil {
+	if err := stored.CheckPage(p.After, p.Limit); err != nil {
 		return nil, err
 	}
 	where, order, after := f.where(), "ASC", "id > ?"
@@ -29,7 +28,7 @@ func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (le
 	}
 	where.andIf(p.After != "", after, stored.ParseID(p.After))
 	err = a.readSince(ctx, deadLetterVersion, func() (err error) {
-		letters, err = a.db.letters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, pageBytes)
+		letters, err = a.db.letters("SELECT id FROM letters WHERE "+where.String()+" ORDER BY id "+order+" LIMIT ?", append(where.args, p.Limit), order, stored.PageBytes)
 		return err
 	})
 	return letters, err
@@ -38,13 +37,7 @@ func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) (le
 // DeadLetter returns one dead letter, or an error that matches [ErrNotFound].
 func (a *Admin) DeadLetter(ctx context.Context, id string) (DeadLetter, error) {
 	page, err := a.DeadLetters(ctx, DeadLetterFilter{IDs: []string{id}}, Page{Limit: 1})
-	if err != nil {
-		return DeadLetter{}, err
-	}
-	if len(page) == 0 {
-		return DeadLetter{}, describe(a.db.path, fmt.Errorf("%w %q: it may have been replayed or deleted", ErrNotFound, id))
-	}
-	return page[0], nil
+	return stored.First(page, err, a.notFound(id, stored.HintLetter))
 }
 
 // DeleteDeadLetters permanently deletes the matching dead letters, except those stored
@@ -68,7 +61,9 @@ func (a *Admin) changeLetters(ctx context.Context, f DeadLetterFilter, change fu
 	err = a.withWriter(func(w *database) error {
 		for {
 			var ids string
-			err := a.db.read(ctx, func() error { return a.db.get(query, append(where.args, after, last, pageEntries), &ids, &after) })
+			err := a.db.read(ctx, func() error {
+				return a.db.get(query, append(where.args, after, last, stored.PageEntries), &ids, &after)
+			})
 			if err != nil || after == 0 {
 				return err
 			}

@@ -6,27 +6,11 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"regexp"
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
-
-const (
-	// maxGroups bounds the groups of one subscription, for errors that contain free text.
-	// Further patterns share the group otherErrors.
-	maxGroups   = 200
-	otherErrors = "(other errors)"
-	// numbered is a word that contains a digit.
-	numbered = `[\pL_+-]*\d[\pL\w+-]*`
-	// status is an HTTP or exit status. It tells an outage from a bad message, so it is kept.
-	status = `\b(?:HTTP|status|status code) \d{1,3}\b`
-)
-
-var statusPart = regexp.MustCompile(`^` + status)
-
-// variablePart matches a status, an email address, a number, time or ID, or a hash without digits.
-var variablePart = regexp.MustCompile(status + `|[\w.+-]+@[\w-]+(?:\.[\w-]+)+|` + numbered + `(?:[.,:]` + numbered + `)*|\b[a-fA-F]{8,}\b`)
 
 // DeadLetterGroup counts the dead letters of one subscription whose errors differ only in
 // numbers and IDs.
@@ -71,12 +55,7 @@ func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (group
 type groupKey struct{ endpoint, subscription, pattern string }
 
 func groupKeyOf(l *dlq.Letter) groupKey {
-	return groupKey{l.Endpoint, l.Subscription, variablePart.ReplaceAllStringFunc(l.Error, func(part string) string {
-		if statusPart.MatchString(part) {
-			return part
-		}
-		return "*"
-	})}
+	return groupKey{l.Endpoint, l.Subscription, stored.Pattern(l.Error)}
 }
 
 // groupID finds or creates a group.
@@ -90,8 +69,8 @@ func (d *database) groupID(k groupKey) (id int64, err error) {
 	if err := d.get("SELECT count(*) FROM letter_groups WHERE endpoint = ? AND subscription = ?", args[:2], &n); err != nil {
 		return 0, err
 	}
-	if n >= maxGroups && k.pattern != otherErrors {
-		return d.groupID(groupKey{k.endpoint, k.subscription, otherErrors})
+	if n >= stored.MaxGroups && k.pattern != stored.OtherErrors {
+		return d.groupID(groupKey{k.endpoint, k.subscription, stored.OtherErrors})
 	}
 	err = d.get("INSERT INTO letter_groups (endpoint, subscription, pattern) VALUES (?, ?, ?) RETURNING id", args, &id)
 	return id, err

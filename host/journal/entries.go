@@ -7,9 +7,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 const (

@@ -3,8 +3,6 @@
 package journal
 
 import (
-	"fmt"
-
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 )
@@ -47,14 +45,6 @@ type Filter struct {
 	Subscription string
 	State        State
 	OrderKey     string // matches only local retries
-}
-
-func (f Filter) check() error {
-	switch f.State {
-	case "", StateWaiting, StateParked, StatePublishing, StateHeld, StateRunning:
-		return nil
-	}
-	return fmt.Errorf("unknown state %q: use %s, %s, %s, %s or %s", f.State, StateWaiting, StateParked, StatePublishing, StateHeld, StateRunning)
 }
 
 // ofIDs returns the condition on IDs, within the range (after, last].

@@ -6,9 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // The limits of one INSERT. A statement costs more than a row, so similar entries share one.

@@ -9,10 +9,9 @@ import (
 	"os"
 	"sync"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -122,7 +121,7 @@ func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, e
 		if err := j.db.read(ctx, func() error {
 			return j.db.each("SELECT key, entries + letters FROM local_lines WHERE queue = ("+queueByName+") AND key > ? ORDER BY key",
 				[]any{endpoint, subscription, last.key}, []any{&last.key, &last.length},
-				func() bool { page = append(page, last); return len(page) < pageEntries })
+				func() bool { page = append(page, last); return len(page) < stored.PageEntries })
 		}); err != nil || len(page) == 0 {
 			return err
 		}

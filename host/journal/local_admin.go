@@ -7,9 +7,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/stored"
-
-	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -54,7 +51,7 @@ func (a *Admin) LocalStats(ctx context.Context) (all []localretry.Stats, err err
 // only the Endpoint, Subscription and OrderKey of f. Its cost grows with the number of
 // matching keys, but not with the messages behind them.
 func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldKey, err error) {
-	if err := checkPage("", limit); err != nil {
+	if err := stored.CheckPage("", limit); err != nil {
 		return nil, err
 	}
 	var k HeldKey
@@ -84,7 +81,7 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 func (d *database) scanLocal(where condition, n int, running bool, next func(Entry) bool) error {
 	var (
 		row  = Entry{Local: true}
-		c    host.Copy
+		from source
 		due  int64
 		body []byte
 	)
@@ -92,15 +89,11 @@ func (d *database) scanLocal(where condition, n int, running bool, next func(Ent
 		due, coalesce(key, ''), `+orderKeyOf+", "+localState+`, body FROM local_entries e
 		WHERE id IN (SELECT id FROM local_entries WHERE `+where.String()+" ORDER BY id LIMIT ?) ORDER BY id",
 		append(append([]any{running}, where.args...), n),
-		[]any{&row.ID, &c.Endpoint, &c.Subscription, &due, &row.Key, &row.OrderKey, &row.State, &body},
+		[]any{&row.ID, &from.endpoint, &from.subscription, &due, &row.Key, &row.OrderKey, &row.State, &body},
 		func() bool {
 			e := row
-			saved, err := stored.DecodeLocal(body)
-			if e.Err = err; err != nil {
-				e.Reason = err.Error()
-			}
-			c.Message, c.To = saved.Message, core.Destination{Endpoint: c.Endpoint, Name: saved.Message.Name}
-			e.Copy, e.Due, e.Attempt, e.History = c, time.Unix(0, due), saved.Attempts, saved.History
+			e.Due = time.Unix(0, due)
+			e.History, e.Err = stored.ShowLocal(&e.JournalEntry, from.endpoint, from.subscription, body)
 			return next(e)
 		})
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host/localretry"
 )
 

@@ -8,9 +8,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 

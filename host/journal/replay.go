@@ -7,9 +7,8 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // RunningReplays implements [dlq.Store].

@@ -5,16 +5,12 @@ package journal
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"io/fs"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 // RequestReplay asks the host to hand the matching dead letters to their subscriptions
@@ -24,10 +20,9 @@ import (
 // running replay. After an error, the letters queued so far are still replayed. Invalid
 // options return an error that matches [fs.ErrInvalid].
 func (a *Admin) RequestReplay(ctx context.Context, f DeadLetterFilter, o dlq.ReplayOptions) ([]dlq.Replay, error) {
-	if o.Rate < 0 || math.IsNaN(o.Rate) || math.IsInf(o.Rate, 0) || o.Trial < 0 {
-		return nil, fmt.Errorf("request replay: %w: rate %v, trial %d: use positive numbers, or 0 for the defaults", fs.ErrInvalid, o.Rate, o.Trial)
+	if err := stored.CheckReplay(&o); err != nil {
+		return nil, err
 	}
-	o.Trial = cmp.Or(o.Trial, dlq.DefaultTrial)
 	request := replayRequest{o, make(map[source]string)}
 	n, err := a.changeLetters(ctx, f, request.add)
 	if n == 0 {
@@ -39,7 +34,7 @@ func (a *Admin) RequestReplay(ctx context.Context, f DeadLetterFilter, o dlq.Rep
 
 // Replays returns up to limit replays: the running ones, then the others, newest first.
 func (a *Admin) Replays(ctx context.Context, limit int) ([]dlq.Replay, error) {
-	if err := checkPage("", limit); err != nil {
+	if err := stored.CheckPage("", limit); err != nil {
 		return nil, err
 	}
 	return a.replays(ctx, "TRUE ORDER BY state != 'running', id DESC LIMIT ?", limit)
@@ -48,13 +43,7 @@ func (a *Admin) Replays(ctx context.Context, limit int) ([]dlq.Replay, error) {
 // Replay returns one replay, or an error that matches [ErrNotFound].
 func (a *Admin) Replay(ctx context.Context, id string) (dlq.Replay, error) {
 	replays, err := a.replays(ctx, "id = ?", stored.ParseID(id))
-	if err != nil {
-		return dlq.Replay{}, err
-	}
-	if len(replays) == 0 {
-		return dlq.Replay{}, describe(a.db.path, fmt.Errorf("%w %q: use the ID of a replay", ErrNotFound, id))
-	}
-	return replays[0], nil
+	return stored.First(replays, err, a.notFound(id, stored.HintReplay))
 }
 
 // CancelReplay ends a replay if it is running. Its pending letters stay stored, and
