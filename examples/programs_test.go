@@ -15,7 +15,7 @@ func init() {
 	programs = append(programs, "./plugins/mqtt/longshore-transport-mqtt", "./plugins/pulsar/longshore-transport-pulsar")
 	for _, name := range []string{
 		"quickstart", "replay-a-day", "audit-log", "queue-workers", "fan-out", "rpc",
-		"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge",
+		"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "orders",
 	} {
 		programs = append(programs, "./examples/"+name)
 	}
