@@ -24,7 +24,7 @@ plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
 PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar)
 # Separate Go modules.
 EXAMPLES := ./examples/custom-transport ./examples/redis-transport
-MODULES  := ./bench/watermill $(EXAMPLES)
+MODULES  := ./bench/river ./bench/watermill $(EXAMPLES)
 
 # `make lint` runs vet. Results are never cached, because Go's test cache does not
 # notice a change in the programs that tests build.
@@ -146,14 +146,16 @@ soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts 
 KILLS      ?= 2000
 SEED       ?= 1
 BURST      ?= 20000
-TRANSPORTS ?= Pipe File ZeroMQ MQTT Pulsar
-UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ MQTT Pulsar,$(or $(TRANSPORTS),none))
+FAULTS     ?= 20
+# PostgreSQL is the run with three replicas. It has FAULTS rounds and no share of KILLS.
+TRANSPORTS ?= Pipe File ZeroMQ MQTT Pulsar PostgreSQL
+UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ MQTT Pulsar PostgreSQL,$(or $(TRANSPORTS),none))
 
 .PHONY: crash
-crash: $(if $(filter MQTT Pulsar,$(TRANSPORTS)),needs) ## kill hosts and plugins KILLS times across TRANSPORTS and check explain's guarantees
-	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use Pipe, File, ZeroMQ, MQTT or Pulsar))
+crash: $(if $(filter MQTT Pulsar PostgreSQL,$(TRANSPORTS)),needs) ## kill hosts, plugins and replicas across TRANSPORTS and check the guarantees
+	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use Pipe, File, ZeroMQ, MQTT, Pulsar or PostgreSQL))
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
-		-seed $(SEED) -burst $(BURST) -kills $$(($(KILLS) / $(words $(TRANSPORTS)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
+		-seed $(SEED) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
 BENCH  ?= .
 ROUNDS ?= 6

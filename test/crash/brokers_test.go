@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
-	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 func TestGuaranteesHoldOnMQTT(t *testing.T) {
@@ -25,7 +24,7 @@ func TestGuaranteesHoldOnMQTT(t *testing.T) {
 }
 
 func TestGuaranteesHoldOnPulsar(t *testing.T) {
-	settings := object{"url": pulsarbroker.Start(t, pulsarbroker.Config{}).URL()}
+	settings := object{"url": pulsar.Broker(t).URL()}
 	testGuarantees(t, func(t *testing.T) source {
 		return source{
 			Plugin:         plugin(t, "pulsar"),

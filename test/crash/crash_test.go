@@ -14,9 +14,9 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
-	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
 var (
@@ -24,6 +24,12 @@ var (
 	seed      = flag.Uint64("seed", 1, "seed for the kill points")
 	burstSize = flag.Int("burst", 100, "retries that fall due together, on top of twice the broker's queue limit")
 )
+
+// children holds what the test binary runs instead of the tests, by the variable that configures it.
+var children = map[string]func(config string) error{serviceEnv: runService}
+
+// pulsar starts only in the integration tier.
+var pulsar pulsarbroker.Shared
 
 type object = map[string]any
 
@@ -40,15 +46,17 @@ type source struct {
 }
 
 func TestMain(m *testing.M) {
-	if config := os.Getenv(serviceEnv); config != "" {
-		if err := runService(config); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
+	for env, run := range children {
+		if config := os.Getenv(env); config != "" {
+			if err := run(config); err != nil {
+				fmt.Fprintln(os.Stderr, err)
+				os.Exit(1)
+			}
+			return
 		}
-		return
 	}
 	paralleltest.AtMost(4)
-	leaktest.Main(m)
+	pulsar.Main(m)
 }
 
 func TestGuaranteesHoldOnPipe(t *testing.T) {

@@ -13,10 +13,17 @@
 // Fixed scenarios cover a burst of due retries, attempt limits across restarts, and a message
 // that crashes the host. Brokers keep their default queue limits.
 //
+// A further run has three replicas that share a PostgreSQL journal and read from Pulsar. Under load
+// it kills replicas permanently, freezes them past their lease, and crashes the database. No
+// message may be lost, and no key may finish out of order. A ledger that is kept through the inbox
+// must have exactly one effect for each message. Committed outbox messages must arrive in commit
+// order with stable IDs, and others must not arrive. The run reports how long takeovers took.
+//
 // "go test" makes a few kills. For a long run, with the totals of each transport:
 //
-//	make crash KILLS=2000 SEED=1 BURST=20000 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar"
+//	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar PostgreSQL"
 //
+// PostgreSQL selects the run with replicas, and FAULTS is its number of random rounds.
 // The seed selects the kill points, but process scheduling still varies between runs.
 // Brokers are not killed, and SIGKILL does not simulate a power failure.
 package crash

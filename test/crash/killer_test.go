@@ -75,7 +75,7 @@ func (k *killer) Write(line []byte) (int, error) {
 	if json.Unmarshal(line, &record) == nil && record.Msg == "endpoint is up" && record.Endpoint == k.endpoint {
 		k.aim(record.PID)
 	}
-	if record.Code == "L-ERR" {
+	if record.Code == "L-ERR" || record.Code == "L-CAP-DL" {
 		return len(line), nil // scripted failures would bury the rest
 	}
 	return os.Stderr.Write(line)

@@ -124,17 +124,12 @@ func (r *round) supervise(s service) error {
 	}
 }
 
-// checkEndings checks that kills neither used up attempts nor added any. That holds when the
-// journal counts them, because a broker also counts deliveries that no handler has seen.
+// checkEndings applies when the journal counts the attempts, because a broker also counts
+// deliveries that no handler has seen.
 func (r *round) checkEndings() {
-	if !r.mode.storesLocally() {
-		return
-	}
 	r.locked(func() {
-		for id, m := range r.messages {
-			if dies := r.workload.script(id).dies(); dies && m.handled > 0 || !dies && m.dead > 0 {
-				r.t.Fatalf("wrong ending for %s", r.describe(id))
-			}
+		if wrong := r.wrongEndings(); r.mode.storesLocally() && len(wrong) > 0 {
+			r.t.Fatal(wrong[0])
 		}
 	})
 }

@@ -156,6 +156,16 @@ func (l *ledger) auditOrder(sum *totals) (broken []string) {
 	return broken
 }
 
+// wrongEndings describes the messages whose attempts a kill has used up or added to.
+func (l *ledger) wrongEndings() (broken []string) {
+	for id, m := range l.messages {
+		if dies := l.workload.script(id).dies(); dies && m.handled > 0 || !dies && m.dead > 0 {
+			broken = append(broken, "wrong ending for "+l.describe(id))
+		}
+	}
+	return broken
+}
+
 func (l *ledger) describe(id int) string {
 	return fmt.Sprintf("message %d (%s) %v", id, l.workload.script(id).name, l.messages[id].history)
 }

@@ -134,7 +134,7 @@ func (r *round) runProcess(s service) error {
 	defer events.Close()
 	defer eventWriter.Close()
 	cmd := exec.CommandContext(r.ctx, os.Args[0])
-	cmd.Env = append(os.Environ(), serviceEnv+"="+string(config), "XDG_RUNTIME_DIR="+s.Dir, "GORACE=halt_on_error=1 atexit_sleep_ms=0")
+	cmd.Env = childEnv(serviceEnv, config, s.Dir)
 	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = &r.log, []*os.File{eventWriter}, tied.Attributes()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -161,6 +161,10 @@ func (r *round) runProcess(s service) error {
 		}
 	}
 	return cmd.Wait()
+}
+
+func childEnv(name string, config []byte, dir string) []string {
+	return append(os.Environ(), name+"="+string(config), "XDG_RUNTIME_DIR="+dir, "GORACE=halt_on_error=1 atexit_sleep_ms=0")
 }
 
 // await waits for a condition, which it checks with the lock held. It gives up if the service

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package crash
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/internal/tied"
+)
+
+const replicas = 3
+
+// clusters numbers the topics, since repeated runs share the broker.
+var clusters atomic.Int64
+
+// cluster drives the replicas of one service, their database, and a peer that watches their topics.
+type cluster struct {
+	t        *testing.T
+	config   replica
+	broker   *pulsarbroker.Broker
+	server   *postgres.Server
+	pool     *pgxpool.Pool
+	journal  *pgjournal.Journal // without a host
+	sender   *host.Publisher[int]
+	events   *os.File // the replicas' end of the pipe
+	log      *os.File
+	takeover takeovers
+
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	tasks  sync.WaitGroup
+
+	mu      sync.Mutex
+	jobs    ledger
+	books   books
+	members map[int]*member // by process ID
+	trapped *member         // the latest victim of a trap
+}
+
+// member is a replica's process.
+type member struct {
+	process       *os.Process
+	plugin        int // its process ID
+	ready, exited bool
+	struck        time.Time // when it was killed or frozen; zero while it is healthy
+	job           int       // the message that it was handling then
+	retrying      bool      // job is a claimed retry, which no other replica has run yet
+	takenOver     bool
+}
+
+// newCluster returns once all replicas are ready.
+func newCluster(t *testing.T) *cluster {
+	c := &cluster{t: t, server: postgres.New(t), broker: pulsar.Broker(t), members: map[int]*member{}}
+	c.jobs = ledger{mode: orderedStore, workload: mixed, guarantees: map[core.Stage]core.Guarantee{core.StageInFlight: {MayDuplicate: true}}}
+	c.config = replica{
+		Plugin: plugin(t, "pulsar"), Settings: object{"url": c.broker.URL()}, Prefix: fmt.Sprintf("cluster%d-", clusters.Add(1)),
+		Database: c.server.Database(t), Dir: tempdir.Short(t),
+	}
+	c.ctx, c.cancel = context.WithCancelCause(t.Context())
+	c.pool = postgres.Pool(t, c.config.Database)
+	_, err := c.pool.Exec(c.ctx, booksSchema)
+	check(t, err)
+	c.journal, err = pgjournal.Open(c.ctx, c.pool, serviceName)
+	check(t, err)
+	c.log, err = os.OpenFile(filepath.Join(c.config.Dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	check(t, err)
+	events, eventWriter, err := os.Pipe()
+	check(t, err)
+	c.events = eventWriter
+	t.Cleanup(func() {
+		events.Close()
+		c.close()
+	})
+	c.tasks.Go(func() { c.read(events) })
+	c.startPeer()
+	c.start(replicas)
+	return c
+}
+
+func (c *cluster) close() {
+	c.cancel(nil)
+	c.tasks.Wait()
+	c.events.Close()
+	c.log.Close()
+	_ = c.journal.Close(context.Background()) // it has no claims, and the server may be down
+	if c.t.Failed() {
+		log, _ := os.ReadFile(c.log.Name()) // an empty log will do
+		c.t.Logf("the end of the replicas' log:\n%s", log[max(0, len(log)-64<<10):])
+	}
+}
+
+func (c *cluster) startPeer() {
+	h := host.New(patientOptions(slog.DiscardHandler)...)
+	e := h.Endpoint("peer", c.config.Plugin, c.config.Settings)
+	c.sender = host.To[int](h, e.To(c.config.Prefix+jobsTopic))
+	inOrder := host.Options(object{"subscription": "peer", "type": "exclusive"})
+	host.Handle(e.Subscription(c.config.Prefix+paymentsTopic, inOrder), func(_ context.Context, m *host.Message[int]) error {
+		c.locked(func() { c.books.payments.add(m.Value, m.Header(core.IDHeader)) })
+		return nil
+	})
+	host.Handle(e.Subscription(c.config.Prefix+receiptsTopic, inOrder), func(_ context.Context, m *host.Message[receipt]) error {
+		c.locked(func() { c.books.addReceipt(m.Value, m.Header(core.IDHeader)) })
+		return nil
+	})
+	c.tasks.Go(func() { c.cancel(h.Run(c.ctx)) })
+	c.await("the peer", h.Ready)
+}
+
+// start adds replicas and waits until they are ready. They inherit nothing from earlier ones.
+func (c *cluster) start(n int) {
+	c.t.Helper()
+	var want int
+	c.locked(func() { want = len(c.members) + n })
+	for range n {
+		c.tasks.Go(func() {
+			defer tied.Pin()()
+			if err := c.runProcess(); err != nil {
+				c.cancel(err)
+			}
+		})
+	}
+	c.await("replicas to start", func() bool { return c.count(func(m *member) bool { return m.ready }) == want })
+}
+
+func (c *cluster) runProcess() error {
+	config, err := json.Marshal(c.config)
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(c.ctx, os.Args[0])
+	cmd.Env = childEnv(replicaEnv, config, c.config.Dir)
+	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = c.log, []*os.File{c.events}, tied.Attributes()
+	m := new(member)
+	c.locked(func() { // before its first event
+		if err = cmd.Start(); err == nil {
+			m.process, c.members[cmd.Process.Pid] = cmd.Process, m
+		}
+	})
+	if err != nil {
+		return err
+	}
+	err = cmd.Wait()
+	c.locked(func() { m.exited = true })
+	if err != nil && cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+		return fmt.Errorf("replica %d: %w", cmd.Process.Pid, err)
+	}
+	return nil
+}
+
+// stop shuts the replicas down.
+func (c *cluster) stop() {
+	c.t.Helper()
+	c.locked(func() {
+		for _, m := range c.members {
+			if !m.exited {
+				check(c.t, m.process.Signal(syscall.SIGTERM))
+			}
+		}
+	})
+	c.await("the replicas to exit", func() bool { return c.count(func(m *member) bool { return !m.exited }) == 0 })
+	check(c.t, context.Cause(c.ctx))
+}
+
+func (c *cluster) read(events io.Reader) {
+	for lines := bufio.NewScanner(events); lines.Scan(); {
+		var event string
+		var pid, value int
+		if _, err := fmt.Sscan(lines.Text(), &pid, &event, &value); err != nil {
+			c.cancel(fmt.Errorf("event %q: %w", lines.Text(), err))
+			return
+		}
+		c.locked(func() { c.record(c.members[pid], event, value) })
+	}
+}
+
+func (c *cluster) record(m *member, event string, value int) {
+	switch event {
+	case eventReady:
+		m.ready = true
+	case eventUp:
+		m.plugin = value
+	case eventKill, eventKillInRetry:
+		c.trapped, m.struck, m.job, m.retrying = m, time.Now(), value, event == eventKillInRetry
+	default:
+		c.jobs.record(event, value)
+		for _, victim := range c.members {
+			if victim.retrying && victim.job == value && victim != m && event != eventStored {
+				victim.retrying = false
+				c.takeover.retries = append(c.takeover.retries, span{victim.struck, time.Now()})
+			}
+		}
+	}
+}
+
+func (c *cluster) count(match func(*member) bool) (n int) {
+	for _, m := range c.members {
+		if match(m) {
+			n++
+		}
+	}
+	return n
+}
+
+// await waits for a condition, which it checks with the lock held. It gives up if a process fails.
+func (c *cluster) await(what string, condition func() bool) {
+	c.t.Helper()
+	var ok bool
+	waittest.Within(waittest.Timeout, func() bool {
+		c.locked(func() { ok = condition() })
+		return ok || c.ctx.Err() != nil
+	})
+	if !ok {
+		c.t.Fatalf("waiting for %s: %v", what, cmp.Or(context.Cause(c.ctx), context.DeadlineExceeded))
+	}
+}
+
+// poll waits until a query returns true, through outages of the database.
+func (c *cluster) poll(query string, args ...any) error {
+	ctx, cancel := context.WithTimeout(c.ctx, waittest.Timeout)
+	defer cancel()
+	for tick := time.Tick(100 * time.Millisecond); ; <-tick {
+		var ok bool
+		if err := c.pool.QueryRow(ctx, query, args...).Scan(&ok); ok {
+			return nil
+		} else if ctx.Err() != nil {
+			return fmt.Errorf("waiting for %s: %w (%w)", strings.Join(strings.Fields(query), " "), context.Cause(ctx), err)
+		}
+	}
+}
+
+func (c *cluster) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package crash
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/host/pgjournal"
+)
+
+// replicaEnv holds a replica as JSON. It makes the test binary run that replica.
+const replicaEnv = "LONGSHORE_CRASH_REPLICA"
+
+func init() { children[replicaEnv] = runReplica }
+
+const (
+	serviceName = "crash"
+
+	eventKillInRetry = "kill-in-retry" // the value is the job
+
+	// The topics, after the replica's prefix.
+	jobsTopic     = "jobs"     // handled in the order of each key
+	paymentsTopic = "payments" // from the test's outbox to the inbox
+	receiptsTopic = "receipts" // from the inbox's transactions
+)
+
+// A trap is a place where a replica can signal itself. The test sets one by creating a file, and
+// the replica that removes the file is the victim.
+type trap string
+
+const (
+	inRetry      trap = "in-retry" // the handler of a claimed job
+	inInbox      trap = "in-inbox" // with a lock on the balance, which all payments need
+	beforeAdding trap = "before-store"
+	afterAdding  trap = "after-store" // before the original is acked
+	afterClaimed trap = "after-claim"
+	beforeResult trap = "before-result" // of a claimed entry is written
+	inRelay      trap = "in-relay"      // any time; the test signals the replica that has the relay
+)
+
+func (t trap) file(dir string, s syscall.Signal) string {
+	return filepath.Join(dir, fmt.Sprintf("%s-%d", t, s))
+}
+
+// replica is the configuration of a child process that shares a PostgreSQL journal.
+type replica struct {
+	Plugin   host.Plugin
+	Settings object
+	Prefix   string // of the topics
+	Database string
+	Dir      string
+}
+
+// runningReplica is the service of a child process. As its journal, it adds traps and reports the
+// jobs that are stored.
+type runningReplica struct {
+	replica
+	*pgjournal.Journal
+	events   *killer // without points, so it only reports
+	receipts *host.Publisher[receipt]
+	resumed  chan os.Signal
+}
+
+// runReplica runs until it is killed, or until SIGTERM.
+func runReplica(config string) error {
+	r := &runningReplica{resumed: make(chan os.Signal, 1)}
+	if err := json.Unmarshal([]byte(config), &r.replica); err != nil {
+		return err
+	}
+	signal.Notify(r.resumed, syscall.SIGCONT)
+	r.events = &killer{events: signedWriter{os.NewFile(3, "events")}, endpoint: "source"}
+	ctx := context.Background()
+	pool, err := pgxpool.New(ctx, r.Database)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+	if r.Journal, err = pgjournal.Open(ctx, pool, serviceName); err != nil {
+		return err
+	}
+	h := r.newHost()
+	go func() {
+		if h.WaitReady(ctx) == nil {
+			r.events.report(eventReady, 0)
+		}
+	}()
+	return errors.Join(host.RunUntilSignal(ctx, h), r.Close(ctx))
+}
+
+func (r *runningReplica) newHost() *host.Host {
+	log := slog.NewJSONHandler(r.events, nil).WithAttrs([]slog.Attr{slog.Int("process", os.Getpid())})
+	h := host.New(append(patientOptions(log), host.WithJournal(r))...)
+	source := h.Endpoint("source", r.Plugin, r.Settings)
+
+	// Pulsar gives a key to another consumer only once the previous one has acked its messages or
+	// has disconnected. The order through stored retries is then up to the journal.
+	jobs := source.Subscription(r.Prefix+jobsTopic, host.Options(object{"subscription": serviceName, "type": "key_shared"}))
+	s := service{Mode: orderedStore, Workload: mixed, MaxAttempts: 4}
+	host.Handle(jobs, func(_ context.Context, m *host.Message[int]) error {
+		r.reach(m.Attempt() > 1, inRetry, m.Value)
+		return s.handle(r.events, m)
+	}, s.rules(h)...)
+
+	// Duplicates can run at the same time on different replicas.
+	payments := source.Subscription(r.Prefix+paymentsTopic, host.Options(object{"subscription": serviceName, "type": "shared"}))
+	r.receipts = host.To[receipt](h, source.To(r.Prefix+receiptsTopic))
+	host.Handle(payments, r.book, host.Inbox(), host.Publishes(r.receipts),
+		host.Workers(workers), host.LocalRetries(), host.MaxAttempts(s.MaxAttempts), host.StoreDeadLetters())
+	return h
+}
+
+// book does all its work before it fails, so that each failure has something to roll back.
+func (r *runningReplica) book(ctx context.Context, m *host.Message[int]) error {
+	booked := receipt{Payment: m.Value}
+	if err := pgjournal.InboxTx(ctx).QueryRow(ctx, bookPayment, m.Value).Scan(&booked.Number); err != nil {
+		return err
+	}
+	if err := r.receipts.PublishWith(m, booked); err != nil {
+		return err
+	}
+	r.reach(true, inInbox, m.Value)
+	return mixed.script(m.Value).result(m.Attempt())
+}
+
+func (r *runningReplica) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	r.reach(len(b.Add) > 0, beforeAdding, 0)
+	r.reach(len(b.Reschedule)+len(b.Remove)+len(b.DeadLetters) > 0, beforeResult, 0)
+	if err := r.Journal.WriteLocal(ctx, b); err != nil {
+		return err
+	}
+	for _, e := range b.Add {
+		if e.OrderKey != "" {
+			r.events.report(eventStored, string(e.Message.Payload))
+		}
+	}
+	r.reach(len(b.Add) > 0, afterAdding, 0)
+	return nil
+}
+
+func (r *runningReplica) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
+	entries, err := r.Journal.ClaimLocal(ctx, c)
+	r.reach(len(entries) > 0, afterClaimed, 0)
+	return entries, err
+}
+
+// reach kills or freezes the process if ok is true and the trap is set.
+func (r *runningReplica) reach(ok bool, t trap, id int) {
+	for _, s := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
+		if ok && os.Remove(t.file(r.Dir, s)) == nil {
+			if t == inRetry {
+				r.events.report(eventKillInRetry, id)
+			} else {
+				r.events.report(eventKill, id)
+			}
+			if err := syscall.Kill(os.Getpid(), s); err != nil {
+				panic(err)
+			}
+			<-r.resumed // this thread may otherwise run on for a moment
+		}
+	}
+}
+
+// signedWriter starts each event with the process ID. All replicas write to one pipe, which puts
+// their events in one order.
+type signedWriter struct{ io.Writer }
+
+func (w signedWriter) Write(event []byte) (int, error) {
+	_, err := fmt.Fprintf(w.Writer, "%d %s", os.Getpid(), event)
+	return len(event), err
+}
