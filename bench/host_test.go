@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -108,9 +107,7 @@ func BenchmarkLatency(b *testing.B) {
 		case <-s.ctx.Done():
 			s.Fatal(context.Cause(s.ctx))
 		}
-		slices.Sort(delays)
-		s.ReportMetric(float64(delays[s.n/2]), "p50-ns")
-		s.ReportMetric(float64(delays[s.n*99/100]), "p99-ns")
+		s.reportDelays(delays)
 	})...)
 }
 

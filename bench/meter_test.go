@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,14 +58,20 @@ func (m *meter) add(payload []byte) {
 func (m *meter) read() reading {
 	r := reading{at: time.Now()}
 	for _, pid := range m.pids() {
-		var t unix.Timespec
-		// This is the clock id that clock_getcpuclockid(3) returns on Linux.
-		if err := unix.ClockGettime(int32(^pid<<3|2), &t); err != nil {
+		cpu, err := cpuTime(pid)
+		if err != nil {
 			m.s.abort(fmt.Errorf("read CPU time of process %d: %w", pid, err))
 		}
-		r.cpu += time.Duration(t.Nano())
+		r.cpu += cpu
 	}
 	return r
+}
+
+// cpuTime returns the CPU time of a Linux process.
+func cpuTime(pid int) (time.Duration, error) {
+	var t unix.Timespec
+	err := unix.ClockGettime(int32(^pid<<3|2), &t) // the clock id that clock_getcpuclockid(3) returns
+	return time.Duration(t.Nano()), err
 }
 
 // report waits for the last message and reports the result.
@@ -82,6 +89,12 @@ func (m *meter) report() {
 	if end.cpu > 0 {
 		m.s.ReportMetric(float64(end.cpu-start.cpu)/n, "cpu-ns/msg")
 	}
+}
+
+func (s *sample) reportDelays(delays []time.Duration) {
+	slices.Sort(delays)
+	s.ReportMetric(float64(delays[len(delays)/2]), "p50-ns")
+	s.ReportMetric(float64(delays[len(delays)*99/100]), "p99-ns")
 }
 
 // measuredPIDs returns this process, then its plugins. Brokers and peers are

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/bench/source"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+)
+
+func BenchmarkPostgresOutbox(b *testing.B) {
+	pg := newPGServer(b)
+	for _, clients := range []int{1, 16} {
+		url := func(s *sample) string { return withConnections(pg.reset(s), clients) }
+		compare(b, fmt.Sprintf("commit-%d-clients", clients), 2000+250*clients,
+			variant{"default", func(s *sample) { commitOrders(s, url(s), clients) }},
+			variant{"river", func(s *sample) { pg.river(s, url(s), fmt.Sprint("-workers=", clients), "insert") }})
+	}
+
+	broker := mosquitto.Start(b, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}})
+	mqtt := func(s *sample, j host.Option) *service {
+		return s.service(s.plugin("mqtt"), mqttCase{url: broker.URL()}.settings(), j)
+	}
+	gap := shortened(200 * time.Millisecond)
+	compare(b, "latency", 100,
+		variant{"default", func(s *sample) { commitToHandler(s, pg.reset(s), mqtt, gap) }},
+		variant{"river", func(s *sample) {
+			pg.river(s, pg.reset(s), fmt.Sprint("-workers=", riverWorkers), fmt.Sprint("-delay=", gap), "latency")
+		}})
+	compare(b, "relay", 10_000,
+		variant{"default", func(s *sample) { relay(s, pg.reset(s), mqtt, 1) }},
+		variant{"64-destinations", func(s *sample) { s.n *= 6; relay(s, pg.reset(s), mqtt, 64) }})
+}
+
+func BenchmarkPostgresInbox(b *testing.B) {
+	pg := newPGServer(b)
+	for _, workers := range []int{1, 16} {
+		url := func(s *sample) string { return withConnections(pg.reset(s), workers) }
+		compare(b, fmt.Sprintf("%d-workers", workers), 2000+500*workers,
+			variant{"default", func(s *sample) {
+				var next atomic.Int64
+				id := host.InboxID(func(core.Message) string { return strconv.FormatInt(next.Add(1), 10) })
+				storeOrders(s.replica(url(s)), func(ctx context.Context, work func(pgx.Tx) error) error {
+					return work(pgjournal.InboxTx(ctx))
+				}, host.Workers(workers), host.Inbox(id))
+			}},
+			variant{"own-transaction", func(s *sample) {
+				pool := postgres.Pool(s, url(s))
+				storeOrders(s.synthetic(), func(ctx context.Context, work func(pgx.Tx) error) error {
+					return pgx.BeginFunc(ctx, pool, work)
+				}, host.Workers(workers))
+			}})
+	}
+}
+
+// storeOrders measures a handler that inserts one row, in a transaction from transact.
+func storeOrders(s *service, transact func(context.Context, func(pgx.Tx) error) error, rules ...host.Rule) {
+	var stored atomic.Int64
+	host.Handle(s.generate(source.Options{Size: payloadSize}), func(ctx context.Context, m *host.Message[source.Order]) error {
+		defer stored.Add(1)
+		err := transact(ctx, func(tx pgx.Tx) error {
+			_, err := tx.Exec(ctx, insertRow, m.Value.Customer, m.Value.Amount)
+			return err
+		})
+		if err != nil {
+			s.abort(err)
+		}
+		return err
+	}, rules...)
+	s.start()
+	s.measureCount("the orders to be stored", func() int { return int(stored.Load()) })
+}
+
+// measureCount measures a count's way to s.n. The first tenth is warm-up.
+func (s *sample) measureCount(what string, count func() int) {
+	s.await(what, func() bool { return count() >= s.n/10 })
+	report, first := s.span(measuredPIDs()), count()
+	s.await(what, func() bool { return count() >= s.n })
+	report(s.n - first)
+}
+
+func (s *sample) order() (o source.Order) {
+	s.check(json.Unmarshal(payload, &o))
+	return o
+}
+
+// commitOrder inserts a business row and an outgoing message in one transaction.
+func commitOrder(ctx context.Context, pool *pgxpool.Pool, j *pgjournal.Journal, o source.Order, committing func()) error {
+	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, insertRow, o.Customer, o.Amount); err != nil {
+			return err
+		}
+		defer committing()
+		return host.PublishTx(ctx, j.Tx(tx), core.Destination{Endpoint: "bench", Name: "orders"}, o)
+	})
+}
+
+// commitOrders measures transactions whose messages nothing relays.
+func commitOrders(s *sample, url string, clients int) {
+	pool := postgres.Pool(s, url)
+	j, o := s.pgJournal(pool), s.order()
+	commit := func(n int) {
+		var running sync.WaitGroup
+		var next atomic.Int64
+		for range clients {
+			running.Go(func() {
+				for int(next.Add(1)) <= n {
+					if err := commitOrder(s.ctx, pool, j, o, func() {}); err != nil {
+						s.abort(err)
+					}
+				}
+			})
+		}
+		running.Wait()
+		s.check(context.Cause(s.ctx))
+	}
+	commit(s.n / 10) // warm-up
+	report := s.span(measuredPIDs())
+	commit(s.n)
+	report(s.n)
+}
+
+// commitToHandler measures the time from the start of a commit, through the relay and the
+// broker, to a handler. Commits come at random, on average one in each gap.
+func commitToHandler(s *sample, url string, connect func(*sample, host.Option) *service, gap time.Duration) {
+	pool := postgres.Pool(s, url)
+	j, o := s.pgJournal(pool), s.order()
+	var sent sync.Map
+	svc, delays := connect(s, host.WithJournal(j)), make(chan time.Duration, s.n)
+	host.Handle(svc.endpoint.Subscription("orders"), func(_ context.Context, m *host.Message[source.Order]) error {
+		if at, ok := sent.LoadAndDelete(m.Value.Customer); ok {
+			delays <- time.Since(at.(time.Time))
+		}
+		return nil
+	})
+	s.fillOutbox(pool, j, 1, 1) // warm-up
+	svc.start()
+	s.await("the relay", func() bool { return svc.published() > 0 })
+	for o.Customer = range s.n {
+		time.Sleep(time.Duration(rand.ExpFloat64() * float64(gap)))
+		s.check(commitOrder(s.ctx, pool, j, o, func() { sent.Store(o.Customer, time.Now()) }))
+	}
+	s.await("the messages", func() bool { return len(delays) == s.n })
+	all := make([]time.Duration, s.n)
+	for i := range all {
+		all[i] = <-delays
+	}
+	s.reportDelays(all)
+}
+
+// relay measures how fast a backlog in the outbox is published and confirmed.
+func relay(s *sample, url string, connect func(*sample, host.Option) *service, destinations int) {
+	pool := postgres.Pool(s, url)
+	j := s.pgJournal(pool)
+	s.fillOutbox(pool, j, s.n, destinations)
+	svc := connect(s, host.WithJournal(j))
+	host.To[[]byte](svc.host, svc.endpoint.To("orders-0"))
+	svc.start()
+	s.measureCount("the relay", svc.published)
+}
+
+func (s *sample) fillOutbox(pool *pgxpool.Pool, j *pgjournal.Journal, n, destinations int) {
+	s.check(pgx.BeginFunc(s.ctx, pool, func(tx pgx.Tx) (err error) {
+		for i := 0; i < n && err == nil; i++ {
+			err = host.PublishTx(s.ctx, j.Tx(tx), core.Destination{Endpoint: "bench", Name: fmt.Sprint("orders-", i%destinations)}, payload)
+		}
+		return err
+	}))
+}
+
+func (s *service) published() int { return int(s.host.Health().Endpoints[0].Published.Confirmed) }

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package bench
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+)
+
+// insertRow is the application's own work in a transaction.
+const insertRow = "INSERT INTO orders (customer, amount) VALUES ($1, $2)"
+
+// A pgServer is a PostgreSQL server with default settings, so every commit is synced.
+type pgServer struct {
+	*postgres.Server
+	riverProgram func() (string, error)
+}
+
+func newPGServer(b *testing.B) pgServer {
+	path := filepath.Join(b.TempDir(), "river")
+	return pgServer{postgres.New(b), sync.OnceValues(func() (string, error) {
+		cmd := exec.CommandContext(b.Context(), "go", "build", "-C", "river", "-buildvcs=false", "-ldflags=-s -w", "-o", path)
+		cmd.Stderr = os.Stderr
+		return path, cmd.Run()
+	})}
+}
+
+// reset empties the server's main database and returns its URL. The checkpoint keeps the
+// previous sample's writes out of this one.
+func (pg pgServer) reset(s *sample) string {
+	url := pg.URL("postgres")
+	conn, err := pgx.Connect(s.ctx, url)
+	s.check(err)
+	_, err = conn.Exec(s.ctx, `DROP SCHEMA IF EXISTS longshore, public CASCADE; CREATE SCHEMA public;
+		CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer integer, amount float8); CHECKPOINT`)
+	s.check(err)
+	s.check(conn.Close(s.ctx))
+	return url
+}
+
+func withConnections(url string, n int) string { return fmt.Sprint(url, "&pool_max_conns=", n) }
+
+func (s *sample) pgJournal(pool *pgxpool.Pool) *pgjournal.Journal {
+	j, err := pgjournal.Open(s.ctx, pool, "bench")
+	s.check(err)
+	s.Cleanup(func() { s.check(j.Close(context.Background())) })
+	return j
+}
+
+// replica returns a service on the synthetic transport, with a pool and a journal of its own.
+func (s *sample) replica(url string) *service {
+	return s.synthetic(host.WithJournal(s.pgJournal(postgres.Pool(s, url))))
+}
+
+// shortened returns d, or less at a scale that only checks that the benchmarks run.
+func shortened(d time.Duration) time.Duration { return time.Duration(float64(d) * min(10**scale, 1)) }
+
+// span starts a measurement of the given processes and the server. The returned function ends it
+// and reports the figures for n messages.
+func (s *sample) span(pids []int) (report func(n int)) {
+	m := s.meter(0)
+	m.pids = func() []int { return pids }
+	server, start := serverCPU(), m.read()
+	return func(n int) {
+		end, server, count := m.read(), serverCPU()-server, float64(max(n, 1))
+		s.ReportMetric(count/end.at.Sub(start.at).Seconds(), "msg/s")
+		if end.cpu > 0 {
+			s.ReportMetric(float64(end.cpu-start.cpu)/count, "cpu-ns/msg")
+			s.ReportMetric(float64(server)/count, "postgres-cpu-ns/msg")
+		}
+	}
+}
+
+// serverCPU returns the CPU time of this process's PostgreSQL server, on Linux.
+func serverCPU() (total time.Duration) {
+	const tick = 10 * time.Millisecond
+	children := func(pid int) (pids []int) {
+		files, _ := filepath.Glob("/proc/[0-9]*/stat")
+		for _, file := range files {
+			stat, _ := os.ReadFile(file) // empty if the process has exited
+			var child, parent int
+			var state string
+			if _, err := fmt.Sscanf(string(stat), "%d (postgres) %s %d", &child, &state, &parent); err == nil && parent == pid {
+				pids = append(pids, child)
+				for _, field := range strings.Fields(string(stat))[15:17] { // of its children that have exited
+					ticks, _ := strconv.Atoi(field)
+					total += time.Duration(ticks) * tick
+				}
+				cpu, _ := cpuTime(child) // 0 if it has just exited
+				total += cpu
+			}
+		}
+		return pids
+	}
+	for _, postmaster := range children(os.Getpid()) {
+		children(postmaster)
+	}
+	return total
+}
+
+// river runs one benchmark of the program in the directory of that name.
+func (pg pgServer) river(s *sample, url string, args ...string) {
+	path, err := pg.riverProgram()
+	s.check(err)
+	cmd := exec.CommandContext(s.ctx, path, slices.Concat([]string{"-url", url, "-n", strconv.Itoa(s.n), "-order", string(payload), "-row", insertRow}, args)...)
+	cmd.Stderr = os.Stderr
+	in, err := cmd.StdinPipe() // closes if this process dies, which stops the program
+	s.check(err)
+	pipe, err := cmd.StdoutPipe()
+	s.check(err)
+	s.check(cmd.Start())
+	s.Cleanup(func() { _ = cmd.Wait() }) // killed through s.ctx
+	var pids []int
+	if runtime.GOOS == "linux" {
+		pids = []int{cmd.Process.Pid}
+	}
+	out := bufio.NewReader(pipe)
+	_, err = out.ReadBytes('\n')
+	s.check(err)
+	report := s.span(pids)
+	_, err = in.Write([]byte{'\n'})
+	s.check(err)
+	var delays []time.Duration
+	s.check(json.NewDecoder(out).Decode(&delays))
+	if delays == nil {
+		report(s.n)
+	} else {
+		s.reportDelays(delays)
+	}
+}
