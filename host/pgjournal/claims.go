@@ -122,7 +122,7 @@ func (j *Journal) take(ctx context.Context, query string, args func(owner int64)
 		var ids, damaged []int64
 		for {
 			err := d.locked(ctx, owner, func(b *pgx.Batch) {
-				b.Queue("SET LOCAL synchronous_commit = off")
+				b.Queue(unsynced)
 				if len(damaged) > 0 {
 					parkDamaged(b, owner, ids, damaged)
 				}

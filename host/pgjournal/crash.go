@@ -25,7 +25,7 @@ func (j *Journal) SetCrashMark(ctx context.Context, key string, count int) error
 		return err
 	}
 	return d.describe(d.transact(ctx, owner, func(b *pgx.Batch) {
-		b.Queue("SET LOCAL synchronous_commit = off")
+		b.Queue(unsynced)
 		if count == 0 {
 			b.Queue("DELETE FROM longshore.crash_marks WHERE service = $1 AND hash = $2 AND (crashed IS NOT NULL OR replica = $3)", d.service, hash(key), owner)
 			return

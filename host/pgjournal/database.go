@@ -71,7 +71,9 @@ func (d *database) close() {
 // statement that needs the replica to be live must check that with isLive.
 func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
 	var b pgx.Batch
-	b.Queue("SET TRANSACTION ISOLATION LEVEL READ COMMITTED") // the role may have another default
+	// The role may have another default. This setting ends with the transaction. SET TRANSACTION and
+	// SET LOCAL would log a warning each time, because there is no BEGIN.
+	b.Queue("SET transaction_isolation = 'read committed'")
 	if owner != 0 {
 		b.Queue(tagTransaction, lockReplica, int32(owner))
 	}
@@ -80,6 +82,9 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 }
 
 const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2)"
+
+// unsynced lets a transaction commit without waiting for the disk.
+const unsynced = "SELECT set_config('synchronous_commit', 'off', true)"
 
 // isLive returns a condition that the replica with the given ID has not been taken over.
 func isLive(id string) string {

@@ -119,7 +119,7 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 	d := s.j.db
 	return d.describe(d.transact(ctx, s.View().Lease.Owner, func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
-		b.Queue("SET LOCAL synchronous_commit = off") // losing this commit only publishes duplicates
+		b.Queue(unsynced) // losing this commit only publishes duplicates
 		d.addCopies(b, copies)
 		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
 			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)

@@ -7,7 +7,11 @@ package pgjournal
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host/journaltest"
 )
@@ -15,7 +19,23 @@ import (
 // Each subtest is a service of its own in one database, which also checks that services keep apart.
 func TestSuite(t *testing.T) {
 	t.Parallel()
-	pool, services := newPool(t), 0
+	config, err := pgxpool.ParseConfig(server.Database(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The server logs its warnings, so one in each transaction would flood its log.
+	var warned sync.Map
+	config.ConnConfig.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		if _, again := warned.LoadOrStore(n.Message, true); !again && n.SeverityUnlocalized == "WARNING" {
+			t.Errorf("got the server's warning %q, want none", n.Message)
+		}
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(pool.Close)
+	services := 0
 	journaltest.Run(t, func(t *testing.T) func() (journaltest.Store, error) {
 		services++
 		service := fmt.Sprint("service-", services)

@@ -59,7 +59,7 @@ func (r *replica) takeOver(ctx context.Context) error {
 // retire deletes a replica and releases its claims, once its transactions have ended.
 func (d *database) retire(ctx context.Context, by, id int64, crashed bool) error {
 	return d.transact(ctx, by, func(b *pgx.Batch) {
-		b.Queue("SET LOCAL lock_timeout = '1s'")
+		b.Queue("SELECT set_config('lock_timeout', '1s', true)")
 		if crashed { // a host that leaves may have abandoned a handler with an open transaction
 			b.Queue("SELECT pg_advisory_xact_lock($1, $2)", lockReplica, int32(id))
 		}
