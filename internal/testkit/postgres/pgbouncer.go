@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package postgres
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
+)
+
+// Round robin moves a client to another server connection whenever it can, so that anything that
+// depends on session state fails soon.
+const bouncerConfig = `[databases]
+* = host=127.0.0.1 port=%d user=postgres
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %d
+unix_socket_dir =
+auth_type = any
+pool_mode = transaction
+server_round_robin = 1
+`
+
+// PgBouncer starts PgBouncer in transaction mode, and returns the URL of a new, empty database
+// behind it. It stops with the test.
+func (s *Shared) PgBouncer(tb testing.TB) string {
+	tb.Helper()
+	direct := s.Database(tb)
+	port, release, err := freeport.Reserve()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { _ = release() })
+	config := filepath.Join(s.server.dir, fmt.Sprintf("pgbouncer-%d.ini", port))
+	if err := os.WriteFile(config, fmt.Appendf(nil, bouncerConfig, s.server.port, port), 0o600); err != nil {
+		tb.Fatal(err)
+	}
+	if os.Getuid() == 0 {
+		if err := os.Chown(config, nobody, nobody); err != nil {
+			tb.Fatal(err)
+		}
+	}
+	cmd := s.server.command(tb, "pgbouncer", config)
+	exited := s.server.launch(tb, cmd)
+	tb.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have exited
+		<-exited
+	})
+	url := strings.Replace(direct, fmt.Sprintf(":%d/", s.server.port), fmt.Sprintf(":%d/", port), 1)
+	s.server.await(tb, url)
+	return url
+}
