@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
@@ -15,9 +14,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 )
-
-// leaveTimeout bounds the last step of shutdown. If it expires, the other replicas take over.
-const leaveTimeout = 300 * time.Millisecond
 
 // sharedStore returns nil unless replicas share the journal.
 func (o *options) sharedStore() shared.Store {
@@ -85,9 +81,10 @@ func (r *run) follow(last, now *shared.View) {
 	r.nudge()
 }
 
-func (r *run) leave() {
+// leave hands the claims to the other replicas. If it fails, they take over a little later.
+func (r *run) leave(drain context.Context) {
 	if r.joined {
-		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, closeLimitLate))
 		defer cancel()
 		r.shared.Leave(ctx)
 	}
@@ -108,5 +105,8 @@ func (r *run) addReplicas(h *Health) {
 		} else {
 			h.Orphaned += n
 		}
+	}
+	if h.Outbox == 0 && h.State == StateServing && r.relay.Busy() { // added since the heartbeat
+		h.Outbox = 1
 	}
 }

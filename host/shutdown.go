@@ -136,7 +136,7 @@ func (r *run) close(drain context.Context, lost *abandoned) {
 		return nil
 	})
 	r.retries.Close(ctx)
-	r.leave()
+	r.leave(drain)
 	r.clock.Close()
 	r.finish()
 }

@@ -184,6 +184,7 @@ func (s *Service) left() string {
 	}
 	h := s.host.Health()
 	add(uint64(h.Waiting), "copy", "copies", " waiting in the host")
+	add(uint64(h.Outbox), "message", "messages", " in the outbox")
 	for _, e := range h.Endpoints {
 		add(e.Published.Missing, "receipt", "receipts", " missing on endpoint "+e.Name)
 		for _, sub := range e.Subscriptions {

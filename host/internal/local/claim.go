@@ -97,10 +97,8 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 	q.starved = starved
 	for i := range entries {
 		e, l := &entries[i], &locals[i]
-		if q.claimed[e.ID] == nil { // or else an attempt from before a takeover is still running
-			q.bytes += int64(e.Message.Size())
-		}
-		q.claimed[e.ID] = e
+		q.claimed[e.ID] = struct{}{}
+		q.bytes += int64(e.Message.Size())
 		l.Leased, l.Recovered = leased, e.Recovered
 		l.Delivery, l.Past = restore(e)
 		l.Done = func() { q.settle(e, l) }
@@ -120,10 +118,7 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
-	if q.claimed[e.ID] != e { // Close has released it, or it was claimed again
-		if l.Line != nil {
-			l.Line.Stopped = true
-		}
+	if _, ok := q.claimed[e.ID]; !ok { // Close has released it
 		return
 	}
 	delete(q.claimed, e.ID)
@@ -150,7 +145,7 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 
 // result returns the write for an entry's verdict.
 func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
-	w := write{queue: q, claim: e.ID, entry: localretry.Entry{ID: e.ID}}
+	w := write{queue: q, entry: localretry.Entry{ID: e.ID}}
 	switch kind := l.Verdict.Kind; {
 	case kind == core.VerdictRequeue:
 		w.op, w.entry = opReschedule, *e

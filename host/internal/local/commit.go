@@ -19,7 +19,6 @@ type write struct {
 	op     op
 	queue  *Queue
 	entry  localretry.Entry
-	claim  string // the ID of the entry whose result this is, if any
 	letter *localretry.DeadLetter
 	// holds is counted when the write is queued, and frees when it is committed. So a key
 	// looks free only once the journal has nothing left of it.
@@ -58,18 +57,15 @@ func (f *Feeder) commit(ctx context.Context) (int, error) {
 	f.mu.Lock()
 	writes := f.writes
 	f.writes = nil
-	total := len(writes)
-	if f.shared != nil { // a result from before a takeover must not end the new claim
-		writes = slices.DeleteFunc(writes, func(w write) bool { return w.claim != "" && w.queue.claimed[w.claim] != nil })
-	}
 	f.mu.Unlock()
+	total := len(writes)
 	err := f.apply(ctx, writes)
 	if err == nil {
 		return total, nil
 	}
 	// On a full disk the removals alone may work, and they make room.
 	removals := slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return w.op != opRemove })
-	if len(removals) < len(writes) && f.apply(ctx, removals) == nil {
+	if len(removals) < total && f.apply(ctx, removals) == nil {
 		writes = slices.DeleteFunc(writes, func(w write) bool { return w.op == opRemove })
 	}
 	f.mu.Lock()

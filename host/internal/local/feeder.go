@@ -204,8 +204,7 @@ func (f *Feeder) round() (wait time.Duration, err error) {
 	f.mu.Notify()
 	f.mu.Unlock()
 	wait = pollInterval
-	// In a shared journal, a failed write may have been applied and must not be repeated after a claim.
-	if err != nil || stopped || f.shared != nil && (writeErr != nil || !f.leased(f.lease())) {
+	if err != nil || stopped || f.shared != nil && !f.leased(f.lease()) {
 		return wait, cmp.Or(writeErr, err)
 	}
 	for _, s := range stats {

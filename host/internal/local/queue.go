@@ -28,7 +28,7 @@ type Queue struct {
 	// Guarded by the feeder's lock.
 	keys    keyCounts
 	stats   localretry.Stats
-	claimed map[string]*localretry.Entry // injected and not yet settled
+	claimed map[string]struct{} // injected and not yet settled
 	lookups lookups
 	bytes   int64 // of those
 	starved bool  // more entries were due than the subscription had room for
@@ -42,7 +42,7 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, holdKey bool) *Queue {
 	if f == nil {
 		return nil
 	}
-	f.queues[at] = &Queue{f: f, at: at, keepOrder: keepOrder, holdKey: holdKey, keys: newKeyCounts(), claimed: make(map[string]*localretry.Entry)}
+	f.queues[at] = &Queue{f: f, at: at, keepOrder: keepOrder, holdKey: holdKey, keys: newKeyCounts(), claimed: make(map[string]struct{})}
 	return f.queues[at]
 }
 
