@@ -3,12 +3,14 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
 // journaledService fails each first attempt and waits an hour for the second.
@@ -60,6 +62,45 @@ func TestExplainReflectsTheJournalWithoutOpeningIt(t *testing.T) {
 	}
 	holdJournal(t)
 	expect(t, 0, out, "explain", file)
+}
+
+// onPostgres replaces the journal of a service file.
+func onPostgres(text, url string) string {
+	_, rest, _ := strings.Cut(text, "\n")
+	return fmt.Sprintf("journal: {postgres: %q, service: orders}\n%s", url, rest)
+}
+
+func TestPostgresCommandsRefuseASQLiteJournal(t *testing.T) {
+	file := journaled(t, journaledService)
+	expect(t, 2, "service.yaml:1:11: this command needs a PostgreSQL journal; a SQLite journal needs no migration", "journal", "migrate", file)
+	expect(t, 2, "replace path with postgres", "journal", "import", file, "retries.db")
+}
+
+func TestUnusablePostgresIsNamedWithoutThePassword(t *testing.T) {
+	t.Parallel()
+	port, release, err := freeport.Reserve() // nothing listens on it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer release()
+	for url, want := range map[string]string{
+		fmt.Sprintf("postgres://u:hush@127.0.0.1:%d/d", port):       "check that PostgreSQL is running",
+		fmt.Sprintf("host=127.0.0.1 port=%d password=hush", port):   "check that PostgreSQL is running",
+		fmt.Sprintf("host=127.0.0.1 password=a hush port=%d", port): "invalid connection string",
+	} {
+		file := service(t, onPostgres(journaledService, url))
+		expect(t, 0, "STORE(local,", "explain", file, "-o", "json")
+		for _, args := range [][]string{
+			{"run", "--config-exit-status=78", "--log-level=debug"}, {"doctor", "-o=json"}, {"dlq", "list"}, {"journal", "migrate"},
+		} {
+			r := finish(t, command(t, append(args, file)...))
+			all := r.out + r.err
+			if r.status != 3 || !strings.Contains(all, want) || strings.Contains(all, "hush") || args[0] != "doctor" && !strings.Contains(all, "service.yaml:1:11: ") {
+				t.Errorf("%v with %s: got status %d, want 3, the position and %q, without the password:\n%s", args, url, r.status, want, all)
+			}
+		}
+	}
+	expect(t, 78, "is not a PostgreSQL URL", "run", "--config-exit-status=78", service(t, onPostgres(journaledService, "mysql://db")))
 }
 
 func TestRunRefusesAnUnusableJournal(t *testing.T) {

@@ -157,10 +157,8 @@ test("lists replicas as text, and says what a pause applies to", async () => {
     { name: "web-1:7", started: now, seen: now, self: true },
     { name: `${markup}\u202e`, started: now, seen: now },
   ];
-  await page.route("**/api/v1/status", async (route) => {
-    const status = await (await route.fetch()).json();
-    await route.fulfill({ json: { ...status, replicas, outbox: 10_000 } });
-  });
+  const status = await (await page.waitForResponse(/v1\/status/)).json();
+  await page.route(/v1\/status/, (route) => route.fulfill({ json: { ...status, replicas, outbox: 10_000 } }));
   await open("subscriptions");
   for (const text of [`${markup}\\u202e`, "Outbox: 10,000 or more waiting", /apply to all replicas/]) await see(text);
   await row("web-1:7").getByText("this replica").waitFor();

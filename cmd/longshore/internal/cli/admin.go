@@ -33,6 +33,8 @@ type adminServer struct {
 	address string // empty if no port is to be opened
 	options admin.Options
 	metrics *telemetry.Metrics // the host's meter; required if address is set
+
+	journalPath string // a SQLite journal, which serve opens
 }
 
 // adminFlags adds --admin and --admin-host to cmd.
@@ -51,8 +53,8 @@ func (s *adminServer) meter(exported *telemetry.Metrics) *telemetry.Metrics {
 	return s.metrics
 }
 
-// serve serves the admin routes of h while run runs. journalPath is empty without a journal.
-func (s *adminServer) serve(h *host.Host, journalPath string, log *slog.Logger, run func() error) (err error) {
+// serve serves the admin routes of h while run runs.
+func (s *adminServer) serve(h *host.Host, log *slog.Logger, run func() error) (err error) {
 	if s.address == "" {
 		if len(s.options.Hosts) > 0 {
 			return &usageError{s.command, errors.New("--admin-host needs --admin")}
@@ -74,8 +76,8 @@ func (s *adminServer) serve(h *host.Host, journalPath string, log *slog.Logger, 
 	if o.Metrics, err = prom.Handler(s.metrics); err != nil {
 		return err
 	}
-	if journalPath != "" {
-		if o.Journal, err = journal.OpenAdmin(journalPath); err != nil {
+	if s.journalPath != "" {
+		if o.Journal, err = journal.OpenAdmin(s.journalPath); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, o.Journal.Close()) }()

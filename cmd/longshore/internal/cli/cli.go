@@ -80,7 +80,7 @@ processes, handlers are commands, and each subscription has a retry policy.
 		return &usageError{command: cmd.CommandPath(), err: err}
 	})
 	root.AddCommand(a.initCommand(), a.doctorCommand(), a.pubCommand(), a.subCommand(), a.requestCommand())
-	root.AddCommand(a.runCommand(), a.statusCommand(), a.explainCommand(), a.retriesCommand(), a.dlqCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
+	root.AddCommand(a.runCommand(), a.statusCommand(), a.explainCommand(), a.retriesCommand(), a.dlqCommand(), a.journalCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
 	checkArgs(root)
 	return root
 }

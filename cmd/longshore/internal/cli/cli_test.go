@@ -28,7 +28,7 @@ func call(t *testing.T, args ...string) (status int, out, errs string) {
 }
 
 func TestHelp(t *testing.T) {
-	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "plugin", "plugin list", "plugin describe", "plugin install", "plugin lock", "conform", "demo", "version"} {
+	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "journal", "plugin", "plugin list", "plugin describe", "plugin install", "plugin lock", "conform", "demo", "version"} {
 		name := strings.ReplaceAll(strings.TrimSpace("longshore "+command), " ", "-")
 		t.Run(name, func(t *testing.T) {
 			status, out, errs := call(t, append(strings.Fields(command), "--help")...)
@@ -76,6 +76,7 @@ func TestUsageErrors(t *testing.T) {
 		{"unknown state", []string{"retries", "list", "x.yaml", "--state=dead"}, "use waiting, held, running, parked or publishing"},
 		{"page size", []string{"retries", "list", "x.yaml", "--limit=0"}, "use 1 to 10000"},
 		{"page start", []string{"retries", "list", "x.yaml", "--after=x"}, `invalid ID "x"`},
+		{"no SQLite file", []string{"journal", "import", "x.yaml"}, "expected SERVICE_FILE and SQLITE_FILE"},
 		{"missing file", []string{"run", "no-such-file.yaml"}, "read service file: open no-such-file.yaml: no such file or directory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -69,6 +69,7 @@ a link to the web console. It picks a free loopback port unless --admin is set.`
 func liveDemo(ctx context.Context, o demo.Options, server *adminServer) error {
 	server.address = cmp.Or(server.address, "127.0.0.1:0")
 	return demo.Live(ctx, o, server.meter(nil), func(h *host.Host, journalPath string) error {
-		return server.serve(h, journalPath, o.Log, func() error { return runUntilSignal(ctx, h) })
+		server.journalPath = journalPath
+		return server.serve(h, o.Log, func() error { return runUntilSignal(ctx, h) })
 	})
 }

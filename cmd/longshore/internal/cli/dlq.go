@@ -21,8 +21,7 @@ func (a *App) dlqCommand() *cobra.Command {
 		Long: `List, replay, delete or export the messages that dead_letter: {store: true}
 keeps in a service's journal, whether or not the service is running.
 
-If the journal's path is relative, run these commands in the service's working
-directory. They need no plugins, brokers or secrets.`,
+` + journalAccess,
 		Example: `  longshore dlq list service.yaml --since 2h
   longshore dlq show service.yaml 17
   longshore dlq replay service.yaml --group 3 --rate 50

@@ -14,7 +14,6 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 )
 
 // explainCommand prints what each outcome leads to.
@@ -29,8 +28,8 @@ func (a *App) explainCommand() *cobra.Command {
 		Long: `Show, for each subscription in a service file, what happens after each handler
 result, how retries work, and what a crash can lose or duplicate.
 
-Plugins are started to query their capabilities. No broker is contacted and no
-handler runs. JSON and Markdown output always include every step.
+Plugins are started to query their capabilities. No broker or database is
+contacted and no handler runs. JSON and Markdown output always include every step.
 
 ` + exitStatuses,
 		Args: exactlyOne("FILE"),
@@ -69,11 +68,7 @@ func (a *App) explain(ctx context.Context, log *slog.Logger, path, output string
 	}
 	ctx, caught, release := catchSignals(ctx, log)
 	defer release()
-	var opts []host.Option
-	if f.Journal != nil {
-		opts = append(opts, host.WithJournal(unopenedJournal{}))
-	}
-	h, found := service.Build(f, service.Options{Logger: log, Host: opts, Environ: a.Environ})
+	h, found := service.Build(f, service.Options{Logger: log, Host: explainOptions(f), Environ: a.Environ})
 	for _, fd := range found { // they do not change the tables
 		log.Warn(service.Describe(f, fd), "code", core.LogCheck.String())
 	}

@@ -3,13 +3,51 @@
 package cli
 
 import (
+	"context"
+	"log/slog"
+
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
-// unopenedJournal stands in for the journal in Host.Explain, which only checks its type.
+// openJournal opens the journal of a service that is about to run, and points server at it.
+func openJournal(ctx context.Context, c *config.Journal, server *adminServer, log *slog.Logger) (_ host.Journal, closeJournal func() error, _ error) {
+	if c.Postgres == "" {
+		j, err := journal.Open(c.Path)
+		server.journalPath = c.Path
+		return j, j.Close, err
+	}
+	j, err := postgres.Open(ctx, c, c.Migrates())
+	if err != nil {
+		return nil, nil, err
+	}
+	server.options.Inspector = j.Admin()
+	return j.Journal, func() error {
+		if err := j.Close(); err != nil { // nothing is lost, so the shutdown has not failed
+			log.Warn("cannot release this replica's claims; another replica will take them over", "code", core.LogJournal.String(), "error", err)
+		}
+		return nil
+	}, nil
+}
+
+// explainOptions returns the options under which Host.Explain makes the same plans as run.
+func explainOptions(f *config.File) []host.Option {
+	switch {
+	case f.Journal == nil:
+		return nil
+	case f.Journal.Postgres != "":
+		return []host.Option{host.WithJournal((*pgjournal.Journal)(nil))} // only its type is checked
+	}
+	return []host.Option{host.WithJournal(unopenedJournal{})}
+}
+
+// unopenedJournal stands in for a SQLite journal in Host.Explain, which only checks its type.
 type unopenedJournal struct {
 	host.BatchJournal
 	unopenedStore
@@ -29,7 +67,11 @@ type journalError struct {
 }
 
 func (e *journalError) Error() string {
-	return config.Problem{Position: e.file.At("journal.path"), Message: e.err.Error()}.In(e.file.Name())
+	field := "journal.path"
+	if e.file.Journal.Postgres != "" {
+		field = "journal.postgres"
+	}
+	return config.Problem{Position: e.file.At(field), Message: e.err.Error()}.In(e.file.Name())
 }
 
 func (e *journalError) Unwrap() error { return e.err }

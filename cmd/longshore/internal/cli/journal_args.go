@@ -24,6 +24,9 @@ const (
 	maxListLimit     = 10_000 // a page is built in memory
 )
 
+const journalAccess = `These commands need no plugins or brokers, and only the journal's own secrets.
+If its path is relative, run them in the service's working directory.`
+
 // pageFlags makes cmd take a service file, --limit and --after.
 func pageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
 	cmd.Flags().IntVar(limit, "limit", defaultListLimit, "the most "+items+" to list")

@@ -20,9 +20,9 @@ func (a *App) retriesCommand() *cobra.Command {
 		Use:   "retries",
 		Short: "List, run or cancel the retries in a service's journal",
 		Long: `List, run or cancel the retries in a service's journal, whether or not the
-service is running. These commands need no plugins, brokers or secrets.
+service is running.
 
-If the journal's path is relative, run them in the service's working directory.`,
+` + journalAccess,
 		Example: `  longshore retries list service.yaml --state parked
   longshore retries show service.yaml 17
   longshore retries run-now service.yaml --all
@@ -82,7 +82,7 @@ func (a *App) withRetries(run func(*cobra.Command, *retries.Store) error) func(*
 		if err != nil {
 			return err
 		}
-		s, err := retries.Open(f)
+		s, err := retries.Open(cmd.Context(), f)
 		if err != nil {
 			return &journalError{f, err}
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/otlp"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/journal"
 )
 
 // runCommand runs a service file.
@@ -80,14 +79,12 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server *
 	if err != nil {
 		return err
 	}
-	var journalPath string
 	if f.Journal != nil {
-		journalPath = f.Journal.Path
-		j, openErr := journal.Open(f.Journal.Path)
+		j, closeJournal, openErr := openJournal(ctx, f.Journal, server, log)
 		if openErr != nil {
 			return &journalError{f, openErr}
 		}
-		defer func() { err = errors.Join(err, j.Close()) }()
+		defer func() { err = errors.Join(err, closeJournal()) }()
 		opts = append(opts, host.WithJournal(j))
 	}
 	export := otlp.Start(ctx, log, thisBuild().Version)
@@ -110,7 +107,7 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server *
 		return inForm(f, &host.StartError{Findings: found})
 	}
 	server.options.Reword = service.Tables
-	return inForm(f, server.serve(h, journalPath, log, func() error { return runUntilSignal(ctx, h) }))
+	return inForm(f, server.serve(h, log, func() error { return runUntilSignal(ctx, h) }))
 }
 
 func runUntilSignal(ctx context.Context, h *host.Host) error {

@@ -24,7 +24,8 @@ import (
 
 const (
 	maxStatusBytes = 16 << 20
-	maxStatusText  = 500 // characters of one name or reason
+	maxStatusText  = 500    // characters of one name or reason
+	outboxLimit    = 10_000 // where Health.Outbox stops counting
 )
 
 func (a *App) statusCommand() *cobra.Command {
@@ -40,7 +41,7 @@ func (a *App) statusCommand() *cobra.Command {
 
 ADDRESS is the service's host:port, or the console link that it printed. With a
 token, from that link or ` + tokenVariable + `, the output also lists endpoints,
-subscriptions and their counters.
+subscriptions, their counters, and the replicas that share a PostgreSQL journal.
 
 The exit status is 0 if the service is ready, and 1 if it is not or does not answer.
 With --live it is 0 while the service runs, even during a broker outage. Use that
@@ -188,6 +189,25 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 		}
 	}
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked, %d orphaned\n", s.Waiting, s.Parked, s.Orphaned)
+	if len(s.Replicas) > 0 {
+		writeReplicas(text, s)
+	}
+}
+
+func writeReplicas(text *strings.Builder, s admin.Status) {
+	var more string
+	if s.Outbox >= outboxLimit {
+		more = " or more"
+	}
+	fmt.Fprintf(text, "Outbox: %d%s waiting\n\nREPLICA\tSTARTED\tLAST HEARTBEAT\n", s.Outbox, more)
+	for _, r := range s.Replicas {
+		name := statusText(r.Name)
+		if r.Self {
+			name += " (this one)"
+		}
+		fmt.Fprintf(text, "%s\t%s\t%s\n", name, r.Started.UTC().Format(time.RFC3339), r.Seen.UTC().Format(time.RFC3339))
+	}
+	text.WriteString("\nThe counters are this replica's. Stored retries and the outbox cover all replicas.\n")
 }
 
 func statusText[T ~string](text T) string { return term.Escape(string(text), maxStatusText) }

@@ -21,6 +21,7 @@ type checker struct {
 // be decoded are zero; nothing is said of them twice.
 func check(f *File) []Problem {
 	c := &checker{file: f, told: map[string]bool{}}
+	c.journal()
 	c.endpoints()
 	c.defaults("defaults", f.Defaults)
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {

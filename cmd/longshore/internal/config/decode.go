@@ -196,6 +196,9 @@ func (d *decoder) entries(n *yaml.Node, path string, yield func(key, value *yaml
 
 // structure decodes a mapping with known fields.
 func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
+	if v.Type() == reflect.TypeFor[Journal]() && d.splitURL(n, path) {
+		return
+	}
 	fields := fieldsOf(v.Type())
 	given := map[string]bool{}
 	d.pairs(n, path, "use a mapping with these fields: "+strings.Join(names(fields), ", "), func(key, value *yaml.Node, at string) {
@@ -305,7 +308,7 @@ func kindOf(n *yaml.Node) string {
 	case "!!bool":
 		return "the boolean " + n.Value
 	}
-	if reference.MatchString(n.Value) {
+	if reference.MatchString(n.Value) && !strings.ContainsAny(n.Value, "@=") { // a URL may hold a password
 		return "the value of " + n.Value
 	}
 	return "a string"

@@ -30,20 +30,13 @@ import (
 type File struct {
 	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
-	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file, so that they survive a crash."`
+	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file or in PostgreSQL, so that they survive a crash."`
 	Secrets       map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
 	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 
 	name      string
 	positions map[string]Position
 	warnings  []Problem
-}
-
-// Journal configures durable retries.
-type Journal struct {
-	Path string `json:"path" required:"true" env:"true" doc:"The journal file, such as retries.db, relative to the working directory."`
-
-	Retention Duration `json:"dead_letter_retention" doc:"Delete stored dead letters after this long, with a warning in the log. Default: keep them." min:"1s"`
 }
 
 // Endpoint is one attached transport.

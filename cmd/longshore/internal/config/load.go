@@ -41,7 +41,19 @@ func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, err
 	f, err := parse(path, text, variables{lookup: lookup, within: "journal."})
 	if err == nil && f.Journal == nil {
 		return nil, &Error{File: path, Problems: []Problem{{
-			Position: Position{1, 1}, Message: "the service has no journal", Fix: "add journal: {path: retries.db} and restart it",
+			Position: Position{1, 1}, Message: "the service has no journal",
+			Fix: "add journal: {path: retries.db} or journal: {postgres: URL, service: NAME}, and restart it",
+		}}}
+	}
+	return f, err
+}
+
+// LoadForPostgres is like [LoadForJournal], but refuses a SQLite journal with the given fix.
+func LoadForPostgres(path string, lookup func(string) (string, bool), fix string) (*File, error) {
+	f, err := LoadForJournal(path, lookup)
+	if err == nil && f.Journal.Postgres == "" {
+		return nil, &Error{File: path, Problems: []Problem{{
+			Position: f.At("journal.path"), Message: "this command needs a PostgreSQL journal", Fix: fix,
 		}}}
 	}
 	return f, err

@@ -146,6 +146,7 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 		d.fail(n, path, "use "+f.as, "invalid value %q", s)
 		return
 	}
+	d.journalText(n, path, s)
 	v.SetString(s)
 }
 

@@ -67,6 +67,9 @@ func object(t reflect.Type) map[string]any {
 	if len(required) > 0 {
 		s["required"] = required
 	}
+	if t == reflect.TypeFor[Journal]() {
+		s["dependentRequired"] = map[string][]string{"postgres": {"service"}, "service": {"postgres"}, "migrate": {"postgres"}}
+	}
 	if t == reflect.TypeFor[DeadLetter]() {
 		s["anyOf"] = []any{map[string]any{"required": []string{"to", "name"}}, map[string]any{"required": []string{"store"}}}
 	}

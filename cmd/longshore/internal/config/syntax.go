@@ -18,6 +18,8 @@ var (
 	braced = regexp.MustCompile(`\$\{[^{}\n]*\}|\{(name[-/.0-9]*|header:[^\s{}]+)\}`)
 	// starText matches a value that starts like an alias or anchor but is neither.
 	starText = regexp.MustCompile(`[:\[,-]\s*[*&]([^\w-]|$)`)
+	// bareURL matches an unquoted URL with a character that ends a value inside braces.
+	bareURL = regexp.MustCompile(`\{.*:\s+\w+://\S*[?\[]`)
 )
 
 // syntaxError adds a position and a fix to an error of the YAML parser, which has the line only
@@ -88,6 +90,8 @@ func commonMistake(text []byte, line int, fix string) (int, string) {
 			return i + 1, "remove the Markdown code fence"
 		case starText.Match(lines[i]):
 			return i + 1, `quote strings that start with * or &, as in "*:5555"`
+		case bareURL.Match(lines[i]):
+			return i + 1, "put the URL in quotes"
 		}
 	}
 	return line, fix

@@ -27,7 +27,9 @@ func (r *Report) CheckService(ctx context.Context, f *config.File, o service.Opt
 		r.Add("service file", "", warning{errors.New(text)})
 	}
 	broken := r.checkConfiguration(ctx, f, o)
-	if f.Journal != nil {
+	if f.Journal != nil && f.Journal.Postgres != "" {
+		r.checkPostgres(ctx, f.Journal, timeout)
+	} else if f.Journal != nil {
 		detail, err := checkJournal(f.Journal.Path)
 		r.Add("journal", detail, err)
 	}

@@ -39,7 +39,7 @@ func (s *Store) localTotals(ctx context.Context) ([]LocalTotal, error) {
 	stats, err := s.LocalStats(ctx)
 	totals := make([]LocalTotal, len(stats))
 	for i, t := range stats {
-		totals[i] = LocalTotal{t.Endpoint, t.Subscription, t.Waiting - t.Held, t.HeldKeys, t.Held, !s.file.MayHave(t.Endpoint, t.Subscription)}
+		totals[i] = LocalTotal{t.Endpoint, t.Subscription, t.Waiting - t.Held, t.HeldKeys, t.Held, s.lacksSubscription(t.Endpoint, t.Subscription)}
 	}
 	return totals, err
 }

@@ -8,12 +8,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"iter"
 	"path/filepath"
 	"slices"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/host/journal"
 )
 
@@ -22,12 +24,19 @@ const batchSize = 1000
 
 // Store is the journal of a service, which may be running.
 type Store struct {
-	*journal.Admin
+	journal.Inspector
+	io.Closer
 	file *config.File
+	// replicated is set while replicas run on a shared journal. They may have endpoints and
+	// subscriptions that file lacks, so it cannot tell what is orphaned.
+	replicated bool
 }
 
-// Open opens the journal that f configures. It never creates one.
-func Open(f *config.File) (*Store, error) {
+// Open opens the journal that f configures. It never creates or migrates one.
+func Open(ctx context.Context, f *config.File) (*Store, error) {
+	if f.Journal.Postgres != "" {
+		return openPostgres(ctx, f)
+	}
 	path := f.Journal.Path
 	admin, err := journal.OpenAdmin(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -40,7 +49,22 @@ func Open(f *config.File) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{admin, f}, nil
+	return &Store{Inspector: admin, Closer: admin, file: f}, nil
+}
+
+func openPostgres(ctx context.Context, f *config.File) (*Store, error) {
+	j, err := postgres.Open(ctx, f.Journal, false)
+	if postgres.NeedsMigration(err) && f.Journal.Migrates() {
+		return nil, fmt.Errorf("%w, or start the service", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{Inspector: j.Admin(), Closer: j, file: f}
+	if s.replicated, err = s.HostRunning(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
 }
 
 // Page returns up to limit matching retries that follow the ID after.
@@ -58,7 +82,7 @@ func (s *Store) Page(ctx context.Context, f journal.Filter, after string, limit 
 	}
 	stats, err := s.Stats(ctx)
 	for _, t := range stats {
-		p.Totals = append(p.Totals, Total{t.Endpoint, t.Waiting, t.Parked, s.file.Endpoints[t.Endpoint] == nil})
+		p.Totals = append(p.Totals, Total{t.Endpoint, t.Waiting, t.Parked, s.lacksEndpoint(t.Endpoint)})
 	}
 	if err == nil {
 		p.LocalTotals, err = s.localTotals(ctx)
@@ -107,9 +131,17 @@ func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, er
 
 func (s *Store) orphaned(e journal.Entry) bool {
 	if e.Local {
-		return !s.file.MayHave(e.Copy.Endpoint, e.Copy.Subscription)
+		return s.lacksSubscription(e.Copy.Endpoint, e.Copy.Subscription)
 	}
-	return s.file.Endpoints[e.Copy.To.Endpoint] == nil
+	return s.lacksEndpoint(e.Copy.To.Endpoint)
+}
+
+func (s *Store) lacksEndpoint(name string) bool {
+	return !s.replicated && s.file.Endpoints[name] == nil
+}
+
+func (s *Store) lacksSubscription(endpoint, name string) bool {
+	return !s.replicated && !s.file.MayHave(endpoint, name)
 }
 
 // entries yields the matching entries, and holds at most n in memory.

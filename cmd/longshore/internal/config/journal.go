@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import (
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Journal configures durable retries. Exactly one of Path and Postgres is set.
+type Journal struct {
+	Path     string `json:"path" required:"true" unless:"postgres" env:"true" doc:"The journal file, such as retries.db, relative to the working directory. To share a journal among replicas, set postgres and service instead."`
+	Postgres string `json:"postgres" env:"true" doc:"The URL of a PostgreSQL database that holds the journal, such as postgres://USER:PASSWORD@HOST:5432/DATABASE."`
+	Service  string `json:"service" env:"true" doc:"The service's name in the database, the same for all its replicas. Required with postgres."`
+	Migrate  *bool  `json:"migrate" doc:"Create or update the PostgreSQL schema at startup. If false, run longshore journal migrate instead. Default: true."`
+
+	Retention Duration `json:"dead_letter_retention" doc:"Delete stored dead letters after this long, with a warning in the log. Default: keep them." min:"1s"`
+}
+
+// Migrates reports whether the service updates its PostgreSQL schema at startup.
+func (j *Journal) Migrates() bool { return j.Migrate == nil || *j.Migrate }
+
+var (
+	postgresURL = regexp.MustCompile(`^postgres(ql)?://`)
+	// plainURL has at most one @, before the path and query. Otherwise the end of the password is
+	// ambiguous, and a part of it would become the host or database name that errors show.
+	plainURL     = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
+	keywordValue = regexp.MustCompile(`^\s*\w+\s*=`)
+	serviceName  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // as in pgjournal.Open
+)
+
+// journalText checks the expanded value s of a field in the journal section. It never quotes s,
+// because a URL with a password can land in any of them.
+func (d *decoder) journalText(n *yaml.Node, path, s string) {
+	switch {
+	case !d.expands(path):
+		return
+	case path == "journal.path" && (postgresURL.MatchString(s) || keywordValue.MatchString(s) && strings.Contains(s, "password=")):
+		d.fail(n, path, "write journal: {postgres: URL, service: NAME}", "is a PostgreSQL address, not a file")
+	case path == "journal.service" && !serviceName.MatchString(s):
+		d.fail(n, path, "use 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit", "is not a valid name")
+	case path != "journal.postgres", plainURL.MatchString(s), keywordValue.MatchString(s):
+		return
+	case postgresURL.MatchString(s):
+		d.fail(n, path, "in the user name, password and parameters, write @ as %40, / as %2F and ? as %3F", "has an ambiguous @")
+	case s == "":
+		d.fail(n, path, "use postgres://USER:PASSWORD@HOST:5432/DATABASE", "is empty")
+	default:
+		d.fail(n, path, "use postgres://USER:PASSWORD@HOST:5432/DATABASE", "is not a PostgreSQL URL")
+	}
+	d.unavailable = d.unavailable || reference.MatchString(n.Value)
+}
+
+// splitURL reports a journal section in which YAML has read part of a URL as a key, for example
+// after a comma. The usual error for an unknown field would show a part of the password.
+func (d *decoder) splitURL(n *yaml.Node, path string) bool {
+	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+		if key := n.Content[i]; strings.ContainsAny(key.Value, "@=/") && !strings.HasPrefix(key.Value, extensionPrefix) {
+			d.fail(key, path, `write postgres: "URL", with the space and the quotes`, "YAML reads a part of the URL as a field name")
+			d.incomplete = true
+			return true
+		}
+	}
+	return false
+}
+
+// journal checks that the fields belong to one kind of journal.
+func (c *checker) journal() {
+	switch file, postgres := c.has("journal.path"), c.has("journal.postgres"); {
+	case postgres && !file && !c.has("journal.service"):
+		c.fail("journal.service", "add a name that all replicas of this service share, such as service: orders", "is missing")
+	case file && !postgres:
+		for _, path := range []string{"journal.service", "journal.migrate"} {
+			if c.has(path) {
+				c.fail(path, "remove it, or replace path with postgres: URL", "applies only to a PostgreSQL journal")
+			}
+		}
+	}
+}

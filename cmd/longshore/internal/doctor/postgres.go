@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
+)
+
+// checkPostgres neither migrates the schema nor joins the replicas.
+func (r *Report) checkPostgres(ctx context.Context, c *config.Journal, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	j, err := postgres.Open(ctx, c, false)
+	if postgres.NeedsMigration(err) && c.Migrates() {
+		r.Add("journal", "the PostgreSQL schema will be created or updated at startup", postgres.CheckMigration(ctx, c))
+		return
+	}
+	if err != nil {
+		r.Add("journal", "", err)
+		return
+	}
+	replicas, warnings, err := j.Check(ctx)
+	err = errors.Join(err, j.Close())
+	if r.Add("journal", "service "+c.Service+" in PostgreSQL", err); err != nil {
+		return
+	}
+	for _, text := range warnings {
+		r.Add("journal", "", warning{errors.New(text)})
+	}
+	var names []string
+	for _, replica := range replicas {
+		names = append(names, strings.ReplaceAll(replica.Name, "\n", " ")) // Text escapes all but line breaks
+	}
+	r.Add("replicas", cmp.Or(strings.Join(names, ", "), "none is running"), nil)
+}

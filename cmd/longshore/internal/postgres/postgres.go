@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package postgres connects to the PostgreSQL journal of a service file. Its errors contain no
+// part of the password.
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/host/pgjournal"
+)
+
+// openTimeout ends the wait for a server that accepts connections but does not answer.
+const openTimeout = time.Minute
+
+// Journal is a journal that owns its pool.
+type Journal struct {
+	*pgjournal.Journal
+	pool *pgxpool.Pool
+}
+
+// Open opens the journal that c configures. It changes the schema only if migrate is set.
+func Open(ctx context.Context, c *config.Journal, migrate bool) (*Journal, error) {
+	pool, err := newPool(ctx, c.Postgres)
+	if err != nil {
+		return nil, err
+	}
+	var opts []pgjournal.Option
+	if !migrate {
+		opts = append(opts, pgjournal.WithoutMigration())
+	}
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	j, err := pgjournal.Open(ctx, pool, c.Service, opts...)
+	if err != nil {
+		pool.Close()
+		return nil, connectError(c.Postgres, err)
+	}
+	return &Journal{j, pool}, nil
+}
+
+// Close closes the journal and its pool.
+func (j *Journal) Close() error {
+	defer j.pool.Close()
+	return j.Journal.Close(context.Background()) // it has its own timeout
+}
+
+// Migrate updates the schema, and returns its versions before and after.
+func Migrate(ctx context.Context, c *config.Journal) (from, to int, err error) {
+	pool, err := newPool(ctx, c.Postgres)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer pool.Close()
+	from, to, err = pgjournal.Migrate(ctx, pool)
+	return from, to, connectError(c.Postgres, err)
+}
+
+// NeedsMigration reports whether Open failed only because the schema is missing or out of date.
+func NeedsMigration(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "and this program needs") // pgjournal has no type for it
+}
+
+// CheckMigration checks, without changing anything, that the role may create the journal's tables.
+func CheckMigration(ctx context.Context, c *config.Journal) error {
+	pool, err := newPool(ctx, c.Postgres)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+	var allowed bool
+	if err := pool.QueryRow(ctx, `SELECT coalesce(has_schema_privilege(to_regnamespace('longshore')::oid, 'CREATE'),
+		has_database_privilege(current_database(), 'CREATE'))`).Scan(&allowed); err != nil {
+		return fmt.Errorf("check the role's privileges: %w", err)
+	}
+	if !allowed {
+		return errors.New(`the schema needs a migration, and this role lacks the CREATE privilege: run "longshore journal migrate" as a role that has it`)
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+const quoting = "percent-encode special characters in a URL, and put values with spaces in single quotes in a keyword/value string"
+
+var passwordSetting = regexp.MustCompile(`(?i)(password|pwd)\s*=`)
+
+// newPool returns a pool that has not connected yet.
+func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
+	c, err := parse(url)
+	if err != nil {
+		return nil, err
+	}
+	return pgxpool.NewWithConfig(ctx, c)
+}
+
+func parse(url string) (*pgxpool.Config, error) {
+	c, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, parseError(err)
+	}
+	// Errors show these values, and a wrong separator or an empty value puts the password in one.
+	conn := c.ConnConfig
+	shown := slices.AppendSeq([]string{conn.Host, conn.User, conn.Database}, maps.Values(conn.RuntimeParams))
+	for _, f := range conn.Fallbacks {
+		shown = append(shown, f.Host)
+	}
+	if slices.ContainsFunc(shown, passwordSetting.MatchString) {
+		return nil, errors.New("invalid connection string: the password is part of another setting; " +
+			"separate settings with ? and & in a URL, or else with spaces, and leave none empty")
+	}
+	conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // works through PgBouncer
+	return c, nil
+}
+
+// parseError keeps only the fixed start of pgx's reason. The rest quotes the connection string,
+// in which pgx cannot find the password if it is malformed.
+func parseError(err error) error {
+	reason := "cannot parse it"
+	if e, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+		bare := *e
+		bare.ConnString = ""
+		if rest, ok := strings.CutPrefix(bare.Error(), "cannot parse ``: "); ok {
+			reason = strings.TrimSpace(rest[:strings.IndexAny(rest+":", ":(")])
+		}
+	}
+	fix := "check it and any PG* environment variables; " + quoting
+	if strings.Contains(reason, "TLS") {
+		fix = "use sslmode=disable, prefer, require, verify-ca or verify-full, and check sslrootcert, sslcert and sslkey"
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		reason += ": " + e.Err.Error()
+	}
+	return fmt.Errorf("invalid connection string: %s; %s", reason, fix)
+}
+
+// connectError hides the name of a setting that the server refuses, if url has password=.
+// The name may be the rest of a password with an unquoted space or ampersand.
+func connectError(url string, err error) error {
+	const undefinedObject, invalidName = "42704", "42602"
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	if ok && (e.Code == undefinedObject || e.Code == invalidName) && errors.As(err, new(*pgconn.ConnectError)) && passwordSetting.MatchString(url) {
+		return errors.New("invalid connection string: the server does not know one of its settings; check their names, " + quoting)
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// replica is a running service whose standard input stays open.
+type replica struct {
+	url, token string
+	in         io.WriteCloser
+	output     *log
+}
+
+func startReplica(t *testing.T, file string) (r replica) {
+	t.Helper()
+	cmd := command(t, "run", file, "--admin", "127.0.0.1:0", "--log-level", "debug")
+	var err error
+	if r.in, err = cmd.StdinPipe(); err != nil {
+		t.Fatal(err)
+	}
+	r.url, r.token, r.output = startAdmin(t, cmd)
+	return r
+}
+
+func (r replica) post(t *testing.T, route string, want int) {
+	t.Helper()
+	body := strings.NewReader(`{"endpoint":"in","subscription":"orders"}`)
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, r.url+"api/v1/"+route, body)
+	request.Header.Set("Authorization", "Bearer "+r.token)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if text, _ := io.ReadAll(response.Body); response.StatusCode != want {
+		t.Fatalf("%s: got %d %s, want %d", route, response.StatusCode, text, want)
+	}
+}
+
+func TestTwoReplicasSharePostgres(t *testing.T) {
+	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
+	server := postgres.New(t, "fsync=off")
+	superuser := server.Database(t)
+	pool := postgres.Pool(t, superuser)
+	sql := func(statement string) {
+		t.Helper()
+		if _, err := pool.Exec(t.Context(), statement); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sql("CREATE ROLE app LOGIN PASSWORD 'hush'")
+	url := strings.Replace(superuser, "postgres@", "app:hush@", 1)
+	t.Setenv("DATABASE_URL", url)
+
+	// A SQLite journal with a dead letter, and a retry of another subscription.
+	if r := run(t, journaled(t, storingService), "[orders] old\n"); r.status != 0 {
+		t.Fatal(r.err)
+	}
+	sqlite := holdJournal(t)
+	refund := localretry.Entry{Endpoint: "in", Subscription: "refunds", Due: time.Now().Add(time.Hour), Message: core.Message{Name: "refunds"}}
+	if err := errors.Join(sqlite.WriteLocal(t.Context(), localretry.Batch{Add: []localretry.Entry{refund}}), sqlite.Close()); err != nil {
+		t.Fatal(err)
+	}
+	text := onPostgres(storingService, "${env:DATABASE_URL}")
+	file := service(t, text)
+	manual := service(t, strings.Replace(text, "service: orders", "service: orders, migrate: false", 1))
+
+	// Before the schema exists.
+	expect(t, 3, "lacks the CREATE privilege", "doctor", file)
+	expect(t, 3, "permission denied", "run", file, "--config-exit-status", "78")
+	expect(t, 3, "check the user name and password", "run", service(t, onPostgres(storingService, strings.Replace(url, "hush", "wrong", 1))))
+	expect(t, 3, "does not know one of its settings", "run", service(t, onPostgres(storingService, superuser+"&password=a&hush=b")))
+	sql("GRANT CREATE ON DATABASE " + pool.Config().ConnConfig.Database + " TO app")
+	expect(t, 0, "will be created", "doctor", file)
+	for _, args := range [][]string{{"doctor", manual}, {"run", manual}, {"dlq", "list", file}, {"retries", "list", file}} {
+		expect(t, 3, "longshore journal migrate", args...)
+	}
+	expect(t, 0, "Created the schema", "journal", "migrate", manual)
+	expect(t, 0, `"from": 1`, "journal", "migrate", manual, "-o", "json")
+
+	expect(t, 3, "missing.db", "journal", "import", file, "missing.db")
+	expect(t, 0, "Imported 1 retry and 1 dead letter.", "journal", "import", file, "retries.db")
+	expect(t, 0, "0 dead letters.\nSkipped 2 already imported", "journal", "import", file, "retries.db")
+	expect(t, 0, `"skipped": 2`, "journal", "import", file, "retries.db", "-o", "json")
+	expect(t, 0, "(orphaned)", "retries", "list", file)
+
+	a, b := startReplica(t, file), startReplica(t, manual)
+	if out := expect(t, 0, "refunds", "retries", "list", file); strings.Contains(out, "orphaned") {
+		t.Errorf("a retry that a replica may serve is called orphaned:\n%s", out)
+	}
+	fmt.Fprintln(a.in, "[orders] new")
+	waittest.Until(t, "both dead letters are listed", func() bool { return dlqJSON[retries.LetterPage](t, "list", file).Total == 2 })
+	awaitResponse(t, b.url+"api/v1/dead-letters/groups", b.token, `"total":2`)
+	if err := os.WriteFile("fixed", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, 0, "2 succeeded, 0 failed, 0 pending (done)", "dlq", "replay", file, "--all", "--yes")
+	if got, _ := os.ReadFile("handled"); string(got) != "old\nnew\n" {
+		t.Errorf("handled %q, want each dead letter once", got)
+	}
+
+	machine, _ := os.Hostname()
+	status := expect(t, 0, "(this one)", "status", b.url+"#token="+b.token)
+	report := expect(t, 0, "service orders in PostgreSQL", "doctor", file)
+	if strings.Count(status, machine+":") != 2 || strings.Count(report, machine+":") != 2 {
+		t.Errorf("want two replicas in each of:\n%s%s", status, report)
+	}
+
+	a.post(t, "subscriptions/pause", http.StatusOK)
+	awaitResponse(t, b.url+"api/v1/status", b.token, `"state":"paused"`)
+	b.post(t, "subscriptions/resume", http.StatusOK)
+	awaitResponse(t, a.url+"api/v1/status", a.token, `"state":"open"`)
+
+	server.Stop() // the test's end also checks that both shut down cleanly without it
+	awaitResponse(t, a.url+"readyz", "", `"ready":false`)
+	a.post(t, "subscriptions/pause", http.StatusServiceUnavailable)
+	outage := expect(t, 1, "journal", "status", a.url+"#token="+a.token, "-o", "json")
+	if all := status + report + outage + a.output.String() + b.output.String(); strings.Contains(all, "hush") {
+		t.Errorf("the password is shown:\n%s", all)
+	}
+}
