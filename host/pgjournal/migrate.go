@@ -13,6 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
+// ErrNeedsMigration means that [Open] with [WithoutMigration] found the schema missing or out of date.
+var ErrNeedsMigration = errors.New("the schema needs a migration")
+
 // minServerVersion is PostgreSQL 14, in the form of server_version_num.
 const minServerVersion = 140000
 
@@ -60,7 +63,7 @@ func (d *database) prepare(ctx context.Context, migrate bool) error {
 	case migrate:
 		_, err = d.migrate(ctx)
 	default:
-		err = fmt.Errorf(`the schema has version %d, and this program needs %d: run "longshore journal migrate"`, version, len(migrations))
+		err = fmt.Errorf(`%w: it has version %d, and this program needs %d: run "longshore journal migrate"`, ErrNeedsMigration, version, len(migrations))
 	}
 	if err != nil {
 		return err

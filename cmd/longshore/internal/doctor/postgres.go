@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/host/pgjournal"
+
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 )
@@ -18,7 +20,7 @@ func (r *Report) checkPostgres(ctx context.Context, c *config.Journal, timeout t
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	j, err := postgres.Open(ctx, c, false)
-	if postgres.NeedsMigration(err) && c.Migrates() {
+	if errors.Is(err, pgjournal.ErrNeedsMigration) && c.Migrates() {
 		r.Add("journal", "the PostgreSQL schema will be created or updated at startup", postgres.CheckMigration(ctx, c))
 		return
 	}

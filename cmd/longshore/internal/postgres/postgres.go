@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -61,11 +60,6 @@ func Migrate(ctx context.Context, c *config.Journal) (from, to int, err error) {
 	defer pool.Close()
 	from, to, err = pgjournal.Migrate(ctx, pool)
 	return from, to, connectError(c.Postgres, err)
-}
-
-// NeedsMigration reports whether Open failed only because the schema is missing or out of date.
-func NeedsMigration(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "and this program needs") // pgjournal has no type for it
 }
 
 // CheckMigration checks, without changing anything, that the role may create the journal's tables.

@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/longshore-go/longshore/host/pgjournal"
+
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/host/journal"
@@ -54,7 +56,7 @@ func Open(ctx context.Context, f *config.File) (*Store, error) {
 
 func openPostgres(ctx context.Context, f *config.File) (*Store, error) {
 	j, err := postgres.Open(ctx, f.Journal, false)
-	if postgres.NeedsMigration(err) && f.Journal.Migrates() {
+	if errors.Is(err, pgjournal.ErrNeedsMigration) && f.Journal.Migrates() {
 		return nil, fmt.Errorf("%w, or start the service", err)
 	}
 	if err != nil {
