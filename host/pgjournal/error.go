@@ -23,7 +23,11 @@ var fixes = map[string]string{
 	"25006": "connect to the primary server",
 	"53100": "free some disk space on the server",
 	"53300": "raise max_connections, or use PgBouncer",
+	"26000": namedStatementsFix,
+	"42P05": namedStatementsFix,
 }
+
+const namedStatementsFix = "behind PgBouncer, add default_query_exec_mode=cache_describe to the pool's URL"
 
 // describe adds the database's address, but no credentials, and the fix if one is known.
 func (d *database) describe(err error) error {
@@ -34,6 +38,9 @@ func (d *database) describe(err error) error {
 		err = fmt.Errorf("%w: %s", err, fixes[e.Code])
 	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) {
 		err = fmt.Errorf("%w: check that PostgreSQL is running, and the URL's host, port and sslmode", err)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("the database did not answer in time: %w", err)
 	}
 	c := d.pool.Config().ConnConfig
 	return fmt.Errorf("journal %s/%s: %w", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), c.Database, oneLine{err})

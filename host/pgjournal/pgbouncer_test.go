@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func TestEverythingWorksThroughPgBouncer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The first replica's pool has the defaults, and only its journal uses it.
+	// The first replica's pool has the defaults, which are enough for the journal's own connections.
 	defaults, app := postgres.Pool(t, url), postgres.Pool(t, url+bouncerSetting)
 	_, _, err := Migrate(ctx, defaults)
 	check(err)
@@ -111,4 +112,16 @@ func TestEverythingWorksThroughPgBouncer(t *testing.T) {
 			return !slices.ContainsFunc(published, func(m hosttest.Message) bool { return m.Text() == strconv.Quote(event) })
 		})
 	})
+
+	// Without the setting, the outbox fails as soon as PgBouncer switches connections.
+	waittest.Until(t, "a transaction of the pool with the defaults to fail", func() bool {
+		tx, beginErr := defaults.Begin(ctx)
+		check(beginErr)
+		defer tx.Rollback(ctx)
+		err = host.PublishTx(ctx, journals[0].Tx(tx), events, "rolled back")
+		return err != nil
+	})
+	if want := bouncerSetting[1:]; !strings.Contains(err.Error(), want) {
+		t.Errorf("got error %q, want one that advises %s", err, want)
+	}
 }
