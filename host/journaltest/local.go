@@ -105,14 +105,9 @@ func localsRoundTrip(s *suite) {
 
 func localsAndCopies(s *suite) {
 	s.addLocal(local("local", "", 0))
-	copyIDs := s.add(entry("copy", 0))
-	claimed := s.claimLocal(9)
-	equal(s, "ClaimLocal", each(claimed, localName), names("local"))
+	s.add(entry("copy", 0))
+	equal(s, "ClaimLocal", each(s.claimLocal(9), localName), names("local"))
 	equal(s, "Claim", s.claim(at(0), 9), names("copy"))
-	if claimed[0].ID != copyIDs[0] {
-		ok(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: copyIDs}))
-		s.write(host.JournalBatch{Remove: []string{claimed[0].ID}})
-	}
 	equal(s, "Stats", s.stats(), []host.JournalStats{{Endpoint: "a", Waiting: 1, NextDue: at(60)}})
 	equal(s, "LocalStats", s.localStats(), []localretry.Stats{{Endpoint: "a", Subscription: "s", Waiting: 1}})
 }

@@ -94,8 +94,8 @@ type Claim struct {
 	// Messages is the most due entries to return.
 	Messages int
 	// Followers is the most held entries to return as well, so that a long line does not take
-	// one transaction for each message. They directly follow a returned entry in its line, and
-	// are in order. A store may return none.
+	// one transaction for each message. They directly follow a returned entry in its line, are
+	// in order, and have reached their own Due. A store may return none.
 	Followers int
 	// Bytes ends the claim after the entry whose message reaches that total.
 	Bytes int64
