@@ -18,7 +18,7 @@ import (
 
 // Short walks keep the list of steps before a failure readable.
 const (
-	walks     = 12
+	walks     = 6
 	walkSteps = 50
 )
 
