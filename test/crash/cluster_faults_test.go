@@ -17,54 +17,57 @@ import (
 
 var faultRounds = flag.Int("faults", 0, "random rounds of faults for replicas on PostgreSQL, after the fixed ones")
 
-// freezeTime outlasts a replica's lease.
-const freezeTime = 13 * time.Second
+const (
+	pastLease    = 13 * time.Second
+	pastTimeouts = 35 * time.Second // of the host's calls to its journal
+)
 
 // A fault strikes one replica or the database.
 type fault struct {
-	kind   faultKind
-	trap   trap
-	outage time.Duration // of the database
+	kind  faultKind
+	trap  trap
+	lasts time.Duration // at least
 }
 
 type faultKind string
 
 const (
-	kill faultKind = "kill" // permanently; a new replica takes its place
+	// A new replica takes the place of one that is killed or shut down.
+	kill     faultKind = "kill"
+	shutDown faultKind = "shut down"
 	// A frozen host's plugin stays connected, so Pulsar leaves its keys and unacked messages with
 	// it. Only its claims and locks move.
 	freeze faultKind = "freeze"
 	// cutOff also kills the plugin, as if the broker had timed out. The keys and messages move too,
 	// and the host wakes up with work that others have done.
-	cutOff  faultKind = "cut off"
-	restart faultKind = "restart PostgreSQL" // without a checkpoint
+	cutOff faultKind = "cut off"
+	// An isolated replica runs on without the database, which gets its statements late.
+	isolate faultKind = "isolate"
+	restart faultKind = "restart" // PostgreSQL, without a checkpoint
 )
 
-func (f fault) String() string {
-	if f.kind == restart {
-		return fmt.Sprint(f.kind, " after ", f.outage)
-	}
-	return fmt.Sprint(f.kind, " ", f.trap)
-}
+func (f fault) String() string { return fmt.Sprint(f.kind, " ", f.trap, " ", f.lasts) }
+
+func (f fault) ends() bool { return f.kind == kill || f.kind == shutDown }
 
 // schedule returns rounds of faults. Those of one round overlap.
 func schedule() [][]fault {
-	rounds := [][]fault{{{kind: freeze, trap: inInbox}, {kind: kill, trap: inRetry}}, {{kind: restart}}}
+	rounds := [][]fault{{{freeze, inInbox, pastLease}, {kill, inRetry, 0}}, {{kind: restart}}}
 	random := rand.New(rand.NewPCG(*seed, 0))
+	oneOf := func(d ...time.Duration) time.Duration { return d[random.IntN(len(d))] }
 	var deck []fault // so that every pair of kind and trap comes up before any repeats
 	for range *faultRounds {
-		var round []fault
-		for range 1 + random.IntN(2) {
-			if len(deck) == 0 {
-				for _, t := range []trap{inRetry, inInbox, beforeAdding, afterAdding, afterClaimed, beforeResult, inRelay} {
-					deck = append(deck, fault{kind: kill, trap: t}, fault{kind: freeze, trap: t}, fault{kind: cutOff, trap: t})
-				}
-				random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+		if len(deck) < 2 {
+			for _, t := range []trap{inRetry, inInbox, beforeAdding, afterAdding, afterClaimed, beforeResult, inRelay} {
+				deck = append(deck, fault{kill, t, 0}, fault{shutDown, t, 0}, fault{freeze, t, pastLease}, fault{cutOff, t, pastLease},
+					fault{isolate, t, oneOf(pastLease, pastLease, pastTimeouts)})
 			}
-			round, deck = append(round, deck[0]), deck[1:]
+			random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
 		}
-		crash := fault{kind: restart, outage: []time.Duration{0, 3 * time.Second, freezeTime}[random.IntN(3)]}
-		switch random.IntN(4) {
+		round := slices.Clone(deck[:min(2, 1+random.IntN(4))])
+		deck = deck[len(round):]
+		crash := fault{kind: restart, lasts: oneOf(0, 3*time.Second, pastLease)}
+		switch random.IntN(5) {
 		case 0:
 			round = append(round, crash)
 		case 1:
@@ -88,10 +91,11 @@ func TestGuaranteesHoldOnPostgreSQL(t *testing.T) {
 		for _, f := range round {
 			counts[f.kind]++
 			if f.kind == restart {
-				c.restartDatabase(f.outage)
+				c.restartDatabase(f.lasts)
 			} else {
 				victims = append(victims, c.strike(f))
 			}
+			c.probeKeys()
 		}
 		c.recover(victims)
 		c.catchUp()
@@ -99,8 +103,8 @@ func TestGuaranteesHoldOnPostgreSQL(t *testing.T) {
 	stopLoad()
 	c.drain()
 	c.stop()
-	t.Logf("PostgreSQL, seed %d: %d replicas killed, %d frozen, %d frozen and cut off; %d database restarts",
-		*seed, counts[kill], counts[freeze], counts[cutOff], counts[restart])
+	t.Logf("PostgreSQL, seed %d: %d replicas killed, %d shut down, %d frozen, %d frozen and cut off, %d isolated; %d database restarts",
+		*seed, counts[kill], counts[shutDown], counts[freeze], counts[cutOff], counts[isolate], counts[restart])
 	t.Logf("takeover (target 15s): claims released after %s; an interrupted retry ran again after %s",
 		c.takeover.summary(c.takeover.claims), c.takeover.summary(c.takeover.retries))
 	c.audit()
@@ -109,27 +113,33 @@ func TestGuaranteesHoldOnPostgreSQL(t *testing.T) {
 // replicaPID is the process ID of a row in longshore.replicas.
 const replicaPID = "substring(convert_from(member, 'UTF8')::json->>'name' FROM '[0-9]+$')::int"
 
-// strike kills or freezes a replica, and times its takeover in the background.
+// strike applies a fault to a replica, and times its takeover in the background.
 func (c *cluster) strike(f fault) (victim *member) {
 	c.t.Helper()
-	signal := syscall.SIGSTOP
-	if f.kind == kill {
-		signal = syscall.SIGKILL
-	}
+	signal := map[faultKind]syscall.Signal{kill: syscall.SIGKILL, freeze: syscall.SIGSTOP, cutOff: syscall.SIGSTOP}[f.kind]
+	c.locked(func() { c.fault, c.trapped = f, nil })
 	if f.trap == inRelay {
 		victim = c.relay()
 		check(c.t, victim.process.Signal(signal))
-		c.locked(func() { victim.struck = time.Now() })
+		c.locked(func() { c.record(victim, eventKill, 0) })
 	} else {
-		c.locked(func() { c.trapped = nil })
 		check(c.t, os.WriteFile(f.trap.file(c.config.Dir, signal), nil, 0o600))
 		c.await(f.String(), func() bool { victim = c.trapped; return victim != nil })
 	}
+	check(c.t, os.WriteFile(victimFile(c.config.Dir, victim.process.Pid), nil, 0o600))
 	var struck time.Time
 	c.locked(func() {
 		c.jobs.record(eventKill, 0)
-		if struck = victim.struck; f.kind == cutOff {
+		switch struck, victim.fault = victim.struck, f; f.kind {
+		case cutOff:
 			check(c.t, syscall.Kill(victim.plugin, syscall.SIGKILL))
+		case isolate:
+			victim.network.Stall()
+			check(c.t, victim.process.Signal(syscall.SIGCONT))
+		case shutDown:
+			check(c.t, victim.process.Signal(syscall.SIGTERM))
+			_ = victim.process.Signal(syscall.SIGCONT) // it may have exited
+		default:
 		}
 	})
 	fmt.Fprintln(c.log, struck.Format(time.RFC3339Nano), f, "struck replica", victim.process.Pid)
@@ -138,11 +148,12 @@ func (c *cluster) strike(f fault) (victim *member) {
 			c.cancel(err)
 		}
 		c.locked(func() {
-			victim.takenOver = true
-			c.takeover.claims = append(c.takeover.claims, span{struck, time.Now()})
+			if victim.takenOver = true; f.kind != shutDown {
+				c.takeover.claims = append(c.takeover.claims, span{struck, time.Now()})
+			}
 		})
 	})
-	if f.kind == kill {
+	if f.ends() {
 		c.start(1)
 	}
 	return victim
@@ -172,15 +183,18 @@ func (c *cluster) restartDatabase(outage time.Duration) {
 	})
 }
 
-// recover wakes the frozen victims once they are taken over, and waits until all replicas have a lease.
+// recover ends the faults of the victims once they are taken over, and waits until all replicas have a lease.
 func (c *cluster) recover(victims []*member) {
 	c.t.Helper()
 	for _, m := range victims {
 		c.await("a takeover", func() bool {
-			return m.takenOver && !m.retrying && (m.exited || time.Since(m.struck) >= freezeTime)
+			return m.takenOver && !m.retrying && m.exited == m.fault.ends() && time.Since(m.struck) >= m.fault.lasts
 		})
 		c.locked(func() {
-			if m.struck, m.takenOver = (time.Time{}), false; !m.exited {
+			m.network.Resume()
+			check(c.t, os.Remove(victimFile(c.config.Dir, m.process.Pid)))
+			if !m.exited {
+				m.fault, m.struck, m.takenOver = fault{}, time.Time{}, false
 				check(c.t, m.process.Signal(syscall.SIGCONT))
 			}
 		})
@@ -192,7 +206,7 @@ func (c *cluster) recover(victims []*member) {
 
 type span struct{ from, to time.Time }
 
-// takeovers holds times that start when a replica is killed or frozen.
+// takeovers holds times that start when a replica is struck.
 type takeovers struct {
 	claims  []span // until its claims, locks and relay are released
 	retries []span // until another replica runs the retry that it was handling
@@ -210,5 +224,5 @@ func (t *takeovers) summary(spans []span) string {
 	if slices.Sort(times); len(times) == 0 {
 		return "no measured time"
 	}
-	return fmt.Sprintf("a median of %v and at most %v (%d times)", times[len(times)/2], times[len(times)-1], len(times))
+	return fmt.Sprintf("a median of %v and at most %v (n=%d)", times[len(times)/2], times[len(times)-1], len(times))
 }

@@ -53,11 +53,13 @@ func (c *cluster) startLoad() (stop func()) {
 // sendJob skips an ID whose key is far behind, so that the other keys stay busy during a fault.
 func (c *cluster) sendJob(backlog *[keys][]int) {
 	var id int
+	var skip bool
 	c.locked(func() {
 		id, c.jobs.messages = len(c.jobs.messages), append(c.jobs.messages, message{})
 		backlog[id%keys] = slices.DeleteFunc(backlog[id%keys], func(id int) bool { return c.jobs.messages[id].rank > 0 })
+		skip = len(backlog[id%keys]) >= keyBacklog && id >= c.forced
 	})
-	if len(backlog[id%keys]) >= keyBacklog {
+	if skip {
 		return
 	}
 	backlog[id%keys] = append(backlog[id%keys], id)
@@ -66,6 +68,10 @@ func (c *cluster) sendJob(backlog *[keys][]int) {
 	}
 	c.locked(func() { c.jobs.messages[id].accepted = true })
 }
+
+// probeKeys sends new jobs to every key, whatever its backlog. A key that has just moved has its
+// earlier jobs in the journal, and its new replica must not let these overtake them.
+func (c *cluster) probeKeys() { c.locked(func() { c.forced = len(c.jobs.messages) + 2*keys }) }
 
 // sendPayment runs one transaction. The table of payments shows whether a failed commit took effect.
 func (c *cluster) sendPayment() {

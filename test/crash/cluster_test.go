@@ -29,6 +29,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/tied"
@@ -58,20 +59,26 @@ type cluster struct {
 
 	mu      sync.Mutex
 	jobs    ledger
+	forced  int // jobs below this ID are not skipped
 	books   books
 	members map[int]*member // by process ID
-	trapped *member         // the latest victim of a trap
+	fault   fault           // the latest
+	trapped *member         // its victim
 }
 
 // member is a replica's process.
 type member struct {
 	process       *os.Process
-	plugin        int // its process ID
+	network       *tcpproxy.Proxy // to the database
+	plugin        int             // its process ID
 	ready, exited bool
-	struck        time.Time // when it was killed or frozen; zero while it is healthy
-	job           int       // the message that it was handling then
-	retrying      bool      // job is a claimed retry, which no other replica has run yet
-	takenOver     bool
+
+	// These describe its current fault, and are zero while it is healthy.
+	fault     fault
+	struck    time.Time
+	job       int  // the message that it was handling
+	retrying  bool // job is a claimed retry, which no other replica has run yet
+	takenOver bool
 }
 
 // newCluster returns once all replicas are ready.
@@ -138,9 +145,13 @@ func (c *cluster) start(n int) {
 	var want int
 	c.locked(func() { want = len(c.members) + n })
 	for range n {
+		config, database := c.config, c.pool.Config().ConnConfig
+		address := fmt.Sprintf("%s:%d", database.Host, database.Port)
+		m := &member{network: tcpproxy.Start(c.t, address, readChunk)}
+		config.Database = strings.Replace(config.Database, address, m.network.Address(), 1)
 		c.tasks.Go(func() {
 			defer tied.Pin()()
-			if err := c.runProcess(); err != nil {
+			if err := c.runProcess(m, config); err != nil {
 				c.cancel(err)
 			}
 		})
@@ -148,15 +159,24 @@ func (c *cluster) start(n int) {
 	c.await("replicas to start", func() bool { return c.count(func(m *member) bool { return m.ready }) == want })
 }
 
-func (c *cluster) runProcess() error {
-	config, err := json.Marshal(c.config)
+// readChunk is a tcpproxy.Protocol for any bytes.
+func readChunk(from *bufio.Reader, _ string) ([]byte, int, error) {
+	if _, err := from.Peek(1); err != nil {
+		return nil, 0, err
+	}
+	chunk := make([]byte, from.Buffered())
+	_, err := io.ReadFull(from, chunk)
+	return chunk, 0, err
+}
+
+func (c *cluster) runProcess(m *member, r replica) error {
+	config, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(c.ctx, os.Args[0])
 	cmd.Env = childEnv(replicaEnv, config, c.config.Dir)
 	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = c.log, []*os.File{c.events}, tied.Attributes()
-	m := new(member)
 	c.locked(func() { // before its first event
 		if err = cmd.Start(); err == nil {
 			m.process, c.members[cmd.Process.Pid] = cmd.Process, m
@@ -166,10 +186,14 @@ func (c *cluster) runProcess() error {
 		return err
 	}
 	err = cmd.Wait()
-	c.locked(func() { m.exited = true })
-	if err != nil && cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
-		return fmt.Errorf("replica %d: %w", cmd.Process.Pid, err)
-	}
+	c.locked(func() {
+		// A shutdown reports an error if another fault keeps it from finishing its work.
+		failedShutdown := m.fault.kind == shutDown && cmd.ProcessState.ExitCode() == 1
+		if err != nil && !failedShutdown && cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+			c.cancel(fmt.Errorf("replica %d: %w", cmd.Process.Pid, err))
+		}
+		m.exited = true
+	})
 	return nil
 }
 
@@ -205,8 +229,8 @@ func (c *cluster) record(m *member, event string, value int) {
 		m.ready = true
 	case eventUp:
 		m.plugin = value
-	case eventKill, eventKillInRetry:
-		c.trapped, m.struck, m.job, m.retrying = m, time.Now(), value, event == eventKillInRetry
+	case eventKill:
+		c.trapped, m.struck, m.job, m.retrying = m, time.Now(), value, c.fault.trap == inRetry && c.fault.kind != shutDown
 	default:
 		c.jobs.record(event, value)
 		for _, victim := range c.members {

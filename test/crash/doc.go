@@ -14,10 +14,11 @@
 // that crashes the host. Brokers keep their default queue limits.
 //
 // A further run has three replicas that share a PostgreSQL journal and read from Pulsar. Under load
-// it kills replicas permanently, freezes them past their lease, and crashes the database. No
-// message may be lost, and no key may finish out of order. A ledger that is kept through the inbox
-// must have exactly one effect for each message. Committed outbox messages must arrive in commit
-// order with stable IDs, and others must not arrive. The run reports how long takeovers took.
+// it kills replicas permanently, shuts them down, freezes or isolates them past their lease, and
+// crashes the database. No message may be lost, and no key may finish out of order. A ledger that
+// is kept through the inbox must have exactly one effect for each message. Committed outbox
+// messages must arrive in commit order with stable IDs, and others must not arrive. The run reports
+// how long takeovers took.
 //
 // "go test" makes a few kills. For a long run, with the totals of each transport:
 //

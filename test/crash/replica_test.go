@@ -31,8 +31,6 @@ func init() { children[replicaEnv] = runReplica }
 const (
 	serviceName = "crash"
 
-	eventKillInRetry = "kill-in-retry" // the value is the job
-
 	// The topics, after the replica's prefix.
 	jobsTopic     = "jobs"     // handled in the order of each key
 	paymentsTopic = "payments" // from the test's outbox to the inbox
@@ -73,16 +71,14 @@ type runningReplica struct {
 	*pgjournal.Journal
 	events   *killer // without points, so it only reports
 	receipts *host.Publisher[receipt]
-	resumed  chan os.Signal
 }
 
 // runReplica runs until it is killed, or until SIGTERM.
 func runReplica(config string) error {
-	r := &runningReplica{resumed: make(chan os.Signal, 1)}
+	r := new(runningReplica)
 	if err := json.Unmarshal([]byte(config), &r.replica); err != nil {
 		return err
 	}
-	signal.Notify(r.resumed, syscall.SIGCONT)
 	r.events = &killer{events: signedWriter{os.NewFile(3, "events")}, endpoint: "source"}
 	ctx := context.Background()
 	pool, err := pgxpool.New(ctx, r.Database)
@@ -158,21 +154,33 @@ func (r *runningReplica) ClaimLocal(ctx context.Context, c localretry.Claim) ([]
 	return entries, err
 }
 
-// reach kills or freezes the process if ok is true and the trap is set.
+// reach springs a trap if ok is true and the trap is set. It signals the process, and holds the
+// caller until SIGCONT. Signal 0 leaves the fault to the test.
 func (r *runningReplica) reach(ok bool, t trap, id int) {
-	for _, s := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
-		if ok && os.Remove(t.file(r.Dir, s)) == nil {
-			if t == inRetry {
-				r.events.report(eventKillInRetry, id)
-			} else {
-				r.events.report(eventKill, id)
-			}
-			if err := syscall.Kill(os.Getpid(), s); err != nil {
-				panic(err)
-			}
-			<-r.resumed // this thread may otherwise run on for a moment
-		}
+	if !ok || r.isVictim() {
+		return
 	}
+	for _, s := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP, 0} {
+		if os.Remove(t.file(r.Dir, s)) != nil {
+			continue
+		}
+		resumed := make(chan os.Signal, 1)
+		signal.Notify(resumed, syscall.SIGCONT)
+		r.events.report(eventKill, id)
+		if err := syscall.Kill(os.Getpid(), s); err != nil {
+			panic(err)
+		}
+		<-resumed
+		signal.Stop(resumed)
+	}
+}
+
+// victimFile exists while a replica has a fault, and keeps it from getting a second one.
+func victimFile(dir string, pid int) string { return filepath.Join(dir, fmt.Sprint("victim-", pid)) }
+
+func (r *runningReplica) isVictim() bool {
+	_, err := os.Stat(victimFile(r.Dir, os.Getpid()))
+	return err == nil
 }
 
 // signedWriter starts each event with the process ID. All replicas write to one pipe, which puts
