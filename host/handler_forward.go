@@ -38,7 +38,7 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 	headers = forwarded(headers)
 	for i, payload := range payloads {
 		m := core.Message{Name: to.Name, Headers: headers, Payload: payload}
-		if i > 0 {
+		if len(payloads) > 1 {
 			m.Headers = numbered(headers, i+1)
 		}
 		addOptional(&m, c.serving.declared.Forward.Caps, optional)
@@ -53,7 +53,7 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 }
 
 // numbered gives the nth message that is forwarded for one delivery an ID of its own, so that an
-// inbox does not take it for a duplicate of the first.
+// inbox does not take it for a duplicate of another.
 func numbered(hs core.Headers, n int) core.Headers {
 	id, ok := hs.Get(core.IDHeader)
 	if !ok || len(id) == 0 {

@@ -75,6 +75,9 @@ func (c *outcomeMapper) inboxMark(e *envelope) []byte {
 
 // commitAfter calls the handler, and commits its publishes with its work if it succeeds.
 func (c *outcomeMapper) commitAfter(ctx context.Context, tx shared.InboxTx, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) error {
+	if e.guard != nil {
+		e.guard.inbox = tx
+	}
 	if err := handler(tx.Context(ctx)); err != nil {
 		// A timeout closes the connection too, and is the handler's own failure.
 		if explicit, _ := outcomeIn(err); tx.Rollback() && explicit == nil && !errors.Is(err, context.DeadlineExceeded) {
@@ -108,4 +111,13 @@ func (c *outcomeMapper) commitAfter(ctx context.Context, tx shared.InboxTx, e *e
 		defer c.serving.on.run.relay.Expect()
 	}
 	return tx.Commit(ctx, messages)
+}
+
+// savepoint returns a function that undoes the database work of a failed handler call, because
+// middleware may call the handler again or ignore its error.
+func (e *envelope) savepoint(ctx context.Context) (undo func(), err error) {
+	if e.guard == nil || e.guard.inbox == nil {
+		return func() {}, nil
+	}
+	return e.guard.inbox.Savepoint(ctx)
 }

@@ -72,13 +72,18 @@ func (r *runner[T]) last(ctx context.Context, in Incoming) error {
 // user calls the user's handler, if there is one, for middleware, which may call
 // it again.
 func (r *runner[T]) user(ctx context.Context, m *Message[T]) error {
+	undo, err := m.e.savepoint(ctx)
+	if err != nil {
+		return err
+	}
 	n, acked := m.e.holds(), false
 	defer func() {
 		if !acked {
 			m.e.forget(n)
+			undo()
 		}
 	}()
-	err := r.once(ctx, m)
+	err = r.once(ctx, m)
 	acked = err == nil
 	return err
 }

@@ -27,7 +27,7 @@ func (r *run) retryStatus() retry.Status {
 	status, local := r.retries.Status(), r.local.Status()
 	status.Waiting += local.Waiting
 	status.Orphaned += local.Orphaned
-	status.Err = cmp.Or(status.Err, local.Err, r.relay.Err())
+	status.Err = cmp.Or(r.relay.Err(), status.Err, local.Err)
 	for _, s := range r.subs {
 		status.Waiting += s.consumer.Retrying()
 	}

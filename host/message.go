@@ -79,7 +79,7 @@ func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }
 
 // ReplaceAll is like [Message.Replace], but [Forward] publishes one message per payload, in
 // order. Without payloads the message is only acked. If one publish fails, the retry
-// duplicates the others. From the second message on, a [core.IDHeader] gets the suffix "/2", "/3" and so on.
+// duplicates the others. With several payloads, a [core.IDHeader] gets the suffixes "/1", "/2" and so on.
 func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.forwards = payloads, true }
 
 // ReplaceHeaders sets headers of the messages that [Forward] publishes, in place of the

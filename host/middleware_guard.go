@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+
+	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 // The errors of middleware that calls its next out of turn.
@@ -18,7 +20,8 @@ var (
 // other goroutines and return early, so the message must stay valid until all have
 // returned.
 type nextGuard struct {
-	single bool // one call at a time
+	inbox  shared.InboxTx // nil without the Inbox rule
+	single bool           // one call at a time
 
 	mu      sync.Mutex
 	running int

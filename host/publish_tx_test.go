@@ -70,7 +70,7 @@ func TestMessagesForwardedForOneDeliveryHaveDifferentIDs(t *testing.T) {
 	for _, m := range q.took("out") {
 		ids += m.ID() + " "
 	}
-	if err != nil || ids != "7 7/2 7/3 " {
+	if err != nil || ids != "7/1 7/2 7/3 " {
 		t.Errorf("got IDs %q, %v", ids, err)
 	}
 }

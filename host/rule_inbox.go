@@ -28,7 +28,7 @@ type InboxOption func(*inboxRules) *problem
 //
 // A message is identified by its [core.IDHeader], or else by the transport's own ID. One that has
 // neither fails without reaching the handler; see [InboxID]. While the database is unavailable,
-// messages wait, and that costs no attempt.
+// messages wait. That costs no attempt within the [SnoozeLimit], by default for about 50 minutes.
 //
 // Inbox needs a PostgreSQL journal, and cannot be used with [HandleBatch].
 func Inbox(opts ...InboxOption) Rule {

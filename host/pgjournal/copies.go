@@ -59,14 +59,6 @@ func latestByID[T any](entries []T, row func(*T) (id string, columns []any)) (id
 	return ids, rows
 }
 
-// addCopies queues the insertion of copies, for a transaction that does not have the lock yet.
-func (d *database) addCopies(b *pgx.Batch, entries []host.JournalEntry) {
-	if len(entries) > 0 {
-		d.lockMessages(b)
-		d.insertCopies(b, copyRows(entries))
-	}
-}
-
 func copyRows(entries []host.JournalEntry) []entryRow {
 	rows := make([]entryRow, len(entries))
 	for i := range entries {

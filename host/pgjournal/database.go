@@ -18,8 +18,8 @@ const (
 	// ownConnections serve the heartbeat, copies, local retries and the outbox side by side.
 	ownConnections = 4
 	connectTimeout = 10 * time.Second
-	// closeTimeout bounds the wait for connections to a server that does not answer.
-	closeTimeout = time.Second
+	// closeTimeout is how long connections get to close in order.
+	closeTimeout = 500 * time.Millisecond
 )
 
 // The classes of advisory locks. They spell "LSH" and a number.
@@ -31,6 +31,7 @@ const (
 // database is the journal's own connections, for one service.
 type database struct {
 	pool    *pgxpool.Pool
+	sockets *sockets
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
@@ -49,8 +50,10 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 	// Unnamed statements work through PgBouncer, and are planned for the table's current size.
 	c.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	c.ConnConfig.DescriptionCacheCapacity = max(c.ConnConfig.DescriptionCacheCapacity, 128)
+	open := new(sockets)
+	c.ConnConfig.DialFunc = open.track(c.ConnConfig.DialFunc)
 	pool, err := pgxpool.NewWithConfig(ctx, c)
-	return &database{pool: pool, service: service, writing: make(slot, 1), searching: make(slot, 1)}, err
+	return &database{pool: pool, sockets: open, service: service, writing: make(slot, 1), searching: make(slot, 1)}, err
 }
 
 func (d *database) close() {
@@ -60,7 +63,8 @@ func (d *database) close() {
 	defer timer.Stop()
 	select {
 	case <-closed:
-	case <-timer.C: // pgx closes them within its own timeout
+	case <-timer.C:
+		d.sockets.closeAll()
 	}
 }
 

@@ -39,7 +39,7 @@ func (d *database) describe(err error) error {
 	} else if !ok && errors.As(err, new(*pgconn.ConnectError)) {
 		err = fmt.Errorf("%w: check that PostgreSQL is running, and the URL's host, port and sslmode", err)
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, context.DeadlineExceeded) || pgconn.Timeout(err) {
 		err = fmt.Errorf("the database did not answer in time: %w", err)
 	}
 	c := d.pool.Config().ConnConfig

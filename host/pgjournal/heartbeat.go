@@ -75,6 +75,9 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		if r.life.Err() == nil {
 			r.db.pool.Reset() // after a failover the other connections are dead too
 		}
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			r.db.sockets.closeAll()
+		}
 	}
 	r.view.Store(view)
 	r.settled.Store(time.Since(r.failed) > settleTime)

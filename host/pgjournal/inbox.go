@@ -46,7 +46,8 @@ func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time
 	}
 	t := inboxTx{d, tx}
 	tag, err := tx.Exec(ctx, `INSERT INTO longshore.inbox (mark, service, expires)
-		SELECT $3::bytea, $4::text, now() + $5::bigint * interval '1 microsecond' FROM pg_advisory_xact_lock_shared($1::int, $2::int) ON CONFLICT DO NOTHING`,
+		SELECT $3::bytea, $4::text, now() + $5::bigint * interval '1 microsecond' 
+		FROM pg_advisory_xact_lock_shared($1::int, $2::int), `+detectLostClient+` ON CONFLICT DO NOTHING`,
 		lockReplica, int32(lease.Owner), digest(d.service, string(mark))[:markBytes], d.service, retention.Microseconds())
 	if err != nil || tag.RowsAffected() == 0 {
 		t.Rollback()
@@ -54,6 +55,11 @@ func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time
 	}
 	return t, nil
 }
+
+// detectLostClient makes the server end the transaction about 30 s after its connection is lost.
+// By default the mark would stay locked for two hours.
+const detectLostClient = `set_config('tcp_keepalives_idle', '15', true) idle, set_config('tcp_keepalives_interval', '5', true) apart,
+	set_config('tcp_keepalives_count', '3', true) probes`
 
 // markBytes makes a collision impossible in practice, and keeps the index small.
 const markBytes = 20
@@ -65,6 +71,17 @@ type inboxTx struct {
 
 func (t inboxTx) Context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, inboxKey{}, handlerTx{t.tx})
+}
+
+func (t inboxTx) Savepoint(ctx context.Context) (undo func(), err error) {
+	if _, err := t.tx.Exec(ctx, "SAVEPOINT longshore_call"); err != nil {
+		return nil, t.db.inboxError("continue", err)
+	}
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
+		defer cancel()
+		_, _ = t.tx.Exec(ctx, "ROLLBACK TO longshore_call") // if this fails, so does the commit
+	}, nil
 }
 
 func (t inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {

@@ -73,6 +73,27 @@ func TestInboxCommitsWorkAndMessagesOnce(t *testing.T) {
 	}
 }
 
+func TestFailedCallLeavesNoWorkWhenMiddlewareTriesAgain(t *testing.T) {
+	t.Parallel()
+	pool := newLedger(t)
+	var failed atomic.Bool
+	n := newNode(t, pool).start(func(ctx context.Context, m *rawMessage) error {
+		if err := book(ctx, m); err != nil || failed.Swap(true) {
+			return err
+		}
+		return errRefused
+	}, host.Inbox(), host.Middleware(func(next host.Next) host.Next {
+		return func(ctx context.Context, m host.Incoming) error {
+			if next(ctx, m) == nil {
+				return nil
+			}
+			return next(ctx, m)
+		}
+	}))
+	n.broker.Handled(t, "orders", identified("1", "x"))
+	wantLedger(t, pool, "x")
+}
+
 func TestInboxTellsIdenticalMessagesFromDuplicates(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)

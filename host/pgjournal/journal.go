@@ -74,7 +74,8 @@ func (j *Journal) Close(ctx context.Context) error {
 	return j.db.describe(err)
 }
 
-// Shared is for package host.
+// Shared is how package host reaches the replicas, the outbox and the inbox. Do not call it. A
+// wrapper must embed the *Journal to keep it.
 func (j *Journal) Shared() shared.Store { return sharedStore{j} }
 
 // sharedStore keeps the methods of shared.Store out of the public API.

@@ -117,12 +117,16 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 		copies = append(copies, e)
 	}
 	d := s.j.db
-	return d.describe(d.transact(ctx, s.View().Lease.Owner, func(b *pgx.Batch) {
+	settle := func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
 		b.Queue(unsynced) // losing this commit only publishes duplicates
-		d.addCopies(b, copies)
+		d.insertCopies(b, copyRows(copies))
 		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
 			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)
 			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[]) d (endpoint, lane, id)))`, d.service, endpoints, lanes, ids)
-	}))
+	}
+	if len(copies) > 0 {
+		return s.j.change(ctx, settle)
+	}
+	return d.describe(d.transact(ctx, s.View().Lease.Owner, settle))
 }

@@ -36,6 +36,8 @@ type replica struct {
 	life     context.Context // ends at leave
 	stop     context.CancelFunc
 	routines sync.WaitGroup
+	leaving  sync.Once
+	leaveErr error
 	settled  atomic.Bool // no heartbeat has failed within settleTime
 
 	turn    chan struct{} // holds a token during a heartbeat, and guards the fields below
@@ -101,8 +103,14 @@ func every(life context.Context, f func(context.Context)) {
 	}
 }
 
-// leave stops the heartbeats and releases the claims. If that fails, a takeover releases them.
+// leave stops the heartbeats and releases the claims. It tries once, because a takeover makes up
+// for a failure.
 func (r *replica) leave(ctx context.Context) error {
+	r.leaving.Do(func() { r.leaveErr = r.resign(ctx) })
+	return r.leaveErr
+}
+
+func (r *replica) resign(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
 	r.stop()

@@ -38,8 +38,10 @@ func (s slot) with(ctx context.Context, f func() error) error {
 // Hosts write in batches, so one lock costs little. It rules out deadlocks, and races between the
 // two ends of a line.
 func (d *database) lockMessages(b *pgx.Batch) {
-	b.Queue(steadyPlans+", pg_advisory_xact_lock($1)", hash("messages", d.service))
+	b.Queue(steadyPlans+", pg_advisory_xact_lock($1)", d.messagesLock())
 }
+
+func (d *database) messagesLock() int64 { return hash("messages", d.service) }
 
 // locked is transact with the lock. The caller has the slot d.writing.
 func (d *database) locked(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {

@@ -24,32 +24,52 @@ func (r *replica) maintain(ctx context.Context) {
 	if !r.settled.Load() {
 		return
 	}
+	r.db.endStalledWrite(ctx)
 	_ = r.takeOver(ctx)
 	for deleted, start := int64(purgeBatch), time.Now(); deleted == purgeBatch && time.Since(start) < heartbeatInterval/2; {
 		deleted = r.db.purge(ctx)
 	}
 }
 
+// endStalledWrite disconnects a client that went silent while it held the lock on the messages.
+// It may be a command, or one lost connection of a replica that is otherwise well.
+func (d *database) endStalledWrite(ctx context.Context) {
+	_, _ = d.pool.Exec(ctx, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity a
+		WHERE datname = current_database() AND wait_event = 'ClientRead' AND xact_start IS NOT NULL AND state_change < now() - $2::interval
+		AND EXISTS (SELECT FROM pg_locks WHERE pid = a.pid AND locktype = 'advisory' AND objsubid = 1 AND granted
+			AND (classid::bigint << 32 | objid::bigint) = $1 OFFSET 0)`, d.messagesLock(), takeoverAfter)
+}
+
 // takeOver releases the claims of replicas that have gone silent. A frozen one may be inside a
 // transaction, so it is first marked dead, which stops new claims, and then disconnected.
 func (r *replica) takeOver(ctx context.Context) error {
 	d, owner := r.db, r.view.Load().Lease.Owner
-	var silent []int64
+	type silentReplica struct {
+		ID   int64
+		Dead bool
+	}
+	var silent []silentReplica
 	if err := d.transact(ctx, owner, func(b *pgx.Batch) {
 		b.Queue(`UPDATE longshore.replicas SET dead = true WHERE id IN (SELECT id FROM longshore.replicas
 			WHERE service = $1 AND NOT dead AND seen < now() - $2::interval AND id <> $3 FOR NO KEY UPDATE SKIP LOCKED)`, d.service, takeoverAfter, owner)
 		// This includes one that froze during its heartbeat, and so holds its row.
-		b.Queue("SELECT id FROM longshore.replicas WHERE service = $1 AND (dead OR seen < now() - $2::interval) AND id <> $3", d.service, takeoverAfter, owner).
-			Query(func(rows pgx.Rows) (err error) { silent, err = pgx.CollectRows(rows, pgx.RowTo[int64]); return err })
+		b.Queue("SELECT id, dead FROM longshore.replicas WHERE service = $1 AND (dead OR seen < now() - $2::interval) AND id <> $3", d.service, takeoverAfter, owner).
+			Query(func(rows pgx.Rows) (err error) {
+				silent, err = pgx.CollectRows(rows, pgx.RowToStructByPos[silentReplica])
+				return err
+			})
 	}); err != nil {
 		return err
 	}
-	for _, id := range silent {
+	for _, other := range silent {
 		// These fail while the replica's transactions linger, or if they belong to another role.
 		_, _ = d.pool.Exec(ctx, `SELECT pg_terminate_backend(pid) FROM pg_locks
 			WHERE locktype = 'advisory' AND classid = $1 AND objid = $2 AND objsubid = 2 AND mode = 'ShareLock' AND granted
-			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`, uint32(lockReplica), uint32(id))
-		if err := d.retire(ctx, owner, id, true); errors.Is(err, context.DeadlineExceeded) {
+			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`, uint32(lockReplica), uint32(other.ID))
+		if !other.Dead { // it may have been renewing its lease; the next round will tell
+			continue
+		}
+		if err := d.retire(ctx, owner, other.ID, true); errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
 	}

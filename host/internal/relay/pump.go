@@ -128,14 +128,14 @@ func (p *pump) publishLane(messages []shared.Outgoing) []shared.Outgoing {
 	defer ticker.Stop()
 	for i := range messages {
 		m, began := &messages[i], time.Now()
+		if p.Caps.Headers == core.HeadersNone {
+			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
+		}
 		if m.Due.After(began) {
 			continue // the journal keeps it until then
 		}
 		if !p.leads() {
 			return messages[:i]
-		}
-		if p.Caps.Headers == core.HeadersNone {
-			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
 		}
 		o := p.publish(m, ticker.C, outcome)
 		switch down, recovered := p.Outbox.Outage(); {

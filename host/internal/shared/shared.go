@@ -121,6 +121,8 @@ type Outgoing struct {
 type InboxTx interface {
 	// Context returns ctx with the transaction, for the handler.
 	Context(ctx context.Context) context.Context
+	// Savepoint returns a function that undoes the work from now on.
+	Savepoint(ctx context.Context) (undo func(), err error)
 	// Commit adds messages to the outbox and commits.
 	Commit(ctx context.Context, messages []Outgoing) error
 	// Rollback reports whether the connection was lost. It does nothing after Commit.

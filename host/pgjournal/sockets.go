@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"net"
+	"sync"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// sockets tracks a pool's open sockets. After a failover they hang, and each would keep its call
+// and then its place in the pool for many seconds.
+type sockets struct{ open sync.Map }
+
+func (s *sockets) track(dial pgconn.DialFunc) pgconn.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		tracked := &socket{conn, s}
+		s.open.Store(tracked, nil)
+		return tracked, nil
+	}
+}
+
+// closeAll fails the calls in flight.
+func (s *sockets) closeAll() {
+	for tracked := range s.open.Range {
+		_ = tracked.(*socket).Close() // it may be closed already
+	}
+}
+
+type socket struct {
+	net.Conn
+	of *sockets
+}
+
+func (s *socket) Close() error {
+	s.of.open.Delete(s)
+	return s.Conn.Close()
+}
