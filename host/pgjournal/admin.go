@@ -91,23 +91,30 @@ func linesOf(c *condition, f journal.Filter) string {
 	return term
 }
 
-func (a admin) entries(f journal.Filter) *condition {
-	c := a.d.where("service = $1").
+// entries returns a query for a page of the matching entries whose IDs follow from, upwards or
+// downwards.
+func (a admin) entries(f journal.Filter, columns string, from int64, down bool, limit int) (string, *condition) {
+	id, follows, direction := byID(f.OrderKey != ""), " > ?", ""
+	if down {
+		follows, direction = " < ?", " DESC"
+	}
+	c := a.d.where("service = $1").andIf(true, id+follows, from).
 		andIf(len(f.IDs) > 0, "id = ANY(?)", stored.ParseIDs(f.IDs)).
 		andIf(f.Subscription != "", "subscription = ?", []byte(f.Subscription)).
 		andIf(f.State != "", entryState+" = ?", string(f.State))
-	if f.OrderKey != "" {
-		c.terms = append(c.terms, "line = ANY(ARRAY(SELECT id FROM longshore.lines WHERE "+linesOf(c, f)+"))")
+	page := " ORDER BY " + id + direction + " LIMIT " + c.arg(limit)
+	if f.OrderKey != "" { // a page from each line, or every page would sort a whole line
+		c.terms = []string{"id = ANY(ARRAY(SELECT unnest(ARRAY(SELECT id FROM longshore.entries WHERE line = l.id AND " + c.String() + page +
+			")) FROM longshore.lines l WHERE " + linesOf(c, f) + "))"}
 	} else if f.Endpoint != "" {
 		c.terms = append(c.terms, queuesOf(c, f.Endpoint, ""))
 	}
-	return c
+	return "SELECT " + columns + " FROM longshore.entries WHERE " + c.String() + page, c
 }
 
-// byID returns the column to sort by. If an index finds the rows, walking the primary key would
-// be slower than sorting them.
-func byID(indexed bool) string {
-	if indexed {
+// byID returns the expression to sort by: that of the secondary indexes, or the primary key.
+func byID(secondary bool) string {
+	if secondary {
 		return "id + 0"
 	}
 	return "id"
@@ -119,10 +126,8 @@ func (a admin) List(ctx context.Context, f journal.Filter, after string, limit i
 	}
 	var row entryRow
 	var state journal.State
-	order := byID(f.OrderKey != "")
-	c := a.entries(f).andIf(after != "", order+" > ?", stored.ParseID(after))
-	query := "SELECT " + entryColumns + ", " + entryState + " FROM " +
-		firstBytes("SELECT * FROM longshore.entries WHERE "+c.String()+" ORDER BY "+order+" LIMIT "+c.arg(limit), order, c.arg(stored.PageBytes)) + " e ORDER BY " + order
+	query, c := a.entries(f, "*", stored.ParseID(after), false, limit)
+	query = "SELECT " + entryColumns + ", " + entryState + " FROM " + firstBytes(query, "id", c.arg(stored.PageBytes)) + " e ORDER BY id"
 	if err := a.each(ctx, query, c, append(row.dest(a.d), &state), func() {
 		e := journal.Entry{State: state, Local: row.local, OrderKey: row.orderKey}
 		if r := row; r.local {
@@ -174,10 +179,9 @@ func (a admin) changeEntries(ctx context.Context, f journal.Filter, statement st
 	if err := stored.CheckState(string(f.State)); err != nil {
 		return total, err
 	}
-	for before, order := never, byID(f.OrderKey != ""); ; {
+	for before := never; ; {
 		var ids []int64
-		c := a.entries(f).andIf(true, order+" < ?", before)
-		query := "SELECT id FROM longshore.entries WHERE " + c.String() + " ORDER BY " + order + " DESC LIMIT " + c.arg(stored.PageEntries)
+		query, c := a.entries(f, "id", before, true, stored.PageEntries)
 		if err := a.each(ctx, query, c, []any{&before}, func() { ids = append(ids, before) }); err != nil || len(ids) == 0 {
 			return total, err
 		}

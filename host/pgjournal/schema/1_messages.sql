@@ -128,7 +128,8 @@ RETURN entries - (entries > 0 AND letters = 0)::int;
 
 -- change_lines adds to the counts of lines. Entries join a line as held, and only this function
 -- decides whether the oldest one is.
-CREATE FUNCTION longshore.change_lines(changes longshore.lines[]) RETURNS void LANGUAGE plpgsql STRICT AS $$
+CREATE FUNCTION longshore.change_lines(changes longshore.lines[]) RETURNS void LANGUAGE plpgsql STRICT
+SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
 	ids bigint[] := ARRAY(SELECT id FROM unnest(changes));
 	change record;
@@ -224,7 +225,7 @@ CREATE TRIGGER count_deletes AFTER DELETE ON longshore.letters REFERENCING OLD T
 -- claim takes the due entries of a queue, except those in skip, and then followers. Each line
 -- gets an equal share of the followers, and what it leaves goes to the later ones.
 CREATE FUNCTION longshore.claim(of_queue bigint, replica int, due_by bigint, until bigint, messages bigint, followers bigint, bytes bigint, skip bigint[])
-RETURNS bigint[] LANGUAGE plpgsql AS $$
+RETURNS bigint[] LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
 	ids bigint[] := '{}';
 	started bigint[] := '{}'; -- the lines of the due entries
