@@ -92,7 +92,7 @@ func (s *source) each(ctx context.Context, version int, query string, dest []any
 	if err != nil {
 		return err
 	}
-	defer rows.Close()
+	defer func() { _ = rows.Close() }() // rows.Err has any error
 	for err == nil && rows.Next() {
 		if err = rows.Scan(dest...); err == nil {
 			err = next()

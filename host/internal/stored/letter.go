@@ -13,7 +13,8 @@ import (
 const (
 	// MaxGroups bounds the groups of one subscription, for errors that contain free text.
 	// Further patterns share the group OtherErrors.
-	MaxGroups   = 200
+	MaxGroups = 200
+	// OtherErrors is the pattern of the group that takes all errors beyond MaxGroups.
 	OtherErrors = "(other errors)"
 	// numbered is a word that contains a digit.
 	numbered = `[\pL_+-]*\d[\pL\w+-]*`
