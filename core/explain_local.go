@@ -5,12 +5,16 @@ package core
 // localMechanism returns Overview.Retries for local retries.
 func (x *explainer) localMechanism() string {
 	text := "local, because the subscription has no address for copies"
-	if x.p.Local && (x.s.Address != "" || x.s.Requeue != RequeueNone) {
+	order := "; at this instance, later"
+	switch {
+	case x.d.SharedJournal:
+		text, order = "local, on any replica that shares the journal", "; later"
+	case x.p.Local && (x.s.Address != "" || x.s.Requeue != RequeueNone):
 		text = "local, as configured"
 	}
 	text += "; nothing is published, and the host counts attempts"
 	if x.d.KeepOrder {
-		text += "; at this instance, later messages of a key wait behind a failed one"
+		text += order + " messages of a key wait behind a failed one"
 	}
 	if x.d.HoldKey {
 		text += ", and behind its dead letter until that is replayed or deleted"

@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strconv"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
@@ -75,7 +74,7 @@ func (r *run) follow(last, now *shared.View) {
 	}
 	for _, gone := range last.Replicas {
 		if now.Err == nil && !slices.ContainsFunc(now.Replicas, func(r shared.Replica) bool { return r.ID == gone.ID }) && gone.ID != last.Lease.Owner {
-			r.log.Info("replica has left or is silent", "replica", strconv.Quote(gone.Name))
+			r.log.Info("replica has left or is silent", "replica", gone.Name)
 		}
 	}
 	r.nudge()

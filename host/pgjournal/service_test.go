@@ -137,6 +137,18 @@ func TestLocalRetriesReplaceCopiesButNotNativeRequeues(t *testing.T) {
 	}
 }
 
+func TestExplainDescribesTheSharedJournalAndTheInbox(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, newPool(t))
+	host.Handle(n.bus.Subscription("orders"), book, host.Inbox(), host.Forward(n.bus.To("done")))
+	tables, err := n.Explain(t.Context())
+	succeed(t, err)
+	text := tables[0].Summary()
+	if !strings.Contains(text, "local, on any replica") || !strings.Contains(text, "commit the inbox transaction, ack") {
+		t.Errorf("got:\n%s", text)
+	}
+}
+
 func TestKeyStaysHeldWhenItMovesToAnotherReplica(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t)
