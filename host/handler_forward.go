@@ -24,7 +24,10 @@ func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]
 	if e.forwards {
 		payloads = e.replaced
 	}
-	headers, optional := replaceHeaders(e.headers(), e.newHeaders)
+	headers, optional := e.headers(), core.Headers(nil)
+	if e.newHeaders != nil {
+		headers, optional = replaceHeaders(headers, *e.newHeaders)
+	}
 	to := c.serving.resolve(c.rules.forward)
 	if t := c.rules.forwardTemplate; t != nil && len(payloads) > 0 {
 		var err error
@@ -64,9 +67,6 @@ func numbered(hs core.Headers, n int) core.Headers {
 
 // replaceHeaders applies [Message.ReplaceHeaders]. It returns optional headers separately.
 func replaceHeaders(received, changes core.Headers) (headers, optional core.Headers) {
-	if len(changes) == 0 {
-		return received, nil
-	}
 	names := make([]string, len(changes))
 	for i, h := range changes {
 		names[i] = h.Name

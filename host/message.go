@@ -88,7 +88,9 @@ func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.forwards
 //
 // A content type or trace context that the received message lacked is omitted if the
 // destination would refuse it, or if it would put a bare payload into an envelope.
-func (m *Message[T]) ReplaceHeaders(headers ...core.Header) { m.e.newHeaders = headers }
+func (m *Message[T]) ReplaceHeaders(headers ...core.Header) {
+	m.e.newHeaders = new(core.Headers(headers))
+}
 
 // OnNotAcked registers undo to be called if the delivery does not end in an ack.
 // That happens when the handler or its middleware fails after this call, or when a

@@ -40,8 +40,8 @@ type envelope struct {
 	ctx      context.Context //nolint:containedctx // the handler's, for what it publishes without naming one
 
 	replaced   [][]byte
-	newHeaders core.Headers // from ReplaceHeaders
-	reply      any          // what the handler of HandleReply returned
+	newHeaders *core.Headers // from ReplaceHeaders; a pointer keeps each message in a smaller size class
+	reply      any           // what the handler of HandleReply returned
 	undo       []func(error)
 	held       atomic.Pointer[publishBuffer] // by PublishWith; nil = nothing
 	guard      *nextGuard                    // through its middleware; nil = there is none
