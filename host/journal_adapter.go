@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
-
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/pluginapi"
 )

@@ -10,17 +10,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/relay"
-	"github.com/longshore-go/longshore/host/internal/shared"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/outbox"
+	"github.com/longshore-go/longshore/host/internal/relay"
 	"github.com/longshore-go/longshore/host/internal/replay"
 	"github.com/longshore-go/longshore/host/internal/retry"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 )
 
 var everything DeadLetterFilter

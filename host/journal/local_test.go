@@ -9,12 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
-
 	"modernc.org/sqlite"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 

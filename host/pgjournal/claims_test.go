@@ -66,7 +66,7 @@ func join(t *testing.T, j *Journal) {
 }
 
 func beat(t *testing.T, j *Journal) {
-	succeed(t, j.replica.exclusively(t.Context(), func() error { return j.replica.start(t.Context()) }))
+	succeed(t, j.replica.turn.with(t.Context(), func() error { return j.replica.start(t.Context()) }))
 }
 
 // takeOver makes b take over from a, which stays frozen until thaw is called.

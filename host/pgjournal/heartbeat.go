@@ -22,7 +22,7 @@ const maxCounted = 10_000
 // Join implements shared.Membership.
 func (s sharedStore) Join(ctx context.Context, m shared.Member) error {
 	r := s.j.replica
-	return r.exclusively(ctx, func() error {
+	return r.turn.with(ctx, func() error {
 		if r.member.Changed != nil {
 			return errors.New("another host has used this journal: call pgjournal.Open for each host")
 		}
@@ -51,7 +51,7 @@ func (s sharedStore) SetPaused(ctx context.Context, at core.Destination, paused 
 	}); err != nil {
 		return d.describe(err)
 	}
-	return r.exclusively(ctx, func() error { return r.heartbeat(ctx) })
+	return r.turn.with(ctx, func() error { return r.heartbeat(ctx) })
 }
 
 // heartbeat renews the lease and replaces the view. The caller has the turn.
@@ -97,7 +97,7 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 	var now time.Time
 	err := d.transact(ctx, owner, func(b *pgx.Batch) {
 		b.Queue("UPDATE longshore.replicas SET seen = clock_timestamp(), member = $2 WHERE id = $1 AND NOT dead RETURNING seen", owner, encodeMember(r.member)).
-			QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
+			QueryRow(scanInto(&now))
 		d.readReplicas(b, &view.Replicas)
 		d.readPauses(b, view.Pauses)
 		d.readCrashes(b, view.Crashes)
@@ -125,15 +125,10 @@ func (d *database) readReplicas(b *pgx.Batch, into *[]shared.Replica) {
 }
 
 func (d *database) readPauses(b *pgx.Batch, into map[core.Destination]shared.Pause) {
-	b.Queue("SELECT endpoint, subscription, paused, version FROM longshore.pauses WHERE service = $1", d.service).Query(func(rows pgx.Rows) error {
-		var endpoint, subscription []byte
-		var p shared.Pause
-		_, err := pgx.ForEachRow(rows, []any{&endpoint, &subscription, &p.Paused, &p.Version}, func() error {
-			into[core.Destination{Endpoint: string(endpoint), Name: string(subscription)}] = p
-			return nil
-		})
-		return err
-	})
+	var at core.Destination
+	var p shared.Pause
+	queueEach(b, "SELECT endpoint, subscription, paused, version FROM longshore.pauses WHERE service = $1", []any{d.service},
+		[]any{text(&at.Endpoint), text(&at.Name), &p.Paused, &p.Version}, func() { into[at] = p })
 }
 
 // leaseRelays queues the statements that take the free relays of the connected endpoints, give
@@ -153,11 +148,9 @@ func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
 	b.Queue(`UPDATE longshore.relays SET owner = CASE WHEN owner IS NULL THEN $2::int END WHERE service = $1 AND endpoint IN (
 		SELECT endpoint FROM longshore.relays WHERE service = $1
 		AND CASE WHEN endpoint = ANY($3) THEN owner IS NULL AND `+isLive("$2")+` ELSE owner = $2 END FOR UPDATE SKIP LOCKED)`, service, owner, connected)
-	b.Queue("SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $2", service, owner).Query(func(rows pgx.Rows) error {
-		var endpoint []byte
-		_, err := pgx.ForEachRow(rows, []any{&endpoint}, func() error { view.Relays = append(view.Relays, string(endpoint)); return nil })
-		return err
-	})
+	var leased string
+	queueEach(b, "SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $2", []any{service, owner},
+		[]any{text(&leased)}, func() { view.Relays = append(view.Relays, leased) })
 	b.Queue("SELECT endpoint, count(*) FROM (SELECT endpoint FROM longshore.outbox WHERE service = $1 ORDER BY endpoint LIMIT $2) o GROUP BY 1",
 		service, maxCounted).Query(func(rows pgx.Rows) error { return scanCounts(rows, view.Outbox) })
 }

@@ -37,7 +37,7 @@ func (handlerTx) Rollback(context.Context) error { return errHostsTx }
 // BeginInbox implements shared.Store.
 func (s sharedStore) BeginInbox(ctx context.Context, mark []byte, retention time.Duration) (shared.InboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
-	if !lease.Covers(lease) { // no takeover could end the transaction
+	if !lease.Valid() { // no takeover could end the transaction
 		return nil, fmt.Errorf("%w: this replica's lease has expired", shared.ErrUnavailable)
 	}
 	tx, err := s.j.app.Begin(ctx)

@@ -13,7 +13,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
-
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 

@@ -55,19 +55,16 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 	)
 	err = d.transact(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
-		b.Queue(readLanes, d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, laneMessages, laneBytes).Query(func(rows pgx.Rows) error {
-			_, err := pgx.ForEachRow(rows, []any{&lane, &id, &due, &message}, func() error {
-				if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
-					lanes = append(lanes, nil)
-				}
-				o := decodeOutgoing(message)
-				if o.ID, o.Lane, o.Endpoint = id, lane, endpoint; due != nil && o.Reason == "" {
-					o.Due = d.time(*due)
-				}
-				lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
-				return nil
-			})
-			return err
+		args := []any{d.service, []byte(endpoint), cursor, append([]int64{}, busy...), n, laneMessages, laneBytes}
+		queueEach(b, readLanes, args, []any{&lane, &id, &due, &message}, func() {
+			if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
+				lanes = append(lanes, nil)
+			}
+			o := decodeOutgoing(message)
+			if o.ID, o.Lane, o.Endpoint = id, lane, endpoint; due != nil && o.Reason == "" {
+				o.Due = d.time(*due)
+			}
+			lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
 		})
 	})
 	if err != nil {

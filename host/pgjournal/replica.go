@@ -40,7 +40,7 @@ type replica struct {
 	leaveErr error
 	settled  atomic.Bool // no heartbeat has failed within settleTime
 
-	turn    chan struct{} // holds a token during a heartbeat, and guards the fields below
+	turn    slot // held during a heartbeat, and guards the fields below
 	member  shared.Member
 	started time.Time
 	failed  time.Time // the latest failed heartbeat
@@ -48,21 +48,10 @@ type replica struct {
 }
 
 func newReplica(db *database) *replica {
-	r := &replica{db: db, turn: make(chan struct{}, 1), started: time.Now()}
+	r := &replica{db: db, turn: make(slot, 1), started: time.Now()}
 	r.life, r.stop = context.WithCancel(context.Background())
 	r.view.Store(new(shared.View))
 	return r
-}
-
-// exclusively calls f between heartbeats.
-func (r *replica) exclusively(ctx context.Context, f func() error) error {
-	select {
-	case r.turn <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() { <-r.turn }()
-	return f()
 }
 
 // owner returns the ID for claims. If no host has joined, as when a wrapper hides Shared, the
@@ -71,7 +60,7 @@ func (r *replica) owner(ctx context.Context) (int64, error) {
 	if id := r.view.Load().Lease.Owner; id != 0 {
 		return id, nil
 	}
-	err := r.exclusively(ctx, func() error { return r.start(ctx) })
+	err := r.turn.with(ctx, func() error { return r.start(ctx) })
 	return r.view.Load().Lease.Owner, err
 }
 
@@ -82,7 +71,7 @@ func (r *replica) start(ctx context.Context) error {
 	}
 	r.running = true
 	r.routines.Go(func() {
-		every(r.life, func(ctx context.Context) { _ = r.exclusively(ctx, func() error { return r.heartbeat(ctx) }) }) // the view has the error
+		every(r.life, func(ctx context.Context) { _ = r.turn.with(ctx, func() error { return r.heartbeat(ctx) }) }) // the view has the error
 	})
 	r.routines.Go(func() { every(r.life, r.maintain) })
 	return nil
@@ -115,7 +104,7 @@ func (r *replica) resign(ctx context.Context) error {
 	defer cancel()
 	r.stop()
 	defer r.routines.Wait()
-	return r.exclusively(ctx, func() error {
+	return r.turn.with(ctx, func() error {
 		if owner := r.view.Load().Lease.Owner; owner != 0 {
 			if err := r.db.retire(ctx, 0, owner, false); err != nil {
 				return err

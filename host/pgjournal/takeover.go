@@ -99,7 +99,7 @@ func (d *database) purge(ctx context.Context) (deleted int64) {
 		b.Queue("DELETE FROM longshore.crash_marks WHERE service = $1 AND crashed < now() - $2::interval", d.service, crashMemory)
 		b.Queue(`WITH gone AS (DELETE FROM longshore.inbox WHERE mark = ANY(ARRAY(
 			SELECT mark FROM longshore.inbox WHERE service = $1 AND expires < now() ORDER BY expires LIMIT $2 FOR UPDATE SKIP LOCKED)) RETURNING 1)
-			SELECT count(*) FROM gone`, d.service, purgeBatch).QueryRow(func(row pgx.Row) error { return row.Scan(&deleted) })
+			SELECT count(*) FROM gone`, d.service, purgeBatch).QueryRow(scanInto(&deleted))
 	})
 	return deleted
 }

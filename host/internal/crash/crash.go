@@ -18,11 +18,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
 // Limit is how many crashes count against a message before it is given up. Fewer could be a

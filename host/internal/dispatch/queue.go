@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/local"
-
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 

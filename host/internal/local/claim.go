@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/host/localretry"
 )

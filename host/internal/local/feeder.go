@@ -13,11 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 

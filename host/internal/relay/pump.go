@@ -58,7 +58,7 @@ func newPump(r *Relay, e Endpoint) *pump {
 // leads reports whether this replica is the endpoint's relay.
 func (p *pump) leads() bool {
 	view := p.r.Store.View()
-	return p.r.running.Err() == nil && view.Lease.Covers(view.Lease) && slices.Contains(view.Relays, p.Name)
+	return p.r.running.Err() == nil && view.Lease.Valid() && slices.Contains(view.Relays, p.Name)
 }
 
 func (p *pump) run() {

@@ -78,9 +78,12 @@ type Lease struct {
 	Until time.Time // by this process's monotonic clock, a margin before any takeover
 }
 
+// Valid reports whether the lease has not run out.
+func (l Lease) Valid() bool { return time.Now().Before(l.Until) }
+
 // Covers reports whether work that was claimed or looked up under an earlier lease may start now.
 func (l Lease) Covers(earlier Lease) bool {
-	return l.Owner == earlier.Owner && time.Now().Before(l.Until)
+	return l.Owner == earlier.Owner && l.Valid()
 }
 
 // Replica is a live host of the service.

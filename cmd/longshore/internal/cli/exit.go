@@ -24,8 +24,8 @@ const (
 	ExitInternal  = 1   // a defect, an output that cannot be written, or what has no status of its own
 	ExitUsage     = 2   // wrong arguments, or an error in the service file
 	ExitStart     = 3   // the start was refused: nothing was delivered
-	ExitEndpoint  = 4   // an endpoint was lost for good, a closed standard output included
-	ExitAbandoned = 5   // a stop cut work off at its limit
+	ExitEndpoint  = 4   // an endpoint was lost permanently, a closed standard output included
+	ExitAbandoned = 5   // the shutdown timed out with work unfinished
 	ExitHandler   = 6   // a message stopped the service, as on_undecodable: fail_fast says
 	ExitFailed    = 7   // a case of the conformance suite failed
 	ExitNoPlugin  = 8   // what was to be proved is no plugin

@@ -9,10 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/host/pgjournal"
-
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
+	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
 // checkPostgres neither migrates the schema nor joins the replicas.

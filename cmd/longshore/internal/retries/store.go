@@ -14,11 +14,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/longshore-go/longshore/host/pgjournal"
-
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/postgres"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
 // batchSize is the most entries that one journal call reads or names.

@@ -18,16 +18,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
-
 	"github.com/go-zeromq/zmq4"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
 func TestRedialDelayLimitDependsOnTheNetwork(t *testing.T) {
