@@ -75,20 +75,20 @@ RACETEST = $(GO) test -race -tags integration $(TESTFLAGS) -p 4
 MAIN_PKG = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)
 
 .PHONY: test-integration
-test-integration: needs ## run both tiers under the race detector, then make cards; PKG=./plugins/mqtt/... runs a part
+test-integration: needs ## run both tiers under the race detector, then make reports; PKG=./plugins/mqtt/... runs a part
 	$(if $(MAIN_PKG),$(RACETEST) $(MAIN_PKG))
 	@set -ex; for m in $(filter $(or $(PKG),%),$(EXAMPLES)); do (cd $$m && $(RACETEST) ./...); done
-	$(if $(PKG),,@$(MAKE) --no-print-directory -o needs cards)
+	$(if $(PKG),,@$(MAKE) --no-print-directory -o needs reports)
 
 .PHONY: needs
 needs: ## install the programs that integration tests need (uses apt-get and sudo)
 	@./tools/needs.sh
 
-.PHONY: cards
-cards: needs build ## write a conformance report for each transport to bin/cards/
-	@mkdir -p $(BIN)/cards
+.PHONY: reports
+reports: needs build ## write a conformance report for each transport to bin/reports/
+	@mkdir -p $(BIN)/reports
 	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/mosquitto/longshore-mqtt-outside ./internal/testkit/pulsarbroker/longshore-pulsar ./internal/testkit/pulsarbroker/longshore-pulsar-outside
-	@./tools/cards.sh $(BIN)/cards
+	@./tools/reports.sh $(BIN)/reports
 
 .PHONY: check
 check: lint fresh vuln ## run lint, fresh and vuln
@@ -133,7 +133,7 @@ RUNS ?= 50
 
 .PHONY: soak
 soak: ## run the conformance suite RUNS times on a correct plugin to find flaky cases
-	$(GO) test -tags integration -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/testkit/liar
+	$(GO) test -tags integration -count=$(RUNS) -timeout 2h -failfast -run '^TestHonest$$' ./internal/testkit/faulty
 
 .PHONY: soak-mqtt
 soak-mqtt: needs ## send 100,000 messages over MQTT through disconnects, broker restarts and plugin crashes

@@ -8,20 +8,20 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
 // What no row shows.
 func TestCheck(t *testing.T) {
-	a, b := rows.Kinds()["A"], rows.Kinds()["B"]
-	counting := rows.Kinds()["M"]
+	a, b := outcometable.Kinds()["A"], outcometable.Kinds()["B"]
+	counting := outcometable.Kinds()["M"]
 	counting.Counts = core.CountNative
 	refused := core.Route{To: core.Destination{Name: "t"}, State: core.RouteRefused}
 	later := core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}}
 	plain := open
 	plain.Caps.Headers = core.HeadersNone
 	thriceLocally := core.Policy{MaxAttempts: 3, Backoff: true, Local: true}
-	limited := rows.Kinds()["C"]
+	limited := outcometable.Kinds()["C"]
 	limited.MaxHold = 30 * time.Second
 	for _, tt := range []struct {
 		name        string
@@ -49,9 +49,9 @@ func TestCheck(t *testing.T) {
 		{name: "backoff and dead letter with a time limit", p: core.Policy{Backoff: true, DeadLetter: true, Elapsed: true}, s: a, retry: open, dead: open, d: core.Declared{LongestBackoff: time.Hour}},
 		{name: "delayed reactions and dead letter without a limit", p: core.Policy{DeadLetter: true}, s: b, dead: open, d: core.Declared{Panic: later, Errors: []core.ErrorClass{{Reaction: later}}}, warns: "OnPanic OnError"},
 		{name: "backoff on a source that takes nothing back", p: core.Policy{Backoff: true, MaxAttempts: 1}, s: counting, d: core.Declared{LongestBackoff: time.Hour}, refuses: "Backoff"},
-		{name: "backoff whose copies have no destination", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: rows.Kinds()["U"], d: core.Declared{LongestBackoff: time.Hour}, refuses: "RetryTo"},
-		{name: "local retries need no destination", p: core.Policy{MaxAttempts: 3, Local: true}, s: rows.Kinds()["U"], retry: localInPlace},
-		{name: "chosen local retries need no destination", p: core.Policy{MaxAttempts: 3, Backoff: true}, s: rows.Kinds()["U"], retry: localStored, d: core.Declared{LongestBackoff: time.Hour}},
+		{name: "backoff whose copies have no destination", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: outcometable.Kinds()["U"], d: core.Declared{LongestBackoff: time.Hour}, refuses: "RetryTo"},
+		{name: "local retries need no destination", p: core.Policy{MaxAttempts: 3, Local: true}, s: outcometable.Kinds()["U"], retry: localInPlace},
+		{name: "chosen local retries need no destination", p: core.Policy{MaxAttempts: 3, Backoff: true}, s: outcometable.Kinds()["U"], retry: localStored, d: core.Declared{LongestBackoff: time.Hour}},
 		{name: "local retries where the source cannot retry", p: core.Policy{MaxAttempts: 3, Local: true}, s: counting, retry: localInPlace},
 		{name: "retries in place within the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 14 * time.Second}},
 		{name: "retries in place that add up to the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 15 * time.Second}, warns: "LocalRetries"},

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
 var update = flag.Bool("update", false, "write the golden files of testdata/explain")
@@ -39,7 +39,7 @@ var explained = []struct {
 		"lease", core.Policy{MaxAttempts: 3, DeadLetter: true},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 10 * time.Second, MaxHold: 10 * time.Second, Counts: core.CountNative, Unsettled: core.UnsettledOnTimeout, Durable: true}},
 		core.Route{},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
 		core.Declared{Cap: true, DeadLetter: true},
 	},
 	{ // its copies would have a way, and it makes none
@@ -51,8 +51,8 @@ var explained = []struct {
 	},
 	{
 		"journal", core.Policy{},
-		[]core.Capabilities{rows.Kinds()["M"], {Address: "own"}},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored()},
+		[]core.Capabilities{outcometable.Kinds()["M"], {Address: "own"}},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
 		core.Route{},
 		core.Declared{Floor: time.Second, Journal: true, BatchJournal: true},
 	},
@@ -65,16 +65,16 @@ var explained = []struct {
 	},
 	{
 		"forward", core.Policy{MaxAttempts: 3},
-		[]core.Capabilities{rows.Kinds()["A"]},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored()},
+		[]core.Capabilities{outcometable.Kinds()["A"]},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
 		core.Route{},
-		core.Declared{Cap: true, Forward: core.Route{To: core.Destination{Endpoint: "other", Name: "next"}, State: core.RouteOpen, Restarts: true, Caps: rows.Stored()}},
+		core.Declared{Cap: true, Forward: core.Route{To: core.Destination{Endpoint: "other", Name: "next"}, State: core.RouteOpen, Restarts: true, Caps: outcometable.Stored()}},
 	},
 	{
 		"reactions", core.Policy{DeadLetter: true, Backoff: true, Elapsed: true},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops, MaxHold: 30 * time.Second, Address: "own", Unsettled: core.UnsettledOnTimeout, Durable: true, Order: core.OrderTotal}},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored()},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored()},
 		core.Declared{
 			DeadLetter: true, LongestBackoff: time.Minute, MaxElapsed: time.Hour, Workers: 8, Batch: 64,
 			Panic:       core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeFailFast}},
@@ -98,24 +98,24 @@ var explained = []struct {
 	},
 	{
 		"budget", core.Policy{MaxAttempts: 5, Elapsed: true},
-		[]core.Capabilities{rows.Kinds()["C"]}, core.Route{}, core.Route{},
+		[]core.Capabilities{outcometable.Kinds()["C"]}, core.Route{}, core.Route{},
 		core.Declared{Cap: true, MaxElapsed: 10 * time.Minute, Workers: 4, ByKey: true, Snooze: core.Snooze{Times: 3, Total: time.Minute}},
 	},
 	{ // MQTT, whose copies come back to this host
 		"returns", core.Policy{MaxAttempts: 3, Backoff: true},
-		[]core.Capabilities{rows.Kinds()["M"]},
-		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: rows.Stored(), Drops: true, Returns: true},
+		[]core.Capabilities{outcometable.Kinds()["M"]},
+		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.Stored(), Drops: true, Returns: true},
 		core.Route{},
 		core.Declared{Cap: true, LongestBackoff: time.Minute, Journal: true, BatchJournal: true},
 	},
 	{
 		"local-stored", core.Policy{MaxAttempts: 3, DeadLetter: true, Backoff: true, Local: true},
-		[]core.Capabilities{rows.Kinds()["C"]}, localStored, deadStore,
+		[]core.Capabilities{outcometable.Kinds()["C"]}, localStored, deadStore,
 		core.Declared{Cap: true, DeadLetter: true, LongestBackoff: time.Minute, Journal: true, BatchJournal: true, Workers: 4, ByKey: true, KeepOrder: true, HoldKey: true},
 	},
 	{
 		"local-in-place", core.Policy{MaxAttempts: 3, Backoff: true, Local: true},
-		[]core.Capabilities{rows.Kinds()["M"], {}}, localInPlace, core.Route{},
+		[]core.Capabilities{outcometable.Kinds()["M"], {}}, localInPlace, core.Route{},
 		core.Declared{Cap: true, LongestBackoff: time.Minute},
 	},
 	{ // the host chose it, because there is no address
@@ -147,7 +147,7 @@ func TestExplainGolden(t *testing.T) {
 // What is explained is what is decided: the row of a plain retry is its plan.
 func TestExplainPrintsThePlan(t *testing.T) {
 	p := core.Policy{MaxAttempts: 3}
-	c := core.Case{Source: rows.Kinds()["A"], Retry: open, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
+	c := core.Case{Source: outcometable.Kinds()["A"], Retry: open, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
 	var plan core.Plan
 	core.Decide(&p, &c, &plan)
 	table := core.Explain(p, []core.Capabilities{c.Source}, c.Retry, core.Route{}, core.Declared{Cap: true})

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
 func TestLocalRetryPlans(t *testing.T) {
-	kinds := rows.Kinds()
+	kinds := outcometable.Kinds()
 	timeout := core.Capabilities{Ack: core.AckSingle, MaxHold: 30 * time.Second, Unsettled: core.UnsettledOnTimeout}
 	extended := timeout
 	extended.Extend = true
@@ -79,7 +79,7 @@ func TestLocalRetryGuarantees(t *testing.T) {
 }
 
 func TestExplainTellsStoredRetriesFromDeadLetters(t *testing.T) {
-	table := core.Explain(core.Policy{MaxAttempts: 3, Local: true}, []core.Capabilities{rows.Kinds()["M"]}, localStored, core.Route{},
+	table := core.Explain(core.Policy{MaxAttempts: 3, Local: true}, []core.Capabilities{outcometable.Kinds()["M"]}, localStored, core.Route{},
 		core.Declared{Journal: true, BatchJournal: true})
 	if got := table.Summary(); !strings.Contains(got, "store in the journal, ack, run again") || strings.Contains(got, "dead letter") {
 		t.Errorf("got:\n%s", got)
@@ -110,7 +110,7 @@ func TestExplainNamesTheRisksOfCopies(t *testing.T) {
 		"local retries":            {core.Policy{MaxAttempts: 3, Local: true}, localStored, true, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			table := core.Explain(tt.p, []core.Capabilities{rows.Kinds()["M"]}, tt.retry, core.Route{},
+			table := core.Explain(tt.p, []core.Capabilities{outcometable.Kinds()["M"]}, tt.retry, core.Route{},
 				core.Declared{LongestBackoff: time.Second, Journal: tt.journal, BatchJournal: tt.journal})
 			text := table.Profiles[0].Overview.Copies
 			var got []string

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
 // does reports whether the plan has a step with the action.
@@ -50,7 +50,7 @@ func localRetriesReplaceOnlyCopies(s *situation) string {
 		return ""
 	}
 	c := s.c
-	c.Retry, c.Full = core.Route{State: core.RouteOpen, Caps: rows.Stored()}, false
+	c.Retry, c.Full = core.Route{State: core.RouteOpen, Caps: outcometable.Stored()}, false
 	var copies core.Plan
 	core.Decide(&s.policy, &c, &copies)
 	if hasRetryStep(&copies) != s.retriesLocally() || !s.retriesLocally() && copies != s.plan {

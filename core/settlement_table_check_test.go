@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
 // checkRows are the rows that Check decides.
@@ -19,8 +19,8 @@ var checkRows = map[string]func(t *testing.T){
 		}
 	},
 	"S-GEN-62": func(t *testing.T) {
-		for k := range rows.Kinds() {
-			wantRefusal(t, k, core.Check(core.Policy{}, caps(k, rows.Kinds()[k].Address), open, core.Route{}, core.Declared{Cap: true}), "MaxAttempts")
+		for k := range outcometable.Kinds() {
+			wantRefusal(t, k, core.Check(core.Policy{}, caps(k, outcometable.Kinds()[k].Address), open, core.Route{}, core.Declared{Cap: true}), "MaxAttempts")
 		}
 	},
 	"S-GEN-64": func(t *testing.T) {
@@ -46,7 +46,7 @@ var checkRows = map[string]func(t *testing.T){
 				continue
 			}
 			for _, k := range []string{"M", "U", "K"} {
-				wantNothing(t, k+" "+name, core.Check(p.policy, caps(k, rows.Kinds()[k].Address), open, p.dead, p.declared))
+				wantNothing(t, k+" "+name, core.Check(p.policy, caps(k, outcometable.Kinds()[k].Address), open, p.dead, p.declared))
 			}
 		}
 	},
@@ -61,7 +61,7 @@ var checkRows = map[string]func(t *testing.T){
 		wantRefusal(t, "Shared", found, "RetryTo")
 	},
 	"S-PUL-37": func(t *testing.T) {
-		s := rows.Kinds()["B"]
+		s := outcometable.Kinds()["B"]
 		s.MaxDelay, s.MaxHold, s.Unsettled = 10*time.Second, 10*time.Second, core.UnsettledOnTimeout
 		check := func(longest time.Duration) []core.Finding {
 			return core.Check(core.Policy{Backoff: true}, []core.Capabilities{s}, core.Route{}, core.Route{}, core.Declared{LongestBackoff: longest})
@@ -78,7 +78,7 @@ var checkRows = map[string]func(t *testing.T){
 // checkHalves are the rows of which one part is about the start.
 var checkHalves = map[string]func(t *testing.T){"S-MQT-41": noAddress("M")}
 
-var open = core.Route{To: core.Destination{Endpoint: "other", Name: "x"}, State: core.RouteOpen, Caps: rows.Stored()}
+var open = core.Route{To: core.Destination{Endpoint: "other", Name: "x"}, State: core.RouteOpen, Caps: outcometable.Stored()}
 
 type declaredPolicy struct {
 	policy   core.Policy
@@ -96,7 +96,7 @@ var policies = map[string]declaredPolicy{
 }
 
 func caps(kind, address string) []core.Capabilities {
-	c := rows.Kinds()[kind]
+	c := outcometable.Kinds()[kind]
 	c.Address = address
 	return []core.Capabilities{c}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
 // Every row is a plan that Decide makes, a finding of Check, or one of the
@@ -18,11 +18,11 @@ import (
 func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 	counts := map[string]int{}
 	seen := map[string]bool{}
-	all, err := rows.Read(filepath.Join("testdata", "rows.tsv"))
+	all, err := outcometable.Read(filepath.Join("testdata", "rows.tsv"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := rows.Others()
+	others := outcometable.Others()
 	for _, r := range all {
 		seen[r.ID] = true
 		reason, other := others[r.ID]
@@ -56,7 +56,7 @@ func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 	t.Logf("%d rows: %d plans, %d findings, %d listed as neither", len(seen), counts["plan"], counts["check"], counts["other"])
 }
 
-func testPlanRow(t *testing.T, r rows.Row) {
+func testPlanRow(t *testing.T, r outcometable.Row) {
 	trials, err := r.Trials()
 	if err != nil {
 		t.Fatal(err)

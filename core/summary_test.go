@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
 // checkFitsScreen checks a summary's size, and that no section was cut to meet it.
@@ -32,7 +32,7 @@ func checkFitsScreen(t interface{ Errorf(string, ...any) }, summary string) {
 
 func TestSummaryFitsAndEscapesAnyName(t *testing.T) {
 	for _, name := range []string{strings.Repeat("x", 500), strings.Repeat("港", 500), "a\x1b[2J\nb"} {
-		to := core.Route{To: core.Destination{Endpoint: name, Name: name}, State: core.RouteOpen, Caps: rows.Stored()}
+		to := core.Route{To: core.Destination{Endpoint: name, Name: name}, State: core.RouteOpen, Caps: outcometable.Stored()}
 		d := core.Declared{Forward: to}
 		for i := range 40 {
 			d.Errors = append(d.Errors, core.ErrorClass{Match: fmt.Sprint(name, i)})
@@ -68,7 +68,7 @@ func TestSummaryNamesTheRetryMechanism(t *testing.T) {
 		{counting, core.Policy{MaxAttempts: 1}, "none, because the attempt limit is 1"},
 		{counting, core.Policy{DeadLetter: true}, "none, because a dead-letter destination is set without an attempt limit"},
 		{core.Capabilities{}, core.Policy{}, "none, because the transport has no nack and no retry policy is set"},
-		{rows.Kinds()["T"], core.Policy{}, "redelivery after the ack timeout, because the transport has no nack; attempts are not counted"},
+		{outcometable.Kinds()["T"], core.Policy{}, "redelivery after the ack timeout, because the transport has no nack; attempts are not counted"},
 	} {
 		table := core.Explain(tt.policy, []core.Capabilities{tt.source}, open, open, core.Declared{LongestBackoff: time.Second})
 		if got := table.Profiles[0].Overview.Retries; got != tt.want {
@@ -83,7 +83,7 @@ func TestCrashGuarantees(t *testing.T) {
 	clean := core.Capabilities{Ack: core.AckSingle, Address: "own"}
 	noAcks := core.Capabilities{Address: "own"}
 	queue := core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Unsettled: core.UnsettledOnDisconnect, Durable: true}
-	stored := rows.Stored()
+	stored := outcometable.Stored()
 	memory := core.Publishing{Confirms: core.ConfirmQueued, Retains: core.RetainProcess}
 	for _, tt := range []struct {
 		name             string

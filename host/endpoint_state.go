@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/engine"
 	"github.com/longshore-go/longshore/host/internal/outbox"
-	"github.com/longshore-go/longshore/internal/accepted"
+	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -36,7 +36,7 @@ type attached struct {
 	usage                 usage
 	targets               []*transportpb.TargetReport // of usage's destinations
 	publishSchema         *schemacheck.Schema         // of the options of messages
-	goodOptions           accepted.Texts              // of messages
+	goodOptions           optioncache.Texts           // of messages
 
 	outbox     *outbox.Outbox
 	requests   requests

@@ -19,7 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -67,7 +67,7 @@ func batches(max int, f func(ms []*host.Message[int]) []error) func(*host.Subscr
 // cell returns a row's expected cell.
 func cell(t *testing.T, id string) string {
 	t.Helper()
-	all, err := rows.Read("../core/testdata/rows.tsv")
+	all, err := outcometable.Read("../core/testdata/rows.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,8 +4,8 @@ package host
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/lenient"
 	"github.com/longshore-go/longshore/internal/schemacheck"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -30,7 +30,7 @@ func encodeSettings(v any) ([]byte, error) {
 
 // converted returns the encoding of v, with the schema's types if v is from a service file.
 func converted(v any, encoded, schema []byte) []byte {
-	if o, ok := v.(lenient.Object); ok {
+	if o, ok := v.(settingvalue.Object); ok {
 		if b, err := encodeSettings(o.Convert(schema)); err == nil {
 			return b
 		}

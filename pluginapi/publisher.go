@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/accepted"
+	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -195,7 +195,7 @@ func (p *publisher) refuse(check publishCheck, m *frame.Outgoing, size int64) *c
 // publishCheck refuses what the transport shall not see.
 type publishCheck struct {
 	spec    *Spec
-	good    *accepted.Texts // options of messages
+	good    *optioncache.Texts // options of messages
 	targets map[string]core.Publishing
 }
 

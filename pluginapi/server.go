@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/accepted"
+	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -44,7 +44,7 @@ type server struct {
 	// turn is held by the one lifecycle call that is in author code.
 	turn chan struct{}
 
-	goodOptions accepted.Texts // of messages
+	goodOptions optioncache.Texts // of messages
 
 	mu        sync.Mutex
 	described *description

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/card"
-	"github.com/longshore-go/longshore/internal/testkit/liar/liartest"
+	"github.com/longshore-go/longshore/internal/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/testkit/faulty/faultytest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -33,7 +33,7 @@ func settingsOf(t *testing.T, text string) string {
 	return path
 }
 
-// honest are settings of the liar that make it tell the truth.
+// honest are settings of the faulty plugin that make it tell the truth.
 const honest = "dir: '{dir}/q'\n"
 
 // files are the names in a folder.
@@ -51,14 +51,14 @@ func files(t *testing.T, dir string) string {
 }
 
 // readCard reads a card in JSON.
-func readCard(t *testing.T, path string) *card.Card {
+func readCard(t *testing.T, path string) *reportfile.Card {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	c, err := card.Read(f)
+	c, err := reportfile.Read(f)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,15 +73,15 @@ var caseLine = regexp.MustCompile(`(?m)^(ok  |FAIL|-   )  ([a-z]+/[a-z0-9-]+) `)
 func TestConform(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	cmd := command(t, "conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest+"token: hunter2\n"), "--run", "^(kill/host|settle/|honesty/)",
+	cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest+"token: hunter2\n"), "--run", "^(kill/host|settle/|honesty/)",
 		"--card", filepath.Join(dir, "card.json"), "--card", filepath.Join(dir, "card.md"))
 	r := finish(t, cmd)
 	if r.status != 0 || r.err != "" {
 		t.Fatalf("got status %d, %s%s; want 0", r.status, r.out, r.err)
 	}
 	c := readCard(t, filepath.Join(dir, "card.json"))
-	if !c.Run.Selected || c.Plugin.Name != "liar" || c.Run.Passed < 10 || c.Run.Failed > 0 {
-		t.Errorf("got %v of plugin %v, want a selection of cases of the liar that passed", c.Run, c.Plugin)
+	if !c.Run.Selected || c.Plugin.Name != "faulty" || c.Run.Passed < 10 || c.Run.Failed > 0 {
+		t.Errorf("got %v of plugin %v, want a selection of cases of the faulty plugin that passed", c.Run, c.Plugin)
 	}
 	if !strings.HasSuffix(r.out, "\n"+c.Run.String()+"\n") {
 		t.Errorf("got output\n%s, want it to end with %q", r.out, c.Run)
@@ -117,13 +117,13 @@ func TestConform(t *testing.T) {
 // Other forms of the output are the cards; a stable one is the same again.
 func TestConformOutput(t *testing.T) {
 	t.Parallel()
-	args := []string{"conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest), "--run", "^credit/messages$", "--stable", "-o"}
+	args := []string{"conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest), "--run", "^credit/messages$", "--stable", "-o"}
 	first := finish(t, command(t, append(args, "json")...))
 	again := finish(t, command(t, append(args, "json")...))
 	if first.status != 0 || first != again {
 		t.Errorf("two runs are %+v and %+v, want them alike", first, again)
 	}
-	c, err := card.Read(strings.NewReader(first.out))
+	c, err := reportfile.Read(strings.NewReader(first.out))
 	if err != nil || c.Run.Passed != 1 {
 		t.Fatalf("got %v, %v", c, err)
 	}
@@ -133,12 +133,12 @@ func TestConformOutput(t *testing.T) {
 }
 
 // A lie turns the card red.
-func TestConformLiar(t *testing.T) {
+func TestConformFaultyPlugin(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "card.json")
-	r := finish(t, command(t, "conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest+"lie: ignores-credit\n"),
+	r := finish(t, command(t, "conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest+"lie: ignores-credit\n"),
 		"--run", "^(credit/messages|settle/ack)$", "--card", path))
-	if r.status != 7 || !strings.HasPrefix(r.err, "longshore: plugin liar failed ") || !strings.Contains(r.err, "credit/messages") {
+	if r.status != 7 || !strings.HasPrefix(r.err, "longshore: plugin faulty failed ") || !strings.Contains(r.err, "credit/messages") {
 		t.Errorf("got status %d, %q; want 7 and the cases", r.status, r.err)
 	}
 	if !strings.Contains(r.out, "FAIL  credit/messages") || !strings.Contains(r.out, "\n      delivery ") {
@@ -161,10 +161,10 @@ func TestConformRefused(t *testing.T) {
 		want   string
 	}{
 		"missing":          {[]string{plugin("none")}, 8, "longshore: start plugin none (" + plugin("none") + "): check: no such file; "},
-		"unknown setting":  {[]string{liartest.Binary(t, ""), "--settings", unknown}, 9, "longshore: " + unknown + ":2:1: lei: is not a known field; "},
-		"missing setting":  {[]string{liartest.Binary(t, "")}, 9, "longshore: plugin liar refuses the settings: schema validation failed: dir: is required; set it"},
-		"unknown option":   {[]string{liartest.Binary(t, ""), "--settings", settingsOf(t, honest), "--options", unknown}, 9, "longshore: " + unknown + ":1:1: dir: "},
-		"transport down":   {[]string{liartest.Binary(t, ""), "--settings", down}, 10, "longshore: plugin liar does not connect: "},
+		"unknown setting":  {[]string{faultytest.Binary(t, ""), "--settings", unknown}, 9, "longshore: " + unknown + ":2:1: lei: is not a known field; "},
+		"missing setting":  {[]string{faultytest.Binary(t, "")}, 9, "longshore: plugin faulty refuses the settings: schema validation failed: dir: is required; set it"},
+		"unknown option":   {[]string{faultytest.Binary(t, ""), "--settings", settingsOf(t, honest), "--options", unknown}, 9, "longshore: " + unknown + ":1:1: dir: "},
+		"transport down":   {[]string{faultytest.Binary(t, ""), "--settings", down}, 10, "longshore: plugin faulty does not connect: "},
 		"lacking injector": {[]string{plugin("pipe")}, 2, "longshore: --inject: "},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -190,7 +190,7 @@ func TestConformInterrupted(t *testing.T) {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			dir, temp := t.TempDir(), t.TempDir()
-			cmd := command(t, "conform", liartest.Binary(t, ""), "--settings", settingsOf(t, honest), "--card", filepath.Join(dir, "card.md"))
+			cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest), "--card", filepath.Join(dir, "card.md"))
 			cmd.Env = append(cmd.Env, "TMPDIR="+temp)
 			var out, errs log
 			cmd.Stdout, cmd.Stderr = &out, &errs

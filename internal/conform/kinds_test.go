@@ -117,7 +117,7 @@ func destinationKinds() []kind {
 	}
 }
 
-// TestHonest in package liar and make cards run the whole suite. This test adds the
+// TestHonest in package faulty and make reports run the whole suite. This test adds the
 // capabilities that those transports lack.
 func TestCorrectTransportsPass(t *testing.T) {
 	slots := make(chan struct{}, 4) // more than -parallel, because cases mostly wait

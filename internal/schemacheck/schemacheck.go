@@ -17,7 +17,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/spelling"
+	"github.com/longshore-go/longshore/internal/suggest"
 )
 
 // Schema is a JSON Schema that a plugin gave. It may be used by any goroutine.
@@ -127,7 +127,7 @@ const shownFields = 12
 
 // unknownFix says what to do about a field that is none of these.
 func unknownFix(name string, known []string) string {
-	if meant := spelling.Nearest(name, known); meant != "" {
+	if meant := suggest.Nearest(name, known); meant != "" {
 		return "did you mean " + meant + "?"
 	}
 	switch n := len(known); {

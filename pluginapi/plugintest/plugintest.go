@@ -27,7 +27,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/card"
+	"github.com/longshore-go/longshore/internal/conform/reportfile"
 )
 
 // Placeholders that each case expands in names and in all strings of settings and
@@ -169,7 +169,7 @@ func Run(t *testing.T, s Subject, opts ...Option) {
 		t.Run(r.Case, func(t *testing.T) { tell(t, r) })
 	}
 	for _, path := range o.cards {
-		if err := card.From(report).Write(path); err != nil {
+		if err := reportfile.From(report).Write(path); err != nil {
 			t.Error(err)
 		}
 	}

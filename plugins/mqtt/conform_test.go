@@ -12,7 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/outside"
+	"github.com/longshore-go/longshore/internal/conform/external"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -25,7 +25,7 @@ import (
 // address. A proxy cuts the connection, and Paho reads what the plugin publishes.
 func runConformance(t *testing.T, address string, change func(*settings.Settings), o settings.SubscribeOptions, only string) {
 	t.Helper()
-	collect := outside.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
+	collect := external.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
 	cut := proxy.Start(t, address)
 	set := settings.Settings{URL: settings.URL(cut.URL()), ClientID: plugintest.CaseWord}
 	smallPackets(&set) // make cards covers the default, which is slow

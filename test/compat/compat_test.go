@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/conform/card"
+	"github.com/longshore-go/longshore/internal/conform/reportfile"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -109,7 +109,7 @@ func TestServiceFilesLoadWithEverySubscription(t *testing.T) {
 func TestConformanceReportsLoadWithEveryField(t *testing.T) {
 	each(t, "releases/*/report.json", func(t *testing.T, path string) {
 		want := read(t, path)
-		report, err := card.Read(bytes.NewReader(want))
+		report, err := reportfile.Read(bytes.NewReader(want))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,12 +27,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/tied"
 )
 
 const replicas = 3
@@ -150,7 +150,7 @@ func (c *cluster) start(n int) {
 		m := &member{network: tcpproxy.Start(c.t, address, readChunk)}
 		config.Database = strings.Replace(config.Database, address, m.network.Address(), 1)
 		c.tasks.Go(func() {
-			defer tied.Pin()()
+			defer childproc.Pin()()
 			if err := c.runProcess(m, config); err != nil {
 				c.cancel(err)
 			}
@@ -176,7 +176,7 @@ func (c *cluster) runProcess(m *member, r replica) error {
 	}
 	cmd := exec.CommandContext(c.ctx, os.Args[0])
 	cmd.Env = childEnv(replicaEnv, config, c.config.Dir)
-	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = c.log, []*os.File{c.events}, tied.Attributes()
+	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = c.log, []*os.File{c.events}, childproc.Attributes()
 	c.locked(func() { // before its first event
 		if err = cmd.Start(); err == nil {
 			m.process, c.members[cmd.Process.Pid] = cmd.Process, m

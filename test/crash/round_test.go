@@ -20,8 +20,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/tied"
 )
 
 // window is how many messages the sender stays ahead of the handler.
@@ -83,7 +83,7 @@ func (r *round) launch(run func(service) error) {
 	s := r.service
 	r.locked(func() { r.ready, r.exited = false, false })
 	r.tasks.Go(func() {
-		defer tied.Pin()()
+		defer childproc.Pin()()
 		err := run(s)
 		r.locked(func() { r.exited, r.exitErr = true, err })
 	})
@@ -135,7 +135,7 @@ func (r *round) runProcess(s service) error {
 	defer eventWriter.Close()
 	cmd := exec.CommandContext(r.ctx, os.Args[0])
 	cmd.Env = childEnv(serviceEnv, config, s.Dir)
-	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = &r.log, []*os.File{eventWriter}, tied.Attributes()
+	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = &r.log, []*os.File{eventWriter}, childproc.Attributes()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return err

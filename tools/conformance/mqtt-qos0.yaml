@@ -1,4 +1,4 @@
-# QoS 0, set in options/mqtt-qos0.yaml. cards.sh substitutes the URL.
+# QoS 0, set in options/mqtt-qos0.yaml. reports.sh substitutes the URL.
 url: mqtt://127.0.0.1:1883
 client_id: "{case}"
 max_packet_size: 1048576

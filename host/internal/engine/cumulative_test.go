@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -19,7 +19,7 @@ import (
 func TestCopiesLeaveAfterAFailedCumulativeAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		acks := 0
-		b := newFixture(t, rows.Kinds()["K"], func(d *settlement.Delivery) settlement.HandlerResult {
+		b := newFixture(t, outcometable.Kinds()["K"], func(d *settlement.Delivery) settlement.HandlerResult {
 			if string(d.Message.Payload) == "1" && d.Number < 2 {
 				return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Minute}}
 			}
@@ -53,7 +53,7 @@ func TestUnpublishableMessageStaysUnackedOnACumulativeSource(t *testing.T) {
 			t.Run(name+" until "+ending, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					var recovered atomic.Bool
-					b := newFixture(t, rows.Kinds()["K"], returning(retryNow()), func(s *setup) {
+					b := newFixture(t, outcometable.Kinds()["K"], returning(retryNow()), func(s *setup) {
 						s.o.Policy = core.Policy{MaxAttempts: attempts, DeadLetter: true}
 						s.o.Dead = s.o.RetryTo
 						s.plugin = func(p *plugin) {

@@ -19,19 +19,19 @@ import (
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
 // Some kinds of the settlement tables, and what a destination can do there.
 var (
-	kinds  = rows.Kinds()
-	kindA  = rows.Kinds()["A"]
-	kindC  = rows.Kinds()["C"]
-	kindM  = rows.Kinds()["M"]
-	kindU  = rows.Kinds()["U"]
-	stored = rows.Stored()
+	kinds  = outcometable.Kinds()
+	kindA  = outcometable.Kinds()["A"]
+	kindC  = outcometable.Kinds()["C"]
+	kindM  = outcometable.Kinds()["M"]
+	kindU  = outcometable.Kinds()["U"]
+	stored = outcometable.Stored()
 )
 
 func open(name string, caps core.Publishing) core.Route {

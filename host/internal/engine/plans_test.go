@@ -13,7 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -26,11 +26,11 @@ const leastTrials = 500
 // results that it names. What was carried out is what the row says, and what
 // the plan prints for the same results.
 func TestExecutorFollowsTheSettlementTable(t *testing.T) {
-	all, err := rows.Read("../../../core/testdata/rows.tsv")
+	all, err := outcometable.Read("../../../core/testdata/rows.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := rows.Others()
+	others := outcometable.Others()
 	ran := 0
 	for _, r := range all {
 		if others[r.ID] != "" || r.Outcome == "start" {
@@ -54,7 +54,7 @@ func TestExecutorFollowsTheSettlementTable(t *testing.T) {
 }
 
 // runTrial carries out one plan.
-func runTrial(t *testing.T, x rows.Trial) {
+func runTrial(t *testing.T, x outcometable.Trial) {
 	c := x.Case
 	want := strings.ReplaceAll(x.Want, "REQUEUE(7s)=CUT", "REQUEUE(7s)") // the plugin's wait is cut, not the verdict
 	steps := parse(x)
@@ -142,7 +142,7 @@ type scripted struct {
 }
 
 // parse finds the results that the plugin and the journal are to give.
-func parse(x rows.Trial) scripted {
+func parse(x outcometable.Trial) scripted {
 	s := scripted{results: make(map[core.Action][]core.Result), returns: strings.HasPrefix(x.Name, "returns")}
 	results := x.Results()
 	for i, text := range strings.Split(x.Want, "; ") {

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/retry"
 	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/testkit/rows"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -92,7 +92,7 @@ func (s storm) run(t *testing.T) string {
 	})
 	d, sends := newDice(s.seed), s.sends
 	j := &shaky{journal: newJournal(), fails: func() bool { return d.n(10) < s.failures }}
-	b := newFixture(t, rows.Kinds()[s.kind], nil, func(x *setup) {
+	b := newFixture(t, outcometable.Kinds()[s.kind], nil, func(x *setup) {
 		x.o.Handle = func(_ context.Context, d2 *settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(time.Duration(d.n(20)) * time.Millisecond)
 			if s.snoozes && d.n(6) == 0 {
@@ -267,7 +267,7 @@ func saying(d *settlement.Delivery, sends int) settlement.HandlerResult {
 // early counts deliveries that were acked before all that their handler publishes
 // had left, where neither a copy nor a dead letter stands for them.
 func (s storm) early(all []*plugin) (early int) {
-	if s.policy.MaxAttempts > 0 && !s.policy.DeadLetter || rows.Kinds()[s.kind].Reject == core.RejectNone {
+	if s.policy.MaxAttempts > 0 && !s.policy.DeadLetter || outcometable.Kinds()[s.kind].Reject == core.RejectNone {
 		return 0 // the last retry is an ack then
 	}
 	left := make(map[string]int)
@@ -328,7 +328,7 @@ func (s storm) lost(all []*plugin, j *journal) (lost int) {
 // letter.
 func (s storm) wantsMore(item *frame.Delivery) bool {
 	number := uint64(item.Attempt)
-	if rows.Kinds()[s.kind].Counts == core.CountNone {
+	if outcometable.Kinds()[s.kind].Counts == core.CountNone {
 		copies, _ := item.Message.Headers.Count()
 		number = copies + 1
 	}

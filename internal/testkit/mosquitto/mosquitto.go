@@ -22,9 +22,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/tied"
 )
 
 // install is what a test says that finds a program missing.
@@ -188,7 +188,7 @@ func (b *Broker) Start() {
 	b.tb.Helper()
 	b.log = newLog(b.tb)
 	cmd := exec.Command(program(b.tb, "mosquitto"), "-c", filepath.Join(b.folder, "mosquitto.conf"))
-	cmd.SysProcAttr = tied.Attributes()
+	cmd.SysProcAttr = childproc.Attributes()
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		b.tb.Fatal(err)
@@ -197,7 +197,7 @@ func (b *Broker) Start() {
 	read := b.log
 	go func() {
 		defer close(ended)
-		defer tied.Pin()()
+		defer childproc.Pin()()
 		err := cmd.Start()
 		started <- err
 		if err == nil {

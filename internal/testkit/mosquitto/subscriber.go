@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/tied"
 )
 
 // markers is the topic under which Rest publishes.
@@ -61,7 +61,7 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 		all = append(all, "-t", b.Name(f))
 	}
 	s.cmd = exec.Command(program(b.tb, "mosquitto_sub"), append(all, args...)...)
-	s.cmd.SysProcAttr = tied.Attributes()
+	s.cmd.SysProcAttr = childproc.Attributes()
 	s.cmd.Stderr = b.tb.Output()
 	out, err := s.cmd.StdoutPipe()
 	if err != nil {
@@ -70,7 +70,7 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 	started := make(chan error, 1)
 	go func() {
 		defer close(s.ended)
-		defer tied.Pin()()
+		defer childproc.Pin()()
 		err := s.cmd.Start()
 		started <- err
 		if err == nil {

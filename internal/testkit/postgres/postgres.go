@@ -22,9 +22,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/tied"
 )
 
 // nobody runs the server when the tests run as root, which PostgreSQL refuses.
@@ -84,7 +84,7 @@ func (s *Server) command(tb testing.TB, program string, args ...string) *exec.Cm
 		path = found[len(found)-1]
 	}
 	cmd := exec.Command(path, args...)
-	cmd.Dir, cmd.SysProcAttr = s.dir, tied.Attributes()
+	cmd.Dir, cmd.SysProcAttr = s.dir, childproc.Attributes()
 	if os.Getuid() == 0 {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
 	}
@@ -108,7 +108,7 @@ func (s *Server) launch(tb testing.TB, cmd *exec.Cmd) chan struct{} {
 	started, exited := make(chan error), make(chan struct{})
 	go func() {
 		defer close(exited)
-		defer tied.Pin()()
+		defer childproc.Pin()()
 		started <- cmd.Start()
 		_ = cmd.Wait() // it is killed
 	}()

@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/tied"
 )
 
 // startTimeout bounds a broker's startup and shutdown, which are slow on a busy machine.
@@ -134,11 +134,11 @@ func (s *server) launch(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, tied.Attributes()
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, childproc.Attributes()
 	started, ended := make(chan error, 1), make(chan struct{})
 	go func() {
 		defer close(ended)
-		defer tied.Pin()()
+		defer childproc.Pin()()
 		err := cmd.Start()
 		_ = out.Close() // the process has its own
 		started <- err

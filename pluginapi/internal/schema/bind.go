@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/spelling"
+	"github.com/longshore-go/longshore/internal/suggest"
 )
 
 // Check says what is wrong with raw, which is one JSON object; nothing is an
@@ -354,7 +354,7 @@ func (t *Type) suggest(name string) string {
 	if len(names) == 0 {
 		return "remove it: nothing can be set here"
 	}
-	if meant := spelling.Nearest(name, names); meant != "" {
+	if meant := suggest.Nearest(name, names); meant != "" {
 		return "did you mean " + meant + "?"
 	}
 	return "remove it, or use one of " + strings.Join(names, ", ")

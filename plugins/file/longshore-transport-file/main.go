@@ -7,10 +7,10 @@ package main
 import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
-	"github.com/longshore-go/longshore/plugins/internal/collector"
+	"github.com/longshore-go/longshore/plugins/internal/gctune"
 )
 
 func main() {
-	defer collector.Relax()()
+	defer gctune.Relax()()
 	pluginapi.Serve(file.New())
 }

@@ -2,7 +2,7 @@
 
 package envelope
 
-import "github.com/longshore-go/longshore/plugins/internal/names"
+import "github.com/longshore-go/longshore/plugins/internal/intern"
 
 // inOrder is for how many lines the name that each had the last time is known.
 const inOrder = 8
@@ -10,14 +10,14 @@ const inOrder = 8
 // lineNames remembers names of headers, so that one that comes again takes no
 // memory of its own.
 type lineNames struct {
-	names.Table
+	intern.Table
 	order [inOrder]string // those of the last lines, as they came
 }
 
 // line returns the name of line i of a header block.
 func (n *lineNames) line(i int, b []byte) string {
 	name := n.Intern(b)
-	if i < inOrder && len(b) <= names.Longest {
+	if i < inOrder && len(b) <= intern.Longest {
 		n.order[i] = name
 	}
 	return name

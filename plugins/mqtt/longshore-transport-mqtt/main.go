@@ -5,11 +5,11 @@ package main
 
 import (
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/internal/collector"
+	"github.com/longshore-go/longshore/plugins/internal/gctune"
 	"github.com/longshore-go/longshore/plugins/mqtt"
 )
 
 func main() {
-	defer collector.Relax()()
+	defer gctune.Relax()()
 	pluginapi.Serve(mqtt.New())
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/card"
+	"github.com/longshore-go/longshore/internal/conform/reportfile"
 )
 
 // conformStatuses is the part of the help text about exit statuses.
@@ -163,7 +163,7 @@ func (a *App) runSuite(ctx context.Context, p *proof, caught *signals) (*conform
 
 // finish writes what a run has found.
 func (a *App) finish(report *conform.Report, p *proof, shown *progress) error {
-	c := card.From(report)
+	c := reportfile.From(report)
 	if p.stable {
 		c = c.Stable()
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/command"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/card"
-	"github.com/longshore-go/longshore/internal/conform/outside"
+	"github.com/longshore-go/longshore/internal/conform/external"
+	"github.com/longshore-go/longshore/internal/conform/reportfile"
 )
 
 // conformFlags are those of longshore conform.
@@ -102,7 +102,7 @@ func (f *conformFlags) proof(path string, lookup func(string) (string, bool)) (*
 		}
 	}
 	for _, c := range f.cards {
-		if err := card.Check(c); err != nil {
+		if err := reportfile.Check(c); err != nil {
 			return nil, &argumentError{"--card", err}
 		}
 	}
@@ -137,10 +137,10 @@ func (f *conformFlags) commands(s *conform.Subject) error {
 		flag, line string
 		use        func(command []string)
 	}{
-		{"--inject", f.inject, func(command []string) { s.Inject = outside.Inject(command) }},
-		{"--collect", f.collect, func(command []string) { s.Collect = outside.Collect(command) }},
-		{"--disconnect", f.disconnect, func(command []string) { s.Disconnect = outside.Disconnect(command) }},
-		{"--restart", f.restart, func(command []string) { s.Restart = outside.Restart(command) }},
+		{"--inject", f.inject, func(command []string) { s.Inject = external.Inject(command) }},
+		{"--collect", f.collect, func(command []string) { s.Collect = external.Collect(command) }},
+		{"--disconnect", f.disconnect, func(command []string) { s.Disconnect = external.Disconnect(command) }},
+		{"--restart", f.restart, func(command []string) { s.Restart = external.Restart(command) }},
 	} {
 		if c.line == "" {
 			continue

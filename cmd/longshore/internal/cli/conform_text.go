@@ -12,7 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/card"
+	"github.com/longshore-go/longshore/internal/conform/reportfile"
 )
 
 // progress writes a line for each case that has ended.
@@ -50,7 +50,7 @@ func (p *progress) result(r *conform.Result) error {
 	if p.to == nil || p.err != nil {
 		return p.err
 	}
-	word, paint, about := "-", p.style.Faint, string(r.Status)+": "+card.OneLine(r.Reason)
+	word, paint, about := "-", p.style.Faint, string(r.Status)+": "+reportfile.OneLine(r.Reason)
 	switch r.Status {
 	case conform.Passed:
 		word, paint, about = "ok", p.style.Green, shortTime(r.Time)
@@ -64,13 +64,13 @@ func (p *progress) result(r *conform.Result) error {
 			fmt.Fprintf(&b, "      and %d more\n", len(r.Faults)-i)
 			break
 		}
-		fmt.Fprintf(&b, "      %s\n", card.OneLine(f))
+		fmt.Fprintf(&b, "      %s\n", reportfile.OneLine(f))
 	}
 	for _, n := range r.Notes {
-		fmt.Fprintf(&b, "      %s\n", p.style.Faint("note: "+card.OneLine(n)))
+		fmt.Fprintf(&b, "      %s\n", p.style.Faint("note: "+reportfile.OneLine(n)))
 	}
 	for _, l := range r.Log {
-		fmt.Fprintf(&b, "      %s\n", p.style.Faint("log: "+card.OneLine(l)))
+		fmt.Fprintf(&b, "      %s\n", p.style.Faint("log: "+reportfile.OneLine(l)))
 	}
 	_, p.err = io.WriteString(p.to, b.String())
 	return p.err

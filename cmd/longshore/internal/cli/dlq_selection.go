@@ -13,7 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/lenient"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // letterSelection is the set of dead letters that a command's arguments choose.
@@ -41,7 +41,7 @@ func setTime(into *time.Time) func(string) error {
 		if !into.IsZero() {
 			return errors.New("use each filter once")
 		}
-		if age, ok := lenient.Duration(value); ok && age >= 0 {
+		if age, ok := settingvalue.Duration(value); ok && age >= 0 {
 			*into = time.Now().Add(-age)
 		}
 		for _, layout := range []string{time.RFC3339, time.DateOnly} {

@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/tied"
+	"github.com/longshore-go/longshore/internal/childproc"
 )
 
 // The exit statuses that say an outcome, from sysexits.h where it fits. 0 acks;
@@ -72,7 +72,7 @@ type Input struct {
 // process returns a command whose process group is terminated when ctx ends.
 func (c *Command) process(ctx context.Context, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
-	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = env, tied.Attributes(), endGrace
+	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = env, childproc.Attributes(), endGrace
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	return cmd
 }
@@ -81,7 +81,7 @@ func (c *Command) process(ctx context.Context, env []string) *exec.Cmd {
 // wrote, if Payload is set. Its error is an *ExitError, ctx's error where that ended the command, or
 // explains why it could not run: see ErrStart and ErrBusy.
 func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
-	unpin := tied.Pin()
+	unpin := childproc.Pin()
 	defer unpin()
 	limited, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/tied"
+	"github.com/longshore-go/longshore/internal/childproc"
 )
 
 const (
@@ -75,7 +75,7 @@ func startWorker(c *Command, env []string) (*worker, error) {
 // supervise runs the process on a thread that lives as long as it does.
 func (w *worker) supervise(started chan<- error) {
 	defer close(w.exited)
-	defer tied.Pin()()
+	defer childproc.Pin()()
 	err := w.cmd.Start()
 	started <- err
 	if err != nil {

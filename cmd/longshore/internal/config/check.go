@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/longshore-go/longshore/internal/spelling"
+	"github.com/longshore-go/longshore/internal/suggest"
 )
 
 // checker finds what is wrong between fields.
@@ -91,7 +91,7 @@ func (c *checker) endpoint(path, name string) {
 	if len(known) > 0 {
 		fix += ", or use " + oneOf(known)
 	}
-	if s := spelling.Nearest(name, known); s != "" {
+	if s := suggest.Nearest(name, known); s != "" {
 		fix = "did you mean " + s + "?"
 	}
 	c.fail(path, fix, "unknown endpoint %q", name)

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/spelling"
+	"github.com/longshore-go/longshore/internal/suggest"
 )
 
 // Limits of a file, so that aliases cannot make a small one endless.
@@ -216,7 +216,7 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 		if v.Type() == reflect.TypeFor[Defaults]() && slices.Contains(names(fieldsOf(reflect.TypeFor[Subscription]())), key.Value) {
 			fix = "move it to a subscription, because it cannot be a default"
 		} else if len(d.problems) < maxSuggestions {
-			fix = suggest(key.Value, names(fields))
+			fix = didYouMean(key.Value, names(fields))
 		}
 		d.fail(key, at, fix, "unknown field")
 	})
@@ -233,9 +233,9 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 	}
 }
 
-// suggest returns the fix for an unknown field.
-func suggest(name string, valid []string) string {
-	if s := spelling.Nearest(name, valid); s != "" {
+// didYouMean returns the fix for an unknown field.
+func didYouMean(name string, valid []string) string {
+	if s := suggest.Nearest(name, valid); s != "" {
 		return "did you mean " + s + "?"
 	}
 	if slices.Contains(valid, "settings") {

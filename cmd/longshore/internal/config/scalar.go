@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/lenient"
-	"github.com/longshore-go/longshore/internal/spelling"
+	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/suggest"
 )
 
 // octal matches the integers whose value a leading zero changes.
@@ -51,7 +51,7 @@ func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 // The next four methods decode s, the expanded text of n. Their errors quote only n.
 
 func (d *decoder) boolean(n *yaml.Node, path, s string, f field) bool {
-	b, ok := lenient.Bool(s)
+	b, ok := settingvalue.Bool(s)
 	if !ok {
 		d.fail(n, path, "use "+cmp.Or(f.as, "true or false"), "is %s", kindOf(n))
 	}
@@ -61,10 +61,10 @@ func (d *decoder) boolean(n *yaml.Node, path, s string, f field) bool {
 func (d *decoder) integer(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	least, most := f.whole()
 	fix := fmt.Sprintf("use an integer from %d to %d", least, most)
-	got, ok := lenient.Int(s)
+	got, ok := settingvalue.Int(s)
 	if f.format == formatSize {
 		fix = "use a positive size such as 4096, 10MB or 1GiB"
-		got, ok = lenient.Size(s)
+		got, ok = settingvalue.Size(s)
 	}
 	if !f.required {
 		fix += ", or omit it for " + f.without()
@@ -80,13 +80,13 @@ func (d *decoder) integer(n *yaml.Node, path, s string, v reflect.Value, f field
 }
 
 func (d *decoder) fraction(n *yaml.Node, path, s string, v reflect.Value, f field) {
-	least, _ := lenient.Float(f.min)
-	most, bounded := lenient.Float(f.max)
+	least, _ := settingvalue.Float(f.min)
+	most, bounded := settingvalue.Float(f.max)
 	fix := "use a number from " + f.min + " to " + f.max
 	if !bounded {
 		most, fix = math.MaxFloat64, "use a number of at least "+f.min
 	}
-	got, ok := lenient.Float(s)
+	got, ok := settingvalue.Float(s)
 	if tag := n.ShortTag(); tag == "!!int" || tag == "!!float" {
 		ok = n.Decode(&got) == nil && !math.IsNaN(got)
 	}
@@ -100,7 +100,7 @@ func (d *decoder) fraction(n *yaml.Node, path, s string, v reflect.Value, f fiel
 func (d *decoder) duration(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	const fix = "use a duration such as 250ms, 1.5s or 2m"
 	least, _ := time.ParseDuration(f.min)
-	switch got, ok := lenient.Duration(s); {
+	switch got, ok := settingvalue.Duration(s); {
 	case !ok && n.ShortTag() != "!!str":
 		d.fail(n, path, fix, "is %s, not a duration", kindOf(n))
 	case !ok:
@@ -137,7 +137,7 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 		return
 	case len(f.enum) > 0 && !slices.Contains(f.enum, s):
 		fix := "use " + cmp.Or(f.as, oneOf(f.enum))
-		if m := spelling.Nearest(s, f.enum); m != "" && len(f.enum) > 1 {
+		if m := suggest.Nearest(s, f.enum); m != "" && len(f.enum) > 1 {
 			fix = "did you mean " + m + "? Use " + oneOf(f.enum)
 		}
 		d.fail(n, path, fix, "cannot be %q", s)

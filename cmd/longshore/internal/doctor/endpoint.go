@@ -18,7 +18,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/lenient"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // localTimeout applies to checks without a network, which only a busy machine can delay.
@@ -115,7 +115,7 @@ func checkPeers(ctx context.Context, dialer net.Dialer, peers []any) error {
 // checkStreamFile neither creates the file nor takes its lock.
 func checkStreamFile(ctx context.Context, t shell.Target, settings map[string]any, log *slog.Logger) (string, error) {
 	path := fmt.Sprint(settings["path"])
-	mustExist, _ := lenient.Bool(fmt.Sprint(settings["existing_only"]))
+	mustExist, _ := settingvalue.Bool(fmt.Sprint(settings["existing_only"]))
 	info, err := os.Stat(path)
 	if (errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0) && !mustExist {
 		return path + " will be created", checkDirectory(filepath.Dir(path))

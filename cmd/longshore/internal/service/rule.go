@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/lenient"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // partitionKey is the header that the rule ByKey reads.
@@ -38,7 +38,7 @@ func rules(f *config.File, s *config.Subscription) []host.Rule {
 func forward(f *config.Forward) host.Rule {
 	how := host.Forwarding{Template: f.NameTemplate != ""}
 	if f.Options != nil {
-		how.Options = lenient.Object(f.Options)
+		how.Options = settingvalue.Object(f.Options)
 	}
 	return host.ForwardWith(core.Destination{Endpoint: f.To, Name: orElse(f.NameTemplate, f.Name)}, how)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/lenient"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // Options say how a service is run.
@@ -54,7 +54,7 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		}
 		var settings any
 		if e.Settings != nil {
-			settings = lenient.Object(e.Settings)
+			settings = settingvalue.Object(e.Settings)
 		}
 		endpoints[name] = h.Endpoint(name, p, settings)
 		if e.Defaults != nil {
@@ -87,7 +87,7 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 func subscriptionOptions(f *config.File, s *config.Subscription) []host.SubscriptionOption {
 	var opts []host.SubscriptionOption
 	if s.Options != nil {
-		opts = append(opts, host.Options(lenient.Object(s.Options)))
+		opts = append(opts, host.Options(settingvalue.Object(s.Options)))
 	}
 	if w := f.WindowOf(s); w != (config.Window{}) {
 		opts = append(opts, host.Window(int(w.Messages), w.Bytes))

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/lenient"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 const (
@@ -43,7 +43,7 @@ func New(t Target, log *slog.Logger) (*Client, error) {
 	}
 	c := &Client{target: t, endpoint: e, log: slog.New(quietHandler{log.Handler()})}
 	if len(options) > 0 {
-		c.options = lenient.Object(options)
+		c.options = settingvalue.Object(options)
 	}
 	return c, nil
 }
@@ -162,7 +162,7 @@ func (c *Client) newHost() (*host.Host, *host.Endpoint) {
 		opts = append(opts, service.LockOption(c.target.File))
 	}
 	h, e := host.New(opts...), c.endpoint
-	return h, h.Endpoint(c.target.Endpoint, host.Plugin{Name: e.Transport, Path: e.Path, Checksum: e.Checksum, Env: e.Env}, lenient.Object(e.Settings))
+	return h, h.Endpoint(c.target.Endpoint, host.Plugin{Name: e.Transport, Path: e.Path, Checksum: e.Checksum, Env: e.Env}, settingvalue.Object(e.Settings))
 }
 
 func (c *Client) sendOptions() []host.SendOption {

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/internal/headers"
+	"github.com/longshore-go/longshore/plugins/internal/headerpool"
 )
 
 // A Decoder reads messages. Values and payloads stay where the frames lie;
@@ -19,12 +19,12 @@ type Decoder struct {
 	Framing Framing
 	Name    string // for messages whose framing has no name
 
-	lists headers.Lists
+	lists headerpool.Lists
 	names lineNames
 }
 
 // Memory is what a Decoder takes lists of headers from.
-type Memory = headers.Memory
+type Memory = headerpool.Memory
 
 // Use makes the decoder take lists from m from now on, from its beginning:
 // nothing that was taken from it may be in use any more. Without memory, nil,

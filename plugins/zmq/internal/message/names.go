@@ -5,7 +5,7 @@ package message
 import (
 	"bytes"
 
-	"github.com/longshore-go/longshore/plugins/internal/names"
+	"github.com/longshore-go/longshore/plugins/internal/intern"
 )
 
 // inOrder is for how many lines the name that each had the last time is known.
@@ -14,7 +14,7 @@ const inOrder = 8
 // lineNames remembers names of messages and headers, so that one that comes again
 // takes no memory of its own.
 type lineNames struct {
-	names.Table
+	intern.Table
 	order [inOrder]string // of the last header lines, as they came
 }
 
@@ -32,7 +32,7 @@ func (n *lineNames) header(i int, line []byte) (name string, value []byte, ok bo
 		return "", nil, false
 	}
 	name = n.Intern(bytes.TrimSpace(before))
-	if i < inOrder && len(name) <= names.Longest {
+	if i < inOrder && len(name) <= intern.Longest {
 		n.order[i] = name
 	}
 	return name, trim(after), true

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package settingvalue reads values as people type them, such as yes, 10MB and 1d.
+package settingvalue
+
+import (
+	"math"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	size = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) ?(?:([kmgt])(i|ib|b)|b)$`)
+	days = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)d([0-9].*)?$`)
+)
+
+// Bool parses true, yes, on, 1 and their opposites, in any case.
+func Bool(s string) (value, ok bool) {
+	switch strings.ToLower(strings.TrimSpace(s)) {
+	case "true", "yes", "on", "1":
+		return true, true
+	case "false", "no", "off", "0":
+		return false, true
+	}
+	return false, false
+}
+
+// Int parses a decimal integer.
+func Int(s string) (int64, bool) {
+	n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64)
+	return n, err == nil
+}
+
+// Float parses a finite number.
+func Float(s string) (float64, bool) {
+	x, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
+	return x, err == nil && !math.IsInf(x, 0) && !math.IsNaN(x)
+}
+
+// Size parses a whole number of bytes. 1KB is 1000 and 1KiB is 1024. A bare prefix, as in 10m,
+// is refused because it also reads as a duration.
+func Size(s string) (int64, bool) {
+	m := size.FindStringSubmatch(strings.ToLower(strings.TrimSpace(s)))
+	if m == nil {
+		return Int(s)
+	}
+	base := big.NewRat(1024, 1)
+	if m[3] == "b" {
+		base.SetInt64(1000)
+	}
+	n, ok := new(big.Rat).SetString(m[1])
+	if !ok {
+		return 0, false
+	}
+	for range strings.Index(" kmgt", m[2]) {
+		n.Mul(n, base)
+	}
+	return n.Num().Int64(), n.IsInt() && n.Num().IsInt64()
+}
+
+// Duration is [time.ParseDuration] with a leading number of 24-hour days, as in 1d12h.
+func Duration(s string) (time.Duration, bool) {
+	s = strings.TrimSpace(s)
+	if m := days.FindStringSubmatch(s); m != nil {
+		s = strings.Repeat(m[1]+"h", 24) + m[2] // leaves fractions and overflow to the parser
+	}
+	d, err := time.ParseDuration(s)
+	return d, err == nil
+}

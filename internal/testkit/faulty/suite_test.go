@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package faulty_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/conform"
+	"github.com/longshore-go/longshore/internal/testkit/faulty"
+	"github.com/longshore-go/longshore/internal/testkit/faulty/faultytest"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+)
+
+func TestMain(m *testing.M) { leaktest.Main(m) }
+
+// subject is a liar under proof.
+func subject(t *testing.T, lie faulty.Lie) conform.Subject {
+	t.Helper()
+	set := map[string]any{"dir": conform.DirWord + "/queues", "stalled": "wall", "token": "keep-this-to-yourself"}
+	s := conform.Subject{Path: faultytest.Binary(t, lie.Name), Settings: set, Stalled: "wall"}
+	if lie.Hold > 0 {
+		set["hold"] = lie.Hold.String()
+	}
+	if lie.Rewinds {
+		set["requeue"] = "rewinds"
+	}
+	if lie.Cut || lie.Name == "" {
+		file := filepath.Join(t.TempDir(), "cut")
+		set["cut"] = file
+		s.Disconnect = func(context.Context, conform.Place) error { return lengthen(file) }
+	}
+	return s
+}
+
+// lengthen changes the size of a file.
+func lengthen(path string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err := f.WriteString("."); err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// run runs the given cases, or the whole suite if there are none. It calls prepared,
+// repeatedly, once the suite has inspected the plugin and is choosing cases.
+func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []conform.Result {
+	t.Helper()
+	host := programtest.Path(t, "github.com/longshore-go/longshore/internal/conform/longshore-conform-host")
+	r, err := conform.Run(t.Context(), s, conform.Options{
+		Only: func(id string) bool {
+			prepared()
+			return len(cases) == 0 || slices.Contains(cases, id)
+		},
+		Host: func() ([]string, error) { return []string{host}, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(r.Results) < len(cases) {
+		t.Fatalf("only %d of the cases %q exist", len(r.Results), cases)
+	}
+	for _, c := range r.Results {
+		t.Log(c.Status, c.Case, c.Time, c.Reason, c.Notes, c.Faults)
+	}
+	return r.Results
+}
+
+// passes checks that no case fails on a correct plugin with the settings of lie.
+func passes(t *testing.T, lie faulty.Lie, cases ...string) {
+	t.Helper()
+	s := subject(t, lie)
+	s.Late = time.Minute // a busy machine is not a fault
+	for _, r := range run(t, s, func() {}, cases...) {
+		for _, f := range r.Faults {
+			t.Errorf("%s: %s\n%s", r.Case, f, r.Log)
+		}
+	}
+}
+
+// TestHonest runs the whole suite on a plugin written from docs/protocol.md alone.
+func TestHonest(t *testing.T) {
+	t.Parallel()
+	passes(t, faulty.Lie{})
+}
+
+// The settings of the faulty plugins do not fail a case by themselves.
+func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
+	t.Parallel()
+	passes(t, faulty.Lie{Hold: 1500 * time.Millisecond}, "settle/extend", "unsettled/after-timeout")
+	passes(t, faulty.Lie{Hold: 30 * time.Minute}, "settle/requeue", "honesty/max-hold")
+	passes(t, faulty.Lie{Rewinds: true}, "settle/rewind", "settle/requeue", "settle/requeue-delayed", "settle/results-in-order", "settle/identity")
+}
+
+func TestEachFaultyPluginFailsItsCase(t *testing.T) {
+	t.Parallel()
+	// Many faults show only as a timeout, so many runs overlap. They start one at a
+	// time, so a busy machine starts them more slowly.
+	slots := make(chan struct{}, 20)
+	var runs sync.WaitGroup
+	for _, lie := range faulty.Lies() {
+		slots <- struct{}{}
+		next := make(chan struct{})
+		prepared := sync.OnceFunc(func() { close(next) })
+		runs.Go(func() {
+			defer func() { <-slots }()
+			defer prepared()
+			t.Run(lie.Name, func(t *testing.T) {
+				s := subject(t, lie)
+				s.Wait, s.Late = 10*time.Second, 5*time.Second
+				if lie.Case == "unsettled/living" {
+					s.Quiet = 2 * time.Second // a second process must get its first delivery in this time
+				}
+				if r := run(t, s, prepared, lie.Case)[0]; r.Status != conform.Failed {
+					t.Errorf("%s is %v for a plugin that %s", r.Case, r.Status, lie.Wrong)
+				}
+			})
+		})
+		<-next
+	}
+	runs.Wait()
+}

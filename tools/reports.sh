@@ -1,0 +1,92 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# reports.sh DIR runs the conformance suite for each tools/conformance/TRANSPORT[-VARIANT].yaml,
+# writes the reports to DIR and checks their totals against docs/conformance.md.
+# Subscription options are in tools/conformance/options/. It starts its own brokers.
+set -euo pipefail
+PATH=$PATH:/usr/sbin
+dir=$(cd "$1" && pwd)
+cd "$(dirname "$0")/.."
+scratch=$(mktemp -d)
+mosquitto=
+pulsar=
+running=() # indexed by process ID
+trap '[ "${#running[@]}" = 0 ] || wait "${!running[@]}" || true; for p in $mosquitto $pulsar; do kill "$p"; wait "$p" || true; done; rm -rf "$scratch"' EXIT
+report() { # NAME ARGS: writes one report
+	local name=$1
+	shift
+	bin/longshore conform "bin/longshore-transport-${name%%-*}" "$@" --card "$dir/$name.json" --card "$dir/$name.md" | tail -n 1 | sed "s/^/$name: /"
+}
+ended() { # waits for any run and returns its status; macOS's bash 3.2 has no wait -n
+	local p
+	while :; do
+		for p in "${!running[@]}"; do
+			if ! kill -0 "$p" 2>/dev/null; then
+				unset "running[$p]"
+				wait "$p"
+				return
+			fi
+		done
+		sleep 0.1
+	done
+}
+mosquitto() { # starts Mosquitto on a port that is free and sets port
+	local try
+	for try in 1 2 3 4 5; do
+		port=$((20000 + RANDOM % 10000))
+		printf '%s\n' "listener $port 127.0.0.1" 'allow_anonymous true' 'max_queued_messages 0' 'max_inflight_messages 0' >"$scratch/mosquitto.conf"
+		command mosquitto -c "$scratch/mosquitto.conf" 2>"$scratch/mosquitto.log" &
+		mosquitto=$!
+		while kill -0 "$mosquitto" 2>/dev/null; do
+			(: </dev/tcp/127.0.0.1/"$port") 2>/dev/null && return
+			sleep 0.05
+		done
+	done
+	cat "$scratch/mosquitto.log" >&2
+	return 1
+}
+pulsar() { # starts a Pulsar broker and sets url
+	bin/longshore-pulsar >"$scratch/pulsar" &
+	pulsar=$!
+	until [ -s "$scratch/pulsar" ]; do
+		kill -0 "$pulsar" 2>/dev/null || return 1
+		sleep 0.05
+	done
+	url=$(head -n 1 "$scratch/pulsar")
+}
+for settings in tools/conformance/*.yaml; do
+	name=$(basename "$settings" .yaml)
+	args=(--settings "$settings")
+	options=tools/conformance/options/$name.yaml
+	[ ! -f "$options" ] || args+=(--options "$options")
+	if [ "${name%%-*}" = mqtt ]; then
+		[ -n "$mosquitto" ] || mosquitto
+		sed "s,mqtt://127.0.0.1:1883,mqtt://127.0.0.1:$port," "$settings" >"$scratch/$name.yaml"
+		args[1]=$scratch/$name.yaml
+		args+=(--collect 'bin/longshore-mqtt-outside collect')
+	fi
+	if [ "${name%%-*}" = pulsar ]; then
+		[ -n "$pulsar" ] || pulsar
+		sed "s,pulsar://127.0.0.1:6650,$url," "$settings" >"$scratch/$name.yaml"
+		args[1]=$scratch/$name.yaml
+		args+=(--collect 'bin/longshore-pulsar-outside collect')
+	fi
+	[ "${#running[@]}" -lt 3 ] || ended # runs mostly wait, so they can overlap
+	report "$name" "${args[@]}" &
+	running[$!]=1
+done
+while [ "${#running[@]}" -gt 0 ]; do ended; done
+
+measured() { # prints "NAME PASSED FAILED NOT-APPLICABLE NOT-RUN" for each report
+	for settings in tools/conformance/*.yaml; do
+		name=$(basename "$settings" .yaml)
+		awk -v name="$name" '/^\*\*[0-9]+ passed/ { gsub(/[^0-9]+/, " "); print name, $1, $2, $3, $4 }' "$dir/$name.md"
+	done
+}
+documented() { # prints the same for each row of the summary table
+	awk -F '[ `]*[|][ `]*' '$4 ~ /^[0-9]+$/ { print $2, $4, $5, $6, $7 }' docs/conformance.md
+}
+if ! diff <(documented | sort) <(measured | sort) >&2; then
+	echo "the table in docs/conformance.md (<) differs from the reports (>): fix the transport or update the table" >&2
+	exit 1
+fi
