@@ -316,12 +316,22 @@ func (x *mqttStorm) arrived() (doubles int) {
 		}
 		came[i]++
 	}
+	// The feeder publishes a message again if the broker is slow to confirm it. Each
+	// such publish is a new message to the service, and is rightly forwarded.
+	published := make([]int, len(came))
+	x.mu.Lock()
+	for r := range x.runs {
+		if r.attempt <= 1 {
+			published[r.message]++
+		}
+	}
+	x.mu.Unlock()
 	lost := 0
-	for _, n := range came {
+	for i, n := range came {
 		if n == 0 {
 			lost++
 		}
-		doubles += max(n-1, 0)
+		doubles += max(n-published[i], 0)
 	}
 	x.t.Logf("forwarded: %d lost, %d arrived more often than once", lost, doubles)
 	if lost > 0 {
