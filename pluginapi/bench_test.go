@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// flood is a subscription that always has messages, in batches of a size.
+// flood is a subscription that always returns a batch of a fixed size.
 type flood struct {
 	batch   []Delivery
 	results []Result

@@ -29,6 +29,16 @@
 //
 // The SDK rejects out-of-order calls before they reach the transport.
 //
+// # The path of a message
+//
+// Receive returns a [Batch] with a [Delivery]. The host runs its handler and sends
+// back a [Verdict], such as an ack, which Settle applies and answers with a
+// [Result]. In the other direction, Publish takes an [Outgoing] and reports a
+// [Receipt].
+//
+// [Held] adds delayed requeues to a subscription, and [Cumulative] adapts a source
+// with cumulative acks. Package plugintest runs the conformance suite.
+//
 // # What the SDK does
 //
 // The SDK handles delivery ids, flow control and framing. A [Delivery] has a Handle
@@ -69,3 +79,7 @@
 // A panic on a goroutine that the transport started terminates the process, and the
 // host restarts it.
 package pluginapi
+
+// The public contract is in transport*.go, settings*.go, stdio.go and wrapper_*.go.
+// serve.go starts the plugin process. server*.go is private: it implements the
+// protocol and calls the transport. Start reading it at the server type.

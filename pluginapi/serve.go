@@ -44,52 +44,52 @@ import (
 // and SIGPIPE are ignored, because the host controls shutdown.
 func Serve(t Transport) {
 	if os.Getenv(handshake.CookieKey) != handshake.CookieValue {
-		os.Exit(byHand(t, os.Args[1:]))
+		os.Exit(runStandalone(t, os.Args[1:]))
 	}
-	if spoken := os.Getenv(handshake.EnvVersions); !slices.Contains(strings.Split(spoken, ","), strconv.Itoa(handshake.Version)) {
-		// go-plugin would announce its own version all the same.
+	if versions := os.Getenv(handshake.EnvVersions); !slices.Contains(strings.Split(versions, ","), strconv.Itoa(handshake.Version)) {
+		// Exit here, because go-plugin would announce its version despite the mismatch.
 		fmt.Fprintf(os.Stderr, "%s uses plugin protocol version %d, but the host supports %q: install compatible versions\n",
-			filepath.Base(os.Args[0]), handshake.Version, spoken)
+			filepath.Base(os.Args[0]), handshake.Version, versions)
 		os.Exit(1)
 	}
 	p := newPlugin(t)
-	go p.leash()
+	go p.exitWithHost()
 	p.serve()
-	if !p.introduced.Load() {
-		// go-plugin has said why; the host would wait for nothing. Perhaps there
-		// is no host any more and the leash is just removing the directory.
+	if !p.handshakeStarted.Load() {
+		// go-plugin failed before the handshake and has logged why. Exit so that the
+		// host stops waiting. The host may be gone already, so remove its directory
+		// too.
 		removeRunDir(os.Getenv(handshake.EnvRunDir))
 		os.Exit(1)
 	}
-	select {} // only the leash ends the process
+	select {} // exitWithHost ends the process
 }
 
-// hostSignals are what a terminal or a service manager sends to host and plugin
-// alike. A plugin that ended at once would take away what the host still
-// drains through it.
+// hostSignals returns the signals that a terminal or service manager sends to both host
+// and plugin. The plugin must survive them, because the host still needs it to drain.
 func hostSignals() []os.Signal {
 	return []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGPIPE}
 }
 
-// served is a plugin that a host started.
-type served struct {
+// pluginProcess is the state of a plugin that a host started.
+type pluginProcess struct {
 	server *server
-	stdin  *os.File // the leash
-	stdout *os.File // the handshake's, until the first call
-	stderr *os.File // the host's log
+	stdin  *os.File // reaches EOF when the host exits
+	stdout *os.File // carries the handshake; redirected on the first Describe
+	stderr *os.File // goes to the host's log
 	log    *slog.Logger
 
-	introduced atomic.Bool // the handshake is on its way
-	settled    sync.Once   // standard output and error have their last place
+	handshakeStarted atomic.Bool // go-plugin is about to write the handshake
+	redirectOnce     sync.Once   // guards redirectOutput
 }
 
-func newPlugin(t Transport) *served {
-	p := &served{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}
-	// Caught, not ignored: an ignored signal would stay ignored in children.
-	// Nobody reads the channel; what does not fit is dropped.
+func newPlugin(t Transport) *pluginProcess {
+	p := &pluginProcess{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}
+	// Catch the signals instead of ignoring them, because child processes would inherit
+	// an ignored signal. The channel is never read.
 	signal.Notify(make(chan os.Signal, 1), hostSignals()...)
 	if null, err := os.Open(os.DevNull); err == nil {
-		os.Stdin = null // the leash is nobody else's to read
+		os.Stdin = null // only exitWithHost may read the real stdin
 	}
 	level := new(slog.LevelVar)
 	p.log = newLogger(p.stderr, level)
@@ -101,10 +101,10 @@ func newPlugin(t Transport) *served {
 	return p
 }
 
-// inheritedStdio takes over the descriptors that the host passed on; nil, and a
-// line in the log, when they cannot be used.
+// inheritedStdio takes ownership of the descriptors that the host passed. If they are
+// unusable, it logs an error and returns nil.
 func inheritedStdio(log *slog.Logger) *Stdio {
-	// Children of the plugin would keep the pipe open behind its back.
+	// Otherwise child processes would keep the pipes open after the plugin closes them.
 	unix.CloseOnExec(handshake.StdinFD)
 	unix.CloseOnExec(handshake.StdoutFD)
 	s, err := newStdio(handshake.StdinFD, handshake.StdoutFD)
@@ -115,58 +115,59 @@ func inheritedStdio(log *slog.Logger) *Stdio {
 	return s
 }
 
-// serve serves until go-plugin's server is stopped.
-func (p *served) serve() {
+// serve runs go-plugin's gRPC server until it stops.
+func (p *pluginProcess) serve() {
 	plugin.Serve(&plugin.ServeConfig{
 		HandshakeConfig: plugin.HandshakeConfig{
 			ProtocolVersion:  handshake.Version,
 			MagicCookieKey:   handshake.CookieKey,
 			MagicCookieValue: handshake.CookieValue,
 		},
-		Plugins: plugin.PluginSet{handshake.Set: servedPlugin{server: p}},
+		Plugins: plugin.PluginSet{handshake.Set: grpcPlugin{process: p}},
 		GRPCServer: func(o []grpc.ServerOption) *grpc.Server {
-			p.introduced.Store(true)
+			p.handshakeStarted.Store(true)
 			return grpc.NewServer(append(o, link.ServerOptions()...)...)
 		},
 		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: p.stderr, JSONFormat: true}),
 	})
 }
 
-// servedPlugin is the plugin as go-plugin sees it.
-type servedPlugin struct {
+// grpcPlugin implements go-plugin's GRPCPlugin interface.
+type grpcPlugin struct {
 	plugin.NetRPCUnsupportedPlugin
-	server *served
+	process *pluginProcess
 }
 
 // GRPCServer registers the transport's service.
-func (s servedPlugin) GRPCServer(_ *plugin.GRPCBroker, r *grpc.Server) error {
-	link.Register(r, firstCall{server: s.server.server, settle: s.server.settleOutput})
+func (g grpcPlugin) GRPCServer(_ *plugin.GRPCBroker, r *grpc.Server) error {
+	link.Register(r, describeHook{server: g.process.server, before: g.process.redirectOutput})
 	return nil
 }
 
-// GRPCClient is for hosts.
-func (servedPlugin) GRPCClient(context.Context, *plugin.GRPCBroker, *grpc.ClientConn) (any, error) {
+// GRPCClient always fails, because only hosts are clients.
+func (grpcPlugin) GRPCClient(context.Context, *plugin.GRPCBroker, *grpc.ClientConn) (any, error) {
 	return nil, newFault(core.FaultUnsupported, "a plugin cannot act as a host")
 }
 
-// firstCall does something once before the call that opens the conversation.
-type firstCall struct {
+// describeHook is a server that calls before ahead of each Describe, which is the
+// host's first call.
+type describeHook struct {
 	*server
-	settle func()
+	before func()
 }
 
-// Describe answers what the transport is.
-func (f firstCall) Describe(ctx context.Context, r *transportpb.DescribeRequest) (*transportpb.DescribeResponse, error) {
-	f.settle()
-	return f.server.Describe(ctx, r)
+// Describe runs the hook and then the server's Describe.
+func (h describeHook) Describe(ctx context.Context, r *transportpb.DescribeRequest) (*transportpb.DescribeResponse, error) {
+	h.before()
+	return h.server.Describe(ctx, r)
 }
 
-// settleOutput sends all output to the log. go-plugin has put pipes of its own
-// in place of os.Stdout and os.Stderr by now, whose other end a host may or may
-// not read; and descriptor 1, where C libraries and children print, is the
-// handshake's, which the host has read.
-func (p *served) settleOutput() {
-	p.settled.Do(func() {
+// redirectOutput sends standard output and error to the host's log. By now go-plugin
+// has replaced os.Stdout and os.Stderr with pipes that the host may not read.
+// Descriptor 1, which C libraries and child processes write to, is no longer needed for
+// the handshake.
+func (p *pluginProcess) redirectOutput() {
+	p.redirectOnce.Do(func() {
 		if err := unix.Dup2(int(p.stderr.Fd()), int(p.stdout.Fd())); err != nil {
 			p.log.Warn("redirect standard output", "error", err)
 		}

@@ -14,98 +14,100 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// authorLimit bounds the wait for author code that was told to end: a call that
-// is still running then is left behind with an error in the log, so that a
-// transport that does not look at its context never holds up a stop.
-const authorLimit = 5 * time.Second
+// defaultAbandonTimeout is how long the server waits for a canceled transport call. It
+// then logs an error and abandons the call, so that a transport that ignores its
+// context cannot block shutdown.
+const defaultAbandonTimeout = 5 * time.Second
 
-// serverOptions are what the process around a server gives it.
+// serverOptions configures a server.
 type serverOptions struct {
-	Logger *slog.Logger   // what Settings.Logger is; nil = discarded
-	Level  *slog.LevelVar // set by the host; nil = the logger's own
-	Stdio  *Stdio         // the host's stdin and stdout, nil = not passed on
-	// AuthorLimit replaces the default where it is not 0.
-	AuthorLimit time.Duration
+	Logger *slog.Logger   // passed as Settings.Logger; nil discards logs
+	Level  *slog.LevelVar // the host sets the log level through it; optional
+	Stdio  *Stdio         // the host's stdin and stdout; optional
+	// AbandonTimeout overrides defaultAbandonTimeout if it is not 0.
+	AbandonTimeout time.Duration
 }
 
-// server serves one Transport for one endpoint. It keeps the order of calls,
-// ids, credit and receipts, checks what the transport says of itself, and holds
-// the panics of author code. It implements link.Server.
+// server implements the plugin protocol (link.Server) for one endpoint of a Transport.
+// It enforces the call order, validates the transport's results and recovers from its
+// panics.
+//
+// Each Subscribe stream is served by a subscription, the Publish stream by a publisher,
+// and the Supervise stream by supervision.
 type server struct {
 	transport Transport
 	options   serverOptions
 	log       *slog.Logger
 
-	// life ends when the host is gone or Close has returned: what is still
-	// running of the author's code is told so.
-	life context.Context //nolint:containedctx // the server's own, not a call's
-	end  context.CancelFunc
+	// ctx is passed to Conn.Publish. It is canceled when shutdown finishes.
+	ctx    context.Context //nolint:containedctx // lives as long as the server
+	cancel context.CancelFunc
 
-	// turn is held by the one lifecycle call that is in author code.
-	turn chan struct{}
+	// lifecycleLock serializes Describe, Configure, Inspect, Connect and Close. It is a
+	// channel so that waiting can be canceled.
+	lifecycleLock chan struct{}
 
-	goodOptions optioncache.Texts // of messages
+	validOptions optioncache.Texts // publish options that passed validation
 
-	mu        sync.Mutex
-	described *description
-	endpoint  Endpoint
-	inspected *inspected
-	conn      Conn
-	closed    bool
-	shutting  *shutting                // nil = not yet
-	subs      map[uint32]*subscription // open, by registration
-	publish   *publisher               // nil before the first Publish
-	supervise supervision
+	mu          sync.Mutex
+	description *description
+	endpoint    Endpoint
+	declared    *declared
+	conn        Conn
+	closed      bool
+	shutdown    *shutdownState           // nil until shutdown begins
+	subs        map[uint32]*subscription // open subscriptions, by registration id
+	publisher   *publisher               // nil unless the publish stream is open
+	supervision supervision
 }
 
-// newServer returns a server for t.
 func newServer(t Transport, o serverOptions) *server {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	if o.AuthorLimit == 0 {
-		o.AuthorLimit = authorLimit
+	if o.AbandonTimeout == 0 {
+		o.AbandonTimeout = defaultAbandonTimeout
 	}
-	life, end := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{
-		transport: t, options: o, log: o.Logger, life: life, end: end,
-		turn: make(chan struct{}, 1),
-		subs: make(map[uint32]*subscription),
+		transport: t, options: o, log: o.Logger, ctx: ctx, cancel: cancel,
+		lifecycleLock: make(chan struct{}, 1),
+		subs:          make(map[uint32]*subscription),
 	}
-	s.supervise.init(s.log)
+	s.supervision.init(s.log)
 	return s
 }
 
-// take waits for the turn of a lifecycle call.
-func (s *server) take(ctx context.Context, call string) error {
+// lockLifecycle acquires lifecycleLock, or returns a fault if ctx is done first.
+func (s *server) lockLifecycle(ctx context.Context, call string) error {
 	select {
-	case s.turn <- struct{}{}:
+	case s.lifecycleLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return faultOf(call, ctx.Err())
+		return toFault(call, ctx.Err())
 	}
 }
 
-// give ends a turn.
-func (s *server) give() { <-s.turn }
+func (s *server) unlockLifecycle() { <-s.lifecycleLock }
 
-// Describe answers what the transport is, once it is found valid.
+// Describe returns the transport's validated description.
 func (s *server) Describe(ctx context.Context, _ *transportpb.DescribeRequest) (*transportpb.DescribeResponse, error) {
-	if err := s.take(ctx, "describe"); err != nil {
+	if err := s.lockLifecycle(ctx, "describe"); err != nil {
 		return nil, err
 	}
-	defer s.give()
+	defer s.unlockLifecycle()
 	d, err := s.describe()
 	if err != nil {
 		return nil, err
 	}
-	return d.message(), nil
+	return d.toProto(), nil
 }
 
-// describe asks the transport once and keeps its answer. The caller has the turn.
+// describe calls the transport's Describe once and caches the result. The caller holds
+// lifecycleLock.
 func (s *server) describe() (*description, error) {
 	s.mu.Lock()
-	d := s.described
+	d := s.description
 	s.mu.Unlock()
 	if d != nil {
 		return d, nil
@@ -115,29 +117,29 @@ func (s *server) describe() (*description, error) {
 		return nil, err
 	}
 	s.mu.Lock()
-	s.described = d
+	s.description = d
 	s.mu.Unlock()
 	return d, nil
 }
 
-// Configure checks the settings against the schema and hands them over.
+// Configure validates the settings and passes them to the transport.
 func (s *server) Configure(ctx context.Context, r *transportpb.ConfigureRequest) (*transportpb.ConfigureResponse, error) {
-	if err := s.take(ctx, "configure"); err != nil {
+	if err := s.lockLifecycle(ctx, "configure"); err != nil {
 		return nil, err
 	}
-	defer s.give()
+	defer s.unlockLifecycle()
 	d, err := s.describe()
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	done, closed := s.endpoint != nil, s.closed
+	configured, closed := s.endpoint != nil, s.closed
 	s.mu.Unlock()
 	switch {
 	case closed:
 		return nil, closedFault("configure")
-	case done:
-		return nil, misuse("configure", "the endpoint is already configured")
+	case configured:
+		return nil, outOfOrderFault("configure", "the endpoint is already configured")
 	}
 	if f := s.configure(d, r); f != nil {
 		return &transportpb.ConfigureResponse{Fault: convert.FromFault(f)}, nil
@@ -145,16 +147,17 @@ func (s *server) Configure(ctx context.Context, r *transportpb.ConfigureRequest)
 	return &transportpb.ConfigureResponse{}, nil
 }
 
-// configure makes the endpoint; its fault goes into the answer.
+// configure creates the endpoint. Its fault is sent in the response, not as an RPC
+// error.
 func (s *server) configure(d *description, r *transportpb.ConfigureRequest) *core.Fault {
-	options, wrong := d.spec.Settings.options(append([]byte(nil), r.GetSettings()...))
-	if len(wrong) > 0 {
+	options, diags := d.spec.Settings.parseOptions(append([]byte(nil), r.GetSettings()...))
+	if len(diags) > 0 {
 		return &core.Fault{
-			Code: core.FaultInvalid, Message: "settings of transport " + d.spec.Name, Diagnostics: wrong,
+			Code: core.FaultInvalid, Message: "settings of transport " + d.spec.Name, Diagnostics: diags,
 		}
 	}
 	settings := Settings{
-		Options: options, Endpoint: r.GetEndpoint(), Generation: r.GetGeneration(), Logger: s.log, Lost: &s.supervise.lost,
+		Options: options, Endpoint: r.GetEndpoint(), Generation: r.GetGeneration(), Logger: s.log, Lost: &s.supervision.lost,
 	}
 	if r.GetStdio() {
 		if s.options.Stdio == nil {
@@ -169,18 +172,18 @@ func (s *server) configure(d *description, r *transportpb.ConfigureRequest) *cor
 		endpoint Endpoint
 		err      error
 	)
-	if f := contain(s.log, "Configure", func() { endpoint, err = s.transport.Configure(settings) }); f != nil {
+	if f := recoverPanic(s.log, "Configure", func() { endpoint, err = s.transport.Configure(settings) }); f != nil {
 		return f
 	}
 	if err != nil {
-		f := faultOf("configure", err)
-		if _, said := err.(*core.Fault); !said && f.Code == core.FaultInternal { //nolint:errorlint // the error itself
+		f := toFault("configure", err)
+		if _, isFault := err.(*core.Fault); !isFault && f.Code == core.FaultInternal { //nolint:errorlint // only an unwrapped fault keeps FaultInternal
 			f.Code = core.FaultInvalid
 		}
 		return f
 	}
 	if endpoint == nil {
-		return breach("Configure", "endpoint", "is nil without an error", "return an Endpoint or an error")
+		return contractFault("Configure", "endpoint", "is nil without an error", "return an Endpoint or an error")
 	}
 	s.mu.Lock()
 	s.endpoint = endpoint
@@ -190,20 +193,20 @@ func (s *server) configure(d *description, r *transportpb.ConfigureRequest) *cor
 
 // Connect opens the endpoint.
 func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*transportpb.ConnectResponse, error) {
-	if err := s.take(ctx, "connect"); err != nil {
+	if err := s.lockLifecycle(ctx, "connect"); err != nil {
 		return nil, err
 	}
-	defer s.give()
+	defer s.unlockLifecycle()
 	s.mu.Lock()
-	d, endpoint, done, closed := s.described, s.endpoint, s.conn != nil, s.closed
+	d, endpoint, connected, closed := s.description, s.endpoint, s.conn != nil, s.closed
 	s.mu.Unlock()
 	switch {
 	case closed:
 		return nil, closedFault("connect")
 	case endpoint == nil:
-		return nil, misuse("connect", "call configure first")
-	case done:
-		return nil, misuse("connect", "the endpoint is already connected")
+		return nil, outOfOrderFault("connect", "call configure first")
+	case connected:
+		return nil, outOfOrderFault("connect", "the endpoint is already connected")
 	}
 	var resume []byte
 	if len(r.GetResume()) > 0 {
@@ -213,17 +216,17 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 		conn Conn
 		err  error
 	)
-	if f := contain(s.log, "Connect", func() { conn, err = endpoint.Connect(ctx, resume) }); f != nil {
+	if f := recoverPanic(s.log, "Connect", func() { conn, err = endpoint.Connect(ctx, resume) }); f != nil {
 		return nil, f
 	}
 	switch {
 	case err != nil:
-		return nil, faultOf("connect", err)
+		return nil, toFault("connect", err)
 	case conn == nil:
-		return nil, breach("Connect", "conn", "is nil without an error", "return a Conn or an error")
+		return nil, contractFault("Connect", "conn", "is nil without an error", "return a Conn or an error")
 	}
-	if f := d.powers(conn); f != nil {
-		s.drop(ctx, conn)
+	if f := d.checkConn(conn); f != nil {
+		s.discardConn(ctx, conn)
 		return nil, f
 	}
 	s.mu.Lock()
@@ -232,59 +235,61 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	}
 	s.mu.Unlock()
 	if closed {
-		s.drop(ctx, conn)
+		s.discardConn(ctx, conn)
 		return nil, closedFault("connect")
 	}
-	s.listen(d, conn)
-	return &transportpb.ConnectResponse{Resume: s.supervise.resumed(), Addresses: s.addresses(conn)}, nil
+	s.registerCallbacks(d, conn)
+	return &transportpb.ConnectResponse{Resume: s.supervision.takeResume(), Addresses: s.addresses(conn)}, nil
 }
 
-// addresses asks the connection where it listens.
+// addresses returns the addresses that conn listens on, if it is an Addresser.
 func (s *server) addresses(conn Conn) []string {
 	a, ok := conn.(Addresser)
 	if !ok {
 		return nil
 	}
 	var all []string
-	_ = contain(s.log, "Addresses", func() { all = a.Addresses() }) // its panic is logged
-	kept, left := convert.Addresses(all)
-	if left > 0 {
-		s.log.Error("omitted transport addresses that exceed the limits or are not printable", "addresses", left, "kept", len(kept))
+	_ = recoverPanic(s.log, "Addresses", func() { all = a.Addresses() }) // a panic is only logged
+	kept, omitted := convert.Addresses(all)
+	if omitted > 0 {
+		s.log.Error("omitted transport addresses that exceed the limits or are not printable", "addresses", omitted, "kept", len(kept))
 	}
 	return kept
 }
 
-// listen lets the connection report its link and its resume bytes.
-func (s *server) listen(d *description, conn Conn) {
+// registerCallbacks gives conn the callbacks that report its link state and resume
+// state.
+func (s *server) registerCallbacks(d *description, conn Conn) {
 	if l, ok := conn.(LinkReporter); ok && d.spec.LinkStates {
-		_ = contain(s.log, "ReportLink", func() { l.ReportLink(s.supervise.link) }) // its panic is logged
+		_ = recoverPanic(s.log, "ReportLink", func() { l.ReportLink(s.supervision.reportLink) }) // a panic is only logged
 	}
 	if p, ok := conn.(Resumer); ok {
-		_ = contain(s.log, "ReportResume", func() { p.ReportResume(s.supervise.keep) })
+		_ = recoverPanic(s.log, "ReportResume", func() { p.ReportResume(s.supervision.reportResume) })
 	}
 }
 
-// connected returns the connection that a call needs.
-func (s *server) connected(call string) (*description, Conn, error) {
+// requireConn returns the connection, or a fault if the endpoint is closed or not
+// connected yet.
+func (s *server) requireConn(call string) (*description, Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.closed:
 		return nil, nil, closedFault(call)
 	case s.conn == nil:
-		return nil, nil, misuse(call, "call connect first")
+		return nil, nil, outOfOrderFault(call, "call connect first")
 	}
-	return s.described, s.conn, nil
+	return s.description, s.conn, nil
 }
 
-// closedFault is the answer to calls behind Close.
+// closedFault returns the fault for a call made after Close.
 func closedFault(call string) *core.Fault {
 	return newFault(core.FaultClosed, "%s: the endpoint is closed", call)
 }
 
-// drop closes a connection that is not taken.
-func (s *server) drop(ctx context.Context, conn Conn) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.options.AuthorLimit)
+// discardConn closes a new connection that the server will not use.
+func (s *server) discardConn(ctx context.Context, conn Conn) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.options.AbandonTimeout)
 	defer cancel()
 	if _, err := s.closeConn(ctx, conn, closeGrace, false); err != nil {
 		s.log.Warn("close connection", "error", err)

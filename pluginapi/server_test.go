@@ -18,21 +18,21 @@ import (
 
 // A call out of order is answered with what is missing.
 func TestOrderOfCalls(t *testing.T) {
-	configure := func(b *bench) error {
+	configure := func(b *testHost) error {
 		r, err := b.link.Configure(b.ctx, &transportpb.ConfigureRequest{})
 		if err == nil && r.GetFault() != nil {
 			return errors.New(r.GetFault().GetMessage())
 		}
 		return err
 	}
-	inspect := func(b *bench) error {
+	inspect := func(b *testHost) error {
 		_, err := b.link.Inspect(b.ctx, &transportpb.InspectRequest{})
 		return err
 	}
-	connect := func(b *bench) error { _, err := b.link.Connect(b.ctx, &transportpb.ConnectRequest{}); return err }
-	request := func(b *bench) error { _, err := b.link.Request(b.ctx, &transportpb.RequestRequest{}); return err }
-	closing := func(b *bench) error { _, err := b.link.Close(b.ctx, &transportpb.CloseRequest{}); return err }
-	subscribe := func(b *bench) error {
+	connect := func(b *testHost) error { _, err := b.link.Connect(b.ctx, &transportpb.ConnectRequest{}); return err }
+	request := func(b *testHost) error { _, err := b.link.Request(b.ctx, &transportpb.RequestRequest{}); return err }
+	closing := func(b *testHost) error { _, err := b.link.Close(b.ctx, &transportpb.CloseRequest{}); return err }
+	subscribe := func(b *testHost) error {
 		s, err := b.link.Subscribe(b.ctx)
 		if err != nil {
 			return err
@@ -41,7 +41,7 @@ func TestOrderOfCalls(t *testing.T) {
 		var r frame.SubscribeResponse
 		return s.Recv(&r)
 	}
-	publish := func(b *bench) error {
+	publish := func(b *testHost) error {
 		s, err := b.link.Publish(b.ctx)
 		if err != nil {
 			return err
@@ -54,29 +54,29 @@ func TestOrderOfCalls(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		name  string
-		calls []func(*bench) error
+		calls []func(*testHost) error
 		code  core.FaultCode // of the last call; 0 = it is in order
 	}{
-		{"inspect first", []func(*bench) error{inspect}, core.FaultConflict},
-		{"connect first", []func(*bench) error{connect}, core.FaultConflict},
-		{"subscribe first", []func(*bench) error{subscribe}, core.FaultConflict},
-		{"publish before connect", []func(*bench) error{configure, publish}, core.FaultConflict},
-		{"request before connect", []func(*bench) error{configure, request}, core.FaultConflict},
-		{"configure twice", []func(*bench) error{configure, configure}, core.FaultConflict},
-		{"connect twice", []func(*bench) error{configure, connect, connect}, core.FaultConflict},
-		{"inspect twice", []func(*bench) error{configure, inspect, inspect}, 0},
-		{"inspect after connect", []func(*bench) error{configure, connect, inspect}, 0},
-		{"publish and subscribe", []func(*bench) error{configure, connect, publish, subscribe}, 0},
-		{"close first", []func(*bench) error{closing}, 0},
-		{"close twice", []func(*bench) error{configure, connect, closing, closing}, core.FaultClosed},
-		{"configure after close", []func(*bench) error{closing, configure}, core.FaultClosed},
-		{"inspect after close", []func(*bench) error{configure, closing, inspect}, core.FaultClosed},
-		{"connect after close", []func(*bench) error{configure, closing, connect}, core.FaultClosed},
-		{"subscribe after close", []func(*bench) error{configure, connect, closing, subscribe}, core.FaultClosed},
-		{"publish after close", []func(*bench) error{configure, connect, closing, publish}, core.FaultClosed},
+		{"inspect first", []func(*testHost) error{inspect}, core.FaultConflict},
+		{"connect first", []func(*testHost) error{connect}, core.FaultConflict},
+		{"subscribe first", []func(*testHost) error{subscribe}, core.FaultConflict},
+		{"publish before connect", []func(*testHost) error{configure, publish}, core.FaultConflict},
+		{"request before connect", []func(*testHost) error{configure, request}, core.FaultConflict},
+		{"configure twice", []func(*testHost) error{configure, configure}, core.FaultConflict},
+		{"connect twice", []func(*testHost) error{configure, connect, connect}, core.FaultConflict},
+		{"inspect twice", []func(*testHost) error{configure, inspect, inspect}, 0},
+		{"inspect after connect", []func(*testHost) error{configure, connect, inspect}, 0},
+		{"publish and subscribe", []func(*testHost) error{configure, connect, publish, subscribe}, 0},
+		{"close first", []func(*testHost) error{closing}, 0},
+		{"close twice", []func(*testHost) error{configure, connect, closing, closing}, core.FaultClosed},
+		{"configure after close", []func(*testHost) error{closing, configure}, core.FaultClosed},
+		{"inspect after close", []func(*testHost) error{configure, closing, inspect}, core.FaultClosed},
+		{"connect after close", []func(*testHost) error{configure, closing, connect}, core.FaultClosed},
+		{"subscribe after close", []func(*testHost) error{configure, connect, closing, subscribe}, core.FaultClosed},
+		{"publish after close", []func(*testHost) error{configure, connect, closing, publish}, core.FaultClosed},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			b := serve(t, newQueueTransport(everything()))
+			b := serve(t, newQueueTransport(fullCapabilities()))
 			last := len(tc.calls) - 1
 			for _, call := range tc.calls[:last] {
 				if err := call(b); err != nil {
@@ -100,7 +100,7 @@ func TestOrderOfCalls(t *testing.T) {
 func TestBreachesOfTheContract(t *testing.T) {
 	bad := core.Capabilities{Requeue: core.RequeueNow} // requeue without acks
 	weak := core.Capabilities{Ack: core.AckSingle, MaxHold: 1 << 30}
-	strong := everything()
+	strong := fullCapabilities()
 	for _, tc := range []struct {
 		name string
 		make func(*queueTransport)
@@ -173,13 +173,13 @@ func TestBreachesOfTheContract(t *testing.T) {
 }
 
 // firstFault goes through the calls up to Started and returns the first fault.
-func firstFault(b *bench) *core.Fault {
+func firstFault(b *testHost) *core.Fault {
 	if _, err := b.link.Describe(b.ctx, &transportpb.DescribeRequest{}); err != nil {
-		return faultOf("", err)
+		return toFault("", err)
 	}
 	r, err := b.link.Configure(b.ctx, &transportpb.ConfigureRequest{})
 	if err != nil {
-		return faultOf("", err)
+		return toFault("", err)
 	}
 	if f := r.GetFault(); f != nil {
 		d := &core.Fault{Code: core.FaultCode(f.GetCode())}
@@ -192,24 +192,24 @@ func firstFault(b *bench) *core.Fault {
 	if _, err = b.link.Inspect(b.ctx, &transportpb.InspectRequest{
 		Registrations: []*transportpb.Registration{reg}, Destinations: []*transportpb.Target{{Name: "d"}},
 	}); err != nil {
-		return faultOf("", err)
+		return toFault("", err)
 	}
 	if _, err = b.link.Connect(b.ctx, &transportpb.ConnectRequest{}); err != nil {
-		return faultOf("", err)
+		return toFault("", err)
 	}
 	s, err := b.link.Subscribe(b.ctx)
 	if err != nil {
-		return faultOf("", err)
+		return toFault("", err)
 	}
 	_ = s.Send(&frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: reg}})
 	var m frame.SubscribeResponse
 	if err = s.Recv(&m); err != nil {
-		return faultOf("", err)
+		return toFault("", err)
 	}
 	return nil
 }
 
-// plainEndpoint connects to a Conn without any further power.
+// plainEndpoint returns a Conn that implements no optional interface.
 type plainEndpoint struct{ queueEndpoint }
 
 func (e plainEndpoint) Connect(ctx context.Context, resume []byte) (Conn, error) {
@@ -228,7 +228,7 @@ func TestOptionsAreCheckedBeforeInspect(t *testing.T) {
 		Group string `json:"group" required:"true" doc:"the consumer group"`
 		Size  int    `json:"size" min:"1" max:"10" default:"5"`
 	}
-	tr := newQueueTransport(everything())
+	tr := newQueueTransport(fullCapabilities())
 	tr.spec.Subscription = SchemaOf[options]()
 	var seen Usage
 	tr.inspect = func(u Usage, in *Inspection) {
@@ -295,7 +295,7 @@ func TestWrongSettings(t *testing.T) {
 		URL   string      `json:"url" required:"true"`
 		Token core.Secret `json:"token"`
 	}
-	tr := newQueueTransport(everything())
+	tr := newQueueTransport(fullCapabilities())
 	tr.spec.Settings = SchemaOf[settings]()
 	var got settings
 	tr.configure = func(s Settings) (Endpoint, error) {
@@ -332,7 +332,7 @@ func TestWrongSettings(t *testing.T) {
 }
 
 func TestStdioMustBeAttached(t *testing.T) {
-	tr := newQueueTransport(everything())
+	tr := newQueueTransport(fullCapabilities())
 	tr.spec.WantsStdio = true
 	b := serve(t, tr)
 	r, err := b.link.Configure(b.ctx, &transportpb.ConfigureRequest{})
@@ -345,7 +345,7 @@ func TestStdioMustBeAttached(t *testing.T) {
 }
 
 func TestConnectFails(t *testing.T) {
-	tr := newQueueTransport(everything())
+	tr := newQueueTransport(fullCapabilities())
 	tries := 0
 	var resumes []string
 	tr.connect = func(resume []byte) error {
@@ -365,10 +365,10 @@ func TestConnectFails(t *testing.T) {
 	connect := func() (*transportpb.ConnectResponse, error) {
 		return b.link.Connect(b.ctx, &transportpb.ConnectRequest{Resume: []byte("r")})
 	}
-	if _, err := connect(); faultOf("", err).Code != core.FaultUnavailable {
+	if _, err := connect(); toFault("", err).Code != core.FaultUnavailable {
 		t.Errorf("first: %v", err)
 	}
-	if _, err := connect(); faultOf("", err).Code != core.FaultInternal {
+	if _, err := connect(); toFault("", err).Code != core.FaultInternal {
 		t.Errorf("second: %v", err)
 	}
 	r, err := connect()

@@ -16,7 +16,7 @@ import (
 // value is the empty object. Secrets are redacted when it is printed or logged.
 type Options struct {
 	raw []byte
-	typ *schema.Type // what the Spec says of them; nil = unknown
+	typ *schema.Type // the schema from the Spec; nil if unknown
 }
 
 // Settings is the input to [Transport.Configure].
@@ -49,7 +49,7 @@ func (o Options) Bind(into any) error {
 			return newFault(core.FaultInternal, "bind options: %v", err)
 		}
 	}
-	return invalid("bind options", t.Bind(o.raw, v.Elem()))
+	return invalidFault("bind options", t.Bind(o.raw, v.Elem()))
 }
 
 // IsEmpty reports whether nothing is set.
@@ -110,11 +110,11 @@ func EncodeOptions(v any) (Options, error) {
 // Diagnostic describes a problem with one setting or option.
 type Diagnostic = core.Diagnostic
 
-// invalid returns the fault of wrong settings or options, nil without any
-// diagnostic.
-func invalid(doing string, ds []Diagnostic) error {
+// invalidFault returns a FaultInvalid fault with the diagnostics, or nil if there are
+// none.
+func invalidFault(op string, ds []Diagnostic) error {
 	if len(ds) == 0 {
 		return nil
 	}
-	return &core.Fault{Code: core.FaultInvalid, Message: doing, Diagnostics: ds}
+	return &core.Fault{Code: core.FaultInvalid, Message: op, Diagnostics: ds}
 }

@@ -28,7 +28,7 @@ func TestSettingsTravel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o, wrong := SchemaOf[brokerSettings]().options(raw)
+	o, wrong := SchemaOf[brokerSettings]().parseOptions(raw)
 	if len(wrong) > 0 {
 		t.Fatal(wrong)
 	}
@@ -67,7 +67,7 @@ func TestBindFaults(t *testing.T) {
 
 // Nothing that prints settings shows a secret.
 func TestSecretsAreNotShown(t *testing.T) {
-	o, _ := SchemaOf[brokerSettings]().options([]byte(`{"url":"u","token":"s3cret"}`))
+	o, _ := SchemaOf[brokerSettings]().parseOptions([]byte(`{"url":"u","token":"s3cret"}`))
 	s := Settings{Options: o, Endpoint: "e"}
 	unknown := NewOptions([]byte(`{"token":"s3cret"}`))
 	var out bytes.Buffer
@@ -101,7 +101,7 @@ func TestEmptyOptions(t *testing.T) {
 	if err != nil || e.IsEmpty() || string(e.JSON()) != `{"a":1}` {
 		t.Errorf("encoded options: %v %s %v", e.IsEmpty(), e.JSON(), err)
 	}
-	if _, wrong := (Schema{}).options([]byte(`{"a":1}`)); len(wrong) != 1 {
+	if _, wrong := (Schema{}).parseOptions([]byte(`{"a":1}`)); len(wrong) != 1 {
 		t.Errorf("options of no schema: %v", wrong)
 	}
 }

@@ -52,7 +52,7 @@ func (s *Stdio) Close() error {
 
 // StdioReader reads the host's standard input. One goroutine may read at a
 // time; Close may be called from any.
-type StdioReader struct{ p *polled }
+type StdioReader struct{ p *pollFD }
 
 // Read waits for at least one byte and reads the available data into p. It returns
 // io.EOF at the end of the input, ctx.Err() if ctx is done first, and os.ErrClosed
@@ -61,14 +61,14 @@ func (r *StdioReader) Read(ctx context.Context, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, ctx.Err()
 	}
-	r.p.use.Lock()
-	defer r.p.use.Unlock()
+	r.p.inUse.Lock()
+	defer r.p.inUse.Unlock()
 	for {
 		if err := r.p.wait(ctx, unix.POLLIN); err != nil {
 			return 0, err
 		}
 		switch n, err := unix.Read(r.p.fd, p); {
-		case again(err): // another reader was faster
+		case shouldRetry(err): // another reader was faster
 		case err != nil:
 			return 0, fmt.Errorf("read standard input: %w", err)
 		case n == 0:
@@ -84,11 +84,11 @@ func (r *StdioReader) Close() error { return r.p.close() }
 
 // StdioWriter writes to the host's standard output. One goroutine may write at
 // a time; Close may be called from any.
-type StdioWriter struct{ p *polled }
+type StdioWriter struct{ p *pollFD }
 
-// pipeAtom returns PIPE_BUF, which a pipe that polls as writable takes without blocking. More
-// could block beyond the reach of a context.
-func pipeAtom() int {
+// pipeBufSize returns PIPE_BUF, the number of bytes that a writable pipe accepts
+// without blocking. A larger write could block and could not be canceled.
+func pipeBufSize() int {
 	if runtime.GOOS == "linux" {
 		return 4096
 	}
@@ -99,18 +99,18 @@ func pipeAtom() int {
 // It returns ctx.Err() if ctx is done first, os.ErrClosed after Close, and an error
 // matching syscall.EPIPE if the reader has exited.
 func (w *StdioWriter) Write(ctx context.Context, p []byte) (int, error) {
-	w.p.use.Lock()
-	defer w.p.use.Unlock()
+	w.p.inUse.Lock()
+	defer w.p.inUse.Unlock()
 	done := 0
 	for done < len(p) {
 		if err := w.p.wait(ctx, unix.POLLOUT); err != nil {
 			return done, err
 		}
-		n, err := unix.Write(w.p.fd, p[done:min(len(p), done+pipeAtom())])
+		n, err := unix.Write(w.p.fd, p[done:min(len(p), done+pipeBufSize())])
 		if n > 0 {
 			done += n
 		}
-		if err != nil && !again(err) {
+		if err != nil && !shouldRetry(err) {
 			return done, fmt.Errorf("write standard output: %w", err)
 		}
 	}
@@ -120,28 +120,28 @@ func (w *StdioWriter) Write(ctx context.Context, p []byte) (int, error) {
 // Close closes the writer's descriptor. It may be called twice.
 func (w *StdioWriter) Close() error { return w.p.close() }
 
-// again says that a call is to be made again: interrupted, or nothing there on
-// a descriptor that came non-blocking.
-func again(err error) bool {
+// shouldRetry reports whether a system call was interrupted, or would have blocked on a
+// non-blocking descriptor.
+func shouldRetry(err error) bool {
 	return errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR)
 }
 
-// newStdio takes over both descriptors, unless it fails.
+// newStdio takes ownership of both descriptors if it succeeds.
 func newStdio(in, out int) (*Stdio, error) {
-	r, err := newPolled(in)
+	r, err := newPollFD(in)
 	if err != nil {
 		return nil, err
 	}
-	w, err := newPolled(out)
+	w, err := newPollFD(out)
 	if err != nil {
-		r.wakes.close()
+		r.waker.close()
 		return nil, err
 	}
 	return &Stdio{In: &StdioReader{p: r}, Out: &StdioWriter{p: w}}, nil
 }
 
-// duplicate copies a file's descriptor. It does not use File.Fd, which would
-// make a non-blocking description blocking for everybody who shares it.
+// duplicate duplicates f's descriptor. It avoids File.Fd, which would clear O_NONBLOCK
+// for every process that shares the file.
 func duplicate(f *os.File) (int, error) {
 	c, err := f.SyscallConn()
 	if err != nil {

@@ -12,62 +12,62 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// polled is a descriptor that is waited for with poll(2). Go's own poller is no
-// way to do it: it wants O_NONBLOCK, which is a flag of the description and so
-// would change the shell's and the neighbours' end as well.
-type polled struct {
+// pollFD is a descriptor that is waited on with poll(2). Go's own poller requires
+// O_NONBLOCK, and setting that flag would also affect the shell and other processes
+// that share the file.
+type pollFD struct {
 	fd    int
-	wakes *wakePipe
-	use   sync.Mutex // held while fd is in use; close waits for it
+	waker *wakePipe
+	inUse sync.Mutex // held while fd is in use; close waits for it
 
 	once   sync.Once
 	closed chan struct{}
-	err    error // of the one close
+	err    error // the result of close
 }
 
-func newPolled(fd int) (*polled, error) {
-	wakes, err := newWakePipe()
+func newPollFD(fd int) (*pollFD, error) {
+	waker, err := newWakePipe()
 	if err != nil {
 		return nil, fmt.Errorf("make wake pipe: %w", err)
 	}
-	return &polled{fd: fd, wakes: wakes, closed: make(chan struct{})}, nil
+	return &pollFD{fd: fd, waker: waker, closed: make(chan struct{})}, nil
 }
 
-// wait returns when a call for events would not block, or fails, or ctx or the
-// descriptor ends. A descriptor that poll(2) cannot serve counts as ready: the
-// call itself then tells what is wrong.
-func (p *polled) wait(ctx context.Context, events int16) error {
-	if err := p.ended(ctx); err != nil {
+// wait blocks until the descriptor is ready for events, ctx is done or p is closed. A
+// descriptor that poll(2) cannot handle counts as ready, so that the following read or
+// write reports the error.
+func (p *pollFD) wait(ctx context.Context, events int16) error {
+	if err := p.checkDone(ctx); err != nil {
 		return err
 	}
 	fds := [2]unix.PollFd{
 		{Fd: int32(p.fd), Events: events},
-		{Fd: int32(p.wakes.fd), Events: unix.POLLIN},
+		{Fd: int32(p.waker.fd), Events: unix.POLLIN},
 	}
 	if n, err := unix.Poll(fds[:1], 0); err == nil && n > 0 {
 		return nil
 	}
-	stop := context.AfterFunc(ctx, p.wakes.wake)
+	stop := context.AfterFunc(ctx, p.waker.wake)
 	defer stop()
 	for {
-		if err := p.ended(ctx); err != nil {
+		if err := p.checkDone(ctx); err != nil {
 			return err
 		}
 		if _, err := unix.Poll(fds[:], -1); err != nil {
-			if again(err) {
+			if shouldRetry(err) {
 				continue
 			}
 			return fmt.Errorf("poll: %w", err)
 		}
 		if fds[1].Revents != 0 {
-			p.wakes.drain() // perhaps of a wait that is over; ended tells
+			p.waker.drain() // may be left over from an earlier wait; checkDone decides
 		} else if fds[0].Revents != 0 {
 			return nil
 		}
 	}
 }
 
-func (p *polled) ended(ctx context.Context) error {
+func (p *pollFD) checkDone(ctx context.Context) error {
 	select {
 	case <-p.closed:
 		return os.ErrClosed
@@ -76,25 +76,25 @@ func (p *polled) ended(ctx context.Context) error {
 	}
 }
 
-// close ends a wait under way, then closes what there is. A late wake finds
-// the pipe closed and does nothing.
-func (p *polled) close() error {
+// close interrupts a running wait and closes the descriptor and the wake pipe. Later
+// wakes do nothing.
+func (p *pollFD) close() error {
 	p.once.Do(func() {
 		close(p.closed)
-		p.wakes.wake()
-		p.use.Lock()
-		defer p.use.Unlock()
+		p.waker.wake()
+		p.inUse.Lock()
+		defer p.inUse.Unlock()
 		p.err = unix.Close(p.fd)
-		p.wakes.close()
+		p.waker.close()
 	})
 	return p.err
 }
 
-// wakePipe ends a poll(2) from another goroutine.
+// wakePipe interrupts a poll(2) from another goroutine.
 type wakePipe struct {
 	r, w    *os.File
-	fd      int         // of r
-	pending atomic.Bool // a byte is in it; one is enough, and more could fill it
+	fd      int         // r's descriptor
+	pending atomic.Bool // the pipe holds a byte; limiting it to one keeps the pipe from filling
 }
 
 func newWakePipe() (*wakePipe, error) {
@@ -107,7 +107,7 @@ func newWakePipe() (*wakePipe, error) {
 
 func (w *wakePipe) wake() {
 	if w.pending.CompareAndSwap(false, true) {
-		_, _ = w.w.Write([]byte{0}) // fails after close, when nobody waits
+		_, _ = w.w.Write([]byte{0}) // fails only after close, when there is no waiter
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rawPipe is a pipe whose descriptors Go's poller does not know, blocking or
-// not, as a shell hands them over.
+// rawPipe returns a pipe that is not registered with Go's poller, like one inherited
+// from a shell.
 func rawPipe(t *testing.T, nonblock bool) (r, w int) {
 	t.Helper()
 	var fds [2]int
@@ -64,9 +64,9 @@ func flags(t *testing.T, fd int) int {
 	return f & unix.O_NONBLOCK // macOS also reports whether the file was written to
 }
 
-// bothWays runs a test on descriptors that came blocking and non-blocking, and
-// checks that they leave as they came.
-func bothWays(t *testing.T, test func(t *testing.T, in, out int)) {
+// inBothBlockingModes runs test on blocking and non-blocking descriptors, and checks
+// that their flags do not change.
+func inBothBlockingModes(t *testing.T, test func(t *testing.T, in, out int)) {
 	for name, nonblock := range map[string]bool{"blocking": false, "non-blocking": true} {
 		t.Run(name, func(t *testing.T) {
 			in, out := rawPipe(t, nonblock)
@@ -80,7 +80,7 @@ func bothWays(t *testing.T, test func(t *testing.T, in, out int)) {
 }
 
 func TestStdioReads(t *testing.T) {
-	bothWays(t, func(t *testing.T, in, out int) {
+	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		buf := make([]byte, 100)
 		if _, err := unix.Write(out, []byte("hello")); err != nil {
@@ -100,7 +100,7 @@ func TestStdioReads(t *testing.T) {
 }
 
 func TestStdioReadIsCut(t *testing.T) {
-	bothWays(t, func(t *testing.T, in, out int) {
+	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		buf := make([]byte, 100)
 		for range 100 { // whether the cut comes before, during or after the wait
@@ -125,7 +125,7 @@ func TestStdioReadIsCut(t *testing.T) {
 }
 
 func TestStdioReadIsClosed(t *testing.T) {
-	bothWays(t, func(t *testing.T, in, out int) {
+	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		time.AfterFunc(20*time.Millisecond, func() { _ = s.Close() })
 		if _, err := s.In.Read(t.Context(), make([]byte, 1)); !errors.Is(err, os.ErrClosed) {
@@ -176,7 +176,7 @@ func TestStdioEndOfInput(t *testing.T) {
 
 // A write larger than the pipe waits for its reader and loses nothing.
 func TestStdioWritesAll(t *testing.T) {
-	bothWays(t, func(t *testing.T, in, out int) {
+	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		want := []byte(strings.Repeat("0123456789abcdef", 64<<10)) // 1 MiB
 		var got bytes.Buffer
@@ -207,7 +207,7 @@ func TestStdioWritesAll(t *testing.T) {
 
 // A write that nobody reads is cut, and says how much left.
 func TestStdioWriteIsCut(t *testing.T) {
-	bothWays(t, func(t *testing.T, in, out int) {
+	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {

@@ -135,7 +135,7 @@ type Addresser interface {
 // LinkState is the state of an endpoint's connection to its broker or peers.
 type LinkState struct {
 	Up     bool
-	Reason string // one line, "" when up
+	Reason string // one line; empty when up
 }
 
 // Spec describes a transport.
@@ -150,10 +150,11 @@ type Spec struct {
 	Publish      Schema // options of one message
 
 	// Ceilings are the widest capability sets that any subscription can have. Every
-	// profile must fit within one of them. Single and cumulative acks do not include
-	// each other; nor do the two reject modes, or the Unsettled values other than
-	// lost. A non-empty Address means that subscriptions may have their own address.
-	// Publishing is the ceiling for destinations.
+	// profile must fit within one of them. A ceiling with single acks does not cover
+	// cumulative acks, or the reverse. The same applies to the two reject modes, and for
+	// the Unsettled values other than lost. A non-empty Address means that
+	// subscriptions may have their own address. Publishing is the ceiling for
+	// destinations.
 	Ceilings   []core.Capabilities
 	Publishing core.Publishing
 
@@ -209,7 +210,7 @@ type RegistrationReport struct {
 // TargetReport gives the capabilities of one destination.
 type TargetReport struct {
 	Publishing core.Publishing
-	ReturnsTo  []uint32 // ids of registrations of this endpoint that would receive it
+	ReturnsTo  []uint32 // ids of this endpoint's registrations that would receive messages sent here
 	Exactly    []uint32 // the subset of ReturnsTo that subscribes by exact name, not by pattern
 	Findings   []Finding
 }
@@ -280,11 +281,10 @@ type Batch struct {
 	Memory Memory
 }
 
-// Memory owns the buffers behind a batch's byte slices and header lists. Release is
-// called at most once, from any goroutine, after the whole batch has been written
-// to the host. The transport may then reuse the buffers. Release must not block. It
-// is never called for an in-process transport, or if only part of the batch was
-// sent.
+// Memory owns the buffers of a batch's byte slices and header lists. Release is called
+// at most once, from any goroutine, after the whole batch has been written to the host.
+// The transport may then reuse the buffers. Release must not block. It is never called
+// for an in-process transport, or if only part of the batch was sent.
 type Memory interface{ Release() }
 
 // Delivery is a received message.
@@ -327,7 +327,7 @@ type Verdict struct {
 	Hold   time.Duration // for an extend
 	Reason string        // for a reject
 
-	id uint64 // of the delivery, for wrappers of this package
+	id uint64 // delivery id; Held uses it to accept a deferred verdict
 }
 
 // ResultStatus is the outcome of a verdict.
@@ -341,8 +341,9 @@ const (
 	ResultUnsupported              // the capabilities do not allow it
 	ResultFailed                   // could not be applied; see Fault
 
-	// resultLater is Held's: accepted later, see laterAccepter.
-	resultLater ResultStatus = 255
+	// resultDeferred means that Held will accept the verdict later. See
+	// deferredAccepter.
+	resultDeferred ResultStatus = 255
 )
 
 // Result is the result of applying one [Verdict].
@@ -359,8 +360,8 @@ const (
 	PositionUnspecified PositionKind = iota
 	PositionBeginning
 	PositionEnd
-	PositionTime  // Time
-	PositionExact // Value, from a Delivery
+	PositionTime  // see Position.Time
+	PositionExact // Position.Value holds a Delivery.Position
 )
 
 // Position is a place to seek to.

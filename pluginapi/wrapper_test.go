@@ -15,26 +15,26 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// capable is a source that can do everything beside delivering.
-type capable struct {
+// fullFeatured is a source that implements the optional interfaces.
+type fullFeatured struct {
 	*source
 	released, late []any
 	stops          int
 	ended          []any
 }
 
-func (c *capable) Finish(_ context.Context, held []any) { c.ended = append(c.ended, held...) }
+func (c *fullFeatured) Finish(_ context.Context, held []any) { c.ended = append(c.ended, held...) }
 
-func (c *capable) StopIntake() { c.stops++ }
+func (c *fullFeatured) StopIntake() { c.stops++ }
 
-func (c *capable) Release(handles []any) { c.released = append(c.released, handles...) }
+func (c *fullFeatured) Release(handles []any) { c.released = append(c.released, handles...) }
 
-func (c *capable) AckLate(_ context.Context, handles []any) []Result {
+func (c *fullFeatured) AckLate(_ context.Context, handles []any) []Result {
 	c.late = append(c.late, handles...)
 	return make([]Result, len(handles))
 }
 
-func (c *capable) Seek(_ context.Context, to Position) error {
+func (c *fullFeatured) Seek(_ context.Context, to Position) error {
 	if to.Kind == PositionEnd {
 		return newFault(core.FaultUnsupported, "no end")
 	}
@@ -44,16 +44,16 @@ func (c *capable) Seek(_ context.Context, to Position) error {
 // What a wrapper is not about goes through to what it wraps.
 func TestHeldPassesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		src := &capable{source: newSource(requeueNow())}
+		src := &fullFeatured{source: newSource(requeueNow())}
 		sub := Held(src, 0)
 		sub.Profiles()
-		p := powersOf(sub)
+		p := featuresOf(sub)
 		src.put(Delivery{Handle: "a", Scope: "s"}, Delivery{Handle: "b", Scope: "s"})
 		if _, err := sub.Receive(t.Context(), Room{Messages: 9, Bytes: 9}); err != nil {
 			t.Fatal(err)
 		}
 		p.releaser.Release([]any{"b"})
-		if rs := p.late.AckLate(t.Context(), []any{"z"}); len(rs) != 1 {
+		if rs := p.lateAcker.AckLate(t.Context(), []any{"z"}); len(rs) != 1 {
 			t.Errorf("late acks: %v", rs)
 		}
 		sub.Settle(t.Context(), []Verdict{requeue("a", time.Second)})
@@ -79,7 +79,7 @@ func TestHeldPassesOn(t *testing.T) {
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		h, _ := sub.(*held)
-		h.turn <- struct{}{} // somebody is in Settle
+		h.sourceLock <- struct{}{} // somebody is in Settle
 		if rs := sub.Settle(gone, []Verdict{{Kind: core.VerdictAck}}); rs[0].Status != ResultFailed {
 			t.Errorf("settle with a context that has ended: %+v", rs)
 		}
@@ -90,9 +90,9 @@ func TestHeldPassesOn(t *testing.T) {
 }
 
 func TestCumulativePassesOn(t *testing.T) {
-	src := &capable{source: newSource(cumulativeCaps())}
+	src := &fullFeatured{source: newSource(cumulativeCaps())}
 	sub := Cumulative(src)
-	p := powersOf(sub)
+	p := featuresOf(sub)
 	src.put(Delivery{Handle: 1}, Delivery{Handle: 2})
 	if _, err := sub.Receive(t.Context(), Room{Messages: 9, Bytes: 9}); err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func TestWrappersOfAPlainSubscription(t *testing.T) {
 	for name, s := range map[string]Subscription{
 		"held": Held(newSource(requeueNow()), 0), "cumulative": Cumulative(newSource(cumulativeCaps())),
 	} {
-		if p := powersOf(s); p.stopper != nil || p.late != nil || p.finisher != nil {
+		if p := featuresOf(s); p.stopper != nil || p.lateAcker != nil || p.finisher != nil {
 			t.Errorf("%s: %+v", name, p)
 		}
 	}
@@ -168,11 +168,11 @@ func testHeldAcceptsAsOthersLeave(t *testing.T) {
 
 // A purpose or enum that is not known reads as none.
 func TestUnknownPurposes(t *testing.T) {
-	if got := known(99); got != PurposeUnspecified {
+	if got := purposeFromWire(99); got != PurposeUnspecified {
 		t.Errorf("purpose %d", got)
 	}
 	for _, p := range []transportpb.Purpose{-1, 99} {
-		if got := purpose(p); got != PurposeUnspecified {
+		if got := purposeFromProto(p); got != PurposeUnspecified {
 			t.Errorf("purpose %d of %d", got, p)
 		}
 	}

@@ -29,9 +29,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// cleanLimit bounds how long a generation that was killed lets its transport
-// close what it holds.
-const cleanLimit = 5 * time.Second
+// cleanupTimeout is how long a killed generation waits for the transport's calls to
+// return.
+const cleanupTimeout = 5 * time.Second
 
 // Options configures a [Generation]. The zero value is ready to use.
 type Options struct {
@@ -48,9 +48,9 @@ type Generation struct {
 	description *transportpb.DescribeResponse
 	number      uint64
 
-	ending sync.Once
-	done   chan struct{}
-	exit   process.Exit // set before done is closed
+	endOnce sync.Once
+	done    chan struct{}
+	exit    process.Exit // set before done is closed
 }
 
 // New starts a generation of t and calls Describe. Errors wrap a *core.Fault.
@@ -97,7 +97,7 @@ func (g *Generation) Stderr() []string { return nil }
 // the host has not called Close, End closes the transport and flushes accepted
 // publishes within ctx.
 func (g *Generation) End(ctx context.Context) error {
-	g.ending.Do(func() {
+	g.endOnce.Do(func() {
 		go func() {
 			defer close(g.done)
 			g.instance.Abandon(ctx)
@@ -116,15 +116,15 @@ func (g *Generation) End(ctx context.Context) error {
 // flushed. The transport's Close is still called, with a canceled context, so that
 // its connections do not leak. Kill does not wait; use Done.
 func (g *Generation) Kill() {
-	g.ending.Do(func() {
+	g.endOnce.Do(func() {
 		g.exit = process.Exit{Code: -1, Signal: syscall.SIGKILL}
 		g.link.Break(errKilled)
 		go func() {
 			defer close(g.done)
-			gone, cancel := context.WithCancel(context.Background())
+			canceled, cancel := context.WithCancel(context.Background())
 			cancel()
-			g.instance.Abandon(gone)
-			ctx, cancel := context.WithTimeout(context.Background(), cleanLimit)
+			g.instance.Abandon(canceled)
+			ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 			defer cancel()
 			g.finish(ctx, errKilled)
 		}()
@@ -145,7 +145,7 @@ func (g *Generation) finish(ctx context.Context, cause error) {
 	}
 }
 
-// The causes of a link's end.
+// Errors that calls on the link return after the generation ends.
 var (
 	errEnded  = errors.New("generation has ended")
 	errKilled = errors.New("generation was killed")

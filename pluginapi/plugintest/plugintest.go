@@ -101,8 +101,8 @@ type Subject struct {
 	MaxHold time.Duration // skip cases that wait for a longer lease; default 1m
 }
 
-// subject is what the suite takes.
-func (s Subject) subject() conform.Subject {
+// toConform converts s to the suite's internal type.
+func (s Subject) toConform() conform.Subject {
 	c := conform.Subject{
 		Path: s.Path, Settings: s.Settings, Env: s.Env,
 		Subscription: s.Subscription, Options: s.Options, SendOnly: s.SendOnly, Destination: s.Destination, SendOptions: s.SendOptions,
@@ -132,8 +132,8 @@ func (s Subject) subject() conform.Subject {
 type Option func(*options)
 
 type options struct {
-	only  *regexp.Regexp
-	cards []string
+	only        *regexp.Regexp
+	reportPaths []string
 }
 
 // Only runs the cases whose id matches, such as "^settle/".
@@ -142,7 +142,7 @@ func Only(id *regexp.Regexp) Option { return func(o *options) { o.only = id } }
 // Card writes the conformance report to each path after all cases have run. A path
 // ending in .json gets JSON; any other gets Markdown.
 func Card(paths ...string) Option {
-	return func(o *options) { o.cards = append(o.cards, paths...) }
+	return func(o *options) { o.reportPaths = append(o.reportPaths, paths...) }
 }
 
 // Run runs each conformance case as a subtest. Cases that do not apply, or that
@@ -161,22 +161,22 @@ func Run(t *testing.T, s Subject, opts ...Option) {
 	if o.only != nil {
 		run.Only = o.only.MatchString
 	}
-	report, err := conform.Run(t.Context(), s.subject(), run)
+	report, err := conform.Run(t.Context(), s.toConform(), run)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range report.Results {
-		t.Run(r.Case, func(t *testing.T) { tell(t, r) })
+		t.Run(r.Case, func(t *testing.T) { reportResult(t, r) })
 	}
-	for _, path := range o.cards {
+	for _, path := range o.reportPaths {
 		if err := reportfile.From(report).Write(path); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-// tell makes a subtest of a result.
-func tell(t *testing.T, r conform.Result) {
+// reportResult logs r and skips or fails the subtest accordingly.
+func reportResult(t *testing.T, r conform.Result) {
 	for _, n := range r.Notes {
 		t.Log(n)
 	}
@@ -194,10 +194,10 @@ func tell(t *testing.T, r conform.Result) {
 	}
 }
 
-// hostPackage acts as a host that is killed.
+// hostPackage is the test host, a program that some cases start and then kill.
 const hostPackage = "github.com/longshore-go/longshore/internal/conform/longshore-conform-host"
 
-// buildHost builds the host that is killed.
+// buildHost compiles the test host and returns its command line.
 func buildHost(t *testing.T) ([]string, error) {
 	path := filepath.Join(t.TempDir(), filepath.Base(hostPackage))
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", path, hostPackage).CombinedOutput()

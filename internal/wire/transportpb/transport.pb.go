@@ -407,7 +407,7 @@ type Retention int32
 const (
 	// The message is not retained.
 	Retention_RETENTION_UNSPECIFIED Retention = 0
-	// Only this process reads it.
+	// The message is kept in memory, and only this service can read it.
 	Retention_RETENTION_PROCESS Retention = 1
 	// The transport keeps it.
 	Retention_RETENTION_TRANSPORT Retention = 2
@@ -604,7 +604,7 @@ func (FaultCode) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{9}
 }
 
-// RestartMode says what follows a crash.
+// RestartMode says whether the host restarts the plugin after a crash.
 type RestartMode int32
 
 const (
@@ -718,7 +718,7 @@ func (Purpose) EnumDescriptor() ([]byte, []int) {
 type VerdictKind int32
 
 const (
-	// Answered UNSUPPORTED.
+	// Invalid; the plugin answers UNSUPPORTED.
 	VerdictKind_VERDICT_KIND_UNSPECIFIED VerdictKind = 0
 	// Acknowledge the message.
 	VerdictKind_VERDICT_KIND_ACK VerdictKind = 1
@@ -844,7 +844,7 @@ func (PositionKind) EnumDescriptor() ([]byte, []int) {
 type SettleStatus int32
 
 const (
-	// Read as FAILED.
+	// Treated as FAILED.
 	SettleStatus_SETTLE_STATUS_UNSPECIFIED SettleStatus = 0
 	// Accepted.
 	SettleStatus_SETTLE_STATUS_DONE SettleStatus = 1
@@ -905,7 +905,7 @@ func (SettleStatus) EnumDescriptor() ([]byte, []int) {
 type ReceiptStatus int32
 
 const (
-	// Read as UNKNOWN.
+	// Treated as UNKNOWN.
 	ReceiptStatus_RECEIPT_STATUS_UNSPECIFIED ReceiptStatus = 0
 	// The destination's confirms guarantee is met.
 	ReceiptStatus_RECEIPT_STATUS_CONFIRMED ReceiptStatus = 1
@@ -1077,7 +1077,8 @@ func (x *Message) GetPayload() []byte {
 	return nil
 }
 
-// Capabilities of a source. Limits are exclusive, 0 = no limit.
+// Capabilities describes how a source settles messages. Limits are exclusive, and
+// 0 means no limit.
 type Capabilities struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How deliveries are acked.
@@ -1237,7 +1238,7 @@ type Publishing struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What a confirmed receipt guarantees.
 	Confirms Confirm `protobuf:"varint,1,opt,name=confirms,proto3,enum=longshore.transport.v1.Confirm" json:"confirms,omitempty"`
-	// Who keeps a message.
+	// Who keeps a message until it is read.
 	Retains Retention `protobuf:"varint,2,opt,name=retains,proto3,enum=longshore.transport.v1.Retention" json:"retains,omitempty"`
 	// Exclusive limit of native delayed delivery, nanoseconds; 0 = not supported.
 	MaxDelay int64 `protobuf:"varint,3,opt,name=max_delay,json=maxDelay,proto3" json:"max_delay,omitempty"`
@@ -1540,9 +1541,9 @@ type DescribeResponse struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The plugin's own version.
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	// What follows a crash.
+	// Whether the host restarts the plugin after a crash.
 	Restart RestartMode `protobuf:"varint,3,opt,name=restart,proto3,enum=longshore.transport.v1.RestartMode" json:"restart,omitempty"`
-	// It needs the host's standard input and output.
+	// The transport needs the host's standard input and output.
 	WantsStdio bool `protobuf:"varint,4,opt,name=wants_stdio,json=wantsStdio,proto3" json:"wants_stdio,omitempty"`
 	// JSON Schema of the endpoint's settings.
 	SettingsSchema []byte `protobuf:"bytes,5,opt,name=settings_schema,json=settingsSchema,proto3" json:"settings_schema,omitempty"`
@@ -1754,7 +1755,7 @@ func (x *ConfigureRequest) GetStdio() bool {
 // ConfigureResponse answers Configure.
 type ConfigureResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What is wrong; unset = accepted.
+	// Why the settings were rejected; unset if they were accepted.
 	Fault         *Fault `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2000,7 +2001,7 @@ func (x *Registration) GetElapsed() int64 {
 // Target is a destination that the host may publish to.
 type Target struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
+	// The destination's name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Why the host publishes there.
 	Purpose Purpose `protobuf:"varint,2,opt,name=purpose,proto3,enum=longshore.transport.v1.Purpose" json:"purpose,omitempty"`
@@ -2194,7 +2195,7 @@ type TargetReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The destination's capabilities.
 	Publishing *Publishing `protobuf:"bytes,1,opt,name=publishing,proto3" json:"publishing,omitempty"`
-	// Ids of registrations of this endpoint that would receive it.
+	// Ids of this endpoint's registrations that would receive messages sent here.
 	ReturnsTo []uint32 `protobuf:"varint,2,rep,packed,name=returns_to,json=returnsTo,proto3" json:"returns_to,omitempty"`
 	// The subset of returns_to that subscribes by exact name, not by pattern.
 	Exactly []uint32 `protobuf:"varint,3,rep,packed,name=exactly,proto3" json:"exactly,omitempty"`
@@ -2570,7 +2571,7 @@ func (*SubscribeRequest_Stop) isSubscribeRequest_Part() {}
 // SubscribeStart opens a subscription.
 type SubscribeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in Inspect.
+	// The registration, as passed to Inspect.
 	Registration  *Registration `protobuf:"bytes,1,opt,name=registration,proto3" json:"registration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2675,7 +2676,7 @@ type VerdictRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the first delivery.
 	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
-	// How many; 0 is read as 1.
+	// Number of deliveries; 0 is treated as 1.
 	Count uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	// The verdict.
 	Kind VerdictKind `protobuf:"varint,3,opt,name=kind,proto3,enum=longshore.transport.v1.VerdictKind" json:"kind,omitempty"`
@@ -3056,7 +3057,7 @@ type SubscribeResponse_Started struct {
 }
 
 type SubscribeResponse_Deliveries struct {
-	// Messages, at most 256 or 128 KiB (one larger message alone).
+	// At most 256 messages or 128 KiB. A larger message is sent alone.
 	Deliveries *Deliveries `protobuf:"bytes,2,opt,name=deliveries,proto3,oneof"`
 }
 
@@ -3106,7 +3107,7 @@ func (*SubscribeResponse_Report) isSubscribeResponse_Part() {}
 
 func (*SubscribeResponse_Ended) isSubscribeResponse_Part() {}
 
-// Started opens a subscription.
+// Started confirms that the subscription is open.
 type Started struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The capability sets from Inspect, or narrower ones.
@@ -3171,7 +3172,7 @@ type Delivery struct {
 	Scope string `protobuf:"bytes,7,opt,name=scope,proto3" json:"scope,omitempty"`
 	// Message id that is stable across redeliveries; optional.
 	Identity []byte `protobuf:"bytes,8,opt,name=identity,proto3" json:"identity,omitempty"`
-	// For Seek.
+	// Opaque position that can be passed to Seek.
 	Position []byte `protobuf:"bytes,9,opt,name=position,proto3" json:"position,omitempty"`
 	// Opaque data, returned with copies and dead letters.
 	Carry []byte `protobuf:"bytes,10,opt,name=carry,proto3" json:"carry,omitempty"`
@@ -3348,7 +3349,7 @@ type SettleResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the first delivery.
 	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
-	// How many share the result; 0 is read as 1.
+	// Number of deliveries with this result; 0 is treated as 1.
 	Count uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	// The outcome.
 	Status SettleStatus `protobuf:"varint,3,opt,name=status,proto3,enum=longshore.transport.v1.SettleStatus" json:"status,omitempty"`
@@ -3856,8 +3857,8 @@ func (x *Outgoing) GetOptions() []byte {
 	return nil
 }
 
-// PublishRequest is one frame of messages, at most 256 or 128 KiB (one larger
-// message alone).
+// PublishRequest is one frame of at most 256 messages or 128 KiB. A larger message
+// is sent alone.
 type PublishRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The messages.
@@ -3906,7 +3907,7 @@ func (x *PublishRequest) GetItems() []*Outgoing {
 // Receipt answers one Outgoing.
 type Receipt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id.
+	// The id of the Outgoing.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The outcome.
 	Status ReceiptStatus `protobuf:"varint,2,opt,name=status,proto3,enum=longshore.transport.v1.ReceiptStatus" json:"status,omitempty"`
@@ -4320,7 +4321,7 @@ func (*SuperviseRequest_Beat) isSuperviseRequest_Part() {}
 
 func (*SuperviseRequest_LogLevel) isSuperviseRequest_Part() {}
 
-// LinkState is the state of the connection to the transport.
+// LinkState is the state of the plugin's connection to its broker or peers.
 type LinkState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether the connection is up.
@@ -4474,7 +4475,7 @@ type SuperviseResponse_Beat struct {
 }
 
 type SuperviseResponse_Link struct {
-	// The connection changed.
+	// A change in the connection's state.
 	Link *LinkState `protobuf:"bytes,2,opt,name=link,proto3,oneof"`
 }
 

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ledger keeps the unsettled deliveries of one stream: their ids, what
-// belongs to each, and the count of messages and bytes that credit is about.
+// Package ledger tracks the unsettled deliveries of one subscription stream. A [Ledger]
+// assigns an id when a delivery is sent, finds its [Entry] when a verdict arrives, and
+// totals the messages and bytes that count against the flow-control window.
 package ledger
 
 import "slices"
 
-// The bounds of the ring. Entries that the ring has come round to while they
-// are still unsettled go to a map, so one delivery held for long neither grows
-// the ring nor costs those after it anything.
+// Size limits of the ring. An entry that is still unsettled when the ring wraps around
+// moves to the overflow map, so one slow delivery neither grows the ring nor delays
+// later ones.
 const (
 	minRing = 64
 	maxRing = 1 << 16
@@ -16,22 +17,22 @@ const (
 
 // Entry is one unsettled delivery.
 type Entry struct {
-	ID      uint64 // 0 = free
-	Handle  any
-	Scope   string
-	Bytes   int64
-	Profile uint32
-	Claimed bool // a verdict that ends it is being carried out
-	Later   bool // that verdict is answered as accepted later
-	Want    bool // its result is wanted then
-	Early   bool // it was accepted before that answer came
+	ID            uint64 // 0 marks a free slot
+	Handle        any
+	Scope         string
+	Bytes         int64
+	Profile       uint32
+	Settling      bool // an ack, requeue or reject is being applied
+	Deferred      bool // Settle deferred the verdict's result
+	WantResult    bool // the host wants the deferred result even on success
+	AcceptedEarly bool // the verdict was accepted before Settle returned
 }
 
-// Ledger gives out ids from 1 and finds entries by id. It is not safe for
+// Ledger assigns ids starting at 1 and finds entries by id. It is not safe for
 // concurrent use.
 type Ledger struct {
 	ring     []Entry
-	old      map[uint64]*Entry
+	overflow map[uint64]*Entry
 	next     uint64
 	messages int
 	bytes    int64
@@ -42,9 +43,9 @@ func New(window uint64) *Ledger {
 	return &Ledger{ring: make([]Entry, ringSize(window)), next: 1}
 }
 
-// ringSize is twice the window as a power of two, within its bounds: ids run
-// ahead of the oldest unsettled one by as much as the window, and a little
-// more where verdicts come out of order.
+// ringSize returns twice the window, rounded up to a power of two and clamped to the
+// limits. New ids run up to one window ahead of the oldest unsettled id, and further
+// when verdicts arrive out of order.
 func ringSize(window uint64) int {
 	size := minRing
 	for size < maxRing && uint64(size) < 2*min(window, maxRing) {
@@ -53,16 +54,16 @@ func ringSize(window uint64) int {
 	return size
 }
 
-// Fit grows the ring for a window. It never shrinks.
-func (l *Ledger) Fit(window uint64) {
+// Grow enlarges the ring to suit window. The ring never shrinks.
+func (l *Ledger) Grow(window uint64) {
 	size := ringSize(window)
 	if size <= len(l.ring) {
 		return
 	}
-	former := l.ring
+	old := l.ring
 	l.ring = make([]Entry, size)
-	for i := range former {
-		if e := &former[i]; e.ID != 0 {
+	for i := range old {
+		if e := &old[i]; e.ID != 0 {
 			l.ring[e.ID&uint64(size-1)] = *e
 		}
 	}
@@ -74,15 +75,15 @@ func (l *Ledger) Next() uint64 { return l.next }
 // Outstanding returns the unsettled messages and their bytes.
 func (l *Ledger) Outstanding() (messages int, bytes int64) { return l.messages, l.bytes }
 
-// Add enters a delivery and returns its id.
+// Add records a delivery and returns its id.
 func (l *Ledger) Add(e Entry) uint64 {
 	slot := &l.ring[l.next&uint64(len(l.ring)-1)]
 	if slot.ID != 0 {
-		if l.old == nil {
-			l.old = make(map[uint64]*Entry)
+		if l.overflow == nil {
+			l.overflow = make(map[uint64]*Entry)
 		}
 		kept := *slot
-		l.old[kept.ID] = &kept
+		l.overflow[kept.ID] = &kept
 	}
 	e.ID = l.next
 	*slot = e
@@ -92,8 +93,8 @@ func (l *Ledger) Add(e Entry) uint64 {
 	return e.ID
 }
 
-// Find returns the entry of an id, nil when it is not unsettled. It is valid
-// until the next Add, Fit or Remove.
+// Find returns the entry for id, or nil if there is none. The pointer is valid until
+// the next Add, Grow or Remove.
 func (l *Ledger) Find(id uint64) *Entry {
 	if id == 0 {
 		return nil
@@ -101,10 +102,10 @@ func (l *Ledger) Find(id uint64) *Entry {
 	if e := &l.ring[id&uint64(len(l.ring)-1)]; e.ID == id {
 		return e
 	}
-	return l.old[id]
+	return l.overflow[id]
 }
 
-// Remove forgets an id. It reports whether it was there.
+// Remove deletes the entry for id and reports whether it existed.
 func (l *Ledger) Remove(id uint64) bool {
 	e := l.Find(id)
 	if e == nil {
@@ -115,13 +116,13 @@ func (l *Ledger) Remove(id uint64) bool {
 	if slot := &l.ring[id&uint64(len(l.ring)-1)]; slot == e {
 		*e = Entry{}
 	} else {
-		delete(l.old, id)
+		delete(l.overflow, id)
 	}
 	return true
 }
 
-// Within appends the unsettled ids from first to last, ascending.
-func (l *Ledger) Within(ids []uint64, first, last uint64) []uint64 {
+// AppendRange appends the unsettled ids from first to last, in ascending order.
+func (l *Ledger) AppendRange(ids []uint64, first, last uint64) []uint64 {
 	last = min(last, l.next-1)
 	if first == 0 {
 		first = 1
@@ -129,16 +130,16 @@ func (l *Ledger) Within(ids []uint64, first, last uint64) []uint64 {
 	if first > last {
 		return ids
 	}
-	if len(l.old) > 0 {
+	if len(l.overflow) > 0 {
 		from := len(ids)
-		for id := range l.old {
+		for id := range l.overflow {
 			if id >= first && id <= last {
 				ids = append(ids, id)
 			}
 		}
 		slices.Sort(ids[from:])
 	}
-	// Whatever the ring can hold lies less than its length behind next.
+	// The ring holds only the most recent len(l.ring) ids.
 	if size := uint64(len(l.ring)); l.next > size {
 		first = max(first, l.next-size)
 	}
@@ -150,5 +151,5 @@ func (l *Ledger) Within(ids []uint64, first, last uint64) []uint64 {
 	return ids
 }
 
-// All appends all unsettled ids, ascending.
-func (l *Ledger) All(ids []uint64) []uint64 { return l.Within(ids, 1, l.next-1) }
+// AppendAll appends all unsettled ids in ascending order.
+func (l *Ledger) AppendAll(ids []uint64) []uint64 { return l.AppendRange(ids, 1, l.next-1) }

@@ -41,7 +41,7 @@ func TestLedgerIsAMap(t *testing.T) {
 					bytes -= e.Bytes
 				}
 			},
-			"grow": func(t *rapid.T) { l.Fit(rapid.Uint64Range(0, 2000).Draw(t, "window")) },
+			"grow": func(t *rapid.T) { l.Grow(rapid.Uint64Range(0, 2000).Draw(t, "window")) },
 			"within": func(t *rapid.T) {
 				first := rapid.Uint64Range(0, next+2).Draw(t, "first")
 				last := rapid.Uint64Range(0, next+2).Draw(t, "last")
@@ -52,7 +52,7 @@ func TestLedgerIsAMap(t *testing.T) {
 					}
 				}
 				slices.Sort(want)
-				if d := cmp.Diff(want, l.Within([]uint64{}, first, last)); d != "" {
+				if d := cmp.Diff(want, l.AppendRange([]uint64{}, first, last)); d != "" {
 					t.Fatalf("within %d and %d (-want +got):\n%s", first, last, d)
 				}
 			},
@@ -68,7 +68,7 @@ func TestLedgerIsAMap(t *testing.T) {
 						t.Fatalf("find %d: %+v, want %+v", id, got, want)
 					}
 				}
-				if n := len(l.All(nil)); n != len(model) {
+				if n := len(l.AppendAll(nil)); n != len(model) {
 					t.Fatalf("%d in all, want %d", n, len(model))
 				}
 			},

@@ -20,52 +20,51 @@ import (
 	"github.com/longshore-go/longshore/internal/suggest"
 )
 
-// Check says what is wrong with raw, which is one JSON object; nothing is an
-// empty object.
+// Check validates the JSON object raw. Empty input counts as an empty object.
 func (t *Type) Check(raw []byte) []core.Diagnostic {
 	return t.Bind(raw, reflect.New(t.Go).Elem())
 }
 
-// Bind reads raw into the struct that into is, defaults applied. It returns all
-// that is wrong, in the order of the fields, and leaves into as it was then.
+// Bind decodes raw into the struct value into and applies defaults. If raw is invalid,
+// Bind leaves into unchanged and returns all problems in field order.
 func (t *Type) Bind(raw []byte, into reflect.Value) []core.Diagnostic {
-	v, found := parse(raw)
-	if len(found) > 0 {
-		return found
+	v, diags := parse(raw)
+	if len(diags) > 0 {
+		return diags
 	}
 	b := binder{}
 	fresh := reflect.New(t.Go).Elem()
-	b.value("", t, &Limits{}, v, fresh)
-	if len(b.found) == 0 {
+	b.bindValue("", t, &Limits{}, v, fresh)
+	if len(b.diags) == 0 {
 		into.Set(fresh)
 	}
-	return b.found
+	return b.diags
 }
 
-// binder collects what is wrong while it fills.
+// binder decodes parsed JSON into Go values and collects diagnostics.
 type binder struct {
-	found []core.Diagnostic
+	diags []core.Diagnostic
 }
 
 func (b *binder) add(path, message, fix string) {
-	b.found = append(b.found, core.Diagnostic{Path: path, Message: message, Fix: fix})
+	b.diags = append(b.diags, core.Diagnostic{Path: path, Message: message, Fix: fix})
 }
 
-// wrong says that v is not of the kind wanted, without showing v: it might be a
-// secret in the wrong place.
-func (b *binder) wrong(path string, t *Type, v any) {
-	is := "null"
+// wrongType reports that v has the wrong JSON type. The diagnostic omits v, which might
+// be a misplaced secret.
+func (b *binder) wrongType(path string, t *Type, v any) {
+	actual := "null"
 	switch v.(type) {
 	case bool:
-		is = "true or false"
+		actual = "true or false"
 	case json.Number:
-		is = "a number"
+		actual = "a number"
 	case string:
-		is = "a string"
+		actual = "a string"
 	case []any:
-		is = "a list"
+		actual = "a list"
 	case map[string]any:
-		is = "an object"
+		actual = "an object"
 	}
 	fix := "use a " + t.Kind.String()
 	switch t.Kind {
@@ -76,125 +75,126 @@ func (b *binder) wrong(path string, t *Type, v any) {
 	case Duration:
 		fix = "write it like 250ms, 1.5s or 2m"
 	}
-	b.add(path, "is "+is, fix)
+	b.add(path, "is "+actual, fix)
 }
 
-// value reads v into the settable target.
-func (b *binder) value(path string, t *Type, l *Limits, v any, target reflect.Value) {
+// bindValue decodes v into target, which must be settable.
+func (b *binder) bindValue(path string, t *Type, l *Limits, v any, target reflect.Value) {
 	switch t.Kind {
 	case Object:
 		m, ok := v.(map[string]any)
 		if !ok {
-			b.wrong(path, t, v)
+			b.wrongType(path, t, v)
 			return
 		}
-		b.object(path, t, m, target)
-	case Dict:
+		b.bindObject(path, t, m, target)
+	case Map:
 		m, ok := v.(map[string]any)
 		if !ok {
-			b.wrong(path, t, v)
+			b.wrongType(path, t, v)
 			return
 		}
-		b.dict(path, t, l, m, target)
+		b.bindMap(path, t, l, m, target)
 	case List:
 		list, ok := v.([]any)
 		if !ok {
-			b.wrong(path, t, v)
+			b.wrongType(path, t, v)
 			return
 		}
-		b.list(path, t, l, list, target)
+		b.bindList(path, t, l, list, target)
 	case Boolean:
-		is, ok := v.(bool)
+		flag, ok := v.(bool)
 		if !ok {
-			b.wrong(path, t, v)
+			b.wrongType(path, t, v)
 			return
 		}
-		target.SetBool(is)
+		target.SetBool(flag)
 	case Integer, Number:
 		n, ok := v.(json.Number)
 		if !ok {
-			b.wrong(path, t, v)
+			b.wrongType(path, t, v)
 			return
 		}
-		b.number(path, t, l, n, target)
+		b.bindNumber(path, t, l, n, target)
 	default:
 		s, ok := v.(string)
 		if !ok {
-			b.wrong(path, t, v)
+			b.wrongType(path, t, v)
 			return
 		}
-		b.text(path, t, l, s, target)
+		b.bindString(path, t, l, s, target)
 	}
 }
 
-// object reads the fields of a struct and refuses all others.
-func (b *binder) object(path string, t *Type, m map[string]any, target reflect.Value) {
-	left := maps.Clone(m)
+// bindObject decodes the fields of a struct and rejects unknown ones.
+func (b *binder) bindObject(path string, t *Type, m map[string]any, target reflect.Value) {
+	unknown := maps.Clone(m)
 	for i := range t.Fields {
 		f := &t.Fields[i]
 		v := m[f.Name]
-		delete(left, f.Name)
+		delete(unknown, f.Name)
 		if v == nil {
-			b.absent(join(path, f.Name), f, target)
+			b.bindMissing(fieldPath(path, f.Name), f, target)
 			continue
 		}
-		b.value(join(path, f.Name), f.Type, &f.Limits, v, f.of(target))
+		b.bindValue(fieldPath(path, f.Name), f.Type, &f.Limits, v, f.valueIn(target))
 	}
-	for _, name := range slices.Sorted(maps.Keys(left)) {
-		if fix, ok := t.without(name); ok {
-			b.add(join(path, name), "is not supported", fix)
+	for _, name := range slices.Sorted(maps.Keys(unknown)) {
+		if fix, ok := t.unsupportedFix(name); ok {
+			b.add(fieldPath(path, name), "is not supported", fix)
 			continue
 		}
-		b.add(join(path, name), "is not known", t.suggest(name))
+		b.add(fieldPath(path, name), "is not known", t.suggest(name))
 	}
 }
 
-// absent fills in a field that is not given.
-func (b *binder) absent(path string, f *Field, target reflect.Value) {
+// bindMissing handles a field that the input omits: it applies the default, or reports
+// the field if it is required.
+func (b *binder) bindMissing(path string, f *Field, target reflect.Value) {
 	switch {
 	case f.Required:
-		b.add(path, "is missing", "set it: "+f.what())
+		b.add(path, "is missing", "set it: "+f.describe())
 	case f.Default != nil:
-		b.found = append(b.found, bindDefault(f, f.of(target))...)
+		b.diags = append(b.diags, bindDefault(f, f.valueIn(target))...)
 	case f.Type.Kind == Object && !f.Pointer:
-		f.Type.defaults(f.of(target))
+		f.Type.applyDefaults(f.valueIn(target))
 	}
 }
 
-// defaults fills a struct that is not given at all: what is required within it
-// is required only where it is given.
-func (t *Type) defaults(target reflect.Value) {
+// applyDefaults fills in a nested struct that the input omits entirely. Its required
+// fields are not enforced in that case.
+func (t *Type) applyDefaults(target reflect.Value) {
 	for i := range t.Fields {
 		f := &t.Fields[i]
 		switch {
 		case f.Default != nil:
-			bindDefault(f, f.of(target)) // tried by Of
+			bindDefault(f, f.valueIn(target)) // Of has validated the default
 		case f.Type.Kind == Object && !f.Pointer:
-			f.Type.defaults(f.of(target))
+			f.Type.applyDefaults(f.valueIn(target))
 		}
 	}
 }
 
-// bindDefault reads the default of a field: as it stands for texts, as JSON for
-// everything else.
+// bindDefault decodes a field's default into target. The tag is taken literally for
+// string kinds and parsed as JSON for the others.
 func bindDefault(f *Field, target reflect.Value) []core.Diagnostic {
 	var v any = *f.Default
 	switch f.Type.Kind {
-	case Text, Secret, Duration, Custom:
+	case String, Secret, Duration, Custom:
 	default:
-		var found []core.Diagnostic
-		if v, found = parse([]byte(*f.Default)); len(found) > 0 {
-			return found
+		var diags []core.Diagnostic
+		if v, diags = parse([]byte(*f.Default)); len(diags) > 0 {
+			return diags
 		}
 	}
 	b := binder{}
-	b.value(f.Name, f.Type, &f.Limits, v, target)
-	return b.found
+	b.bindValue(f.Name, f.Type, &f.Limits, v, target)
+	return b.diags
 }
 
-// of returns the settable value of the field within its struct, behind its
-// pointer where it has one.
-func (f *Field) of(target reflect.Value) reflect.Value {
+// valueIn returns the field's settable value in the struct target. A pointer field is
+// allocated if nil, and dereferenced.
+func (f *Field) valueIn(target reflect.Value) reflect.Value {
 	v := target.FieldByIndex(f.Index)
 	if !f.Pointer {
 		return v
@@ -205,43 +205,43 @@ func (f *Field) of(target reflect.Value) reflect.Value {
 	return v.Elem()
 }
 
-// what says what belongs into the field.
-func (f *Field) what() string {
+// describe returns the field's doc tag, or else its type, for use in a diagnostic.
+func (f *Field) describe() string {
 	if f.Doc != "" {
 		return f.Doc
 	}
 	return "it is a " + f.Type.Kind.String()
 }
 
-func (b *binder) dict(path string, t *Type, l *Limits, m map[string]any, target reflect.Value) {
-	b.length(path, t, l, len(m))
+func (b *binder) bindMap(path string, t *Type, l *Limits, m map[string]any, target reflect.Value) {
+	b.checkLength(path, t, l, len(m))
 	out := reflect.MakeMapWithSize(t.Go, len(m))
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		v := reflect.New(t.Elem.Go).Elem()
-		b.value(join(path, name), t.Elem, &Limits{}, m[name], v)
+		b.bindValue(fieldPath(path, name), t.Elem, &Limits{}, m[name], v)
 		out.SetMapIndex(reflect.ValueOf(name).Convert(t.Go.Key()), v)
 	}
 	target.Set(out)
 }
 
-func (b *binder) list(path string, t *Type, l *Limits, list []any, target reflect.Value) {
-	b.length(path, t, l, len(list))
+func (b *binder) bindList(path string, t *Type, l *Limits, list []any, target reflect.Value) {
+	b.checkLength(path, t, l, len(list))
 	out := reflect.MakeSlice(t.Go, len(list), len(list))
 	for i, v := range list {
-		b.value(at(path, i), t.Elem, &Limits{}, v, out.Index(i))
+		b.bindValue(indexPath(path, i), t.Elem, &Limits{}, v, out.Index(i))
 	}
 	target.Set(out)
 }
 
-func (b *binder) length(path string, t *Type, l *Limits, n int) {
-	if message, fix := l.within(t.Kind, new(big.Rat).SetInt64(int64(n))); message != "" {
+func (b *binder) checkLength(path string, t *Type, l *Limits, n int) {
+	if message, fix := l.checkRange(t.Kind, new(big.Rat).SetInt64(int64(n))); message != "" {
 		b.add(path, message, fix)
 	}
 }
 
-func (b *binder) number(path string, t *Type, l *Limits, n json.Number, target reflect.Value) {
-	// A long exponent would make big.Rat spell out all its digits, so what a
-	// float64 cannot hold is refused first, at both ends.
+func (b *binder) bindNumber(path string, t *Type, l *Limits, n json.Number, target reflect.Value) {
+	// big.Rat would expand a huge exponent digit by digit, so first reject numbers that
+	// overflow or underflow a float64.
 	f, err := strconv.ParseFloat(n.String(), 64)
 	digits, _, _ := strings.Cut(strings.ToLower(n.String()), "e")
 	if err != nil || f == 0 && strings.Trim(digits, "-0.") != "" {
@@ -260,7 +260,7 @@ func (b *binder) number(path string, t *Type, l *Limits, n json.Number, target r
 		b.add(path, "is a fraction", "use a whole number")
 		return
 	}
-	if message, fix := l.within(t.Kind, exact); message != "" {
+	if message, fix := l.checkRange(t.Kind, exact); message != "" {
 		b.add(path, message, fix)
 		return
 	}
@@ -284,7 +284,7 @@ func (b *binder) number(path string, t *Type, l *Limits, n json.Number, target r
 	}
 }
 
-func (b *binder) text(path string, t *Type, l *Limits, s string, target reflect.Value) {
+func (b *binder) bindString(path string, t *Type, l *Limits, s string, target reflect.Value) {
 	switch t.Kind {
 	case Duration:
 		d, err := time.ParseDuration(s)
@@ -292,36 +292,36 @@ func (b *binder) text(path string, t *Type, l *Limits, s string, target reflect.
 			b.add(path, "is not a duration", "write it like 250ms, 1.5s or 2m")
 			return
 		}
-		if message, fix := l.within(t.Kind, new(big.Rat).SetInt64(int64(d))); message != "" {
+		if message, fix := l.checkRange(t.Kind, new(big.Rat).SetInt64(int64(d))); message != "" {
 			b.add(path, message, fix)
 			return
 		}
 		target.SetInt(int64(d))
 	case Custom:
-		if message, fix := l.oneOf(s); message != "" {
+		if message, fix := l.checkEnum(s); message != "" {
 			b.add(path, message, fix)
 			return
 		}
 		into, _ := target.Addr().Interface().(encoding.TextUnmarshaler)
 		if err := into.UnmarshalText([]byte(s)); err != nil {
-			b.unread(path, err)
+			b.addUnmarshalError(path, err)
 		}
 	case Secret:
-		b.length(path, t, l, utf8.RuneCountInString(s))
+		b.checkLength(path, t, l, utf8.RuneCountInString(s))
 		target.Set(reflect.ValueOf(core.NewSecret(s)))
 	default:
-		if message, fix := l.oneOf(s); message != "" {
+		if message, fix := l.checkEnum(s); message != "" {
 			b.add(path, message, fix)
 			return
 		}
-		b.length(path, t, l, utf8.RuneCountInString(s))
+		b.checkLength(path, t, l, utf8.RuneCountInString(s))
 		target.SetString(s)
 	}
 }
 
-// unread says why a type does not read a text: in its own words, and with its own
-// advice, where it returns a fault.
-func (b *binder) unread(path string, err error) {
+// addUnmarshalError reports an error from UnmarshalText. If the error is a fault with
+// diagnostics, their messages and fixes are used.
+func (b *binder) addUnmarshalError(path string, err error) {
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || len(f.Diagnostics) == 0 {
 		b.add(path, "is invalid: "+err.Error(), "see the documentation of "+path)
@@ -332,9 +332,9 @@ func (b *binder) unread(path string, err error) {
 	}
 }
 
-// without returns what to do in place of a field that there is not, by design.
-func (t *Type) without(name string) (fix string, ok bool) {
-	for _, n := range t.Not {
+// unsupportedFix returns the advice for a name that is tagged as unsupported.
+func (t *Type) unsupportedFix(name string) (fix string, ok bool) {
+	for _, n := range t.Unsupported {
 		if n.Name == name {
 			return n.Fix, true
 		}
@@ -342,25 +342,26 @@ func (t *Type) without(name string) (fix string, ok bool) {
 	return "", false
 }
 
-// suggest names the field that was perhaps meant, else all there are.
+// suggest returns the fix for an unknown field: the closest valid name, or else a list
+// of all of them.
 func (t *Type) suggest(name string) string {
 	names := make([]string, len(t.Fields))
 	for i, f := range t.Fields {
 		names[i] = f.Name
-		if plain(f.Name) == plain(name) {
+		if normalizeName(f.Name) == normalizeName(name) {
 			return "write " + f.Name
 		}
 	}
 	if len(names) == 0 {
 		return "remove it: nothing can be set here"
 	}
-	if meant := suggest.Nearest(name, names); meant != "" {
-		return "did you mean " + meant + "?"
+	if nearest := suggest.Nearest(name, names); nearest != "" {
+		return "did you mean " + nearest + "?"
 	}
 	return "remove it, or use one of " + strings.Join(names, ", ")
 }
 
-// plain is a name without what is easily mistaken.
-func plain(name string) string {
+// normalizeName lowercases name and removes separators.
+func normalizeName(name string) string {
 	return strings.NewReplacer("_", "", "-", "", " ", "").Replace(strings.ToLower(name))
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Encode returns v, a tagged struct or a map, as one JSON object. It is the one
-// place where a secret is written out. Zero fields of structs are left out, so
-// that their defaults apply.
+// Encode encodes v, a tagged struct or a map, as a JSON object. Only this function
+// writes secrets in plain text. Zero struct fields are omitted so that their defaults
+// apply.
 func Encode(v any) ([]byte, error) {
 	out, err := encode("", reflect.ValueOf(v), 0)
 	if err != nil {
@@ -31,7 +31,7 @@ func Encode(v any) ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// encode returns what json.Marshal writes as v stands in settings.
+// encode converts v to a value that json.Marshal writes in the settings format.
 func encode(path string, v reflect.Value, depth int) (any, error) {
 	if depth > maxDepth {
 		return nil, fmt.Errorf("encode settings: %s: more than %d levels deep; check for a cycle", path, maxDepth)
@@ -59,7 +59,7 @@ func encode(path string, v reflect.Value, depth int) (any, error) {
 	case reflect.Slice, reflect.Array:
 		list := make([]any, v.Len())
 		for i := range list {
-			inner, err := encode(at(path, i), v.Index(i), depth+1)
+			inner, err := encode(indexPath(path, i), v.Index(i), depth+1)
 			if err != nil {
 				return nil, err
 			}
@@ -75,7 +75,8 @@ func encode(path string, v reflect.Value, depth int) (any, error) {
 	}
 }
 
-// encodeText returns the text of types that have a form of their own.
+// encodeText encodes secrets, durations, JSON numbers and text marshalers. ok is false
+// for other types.
 func encodeText(v reflect.Value) (out any, ok bool, err error) {
 	switch x := v.Interface().(type) {
 	case core.Secret:
@@ -104,7 +105,7 @@ func encodeStruct(path string, v reflect.Value, depth int) (any, error) {
 		if inner.IsZero() {
 			continue
 		}
-		if out[f.Name], err = encode(join(path, f.Name), inner, depth+1); err != nil {
+		if out[f.Name], err = encode(fieldPath(path, f.Name), inner, depth+1); err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +124,7 @@ func encodeMap(path string, v reflect.Value, depth int) (any, error) {
 		if key.Kind() != reflect.String {
 			return nil, fmt.Errorf("encode settings: %s: a key is not a string", path)
 		}
-		enc, err := encode(join(path, key.String()), inner, depth+1)
+		enc, err := encode(fieldPath(path, key.String()), inner, depth+1)
 		if err != nil {
 			return nil, err
 		}

@@ -7,22 +7,21 @@ import (
 	"encoding/json"
 )
 
-// dialect is the JSON Schema that JSON writes.
+// dialect is the JSON Schema version that Type.JSON writes.
 const dialect = "https://json-schema.org/draft/2020-12/schema"
 
-// durationPattern is what time.ParseDuration reads. JSON Schema's own format
-// "duration" is another one.
+// durationPattern matches the syntax of time.ParseDuration. JSON Schema's "duration"
+// format is a different syntax.
 const durationPattern = `^[-+]?(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$`
 
-// durationExamples show it to people.
 var durationExamples = []string{"250ms", "1.5s", "2m"}
 
-// The keywords of our own: what JSON Schema has no word for.
+// Extension keywords for constraints that JSON Schema cannot express.
 const (
-	keySecret = "x-longshore-secret" // never shown
-	keyMin    = "x-longshore-min"    // of a duration
-	keyMax    = "x-longshore-max"
-	keyNot    = "x-longshore-unsupported" // names that are refused, and what to do in their place
+	keySecret      = "x-longshore-secret" // the value is redacted in output
+	keyMin         = "x-longshore-min"    // minimum duration
+	keyMax         = "x-longshore-max"
+	keyUnsupported = "x-longshore-unsupported" // maps rejected names to their fixes
 )
 
 // pair is one member of an ordered object.
@@ -31,8 +30,8 @@ type pair struct {
 	value any
 }
 
-// object is a JSON object in the order of its members, so that a schema reads
-// like the struct it stems from and is the same every time.
+// object is a JSON object that keeps its members in order, so that a schema is
+// deterministic and lists fields in struct order.
 type object []pair
 
 // MarshalJSON writes the members in order.
@@ -61,43 +60,44 @@ func (o object) MarshalJSON() ([]byte, error) {
 
 // JSON returns the type as a JSON Schema of draft 2020-12.
 func (t *Type) JSON() ([]byte, error) {
-	return json.Marshal(append(object{{"$schema", dialect}}, t.members(&Limits{})...))
+	return json.Marshal(append(object{{"$schema", dialect}}, t.keywords(&Limits{})...))
 }
 
-// members returns the keywords of a type under its limits.
-func (t *Type) members(l *Limits) object {
+// keywords returns the JSON Schema keywords for t with the limits l.
+func (t *Type) keywords(l *Limits) object {
 	switch t.Kind {
 	case Object:
-		return t.objectMembers()
-	case Dict:
-		return append(object{{"type", "object"}, {"additionalProperties", t.Elem.members(&Limits{})}},
-			l.members("minProperties", "maxProperties")...)
+		return t.objectKeywords()
+	case Map:
+		return append(object{{"type", "object"}, {"additionalProperties", t.Elem.keywords(&Limits{})}},
+			l.keywords("minProperties", "maxProperties")...)
 	case List:
-		return append(object{{"type", "array"}, {"items", t.Elem.members(&Limits{})}},
-			l.members("minItems", "maxItems")...)
+		return append(object{{"type", "array"}, {"items", t.Elem.keywords(&Limits{})}},
+			l.keywords("minItems", "maxItems")...)
 	case Boolean:
 		return object{{"type", "boolean"}}
 	case Integer:
-		return append(object{{"type", "integer"}}, l.members("minimum", "maximum")...)
+		return append(object{{"type", "integer"}}, l.keywords("minimum", "maximum")...)
 	case Number:
-		return append(object{{"type", "number"}}, l.members("minimum", "maximum")...)
+		return append(object{{"type", "number"}}, l.keywords("minimum", "maximum")...)
 	case Duration:
-		return append(object{{"type", "string"}, {"pattern", durationPattern}, {"examples", durationExamples}}, l.members(keyMin, keyMax)...)
+		return append(object{{"type", "string"}, {"pattern", durationPattern}, {"examples", durationExamples}}, l.keywords(keyMin, keyMax)...)
 	case Secret:
 		return append(object{{"type", "string"}, {"writeOnly", true}, {keySecret, true}},
-			l.members("minLength", "maxLength")...)
+			l.keywords("minLength", "maxLength")...)
 	default:
-		return append(object{{"type", "string"}}, l.members("minLength", "maxLength")...)
+		return append(object{{"type", "string"}}, l.keywords("minLength", "maxLength")...)
 	}
 }
 
-// members returns the limits under the given keywords.
-func (l *Limits) members(least, most string) object {
+// keywords returns the JSON Schema keywords for l, using minKey and maxKey for its
+// bounds.
+func (l *Limits) keywords(minKey, maxKey string) object {
 	var o object
 	for _, b := range []struct {
 		key string
 		*bound
-	}{{least, l.Min}, {most, l.Max}} {
+	}{{minKey, l.Min}, {maxKey, l.Max}} {
 		switch {
 		case b.bound == nil:
 		case b.key == keyMin || b.key == keyMax:
@@ -112,12 +112,12 @@ func (l *Limits) members(least, most string) object {
 	return o
 }
 
-func (t *Type) objectMembers() object {
+func (t *Type) objectKeywords() object {
 	properties := object{}
 	required := []string{}
 	for i := range t.Fields {
 		f := &t.Fields[i]
-		members := f.Type.members(&f.Limits)
+		members := f.Type.keywords(&f.Limits)
 		if f.Doc != "" {
 			members = append(object{{"description", f.Doc}}, members...)
 		}
@@ -133,20 +133,20 @@ func (t *Type) objectMembers() object {
 	if len(required) > 0 {
 		o = append(o, pair{"required", required})
 	}
-	if len(t.Not) > 0 {
-		not := object{}
-		for _, n := range t.Not {
-			not = append(not, pair{n.Name, n.Fix})
+	if len(t.Unsupported) > 0 {
+		fixes := object{}
+		for _, n := range t.Unsupported {
+			fixes = append(fixes, pair{n.Name, n.Fix})
 		}
-		o = append(o, pair{keyNot, not})
+		o = append(o, pair{keyUnsupported, fixes})
 	}
 	return append(o, pair{"additionalProperties", false})
 }
 
-// defaultValue returns the default as it stands in JSON.
+// defaultValue returns the field's default as a JSON value.
 func (f *Field) defaultValue() any {
 	switch f.Type.Kind {
-	case Text, Secret, Duration, Custom:
+	case String, Secret, Duration, Custom:
 		return *f.Default
 	default:
 		return json.RawMessage(*f.Default)

@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// bound is one end of a range: its text for people and the number it stands
-// for (nanoseconds of durations, lengths of texts, lists and dicts).
+// bound is a minimum or maximum, as written in the tag and as a number. The number is
+// in nanoseconds for durations, and is a length for strings, lists and maps.
 type bound struct {
-	text string
-	at   *big.Rat
+	text  string
+	value *big.Rat
 }
 
-// limits reads the tags min, max and enum of a field.
-func limits(t *Type, tag reflect.StructTag) (Limits, error) {
+// parseLimits parses a field's min, max and enum tags.
+func parseLimits(t *Type, tag reflect.StructTag) (Limits, error) {
 	var l Limits
 	var err error
 	if l.Min, err = readBound(t, tag, "min"); err != nil {
@@ -28,11 +28,11 @@ func limits(t *Type, tag reflect.StructTag) (Limits, error) {
 	if l.Max, err = readBound(t, tag, "max"); err != nil {
 		return l, err
 	}
-	if l.Min != nil && l.Max != nil && l.Min.at.Cmp(l.Max.at) > 0 {
+	if l.Min != nil && l.Max != nil && l.Min.value.Cmp(l.Max.value) > 0 {
 		return l, fmt.Errorf("tag min %s is above max %s", l.Min.text, l.Max.text)
 	}
 	if enum, ok := tag.Lookup("enum"); ok {
-		if t.Kind != Text && t.Kind != Custom {
+		if t.Kind != String && t.Kind != Custom {
 			return l, fmt.Errorf("tag enum applies only to strings")
 		}
 		for e := range strings.SplitSeq(enum, ",") {
@@ -42,7 +42,7 @@ func limits(t *Type, tag reflect.StructTag) (Limits, error) {
 	return l, nil
 }
 
-// readBound reads one of the tags min and max.
+// readBound parses the min or max tag. It returns nil if the tag is absent.
 func readBound(t *Type, tag reflect.StructTag, name string) (*bound, error) {
 	text, ok := tag.Lookup(name)
 	if !ok {
@@ -55,13 +55,13 @@ func readBound(t *Type, tag reflect.StructTag, name string) (*bound, error) {
 		if err != nil {
 			return nil, fmt.Errorf("tag %s: %w", name, err)
 		}
-		b.at = new(big.Rat).SetInt64(int64(d))
-	case Integer, Number, Text, Secret, List, Dict:
-		b.at, ok = new(big.Rat).SetString(text)
+		b.value = new(big.Rat).SetInt64(int64(d))
+	case Integer, Number, String, Secret, List, Map:
+		b.value, ok = new(big.Rat).SetString(text)
 		if !ok {
 			return nil, fmt.Errorf("tag %s is %q: want a number", name, text)
 		}
-		if t.Kind != Number && !b.at.IsInt() {
+		if t.Kind != Number && !b.value.IsInt() {
 			return nil, fmt.Errorf("tag %s is %q: want an integer", name, text)
 		}
 	default:
@@ -70,61 +70,62 @@ func readBound(t *Type, tag reflect.StructTag, name string) (*bound, error) {
 	return b, nil
 }
 
-// within says what is wrong with a number or a length, "" when nothing is.
-func (l *Limits) within(k Kind, at *big.Rat) (message, fix string) {
-	what := ""
+// checkRange checks a number or length against Min and Max. It returns empty strings if
+// the value is in range.
+func (l *Limits) checkRange(k Kind, value *big.Rat) (message, fix string) {
+	unit := ""
 	switch k {
-	case Text, Secret:
-		what = "character"
-	case List, Dict:
-		what = "entry"
+	case String, Secret:
+		unit = "character"
+	case List, Map:
+		unit = "entry"
 	}
-	if l.Min != nil && at.Cmp(l.Min.at) < 0 {
-		if what != "" && at.Sign() == 0 {
-			return "is empty", "use at least " + plural(l.Min, what)
+	if l.Min != nil && value.Cmp(l.Min.value) < 0 {
+		if unit != "" && value.Sign() == 0 {
+			return "is empty", "use at least " + plural(l.Min, unit)
 		}
-		return "is below " + plural(l.Min, what), "use at least " + plural(l.Min, what)
+		return "is below " + plural(l.Min, unit), "use at least " + plural(l.Min, unit)
 	}
-	if l.Max != nil && at.Cmp(l.Max.at) > 0 {
-		return "is above " + plural(l.Max, what), "use at most " + plural(l.Max, what)
+	if l.Max != nil && value.Cmp(l.Max.value) > 0 {
+		return "is above " + plural(l.Max, unit), "use at most " + plural(l.Max, unit)
 	}
 	return "", ""
 }
 
-// plural writes a limit with the things that it counts, if any.
-func plural(limit *bound, what string) string {
+// plural formats a limit with its unit, if it has one.
+func plural(limit *bound, unit string) string {
 	switch {
-	case what == "":
+	case unit == "":
 		return limit.text
 	case limit.text == "1":
-		return "1 " + what
-	case what == "entry":
+		return "1 " + unit
+	case unit == "entry":
 		return limit.text + " entries"
 	}
-	return limit.text + " " + what + "s"
+	return limit.text + " " + unit + "s"
 }
 
-// oneOf says what is wrong with a text, "" when nothing is.
-func (l *Limits) oneOf(s string) (message, fix string) {
+// checkEnum checks s against Enum. It returns empty strings if s is allowed.
+func (l *Limits) checkEnum(s string) (message, fix string) {
 	if len(l.Enum) == 0 || slices.Contains(l.Enum, s) {
 		return "", ""
 	}
 	return "is " + quote(s), "use one of " + strings.Join(l.Enum, ", ")
 }
 
-// String names the kind for people, with its article left out.
+// String returns the name of the kind as used in diagnostics.
 func (k Kind) String() string {
 	return [...]string{
-		Object: "object", Dict: "map", List: "list", Text: "string", Secret: "string", Duration: "duration",
+		Object: "object", Map: "map", List: "list", String: "string", Secret: "string", Duration: "duration",
 		Custom: "string", Boolean: "true or false", Integer: "whole number", Number: "number",
 	}[k]
 }
 
-// quote shows a foreign value, cut to what fits a line.
+// quote quotes a user-supplied value, truncated to fit on one line.
 func quote(s string) string {
-	const most = 40
-	if r := []rune(s); len(r) > most {
-		s = string(r[:most]) + "..."
+	const maxRunes = 40
+	if r := []rune(s); len(r) > maxRunes {
+		s = string(r[:maxRunes]) + "..."
 	}
 	return fmt.Sprintf("%q", s)
 }

@@ -13,19 +13,17 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// maxDepth bounds how deep settings may nest; foreign bytes must not decide
-// how deep the stack grows.
+// maxDepth limits the nesting of settings, so that input cannot overflow the stack.
 const maxDepth = 64
 
-// parse reads one JSON value into nil, bool, json.Number, string, []any and
-// map[string]any. Unlike encoding/json it refuses doubled keys, bytes that are
-// no UTF-8 and anything behind the value.
+// parse decodes one JSON value into nil, bool, json.Number, string, []any or
+// map[string]any. It rejects duplicate keys, invalid UTF-8 and trailing data.
 func parse(raw []byte) (any, []core.Diagnostic) {
 	if len(bytes.TrimSpace(raw)) == 0 {
 		return map[string]any{}, nil
 	}
 	if !utf8.Valid(raw) {
-		return nil, whole("is not UTF-8", "write it in UTF-8")
+		return nil, rootDiagnostic("is not UTF-8", "write it in UTF-8")
 	}
 	p := parser{dec: json.NewDecoder(bytes.NewReader(raw))}
 	p.dec.UseNumber()
@@ -37,30 +35,30 @@ func parse(raw []byte) (any, []core.Diagnostic) {
 	}
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, whole("is not valid JSON: unexpected end of input", "use one JSON object")
+		return nil, rootDiagnostic("is not valid JSON: unexpected end of input", "use one JSON object")
 	case err != nil:
-		return nil, whole("is not valid JSON: "+err.Error(), "use one JSON object")
+		return nil, rootDiagnostic("is not valid JSON: "+err.Error(), "use one JSON object")
 	}
-	return v, p.found
+	return v, p.diags
 }
 
-// CheckObject returns what is wrong with raw as one JSON object of any fields.
+// CheckObject checks that raw is one JSON object. It allows any fields.
 func CheckObject(raw []byte) []core.Diagnostic {
-	v, found := parse(raw)
-	if _, ok := v.(map[string]any); !ok && len(found) == 0 {
-		return whole("is not an object", "use one JSON object")
+	v, diags := parse(raw)
+	if _, ok := v.(map[string]any); !ok && len(diags) == 0 {
+		return rootDiagnostic("is not an object", "use one JSON object")
 	}
-	return found
+	return diags
 }
 
-// whole is a diagnostic about all of it.
-func whole(message, fix string) []core.Diagnostic {
+// rootDiagnostic returns a diagnostic about the input as a whole.
+func rootDiagnostic(message, fix string) []core.Diagnostic {
 	return []core.Diagnostic{{Message: message, Fix: fix}}
 }
 
 type parser struct {
 	dec   *json.Decoder
-	found []core.Diagnostic
+	diags []core.Diagnostic
 }
 
 func (p *parser) value(path string, depth int) (any, error) {
@@ -78,7 +76,7 @@ func (p *parser) value(path string, depth int) (any, error) {
 	if d == '[' {
 		list := []any{}
 		for p.dec.More() {
-			v, err := p.value(at(path, len(list)), depth+1)
+			v, err := p.value(indexPath(path, len(list)), depth+1)
 			if err != nil {
 				return nil, err
 			}
@@ -94,13 +92,13 @@ func (p *parser) value(path string, depth int) (any, error) {
 			return nil, err
 		}
 		name, _ := key.(string)
-		v, err := p.value(join(path, name), depth+1)
+		v, err := p.value(fieldPath(path, name), depth+1)
 		if err != nil {
 			return nil, err
 		}
 		if _, twice := object[name]; twice {
-			p.found = append(p.found, core.Diagnostic{
-				Path: join(path, name), Message: "is set twice", Fix: "remove the duplicate",
+			p.diags = append(p.diags, core.Diagnostic{
+				Path: fieldPath(path, name), Message: "is set twice", Fix: "remove the duplicate",
 			})
 		}
 		object[name] = v
@@ -109,13 +107,13 @@ func (p *parser) value(path string, depth int) (any, error) {
 	return object, err
 }
 
-// join appends a field's name to a path.
-func join(path, name string) string {
+// fieldPath appends a field name to a path.
+func fieldPath(path, name string) string {
 	if path == "" {
 		return name
 	}
 	return path + "." + name
 }
 
-// at appends an index to a path.
-func at(path string, i int) string { return fmt.Sprintf("%s[%d]", path, i) }
+// indexPath appends a list index to a path.
+func indexPath(path string, i int) string { return fmt.Sprintf("%s[%d]", path, i) }

@@ -8,61 +8,60 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Redact returns raw with the mark of core.Secret in place of every secret and
-// of everything that the type does not know, since an unknown field may hold
-// anything. Of a URL the password alone is replaced. What cannot be read becomes
-// the mark as a whole.
+// Redact returns raw with a placeholder for each secret and each URL password. Unknown
+// fields are also replaced, because they may hold secrets. If raw cannot be parsed,
+// Redact returns only the placeholder.
 func (t *Type) Redact(raw []byte) string {
-	mark := core.NewSecret("?").String()
-	v, found := parse(raw)
-	if len(found) > 0 {
-		return mark
+	placeholder := core.NewSecret("?").String()
+	v, diags := parse(raw)
+	if len(diags) > 0 {
+		return placeholder
 	}
-	b, err := json.Marshal(t.redact(v, mark))
+	b, err := json.Marshal(t.redact(v, placeholder))
 	if err != nil {
-		return mark
+		return placeholder
 	}
 	return string(b)
 }
 
-func (t *Type) redact(v any, mark string) any {
+func (t *Type) redact(v any, placeholder string) any {
 	switch v := v.(type) {
 	case map[string]any:
 		out := make(map[string]any, len(v))
 		for name, inner := range v {
-			out[name] = t.member(name).redact(inner, mark)
+			out[name] = t.member(name).redact(inner, placeholder)
 		}
 		return out
 	case []any:
 		out := make([]any, len(v))
 		for i, inner := range v {
-			out[i] = t.elem().redact(inner, mark)
+			out[i] = t.elem().redact(inner, placeholder)
 		}
 		return out
 	case nil:
 		return nil
 	case string:
-		if t == nil || t.Kind == Secret || t.Kind == Custom || v != "" && !t.isText() {
-			return mark
+		if t == nil || t.Kind == Secret || t.Kind == Custom || v != "" && !t.isPrintable() {
+			return placeholder
 		}
 		return core.RedactURL(v)
 	default:
 		if t == nil || t.Kind == Secret {
-			return mark
+			return placeholder
 		}
 		return v
 	}
 }
 
-// isText reports whether texts of the type may be shown.
-func (t *Type) isText() bool { return t.Kind == Text || t.Kind == Duration }
+// isPrintable reports whether string values of this type are safe to show.
+func (t *Type) isPrintable() bool { return t.Kind == String || t.Kind == Duration }
 
-// member returns the type of a field, nil when it is not known.
+// member returns the type of the named field, or nil if it is unknown.
 func (t *Type) member(name string) *Type {
 	switch {
 	case t == nil:
 		return nil
-	case t.Kind == Dict:
+	case t.Kind == Map:
 		return t.Elem
 	case t.Kind == Object:
 		for i := range t.Fields {
@@ -74,7 +73,7 @@ func (t *Type) member(name string) *Type {
 	return nil
 }
 
-// elem returns the type of a list's entries, nil when it is not known.
+// elem returns the element type of a list, or nil if t is not a list.
 func (t *Type) elem() *Type {
 	if t == nil || t.Kind != List {
 		return nil

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package schema derives the shape of settings from tagged structs, checks JSON
-// against it, binds it, and writes it as JSON Schema 2020-12.
+// Package schema validates and decodes transport settings. [Of] derives a [Type] from a
+// tagged struct. The Type checks JSON input, binds it to the struct, redacts it for
+// logs and describes itself as JSON Schema 2020-12. [Encode] converts a struct back to
+// JSON.
 package schema
 
 import (
@@ -13,30 +15,30 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Kind is what a value looks like in JSON.
+// Kind is the JSON representation of a value.
 type Kind uint8
 
 // The kinds.
 const (
-	Object   Kind = iota // a struct: fields, nothing else
-	Dict                 // a map from text
-	List                 // a slice or an array
-	Text                 // a string
+	Object   Kind = iota // a struct; unknown fields are rejected
+	Map                  // a map with string keys
+	List                 // a slice
+	String               // a string
 	Secret               // a string that is never shown
 	Duration             // a string such as "1.5s"
-	Custom               // a string that its type reads itself
+	Custom               // a string decoded by UnmarshalText
 	Boolean
 	Integer
 	Number
 )
 
-// Type is the shape of one value.
+// Type describes one value in the settings.
 type Type struct {
-	Kind   Kind
-	Go     reflect.Type  // without the pointer
-	Fields []Field       // of an object
-	Not    []Unsupported // of an object
-	Elem   *Type         // of a dict or a list
+	Kind        Kind
+	Go          reflect.Type  // the element type, for a pointer field
+	Fields      []Field       // for an Object
+	Unsupported []Unsupported // for an Object
+	Elem        *Type         // for a Map or List
 }
 
 // Field is one field of an object.
@@ -51,28 +53,28 @@ type Field struct {
 	Type     *Type
 }
 
-// Unsupported is a field by a name that is often used, which there is not.
+// Unsupported names a setting that users may expect but that does not exist.
 type Unsupported struct {
 	Name string
-	Fix  string // what to do in its place
+	Fix  string // what to use instead
 }
 
-// Limits narrow the values of a field. For texts, lists and dicts Min and Max
-// are lengths.
+// Limits restricts the values of a field. For strings, lists and maps, Min and Max are
+// lengths.
 type Limits struct {
 	Min, Max *bound
 	Enum     []string
 }
 
-// The types that are read as text of their own form.
+// Types that are decoded from strings with their own syntax.
 var (
 	secretType   = reflect.TypeFor[core.Secret]()              //nolint:gochecknoglobals // a constant
 	durationType = reflect.TypeFor[core.Duration]()            //nolint:gochecknoglobals // a constant
 	textType     = reflect.TypeFor[encoding.TextUnmarshaler]() //nolint:gochecknoglobals // a constant
 )
 
-// Of derives the shape of a struct type. It fails on what cannot be settings,
-// naming the field.
+// Of derives a Type from the struct type t. If a field has an unsupported type or
+// invalid tags, the error names it.
 func Of(t reflect.Type) (*Type, error) {
 	if t.Kind() != reflect.Struct {
 		return nil, fmt.Errorf("derive schema of %v: want a struct", t)
@@ -84,7 +86,8 @@ func Of(t reflect.Type) (*Type, error) {
 	return st, nil
 }
 
-// derive returns the shape of t. parents are the structs around it.
+// derive returns the Type of t. parents lists the enclosing structs, to detect
+// recursion.
 func derive(t reflect.Type, parents []reflect.Type) (*Type, error) {
 	st := &Type{Go: t}
 	switch {
@@ -108,19 +111,19 @@ func derive(t reflect.Type, parents []reflect.Type) (*Type, error) {
 		}
 		st.Kind = Object
 		if st.Fields, err = fields(t, nil, append(parents, t)); err == nil {
-			st.Not, err = unsupported(t, st.Fields)
+			st.Unsupported, err = unsupportedFields(t, st.Fields)
 		}
 	case reflect.Map:
 		if t.Key().Kind() != reflect.String {
 			return nil, fmt.Errorf("%v has keys that are not strings", t)
 		}
-		st.Kind = Dict
+		st.Kind = Map
 		st.Elem, err = derive(t.Elem(), parents)
 	case reflect.Slice:
 		st.Kind = List
 		st.Elem, err = derive(t.Elem(), parents)
 	case reflect.String:
-		st.Kind = Text
+		st.Kind = String
 	case reflect.Bool:
 		st.Kind = Boolean
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
@@ -137,24 +140,24 @@ func derive(t reflect.Type, parents []reflect.Type) (*Type, error) {
 	return st, err
 }
 
-// fields returns the fields of a struct, those of embedded structs in place.
+// fields returns the fields of a struct, flattening embedded structs.
 func fields(t reflect.Type, index []int, parents []reflect.Type) ([]Field, error) {
 	var fs []Field
 	for sf := range t.Fields() {
-		at := append(append([]int(nil), index...), sf.Index...)
+		fieldIndex := append(append([]int(nil), index...), sf.Index...)
 		name, _, _ := strings.Cut(sf.Tag.Get("json"), ",")
 		if name == "-" || !sf.IsExported() && !sf.Anonymous {
 			continue
 		}
 		if sf.Anonymous && name == "" && sf.Type.Kind() == reflect.Struct {
-			inner, err := fields(sf.Type, at, append(parents, sf.Type))
+			inner, err := fields(sf.Type, fieldIndex, append(parents, sf.Type))
 			if err != nil {
 				return nil, err
 			}
 			fs = append(fs, inner...)
 			continue
 		}
-		f, err := field(sf, at, name, parents)
+		f, err := field(sf, fieldIndex, name, parents)
 		if err != nil {
 			return nil, fmt.Errorf("field %s: %w", sf.Name, err)
 		}
@@ -170,9 +173,9 @@ func fields(t reflect.Type, index []int, parents []reflect.Type) ([]Field, error
 	return fs, nil
 }
 
-// unsupported returns what the blank fields of a struct say there is not.
-func unsupported(t reflect.Type, there []Field) ([]Unsupported, error) {
-	var not []Unsupported
+// unsupportedFields parses the unsupported tags on a struct's blank fields.
+func unsupportedFields(t reflect.Type, supported []Field) ([]Unsupported, error) {
+	var out []Unsupported
 	for sf := range t.Fields() {
 		name, ok := sf.Tag.Lookup("unsupported")
 		if !ok {
@@ -182,19 +185,19 @@ func unsupported(t reflect.Type, there []Field) ([]Unsupported, error) {
 		if sf.Name != "_" || name == "" || fix == "" {
 			return nil, fmt.Errorf("field %s: tag unsupported needs a name, a blank field and a fix tag", sf.Name)
 		}
-		for _, f := range there {
+		for _, f := range supported {
 			if f.Name == name {
 				return nil, fmt.Errorf("two fields are called %q", name)
 			}
 		}
-		not = append(not, Unsupported{Name: name, Fix: fix})
+		out = append(out, Unsupported{Name: name, Fix: fix})
 	}
-	return not, nil
+	return out, nil
 }
 
 // field reads the type and the tags of one field.
-func field(sf reflect.StructField, at []int, name string, parents []reflect.Type) (Field, error) {
-	f := Field{Name: name, Doc: sf.Tag.Get("doc"), Index: at}
+func field(sf reflect.StructField, index []int, name string, parents []reflect.Type) (Field, error) {
+	f := Field{Name: name, Doc: sf.Tag.Get("doc"), Index: index}
 	if f.Name == "" {
 		f.Name = sf.Name
 	}
@@ -214,7 +217,7 @@ func field(sf reflect.StructField, at []int, name string, parents []reflect.Type
 	default:
 		return f, fmt.Errorf("tag required is %q: want true or false", req)
 	}
-	if f.Limits, err = limits(f.Type, sf.Tag); err != nil {
+	if f.Limits, err = parseLimits(f.Type, sf.Tag); err != nil {
 		return f, err
 	}
 	if def, ok := sf.Tag.Lookup("default"); ok {

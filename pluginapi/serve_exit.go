@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+)
+
+// flushTimeout is how long accepted publishes may take after the host has exited.
+const flushTimeout = time.Second
+
+// exitWithHost waits for EOF on standard input, which means that the host has exited.
+// It then shuts the endpoint down and exits the process. This is the only normal exit
+// of a plugin that a host started.
+func (p *pluginProcess) exitWithHost() {
+	// The host never writes to this pipe. Treat a read error like EOF, or the process
+	// could outlive the host forever.
+	_, _ = io.Copy(io.Discard, p.stdin)
+
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	flushed := make(chan struct{})
+	go func() {
+		defer close(flushed)
+		p.server.abandon(ctx)
+	}()
+	select {
+	case <-flushed:
+	case <-ctx.Done(): // the transport is ignoring its context
+	}
+	removeRunDir(os.Getenv(handshake.EnvRunDir))
+	os.Exit(0)
+}
+
+const (
+	// removeTimeout plus flushTimeout must stay below two seconds, the time within
+	// which a killed host's plugins and files must be gone.
+	removeTimeout  = 500 * time.Millisecond
+	removeInterval = 5 * time.Millisecond
+)
+
+// removeRunDir removes the private socket directory. It retries because this process
+// may still be creating its socket there. A host that connected has already removed the
+// directory.
+func removeRunDir(path string) {
+	if !filepath.IsAbs(path) || !strings.HasPrefix(filepath.Base(path), handshake.RunDirPrefix) {
+		return // not created by a host
+	}
+	for deadline := time.Now().Add(removeTimeout); time.Now().Before(deadline); time.Sleep(removeInterval) {
+		_ = os.RemoveAll(path)
+		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+			return
+		}
+	}
+}

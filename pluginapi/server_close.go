@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// defaultCloseTimeout applies when a Close request has no timeout.
+const defaultCloseTimeout = 10 * time.Second
+
+// shutdownState tracks an endpoint's shutdown. It runs once, either on Close or when
+// the host exits.
+type shutdownState struct {
+	cancel context.CancelFunc // cuts the shutdown short
+	done   chan struct{}      // closed when the shutdown has finished
+}
+
+// Close stops receiving, flushes pending verdicts and accepted publishes, closes the
+// connection and returns its resume state. Publishes that have no receipt at the
+// timeout get an UNKNOWN one. If the host exits meanwhile, Close continues; see
+// abandon.
+func (s *server) Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error) {
+	timeout := time.Duration(r.GetLimit())
+	if timeout <= 0 {
+		timeout = defaultCloseTimeout
+	}
+	closeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	state, first := s.beginShutdown(cancel)
+	if !first {
+		return nil, closedFault("close")
+	}
+	defer close(state.done)
+	resume, err := s.runShutdown(closeCtx, true, closeGrace)
+	if err != nil {
+		return nil, err
+	}
+	if len(resume) > maxResume {
+		return nil, newFault(core.FaultTooLarge, "close: %d resume bytes, the limit is %d", len(resume), maxResume)
+	}
+	return &transportpb.CloseResponse{Resume: resume, Lost: s.supervision.lost.Total()}, nil
+}
+
+// beginShutdown returns the shutdown state and reports whether this call created it. If
+// so, the caller must run the shutdown.
+func (s *server) beginShutdown(cancel context.CancelFunc) (*shutdownState, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.shutdown != nil {
+		return s.shutdown, false
+	}
+	s.shutdown = &shutdownState{cancel: cancel, done: make(chan struct{})}
+	s.closed = true
+	return s.shutdown, true
+}
+
+// abandon shuts the endpoint down after the host has exited. It stops receiving, skips
+// pending verdicts and flushes accepted publishes. It returns when the connection is
+// closed or ctx is done. A Close that is already running continues until then.
+func (s *server) abandon(ctx context.Context) { s.abandonWithGrace(ctx, closeGrace) }
+
+// abandonWithGrace is like abandon, but gives the transport's Close the grace period to
+// return after ctx is done.
+func (s *server) abandonWithGrace(ctx context.Context, grace time.Duration) {
+	closeCtx, cancel := context.WithCancel(context.WithValue(ctx, hostGoneKey{}, true))
+	defer cancel()
+	state, first := s.beginShutdown(cancel)
+	s.mu.Lock()
+	for _, sub := range s.subs {
+		sub.cancel()
+	}
+	s.mu.Unlock()
+	if first {
+		defer close(state.done)
+		if _, err := s.runShutdown(closeCtx, false, grace); err != nil {
+			s.log.Warn("close endpoint", "error", err)
+		}
+		return
+	}
+	select {
+	case <-state.done:
+		return
+	case <-ctx.Done():
+	}
+	state.cancel()
+	timer := time.NewTimer(grace)
+	defer timer.Stop()
+	select {
+	case <-state.done:
+	case <-timer.C:
+	}
+}
+
+// runShutdown stops all subscriptions and the publish stream, then closes the
+// connection. If applyVerdicts is set, it first waits for pending verdicts.
+func (s *server) runShutdown(ctx context.Context, applyVerdicts bool, grace time.Duration) ([]byte, error) {
+	defer s.cancel()
+	killed := ctx.Err() != nil                // no flush is expected
+	if s.lockLifecycle(ctx, "close") == nil { // waits for a running Connect
+		defer s.unlockLifecycle()
+	}
+	s.mu.Lock()
+	conn, pub := s.conn, s.publisher
+	subs := make([]*subscription, 0, len(s.subs))
+	for _, sub := range s.subs {
+		subs = append(subs, sub)
+	}
+	s.mu.Unlock()
+	for _, sub := range subs {
+		sub.stopIntake()
+	}
+	if pub != nil {
+		pub.stopAccepting()
+		pub.await(pub.allDispatched, ctx.Done())
+	}
+	for _, sub := range subs {
+		if applyVerdicts {
+			sub.waitForVerdicts(ctx)
+		}
+		sub.rejectVerdicts()
+	}
+	if conn == nil {
+		return nil, nil
+	}
+	resume, err := s.closeConn(ctx, conn, grace, killed)
+	if pub != nil {
+		pub.failOutstanding()
+		pub.await(pub.allReceiptsSent, ctx.Done())
+	}
+	return resume, err
+}
+
+// closeConn calls the transport's Close and waits until it returns, or for the grace
+// period after ctx is done. killed suppresses the warning about an incomplete flush.
+func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, killed bool) ([]byte, error) {
+	type closeResult struct {
+		resume []byte
+		err    error
+	}
+	done := make(chan closeResult, 1)
+	go func() {
+		var res closeResult
+		if f := recoverPanic(s.log, "Close", func() { res.resume, res.err = conn.Close(ctx) }); f != nil {
+			res.err = f
+		}
+		done <- res
+	}()
+	interpret := func(res closeResult) ([]byte, error) {
+		if res.err != nil && ctx.Err() != nil && errors.Is(res.err, ctx.Err()) {
+			// Close timed out. Return the resume state anyway, because the next plugin
+			// process needs it to recover.
+			if !killed {
+				s.log.Warn("close timed out before everything was flushed")
+			}
+			return res.resume, nil
+		}
+		if res.err != nil {
+			return nil, toFault("close", res.err)
+		}
+		return res.resume, nil
+	}
+	select {
+	case res := <-done:
+		return interpret(res)
+	case <-ctx.Done():
+	}
+	// A transport that honors its context returns within the grace period.
+	timer := time.NewTimer(grace)
+	defer timer.Stop()
+	select {
+	case res := <-done:
+		return interpret(res)
+	case <-timer.C:
+		return nil, newFault(core.FaultTimeout, "close: the transport's Close did not return")
+	}
+}
+
+// closeGrace is how long the transport's Close has to return after its timeout.
+const closeGrace = 100 * time.Millisecond
+
+// waitForVerdicts waits until all queued verdicts are applied or ctx is done.
+func (sub *subscription) waitForVerdicts(ctx context.Context) {
+	for {
+		sub.mu.Lock()
+		idle := len(sub.runs) == 0 && !sub.settling
+		sub.mu.Unlock()
+		if idle {
+			return
+		}
+		select {
+		case <-sub.settlerIdle:
+		case <-sub.settlerDone:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// rejectVerdicts makes all later verdicts fail, because the endpoint is closed.
+func (sub *subscription) rejectVerdicts() {
+	sub.mu.Lock()
+	sub.endpointClosed = true
+	sub.mu.Unlock()
+}
+
+// close closes the transport's Subscription. finished reports that the stream ended
+// gracefully, in which case Finish is called first. Finish is skipped if the endpoint
+// is already closed, because some verdicts may have been rejected.
+func (sub *subscription) close(finished bool) {
+	sub.mu.Lock()
+	finished = finished && !sub.endpointClosed
+	sub.mu.Unlock()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(sub.ctx), sub.server.options.AbandonTimeout)
+		defer cancel()
+		if finished && sub.features.finisher != nil {
+			_ = recoverPanic(sub.log, "Finish", func() { sub.features.finisher.Finish(ctx, nil) })
+		}
+		var err error
+		if f := recoverPanic(sub.log, "Close", func() { err = sub.source.Close(ctx) }); f != nil {
+			return
+		}
+		if err != nil {
+			sub.log.Warn("close subscription", "error", err)
+		}
+	}()
+	sub.waitOrAbandon(done, "Close")
+}

@@ -1,0 +1,370 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/optioncache"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
+)
+
+// Limits on messages that are waiting for a receipt. Further messages are refused with
+// FaultExhausted. The limits are far above the host's publish window (1024 messages, 8
+// MiB), so only a host without flow control reaches them.
+const (
+	maxInFlight      = 1 << 16
+	maxInFlightBytes = 256 << 20
+)
+
+// publisher serves the endpoint's publish stream with three goroutines:
+//
+//   - read validates and queues frames, and never waits for the transport.
+//   - dispatch passes them to Conn.Publish in order.
+//   - writeReceipts sends receipts as they arrive.
+type publisher struct {
+	server *server
+	log    *slog.Logger
+	spec   *Spec
+	conn   Conn
+	stream link.ServerPublishStream
+
+	mu            sync.Mutex
+	queue         []*publishCall            // waiting for dispatch
+	dispatching   bool                      // Conn.Publish is running
+	calls         map[*publishCall]struct{} // dispatched and waiting for receipts
+	free          []*publishCall
+	inFlight      int // messages without a receipt, queued ones included
+	inFlightBytes int64
+	receipts      []frame.Receipt // waiting to be sent
+	writing       bool            // writeReceipts is sending a batch
+	eof           bool            // the host has half-closed the stream, or reading failed
+	closed        bool            // the endpoint is closing, so new messages are refused
+	streamLost    bool            // the stream has ended, so receipts are discarded
+	invalidDones  int             // done calls that were duplicates or had a bad index
+
+	wakeDispatcher chan struct{}
+	wakeWriter     chan struct{}
+	sendErr        chan error    // capacity 1; the error from sending receipts
+	changed        chan struct{} // capacity 1; makes await recheck its condition
+}
+
+// Publish serves the endpoint's publish stream.
+func (s *server) Publish(stream link.ServerPublishStream) error {
+	d, conn, err := s.requireConn("publish")
+	if err != nil {
+		return err
+	}
+	p := &publisher{
+		server: s, log: s.log, spec: &d.spec, conn: conn, stream: stream,
+		calls:          make(map[*publishCall]struct{}),
+		wakeDispatcher: make(chan struct{}, 1),
+		wakeWriter:     make(chan struct{}, 1),
+		sendErr:        make(chan error, 1),
+		changed:        make(chan struct{}, 1),
+	}
+	s.mu.Lock()
+	if s.closed || s.publisher != nil {
+		closed := s.closed
+		s.mu.Unlock()
+		if closed {
+			return closedFault("publish")
+		}
+		return outOfOrderFault("publish", "the endpoint's publish stream is already open")
+	}
+	s.publisher = p
+	s.mu.Unlock()
+	err = p.run()
+	s.mu.Lock()
+	s.publisher = nil
+	s.mu.Unlock()
+	return err
+}
+
+// run serves the stream until the host has half-closed it and all receipts are sent, or
+// until the stream fails.
+func (p *publisher) run() error {
+	written, dispatched := make(chan struct{}), make(chan struct{})
+	go func() { defer close(written); p.writeReceipts() }()
+	go func() { defer close(dispatched); p.dispatch() }()
+	err := p.readUntilSendFails(p.read)
+	halfClosed := errors.Is(err, io.EOF)
+	p.mu.Lock()
+	p.eof = true
+	p.streamLost = !halfClosed
+	p.mu.Unlock()
+	wake(p.wakeDispatcher)
+	wake(p.wakeWriter)
+	<-written
+	p.mu.Lock()
+	p.streamLost = true
+	invalidDones := p.invalidDones
+	p.mu.Unlock()
+	// Dispatch accepted messages even if the host has exited.
+	timer := time.NewTimer(p.server.options.AbandonTimeout)
+	defer timer.Stop()
+	select {
+	case <-dispatched:
+	case <-timer.C:
+		p.log.Error("transport did not return from Publish; abandoning the call")
+	}
+	if invalidDones > 0 {
+		p.log.Warn("transport called done more than once for a message", "calls", invalidDones)
+	}
+	if halfClosed {
+		return p.stream.Context().Err()
+	}
+	return err
+}
+
+// readUntilSendFails runs read on a new goroutine and returns its error, or a send
+// error if one comes first. The goroutine exits when the stream ends.
+func (p *publisher) readUntilSendFails(read func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- read() }()
+	select {
+	case err := <-done:
+		return err
+	case err := <-p.sendErr:
+		return err
+	}
+}
+
+// read receives frames until the host half-closes the stream (io.EOF) or the stream
+// fails.
+func (p *publisher) read() error {
+	for {
+		f, err := p.stream.Recv()
+		if err != nil {
+			return err
+		}
+		if len(f.Items) > frame.MaxItems {
+			n := len(f.Items)
+			f.Release()
+			return newFault(core.FaultInvalid, "publish: a frame has %d messages: the limit is %d", n, frame.MaxItems)
+		}
+		p.accept(f)
+	}
+}
+
+// accept refuses the invalid messages of a frame and queues the rest as one call.
+func (p *publisher) accept(f *frame.Publishes) {
+	check := p.newValidator()
+	p.mu.Lock()
+	call := p.newCall(f)
+	for i := range f.Items {
+		m := &f.Items[i]
+		size := int64(frame.Weight(&m.Message))
+		if fault := p.checkMessage(check, m, size); fault != nil {
+			p.queueReceipt(frame.Receipt{ID: m.ID, Status: frame.ReceiptRefused, Fault: fault})
+			continue
+		}
+		p.inFlight++
+		p.inFlightBytes += size
+		call.add(m, size)
+	}
+	if call.remaining > 0 {
+		p.queue = append(p.queue, call)
+	} else {
+		p.recycle(call)
+	}
+	p.mu.Unlock()
+	wake(p.wakeDispatcher)
+	wake(p.wakeWriter)
+}
+
+// checkMessage returns the reason to refuse m, or nil to accept it. The caller holds
+// p.mu.
+func (p *publisher) checkMessage(check publishValidator, m *frame.Outgoing, size int64) *core.Fault {
+	switch fault := check.validate(m, size); {
+	case p.closed:
+		return closedFault("publish")
+	case fault != nil:
+		return fault
+	case p.inFlight >= maxInFlight || p.inFlightBytes+size > maxInFlightBytes && p.inFlight > 0:
+		fault = newFault(core.FaultExhausted, "publish: %d messages have no receipt yet", p.inFlight)
+		fault.Transient = true
+		return fault
+	}
+	return nil
+}
+
+// publishValidator checks messages against the destination's limits and the options
+// schema before the transport sees them.
+type publishValidator struct {
+	spec         *Spec
+	validOptions *optioncache.Texts // cache of options that passed validation
+	targets      map[string]core.Publishing
+}
+
+// newValidator returns a validator that uses the limits from the last Inspect.
+func (p *publisher) newValidator() publishValidator {
+	c := publishValidator{spec: p.spec, validOptions: &p.server.validOptions}
+	p.server.mu.Lock()
+	if in := p.server.declared; in != nil {
+		c.targets = in.targets
+	}
+	p.server.mu.Unlock()
+	return c
+}
+
+// validate returns a fault if m cannot be published.
+func (v *publishValidator) validate(m *frame.Outgoing, size int64) *core.Fault {
+	publishing, ok := v.targets[m.Message.Name]
+	if !ok {
+		publishing = v.spec.Publishing
+	}
+	limit := int64(frame.MaxPayload)
+	if publishing.MaxBytes > 0 {
+		limit = min(limit, publishing.MaxBytes)
+	}
+	switch {
+	case size > limit:
+		return newFault(core.FaultTooLarge, "publish to %q: %d bytes of payload and headers, the limit is %d",
+			m.Message.Name, size, limit)
+	case publishing.MaxHeaders > 0 && len(m.Message.Headers) > publishing.MaxHeaders:
+		return newFault(core.FaultTooLarge, "publish to %q: %d headers, the limit is %d",
+			m.Message.Name, len(m.Message.Headers), publishing.MaxHeaders)
+	case m.DeliverAfter < 0, m.DeliverAfter > 0 && m.DeliverAfter >= publishing.MaxDelay:
+		return newFault(core.FaultUnsupported, "publish to %q after %v: the destination's limit is %v",
+			m.Message.Name, m.DeliverAfter, publishing.MaxDelay)
+	case len(m.Options) == 0, v.validOptions.Has(m.Options):
+		return nil
+	}
+	if _, diags := v.spec.Publish.parseOptions(m.Options); len(diags) > 0 {
+		return &core.Fault{
+			Code: core.FaultInvalid, Message: "options of a message to " + m.Message.Name, Diagnostics: diags,
+		}
+	}
+	v.validOptions.Add(m.Options)
+	return nil
+}
+
+// dispatch passes queued calls to the transport in order. It returns when the stream
+// has ended and the queue is empty.
+func (p *publisher) dispatch() {
+	for {
+		p.mu.Lock()
+		p.dispatching = false
+		if len(p.queue) == 0 {
+			end := p.eof
+			p.mu.Unlock()
+			wake(p.changed)
+			if end {
+				return
+			}
+			<-p.wakeDispatcher
+			continue
+		}
+		call := p.queue[0]
+		p.queue[0] = nil
+		p.queue = p.queue[1:]
+		p.dispatching = true
+		done, epoch, messages := p.startCall(call), call.epoch, call.messages
+		p.mu.Unlock()
+		fault := recoverPanic(p.log, "Publish", func() { p.conn.Publish(p.server.ctx, messages, done) })
+		if fault != nil {
+			p.abort(call, epoch, fault)
+		}
+	}
+}
+
+// writeReceipts sends receipts until the host has half-closed the stream and none are
+// outstanding, or until the stream fails.
+func (p *publisher) writeReceipts() {
+	var out []frame.Receipt
+	streamDone := p.stream.Context().Done()
+	for {
+		p.mu.Lock()
+		out, p.receipts = p.receipts, out[:0]
+		p.writing = len(out) > 0
+		end := p.streamLost || len(out) == 0 && p.eof && p.inFlight == 0
+		p.mu.Unlock()
+		if end {
+			return
+		}
+		if len(out) == 0 {
+			wake(p.changed)
+			select {
+			case <-p.wakeWriter:
+			case <-streamDone:
+				return
+			}
+			continue
+		}
+		for rest := out; len(rest) > 0; {
+			n := min(len(rest), frame.MaxItems)
+			if err := p.stream.Send(rest[:n]); err != nil {
+				p.sendErr <- err // ends the stream
+				return
+			}
+			rest = rest[n:]
+		}
+		clear(out)
+	}
+}
+
+// await blocks until ready returns true or cancel is closed. It calls ready with p.mu
+// held.
+func (p *publisher) await(ready func() bool, cancel <-chan struct{}) {
+	for {
+		p.mu.Lock()
+		ok := ready()
+		p.mu.Unlock()
+		if ok {
+			return
+		}
+		select {
+		case <-p.changed:
+		case <-cancel:
+			return
+		}
+	}
+}
+
+// allDispatched reports whether every accepted message has been passed to the
+// transport.
+func (p *publisher) allDispatched() bool { return len(p.queue) == 0 && !p.dispatching }
+
+// allReceiptsSent reports whether no receipt remains to be sent.
+func (p *publisher) allReceiptsSent() bool {
+	return p.streamLost || len(p.receipts) == 0 && !p.writing && p.inFlight == 0
+}
+
+// stopAccepting makes the publisher refuse all new messages.
+func (p *publisher) stopAccepting() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+}
+
+// failOutstanding completes all messages that have no receipt after the transport has
+// closed. Queued messages are REFUSED, and dispatched ones are UNKNOWN.
+func (p *publisher) failOutstanding() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, call := range p.queue {
+		p.failRemaining(call, frame.ReceiptRefused, closedFault("publish"))
+		p.recycle(call)
+	}
+	p.queue = nil
+	for call := range p.calls {
+		// Do not recycle the call: the transport may still be reading its messages.
+		p.failRemaining(call, frame.ReceiptUnknown, newFault(core.FaultClosed, "publish: the transport closed without a receipt"))
+		delete(p.calls, call)
+	}
+	wake(p.wakeWriter)
+}
+
+// queueReceipt queues r for writeReceipts. The caller holds p.mu.
+func (p *publisher) queueReceipt(r frame.Receipt) {
+	if !p.streamLost {
+		p.receipts = append(p.receipts, r)
+	}
+}

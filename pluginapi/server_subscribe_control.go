@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// setWindow replaces the flow-control window.
+func (sub *subscription) setWindow(window frame.Credit) {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	sub.window = window
+	sub.ledger.Grow(window.Messages)
+	sub.roomChanged()
+}
+
+// room returns the unused part of the window. The caller holds sub.mu.
+func (sub *subscription) room() Room {
+	messages, bytes := sub.ledger.Outstanding()
+	if uint64(messages) >= sub.window.Messages || uint64(bytes) >= sub.window.Bytes {
+		return Room{}
+	}
+	return Room{
+		Messages: int(min(sub.window.Messages-uint64(messages), maxRoom)),
+		Bytes:    int64(min(sub.window.Bytes-uint64(bytes), maxRoomBytes)),
+	}
+}
+
+// Upper limits on the Room of one Receive call, regardless of the window.
+const (
+	maxRoom      = 1 << 16
+	maxRoomBytes = 1 << 40
+)
+
+// roomChanged wakes an idle receiver. It cancels a running Receive if the room has
+// shrunk, or if the call was given no room and some is now available. The caller holds
+// sub.mu.
+func (sub *subscription) roomChanged() {
+	if sub.cancelReceive == nil {
+		wake(sub.wakeReceiver)
+		return
+	}
+	now := sub.room()
+	if now.Messages < sub.receiveRoom.Messages || now.Bytes < sub.receiveRoom.Bytes || sub.receiveRoom.Messages == 0 && now.Messages > 0 {
+		sub.cancelReceive()
+	}
+}
+
+// stopIntake stops receiving and cancels a running Receive. If that call does not
+// return within AbandonTimeout, the subscription ends with a fault.
+func (sub *subscription) stopIntake() {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if sub.intakeStopped {
+		return
+	}
+	sub.intakeStopped = true
+	sub.stopTimer = time.AfterFunc(sub.server.options.AbandonTimeout, func() {
+		sub.end(newFault(core.FaultTimeout, "transport did not return from Receive"))
+	})
+	if sub.cancelReceive != nil {
+		sub.cancelReceive()
+	}
+	wake(sub.wakeReceiver)
+}
+
+// end sends Ended to the host. Later calls do nothing.
+func (sub *subscription) end(fault *core.Fault) {
+	sub.mu.Lock()
+	if sub.hasEnded {
+		sub.mu.Unlock()
+		return
+	}
+	sub.hasEnded = true
+	if sub.stopTimer != nil {
+		sub.stopTimer.Stop()
+	}
+	sub.mu.Unlock()
+	if fault != nil {
+		sub.log.Warn("subscription ended", "error", fault)
+	}
+	sub.sendOrFail(&frame.SubscribeResponse{Ended: endedMessage(fault)})
+	close(sub.ended)
+}
+
+// queueVerdicts queues runs for the settler. It clones each Reason, which points into
+// the stream's read buffer.
+func (sub *subscription) queueVerdicts(runs []frame.VerdictRun) *core.Fault {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if len(sub.runs)+len(runs) > maxVerdictRuns {
+		return newFault(core.FaultExhausted,
+			"%d verdict runs are pending on the subscription: send no more verdicts than there are deliveries", len(sub.runs))
+	}
+	from := len(sub.runs)
+	sub.runs = append(sub.runs, runs...)
+	sub.runsQueued += uint64(len(runs))
+	for i := range sub.runs[from:] {
+		r := &sub.runs[from+i]
+		r.Reason = strings.Clone(r.Reason)
+	}
+	wake(sub.wakeSettler)
+	return nil
+}
+
+// seekRequest is a queued seek. It waits until runsApplied reaches afterRuns, so that
+// earlier verdicts are applied first.
+type seekRequest struct {
+	to        Position
+	afterRuns uint64
+}
+
+// queueSeek queues a seek for the receiver and cancels a running Receive.
+func (sub *subscription) queueSeek(p *transportpb.Seek) *core.Fault {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if len(sub.seeks) >= maxSeeks {
+		return newFault(core.FaultExhausted, "%d seeks are pending on the subscription: wait for their responses", len(sub.seeks))
+	}
+	sub.seeks = append(sub.seeks, seekRequest{positionFromProto(p), sub.runsQueued})
+	if sub.cancelReceive != nil {
+		sub.cancelReceive()
+	}
+	wake(sub.wakeReceiver)
+	return nil
+}
+
+// positionFromProto returns the target of p. An unknown kind becomes
+// PositionUnspecified.
+func positionFromProto(p *transportpb.Seek) Position {
+	to := Position{Value: append([]byte(nil), p.GetValue()...)}
+	if k := p.GetKind(); k > 0 && k <= transportpb.PositionKind(PositionExact) {
+		to.Kind = PositionKind(k)
+	}
+	if to.Kind == PositionTime {
+		to.Time = time.Unix(0, p.GetTime())
+	}
+	return to
+}

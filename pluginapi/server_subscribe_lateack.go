@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+// maxLateAcks is how many voided deliveries are remembered for a late ack. The oldest
+// are evicted first. It is twice the largest default window.
+const maxLateAcks = 2048
+
+// lateAckTable keeps the handles of voided deliveries for a LateAcker. The zero value
+// is disabled and keeps nothing.
+type lateAckTable struct {
+	enabled bool
+	handles map[uint64]any
+	order   []uint64 // ids, oldest first; taken ids stay here until evicted
+}
+
+func (t *lateAckTable) add(id uint64, handle any) {
+	if !t.enabled {
+		return
+	}
+	if t.handles == nil {
+		t.handles = make(map[uint64]any)
+	}
+	t.handles[id] = handle
+	t.order = append(t.order, id)
+	for len(t.order) > maxLateAcks {
+		delete(t.handles, t.order[0])
+		t.order = t.order[1:]
+	}
+}
+
+// clear empties the table after a seek. A late ack from before the seek could remove a
+// message that must now be redelivered.
+func (t *lateAckTable) clear() { t.handles, t.order = nil, nil }
+
+// appendRange appends the remembered ids from first to last, in the order they were
+// voided.
+func (t *lateAckTable) appendRange(ids []uint64, first, last uint64) []uint64 {
+	for _, id := range t.order {
+		if _, ok := t.handles[id]; ok && id >= first && id <= last {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// take removes and returns the handle for id.
+func (t *lateAckTable) take(id uint64) (any, bool) {
+	h, ok := t.handles[id]
+	delete(t.handles, id)
+	return h, ok
+}

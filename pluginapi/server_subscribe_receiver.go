@@ -1,0 +1,374 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+const (
+	// creditGrace is how long the receiver waits for credit when the window is full,
+	// before it calls Receive with no room. A busy host grants credit sooner, which
+	// saves starting and canceling that call.
+	creditGrace = 5 * time.Millisecond
+	// emptyBackoff is the pause after Receive returns an empty batch instead of
+	// blocking.
+	emptyBackoff = 20 * time.Millisecond
+	// seekTimeout limits a Seek, during which nothing is delivered. It is long because
+	// Seek may have to reconnect to the broker and retry.
+	seekTimeout = time.Minute
+	// maxEmptyBatches is how many consecutive empty batches trigger a warning and
+	// emptyBackoff. A call without room backs off immediately.
+	maxEmptyBatches = 100
+)
+
+// receiver is the goroutine that calls Receive and Seek. It assigns ids to deliveries
+// and sends them as the window allows. No other goroutine uses its fields.
+type receiver struct {
+	sub *subscription
+
+	ctx    context.Context //nolint:containedctx // for Receive; recreated after it is canceled
+	cancel context.CancelFunc
+
+	pending      []Delivery  // received, but waiting for room in the window
+	caughtUp     bool        // send CaughtUp once pending is empty
+	ending       bool        // end the subscription once pending is empty
+	fault        *core.Fault // the reason for ending; nil for a normal end
+	stopNotified bool        // StopIntake was called or is not implemented
+	exceededRoom bool        // the transport has returned more than its Room
+	graceElapsed bool        // creditGrace has passed since the window filled
+	emptyBatches int         // consecutive empty batches
+
+	validNames [8]string // the last valid header name at each index
+	timer      *time.Timer
+	ids        []uint64
+}
+
+func (r *receiver) init(sub *subscription) {
+	r.sub = sub
+	r.stopNotified = sub.features.stopper == nil
+	r.timer = time.NewTimer(time.Hour)
+	r.timer.Stop()
+}
+
+// step is the receiver's next action.
+type step uint8
+
+const (
+	stepQuit step = iota
+	stepSeek
+	stepSendPending // send buffered deliveries
+	stepCaughtUp    // send CaughtUp
+	stepEnd
+	stepReceive
+	stepWait  // wait for a state change
+	stepGrace // wait for a state change, at most creditGrace
+)
+
+func (r *receiver) run() {
+	defer close(r.sub.receiverDone)
+	defer r.notifyIntakeStopped()
+	defer r.dropPending()
+	defer r.timer.Stop()
+	for {
+		next, room := r.next()
+		switch next {
+		case stepQuit:
+			return
+		case stepSeek:
+			r.seek()
+		case stepSendPending:
+			r.sendPending()
+		case stepCaughtUp:
+			r.caughtUp = false
+			r.sub.sendOrFail(&frame.SubscribeResponse{CaughtUp: true})
+		case stepEnd:
+			r.sub.flush()
+			r.dropPending()
+			r.notifyIntakeStopped()
+			r.sub.end(r.fault)
+		case stepReceive:
+			r.receive(room)
+		case stepWait:
+			r.wait(0)
+		case stepGrace:
+			r.wait(creditGrace)
+			r.graceElapsed = true
+		}
+	}
+}
+
+// next chooses the next step from the subscription's state.
+func (r *receiver) next() (step, Room) {
+	sub := r.sub
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	room := sub.room()
+	if room.Messages > 0 {
+		r.graceElapsed = false
+	}
+	switch {
+	case sub.ctx.Err() != nil, sub.hasEnded && sub.halfClosed:
+		return stepQuit, room
+	case len(sub.seeks) > 0 && sub.runsApplied < sub.seeks[0].afterRuns:
+		return stepWait, room
+	case len(sub.seeks) > 0:
+		return stepSeek, room
+	case sub.hasEnded:
+		return stepWait, room
+	case len(r.pending) > 0 && room.Messages > 0:
+		return stepSendPending, room
+	case sub.intakeStopped:
+		return stepEnd, room
+	case len(r.pending) == 0 && r.caughtUp:
+		return stepCaughtUp, room
+	case r.ending && len(r.pending) == 0:
+		return stepEnd, room
+	case r.ending:
+		return stepWait, room
+	case room.Messages > 0:
+		return stepReceive, room
+	case r.exceededRoom && len(r.pending) > 0:
+		return stepWait, room
+	case !r.graceElapsed:
+		return stepGrace, room
+	}
+	return stepReceive, Room{}
+}
+
+// wait blocks until the state changes. A timeout of 0 means none.
+func (r *receiver) wait(timeout time.Duration) {
+	var due <-chan time.Time
+	if timeout > 0 {
+		r.timer.Reset(timeout)
+		defer r.timer.Stop()
+		due = r.timer.C
+	}
+	select {
+	case <-r.sub.wakeReceiver:
+	case <-due:
+	case <-r.sub.ctx.Done():
+	}
+}
+
+// receive calls Receive once and forwards the result to the host.
+func (r *receiver) receive(room Room) {
+	sub := r.sub
+	if !r.beginReceive(room) {
+		return
+	}
+	var (
+		batch Batch
+		err   error
+	)
+	panicked := recoverPanic(sub.log, "Receive", func() { batch, err = sub.source.Receive(r.ctx, room) })
+	sub.mu.Lock()
+	sub.cancelReceive = nil
+	hasEnded := sub.hasEnded
+	sub.mu.Unlock()
+	if hasEnded { // Receive returned after Ended was sent, so nothing can be delivered
+		r.pending = append(r.pending, batch.Deliveries...)
+		r.dropPending()
+		r.notifyIntakeStopped()
+		return
+	}
+	interrupted := r.ctx.Err() != nil
+	progressed := r.forwardBatch(&batch, room)
+	switch {
+	case r.ending: // the batch violated the contract
+	case panicked != nil:
+		r.ending, r.fault = true, panicked
+	case err == nil || interrupted && errors.Is(err, context.Canceled):
+		r.throttleEmpty(progressed || interrupted, room)
+	case errors.Is(err, io.EOF):
+		r.ending = true
+	default:
+		r.ending, r.fault = true, toFault("receive", err)
+	}
+}
+
+// beginReceive records the room and cancel function of the next Receive, so that a
+// state change can interrupt it. It returns false if the state has already changed
+// since room was computed.
+func (r *receiver) beginReceive(room Room) bool {
+	sub := r.sub
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if sub.intakeStopped || len(sub.seeks) > 0 {
+		return false
+	}
+	if now := sub.room(); now.Messages < room.Messages || room.Messages == 0 && now.Messages > 0 {
+		return false
+	}
+	if r.ctx == nil || r.ctx.Err() != nil {
+		if r.cancel != nil {
+			r.cancel()
+		}
+		r.ctx, r.cancel = context.WithCancel(sub.ctx)
+	}
+	sub.cancelReceive, sub.receiveRoom = r.cancel, room
+	return true
+}
+
+// throttleEmpty backs off when Receive keeps returning empty batches.
+func (r *receiver) throttleEmpty(progressed bool, room Room) {
+	if progressed {
+		r.emptyBatches = 0
+		return
+	}
+	r.emptyBatches++
+	switch {
+	case room.Messages == 0:
+		r.wait(emptyBackoff)
+	case r.emptyBatches == maxEmptyBatches:
+		r.sub.log.Warn("transport returned an empty batch from Receive; it should block instead")
+		fallthrough
+	case r.emptyBatches > maxEmptyBatches:
+		r.wait(emptyBackoff)
+	}
+}
+
+// forwardBatch forwards a batch's voids, reports, deliveries and CaughtUp, in that
+// order. It reports whether the batch was non-empty.
+func (r *receiver) forwardBatch(b *Batch, room Room) bool {
+	for i := range b.Voids {
+		r.applyVoid(&b.Voids[i])
+	}
+	for i := range b.Reports {
+		m := &transportpb.Report{
+			Fault:    convert.FromFault(truncateFault(b.Reports[i].Fault)),
+			Position: convert.Text(truncate(b.Reports[i].Position, maxFieldText)),
+		}
+		r.sub.sendOrFail(&frame.SubscribeResponse{Report: m})
+	}
+	if n := len(b.Deliveries); n > 0 {
+		if n > room.Messages && !r.exceededRoom {
+			r.exceededRoom = true
+			r.sub.log.Warn("transport returned more deliveries than Room allows; buffering the excess",
+				"deliveries", n, "room", room.Messages)
+		}
+		r.deliver(b.Deliveries, b.Memory)
+	}
+	if b.CaughtUp {
+		r.caughtUp = true
+	}
+	return len(b.Voids)+len(b.Reports)+len(b.Deliveries) > 0 || b.CaughtUp
+}
+
+// dropPending discards buffered deliveries, which stay unsettled. If the source does
+// not redeliver them, it logs the loss as an error and reports it to the host.
+func (r *receiver) dropPending() {
+	if n := len(r.pending); n > 0 {
+		lost := 0
+		for i := range r.pending {
+			if p := r.pending[i].Profile; int64(p) < int64(len(r.sub.profiles)) && r.sub.profiles[p].Unsettled == core.UnsettledLost {
+				lost++
+			}
+		}
+		r.pending = nil
+		r.sub.log.Warn("deliveries were received but not sent to the host; they stay unsettled", "deliveries", n)
+		if lost > 0 {
+			r.sub.log.Error("messages were lost: the subscription ended before they reached the host, and the source does not redeliver", "lost", lost)
+			r.reportLost(lost)
+		}
+	}
+	if r.cancel != nil {
+		r.cancel()
+	}
+}
+
+// reportLost tells the host that n messages were lost, unless the subscription has
+// already ended.
+func (r *receiver) reportLost(n int) {
+	sub := r.sub
+	sub.mu.Lock()
+	hasEnded := sub.hasEnded
+	sub.mu.Unlock()
+	if hasEnded || sub.ctx.Err() != nil {
+		return
+	}
+	f := newFault(core.FaultCanceled, "%d messages were lost: the subscription ended before they reached the host, and the source does not redeliver", n)
+	sub.sendOrFail(&frame.SubscribeResponse{Report: &transportpb.Report{Fault: convert.FromFault(f)}})
+}
+
+// notifyIntakeStopped calls the transport's StopIntake once. It does nothing if the
+// subscription is already being closed.
+func (r *receiver) notifyIntakeStopped() {
+	if r.stopNotified || r.sub.sendClosed.Load() {
+		return
+	}
+	r.stopNotified = true
+	_ = recoverPanic(r.sub.log, "StopIntake", r.sub.features.stopper.StopIntake)
+}
+
+// seek runs the oldest queued seek. On success it voids all outstanding deliveries.
+func (r *receiver) seek() {
+	sub := r.sub
+	sub.mu.Lock()
+	to := sub.seeks[0].to
+	sub.seeks = sub.seeks[1:]
+	hasEnded := sub.hasEnded || r.ending
+	sub.mu.Unlock()
+	sub.seekMu.Lock()
+	defer sub.seekMu.Unlock()
+	if f, partlyMoved := r.seekSource(to, hasEnded); f != nil {
+		sought := &transportpb.Sought{Fault: convert.FromFault(truncateFault(f))}
+		if partlyMoved {
+			sub.mu.Lock()
+			sought.Next = sub.ledger.Next()
+			sub.mu.Unlock()
+		}
+		r.sub.sendOrFail(&frame.SubscribeResponse{Sought: sought})
+		return
+	}
+	sub.mu.Lock()
+	r.ids = sub.ledger.AppendAll(r.ids[:0])
+	for _, id := range r.ids {
+		sub.ledger.Remove(id)
+	}
+	sub.lateAcks.clear()
+	next := sub.ledger.Next()
+	sub.mu.Unlock()
+	r.pending, r.caughtUp = nil, false
+	// Only a seek to the beginning is certain to redeliver everything. Otherwise report
+	// that the deliveries may not return, because a duplicate is better than a loss.
+	r.sendVoid(r.ids, to.Kind == PositionBeginning)
+	r.sub.sendOrFail(&frame.SubscribeResponse{Sought: &transportpb.Sought{Next: next}})
+}
+
+// seekSource calls the transport's Seek. partlyMoved reports that the position may have
+// changed despite the fault.
+func (r *receiver) seekSource(to Position, hasEnded bool) (f *core.Fault, partlyMoved bool) {
+	sub := r.sub
+	switch {
+	case sub.features.seeker == nil || !sub.canSeek:
+		return newFault(core.FaultUnsupported, "seek: this transport does not support seeking"), false
+	case to.Kind == PositionUnspecified:
+		return newFault(core.FaultInvalid, "seek: unknown position kind"), false
+	case hasEnded:
+		return newFault(core.FaultClosed, "seek: the subscription has ended"), false
+	}
+	ctx, cancel := context.WithTimeout(sub.ctx, seekTimeout)
+	defer cancel()
+	var err error
+	if f := recoverPanic(sub.log, "Seek", func() { err = sub.features.seeker.Seek(ctx, to) }); f != nil {
+		return f, true
+	}
+	if err != nil {
+		return toFault("seek", err), errors.As(err, new(*PartlyMovedError))
+	}
+	return nil, false
+}
+
+// endedMessage returns the message that ends a subscription.
+func endedMessage(f *core.Fault) *transportpb.Ended {
+	return &transportpb.Ended{Fault: convert.FromFault(truncateFault(f))}
+}

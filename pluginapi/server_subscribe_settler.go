@@ -1,0 +1,416 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// maxResults is the maximum number of results in one frame.
+const maxResults = 1024
+
+// settler is the goroutine that applies verdicts. It expands runs into single verdicts,
+// validates them, calls Settle and sends the results. No other goroutine uses its
+// buffers.
+type settler struct {
+	sub       *subscription
+	releaser  Releaser
+	lateAcker LateAcker
+
+	runs     []frame.VerdictRun
+	outcomes []outcome // in verdict order
+	verdicts []Verdict
+	lateAcks []any // handles for AckLate
+	released []any // handles for Release
+	results  []frame.SettleResult
+	ids      []uint64
+	stale    uint64 // total number of stale verdicts, logged at the end
+}
+
+// outcome is the result of one verdict, or of a range of ids that are no longer
+// outstanding.
+type outcome struct {
+	id         uint64
+	count      uint64
+	kind       core.VerdictKind
+	origin     resultOrigin
+	wantResult bool
+	// status and fault are set up front for fromSDK, and otherwise by collect.
+	status frame.SettleStatus
+	fault  *core.Fault
+}
+
+// resultOrigin identifies who supplies an outcome's status: the SDK, Settle or AckLate.
+type resultOrigin uint8
+
+const (
+	fromSDK resultOrigin = iota
+	fromSettle
+	fromAckLate
+)
+
+func (s *settler) init(sub *subscription) {
+	s.sub = sub
+	s.releaser, s.lateAcker = sub.features.releaser, sub.features.lateAcker
+	sub.lateAcks.enabled = s.lateAcker != nil
+	if sub.features.deferrer != nil {
+		sub.features.deferrer.setAcceptFunc(s.acceptDeferred)
+	}
+}
+
+func (s *settler) run() {
+	defer close(s.sub.settlerDone)
+	defer func() {
+		if s.stale > 0 {
+			s.sub.log.Info("verdicts arrived too late", "stale", s.stale)
+		}
+	}()
+	for s.next() {
+		s.settle()
+	}
+}
+
+// settle applies s.runs. It holds seekMu, so it never overlaps a seek.
+func (s *settler) settle() {
+	sub := s.sub
+	sub.seekMu.Lock()
+	defer sub.seekMu.Unlock()
+	for i := range s.runs {
+		s.expand(&s.runs[i])
+	}
+	s.apply()
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	sub.runsApplied += uint64(len(s.runs))
+	if len(sub.seeks) > 0 {
+		wake(sub.wakeReceiver)
+	}
+}
+
+// next waits for verdicts and moves them to s.runs. It returns false when the stream
+// has ended.
+func (s *settler) next() bool {
+	sub := s.sub
+	for {
+		sub.mu.Lock()
+		if sub.ctx.Err() != nil {
+			sub.mu.Unlock()
+			return false
+		}
+		if len(sub.runs) > 0 {
+			s.runs, sub.runs = sub.runs, s.runs[:0]
+			sub.settling = true
+			sub.mu.Unlock()
+			return true
+		}
+		sub.settling = false
+		halfClosed := sub.halfClosed
+		sub.mu.Unlock()
+		wake(sub.settlerIdle)
+		if halfClosed {
+			return false
+		}
+		select {
+		case <-sub.wakeSettler:
+		case <-sub.ctx.Done():
+		}
+	}
+}
+
+// expand adds an outcome for each outstanding delivery in run, and a stale outcome for
+// each gap between them.
+func (s *settler) expand(run *frame.VerdictRun) {
+	if s.releaser != nil && (run.Kind == core.VerdictRelease) != (len(s.released) > 0) {
+		s.apply() // keep releases in order with other verdicts
+	}
+	sub := s.sub
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	next := run.First
+	last := run.First + max(run.Count, 1) - 1
+	if last < run.First {
+		last = 1<<64 - 1
+	}
+	s.ids = sub.ledger.AppendRange(s.ids[:0], run.First, last)
+	if s.lateAcker != nil {
+		s.ids = sub.lateAcks.appendRange(s.ids, run.First, last)
+		slices.Sort(s.ids)
+	}
+	for _, id := range s.ids {
+		s.addStale(next, id-next)
+		s.addVerdict(run, id)
+		next = id + 1
+	}
+	s.addStale(next, last-next+1)
+}
+
+// addStale adds a stale outcome for count ids starting at first.
+func (s *settler) addStale(first, count uint64) {
+	if count == 0 {
+		return
+	}
+	if first > 0 { // the host sends id 0 as a barrier, to learn when earlier verdicts are done
+		s.stale += count
+	}
+	s.outcomes = append(s.outcomes, outcome{id: first, count: count, status: frame.SettleStale})
+}
+
+// addVerdict validates the verdict for one delivery and adds it to the current batch.
+func (s *settler) addVerdict(run *frame.VerdictRun, id uint64) {
+	sub := s.sub
+	e := sub.ledger.Find(id)
+	if e == nil {
+		s.addLateAck(run, id)
+		return
+	}
+	if e.Settling {
+		s.addStale(id, 1)
+		return
+	}
+	out := outcome{id: id, count: 1, kind: run.Kind, wantResult: run.WantResult}
+	switch f := checkVerdict(&sub.profiles[e.Profile], run); {
+	case f != nil && run.Kind == core.VerdictExtend:
+		out.status, out.fault = frame.SettleUnsupported, f
+	case f != nil:
+		out.status, out.fault = frame.SettleUnsupported, f
+		s.addRelease(e.Handle)
+		sub.ledger.Remove(id)
+	case sub.endpointClosed:
+		out.status, out.fault = frame.SettleFailed, closedFault("settle")
+	case run.Kind == core.VerdictRelease:
+		out.status = frame.SettleDone
+		s.addRelease(e.Handle)
+		sub.ledger.Remove(id)
+	default:
+		out.origin = fromSettle
+		e.Settling = run.Kind != core.VerdictExtend
+		s.verdicts = append(s.verdicts, Verdict{
+			Handle: e.Handle, Kind: run.Kind, Delay: run.Delay, Hold: run.Hold, Reason: run.Reason,
+			id: id,
+		})
+	}
+	s.outcomes = append(s.outcomes, out)
+}
+
+// addRelease adds handle to the current batch if the transport is a Releaser.
+func (s *settler) addRelease(handle any) {
+	if s.releaser != nil {
+		s.released = append(s.released, handle)
+	}
+}
+
+// addLateAck adds an ack of a voided delivery to the current batch. Any other verdict
+// for a voided delivery is stale.
+func (s *settler) addLateAck(run *frame.VerdictRun, id uint64) {
+	handle, _ := s.sub.lateAcks.take(id)
+	if run.Kind != core.VerdictAck || s.sub.endpointClosed {
+		s.addStale(id, 1)
+		return
+	}
+	s.lateAcks = append(s.lateAcks, handle)
+	s.outcomes = append(s.outcomes, outcome{id: id, count: 1, kind: run.Kind, origin: fromAckLate, wantResult: true})
+}
+
+// apply passes the current batch to the transport and sends the results.
+func (s *settler) apply() {
+	sub := s.sub
+	var settled, lateResults []Result
+	if len(s.verdicts) > 0 {
+		n := len(s.verdicts)
+		if f := recoverPanic(sub.log, "Settle", func() { settled = sub.source.Settle(sub.ctx, s.verdicts) }); f != nil {
+			settled = failedResults(n, f)
+		} else if len(settled) != n {
+			sub.log.Error("transport returned the wrong number of results from Settle", "verdicts", n, "results", len(settled))
+		}
+	}
+	if len(s.lateAcks) > 0 {
+		if f := recoverPanic(sub.log, "AckLate", func() { lateResults = s.lateAcker.AckLate(sub.ctx, s.lateAcks) }); f != nil {
+			lateResults = failedResults(len(s.lateAcks), f)
+		}
+	}
+	if len(s.released) > 0 {
+		_ = recoverPanic(sub.log, "Release", func() { s.releaser.Release(s.released) })
+	}
+	s.collect(settled, lateResults)
+	clear(s.verdicts)
+	clear(s.lateAcks)
+	clear(s.released)
+	s.outcomes, s.verdicts, s.lateAcks, s.released = s.outcomes[:0], s.verdicts[:0], s.lateAcks[:0], s.released[:0]
+	s.sendResults()
+}
+
+// failedResults returns n failed results with the same fault.
+func failedResults(n int, f *core.Fault) []Result {
+	return slices.Repeat([]Result{{Status: ResultFailed, Fault: f}}, n)
+}
+
+// collect matches the transport's results to outcomes and removes settled deliveries
+// from the ledger, which frees their credit. It buffers the results that the host
+// needs.
+func (s *settler) collect(settled, lateResults []Result) {
+	sub := s.sub
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	for i := range s.outcomes {
+		out := &s.outcomes[i]
+		voided := false
+		switch out.origin {
+		case fromSettle:
+			var r Result
+			r, settled = popResult(settled)
+			e := sub.ledger.Find(out.id)
+			voided = e == nil
+			if r.Status == resultDeferred && sub.features.deferrer != nil {
+				switch {
+				case voided:
+					r.Status = ResultStale
+				case e.AcceptedEarly:
+					r.Status = ResultDone
+				default:
+					e.Deferred, e.WantResult = true, out.wantResult
+					continue
+				}
+			}
+			out.status, out.fault = resultToWire(r)
+			if !voided && (out.kind != core.VerdictExtend || out.status == frame.SettleStale) {
+				sub.ledger.Remove(out.id)
+			}
+		case fromAckLate:
+			var r Result
+			r, lateResults = popResult(lateResults)
+			out.status, out.fault = resultToWire(r)
+		}
+		if out.origin != fromSDK && out.status == frame.SettleStale {
+			s.stale++
+		}
+		if out.status != frame.SettleDone || out.wantResult || voided {
+			s.appendResult(out)
+		}
+	}
+	sub.roomChanged()
+}
+
+// acceptDeferred completes verdicts whose result Held had deferred. It may be called
+// from any goroutine.
+func (s *settler) acceptDeferred(ids []uint64) {
+	sub := s.sub
+	var results []frame.SettleResult
+	sub.mu.Lock()
+	for _, id := range ids {
+		e := sub.ledger.Find(id)
+		switch {
+		case e == nil || !e.Settling:
+			continue
+		case !e.Deferred: // Settle has not returned yet
+			e.AcceptedEarly = true
+			continue
+		case e.WantResult:
+			results = append(results, frame.SettleResult{First: id, Count: 1, Status: frame.SettleDone})
+		}
+		sub.ledger.Remove(id)
+	}
+	sub.roomChanged()
+	sub.mu.Unlock()
+	if len(results) == 0 {
+		return
+	}
+	sub.sendOrFail(&frame.SubscribeResponse{Settled: results})
+}
+
+// popResult returns the first result and the rest. If the transport returned too few,
+// it returns a failed result.
+func popResult(rs []Result) (Result, []Result) {
+	if len(rs) == 0 {
+		return Result{Status: ResultFailed, Fault: newFault(core.FaultInternal, "settle: the transport returned no result")}, nil
+	}
+	return rs[0], rs[1:]
+}
+
+// resultToWire converts a transport's result to its wire status and fault.
+func resultToWire(r Result) (frame.SettleStatus, *core.Fault) {
+	switch r.Status {
+	case ResultDone:
+		return frame.SettleDone, nil
+	case ResultStale:
+		return frame.SettleStale, truncateFault(r.Fault)
+	case ResultUnsupported:
+		return frame.SettleUnsupported, truncateFault(r.Fault)
+	}
+	if r.Fault == nil {
+		r.Fault = newFault(core.FaultInternal, "settle: the transport gave no reason")
+	}
+	return frame.SettleFailed, truncateFault(r.Fault)
+}
+
+// appendResult buffers a result. It extends the previous one if the ids are consecutive
+// and the status and fault are equal.
+func (s *settler) appendResult(out *outcome) {
+	if n := len(s.results); n > 0 {
+		last := &s.results[n-1]
+		if out.id > last.First && last.First+last.Count == out.id && last.Status == out.status && last.Fault == out.fault {
+			last.Count += out.count
+			return
+		}
+	}
+	s.results = append(s.results, frame.SettleResult{First: out.id, Count: out.count, Status: out.status, Fault: out.fault})
+}
+
+// sendResults sends the buffered results.
+func (s *settler) sendResults() {
+	for rest := s.results; len(rest) > 0; {
+		n := min(len(rest), maxResults)
+		s.sub.sendOrFail(&frame.SubscribeResponse{Settled: rest[:n]})
+		rest = rest[n:]
+	}
+	clear(s.results)
+	s.results = s.results[:0]
+}
+
+// checkVerdict returns a fault if the profile c does not allow the verdict.
+func checkVerdict(c *core.Capabilities, run *frame.VerdictRun) *core.Fault {
+	switch run.Kind {
+	case core.VerdictAck:
+		if c.Ack != core.AckNone {
+			return nil
+		}
+		return newFault(core.FaultUnsupported, "ack: the delivery cannot be acked")
+	case core.VerdictRequeue:
+		return checkRequeue(c, run)
+	case core.VerdictReject:
+		if c.Reject != core.RejectNone {
+			return nil
+		}
+		return newFault(core.FaultUnsupported, "reject: this transport cannot reject messages")
+	case core.VerdictRelease:
+		return nil
+	case core.VerdictExtend:
+		switch {
+		case !c.Extend || run.Hold <= 0:
+			return newFault(core.FaultUnsupported, "extend by %v: this transport cannot extend leases", run.Hold)
+		case run.Hold >= c.MaxHold:
+			return newFault(core.FaultUnsupported, "extend by %v: the source's limit is %v", run.Hold, c.MaxHold)
+		}
+		return nil
+	}
+	return newFault(core.FaultUnsupported, "unknown verdict kind %s", strconv.Itoa(int(run.Kind)))
+}
+
+func checkRequeue(c *core.Capabilities, run *frame.VerdictRun) *core.Fault {
+	switch {
+	case c.Requeue == core.RequeueNone:
+		return newFault(core.FaultUnsupported, "requeue: this transport cannot requeue messages")
+	case run.Delay == 0:
+		return nil
+	case run.Delay < 0:
+		return newFault(core.FaultUnsupported, "requeue: delay %v is negative", run.Delay)
+	case c.Requeue != core.RequeueDelayed:
+		return newFault(core.FaultUnsupported, "requeue after %v: this transport cannot delay a requeue", run.Delay)
+	case c.MaxDelay != 0 && run.Delay >= c.MaxDelay:
+		return newFault(core.FaultUnsupported, "requeue after %v: the source's limit is %v", run.Delay, c.MaxDelay)
+	}
+	return nil
+}

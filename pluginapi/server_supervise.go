@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// maxQueuedEvents limits the link states, and Held's reports, that wait to be sent. The
+// oldest are dropped first, because the newest matter most.
+const maxQueuedEvents = 64
+
+// maxResume limits the size of resume state in bytes. The host keeps it in memory, and
+// it is resent on every change.
+const maxResume = 1 << 20
+
+// lossInterval is the minimum time between loss reports, since an overloaded transport
+// may discard every message.
+const lossInterval = 100 * time.Millisecond
+
+// supervision is the state of the Supervise stream: heartbeats, link states, resume
+// state and the loss count. The stream never calls the transport, so heartbeats are
+// answered even if the transport hangs.
+type supervision struct {
+	log  *slog.Logger
+	wake chan struct{}
+	lost LossCounter
+
+	mu          sync.Mutex
+	open        bool
+	beatPending bool   // a heartbeat is waiting for its reply
+	beat        uint64 // the latest heartbeat; its reply covers earlier ones
+	links       []*transportpb.LinkState
+	last        *transportpb.LinkState // the latest link state, resent when a new stream opens
+	resume      []byte                 // the latest resume state
+	resumeSent  bool                   // the host has the latest resume state
+}
+
+func (s *supervision) init(log *slog.Logger) {
+	s.wake, s.log = make(chan struct{}, 1), log
+	s.lost.changed = make(chan struct{}, 1)
+}
+
+// signal wakes the writer.
+func (s *supervision) signal() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// reportLink queues a link state for the host.
+func (s *supervision) reportLink(st LinkState) {
+	m := &transportpb.LinkState{Up: st.Up, Reason: convert.Text(truncate(st.Reason, maxFieldText))}
+	s.mu.Lock()
+	s.last = m
+	s.links = append(s.links, m)
+	if len(s.links) > maxQueuedEvents {
+		s.links = s.links[1:]
+	}
+	s.mu.Unlock()
+	s.signal()
+}
+
+// reportResume queues new resume state for the host.
+func (s *supervision) reportResume(resume []byte) {
+	if len(resume) > maxResume {
+		s.log.Error("transport's resume state is too large; keeping the previous state", "bytes", len(resume), "limit", maxResume)
+		return
+	}
+	s.mu.Lock()
+	s.resume = append([]byte(nil), resume...)
+	s.resumeSent = false
+	s.mu.Unlock()
+	s.signal()
+}
+
+// takeResume returns the current resume state and marks it as sent.
+func (s *supervision) takeResume() []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.resumeSent = true
+	return s.resume
+}
+
+// next returns the next message to send, or nil if there is none.
+func (s *supervision) next() *transportpb.SuperviseResponse {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.beatPending:
+		s.beatPending = false
+		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Beat{Beat: s.beat}}
+	case len(s.links) > 0:
+		m := s.links[0]
+		s.links = s.links[1:]
+		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Link{Link: m}}
+	case s.resume != nil && !s.resumeSent:
+		s.resumeSent = true
+		return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Resume{Resume: s.resume}}
+	}
+	return nil
+}
+
+// Supervise answers heartbeats, applies log levels, and reports link states and resume
+// state until the host half-closes the stream.
+func (s *server) Supervise(stream link.ServerSuperviseStream) error {
+	sup := &s.supervision
+	sup.mu.Lock()
+	if sup.open {
+		sup.mu.Unlock()
+		return outOfOrderFault("supervise", "the stream is already open")
+	}
+	sup.open = true
+	if len(sup.links) == 0 && sup.last != nil {
+		sup.links = append(sup.links, sup.last)
+	}
+	sup.mu.Unlock()
+	sup.signal()
+
+	stop := make(chan struct{})
+	done := make(chan error, 1)
+	go func() { done <- sup.write(stream, stop) }()
+	err := s.readSupervise(stream)
+	close(stop)
+	werr := <-done
+	sup.mu.Lock()
+	sup.open = false
+	sup.mu.Unlock()
+	if errors.Is(err, io.EOF) {
+		return werr
+	}
+	return err
+}
+
+// readSupervise handles the host's messages until it half-closes the stream (io.EOF) or
+// the stream fails.
+func (s *server) readSupervise(stream link.ServerSuperviseStream) error {
+	sup := &s.supervision
+	for {
+		r, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		switch p := r.GetPart().(type) {
+		case *transportpb.SuperviseRequest_Beat:
+			sup.mu.Lock()
+			sup.beatPending, sup.beat = true, p.Beat
+			sup.mu.Unlock()
+			sup.signal()
+		case *transportpb.SuperviseRequest_LogLevel:
+			s.setLevel(p.LogLevel)
+		}
+	}
+}
+
+// write sends queued messages and loss counts until stop is closed.
+func (s *supervision) write(stream link.ServerSuperviseStream, stop <-chan struct{}) error {
+	lost := s.lost.changed
+	var pause <-chan time.Time
+	for {
+		for m := s.next(); m != nil; m = s.next() {
+			if err := stream.Send(m); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-s.wake:
+		case <-lost:
+			if err := stream.Send(&transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Lost{Lost: s.lost.Total()}}); err != nil {
+				return err
+			}
+			lost, pause = nil, time.NewTimer(lossInterval).C
+		case <-pause:
+			lost = s.lost.changed
+		case <-stop:
+			return nil
+		case <-stream.Context().Done():
+			return nil
+		}
+	}
+}
+
+// setLevel sets the level of Settings.Logger.
+func (s *server) setLevel(name string) {
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(name)); err != nil {
+		s.log.Warn("unknown log level", "level", name)
+		return
+	}
+	if s.options.Level != nil {
+		s.options.Level.Set(level)
+	}
+}

@@ -1,0 +1,370 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"container/heap"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// DefaultMaxHeld is the default number of delayed requeues that [Held] accepts at a
+// time.
+const DefaultMaxHeld = 10_000
+
+// HeldCapabilities returns the capabilities that c becomes under [Held], for use in
+// Inspect. An immediate requeue becomes a delayed one, limited by the source's
+// MaxHold.
+func HeldCapabilities(c core.Capabilities) core.Capabilities {
+	if c.Requeue == core.RequeueNow {
+		c.Requeue, c.MaxDelay = core.RequeueDelayed, c.MaxHold
+	}
+	return c
+}
+
+// Held adds delayed requeues to a subscription that can only requeue immediately. A
+// delayed delivery stays unacked at the source until it is due. Deliveries are
+// requeued in order of due time.
+//
+// sub must report the source's own profiles. RequeueNow becomes RequeueDelayed, and
+// profiles without requeue are unchanged. A profile that already has RequeueDelayed
+// makes the subscription fail to open.
+//
+// While fewer than maxHeld deliveries are waiting, a requeue is accepted and
+// returns its credit immediately. Further requeues are also held, but are accepted
+// only as others leave. A maxHeld of 0 means [DefaultMaxHeld]. A sub that
+// implements [Holder] is notified of held deliveries.
+//
+// Close requeues nothing. As after a crash, the source's Unsettled capability
+// decides what happens to held deliveries. A [Finisher] receives their handles.
+//
+// # Caveats
+//
+// Handles must be comparable. Held must be the outermost wrapper, or the SDK will
+// not recognize it.
+func Held(sub Subscription, maxHeld int) Subscription {
+	if maxHeld <= 0 {
+		maxHeld = DefaultMaxHeld
+	}
+	return &held{
+		source: sub, limit: maxHeld, inner: featuresOf(sub),
+		sourceLock: make(chan struct{}, 1),
+		dueChanged: make(chan struct{}, 1),
+		scopes:     make(map[any]string), delayedProfile: -1,
+	}
+}
+
+// held is the Subscription that Held returns. It keeps delayed requeues in a heap, and
+// a goroutine sends them to the source when they are due.
+type held struct {
+	source Subscription
+	inner  features
+	limit  int
+
+	sourceLock chan struct{} // serializes Settle, Hold, Release and AckLate on the source
+	dueChanged chan struct{} // wakes the requeue goroutine after the heap changes
+
+	mu             sync.Mutex
+	delayedProfile int // first source profile with RequeueDelayed; -1 if none
+	heap           dueHeap
+	accepted       int            // number of accepted entries in the heap
+	waiting        []*heldEntry   // entries that are not accepted yet, oldest first
+	scopes         map[any]string // scope of each unsettled delivery that has one, by handle
+	reports        []Report
+	seq            uint64
+	accept         func(ids []uint64)
+	stop           context.CancelFunc // stops the requeue goroutine; nil until it starts
+	stopped        chan struct{}
+	closed         bool
+	leftover       []any // handles that were still held at shutdown
+}
+
+func (h *held) features() features {
+	f := features{deferrer: h, stopper: h.inner.stopper, checkWrapped: h.checkWrapped}
+	if h.inner.seeker != nil {
+		f.seeker = h
+	}
+	if h.inner.releaser != nil {
+		f.releaser = h
+	}
+	if h.inner.lateAcker != nil {
+		f.lateAcker = h
+	}
+	if h.inner.finisher != nil {
+		f.finisher = h
+	}
+	return f
+}
+
+func (h *held) setAcceptFunc(accept func(ids []uint64)) { h.accept = accept }
+
+// Profiles returns the source's profiles with delayed requeues added.
+func (h *held) Profiles() []core.Capabilities {
+	inner := h.source.Profiles()
+	out := make([]core.Capabilities, len(inner))
+	delayed := -1
+	for i, c := range inner {
+		out[i] = HeldCapabilities(c)
+		if c.Requeue == core.RequeueDelayed && delayed < 0 {
+			delayed = i
+		}
+	}
+	h.mu.Lock()
+	h.delayedProfile = delayed
+	h.mu.Unlock()
+	return out
+}
+
+// checkWrapped returns a contract fault if a source profile already has delayed
+// requeues, because Held could not tell who should apply a delay. The usual cause is a
+// source that reports its HeldCapabilities instead of its own.
+func (h *held) checkWrapped(where string) *core.Fault {
+	h.mu.Lock()
+	i := h.delayedProfile
+	h.mu.Unlock()
+	switch {
+	case i >= 0:
+		return contractFault(where, fmt.Sprintf("profiles[%d].requeue", i), "is already delayed without Held",
+			"report RequeueNow from the wrapped subscription and declare its HeldCapabilities, or remove Held")
+	case h.inner.checkWrapped != nil:
+		return h.inner.checkWrapped(where)
+	}
+	return nil
+}
+
+// Receive calls the source and drops held entries that the batch voids.
+func (h *held) Receive(ctx context.Context, room Room) (Batch, error) {
+	b, err := h.source.Receive(ctx, room)
+	h.notifyAccepted(h.observe(&b))
+	return b, err
+}
+
+// observe records the voids and scopes in b and appends queued reports to it. It
+// returns the ids of newly accepted verdicts.
+func (h *held) observe(b *Batch) []uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range b.Voids {
+		h.forgetVoided(&b.Voids[i])
+	}
+	for i := range b.Deliveries {
+		if d := &b.Deliveries[i]; d.Scope != "" {
+			h.scopes[d.Handle] = d.Scope
+		}
+	}
+	b.Reports = append(b.Reports, h.reports...)
+	h.reports = nil
+	return h.acceptWaiting()
+}
+
+// forgetVoided drops the entries and scopes that v selects. The caller holds h.mu.
+func (h *held) forgetVoided(v *Void) {
+	match, fault := voidMatcher("held subscription", v)
+	if fault != nil {
+		return // the receiver hits the same fault and ends the subscription
+	}
+	for _, entry := range append([]*heldEntry(nil), h.heap...) {
+		if match(entry.verdict.Handle, entry.scope) {
+			h.remove(entry)
+		}
+	}
+	for handle, scope := range h.scopes {
+		if match(handle, scope) {
+			delete(h.scopes, handle)
+		}
+	}
+}
+
+// remove deletes entry from the heap and the waiting list. The caller holds h.mu.
+func (h *held) remove(entry *heldEntry) {
+	heap.Remove(&h.heap, entry.index)
+	if entry.accepted {
+		h.accepted--
+		return
+	}
+	for i, w := range h.waiting {
+		if w == entry {
+			h.waiting = append(h.waiting[:i], h.waiting[i+1:]...)
+			return
+		}
+	}
+}
+
+// acceptWaiting accepts waiting entries up to the limit and returns their ids. The
+// caller holds h.mu.
+func (h *held) acceptWaiting() []uint64 {
+	var ids []uint64
+	for len(h.waiting) > 0 && h.accepted < h.limit {
+		entry := h.waiting[0]
+		h.waiting = h.waiting[1:]
+		entry.accepted = true
+		h.accepted++
+		ids = append(ids, entry.verdict.id)
+	}
+	return ids
+}
+
+// notifyAccepted tells the settler that deferred verdicts are now accepted.
+func (h *held) notifyAccepted(ids []uint64) {
+	if len(ids) > 0 && h.accept != nil {
+		h.accept(ids)
+	}
+}
+
+// Settle holds delayed requeues and forwards the other verdicts in order.
+func (h *held) Settle(ctx context.Context, vs []Verdict) []Result {
+	if !slices.ContainsFunc(vs, func(v Verdict) bool { return v.Kind == core.VerdictRequeue && v.Delay > 0 }) {
+		return h.settleNow(ctx, vs)
+	}
+	out := make([]Result, len(vs))
+	forward, indexes, heldHandles := h.splitDelayed(vs, out)
+	wake(h.dueChanged)
+	if len(forward) == 0 && len(heldHandles) == 0 {
+		return out
+	}
+	if !h.lockSource(ctx) {
+		return failedResults(len(vs), toFault("settle", ctx.Err()))
+	}
+	defer h.unlockSource()
+	if len(heldHandles) > 0 {
+		h.inner.holder.Hold(heldHandles)
+	}
+	if len(forward) == 0 {
+		return out
+	}
+	rs := h.source.Settle(ctx, forward)
+	for _, i := range indexes {
+		out[i], rs = popResult(rs)
+	}
+	return out
+}
+
+// settleNow is the fast path of Settle for a batch without delayed requeues.
+func (h *held) settleNow(ctx context.Context, vs []Verdict) []Result {
+	h.mu.Lock()
+	for i := range vs {
+		if len(h.scopes) > 0 && vs[i].Kind != core.VerdictExtend {
+			delete(h.scopes, vs[i].Handle)
+		}
+	}
+	h.mu.Unlock()
+	if !h.lockSource(ctx) {
+		return failedResults(len(vs), toFault("settle", ctx.Err()))
+	}
+	defer h.unlockSource()
+	return h.source.Settle(ctx, vs)
+}
+
+// splitDelayed holds the delayed requeues and writes their results to out. It returns
+// the other verdicts, their indexes in vs, and the handles to pass to a Holder.
+func (h *held) splitDelayed(vs []Verdict, out []Result) (forward []Verdict, indexes []int, heldHandles []any) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, v := range vs {
+		scope := h.scopes[v.Handle]
+		if v.Kind != core.VerdictExtend {
+			delete(h.scopes, v.Handle)
+		}
+		if v.Kind == core.VerdictRequeue && v.Delay > 0 && !h.closed {
+			out[i] = h.hold(v, scope)
+			if h.inner.holder != nil {
+				heldHandles = append(heldHandles, v.Handle)
+			}
+			continue
+		}
+		forward, indexes = append(forward, v), append(indexes, i)
+	}
+	return forward, indexes, heldHandles
+}
+
+// hold adds a delayed requeue to the heap. Its result is deferred if the limit is
+// reached. The caller holds h.mu.
+func (h *held) hold(v Verdict, scope string) Result {
+	entry := &heldEntry{verdict: v, scope: scope, due: time.Now().Add(v.Delay), seq: h.seq}
+	entry.verdict.Delay = 0
+	h.seq++
+	heap.Push(&h.heap, entry)
+	if h.stop == nil {
+		var ctx context.Context
+		ctx, h.stop = context.WithCancel(context.Background())
+		h.stopped = make(chan struct{})
+		go h.run(ctx)
+	}
+	if h.accepted < h.limit || h.accept == nil {
+		entry.accepted = true
+		h.accepted++
+		return Result{Status: ResultDone}
+	}
+	h.waiting = append(h.waiting, entry)
+	return Result{Status: resultDeferred}
+}
+
+func (h *held) lockSource(ctx context.Context) bool {
+	select {
+	case h.sourceLock <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (h *held) unlockSource() { <-h.sourceLock }
+
+// Finish stops requeuing and passes the handles that are still held to the source.
+func (h *held) Finish(ctx context.Context, more []any) {
+	if !h.stopHolding(ctx) {
+		return
+	}
+	h.mu.Lock()
+	all := append(h.leftover, more...)
+	h.mu.Unlock()
+	h.inner.finisher.Finish(ctx, all)
+}
+
+// Close stops requeuing and closes the source.
+func (h *held) Close(ctx context.Context) error {
+	h.stopHolding(ctx)
+	return h.source.Close(ctx)
+}
+
+// Seek seeks the source and drops all held entries, which are now void.
+func (h *held) Seek(ctx context.Context, to Position) error {
+	if err := h.inner.seeker.Seek(ctx, to); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	h.forgetVoided(&Void{All: true})
+	h.mu.Unlock()
+	return nil
+}
+
+// Release forwards to the source.
+func (h *held) Release(handles []any) {
+	h.forget(handles)
+	h.sourceLock <- struct{}{}
+	defer h.unlockSource()
+	h.inner.releaser.Release(handles)
+}
+
+// forget drops the recorded scopes of handles.
+func (h *held) forget(handles []any) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, entry := range handles {
+		delete(h.scopes, entry)
+	}
+}
+
+// AckLate forwards to the source.
+func (h *held) AckLate(ctx context.Context, handles []any) []Result {
+	if !h.lockSource(ctx) {
+		return failedResults(len(handles), toFault("settle", ctx.Err()))
+	}
+	defer h.unlockSource()
+	return h.inner.lateAcker.AckLate(ctx, handles)
+}
