@@ -40,7 +40,7 @@ type CountMode uint8
 // The count modes.
 const (
 	CountNone   CountMode = iota // not counted
-	CountNative                  // the source counts every delivery, the first one is 1
+	CountNative                  // the source counts every delivery, starting at 1
 )
 
 // Unsettled says what a source does with a message that is never acked, requeued

@@ -29,8 +29,8 @@ type Declared struct {
 	ByKey          bool
 	Batch          int  // maximum batch size; 0 = 1
 	BatchJournal   bool // the journal is a host.BatchJournal
-	KeepOrder      bool // later messages of a key wait behind one that is retried
-	HoldKey        bool // and behind its stored dead letter
+	KeepOrder      bool // later messages of a key wait for one that is being retried
+	HoldKey        bool // later messages of a key also wait for its stored dead letter
 	SharedJournal  bool // all replicas use one journal
 	Inbox          bool // the handler's work and publishes commit in one transaction
 }
@@ -83,27 +83,27 @@ func (f Finding) String() string {
 // RetryToFunc as [RouteOpen], or as [RouteNone] with Declared.RetryTo set. Check
 // does not detect dead letters that loop back to their own subscription.
 func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []Finding {
-	k := checker{p: p, retry: retry, dead: dead, d: d}
-	k.rules()
-	k.destinations()
-	k.unusedDelays()
+	c := checker{policy: p, retry: retry, dead: dead, declared: d}
+	c.checkRanges()
+	c.checkDestinations()
+	c.checkUnusedDelays()
 	for i := range profiles {
 		s := &profiles[i]
 		if err := s.Valid(); err != nil {
-			k.refuse("", "the transport reports inconsistent capabilities: "+err.Error(), "report it to the transport's author")
+			c.reject("", "the transport reports inconsistent capabilities: "+err.Error(), "report it to the transport's author")
 			continue
 		}
-		k.ackTimeout(s)
-		k.order(s)
+		c.checkAckTimeout(s)
+		c.checkOrder(s)
 		if p.Local && retry.Local {
 			continue
 		}
-		k.copies(s)
-		k.backoff(s)
-		k.elapsed(s)
-		k.retries(s)
+		c.checkCopies(s)
+		c.checkBackoff(s)
+		c.checkElapsed(s)
+		c.checkRetries(s)
 	}
-	slices.SortStableFunc(k.found, func(a, b Finding) int {
+	slices.SortStableFunc(c.findings, func(a, b Finding) int {
 		switch {
 		case a.Warning == b.Warning:
 			return 0
@@ -113,159 +113,157 @@ func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []F
 			return 1
 		}
 	})
-	return k.found
+	return c.findings
 }
 
-// checker collects findings.
+// checker holds the arguments of Check and collects its findings.
 type checker struct {
-	p           Policy
+	policy      Policy
 	retry, dead Route
-	d           Declared
-	found       []Finding
+	declared    Declared
+	findings    []Finding
 }
 
-func (k *checker) add(f Finding) {
-	if !slices.Contains(k.found, f) {
-		k.found = append(k.found, f)
-	}
-}
-
-func (k *checker) refuse(option, message, fix string) {
-	k.add(Finding{Option: option, Message: message, Fix: fix})
-}
-
-func (k *checker) warn(option, message, fix string) {
-	k.add(Finding{Warning: true, Option: option, Message: message, Fix: fix})
-}
-
-// rules checks the ranges of numeric options.
-func (k *checker) rules() {
-	if k.d.Cap && k.p.MaxAttempts == 0 {
-		k.refuse("MaxAttempts", "0 allows no attempts", "use 1 or more, or omit it for no attempt limit")
-	}
-	if k.d.LongestBackoff < 0 {
-		k.refuse("Backoff", fmt.Sprintf("the maximum delay %s is negative", k.d.LongestBackoff), "use delays of 0 or more")
-	}
-	if k.d.MaxElapsed < 0 {
-		k.refuse("MaxElapsed", fmt.Sprintf("%s is negative", k.d.MaxElapsed), "use a positive duration, or omit it for no time limit")
-	}
-	if k.d.Floor < 0 {
-		k.refuse("Floor", fmt.Sprintf("%s is negative", k.d.Floor), "use a positive duration, or 0 to disable it")
-	}
-	if k.d.Workers < 0 {
-		k.refuse("Workers", fmt.Sprintf("%d is negative", k.d.Workers), "use 1 or more")
+func (c *checker) add(f Finding) {
+	if !slices.Contains(c.findings, f) {
+		c.findings = append(c.findings, f)
 	}
 }
 
-// destinations checks what the destinations can carry.
-func (k *checker) destinations() {
-	if k.retry.State == RouteRefused {
-		k.refuse("RetryTo", fmt.Sprintf("cannot publish to %s", k.retry.To), "choose another destination, on any endpoint")
+func (c *checker) reject(option, message, fix string) {
+	c.add(Finding{Option: option, Message: message, Fix: fix})
+}
+
+func (c *checker) warn(option, message, fix string) {
+	c.add(Finding{Warning: true, Option: option, Message: message, Fix: fix})
+}
+
+func (c *checker) checkRanges() {
+	if c.declared.Cap && c.policy.MaxAttempts == 0 {
+		c.reject("MaxAttempts", "0 allows no attempts", "use 1 or more, or omit it for no attempt limit")
 	}
-	if !k.p.DeadLetter && !k.d.DeadLetter {
+	if c.declared.LongestBackoff < 0 {
+		c.reject("Backoff", fmt.Sprintf("the maximum delay %s is negative", c.declared.LongestBackoff), "use delays of 0 or more")
+	}
+	if c.declared.MaxElapsed < 0 {
+		c.reject("MaxElapsed", fmt.Sprintf("%s is negative", c.declared.MaxElapsed), "use a positive duration, or omit it for no time limit")
+	}
+	if c.declared.Floor < 0 {
+		c.reject("Floor", fmt.Sprintf("%s is negative", c.declared.Floor), "use a positive duration, or 0 to disable it")
+	}
+	if c.declared.Workers < 0 {
+		c.reject("Workers", fmt.Sprintf("%d is negative", c.declared.Workers), "use 1 or more")
+	}
+}
+
+func (c *checker) checkDestinations() {
+	if c.retry.State == RouteRefused {
+		c.reject("RetryTo", fmt.Sprintf("cannot publish to %s", c.retry.To), "choose another destination, on any endpoint")
+	}
+	if !c.policy.DeadLetter && !c.declared.DeadLetter {
 		return
 	}
-	switch k.dead.State {
+	switch c.dead.State {
 	case RouteOpen:
-		if k.dead.Caps.Headers == HeadersNone {
-			k.warn("DeadLetterTo", fmt.Sprintf("%s does not support headers, so dead letters lose theirs, including the error and attempt count", k.dead.To),
+		if c.dead.Caps.Headers == HeadersNone {
+			c.warn("DeadLetterTo", fmt.Sprintf("%s does not support headers, so dead letters lose theirs, including the error and attempt count", c.dead.To),
 				"choose a destination that supports headers")
 		}
 	case RouteRefused:
-		k.refuse("DeadLetterTo", fmt.Sprintf("cannot publish to %s", k.dead.To), "choose another destination, on any endpoint")
+		c.reject("DeadLetterTo", fmt.Sprintf("cannot publish to %s", c.dead.To), "choose another destination, on any endpoint")
 	default:
-		k.refuse("DeadLetterTo", "the destination is empty", "set a destination, on any endpoint")
+		c.reject("DeadLetterTo", "the destination is empty", "set a destination, on any endpoint")
 	}
 }
 
-// unusedDelays warns of retry delays in a policy that never retries.
-func (k *checker) unusedDelays() {
-	if !k.p.DeadLetter || k.p.capped() || k.d.Cap {
+// checkUnusedDelays warns of retry delays in a policy that never retries.
+func (c *checker) checkUnusedDelays() {
+	if !c.policy.DeadLetter || c.policy.hasLimit() || c.declared.Cap {
 		return
 	}
 	check := func(option string, delays bool) {
 		if delays {
-			k.warn(option, "the retry delay is never used: with DeadLetterTo and no attempt limit, the first failure is dead-lettered",
+			c.warn(option, "the retry delay is never used: with DeadLetterTo and no attempt limit, the first failure is dead-lettered",
 				"set MaxAttempts or MaxElapsed")
 		}
 	}
-	check("Backoff", k.p.Backoff)
-	check("OnPanic", k.d.Panic.Outcome.After > 0)
-	check("OnUndecodable", k.d.Undecodable.Outcome.After > 0)
-	for _, e := range k.d.Errors {
+	check("Backoff", c.policy.Backoff)
+	check("OnPanic", c.declared.Panic.Outcome.After > 0)
+	check("OnUndecodable", c.declared.Undecodable.Outcome.After > 0)
+	for _, e := range c.declared.Errors {
 		check("OnError", e.Outcome.After > 0)
 	}
 }
 
-// copies checks where copies go on a source with the capabilities s.
-func (k *checker) copies(s *Capabilities) {
-	if k.dead.Store && !k.p.capped() && !k.d.RetryTo {
+// checkCopies checks that retry copies have a usable destination if source needs them.
+func (c *checker) checkCopies(source *Capabilities) {
+	if c.dead.Store && !c.policy.hasLimit() && !c.declared.RetryTo {
 		return // the first failure is stored, so nothing is republished
 	}
-	possible := k.retry.State != RouteNone || k.d.RetryTo
+	hasRoute := c.retry.State != RouteNone || c.declared.RetryTo
 	switch {
-	case s.Counts == CountNative:
-		if k.d.RetryTo || k.p.RetryTo {
-			k.refuse("RetryTo", "this transport counts redeliveries, and republishing a message would reset its count",
+	case source.Counts == CountNative:
+		if c.declared.RetryTo || c.policy.RetryTo {
+			c.reject("RetryTo", "this transport counts redeliveries, and republishing a message would reset its count",
 				"remove RetryTo; MaxAttempts and DeadLetterTo use the transport's count")
 		}
-	case !possible && (s.Requeue != RequeueDelayed || k.p.capped()):
-		k.refuse("RetryTo", "there is no destination for copies: retries are republished as copies, and this subscription has no address to publish to",
+	case !hasRoute && (source.Requeue != RequeueDelayed || c.policy.hasLimit()):
+		c.reject("RetryTo", "there is no destination for copies: retries are republished as copies, and this subscription has no address to publish to",
 			"retry locally, with LocalRetries or a journal, or set RetryTo or RetryToFunc to a destination that has a consumer")
-	case k.retry.State == RouteOpen && k.retry.Caps.Headers == HeadersNone && !k.retry.To.IsZero():
-		k.refuse("RetryTo", fmt.Sprintf("%s does not support headers, which retries need for the attempt count", k.retry.To),
+	case c.retry.State == RouteOpen && c.retry.Caps.Headers == HeadersNone && !c.retry.To.IsZero():
+		c.reject("RetryTo", fmt.Sprintf("%s does not support headers, which retries need for the attempt count", c.retry.To),
 			"choose a destination that supports headers")
 	}
 }
 
-// backoff checks that the maximum delay of a Backoff is achievable.
-func (k *checker) backoff(s *Capabilities) {
-	longest := k.d.LongestBackoff
-	if longest <= 0 || !k.p.capped() && k.p.DeadLetter {
+// checkBackoff checks that the maximum delay of a Backoff is achievable.
+func (c *checker) checkBackoff(source *Capabilities) {
+	longest := c.declared.LongestBackoff
+	if longest <= 0 || !c.policy.hasLimit() && c.policy.DeadLetter {
 		return // without an attempt limit, the first failure is dead-lettered
 	}
-	counts := s.Counts == CountNative
-	copies := !counts && (k.retry.State != RouteNone || k.d.RetryTo)
-	delay := s.Requeue == RequeueDelayed && within(longest, s.MaxDelay)
-	hold := s.Requeue != RequeueNone && (s.Extend || within(longest, s.MaxHold))
+	counts := source.Counts == CountNative
+	copies := !counts && (c.retry.State != RouteNone || c.declared.RetryTo)
+	delay := source.Requeue == RequeueDelayed && belowLimit(longest, source.MaxDelay)
+	hold := source.Requeue != RequeueNone && (source.Extend || belowLimit(longest, source.MaxHold))
 	if copies || delay || hold {
 		return
 	}
-	if !counts && s.Requeue == RequeueNone {
-		return // copies has already reported the missing retry destination
+	if !counts && source.Requeue == RequeueNone {
+		return // checkCopies has already reported the missing retry destination
 	}
 	limit := "it cannot requeue messages"
 	switch {
-	case s.Requeue == RequeueDelayed && s.MaxDelay > 0:
-		limit = fmt.Sprintf("requeue delays must be below MaxDelay %s", shortDuration(s.MaxDelay))
-	case s.Requeue != RequeueNone:
-		limit = fmt.Sprintf("messages must be settled within MaxHold %s", shortDuration(s.MaxHold))
+	case source.Requeue == RequeueDelayed && source.MaxDelay > 0:
+		limit = fmt.Sprintf("requeue delays must be below MaxDelay %s", shortDuration(source.MaxDelay))
+	case source.Requeue != RequeueNone:
+		limit = fmt.Sprintf("messages must be settled within MaxHold %s", shortDuration(source.MaxHold))
 	}
-	k.refuse("Backoff", fmt.Sprintf("the maximum delay %s is too long for this transport: %s", shortDuration(longest), limit),
+	c.reject("Backoff", fmt.Sprintf("the maximum delay %s is too long for this transport: %s", shortDuration(longest), limit),
 		"lower the maximum delay of Backoff, or raise the transport's limit")
 }
 
-// elapsed warns of a time limit that would be spent in a tight retry loop. Native
+// checkElapsed warns of a time limit that would be spent in a tight retry loop. Native
 // requeues are exempt, because the minimum retry delay spaces them out.
-func (k *checker) elapsed(s *Capabilities) {
-	if k.p.Elapsed && k.p.MaxAttempts == 0 && !k.p.Backoff && s.Counts == CountNone {
-		k.warn("MaxElapsed", fmt.Sprintf("a message that always fails is retried without any delay for %s",
-			shortDuration(k.d.MaxElapsed)), "also set Backoff or MaxAttempts")
+func (c *checker) checkElapsed(source *Capabilities) {
+	if c.policy.Elapsed && c.policy.MaxAttempts == 0 && !c.policy.Backoff && source.Counts == CountNone {
+		c.warn("MaxElapsed", fmt.Sprintf("a message that always fails is retried without any delay for %s",
+			shortDuration(c.declared.MaxElapsed)), "also set Backoff or MaxAttempts")
 	}
 }
 
-// retries warns when failed messages cannot be retried.
-func (k *checker) retries(s *Capabilities) {
-	timeout := s.Unsettled == UnsettledOnTimeout && s.Ack == AckSingle
-	if s.Requeue != RequeueNone || timeout {
+// checkRetries warns when failed messages cannot be retried.
+func (c *checker) checkRetries(source *Capabilities) {
+	timeout := source.Unsettled == UnsettledOnTimeout && source.Ack == AckSingle
+	if source.Requeue != RequeueNone || timeout {
 		return
 	}
 	switch {
-	case k.p.Empty():
-		k.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages",
+	case c.policy.Empty():
+		c.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages",
 			"set LocalRetries, MaxAttempts, DeadLetterTo or Backoff")
-	case s.Counts == CountNative && k.p.MaxAttempts != 1 && (k.p.capped() || !k.p.DeadLetter):
-		k.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
+	case source.Counts == CountNative && c.policy.MaxAttempts != 1 && (c.policy.hasLimit() || !c.policy.DeadLetter):
+		c.warn("MaxAttempts", "failed messages are not retried: this transport cannot requeue messages, and republishing would reset its delivery count",
 			"set DeadLetterTo, and remove MaxAttempts or set it to 1")
 	}
 }

@@ -18,7 +18,7 @@ func (a Attempt) Number(source Capabilities, copies bool) uint64 {
 	}
 }
 
-// increment returns n + 1, saturating.
+// increment returns n + 1, or n if that would overflow.
 func increment(n uint64) uint64 {
 	if n+1 == 0 {
 		return n
@@ -40,176 +40,174 @@ func Decide(p *Policy, c *Case, into *Plan) {
 	if c.Void == VoidReturns {
 		return
 	}
-	d := draft{plan: into, policy: p, c: c, acks: c.Source.Ack, gone: c.Void == VoidGone}
-	if d.gone {
-		d.acks = AckNone
+	pl := planner{plan: into, policy: p, c: c, acks: c.Source.Ack, voidGone: c.Void == VoidGone}
+	if pl.voidGone {
+		pl.acks = AckNone
 	}
 	if !Admit(p, c) {
 		into.Notes |= NoteOverCap
-		d.add(Step{Do: ActNoRun})
-		d.spent()
+		pl.add(Step{Do: ActNoRun})
+		pl.attemptsExhausted()
 	} else {
-		d.open()
-		d.outcome()
+		pl.logCause()
+		pl.planOutcome()
 	}
-	d.tails()
+	pl.addFailureLogs()
 }
 
-// outcome writes the steps of the outcome, after the lines about its cause.
-func (d *draft) outcome() {
-	switch d.c.Outcome.Kind {
+func (pl *planner) planOutcome() {
+	switch pl.c.Outcome.Kind {
 	case OutcomeAck:
-		d.once()
-		d.settle(d.accepted())
+		pl.logNoAcksOnce()
+		pl.settle(pl.ackAction())
 	case OutcomeDrop:
-		d.once()
-		d.settle(d.dropped())
+		pl.logNoAcksOnce()
+		pl.settle(pl.dropAction())
 	case OutcomeDeadLetter:
-		if d.policy.DeadLetter {
-			d.deadLetter()
+		if pl.policy.DeadLetter {
+			pl.deadLetter()
 			return
 		}
-		if d.gone || d.c.Source.Reject != RejectDeadLetters {
-			d.log(LevelWarn, LogRefused)
+		if pl.voidGone || pl.c.Source.Reject != RejectDeadLetters {
+			pl.log(LevelWarn, LogRefused)
 		}
-		d.settle(d.rejected())
+		pl.settle(pl.rejectAction())
 	case OutcomeRetry, OutcomeRetryAfter:
-		d.retry()
+		pl.retry()
 	case OutcomeFailFast:
-		d.verdict(ActRelease, LogNone)
-		d.add(Step{Do: ActStop, End: true})
+		pl.addVerdict(ActRelease, LogNone)
+		pl.add(Step{Do: ActStop, End: true})
 	default:
-		d.release()
+		pl.release()
 	}
 }
 
 // retry applies the policy. The attempt limit is checked first. With a dead-letter
 // destination and no limit, every failure is dead-lettered.
-func (d *draft) retry() {
-	p, c := d.policy, d.c
+func (pl *planner) retry() {
+	p, c := pl.policy, pl.c
 	copies := c.Retry.State != RouteNone
 	n := c.Attempt.Number(c.Source, copies)
-	later := c.Outcome.Kind == OutcomeRetryAfter || p.Backoff
+	delayed := c.Outcome.Kind == OutcomeRetryAfter || p.Backoff
 	switch {
 	case c.Spent, p.MaxAttempts > 0 && n >= uint64(p.MaxAttempts):
-		d.spent()
-	case !p.capped() && p.DeadLetter:
-		d.deadLetter()
+		pl.attemptsExhausted()
+	case !p.hasLimit() && p.DeadLetter:
+		pl.deadLetter()
 	case p.Local && c.Retry.Local:
-		d.local(d.localDelay(later))
-	case later:
-		d.later(max(c.Outcome.After, 0))
-	case p.capped() && copies && c.Source.Counts == CountNone:
-		d.later(0)
+		pl.localRetry(pl.localDelay(delayed))
+	case delayed:
+		pl.retryAfter(max(c.Outcome.After, 0))
+	case p.hasLimit() && copies && c.Source.Counts == CountNone:
+		pl.retryAfter(0)
 	case p.MaxAttempts > 0:
-		d.again(0)
+		pl.requeueOrLog(0)
 	default:
-		d.again(c.Floor)
+		pl.requeueOrLog(c.Floor)
 	}
 }
 
-// spent writes the steps for a message that has reached the attempt limit.
-func (d *draft) spent() {
-	d.plan.Notes |= NoteCap
-	d.quiet = true
-	if d.policy.DeadLetter {
-		d.log(LevelWarn, LogCapDead)
-		d.deadLetter()
+func (pl *planner) attemptsExhausted() {
+	pl.plan.Notes |= NoteCap
+	pl.skipUnsettledLog = true
+	if pl.policy.DeadLetter {
+		pl.log(LevelWarn, LogCapDead)
+		pl.deadLetter()
 		return
 	}
-	d.log(LevelWarn, LogCapReject)
-	d.settle(d.rejected())
+	pl.log(LevelWarn, LogCapReject)
+	pl.settle(pl.rejectAction())
 }
 
-// deadLetter publishes to the dead letter and settles.
-func (d *draft) deadLetter() {
-	if d.c.Dead.State != RouteOpen {
-		d.refuse()
+// deadLetter stores or publishes a dead letter and then acks the original.
+func (pl *planner) deadLetter() {
+	if pl.c.Dead.State != RouteOpen {
+		pl.dropUnroutable()
 		return
 	}
-	if d.c.Dead.Store {
-		d.store(TargetDead, 0, LogDouble)
+	if pl.c.Dead.Store {
+		pl.store(TargetDead, 0, LogDouble)
 		return
 	}
-	d.publish(TargetDead, 0, d.c.Held)
+	pl.publish(TargetDead, 0, pl.c.Held)
 }
 
 // store moves the message into the journal and then settles it, logging a failed ack with
 // code. The host repeats a failed write until shutdown, so the failure branch must not ack.
-func (d *draft) store(t Target, delay time.Duration, code LogCode) {
-	i := d.add(d.step(ActStore, t, delay))
-	d.verdict(d.accepted(), code)
-	d.end()
-	if d.gone || d.c.Source.Unsettled == UnsettledLost {
-		d.plan.Steps[i].Else = d.log(LevelError, LogLost)
+func (pl *planner) store(t Target, delay time.Duration, code LogCode) {
+	i := pl.add(pl.copyStep(ActStore, t, delay))
+	pl.addVerdict(pl.ackAction(), code)
+	pl.end()
+	if pl.voidGone || pl.c.Source.Unsettled == UnsettledLost {
+		pl.plan.Steps[i].Else = pl.log(LevelError, LogLost)
 	} else {
-		d.plan.Steps[i].Else = d.log(LevelWarn, LogCopy)
+		pl.plan.Steps[i].Else = pl.log(LevelWarn, LogCopy)
 	}
-	d.release()
+	pl.release()
 }
 
-// refuse drops a message whose destination cannot be published to.
-func (d *draft) refuse() {
-	d.log(LevelWarn, LogRefused)
-	d.settle(d.dropped())
+// dropUnroutable drops a message whose destination cannot be published to.
+func (pl *planner) dropUnroutable() {
+	pl.log(LevelWarn, LogRefused)
+	pl.settle(pl.dropAction())
 }
 
-// again requeues the message after floor, or logs that the source cannot.
-func (d *draft) again(floor time.Duration) {
-	s := &d.c.Source
+// requeueOrLog requeues the message after minDelay. If the source cannot requeue, it
+// logs that or relies on the ack timeout.
+func (pl *planner) requeueOrLog(minDelay time.Duration) {
+	source := &pl.c.Source
 	switch {
-	case d.gone:
-		d.unsettled()
-		d.end()
-	case s.Requeue != RequeueNone:
-		d.requeueFloor(max(floor, 0))
-	case s.Ack == AckCumulative:
-		d.unsettled()
-		d.verdict(ActAck, LogNone)
-		d.end()
-	case s.Unsettled == UnsettledOnTimeout:
-		d.release()
+	case pl.voidGone:
+		pl.logUnsettled()
+		pl.end()
+	case source.Requeue != RequeueNone:
+		pl.requeueWithMinDelay(max(minDelay, 0))
+	case source.Ack == AckCumulative:
+		pl.logUnsettled()
+		pl.addVerdict(ActAck, LogNone)
+		pl.end()
+	case source.Unsettled == UnsettledOnTimeout:
+		pl.release()
 	default:
-		d.unsettled()
-		d.release()
+		pl.logUnsettled()
+		pl.release()
 	}
 }
 
-// later brings the delivery or a copy of it back after wait.
-func (d *draft) later(wait time.Duration) {
-	p, c := d.policy, d.c
-	s, to := &c.Source, &c.Retry
-	counts, copies := s.Counts == CountNative, to.State != RouteNone
-	native := !d.gone && (counts || !copies ||
-		!p.capped() && s.Requeue == RequeueDelayed && within(wait, s.MaxDelay))
+// retryAfter plans a retry after wait, as a requeue, a local retry or a copy.
+func (pl *planner) retryAfter(wait time.Duration) {
+	p, c := pl.policy, pl.c
+	source, to := &c.Source, &c.Retry
+	counts, copies := source.Counts == CountNative, to.State != RouteNone
+	native := !pl.voidGone && (counts || !copies ||
+		!p.hasLimit() && source.Requeue == RequeueDelayed && belowLimit(wait, source.MaxDelay))
 	switch {
-	case native && s.Requeue != RequeueNone:
-		d.requeueLater(wait)
+	case native && source.Requeue != RequeueNone:
+		pl.requeueLater(wait)
 	case counts || !copies:
 		// Neither a copy nor a requeue is possible.
-		if wait > 0 && !d.gone {
-			d.late()
+		if wait > 0 && !pl.voidGone {
+			pl.logDelayIgnored()
 		}
-		d.again(0)
+		pl.requeueOrLog(0)
 	case to.Local:
-		d.local(wait)
+		pl.localRetry(wait)
 	case to.State == RouteRefused:
-		d.refuse()
+		pl.dropUnroutable()
 	case wait == 0:
-		d.publish(TargetRetry, 0, c.Held)
+		pl.publish(TargetRetry, 0, c.Held)
 	case wait < to.Caps.MaxDelay:
-		d.publish(TargetRetry, wait, c.Held)
+		pl.publish(TargetRetry, wait, c.Held)
 	case c.Full:
-		if held, ok := d.holdForCopy(wait); ok {
-			d.publish(TargetRetry, 0, held)
+		if held, ok := pl.holdForCopy(wait); ok {
+			pl.publish(TargetRetry, 0, held)
 		}
 	case c.Journal:
-		d.storeAndWait(wait)
+		pl.storeAndWait(wait)
 	default:
-		d.settleAndWait(wait)
+		pl.settleAndWait(wait)
 	}
 }
 
-// within reports whether wait is below limit, which is exclusive and none when
-// it is 0.
-func within(wait, limit time.Duration) bool { return limit == 0 || wait < limit }
+// belowLimit reports whether wait is less than limit. A limit of 0 means none.
+func belowLimit(wait, limit time.Duration) bool { return limit == 0 || wait < limit }

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
-// hot are decisions that a busy service makes.
-var hot = []struct {
+// commonDecisions are the decisions that a busy service makes most often.
+var commonDecisions = []struct {
 	name string
 	p    core.Policy
 	c    core.Case
@@ -25,8 +25,8 @@ var hot = []struct {
 	{"stored copy", core.Policy{}, core.Case{Source: outcometable.Kinds()["A"], Retry: open, Journal: true, Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}}},
 }
 
-// carryOut walks a plan as the executor does.
-func carryOut(p *core.Plan) int {
+// executePlan steps through a plan as the host does.
+func executePlan(p *core.Plan) int {
 	n := 0
 	c := p.Start()
 	for {
@@ -38,7 +38,7 @@ func carryOut(p *core.Plan) int {
 }
 
 func TestDecideDoesNotAllocate(t *testing.T) {
-	for _, h := range hot {
+	for _, h := range commonDecisions {
 		t.Run(h.name, func(t *testing.T) {
 			p, c := h.p, h.c
 			var plan core.Plan
@@ -46,7 +46,7 @@ func TestDecideDoesNotAllocate(t *testing.T) {
 			if n := testing.AllocsPerRun(100, func() {
 				if core.Admit(&p, &c) {
 					core.Decide(&p, &c, &plan)
-					steps += carryOut(&plan)
+					steps += executePlan(&plan)
 				}
 			}); n != 0 {
 				t.Errorf("%v allocations, want none", n)
@@ -70,7 +70,7 @@ func TestCopyHeadersAllocateLittle(t *testing.T) {
 }
 
 func BenchmarkDecide(b *testing.B) {
-	for _, h := range hot {
+	for _, h := range commonDecisions {
 		b.Run(h.name, func(b *testing.B) {
 			b.ReportAllocs()
 			var plan core.Plan
@@ -82,13 +82,13 @@ func BenchmarkDecide(b *testing.B) {
 }
 
 func BenchmarkDecideAndWalk(b *testing.B) {
-	for _, h := range hot {
+	for _, h := range commonDecisions {
 		b.Run(h.name, func(b *testing.B) {
 			b.ReportAllocs()
 			var plan core.Plan
 			for b.Loop() {
 				core.Decide(&h.p, &h.c, &plan)
-				carryOut(&plan)
+				executePlan(&plan)
 			}
 		})
 	}
@@ -278,7 +278,7 @@ func TestCursorSendsAgain(t *testing.T) {
 }
 
 func TestCursorIsAValue(t *testing.T) {
-	h := hot[2]
+	h := commonDecisions[2]
 	var plan core.Plan
 	core.Decide(&h.p, &h.c, &plan)
 	c := plan.Start()

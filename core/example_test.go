@@ -8,9 +8,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// A retry below the cap on a source that settles each delivery and does not
-// count: the copy is published, and when its receipt is there the original is
-// acked. The same plan says what is done where the publish fails.
+// The source has acks but no delivery count, so a retry publishes a copy and acks the
+// original once the copy is confirmed. The plan also holds the fallback for a failed
+// publish.
 func ExampleDecide() {
 	policy := core.Policy{MaxAttempts: 3}
 	c := core.Case{

@@ -30,83 +30,83 @@ func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) T
 		t.DeadLetter = routeText(&dead, "no destination")
 	}
 	for i := range profiles {
-		x := explainer{p: &p, s: &profiles[i], retry: &retry, dead: &dead, d: &d}
-		guarantees := x.guarantees()
+		e := explainer{policy: &p, source: &profiles[i], retry: &retry, dead: &dead, declared: &d}
+		guarantees := e.guarantees()
 		t.Profiles = append(t.Profiles, Profile{
 			Source:     profiles[i].String(),
-			Delivery:   profiles[i].delivery(),
-			Counts:     x.counts(),
-			Rows:       x.rows(),
+			Delivery:   profiles[i].deliveryText(),
+			Counts:     e.counterText(),
+			Rows:       e.rows(),
 			Name:       profileName(profiles, i),
-			Overview:   x.overview(guarantees),
+			Overview:   e.overview(guarantees),
 			Guarantees: guarantees,
 		})
-		if x.copies && retry.State == RouteOpen && !retry.Local {
+		if e.usesCopies && retry.State == RouteOpen && !retry.Local {
 			t.Copies = routeText(&retry, "the name computed for the delivery")
 		}
 	}
 	return t
 }
 
-// explainer makes the rows of one profile.
+// explainer builds the Profile for one capability set.
 type explainer struct {
-	p           *Policy
-	s           *Capabilities
+	policy      *Policy
+	source      *Capabilities
 	retry, dead *Route
-	d           *Declared
-	copies      bool // a row, or what follows when a step of it fails, has a copy
+	declared    *Declared
+	usesCopies  bool // some row makes a retry copy, possibly in a failure branch
 }
 
-// saying is an outcome as the table names it.
-type saying struct {
-	name    string
-	outcome Outcome
-	spent   bool   // no attempt is left
-	delay   string // what Outcome.After is printed as, "" = as it is
+// namedOutcome is a handler outcome with its label in the table.
+type namedOutcome struct {
+	name        string
+	outcome     Outcome
+	lastAttempt bool   // see Case.Spent
+	delayLabel  string // printed instead of Outcome.After, if set
 }
 
-// class is a class of attempts.
-type class struct {
-	name    string
-	attempt Attempt
-	spent   bool // the time for attempts is over
-	floor   time.Duration
+// attemptClass is a sample attempt that represents a range, such as "below cap".
+type attemptClass struct {
+	name     string
+	attempt  Attempt
+	timeUp   bool // MaxElapsed has passed
+	minDelay time.Duration
 }
 
-// rows are the table's rows: outcome by outcome, attempts with the same steps in
-// one row.
-func (x *explainer) rows() []Row {
+// rows returns the table's rows, grouped by outcome. Attempt classes with the same
+// steps share a row.
+func (e *explainer) rows() []Row {
 	var rows []Row
-	for _, said := range x.sayings() {
-		var own []Row
-		classes := x.classes()
+	for _, result := range e.outcomes() {
+		var outcomeRows []Row
+		classes := e.attemptClasses()
 		for _, c := range classes {
-			if x.s.Counts == CountNative && x.p.MaxAttempts > 0 && c.attempt.Native > x.p.MaxAttempts {
+			if e.source.Counts == CountNative && e.policy.MaxAttempts > 0 && c.attempt.Native > e.policy.MaxAttempts {
 				continue // the handler does not run
 			}
-			own = merge(own, x.row(said, c), func(r *Row) *string { return &r.Attempt })
+			outcomeRows = mergeRow(outcomeRows, e.row(result, c), func(r *Row) *string { return &r.Attempt })
 		}
-		if len(own) == 1 {
-			own[0].Attempt = "any"
+		if len(outcomeRows) == 1 {
+			outcomeRows[0].Attempt = "any"
 		}
-		if n := len(rows); n > 0 && len(own) == 1 && isLater(&rows[n-1]) && isLater(&own[0]) && rows[n-1].sameAs(&own[0]) {
-			// Delays on both sides of a limit that changes nothing.
-			rows[n-1].Outcome = joinDelays(rows[n-1].Outcome, own[0].Outcome)
+		if n := len(rows); n > 0 && len(outcomeRows) == 1 && isRetryAfter(&rows[n-1]) && isRetryAfter(&outcomeRows[0]) && rows[n-1].sameAs(&outcomeRows[0]) {
+			// Merge adjacent delay ranges that have the same plan.
+			rows[n-1].Outcome = joinDelays(rows[n-1].Outcome, outcomeRows[0].Outcome)
 			continue
 		}
-		rows = append(rows, own...)
+		rows = append(rows, outcomeRows...)
 	}
-	if x.limitsRedeliveries() {
-		over := class{name: "over cap", attempt: Attempt{Native: x.p.MaxAttempts + 1}}
-		rows = append(rows, x.row(saying{name: "delivered"}, over))
+	if e.limitsRedeliveries() {
+		over := attemptClass{name: "over cap", attempt: Attempt{Native: e.policy.MaxAttempts + 1}}
+		rows = append(rows, e.row(namedOutcome{name: "delivered"}, over))
 	}
-	return append(rows, x.snoozes()...)
+	return append(rows, e.snoozeRows()...)
 }
 
-func isLater(r *Row) bool { return strings.HasPrefix(r.Outcome, "retry-after") }
+func isRetryAfter(r *Row) bool { return strings.HasPrefix(r.Outcome, "retry-after") }
 
-// merge appends r to rows, or joins its name to the row that it is equal to.
-func merge(rows []Row, r Row, name func(*Row) *string) []Row {
+// mergeRow appends r to rows, or adds its name to an equivalent row.
+func mergeRow(rows []Row, r Row, name func(*Row) *string) []Row {
 	for i := range rows {
 		if rows[i].sameAs(&r) {
 			*name(&rows[i]) += ", " + *name(&r)
@@ -116,76 +116,76 @@ func merge(rows []Row, r Row, name func(*Row) *string) []Row {
 	return append(rows, r)
 }
 
-// sameAs reports whether two rows say the same.
+// sameAs reports whether two rows are equal apart from their labels.
 func (r *Row) sameAs(o *Row) bool {
 	return r.Plan == o.Plan && r.Copy == o.Copy && r.Order == o.Order && r.Ends == o.Ends &&
 		slices.Equal(r.Notes, o.Notes) && slices.Equal(r.Steps, o.Steps) && slices.Equal(r.Failures, o.Failures)
 }
 
-// classes are the classes of attempts that can differ.
-func (x *explainer) classes() []class {
-	copies := x.retry.State != RouteNone
-	at := func(name string, n uint64) class {
-		c := class{name: name, attempt: Attempt{Copies: n - 1}}
-		if x.s.Counts == CountNative {
+// attemptClasses returns the classes of attempts whose plans can differ.
+func (e *explainer) attemptClasses() []attemptClass {
+	copies := e.retry.State != RouteNone
+	newClass := func(name string, n uint64) attemptClass {
+		c := attemptClass{name: name, attempt: Attempt{Copies: n - 1}}
+		if e.source.Counts == CountNative {
 			c.attempt = Attempt{Native: uint32(n)}
 		}
 		return c
 	}
-	unknown := x.s.Counts == CountNone && !copies
-	limit := uint64(x.p.MaxAttempts)
-	var out []class
+	unknown := e.source.Counts == CountNone && !copies
+	limit := uint64(e.policy.MaxAttempts)
+	var out []attemptClass
 	switch {
 	case limit > 0 && unknown:
-		out = []class{{name: "unknown"}}
+		out = []attemptClass{{name: "unknown"}}
 	case limit > 0:
 		if limit > 1 {
-			out = append(out, at("first", 1))
+			out = append(out, newClass("first", 1))
 		}
 		if limit > 2 {
-			out = append(out, at("below cap", 2))
+			out = append(out, newClass("below cap", 2))
 		}
-		out = append(out, at("at cap", limit), at("over cap", limit+1))
+		out = append(out, newClass("at cap", limit), newClass("over cap", limit+1))
 	default:
-		first, again := at("first", 1), at("again", 2)
+		first, again := newClass("first", 1), newClass("again", 2)
 		if unknown {
-			first, again = class{name: "unknown"}, class{name: "unknown, again"}
+			first, again = attemptClass{name: "unknown"}, attemptClass{name: "unknown, again"}
 		}
-		again.floor = x.d.Floor
-		out = []class{first, again}
+		again.minDelay = e.declared.Floor
+		out = []attemptClass{first, again}
 	}
-	if x.p.Elapsed {
+	if e.policy.Elapsed {
 		late := out[len(out)-1]
 		if limit > 0 {
 			late = out[0]
 		}
-		late.name, late.spent = "time up", true
+		late.name, late.timeUp = "time up", true
 		out = append(out, late)
 	}
 	return out
 }
 
-// decide returns the case and plan for one outcome at one class of attempts, and
-// the names to print them with.
-func (x *explainer) decide(said saying, at class) (Case, Plan, Names) {
-	if said.outcome.Kind != OutcomeRetry || x.p.DeadLetter && !x.p.capped() {
-		at.floor = 0 // it is for plain requeues
+// decide returns the case and plan for one outcome and attempt class, and the names to
+// print them with.
+func (e *explainer) decide(result namedOutcome, class attemptClass) (Case, Plan, Names) {
+	if result.outcome.Kind != OutcomeRetry || e.policy.DeadLetter && !e.policy.hasLimit() {
+		class.minDelay = 0 // the minimum delay applies only to plain retries
 	}
 	c := Case{
-		Source: *x.s, Retry: *x.retry, Dead: *x.dead, Attempt: at.attempt,
-		Outcome: said.outcome, Floor: at.floor, Spent: said.spent || at.spent, Journal: x.d.Journal,
+		Source: *e.source, Retry: *e.retry, Dead: *e.dead, Attempt: class.attempt,
+		Outcome: result.outcome, Floor: class.minDelay, Spent: result.lastAttempt || class.timeUp, Journal: e.declared.Journal,
 	}
 	var plan Plan
-	Decide(x.p, &c, &plan)
+	Decide(e.policy, &c, &plan)
 	names := Names{
-		Retry: routeName(x.retry, "fn"),
-		Dead:  routeName(x.dead, "dead"),
+		Retry: routeName(e.retry, "fn"),
+		Dead:  routeName(e.dead, "dead"),
 		Count: func(uint64) string { return "n" },
 		Delay: func(d time.Duration) string {
 			switch {
-			case said.delay != "" && d == said.outcome.After:
-				return said.delay
-			case at.floor > 0 && d == at.floor:
+			case result.delayLabel != "" && d == result.outcome.After:
+				return result.delayLabel
+			case class.minDelay > 0 && d == class.minDelay:
 				return "up to " + shortDuration(d)
 			default:
 				return shortDuration(d)
@@ -195,44 +195,44 @@ func (x *explainer) decide(said saying, at class) (Case, Plan, Names) {
 	return c, plan, names
 }
 
-// row makes the row of one outcome at one class of attempts.
-func (x *explainer) row(said saying, at class) Row {
-	c, plan, names := x.decide(said, at)
+// row builds the row for one outcome and attempt class.
+func (e *explainer) row(result namedOutcome, class attemptClass) Row {
+	c, plan, names := e.decide(result, class)
 	path := plan.successPath()
 	r := Row{
-		Outcome: said.name,
-		Attempt: at.name,
+		Outcome: result.name,
+		Attempt: class.name,
 		Plan:    path.Text(names),
-		Order:   x.order(path),
-		Notes:   plan.Notes.words(),
+		Order:   e.orderText(path),
+		Notes:   plan.Notes.sentences(),
 		Ends:    Fate(path, len(path), PartyNobody, &c),
-		Steps:   steps(path, &c, names),
+		Steps:   crashSteps(path, &c, names),
 	}
-	if x.d.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
+	if e.declared.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
 		r.Notes = append(r.Notes, "the copy is published from the journal; later steps do not wait for that")
 	}
-	if x.retry.Returns && copying(path) && path.has(ActForgetLater) {
+	if e.retry.Returns && makesCopy(path) && path.has(ActForgetLater) {
 		r.Notes = append(r.Notes, "due copies go out a window at a time; each row stays until its copy is handled, and a missing copy is published again")
 	}
-	if x.retry.Local && copying(path) {
+	if e.retry.Local && makesCopy(path) {
 		r.Notes = append(r.Notes, "later attempts come from the journal, and update or remove its entry in place of an ack")
 	}
-	r.Failures = x.failures(&plan, path, names)
-	x.copies = x.copies || copying(path)
+	r.Failures = e.failures(&plan, path, names)
+	e.usesCopies = e.usesCopies || makesCopy(path)
 	for i := range path {
 		if to := path[i].Step.To; to != TargetNone && !c.route(to).Local {
 			r.Copy = routeName(c.route(to), "fn")
 		}
 	}
-	if said.outcome.Kind == OutcomeAck && said.outcome.Cause == CauseReturned {
-		x.before(&r, path, c, names)
+	if result.outcome.Kind == OutcomeAck && result.outcome.Cause == CauseReturned {
+		e.prependOutputs(&r, path, c, names)
 	}
 	return r
 }
 
-// steps returns the effect of a crash after each step that changes state.
-func steps(path Path, c *Case, names Names) []RowStep {
-	at := func(text string, done int) RowStep {
+// crashSteps returns the effect of a crash after each step that changes state.
+func crashSteps(path Path, c *Case, names Names) []RowStep {
+	rowStep := func(text string, done int) RowStep {
 		s := RowStep{
 			Step:         text,
 			Host:         Fate(path, done, PartyHost, c),
@@ -245,26 +245,27 @@ func steps(path Path, c *Case, names Names) []RowStep {
 		}
 		return s
 	}
-	out := []RowStep{at("start", 0)}
+	out := []RowStep{rowStep("start", 0)}
 	for i := range path {
 		s := &path[i].Step
 		if s.Do != ActLog && s.Do != ActNoRun && s.Do != ActStop {
-			out = append(out, at(s.Text(names), i+1))
+			out = append(out, rowStep(s.Text(names), i+1))
 		}
 	}
 	return out
 }
 
-// copying reports whether a copy for a retry is made on the path.
-func copying(p Path) bool {
+// makesCopy reports whether the path publishes or stores a retry copy.
+func makesCopy(p Path) bool {
 	return slices.ContainsFunc(p, func(d Done) bool { return d.Step.To == TargetRetry })
 }
 
-// local reports whether the path retries the message locally.
-func (x *explainer) local(p Path) bool { return p.has(ActRedeliver) || x.retry.Local && copying(p) }
+func (e *explainer) retriesLocally(p Path) bool {
+	return p.has(ActRedeliver) || e.retry.Local && makesCopy(p)
+}
 
-// failures are the steps that can fail and what is done then.
-func (x *explainer) failures(plan *Plan, path Path, names Names) []RowFailure {
+// failures describes the fallback for each step of path that can fail.
+func (e *explainer) failures(plan *Plan, path Path, names Names) []RowFailure {
 	var out []RowFailure
 	for i := range path {
 		r := ResultFailed
@@ -276,21 +277,21 @@ func (x *explainer) failures(plan *Plan, path Path, names Names) []RowFailure {
 			continue
 		}
 		n := -1
-		walk := plan.Path(func(Step) Result {
+		failedPath := plan.Path(func(Step) Result {
 			if n++; n == i {
 				return r
 			}
 			return ResultDone
 		}, nil)
-		x.copies = x.copies || copying(walk)
-		then := walk[i+1:].Text(names)
-		if len(walk) == i+1 {
+		e.usesCopies = e.usesCopies || makesCopy(failedPath)
+		then := failedPath[i+1:].Text(names)
+		if len(failedPath) == i+1 {
 			then = "nothing more"
 		}
-		if x.d.BatchJournal {
-			then = batchFallback(walk, i, then)
+		if e.declared.BatchJournal {
+			then = batchFallback(failedPath, i, then)
 		}
-		out = append(out, RowFailure{If: walk[i : i+1].Text(names), Then: then})
+		out = append(out, RowFailure{If: failedPath[i : i+1].Text(names), Then: then})
 	}
 	return out
 }

@@ -10,97 +10,96 @@ import (
 )
 
 // plainRetry is a retry without its own delay. A Backoff is shown at its maximum.
-func (x *explainer) plainRetry() saying {
-	retry := saying{outcome: Outcome{Kind: OutcomeRetry}}
-	if x.p.Backoff {
-		retry.outcome = Outcome{Kind: OutcomeRetryAfter, After: x.d.LongestBackoff}
-		retry.delay = "up to " + shortDuration(x.d.LongestBackoff)
+func (e *explainer) plainRetry() namedOutcome {
+	retry := namedOutcome{outcome: Outcome{Kind: OutcomeRetry}}
+	if e.policy.Backoff {
+		retry.outcome = Outcome{Kind: OutcomeRetryAfter, After: e.declared.LongestBackoff}
+		retry.delayLabel = "up to " + shortDuration(e.declared.LongestBackoff)
 	}
 	return retry
 }
 
-// sayings are the outcomes of the table.
-func (x *explainer) sayings() []saying {
-	retry := x.plainRetry()
-	named := func(name string, o saying, cause Cause) saying {
+func (e *explainer) outcomes() []namedOutcome {
+	retry := e.plainRetry()
+	named := func(name string, o namedOutcome, cause Cause) namedOutcome {
 		o.name, o.outcome.Cause = name, cause
 		return o
 	}
-	all := []saying{
+	all := []namedOutcome{
 		{name: "ack", outcome: Outcome{Kind: OutcomeAck}},
 		{name: "drop", outcome: Outcome{Kind: OutcomeDrop}},
 		named("retry", retry, CauseReturned),
 	}
-	all = append(all, x.delays()...)
+	all = append(all, e.delayOutcomes()...)
 	all = append(all,
-		saying{name: "dead-letter", outcome: Outcome{Kind: OutcomeDeadLetter}},
-		saying{name: "leave", outcome: Outcome{Kind: OutcomeLeave}},
+		namedOutcome{name: "dead-letter", outcome: Outcome{Kind: OutcomeDeadLetter}},
+		namedOutcome{name: "leave", outcome: Outcome{Kind: OutcomeLeave}},
 		named("error", retry, CauseError),
 	)
-	for _, e := range x.d.Errors {
-		all = append(all, named("error "+e.Match, x.reaction(e.Reaction, retry, retry), CauseError))
+	for _, errClass := range e.declared.Errors {
+		all = append(all, named("error "+errClass.Match, e.reaction(errClass.Reaction, retry, retry), CauseError))
 	}
-	drop := saying{outcome: Outcome{Kind: OutcomeDrop}}
+	drop := namedOutcome{outcome: Outcome{Kind: OutcomeDrop}}
 	return append(all,
-		named("panic", x.reaction(x.d.Panic, retry, retry), CausePanic),
-		named("undecodable", x.reaction(x.d.Undecodable, drop, retry), CauseUndecodable),
+		named("panic", e.reaction(e.declared.Panic, retry, retry), CausePanic),
+		named("undecodable", e.reaction(e.declared.Undecodable, drop, retry), CauseUndecodable),
 	)
 }
 
-// reaction is what a failure counts as: other without a reaction, and retry for
-// a plain retry, which a Backoff may delay.
-func (x *explainer) reaction(r Reaction, other, retry saying) saying {
+// reaction returns the outcome that r maps a failure to. It returns fallback if r is
+// unset, and retry, which includes any Backoff, for a plain retry.
+func (e *explainer) reaction(r Reaction, fallback, retry namedOutcome) namedOutcome {
 	switch r.Outcome.Kind {
 	case OutcomeLeave:
-		return other
+		return fallback
 	case OutcomeRetry:
-		retry.spent = r.Spent
+		retry.lastAttempt = r.Spent
 		return retry
 	case OutcomeRetryAfter:
-		return saying{outcome: r.Outcome, spent: r.Spent}
+		return namedOutcome{outcome: r.Outcome, lastAttempt: r.Spent}
 	default:
-		return saying{outcome: r.Outcome}
+		return namedOutcome{outcome: r.Outcome}
 	}
 }
 
-// delays are the outcome retry-after, once for each range of delays between
-// the limits of the source and the destination.
-func (x *explainer) delays() []saying {
+// delayOutcomes returns one retry-after outcome for each range of delays between the
+// limits of the source and the destination.
+func (e *explainer) delayOutcomes() []namedOutcome {
 	var limits []time.Duration
 	add := func(d time.Duration) {
 		if d > 0 && !slices.Contains(limits, d) {
 			limits = append(limits, d)
 		}
 	}
-	add(x.s.MaxDelay)
-	if !x.s.Extend {
-		add(x.s.MaxHold)
+	add(e.source.MaxDelay)
+	if !e.source.Extend {
+		add(e.source.MaxHold)
 	}
-	if x.retry.State == RouteOpen {
-		add(x.retry.Caps.MaxDelay)
+	if e.retry.State == RouteOpen {
+		add(e.retry.Caps.MaxDelay)
 	}
 	slices.Sort(limits)
-	const sample = time.Hour + 7 // no delay that a plan has by itself
-	at := func(name string, d time.Duration) saying {
-		return saying{name: name, outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, delay: "d"}
+	const sample = time.Hour + 7 // an odd value that cannot match a delay the planner picks
+	newOutcome := func(name string, d time.Duration) namedOutcome {
+		return namedOutcome{name: name, outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, delayLabel: "d"}
 	}
-	out := []saying{{name: "retry-after 0", outcome: Outcome{Kind: OutcomeRetryAfter}}}
+	out := []namedOutcome{{name: "retry-after 0", outcome: Outcome{Kind: OutcomeRetryAfter}}}
 	low := time.Duration(0)
 	for _, limit := range limits {
 		name := "retry-after d < " + shortDuration(limit)
 		if low > 0 {
 			name = fmt.Sprintf("retry-after %s <= d < %s", shortDuration(low), shortDuration(limit))
 		}
-		out = append(out, at(name, low+(limit-low+1)/2))
+		out = append(out, newOutcome(name, low+(limit-low+1)/2))
 		low = limit
 	}
 	if low == 0 {
-		return append(out, at("retry-after d", sample))
+		return append(out, newOutcome("retry-after d", sample))
 	}
-	return append(out, at("retry-after d >= "+shortDuration(low), low+sample))
+	return append(out, newOutcome("retry-after d >= "+shortDuration(low), low+sample))
 }
 
-// joinDelays names two neighbouring ranges of delays as one.
+// joinDelays merges the labels of two adjacent delay ranges.
 func joinDelays(a, b string) string {
 	from, _, ok := strings.Cut(strings.TrimPrefix(a, "retry-after "), " <= d")
 	_, to, bounded := strings.Cut(b, " < ")
@@ -118,29 +117,29 @@ func joinDelays(a, b string) string {
 	}
 }
 
-// snoozes are the rows of deliveries that a handler puts off: nothing is said to
-// the source, and the host keeps them.
-func (x *explainer) snoozes() []Row {
-	if x.d.Snooze.Times <= 0 {
+// snoozeRows returns the row for a snoozed delivery, if snoozing is enabled. The host
+// holds such a delivery and sends nothing to the source.
+func (e *explainer) snoozeRows() []Row {
+	if e.declared.Snooze.Times <= 0 {
 		return nil
 	}
 	const d = time.Second
 	name := "snooze d"
-	if x.s.MaxHold > 0 && !x.s.Extend {
-		name += " < " + shortDuration(x.s.MaxHold)
+	if e.source.MaxHold > 0 && !e.source.Extend {
+		name += " < " + shortDuration(e.source.MaxHold)
 	}
 	names := Names{Delay: func(time.Duration) string { return "d" }}
-	c := Case{Source: *x.s, Retry: *x.retry, Dead: *x.dead, Outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, Journal: x.d.Journal}
+	c := Case{Source: *e.source, Retry: *e.retry, Dead: *e.dead, Outcome: Outcome{Kind: OutcomeRetryAfter, After: d}, Journal: e.declared.Journal}
 	path := Path{{Step: Step{Do: ActHold, Delay: d}}}
-	beyond := fmt.Sprintf("after %d times or %s in all", x.d.Snooze.Times, shortDuration(x.d.Snooze.Total))
-	if x.s.MaxHold > 0 && !x.s.Extend {
-		beyond += ", or where the hold would end first"
+	limits := fmt.Sprintf("after %d times or %s in all", e.declared.Snooze.Times, shortDuration(e.declared.Snooze.Total))
+	if e.source.MaxHold > 0 && !e.source.Extend {
+		limits += ", or where the hold would end first"
 	}
 	order := "later ones pass it"
 	switch {
-	case x.d.KeepOrder:
+	case e.declared.KeepOrder:
 		order = "later ones of its key wait behind it"
-	case x.s.Order == OrderNone:
+	case e.source.Order == OrderNone:
 		order = "there is none"
 	}
 	return []Row{{
@@ -149,7 +148,7 @@ func (x *explainer) snoozes() []Row {
 		Plan:    path.Text(names) + "; the handler again",
 		Order:   order,
 		Ends:    Fate(path, len(path), PartyNobody, &c),
-		Notes:   []string{"the attempt stays the same; " + beyond + " it is retry-after d"},
-		Steps:   steps(path, &c, names),
+		Notes:   []string{"the attempt stays the same; " + limits + " it is retry-after d"},
+		Steps:   crashSteps(path, &c, names),
 	}}
 }

@@ -19,8 +19,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of testdata/explain")
 
-// explained are the registrations of the golden tables.
-var explained = []struct {
+// goldenCases are the registrations that have golden tables.
+var goldenCases = []struct {
 	name     string
 	p        core.Policy
 	profiles []core.Capabilities
@@ -127,7 +127,7 @@ var explained = []struct {
 }
 
 func TestExplainGolden(t *testing.T) {
-	for _, e := range explained {
+	for _, e := range goldenCases {
 		t.Run(e.name, func(t *testing.T) {
 			table := core.Explain(e.p, e.profiles, e.retry, e.dead, e.d)
 			table.Endpoint, table.Subscription = "in", "orders"

@@ -62,7 +62,7 @@ func (h Headers) Has(name string) bool {
 func (h Headers) Without(names ...string) Headers {
 	n := 0
 	for i := range h {
-		if anyName(h[i].Name, names) {
+		if containsName(h[i].Name, names) {
 			n++
 		}
 	}
@@ -71,7 +71,7 @@ func (h Headers) Without(names ...string) Headers {
 	}
 	kept := make(Headers, 0, len(h)-n)
 	for _, x := range h {
-		if !anyName(x.Name, names) {
+		if !containsName(x.Name, names) {
 			kept = append(kept, x)
 		}
 	}
@@ -111,7 +111,7 @@ func (m Message) Clone() Message {
 	if m.Payload == nil && m.Headers == nil {
 		return c
 	}
-	// One block for all bytes, one text for all names.
+	// Use one allocation for the payload and values, and one for the header names.
 	size := len(m.Payload)
 	names := 0
 	for i := range m.Headers {
@@ -163,8 +163,7 @@ func (d Destination) String() string {
 // IsZero reports whether d names no destination.
 func (d Destination) IsZero() bool { return d == Destination{} }
 
-// sameName reports whether two header names are equal but for the case of
-// ASCII letters.
+// sameName reports whether two header names are equal, ignoring ASCII case.
 func sameName(a, b string) bool {
 	if len(a) != len(b) {
 		return false
@@ -184,7 +183,7 @@ func lower(c byte) byte {
 	return c
 }
 
-func anyName(name string, names []string) bool {
+func containsName(name string, names []string) bool {
 	for _, n := range names {
 		if sameName(name, n) {
 			return true

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// headers makes a list of name and value in turn.
+// headers builds a list from alternating names and values.
 func headers(pairs ...string) core.Headers {
 	var h core.Headers
 	for i := 0; i < len(pairs); i += 2 {

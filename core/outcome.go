@@ -81,7 +81,7 @@ type Policy struct {
 
 // Empty reports whether the policy has no limit, backoff or dead-letter
 // destination, and does not ask for local retries.
-func (p Policy) Empty() bool { return !p.capped() && !p.DeadLetter && !p.Backoff && !p.Local }
+func (p Policy) Empty() bool { return !p.hasLimit() && !p.DeadLetter && !p.Backoff && !p.Local }
 
-// capped reports whether attempts are limited in number or time.
-func (p *Policy) capped() bool { return p.MaxAttempts > 0 || p.Elapsed }
+// hasLimit reports whether attempts are limited in number or time.
+func (p *Policy) hasLimit() bool { return p.MaxAttempts > 0 || p.Elapsed }

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Fate before the first step is what Unsettled says.
-func fateBeforeTheFirstStep(s *situation, path core.Path) string {
+// Before the first step, Fate follows the source's Unsettled mode.
+func fateBeforeTheFirstStep(s *decision, path core.Path) string {
 	if s.c.Void != core.VoidLive {
 		return ""
 	}
@@ -41,9 +41,9 @@ func fateBeforeTheFirstStep(s *situation, path core.Path) string {
 	return ""
 }
 
-// A row does not stay behind: it is removed, becomes a parked one, goes with
-// the copy's own delivery, or waits for the next run.
-func rowsDoNotStay(s *situation, path core.Path) string {
+// Every journal row is deleted, parked, tied to its copy's delivery or left for the
+// next run.
+func noOrphanedRows(s *decision, path core.Path) string {
 	row, out := false, false
 	for _, d := range path {
 		ok := d.Result == core.ResultDone
@@ -88,7 +88,7 @@ func stored(path core.Path) bool {
 }
 
 // retainsProcess reports whether the copy goes where only this process reads.
-func (s *situation) retainsProcess(path core.Path) bool {
+func (s *decision) retainsProcess(path core.Path) bool {
 	for _, d := range path {
 		if d.Step.To == core.TargetRetry {
 			return s.c.Retry.Caps.Retains == core.RetainProcess
@@ -97,10 +97,9 @@ func (s *situation) retainsProcess(path core.Path) bool {
 	return false
 }
 
-// Where the source brings back what is unsettled, whoever dies after whatever
-// step loses nothing, unless the plan says so by its note or a line, or the
-// destination promises too little.
-func nothingIsLostByADeath(s *situation, path core.Path) string {
+// If the source redelivers unacked messages, no crash loses one, unless the plan notes
+// or logs the loss or the destination's guarantee is too weak.
+func crashLosesNothing(s *decision, path core.Path) string {
 	parties := []core.Party{core.PartyNobody, core.PartyHost, core.PartySourcePlugin, core.PartySourceBroker, core.PartyTargetPlugin, core.PartyTargetBroker}
 	src := &s.c.Source
 	weak := s.c.Retry.Caps.Retains == core.RetainProcess && !stored(path)
@@ -129,9 +128,8 @@ func nothingIsLostByADeath(s *situation, path core.Path) string {
 	return ""
 }
 
-// Where nothing fails and nobody dies, nothing is doubled, and what wants no
-// more is done.
-func nothingIsDoubledInPeace(s *situation) string {
+// Without failures or crashes nothing is duplicated, and final outcomes end as done.
+func noDuplicatesWithoutFailure(s *decision) string {
 	path := s.plan.Path(func(core.Step) core.Result { return core.ResultDone }, nil)
 	end := core.Fate(path, len(path), core.PartyNobody, &s.c)
 	switch o := s.c.Outcome.Kind; {

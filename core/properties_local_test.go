@@ -12,12 +12,12 @@ import (
 )
 
 // does reports whether the plan has a step with the action.
-func (s *situation) does(a core.Action) bool {
+func (s *decision) does(a core.Action) bool {
 	return slices.ContainsFunc(s.plan.Steps[:], func(st core.Step) bool { return st.Do == a })
 }
 
 // retriesLocally reports whether the plan returns the message to its handler by itself.
-func (s *situation) retriesLocally() bool {
+func (s *decision) retriesLocally() bool {
 	return s.does(core.ActRedeliver) || s.c.Retry.Local && hasRetryStep(&s.plan)
 }
 
@@ -26,7 +26,7 @@ func hasRetryStep(p *core.Plan) bool {
 }
 
 // A local route only stores or waits. Under Policy.Local it takes every retry below the limit.
-func localRetriesPublishNothing(s *situation) string {
+func localRetriesPublishNothing(s *decision) string {
 	for _, st := range s.plan.Steps[:s.plan.N] {
 		switch {
 		case st.Do == core.ActRedeliver && (!s.c.Retry.Local || s.c.Retry.Store):
@@ -45,7 +45,7 @@ func localRetriesPublishNothing(s *situation) string {
 }
 
 // Without Policy.Local, a local route changes only the plans that would republish.
-func localRetriesReplaceOnlyCopies(s *situation) string {
+func localRetriesReplaceOnlyCopies(s *decision) string {
 	if !s.c.Retry.Local || s.policy.Local {
 		return ""
 	}

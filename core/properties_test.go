@@ -13,42 +13,42 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// A property is checked on every plan, or on every walk of every plan. It
-// returns what is wrong, or "".
+// A property is checked on every plan, or on every path of every plan. It returns the
+// violation, or "".
 type property struct {
 	name   string
-	onPlan func(s *situation) string
-	onPath func(s *situation, path core.Path) string
+	onPlan func(s *decision) string
+	onPath func(s *decision, path core.Path) string
 }
 
-// properties are checked in one walk over every case.
+// properties are all checked in one pass over the cases.
 var properties = []property{
 	{name: "one verdict", onPath: oneVerdict},
 	{name: "verdicts within capabilities", onPlan: verdictsWithinCapabilities},
 	{name: "no ack before confirmation", onPath: noAckBeforeConfirmation},
 	{name: "no copy below the cap where the source counts", onPlan: noCopyWhereTheSourceCounts},
-	{name: "nothing is lost in silence", onPath: nothingIsLostInSilence},
+	{name: "nothing is lost in silence", onPath: lossesAreLogged},
 	{name: "delays fit the limits", onPath: delaysFitTheLimits},
 	{name: "well formed", onPlan: wellFormed},
 	{name: "fate before the first step", onPath: fateBeforeTheFirstStep},
 	{name: "empty policy publishes nothing", onPlan: emptyPolicyPublishesNothing},
 	{name: "pure", onPlan: pure},
-	{name: "spent is the cap", onPlan: spentIsTheCap},
-	{name: "a budget is a cap", onPlan: aBudgetIsACap},
-	{name: "lines are not repeated", onPath: linesAreNotRepeated},
-	{name: "rows do not stay", onPath: rowsDoNotStay},
-	{name: "nothing is lost by a death", onPath: nothingIsLostByADeath},
+	{name: "spent is the cap", onPlan: spentActsLikeAttemptLimit},
+	{name: "a budget is a cap", onPlan: timeLimitActsLikeAttemptLimit},
+	{name: "lines are not repeated", onPath: logsAreNotRepeated},
+	{name: "rows do not stay", onPath: noOrphanedRows},
+	{name: "nothing is lost by a death", onPath: crashLosesNothing},
 	{name: "local retries publish nothing", onPlan: localRetriesPublishNothing},
 	{name: "local retries replace only copies", onPlan: localRetriesReplaceOnlyCopies},
-	{name: "nothing is doubled in peace", onPlan: nothingIsDoubledInPeace},
+	{name: "nothing is doubled in peace", onPlan: noDuplicatesWithoutFailure},
 }
 
-// stride is the step of the walk over every case. It shares no factor with the
-// number of choices of anything, so that all pairs are met. The walk has one
-// goroutine, so the race detector, which makes it slow, has nothing to find.
+// stride is the sampling interval over the cases. It is coprime to the size of every
+// dimension, so all pairs of values occur. The pass uses one goroutine, so it is not
+// run under the slow race detector.
 const stride = 401
 
-// step is how many cases the walk goes on by.
+// step returns the sampling interval.
 func step() int {
 	if os.Getenv("LONGSHORE_EVERY_CASE") != "" {
 		return 1 // takes minutes
@@ -58,7 +58,7 @@ func step() int {
 
 func TestEveryPlanHasTheProperties(t *testing.T) {
 	found := map[string]string{} // the first violation of each property
-	note := func(name, why string, s *situation, path core.Path) {
+	note := func(name, why string, s *decision, path core.Path) {
 		if why == "" || found[name] != "" {
 			return
 		}
@@ -70,15 +70,15 @@ func TestEveryPlanHasTheProperties(t *testing.T) {
 	plans, paths := 0, 0
 	// Plans repeat: one that was walked under a case that the checks see as the
 	// same is not walked again.
-	seen := map[walked]bool{}
-	for s := range everySituation(step()) {
+	seen := map[pathInputs]bool{}
+	for s := range everyDecision(step()) {
 		plans++
 		for _, p := range properties {
 			if p.onPlan != nil {
 				note(p.name, p.onPlan(s), s, nil)
 			}
 		}
-		k := walkedOf(s)
+		k := pathInputsOf(s)
 		if seen[k] {
 			continue
 		}
@@ -123,8 +123,8 @@ func TestPropertyPlansFit(t *testing.T) {
 	t.Logf("the longest plan has %d of %d steps", longest, core.MaxSteps)
 }
 
-// walked is what the checks of paths read.
-type walked struct {
+// pathInputs holds the inputs that path properties depend on.
+type pathInputs struct {
 	plan    core.Plan
 	source  core.Capabilities
 	outcome core.Outcome
@@ -135,8 +135,8 @@ type walked struct {
 	held    time.Duration
 }
 
-func walkedOf(s *situation) walked {
-	return walked{s.plan, s.c.Source, s.c.Outcome, s.c.Void, s.c.Retry, s.c.Journal, s.capped, s.c.Held}
+func pathInputsOf(s *decision) pathInputs {
+	return pathInputs{s.plan, s.c.Source, s.c.Outcome, s.c.Void, s.c.Retry, s.c.Journal, s.capped, s.c.Held}
 }
 
 func isVerdict(a core.Action) bool {
@@ -148,8 +148,7 @@ func isVerdict(a core.Action) bool {
 	}
 }
 
-// cutShort reports whether the walk ended before its plan did: by a stop, or
-// because the delivery comes back by itself.
+// cutShort reports whether shutdown or a redelivery ended the path early.
 func cutShort(path core.Path) bool {
 	for _, d := range path {
 		if d.Result == core.ResultCut || d.Result == core.ResultStaleReturns {
@@ -170,10 +169,9 @@ func has(path core.Path, codes ...core.LogCode) bool {
 	return false
 }
 
-// Exactly one of settled, released, requeued, kept on every path; none where
-// nobody waits for a verdict. An ack of a cumulative source that failed is none
-// where another one follows.
-func oneVerdict(s *situation, path core.Path) string {
+// Every path has exactly one verdict, or none for a void delivery. A failed cumulative
+// ack does not count if another verdict follows.
+func oneVerdict(s *decision, path core.Path) string {
 	n, repeated := 0, false
 	for i := len(path) - 1; i >= 0; i-- {
 		d := path[i]
@@ -193,8 +191,8 @@ func oneVerdict(s *situation, path core.Path) string {
 	return ""
 }
 
-// A verdict is one that the source can carry out.
-func verdictsWithinCapabilities(s *situation) string {
+// The source supports every verdict in the plan.
+func verdictsWithinCapabilities(s *decision) string {
 	src := &s.c.Source
 	for _, st := range s.plan.Steps[:s.plan.N] {
 		ok := true
@@ -216,9 +214,9 @@ func verdictsWithinCapabilities(s *situation) string {
 	return ""
 }
 
-// No ack before every publish or store is confirmed, unless the notes name the
-// loss window or a line says that it is lost or refused.
-func noAckBeforeConfirmation(s *situation, path core.Path) string {
+// No ack precedes the confirmation of a publish or store, unless the plan notes a loss
+// window or logs a loss or refusal.
+func noAckBeforeConfirmation(s *decision, path core.Path) string {
 	owed, safe := false, false
 	for i, d := range path {
 		ok := d.Result == core.ResultDone
@@ -241,8 +239,8 @@ func noAckBeforeConfirmation(s *situation, path core.Path) string {
 	return ""
 }
 
-// No copy below the cap on a source that counts.
-func noCopyWhereTheSourceCounts(s *situation) string {
+// A source that counts deliveries gets no copies below the attempt limit.
+func noCopyWhereTheSourceCounts(s *decision) string {
 	if s.c.Source.Counts != core.CountNative || s.policy.Local {
 		return ""
 	}
@@ -254,8 +252,8 @@ func noCopyWhereTheSourceCounts(s *situation) string {
 	return ""
 }
 
-// A retry below the cap that comes to nothing is said.
-func nothingIsLostInSilence(s *situation, path core.Path) string {
+// A retry below the attempt limit that has no effect is logged.
+func lossesAreLogged(s *decision, path core.Path) string {
 	o := s.c.Outcome
 	retry := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter
 	if !retry || s.capped || cutShort(path) {
@@ -276,7 +274,7 @@ func nothingIsLostInSilence(s *situation, path core.Path) string {
 }
 
 // Holds and delays fit the limits.
-func delaysFitTheLimits(s *situation, path core.Path) string {
+func delaysFitTheLimits(s *decision, path core.Path) string {
 	src := &s.c.Source
 	held := s.c.Held
 	for _, d := range path {
@@ -303,8 +301,8 @@ func delaysFitTheLimits(s *situation, path core.Path) string {
 	return ""
 }
 
-// Jumps go forward, every step can be reached, and a branch that ends says so.
-func wellFormed(s *situation) string {
+// Jumps go forward, every step is reachable, and every branch marks its end.
+func wellFormed(s *decision) string {
 	p := &s.plan
 	reached := [core.MaxSteps]bool{0: true}
 	for i := range p.N {
@@ -337,8 +335,8 @@ func wellFormed(s *situation) string {
 	return ""
 }
 
-// An empty policy and any outcome but retry after publishes nothing.
-func emptyPolicyPublishesNothing(s *situation) string {
+// With an empty policy, only retry-after publishes.
+func emptyPolicyPublishesNothing(s *decision) string {
 	if !s.policy.Empty() || s.c.Outcome.Kind == core.OutcomeRetryAfter {
 		return ""
 	}
@@ -351,7 +349,7 @@ func emptyPolicyPublishesNothing(s *situation) string {
 }
 
 // A plan depends on nothing but its arguments, and changes neither.
-func pure(s *situation) string {
+func pure(s *decision) string {
 	var again core.Plan
 	p, c := s.policy, s.c
 	for i := range again.Steps {

@@ -13,7 +13,7 @@ import (
 // as "[redacted]". Use Reveal to get the value.
 type Secret struct{ value string }
 
-// redacted is what a set Secret prints as.
+// redacted is printed instead of a non-empty Secret.
 const redacted = "[redacted]"
 
 // NewSecret returns a Secret that holds value.

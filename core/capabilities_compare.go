@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import "time"
+
+// Wider returns the name of the first field in which c claims more than bound, or "" if
+// there is none. The Ack, Reject and Unsettled modes are not ordered, so any nonzero
+// mode that differs counts as wider.
+func (c Capabilities) Wider(bound Capabilities) string {
+	switch {
+	case c.Ack != AckNone && c.Ack != bound.Ack:
+		return "Ack"
+	case c.Requeue > bound.Requeue:
+		return "Requeue"
+	case c.Requeue == RequeueDelayed && exceedsLimit(c.MaxDelay, bound.MaxDelay):
+		return "MaxDelay"
+	case c.Ack != AckNone && exceedsLimit(c.MaxHold, bound.MaxHold): // MaxHold applies only with acks
+		return "MaxHold"
+	case c.Extend && !bound.Extend && bound.MaxHold != 0:
+		return "Extend"
+	case c.Reject != RejectNone && c.Reject != bound.Reject:
+		return "Reject"
+	case c.Counts > bound.Counts:
+		return "Counts"
+	case c.Counts != CountNone && !c.Recounts && bound.Recounts:
+		return "Recounts"
+	case c.Address != "" && c.Address != bound.Address:
+		return "Address"
+	case c.Unsettled != UnsettledLost && c.Unsettled != bound.Unsettled:
+		return "Unsettled"
+	case c.Durable && !bound.Durable:
+		return "Durable"
+	case c.Order > bound.Order:
+		return "Order"
+	case c.Rewinds && !bound.Rewinds:
+		return "Rewinds"
+	}
+	return ""
+}
+
+// exceedsLimit reports whether limit allows more than bound. For both, 0 means no
+// limit.
+func exceedsLimit(limit, bound time.Duration) bool {
+	return bound != 0 && (limit == 0 || limit > bound)
+}

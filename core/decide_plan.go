@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"strings"
+	"time"
+)
+
+// RouteState says whether a destination can be published to.
+type RouteState uint8
+
+// The states of a route.
+const (
+	RouteNone    RouteState = iota // no destination
+	RouteOpen                      // the destination accepts publishes
+	RouteRefused                   // the transport refused the destination
+)
+
+// Route is a destination with its capabilities and state.
+type Route struct {
+	To       Destination
+	Caps     Publishing
+	State    RouteState
+	Restarts bool // its plugin is restarted after a crash
+	Own      bool // it shares the subscription's endpoint, and so its plugin and broker
+	Store    bool // it is in the journal, so nothing is published: the dead-letter store, or stored local retries
+	Local    bool // the host delivers the message to its own subscription again, instead of a copy
+	Drops    bool // it can discard a confirmed message when a consumer falls behind
+	Returns  bool // Drops is set, but this host receives every copy; a stored copy keeps its journal row until the copy is settled
+}
+
+// Case is the input to [Decide] for one delivery.
+type Case struct {
+	Source  Capabilities
+	Retry   Route // where retries go: a local route, RetryTo, or else the subscription's own address
+	Dead    Route // where dead letters go
+	Attempt Attempt
+	Outcome Outcome
+	Held    time.Duration // time since the delivery was received
+	Floor   time.Duration // minimum delay before a requeue; see Floor
+	Void    Void
+	Spent   bool // this is the last attempt: MaxElapsed has passed, or the error is never retried
+	Journal bool // a journal is configured
+	Full    bool // the limit on waiting copies is reached
+}
+
+// Action is what a step does.
+type Action uint8
+
+// The actions.
+const (
+	ActNone         Action = iota
+	ActNoRun               // the handler is not called
+	ActAck                 // send VerdictAck
+	ActRequeue             // send VerdictRequeue with Delay
+	ActReject              // send VerdictReject
+	ActRelease             // send VerdictRelease
+	ActHold                // keep unacked for Delay, freeing the worker but not the credit; at most 90% of a fixed MaxHold
+	ActKeep                // keep unacked and retry the publish to To; ack on success, release at shutdown
+	ActPublish             // publish to To now; the destination delays delivery by Delay
+	ActPublishLater        // wait Delay, then publish to To
+	ActStore               // store the copy or local retry in the journal, due in Delay, or in its dead-letter store
+	ActForget              // delete the journal row
+	ActForgetLater         // delete the journal row once the copy itself is settled; see JournalHeader
+	ActPark                // store a message that could not be published in the journal
+	ActLog                 // log Code at Level
+	ActStop                // shut down the host with the failure
+	ActRedeliver           // keep unacked, and run the handler again after Delay
+)
+
+// isVerdict reports whether a ends the plan's dealings with the source.
+func (a Action) isVerdict() bool {
+	switch a {
+	case ActAck, ActReject, ActRequeue, ActRelease, ActKeep:
+		return true
+	default:
+		return false
+	}
+}
+
+// Target says which of the case's routes a step publishes to.
+type Target uint8
+
+// The targets.
+const (
+	TargetNone Target = iota
+	TargetRetry
+	TargetDead
+)
+
+// LogLevel is the level of a log step.
+type LogLevel uint8
+
+// The levels of log steps.
+const (
+	LevelNone     LogLevel = iota
+	LevelInfo              // info
+	LevelWarn              // warn
+	LevelWarnOnce          // logged once per subscription
+	LevelError             // error
+)
+
+// LogCode is the "code" attribute of a log record. See docs/log-codes.md.
+type LogCode uint8
+
+// The log codes.
+const (
+	LogNone      LogCode = iota
+	LogUnsettled         // L-UNS: the transport cannot apply the outcome
+	LogCapDead           // L-CAP-DL: attempt limit reached, message dead-lettered
+	LogCapReject         // L-CAP-RJ: attempt limit reached, no dead-letter destination
+	LogLost              // L-LOST: a copy could not be published and is lost
+	LogDelay             // L-DELAY: the requested delay is not possible
+	LogDecode            // L-DEC: the message could not be decoded
+	LogPanic             // L-PAN: the handler panicked
+	LogFailFast          // L-FF: a fail-fast rule shuts down the service
+	LogReply             // L-REPLY: the reply could not be published
+	LogStream            // L-STREAM: a receive error unrelated to any one message
+	LogEnd               // L-END: the subscription ended
+	LogLength            // L-LEN: a batch handler returned the wrong number of results
+	LogDeclared          // L-DECL: the retry policy, logged at startup
+	LogAbandoned         // L-ABND: waiting copies were abandoned at shutdown
+	LogNack              // L-NACK: a requeue failed
+	LogHeld              // L-HELD: deliveries that match no subscription
+	LogError             // L-ERR: the handler returned an error
+	LogCopy              // L-COPY: a copy could not be published, and a fallback was used
+	LogDouble            // L-DBL: the ack failed after the copy was confirmed
+	LogRefused           // L-REF: the destination was refused or is not configured
+	LogCheck             // L-CHECK: a configuration warning
+	LogCount             // L-COUNT: the retry count header is malformed
+	LogUnrouted          // L-UNR: a copy was published to a destination with no consumer
+	LogJournal           // L-JOURNAL: the journal failed, recovered, or holds rows for an unknown endpoint
+	LogFull              // L-FULL: the memory for waiting retries is full
+	LogEarly             // L-EARLY: shutdown published waiting retries before they were due
+	LogReplay            // L-REPLAY: a replay of stored dead letters began, ended or was stopped
+	LogExpired           // L-EXPIRED: stored dead letters were deleted after their retention
+	LogCrash             // L-CRASH: the previous run crashed, or a message was found to cause that
+)
+
+// Step is one step of a plan.
+type Step struct {
+	Do    Action
+	To    Target
+	Level LogLevel
+	Code  LogCode
+	Else  uint8  // index of the next step if this one fails; 0 = end the plan
+	Again bool   // repeat the publish if its result is unknown
+	End   bool   // the plan ends if this step succeeds
+	Max   bool   // Delay is the source's maximum; used only for printing
+	Count uint64 // the copy's CountHeader, for a publish, store or park
+	Delay time.Duration
+}
+
+// MaxSteps is the maximum length of a plan, including failure branches.
+const MaxSteps = 16
+
+// Plan is the sequence of steps that settles one delivery. Plans are comparable.
+type Plan struct {
+	Steps [MaxSteps]Step
+	N     uint8 // steps in use
+	Notes Note
+}
+
+// Note is a set of flags that describe a plan.
+type Note uint8
+
+// The notes.
+const (
+	NoteWindow  Note = 1 << iota // the copy waits in memory after the ack, so a crash loses it
+	NoteCap                      // this attempt reaches the attempt limit
+	NoteOverCap                  // the source's count exceeds the attempt limit, so the handler does not run
+	NoteDelay                    // the requested delay is not possible
+)
+
+// noteNames holds the names of the notes in bit order.
+var noteNames = [...]string{"window", "cap", "over-cap", "delay"}
+
+// String returns the names of the flags, joined by "|".
+func (n Note) String() string {
+	var words []string
+	for i, w := range noteNames {
+		if n&(1<<i) != 0 {
+			words = append(words, w)
+		}
+	}
+	return strings.Join(words, "|")
+}
+
+// Result is the result of executing a step.
+type Result uint8
+
+// The results of steps.
+const (
+	ResultDone         Result = iota // the step succeeded
+	ResultFailed                     // the verdict or journal write failed
+	ResultStaleReturns               // the delivery is void and will be redelivered
+	ResultStaleGone                  // the delivery is void and will not be redelivered
+	ResultTransient                  // the publish kept failing until its retries ran out
+	ResultRefused                    // the publish was refused permanently
+	ResultUnknown                    // the publish may or may not have succeeded
+	ResultCut                        // shutdown interrupted the step
+)

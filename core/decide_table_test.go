@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/outcometable"
+)
+
+// Every row is a plan that Decide makes, a finding of Check, or one of the
+// rows listed with the reason why it is neither.
+func TestDecisionsFollowTheSettlementTable(t *testing.T) {
+	counts := map[string]int{}
+	seen := map[string]bool{}
+	all, err := outcometable.Read(filepath.Join("testdata", "rows.tsv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	others := outcometable.Others()
+	for _, r := range all {
+		seen[r.ID] = true
+		reason, other := others[r.ID]
+		check := checkRows[r.ID]
+		name := r.Outcome + " on " + r.Source + " with " + r.Declaration
+		switch {
+		case other:
+			counts["other"]++
+			if check != nil {
+				t.Errorf("%s is listed twice", r.ID)
+			}
+			t.Logf("%s is no decision: %s", r.ID, reason)
+		case check != nil:
+			counts["check"]++
+			t.Run(name, check)
+		default:
+			counts["plan"]++
+			t.Run(name, func(t *testing.T) { testPlanRow(t, r) })
+		}
+	}
+	for id := range others {
+		if !seen[id] {
+			t.Errorf("%s is listed and not in rows.tsv", id)
+		}
+	}
+	for id := range checkRows {
+		if !seen[id] {
+			t.Errorf("%s is checked and not in rows.tsv", id)
+		}
+	}
+	t.Logf("%d rows: %d plans, %d findings, %d listed as neither", len(seen), counts["plan"], counts["check"], counts["other"])
+}
+
+func testPlanRow(t *testing.T, r outcometable.Row) {
+	trials, err := r.Trials()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(trials) == 0 {
+		t.Fatal("no trial came out of the row")
+	}
+	if half := partialCheckRows[r.ID]; half != nil {
+		t.Run("start", half)
+	}
+	for _, x := range trials {
+		t.Run(x.Name, func(t *testing.T) {
+			if over := strings.Contains(r.Outcome, "delivered") || strings.HasPrefix(x.Want, "NORUN; WARN(L-CAP"); core.Admit(&x.Policy, &x.Case) == over {
+				t.Errorf("Admit lets the handler run: %t, want %t", over, !over)
+			}
+			var plan core.Plan
+			core.Decide(&x.Policy, &x.Case, &plan)
+			results := x.Results()
+			i := 0
+			path := plan.Path(func(core.Step) core.Result {
+				res := core.ResultDone
+				if i < len(results) {
+					res = results[i]
+				}
+				i++
+				return res
+			}, nil)
+			if d := cmp.Diff(x.Want, path.Text(x.Names)); d != "" {
+				t.Errorf("%s %q on %q, outcome %q: plan differs (-want +got):\n%s", r.ID, r.Declaration, r.Source, r.Outcome, d)
+			}
+		})
+	}
+}

@@ -1,0 +1,288 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// Done is an executed step and its result.
+type Done struct {
+	Step   Step
+	Result Result
+}
+
+// Party identifies a process that can crash. It is assumed to restart, except for
+// a plugin whose Route.Restarts is false.
+type Party uint8
+
+// The parties.
+const (
+	PartyNobody       Party = iota // no crash
+	PartyHost                      // the host process and all its plugins
+	PartySourcePlugin              // the plugin that the delivery came from
+	PartySourceBroker              // the broker, peer or file system that the source plugin uses
+	PartyTargetPlugin              // the plugin that the copy goes to
+	PartyTargetBroker              // the broker, peer or file system that the target plugin uses
+)
+
+// Ending is a set of possible final states of a message.
+type Ending uint8
+
+// The endings.
+const (
+	EndingDone    Ending = 1 << iota // the outcome took effect
+	EndingKept                       // the message still exists and will be processed
+	EndingLost                       // the message is lost
+	EndingDoubled                    // the message is duplicated
+)
+
+// endingNames returns the names of the endings in bit order.
+func endingNames() []string { return []string{"done", "kept", "lost", "doubled"} }
+
+// String returns the endings of the set, joined by " or ".
+func (e Ending) String() string {
+	var words []string
+	for i, w := range endingNames() {
+		if e&(1<<i) != 0 {
+			words = append(words, w)
+		}
+	}
+	return strings.Join(words, " or ")
+}
+
+// MarshalText implements [encoding.TextMarshaler].
+func (e Ending) MarshalText() ([]byte, error) { return []byte(e.String()), nil }
+
+// UnmarshalText parses the output of String.
+func (e *Ending) UnmarshalText(text []byte) error {
+	*e = 0
+	if len(text) == 0 {
+		return nil
+	}
+	for w := range strings.SplitSeq(string(text), " or ") {
+		i := slices.Index(endingNames(), w)
+		if i < 0 {
+			return &WordError{Kind: "ending", Text: w, Words: endingNames()}
+		}
+		*e |= 1 << i
+	}
+	return nil
+}
+
+// Fate returns what can happen to a message if one party, given by dies, crashes after
+// the first done steps of path. The path must come from the plan for c. A crash during
+// a step has the result of a crash just before or just after it.
+//
+// A verdict takes effect when the plugin accepts it. A publish is as safe as its
+// destination's [Confirm] level. Before the first step the handler may still be
+// running, so the source's [Unsettled] mode decides.
+func Fate(path []Done, done int, dies Party, c *Case) Ending {
+	state := stateAfter(path, done, c)
+	crashed := crashSetOf(dies, state.to)
+	return state.ending(crashed)
+}
+
+// crashSet lists the processes that go down when one party crashes.
+type crashSet struct {
+	host, sourcePlugin, sourceBroker, targetPlugin, targetBroker bool
+}
+
+func crashSetOf(p Party, to *Route) crashSet {
+	own := to != nil && to.Own
+	return crashSet{
+		host:         p == PartyHost,
+		sourcePlugin: p == PartyHost || p == PartySourcePlugin || own && p == PartyTargetPlugin,
+		sourceBroker: p == PartySourceBroker || own && p == PartyTargetBroker,
+		targetPlugin: p == PartyHost || p == PartyTargetPlugin || own && p == PartySourcePlugin,
+		targetBroker: p == PartyTargetBroker || own && p == PartySourceBroker,
+	}
+}
+
+// location is a set of places where the original or the copy may be after a crash.
+type location uint8
+
+const (
+	absent     location = 1 << iota // it no longer exists
+	present                         // at the source or destination
+	pending                         // in the journal or the host's memory
+	duplicated                      // at the destination, and will be published again
+)
+
+// locateOriginal returns where the original may be after the crash. A present original
+// will be redelivered by the source.
+func (m *messageState) locateOriginal(crashed crashSet) location {
+	s := &m.c.Source
+	unsettled := present
+	if s.Unsettled == UnsettledLost {
+		unsettled = absent
+	}
+	if crashed.sourceBroker && !s.Durable {
+		unsettled = absent
+	}
+	switch m.verdict {
+	case verdictPending:
+		if crashed.sourcePlugin || crashed.sourceBroker {
+			return unsettled
+		}
+		return pending
+	case verdictReleased:
+		return unsettled
+	case verdictRequeued:
+		switch {
+		case crashed.sourceBroker && !s.Durable:
+			return absent
+		case m.delayed && crashed.sourcePlugin && s.Unsettled == UnsettledLost:
+			// The delay may run in the plugin, which has crashed.
+			return present | absent
+		default:
+			return present
+		}
+	case verdictReturns:
+		if crashed.sourceBroker && !s.Durable {
+			return absent
+		}
+		return present
+	default: // verdictSettled or verdictGone
+		if m.inPlace && !crashed.host {
+			return pending
+		}
+		return absent
+	}
+}
+
+func (m *messageState) locateCopy(crashed crashSet) location {
+	if m.to == nil {
+		return absent
+	}
+	hasRow := m.stored || m.parked
+	extra := duplicated
+	if m.to.Caps.Dedups {
+		extra = present
+	}
+	if !m.sent {
+		p := m.locateUnsentCopy(crashed, hasRow)
+		if m.maybeSent && locatePublishedCopy(m.to, crashed)&present != 0 {
+			// The copy may have arrived. If it is still pending, it will also be sent
+			// again.
+			if p&pending != 0 {
+				p |= extra
+			} else {
+				p |= present
+			}
+		}
+		return p
+	}
+	p := locatePublishedCopy(m.to, crashed)
+	if m.maybeSent {
+		p |= absent
+	}
+	if m.resent && p&present != 0 {
+		p |= extra
+	}
+	if !hasRow || !crashed.host && !m.to.keepsRow() {
+		// There is no journal row, or the surviving host deletes it next.
+		return p
+	}
+	all := p & duplicated
+	if p&absent != 0 {
+		all |= pending
+	}
+	switch {
+	case p&present == 0:
+	case crashed.host:
+		all |= extra
+	default:
+		all |= present
+	}
+	return all
+}
+
+func (m *messageState) locateUnsentCopy(crashed crashSet, hasRow bool) location {
+	switch {
+	case hasRow && m.to.Store:
+		return present
+	case hasRow:
+		return pending
+	case crashed.host, m.lost, m.finished, m.failed && !m.c.Journal:
+		return absent
+	case m.verdict != verdictSettled && m.verdict != verdictReleased && m.verdict != verdictGone:
+		return absent // the original has not been settled or released
+	case crashed.targetPlugin && !m.to.Restarts && !m.c.Journal:
+		return absent
+	default:
+		return pending // in the host's memory
+	}
+}
+
+func locatePublishedCopy(to *Route, crashed crashSet) location {
+	switch {
+	case to.Caps.Retains == RetainProcess && crashed.targetPlugin:
+		return absent
+	case crashed.targetPlugin && to.Caps.Confirms < ConfirmHandedOver,
+		crashed.targetBroker && to.Caps.Confirms < ConfirmStored && to.Caps.Retains != RetainProcess:
+		return present | absent
+	default:
+		return present
+	}
+}
+
+// ending returns the endings for all possible locations of the original and the copy.
+func (m *messageState) ending(crashed crashSet) Ending {
+	originals, copies := m.locateOriginal(crashed), m.locateCopy(crashed)
+	var e Ending
+	for _, originalAt := range [...]location{absent, present, pending} {
+		for _, copyAt := range [...]location{absent, present, pending, duplicated} {
+			switch {
+			case originals&originalAt == 0 || copies&copyAt == 0:
+			case originalAt == pending:
+				e |= m.pendingEnding(copyAt, crashed)
+			default:
+				e |= m.finalEnding(originalAt == present, copyAt)
+			}
+		}
+	}
+	return e
+}
+
+// finalEnding returns the ending for one location of the copy, given whether the
+// original is redelivered.
+func (m *messageState) finalEnding(redelivered bool, copyAt location) Ending {
+	switch {
+	case !m.needsDelivery && redelivered:
+		return EndingDoubled
+	case !m.needsDelivery:
+		return EndingDone
+	case redelivered && copyAt != absent, copyAt == duplicated:
+		return EndingDoubled
+	case redelivered && m.verdict == verdictRequeued && !m.failed:
+		return EndingDone
+	case redelivered, copyAt == pending:
+		return EndingKept
+	case copyAt == present:
+		return EndingDone
+	default:
+		return EndingLost
+	}
+}
+
+// pendingEnding returns the ending for a message whose original the host still holds.
+// The host and source have survived, so the plan continues.
+func (m *messageState) pendingEnding(copyAt location, crashed crashSet) Ending {
+	s := &m.c.Source
+	switch {
+	case !m.needsDelivery:
+		return EndingDone
+	case m.sent:
+		return m.finalEnding(false, copyAt) // the original is settled next
+	case m.to == nil || copyAt == pending || m.c.Journal:
+		return EndingKept
+	case !m.failed && (!crashed.targetPlugin || m.to.Restarts):
+		return EndingKept
+	case s.Ack == AckNone:
+		return EndingLost // no fallback is left
+	default:
+		return EndingKept
+	}
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+// Stage is a phase in the life of a message. Crash guarantees are given per stage.
+type Stage string
+
+// The stages.
+const (
+	// StageInFlight is a message that the source has sent and that is not yet
+	// settled, stored or republished. It includes read-ahead and snoozed messages.
+	StageInFlight Stage = "in-flight"
+	// StageRetryWaiting is a retry that is waiting for its delay to pass.
+	StageRetryWaiting Stage = "retry-waiting"
+	// StageRetrySent is a retry that is due and on its way back to a handler.
+	StageRetrySent Stage = "retry-sent"
+	// StageDeadLetter is a dead letter that has been stored or published.
+	StageDeadLetter Stage = "dead-letter"
+	// StageOutput is a forward, reply or deferred publish.
+	StageOutput Stage = "output"
+)
+
+// Guarantee says what the crash of one party can do to messages in one stage. A
+// message is safe from that crash if no stage that it passes through may lose it.
+//
+// A guarantee assumes that nothing else fails, that a crashed plugin or broker
+// returns before publishes time out, and that destinations have consumers. It
+// does not cover messages that the policy discards, or a log that is read again
+// from an earlier position.
+type Guarantee struct {
+	Crash        Party `json:"crash"`
+	Stage        Stage `json:"stage"`
+	MayLose      bool  `json:"may_lose"`
+	MayDuplicate bool  `json:"may_duplicate"`
+}
+
+// risks holds the possible endings of each stage, indexed by the party that
+// crashes.
+type risks map[Stage][PartyTargetBroker + 1]Ending
+
+// guarantees simulates each party's crash after every step of every plan.
+func (e *explainer) guarantees() []Guarantee {
+	r := risks{}
+	for _, result := range e.outcomes() {
+		for _, class := range e.attemptClasses() {
+			c, plan, _ := e.decide(result, class)
+			path := plan.successPath()
+			for done := range len(path) + 1 {
+				if stage, ok := stageAfter(path, done); ok {
+					r.add(stage, path, done, &c)
+				}
+			}
+		}
+	}
+	for _, pub := range e.outputs() {
+		// Like a copy, an output is published before the original is acked.
+		c, plan, _ := e.decide(namedOutcome{outcome: Outcome{Kind: OutcomeAck}}, attemptClass{})
+		c.Retry = *pub.to
+		retried := e.source.Ack != AckNone || e.declared.BatchJournal && !e.policy.Empty()
+		path := append(Path{{Step: Step{Do: ActPublish, To: TargetRetry, Again: retried}}}, plan.successPath()...)
+		r.add(StageInFlight, path, 0, &c)
+		for i := range path {
+			r.add(StageOutput, path, i+1, &c)
+		}
+	}
+	var out []Guarantee
+	for party := PartyHost; party <= PartyTargetBroker; party++ {
+		for _, stage := range []Stage{StageInFlight, StageRetryWaiting, StageRetrySent, StageDeadLetter, StageOutput} {
+			if ending := r[stage][party]; ending != 0 {
+				out = append(out, Guarantee{party, stage, ending&EndingLost != 0, ending&EndingDoubled != 0})
+			}
+		}
+	}
+	return out
+}
+
+// stageAfter returns the stage of a message after the first done steps of path,
+// or false if the host has finished with it.
+func stageAfter(path Path, done int) (Stage, bool) {
+	stage := StageInFlight
+	for _, d := range path[:done] {
+		switch s := d.Step; {
+		case s.To == TargetDead:
+			stage = StageDeadLetter
+		case s.Delay > 0 && s.Do != ActPublishLater, s.Do.isVerdict() && path.has(ActPublishLater):
+			stage = StageRetryWaiting
+		case s.To == TargetRetry, s.Do == ActRequeue:
+			stage = StageRetrySent
+		case s.Do.isVerdict() && stage == StageInFlight:
+			return "", false
+		}
+	}
+	return stage, true
+}
+
+// add records the effect of each party crashing after done steps of path.
+func (r risks) add(stage Stage, path Path, done int, c *Case) {
+	endings := r[stage]
+	state := stateAfter(path, done, c)
+	for party := PartyHost; party <= PartyTargetBroker; party++ {
+		crashed := crashSetOf(party, state.to)
+		endings[party] |= Fate(path, done, party, c) | state.afterHandover(stage, crashed)
+		if done > 0 {
+			endings[party] |= state.withoutReceipt(path[done-1].Step, crashed)
+		}
+	}
+	r[stage] = endings
+}
+
+// withoutReceipt returns the risk of the target crashing during step s, which
+// leaves the host unable to tell whether a publish succeeded.
+func (m *messageState) withoutReceipt(s Step, crashed crashSet) Ending {
+	publishes := s.Do == ActPublish || s.Do == ActPublishLater
+	switch {
+	case !publishes, crashed.host, !crashed.targetPlugin && !crashed.targetBroker:
+		return 0
+	case !s.Again:
+		return EndingLost
+	case m.to.Caps.Dedups:
+		return 0
+	default:
+		return EndingDoubled
+	}
+}
+
+// afterHandover returns the risks that remain after a requeue or a confirmed
+// publish, which is where Fate stops following a message.
+func (m *messageState) afterHandover(stage Stage, crashed crashSet) Ending {
+	s := &m.c.Source
+	retry := stage == StageRetrySent || stage == StageRetryWaiting
+	sourceForgets := s.Unsettled == UnsettledLost && (crashed.sourcePlugin || crashed.sourceBroker)
+	switch {
+	case m.verdict == verdictRequeued && sourceForgets:
+		return EndingLost
+	case m.stored && m.to.Local && crashed.host:
+		return EndingDoubled // an attempt may have succeeded before its entry is removed
+	case !m.sent:
+		return 0
+	case m.stored && crashed.host:
+		return EndingDoubled // the copy may have been handled before its row is deleted
+	case m.stored:
+		return 0
+	case m.to.Own && crashed.sourceBroker && !s.Durable,
+		retry && m.to.Own && sourceForgets,
+		retry && m.to.Caps.Retains == RetainNothing && (crashed.targetPlugin || crashed.targetBroker):
+		return EndingLost
+	default:
+		return 0
+	}
+}

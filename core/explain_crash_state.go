@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+// verdictState is the state of a delivery at its source.
+type verdictState uint8
+
+const (
+	verdictPending  verdictState = iota // no verdict yet
+	verdictSettled                      // acked or rejected
+	verdictRequeued                     // requeued
+	verdictReleased                     // released, or the verdict failed; Unsettled applies
+	verdictReturns                      // void, and will be redelivered
+	verdictGone                         // void, and will not be redelivered
+)
+
+// messageState is the state of a message after some steps of its plan.
+type messageState struct {
+	c             *Case
+	needsDelivery bool // the message must still be retried or dead-lettered
+	verdict       verdictState
+	delayed       bool   // the requeue has a delay
+	to            *Route // the copy's destination; nil if there is no copy
+	sent          bool   // the copy was published
+	maybeSent     bool   // a publish had an unknown result
+	resent        bool   // a publish succeeded after one with an unknown result
+	stored        bool   // the copy has a journal row
+	parked        bool
+	inPlace       bool // the host keeps the delivery for a local retry
+	failed        bool // the publish failed
+	lost          bool // the copy was logged as lost
+	finished      bool // all steps have run
+}
+
+// stateAfter simulates the first done steps of path. It reads the remaining steps only
+// to find the copy's destination and the plan's intent.
+func stateAfter(path []Done, done int, c *Case) *messageState {
+	m := &messageState{c: c, needsDelivery: needsDelivery(path, c), finished: done >= len(path)}
+	switch c.Void {
+	case VoidReturns:
+		m.verdict = verdictReturns
+	case VoidGone:
+		m.verdict = verdictGone
+	default:
+	}
+	for i := range path {
+		s := &path[i].Step
+		if s.To != TargetNone {
+			m.to = c.route(s.To)
+		}
+		m.inPlace = m.inPlace || s.Do == ActRedeliver
+		if i < done {
+			m.applyStep(s, path[i].Result)
+		}
+	}
+	return m
+}
+
+// needsDelivery reports whether the message must be retried or dead-lettered. It checks
+// the steps first, because the policy can override the outcome.
+func needsDelivery(path []Done, c *Case) bool {
+	for i := range path {
+		s := &path[i].Step
+		switch {
+		case s.To != TargetNone, s.Do == ActRequeue, s.Do == ActRedeliver:
+			return true
+		case s.Code == LogCapReject, s.Code == LogRefused:
+			return false
+		}
+	}
+	switch c.Outcome.Kind {
+	case OutcomeAck, OutcomeDrop, OutcomeDeadLetter:
+		return false
+	default:
+		return true
+	}
+}
+
+func (m *messageState) applyStep(s *Step, result Result) {
+	if result == ResultStaleReturns && m.verdict == verdictPending {
+		m.verdict = verdictReturns
+		return
+	}
+	done := result == ResultDone
+	switch s.Do {
+	case ActAck, ActReject, ActRelease, ActRequeue:
+		m.applyVerdict(s, result)
+	case ActPublish, ActPublishLater:
+		switch {
+		case done:
+			m.sent, m.resent, m.maybeSent = true, m.maybeSent, false
+		case result == ResultUnknown && !s.Again:
+			m.sent, m.maybeSent = true, true
+		case result == ResultUnknown:
+			m.maybeSent = true
+		default:
+			m.failed = true
+		}
+	case ActStore:
+		m.stored = done
+	case ActForget:
+		m.stored = m.stored && !done
+	case ActPark:
+		m.parked = done
+		m.stored = m.stored && !done
+	case ActLog:
+		m.lost = m.lost || s.Code == LogLost
+	default:
+	}
+}
+
+// applyVerdict updates the state for a verdict. Only the first verdict counts.
+func (m *messageState) applyVerdict(s *Step, result Result) {
+	if m.verdict != verdictPending {
+		return
+	}
+	switch {
+	case s.Do == ActRelease, result == ResultFailed, result == ResultCut:
+		m.verdict = verdictReleased
+	case result == ResultStaleGone:
+		m.verdict = verdictGone
+	case s.Do == ActRequeue:
+		m.verdict, m.delayed = verdictRequeued, s.Delay > 0
+	default:
+		m.verdict = verdictSettled
+	}
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"strconv"
+	"strings"
+)
+
+// printable escapes control characters, so that a name cannot inject terminal escape
+// sequences.
+func printable(s string) string {
+	var b strings.Builder
+	for _, r := range s {
+		if strconv.IsPrint(r) {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return b.String()
+}
+
+// shorten escapes a name and elides the middle of a long one. Topic names tend
+// to differ at either end.
+func shorten(name string) string {
+	const keep, ellipsis = 24, "..."
+	r := []rune(printable(name))
+	if len(r) <= 2*keep+len(ellipsis) {
+		return string(r)
+	}
+	return string(r[:keep]) + ellipsis + string(r[len(r)-keep:])
+}
+
+// displayWidth returns an upper bound on the terminal width of s. The standard
+// library has no width tables, and this package imports nothing else.
+func displayWidth(s string) int {
+	const firstWideRune = 0x1100
+	n := 0
+	for _, r := range s {
+		n++
+		if r >= firstWideRune {
+			n++
+		}
+	}
+	return n
+}
+
+// wrap escapes s and breaks it into lines of at most width columns, between
+// words if possible.
+func wrap(s string, width int) []string {
+	var lines []string
+	line := ""
+	for word := range strings.FieldsSeq(printable(s)) {
+		if line != "" && displayWidth(line)+1+displayWidth(word) > width {
+			lines, line = append(lines, line), ""
+		}
+		if line != "" {
+			line += " "
+		}
+		for _, r := range word {
+			if displayWidth(line+string(r)) > width {
+				lines, line = append(lines, line), ""
+			}
+			line += string(r)
+		}
+	}
+	return append(lines, line)
+}
+
+// twoColumns lays out an indented row whose left cell has the given width.
+func twoColumns(left string, width int, right string) []string {
+	const gap = "  "
+	a, b := wrap(left, width), wrap(right, summaryColumns-width-2*len(gap))
+	lines := make([]string, max(len(a), len(b)))
+	copy(lines, a)
+	for i, cell := range lines {
+		lines[i] = gap + cell
+		if i < len(b) {
+			lines[i] += strings.Repeat(" ", width-displayWidth(cell)) + gap + b[i]
+		}
+	}
+	return lines
+}

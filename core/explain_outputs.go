@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import "slices"
+
+// output is a forward, reply or deferred publish that must be confirmed before the ack.
+type output struct {
+	name      string
+	to        *Route
+	onFailure string // describes what happens if the publish fails
+}
+
+// outputs returns the publishes that precede the ack, in order.
+func (e *explainer) outputs() []output {
+	if e.declared.Inbox { // outputs commit with the handler's work, and the outbox publishes them
+		return nil
+	}
+	var out []output
+	if to := &e.declared.Forward; to.State == RouteOpen {
+		out = append(out, output{"FORWARD(" + routeName(to, "") + ")", to, "as an error"})
+	}
+	if to := &e.declared.Reply; to.State == RouteOpen {
+		out = append(out, output{"REPLY(" + routeName(to, "reply-to") + ")", to, "WARN(L-REPLY), then as a retry"})
+	}
+	for i := range e.declared.Publishes {
+		to := &e.declared.Publishes[i]
+		out = append(out, output{"SEND(" + routeName(to, "") + ")", to, "as an error"})
+	}
+	if len(out) > 1 {
+		for i := range out {
+			out[i].onFailure += "; what else was confirmed stays sent"
+		}
+	}
+	return out
+}
+
+// prependOutputs adds the handler's outputs to r, the row for an ack. Each output is
+// modeled as a copy, because the original must survive until the output is confirmed.
+// The crash results of all outputs are combined.
+func (e *explainer) prependOutputs(r *Row, path Path, c Case, names Names) {
+	out := e.outputs()
+	if len(out) == 0 {
+		return
+	}
+	fullPath := make(Path, 0, len(out)+len(path))
+	plan := ""
+	var failures []RowFailure
+	for _, pub := range out {
+		fullPath = append(fullPath, Done{Step: Step{Do: ActPublish, To: TargetRetry}})
+		plan += pub.name + "; "
+		failures = append(failures, RowFailure{If: pub.name + "=FAILED", Then: pub.onFailure})
+	}
+	fullPath = append(fullPath, path...)
+	r.Plan = plan + r.Plan
+	r.Failures = append(failures, r.Failures...)
+	r.Ends, r.Steps = 0, nil
+	for i, pub := range out {
+		c.Retry = *pub.to
+		r.Ends |= Fate(fullPath, len(fullPath), PartyNobody, &c)
+		r.Steps = mergeCrashSteps(r.Steps, crashSteps(fullPath, &c, names), i)
+	}
+	for i, pub := range out {
+		r.Steps[i+1].Step = pub.name
+	}
+}
+
+// mergeCrashSteps adds the crash results of output n to those of the earlier outputs.
+// It skips the steps before that output is published.
+func mergeCrashSteps(all, more []RowStep, n int) []RowStep {
+	if all == nil {
+		return more
+	}
+	all = slices.Clone(all)
+	for i := range all {
+		if i <= n {
+			continue
+		}
+		a, b := &all[i], &more[i]
+		a.Host |= b.Host
+		a.SourcePlugin |= b.SourcePlugin
+		a.SourceBroker |= b.SourceBroker
+		a.TargetPlugin |= b.TargetPlugin
+		a.TargetBroker |= b.TargetBroker
+	}
+	return all
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Overview describes a capability set's plans in English. The wording may change
+// between releases; programs should read Profile.Rows and Profile.Guarantees.
+type Overview struct {
+	Capabilities string        `json:"capabilities"` // the capabilities that decide how retries work
+	Retries      string        `json:"retries"`      // the mechanism, the reason for it, and who counts attempts
+	Results      []OverviewRow `json:"results"`
+	Crash        string        `json:"crash"` // the guarantees for a crash of the host
+	// Journal says what the journal does, or what shutdown does without one. It is
+	// empty if the subscription would store nothing.
+	Journal string `json:"journal,omitempty"`
+	// Copies names the risks of republishing retries to a destination that other services can
+	// read, and the fix. It is empty if there are none.
+	Copies string `json:"copies,omitempty"`
+}
+
+// OverviewRow lists what happens after a handler result.
+type OverviewRow struct {
+	Result string   `json:"result"`
+	Steps  []string `json:"steps,omitempty"`
+}
+
+func (e *explainer) overview(guarantees []Guarantee) Overview {
+	return Overview{
+		Capabilities: fmt.Sprintf("acks: %s, nacks: %s, counts redeliveries: %s, own address: %s",
+			yesNo(e.source.Ack != AckNone), yesNo(e.source.Requeue != RequeueNone), yesNo(e.source.Counts == CountNative),
+			cmp.Or(shorten(e.source.Address), "none")),
+		Retries: e.retryMechanism(),
+		Results: e.results(),
+		Crash:   e.crashText(guarantees),
+		Journal: e.journalText(),
+		Copies:  e.copiesText(),
+	}
+}
+
+// profileName names the i-th capability set by what distinguishes it.
+func profileName(profiles []Capabilities, i int) string {
+	switch {
+	case len(profiles) == 1:
+		return ""
+	case len(profiles) > 2 || (profiles[0].Ack == AckNone) == (profiles[1].Ack == AckNone):
+		return fmt.Sprintf("capability set %d", i+1)
+	case profiles[i].Ack == AckNone:
+		return "no acks"
+	default:
+		return "with acks"
+	}
+}
+
+// retryMechanism says how a first failure is retried, and why.
+func (e *explainer) retryMechanism() string {
+	_, plan, _ := e.decide(e.plainRetry(), e.attemptClasses()[0])
+	path := plan.successPath()
+	counter := "attempts are not counted"
+	switch {
+	case e.source.Recounts:
+		counter = "the transport counts attempts, but a restart or reconnect can reset the count"
+	case e.source.Counts == CountNative:
+		counter = "the transport counts attempts"
+	case makesCopy(path):
+		counter = "the host counts attempts"
+	}
+	switch {
+	case plan.Notes&NoteCap != 0:
+		return "none, because the attempt limit is 1"
+	case e.retriesLocally(path):
+		return e.localMechanism()
+	case makesCopy(path):
+		return "republished copies, because the transport " + e.copyReason() + "; " + counter
+	case path.has(ActRequeue):
+		return "native nacks, because the transport can requeue; " + counter
+	case e.policy.DeadLetter && !e.policy.hasLimit():
+		return "none, because a dead-letter destination is set without an attempt limit"
+	case e.retry.State == RouteRefused:
+		return "none, because the retry destination was refused"
+	case e.source.Unsettled == UnsettledOnTimeout && path.has(ActRelease):
+		return "redelivery after the ack timeout, because the transport has no nack; " + counter
+	case e.policy.Empty():
+		return "none, because the transport has no nack and no retry policy is set"
+	default:
+		return "none, because the transport has no nack and copies cannot be used"
+	}
+}
+
+// copyReason names the missing capability that makes copies necessary.
+func (e *explainer) copyReason() string {
+	switch {
+	case e.source.Requeue == RequeueNone:
+		return "has no nack"
+	case e.policy.hasLimit():
+		return "does not count redeliveries"
+	default:
+		return "cannot delay a nack that long"
+	}
+}
+
+func (e *explainer) crashText(guarantees []Guarantee) string {
+	host := map[Stage]Guarantee{}
+	for _, g := range guarantees {
+		if g.Crash == PartyHost {
+			host[g.Stage] = g
+		}
+	}
+	text := "Unacked messages are redelivered, so duplicates are possible."
+	if host[StageInFlight].MayLose {
+		text = "In-flight messages are LOST."
+	}
+	longest := e.longestRetry()
+	switch waiting, ok := host[StageRetryWaiting]; {
+	case !ok:
+	case waiting.MayLose && longest.Notes&NoteWindow != 0 && e.retry.Caps.MaxDelay > 0:
+		text += " Retries waiting " + shortDuration(e.retry.Caps.MaxDelay) + " or more are LOST without a journal."
+	case waiting.MayLose && longest.Notes&NoteWindow != 0:
+		text += " Waiting retries are LOST without a journal."
+	case waiting.MayLose && longest.successPath().has(ActRedeliver):
+		text += " Waiting retries are LOST without a journal."
+	case longest.successPath().has(ActRedeliver):
+		text += " Waiting retries come back at once, and their local attempts are forgotten."
+	case waiting.MayLose:
+		text += " Waiting retries can be LOST."
+	case longest.successPath().has(ActStore):
+		text += " Waiting retries survive in the journal."
+	default:
+		text += " Waiting retries survive."
+	}
+	if !host[StageInFlight].MayDuplicate && host[StageRetrySent].MayDuplicate {
+		text += " Retries can be duplicated."
+	}
+	var lost []string
+	for stage, name := range map[Stage]string{StageRetrySent: "retries", StageDeadLetter: "dead letters", StageOutput: "outputs"} {
+		if host[stage].MayLose {
+			lost = append(lost, name)
+		}
+	}
+	if len(lost) > 0 {
+		slices.Sort(lost)
+		text += " " + capitalize(joinList(lost, "and")) + " already sent can be LOST."
+	}
+	return text
+}
+
+// longestRetry returns the plan for a first failure with the longest delay.
+func (e *explainer) longestRetry() Plan {
+	delays := e.delayOutcomes()
+	_, plan, _ := e.decide(delays[len(delays)-1], e.attemptClasses()[0])
+	return plan
+}
+
+// joinList joins one or more words as in "a, b or c".
+func joinList(words []string, conjunction string) string {
+	last := len(words) - 1
+	if last == 0 {
+		return words[0]
+	}
+	return strings.Join(words[:last], ", ") + " " + conjunction + " " + words[last]
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}

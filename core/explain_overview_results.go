@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// ackStep is the overview's text for ActAck.
+const ackStep = "ack"
+
+// resultGroup is a set of handler results that lead to the same steps.
+type resultGroup struct {
+	names []string
+	rows  []OverviewRow // Result holds the range of attempts
+}
+
+// results returns the overview's rows, the most important first.
+func (e *explainer) results() []OverviewRow {
+	var common, classes, delays []resultGroup
+	for _, result := range e.outcomes() {
+		g := resultGroup{[]string{resultName(result.name)}, e.byAttempt(result)}
+		switch {
+		case result.name == "leave", result.name == "retry-after 0": // only in the full table
+		case strings.HasPrefix(result.name, "error "):
+			classes = append(classes, g)
+		case strings.HasPrefix(result.name, "retry-after"):
+			g.rows = g.rows[:1] // the last attempt ends like any other retry
+			if n := len(delays); n > 0 && g.sameSteps(delays[n-1]) {
+				delays[n-1].names[0] = joinDelays(delays[n-1].names[0], result.name)
+			} else {
+				delays = append(delays, g)
+			}
+		default:
+			if i := slices.IndexFunc(common, g.sameSteps); i >= 0 {
+				common[i].names = append(common[i].names, g.names...)
+			} else {
+				common = append(common, g)
+			}
+		}
+	}
+	for _, g := range delays {
+		g.names[0] = strings.Replace(g.names[0], "retry-after", "retry after delay", 1)
+	}
+	var out []OverviewRow
+	for _, g := range slices.Concat(common, classes, delays) {
+		for _, r := range g.rows {
+			name := joinList(g.names, "or")
+			if r.Result != "" {
+				name += " (" + r.Result + ")"
+			}
+			out = append(out, OverviewRow{name, r.Steps})
+		}
+	}
+	if e.declared.Snooze.Times > 0 {
+		out = append(out, OverviewRow{"snooze", []string{"wait", "run again without counting an attempt"}})
+	}
+	if limit := e.policy.MaxAttempts; e.limitsRedeliveries() && limit < math.MaxUint32 {
+		steps := e.stepWords(namedOutcome{}, attemptClass{attempt: Attempt{Native: limit + 1}})
+		out = append(out, OverviewRow{fmt.Sprintf("not run (redelivered after attempt %d)", limit), steps})
+	}
+	return out
+}
+
+func (g resultGroup) sameSteps(o resultGroup) bool {
+	return slices.EqualFunc(g.rows, o.rows, func(a, b OverviewRow) bool {
+		return a.Result == b.Result && slices.Equal(a.Steps, b.Steps)
+	})
+}
+
+// resultName turns a Row.Outcome into a label. A sentinel error is labeled with its
+// message.
+func resultName(outcome string) string {
+	if outcome == "ack" {
+		return "success"
+	}
+	if message, ok := strings.CutPrefix(outcome, "error Is("); ok {
+		outcome = strings.TrimSuffix(message, ")")
+	}
+	return shorten(outcome)
+}
+
+// byAttempt returns the steps for an outcome's early and late attempts, or a
+// single row if they are the same.
+func (e *explainer) byAttempt(result namedOutcome) []OverviewRow {
+	classes := slices.DeleteFunc(e.attemptClasses(), func(c attemptClass) bool { return c.name == "over cap" })
+	first, last := e.stepWords(result, classes[0]), e.stepWords(result, classes[len(classes)-1])
+	if slices.Equal(first, last) {
+		return []OverviewRow{{Steps: first}}
+	}
+	early, late := "first time", "later"
+	limit, elapsed := e.policy.MaxAttempts, shortDuration(e.declared.MaxElapsed)
+	switch {
+	case limit > 0:
+		early, late = "attempt 1", fmt.Sprintf("attempt %d", limit)
+		if limit > 2 {
+			early = fmt.Sprintf("attempts 1-%d", limit-1)
+		}
+		if e.policy.Elapsed {
+			late += " or after " + elapsed
+		}
+	case e.policy.Elapsed:
+		early, late = "within "+elapsed, "after "+elapsed
+		first = e.stepWords(result, classes[1]) // includes the minimum retry delay
+	}
+	return []OverviewRow{{early, first}, {late, last}}
+}
+
+// stepWords describes a plan's steps, without logging and bookkeeping.
+func (e *explainer) stepWords(result namedOutcome, class attemptClass) []string {
+	c, plan, names := e.decide(result, class)
+	path := plan.successPath()
+	var words []string
+	switch {
+	case result.name == "ack":
+		words = e.outputWords()
+	case c.Outcome.Kind != OutcomeAck && !needsDelivery(path, &c) && !path.has(ActReject):
+		words = []string{"discard"}
+	}
+	for _, d := range path {
+		words = append(words, e.actionWords(d.Step, &c, names.Delay(d.Step.Delay))...)
+	}
+	switch ending := Fate(path, len(path), PartyNobody, &c); {
+	case e.retriesLocally(path):
+		words = append(words, e.localWords(path, names)...)
+	case ending == EndingLost:
+		words = append(words, "the message is LOST")
+	case ending == EndingKept && path.has(ActRelease):
+		words = append(words, "leave unacked until "+e.redeliveryEvent())
+	}
+	return words
+}
+
+func (e *explainer) actionWords(s Step, c *Case, delay string) []string {
+	publish := "republish to "
+	if s.To == TargetDead {
+		publish = "publish to "
+	}
+	publish += placeName(c.route(s.To), "a computed destination")
+	delayed := ""
+	if s.Delay > 0 {
+		delayed = " with delay " + delay
+	}
+	switch s.Do {
+	case ActAck:
+		return []string{ackStep}
+	case ActReject:
+		if e.source.Reject == RejectDeadLetters {
+			return []string{"reject to the broker's dead-letter queue"}
+		}
+		return []string{"reject"}
+	case ActRequeue:
+		return []string{"nack" + delayed}
+	case ActHold:
+		return []string{"wait " + delay}
+	case ActStore:
+		if s.To == TargetDead && c.Dead.Store {
+			return []string{"store as a dead letter"}
+		}
+		return []string{"store in the journal"}
+	case ActPublish:
+		return []string{publish + delayed}
+	case ActPublishLater:
+		return []string{"wait " + delay, publish}
+	case ActStop:
+		return []string{"shut down the service"}
+	default:
+		return nil
+	}
+}
+
+// outputWords describes the publishes that precede the ack of a success.
+func (e *explainer) outputWords() []string {
+	var words []string
+	if e.declared.Inbox {
+		words = append(words, "commit the inbox transaction")
+	}
+	for _, pub := range e.outputs() {
+		verb := "publish to "
+		switch pub.to {
+		case &e.declared.Forward:
+			verb = "forward to "
+		case &e.declared.Reply:
+			verb = "reply to "
+		}
+		words = append(words, verb+placeName(pub.to, "the sender"))
+	}
+	return words
+}
+
+func (e *explainer) redeliveryEvent() string {
+	switch e.source.Unsettled {
+	case UnsettledOnResume:
+		return "the session resumes"
+	case UnsettledOnTimeout:
+		return "the " + shortDuration(e.source.MaxHold) + " ack timeout"
+	default:
+		return "the connection closes"
+	}
+}
+
+// placeName names a destination, with its endpoint if that is not the source's.
+func placeName(r *Route, unnamed string) string {
+	switch {
+	case r.To.Name == "":
+		return unnamed
+	case r.Own || r.To.Endpoint == "":
+		return shorten(r.To.Name)
+	default:
+		return shorten(r.To.Name) + " on " + shorten(r.To.Endpoint)
+	}
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A summary fits on one terminal screen.
+const (
+	summaryLines   = 25
+	summaryColumns = 100
+	labelColumns   = len("On a crash")
+	resultColumns  = 42 // longer handler results wrap
+)
+
+// essentialRows covers success, drop, and an error before and at the attempt limit.
+const essentialRows = 4
+
+// A summary that is too long drops its entries of the lowest priority first.
+const (
+	priorityDetail = iota
+	priorityJournal
+	priorityWarning
+	priorityEssential
+	priorityAlways
+)
+
+// summaryEntry is a group of lines that is shown or dropped as a whole.
+type summaryEntry struct {
+	priority int
+	lines    []string
+}
+
+// Summary returns a plain-English overview of at most 25 lines and 100 columns:
+// how retries work, what follows each handler result, and what a host crash can
+// lose. It is the default output of "longshore explain".
+//
+// Capability sets after the first are shown by how they differ from it. If
+// entries do not fit, the last line counts them; [Table.String] omits nothing.
+func (t Table) Summary() string {
+	entries := []summaryEntry{{priorityAlways, wrap(t.summaryTitle(), summaryColumns)}}
+	if len(t.Profiles) > 0 {
+		first := &t.Profiles[0].Overview
+		blank := summaryEntry{priorityAlways, []string{""}}
+		entries = append(entries,
+			labeled(priorityAlways, "Transport", first.Capabilities),
+			labeled(priorityAlways, "Retries", first.Retries), blank)
+		entries = append(entries, resultEntries(first.Results)...)
+		entries = append(entries, blank, labeled(priorityAlways, "On a crash", first.Crash))
+		for _, p := range t.Profiles[1:] {
+			entries = append(entries, labeled(priorityEssential, p.Name, p.Overview.differences(first)))
+		}
+		if t.Window != "" {
+			entries = append(entries, labeled(priorityEssential, "Window", t.Window))
+		}
+		if first.Copies != "" {
+			entries = append(entries, labeled(priorityJournal, "Copies", first.Copies))
+		}
+		if first.Journal != "" {
+			entries = append(entries, labeled(priorityJournal, "Journal", first.Journal))
+		}
+	}
+	for _, f := range t.Findings {
+		label := "Error"
+		if f.Warning {
+			label = "Warning"
+		}
+		entries = append(entries, labeled(priorityWarning, label, f.String()))
+	}
+	return fitScreen(entries)
+}
+
+func (t *Table) summaryTitle() string {
+	title := cmp.Or(shorten(t.Subscription), "subscription")
+	if t.Endpoint != "" {
+		title += " on " + shorten(t.Endpoint)
+	}
+	var details []string
+	if t.Transport != "" {
+		details = append(details, shorten(t.Transport))
+	}
+	if len(t.Profiles) > 0 && t.Profiles[0].Name != "" {
+		details = append(details, shorten(t.Profiles[0].Name))
+	}
+	if len(details) > 0 {
+		title += " (" + strings.Join(details, ", ") + ")"
+	}
+	return title
+}
+
+func labeled(priority int, label, text string) summaryEntry {
+	return summaryEntry{priority, twoColumns(label, labelColumns, text)}
+}
+
+func resultEntries(rows []OverviewRow) []summaryEntry {
+	const heading = "Handler result"
+	width := len(heading)
+	for _, r := range rows {
+		width = min(max(width, displayWidth(printable(r.Result))), resultColumns)
+	}
+	entries := []summaryEntry{{priorityAlways, twoColumns(heading, width, "What happens")}}
+	for i, r := range rows {
+		priority := priorityDetail
+		if i < essentialRows {
+			priority = priorityEssential
+		}
+		entries = append(entries, summaryEntry{priority, twoColumns(r.Result, width, r.stepsText())})
+	}
+	return entries
+}
+
+func (r OverviewRow) stepsText() string {
+	return cmp.Or(strings.Join(r.Steps, ", "), "done; there is no ack to send")
+}
+
+// differences describes o to a reader who has just read base.
+func (o *Overview) differences(base *Overview) string {
+	acks := slices.ContainsFunc(o.Results, func(r OverviewRow) bool { return slices.Contains(r.Steps, ackStep) })
+	text := "As above."
+	if !acks {
+		text = "As above, without acks."
+	}
+	if o.Retries != base.Retries {
+		text += " Retries: " + o.Retries + "."
+	}
+	for _, r := range o.Results {
+		shown := slices.ContainsFunc(base.Results, func(b OverviewRow) bool {
+			steps := slices.DeleteFunc(slices.Clone(b.Steps), func(s string) bool { return !acks && s == ackStep })
+			return b.Result == r.Result && slices.Equal(steps, r.Steps)
+		})
+		if !shown {
+			text += " On " + r.Result + ": " + r.stepsText() + "."
+		}
+	}
+	if o.Crash != base.Crash {
+		text += " On a crash: " + o.Crash
+	}
+	return text
+}
+
+// fitScreen joins the entries, dropping the least important until the rest fit.
+func fitScreen(entries []summaryEntry) string {
+	for dropped := 0; ; dropped++ {
+		var lines []string
+		least := 0
+		for i, e := range entries {
+			lines = append(lines, e.lines...)
+			if e.priority <= entries[least].priority {
+				least = i
+			}
+		}
+		if dropped > 0 {
+			lines = append(lines, fmt.Sprintf("  (%d more not shown; see the full table with --verbose)", dropped))
+		}
+		if len(lines) <= summaryLines {
+			return strings.Join(lines, "\n") + "\n"
+		}
+		entries = slices.Delete(entries, least, least+1)
+	}
+}

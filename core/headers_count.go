@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"math"
+	"strconv"
+)
+
+// Headers that the host reads and writes on copies.
+const (
+	// CountHeader holds the number of times a message has been republished, in
+	// decimal. On a dead letter it is the number of attempts made. The name is shared
+	// with RustStream for interoperability.
+	CountHeader = "x-ruststream-retry-count"
+	// JournalHeader holds a token for a copy's journal row. It is set on stored copies
+	// that return to this process, and removed before the handler runs.
+	JournalHeader = "x-longshore-journal"
+)
+
+// Count returns the value of [CountHeader], or 0 if it is missing or malformed. A
+// leading plus sign and leading zeros are accepted; spaces are not. bad reports a
+// malformed header.
+func (h Headers) Count() (copies uint64, bad bool) {
+	v, ok := h.Get(CountHeader)
+	if !ok {
+		return 0, false
+	}
+	copies, ok = parseCount(v)
+	return copies, !ok
+}
+
+func parseCount(v []byte) (uint64, bool) {
+	if len(v) > 0 && v[0] == '+' {
+		v = v[1:]
+	}
+	if len(v) == 0 {
+		return 0, false
+	}
+	var n uint64
+	for _, c := range v {
+		if c < '0' || c > '9' {
+			return 0, false
+		}
+		d := uint64(c - '0')
+		if n > (math.MaxUint64-d)/10 {
+			return 0, false
+		}
+		n = n*10 + d
+	}
+	return n, true
+}
+
+// ForCopy appends the headers of a retry copy to into. It sets [CountHeader] to
+// count, in place if h has that header and last otherwise, and omits
+// [JournalHeader]. Values share memory with h.
+func (h Headers) ForCopy(into Headers, count uint64) Headers {
+	value := strconv.AppendUint(nil, count, 10)
+	done := false
+	for _, x := range h {
+		switch {
+		case sameName(x.Name, JournalHeader):
+		case !sameName(x.Name, CountHeader):
+			into = append(into, x)
+		case !done:
+			into = append(into, Header{Name: CountHeader, Value: value})
+			done = true
+		}
+	}
+	if !done {
+		into = append(into, Header{Name: CountHeader, Value: value})
+	}
+	return into
+}
+
+// ForForward appends the headers of a forwarded message to into. It omits
+// [CountHeader] and all x-longshore- headers.
+func (h Headers) ForForward(into Headers) Headers {
+	for _, x := range h {
+		if !sameName(x.Name, CountHeader) && !isReservedName(x.Name) {
+			into = append(into, x)
+		}
+	}
+	return into
+}
+
+// reservedPrefix starts the names of longshore's own headers.
+const reservedPrefix = "x-longshore-"
+
+func isReservedName(name string) bool {
+	return len(name) >= len(reservedPrefix) && sameName(name[:len(reservedPrefix)], reservedPrefix)
+}

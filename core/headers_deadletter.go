@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// The headers added to a dead letter, besides [CountHeader]. Each value is one
+// line of printable text.
+const (
+	EndpointHeader     = "x-longshore-endpoint"      // the source endpoint
+	SubscriptionHeader = "x-longshore-subscription"  // the source subscription
+	AttemptsHeader     = "x-longshore-attempts"      // attempts made, decimal
+	TimeHeader         = "x-longshore-time"          // when it was dead-lettered, RFC 3339 in UTC
+	ErrorHeader        = "x-longshore-error"         // the error's type
+	ReasonHeader       = "x-longshore-reason"        // the error's message
+	StackHeader        = "x-longshore-stack"         // the stack of a panic
+	FirstFailureHeader = "x-longshore-first-failure" // RFC 3339 in UTC; set with MaxElapsed, also on retry copies
+	EncodedHeader      = "x-longshore-headers"       // the headers that the destination cannot carry
+)
+
+// Size limits of dead-letter headers, in bytes. Longer values are truncated and
+// end with an ellipsis.
+const (
+	MaxNameBytes   = 256  // endpoint, subscription, type of the error
+	MaxReasonBytes = 1024 // text of the error
+	MaxStackBytes  = 4096 // stack of a panic
+)
+
+// causeHeaders are the headers that describe a dead letter's cause. Old values are
+// removed even if there is no new one.
+var causeHeaders = [...]string{
+	EndpointHeader, SubscriptionHeader, AttemptsHeader, TimeHeader,
+	ErrorHeader, ReasonHeader, StackHeader, FirstFailureHeader,
+}
+
+// DeadLetter describes why a message was dead-lettered. Zero fields produce no
+// header.
+type DeadLetter struct {
+	Endpoint     string
+	Subscription string
+	Attempts     uint64
+	Time         time.Time
+	Error        string // the error's type
+	Reason       string // the error's message
+	Stack        string // stack trace of a panic
+	FirstFailure time.Time
+}
+
+func (d *DeadLetter) appendHeaders(into Headers) Headers {
+	addText := func(name, value string, limit int) {
+		if value = oneLine(value, limit); value != "" {
+			into = append(into, Header{Name: name, Value: []byte(value)})
+		}
+	}
+	addTime := func(name string, at time.Time) {
+		if !at.IsZero() {
+			addText(name, at.UTC().Format(time.RFC3339), MaxNameBytes)
+		}
+	}
+	addText(EndpointHeader, d.Endpoint, MaxNameBytes)
+	addText(SubscriptionHeader, d.Subscription, MaxNameBytes)
+	if d.Attempts > 0 {
+		addText(AttemptsHeader, strconv.FormatUint(d.Attempts, 10), MaxNameBytes)
+	}
+	addTime(TimeHeader, d.Time)
+	addText(ErrorHeader, d.Error, MaxNameBytes)
+	addText(ReasonHeader, d.Reason, MaxReasonBytes)
+	addText(StackHeader, d.Stack, MaxStackBytes)
+	addTime(FirstFailureHeader, d.FirstFailure)
+	return into
+}
+
+// maxMessageBytes is the protocol's limit on payload plus headers.
+const maxMessageBytes = 64 << 20
+
+// ForDeadLetter returns the headers for dead-lettering a message with headers h
+// and a payload of the given size. They are the headers of a copy, plus those of
+// cause if it is not nil. Cause headers replace any earlier ones.
+//
+// Headers that the destination cannot send move into [EncodedHeader], so a header
+// never makes a dead letter fail. A destination without header support gets none.
+// If the message is too large, the stack is dropped first, then the reason, then
+// the other cause headers.
+func (h Headers) ForDeadLetter(count uint64, cause *DeadLetter, to Publishing, payload int) Headers {
+	list := h.ForCopy(make(Headers, 0, len(h)+2+len(causeHeaders)), count)
+	if cause != nil {
+		list = cause.appendHeaders(list.Without(causeHeaders[:]...))
+	}
+	out := list.adaptTo(to)
+	limit := int64(maxMessageBytes)
+	if to.MaxBytes > 0 {
+		limit = min(limit, to.MaxBytes)
+	}
+	for _, names := range [...][]string{{StackHeader}, {ReasonHeader}, causeHeaders[:]} {
+		if cause == nil || int64(payload)+int64(out.Size()) <= limit {
+			break
+		}
+		list = list.Without(names...)
+		out = list.adaptTo(to)
+	}
+	return out
+}
+
+// oneLine returns s as one line of printable text of at most limit bytes. Each run of
+// whitespace and control characters becomes one space.
+func oneLine(s string, limit int) string {
+	var b strings.Builder
+	needSpace := false
+	for _, r := range s {
+		if unicode.IsSpace(r) || !unicode.IsPrint(r) && r != utf8.RuneError {
+			needSpace = b.Len() > 0
+			continue
+		}
+		if needSpace {
+			b.WriteByte(' ')
+			needSpace = false
+		}
+		b.WriteRune(r)
+		if b.Len() > limit {
+			break
+		}
+	}
+	return truncate(b.String(), limit)
+}
+
+// truncate shortens s to at most limit bytes, ending it with an ellipsis if it was
+// longer.
+func truncate(s string, limit int) string {
+	const ellipsis = "..."
+	if len(s) <= limit {
+		return s
+	}
+	n := limit - len(ellipsis)
+	for n > 0 && !utf8.RuneStart(s[n]) {
+		n--
+	}
+	return strings.TrimRight(s[:n], " ") + ellipsis
+}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import "time"
+
+// maxTimestampBytes limits the length of a timestamp header. RFC 3339 with nanoseconds
+// and a zone needs 35 bytes.
+const maxTimestampBytes = 64
+
+// FirstFailure returns the time in [FirstFailureHeader]. ok is false if the header
+// is missing or malformed, or if the message was dead-lettered since then: the
+// retry time limit starts over for a consumer of dead letters.
+func (h Headers) FirstFailure() (at time.Time, ok bool) {
+	at, ok = h.timestamp(FirstFailureHeader)
+	if !ok {
+		return time.Time{}, false
+	}
+	if deadAt, isDead := h.timestamp(TimeHeader); isDead && !at.After(deadAt) {
+		return time.Time{}, false
+	}
+	return at, true
+}
+
+func (h Headers) timestamp(name string) (time.Time, bool) {
+	v, ok := h.Get(name)
+	if !ok || len(v) > maxTimestampBytes {
+		return time.Time{}, false
+	}
+	at, err := time.Parse(time.RFC3339, string(v))
+	return at.UTC(), err == nil && !at.IsZero() // the zero time means unset
+}
+
+// WithFirstFailure returns the headers with [FirstFailureHeader] set to at and
+// placed last. It keeps nanoseconds so that rounding cannot change a short time
+// limit. It removes a [TimeHeader] that is not before at, which clock skew can
+// cause, because the time limit would otherwise restart on every attempt.
+func (h Headers) WithFirstFailure(at time.Time) Headers {
+	out := make(Headers, 0, len(h)+1)
+	deadAt, isDead := h.timestamp(TimeHeader)
+	skewed := isDead && !at.After(deadAt)
+	for _, x := range h {
+		if sameName(x.Name, FirstFailureHeader) || skewed && sameName(x.Name, TimeHeader) {
+			continue
+		}
+		out = append(out, x)
+	}
+	return append(out, Header{Name: FirstFailureHeader, Value: []byte(at.UTC().Format(time.RFC3339Nano))})
+}
