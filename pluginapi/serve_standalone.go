@@ -122,7 +122,6 @@ func listen(t Transport, args []string) error {
 	}
 }
 
-// socketPath returns the path in args, or else one in a new private directory.
 func socketPath(args []string) (path string, remove func(), err error) {
 	if len(args) == 1 {
 		path, err = filepath.Abs(args[0])

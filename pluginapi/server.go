@@ -78,7 +78,6 @@ func newServer(t Transport, o serverOptions) *server {
 	return s
 }
 
-// lockLifecycle acquires lifecycleLock, or returns a fault if ctx is done first.
 func (s *server) lockLifecycle(ctx context.Context, call string) error {
 	select {
 	case s.lifecycleLock <- struct{}{}:
@@ -242,7 +241,6 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	return &transportpb.ConnectResponse{Resume: s.supervision.takeResume(), Addresses: s.addresses(conn)}, nil
 }
 
-// addresses returns the addresses that conn listens on, if it is an Addresser.
 func (s *server) addresses(conn Conn) []string {
 	a, ok := conn.(Addresser)
 	if !ok {
@@ -282,7 +280,6 @@ func (s *server) requireConn(call string) (*description, Conn, error) {
 	return s.description, s.conn, nil
 }
 
-// closedFault returns the fault for a call made after Close.
 func closedFault(call string) *core.Fault {
 	return newFault(core.FaultClosed, "%s: the endpoint is closed", call)
 }

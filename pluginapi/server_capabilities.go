@@ -18,7 +18,6 @@ const (
 	maxAddress  = 64 << 10
 )
 
-// checkProfileCount returns a contract fault if a list has too many capability sets.
 func checkProfileCount(where, path string, n int) *core.Fault {
 	if n <= maxProfiles {
 		return nil
@@ -42,7 +41,6 @@ func checkCapabilities(where, path string, c core.Capabilities) *core.Fault {
 	return contractFault(where, path, err.Error(), "see core.Capabilities.Valid")
 }
 
-// snakeCase converts a Go field name to the form used in diagnostics.
 func snakeCase(name string) string {
 	var b strings.Builder
 	for i, r := range name {

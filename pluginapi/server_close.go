@@ -184,7 +184,6 @@ func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, 
 // closeGrace is how long the transport's Close has to return after its timeout.
 const closeGrace = 100 * time.Millisecond
 
-// waitForVerdicts waits until all queued verdicts are applied or ctx is done.
 func (sub *subscription) waitForVerdicts(ctx context.Context) {
 	for {
 		sub.mu.Lock()

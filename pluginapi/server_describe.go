@@ -16,7 +16,6 @@ type description struct {
 	spec Spec
 }
 
-// describe asks a transport for its Spec and checks it.
 func describe(log *slog.Logger, t Transport) (*description, error) {
 	var spec Spec
 	if f := recoverPanic(log, "Describe", func() { spec = t.Describe() }); f != nil {
@@ -40,7 +39,6 @@ func describe(log *slog.Logger, t Transport) (*description, error) {
 	return &description{spec: spec}, nil
 }
 
-// toProto returns the response to Describe.
 func (d *description) toProto() *transportpb.DescribeResponse {
 	m := &transportpb.DescribeResponse{
 		Name:               d.spec.Name,

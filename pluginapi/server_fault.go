@@ -61,7 +61,6 @@ func truncateFault(f *core.Fault) *core.Fault {
 	return &c
 }
 
-// withinFaultLimits reports whether f can be sent without truncation.
 func withinFaultLimits(f *core.Fault) bool {
 	if len(f.Message) > maxFaultText || len(f.Diagnostics) > maxDiagnostics {
 		return false
@@ -88,7 +87,6 @@ func truncate(s string, limit int) string {
 	return s[:end] + ellipsis
 }
 
-// newFault returns a fault with a formatted message.
 func newFault(code core.FaultCode, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }

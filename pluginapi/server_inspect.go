@@ -96,7 +96,6 @@ func newInspectCall(d *description, r *transportpb.InspectRequest) *inspectCall 
 	return call
 }
 
-// parseRegistration converts a protobuf Registration and validates its options.
 func (d *description) parseRegistration(p *transportpb.Registration) (Registration, []Diagnostic) {
 	options, diags := d.spec.Subscription.parseOptions(append([]byte(nil), p.GetOptions()...))
 	return Registration{
@@ -113,7 +112,6 @@ func (d *description) parseRegistration(p *transportpb.Registration) (Registrati
 	}, diags
 }
 
-// purposeFromProto converts p, mapping unknown values to PurposeUnspecified.
 func purposeFromProto(p transportpb.Purpose) Purpose {
 	if p < 0 || p > transportpb.Purpose(PurposeReply) {
 		return PurposeUnspecified
@@ -121,7 +119,6 @@ func purposeFromProto(p transportpb.Purpose) Purpose {
 	return Purpose(p)
 }
 
-// findingsFromDiagnostics converts option diagnostics to error findings.
 func findingsFromDiagnostics(diags []Diagnostic) []Finding {
 	fs := make([]Finding, len(diags))
 	for i, d := range diags {
@@ -178,7 +175,6 @@ func (call *inspectCall) response(in Inspection) (*transportpb.InspectResponse, 
 	return m, decl
 }
 
-// toHostIDs converts registration indexes in usage to the host's ids.
 func (call *inspectCall) toHostIDs(ids []uint32) []uint32 {
 	var out []uint32
 	for _, id := range ids {
@@ -305,7 +301,6 @@ func (v *inspectionValidator) checkFindings(path string, fs []Finding) *core.Fau
 	return nil
 }
 
-// hasError reports whether any finding is an error rather than a warning.
 func hasError(fs []Finding) bool {
 	for _, f := range fs {
 		if !f.Warning {

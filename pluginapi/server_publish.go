@@ -203,7 +203,6 @@ type publishValidator struct {
 	targets      map[string]core.Publishing
 }
 
-// newValidator returns a validator that uses the limits from the last Inspect.
 func (p *publisher) newValidator() publishValidator {
 	c := publishValidator{spec: p.spec, validOptions: &p.server.validOptions}
 	p.server.mu.Lock()
@@ -214,7 +213,6 @@ func (p *publisher) newValidator() publishValidator {
 	return c
 }
 
-// validate returns a fault if m cannot be published.
 func (v *publishValidator) validate(m *frame.Outgoing, size int64) *core.Fault {
 	publishing, ok := v.targets[m.Message.Name]
 	if !ok {
@@ -332,12 +330,10 @@ func (p *publisher) await(ready func() bool, cancel <-chan struct{}) {
 // transport.
 func (p *publisher) allDispatched() bool { return len(p.queue) == 0 && !p.dispatching }
 
-// allReceiptsSent reports whether no receipt remains to be sent.
 func (p *publisher) allReceiptsSent() bool {
 	return p.streamLost || len(p.receipts) == 0 && !p.writing && p.inFlight == 0
 }
 
-// stopAccepting makes the publisher refuse all new messages.
 func (p *publisher) stopAccepting() {
 	p.mu.Lock()
 	p.closed = true

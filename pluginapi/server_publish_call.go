@@ -40,7 +40,6 @@ func (p *publisher) newCall(f *frame.Publishes) *publishCall {
 	return c
 }
 
-// add appends a message from the call's frame.
 func (c *publishCall) add(m *frame.Outgoing, bytes int64) {
 	c.messages = append(c.messages, Outgoing{
 		Message: m.Message, Purpose: purposeFromWire(m.Purpose), Carry: m.Carry,
@@ -59,7 +58,6 @@ func (p *publisher) startCall(c *publishCall) func(int, Receipt) {
 	return func(i int, r Receipt) { c.onReceipt(epoch, i, r) }
 }
 
-// purposeFromWire converts p, mapping unknown values to PurposeUnspecified.
 func purposeFromWire(p uint8) Purpose {
 	if p > uint8(PurposeReply) {
 		return PurposeUnspecified
@@ -140,7 +138,6 @@ func (p *publisher) failRemaining(c *publishCall, status frame.ReceiptStatus, fa
 	}
 }
 
-// receiptToWire converts a transport's receipt to its wire status and fault.
 func receiptToWire(r Receipt) (frame.ReceiptStatus, *core.Fault) {
 	switch r.Status {
 	case ReceiptConfirmed:

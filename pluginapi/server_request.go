@@ -50,7 +50,6 @@ func (s *server) Request(ctx context.Context, r *transportpb.RequestRequest) (*t
 	return &transportpb.RequestResponse{Reply: convert.FromMessage(reply)}, nil
 }
 
-// outgoingFromProto converts a protobuf Outgoing to its frame form.
 func outgoingFromProto(p *transportpb.Outgoing) *frame.Outgoing {
 	m := &frame.Outgoing{
 		ID: p.GetId(), Purpose: uint8(purposeFromProto(p.GetPurpose())), Carry: p.GetCarry(),

@@ -269,7 +269,6 @@ func (sub *subscription) checkProfiles(d *description, reg Registration) *core.F
 	return nil
 }
 
-// run serves the stream after Started.
 func (sub *subscription) run() error {
 	go sub.receiver.run()
 	go sub.settler.run()

@@ -11,7 +11,6 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// setWindow replaces the flow-control window.
 func (sub *subscription) setWindow(window frame.Credit) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()

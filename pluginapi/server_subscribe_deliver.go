@@ -49,7 +49,6 @@ func (r *receiver) deliver(ds []Delivery, memory Memory) {
 	r.sub.releaseMemory(ref)
 }
 
-// sendPending sends as many buffered deliveries as the window allows.
 func (r *receiver) sendPending() {
 	sent := r.sendWithinWindow(r.pending, nil)
 	rest := copy(r.pending, r.pending[sent:])

@@ -32,7 +32,6 @@ type wrapper interface {
 	features() features
 }
 
-// featuresOf returns the optional interfaces that s supports.
 func featuresOf(s Subscription) features {
 	if w, ok := s.(wrapper); ok {
 		return w.features()

@@ -44,7 +44,6 @@ func (t *lateAckTable) appendRange(ids []uint64, first, last uint64) []uint64 {
 	return ids
 }
 
-// take removes and returns the handle for id.
 func (t *lateAckTable) take(id uint64) (any, bool) {
 	h, ok := t.handles[id]
 	delete(t.handles, id)

@@ -106,7 +106,6 @@ func (r *receiver) run() {
 	}
 }
 
-// next chooses the next step from the subscription's state.
 func (r *receiver) next() (step, Room) {
 	sub := r.sub
 	sub.mu.Lock()
@@ -368,7 +367,6 @@ func (r *receiver) seekSource(to Position, hasEnded bool) (f *core.Fault, partly
 	return nil, false
 }
 
-// endedMessage returns the message that ends a subscription.
 func endedMessage(f *core.Fault) *transportpb.Ended {
 	return &transportpb.Ended{Fault: convert.FromFault(truncateFault(f))}
 }

@@ -59,7 +59,6 @@ func (b *frameBuilder) add(d *frame.Delivery, size int64, more int) {
 	b.size += size
 }
 
-// full reports whether the frame has reached its message or byte limit.
 func (b *frameBuilder) full() bool {
 	return b.f != nil && (len(b.f.Items) >= frame.MaxItems || b.size >= frame.MaxBytes)
 }
@@ -95,7 +94,6 @@ func (sub *subscription) runSender() {
 	}
 }
 
-// flush sends the current frame.
 func (sub *subscription) flush() {
 	sub.sendMu.Lock()
 	err := sub.sendFrame()
@@ -103,10 +101,8 @@ func (sub *subscription) flush() {
 	sub.failOnError(err)
 }
 
-// sendOrFail sends r, and ends the stream if that fails.
 func (sub *subscription) sendOrFail(r *frame.SubscribeResponse) { sub.failOnError(sub.send(r)) }
 
-// failOnError ends the stream with err, unless err is nil.
 func (sub *subscription) failOnError(err error) {
 	if err == nil {
 		return

@@ -148,7 +148,6 @@ func (s *settler) expand(run *frame.VerdictRun) {
 	s.addStale(next, last-next+1)
 }
 
-// addStale adds a stale outcome for count ids starting at first.
 func (s *settler) addStale(first, count uint64) {
 	if count == 0 {
 		return
@@ -196,7 +195,6 @@ func (s *settler) addVerdict(run *frame.VerdictRun, id uint64) {
 	s.outcomes = append(s.outcomes, out)
 }
 
-// addRelease adds handle to the current batch if the transport is a Releaser.
 func (s *settler) addRelease(handle any) {
 	if s.releaser != nil {
 		s.released = append(s.released, handle)
@@ -243,7 +241,6 @@ func (s *settler) apply() {
 	s.sendResults()
 }
 
-// failedResults returns n failed results with the same fault.
 func failedResults(n int, f *core.Fault) []Result {
 	return slices.Repeat([]Result{{Status: ResultFailed, Fault: f}}, n)
 }
@@ -330,7 +327,6 @@ func popResult(rs []Result) (Result, []Result) {
 	return rs[0], rs[1:]
 }
 
-// resultToWire converts a transport's result to its wire status and fault.
 func resultToWire(r Result) (frame.SettleStatus, *core.Fault) {
 	switch r.Status {
 	case ResultDone:
@@ -359,7 +355,6 @@ func (s *settler) appendResult(out *outcome) {
 	s.results = append(s.results, frame.SettleResult{First: out.id, Count: out.count, Status: out.status, Fault: out.fault})
 }
 
-// sendResults sends the buffered results.
 func (s *settler) sendResults() {
 	for rest := s.results; len(rest) > 0; {
 		n := min(len(rest), maxResults)

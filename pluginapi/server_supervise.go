@@ -49,7 +49,6 @@ func (s *supervision) init(log *slog.Logger) {
 	s.lost.changed = make(chan struct{}, 1)
 }
 
-// signal wakes the writer.
 func (s *supervision) signal() {
 	select {
 	case s.wake <- struct{}{}:
@@ -57,7 +56,6 @@ func (s *supervision) signal() {
 	}
 }
 
-// reportLink queues a link state for the host.
 func (s *supervision) reportLink(st LinkState) {
 	m := &transportpb.LinkState{Up: st.Up, Reason: convert.Text(truncate(st.Reason, maxFieldText))}
 	s.mu.Lock()
@@ -70,7 +68,6 @@ func (s *supervision) reportLink(st LinkState) {
 	s.signal()
 }
 
-// reportResume queues new resume state for the host.
 func (s *supervision) reportResume(resume []byte) {
 	if len(resume) > maxResume {
 		s.log.Error("transport's resume state is too large; keeping the previous state", "bytes", len(resume), "limit", maxResume)
@@ -91,7 +88,6 @@ func (s *supervision) takeResume() []byte {
 	return s.resume
 }
 
-// next returns the next message to send, or nil if there is none.
 func (s *supervision) next() *transportpb.SuperviseResponse {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +185,6 @@ func (s *supervision) write(stream link.ServerSuperviseStream, stop <-chan struc
 	}
 }
 
-// setLevel sets the level of Settings.Logger.
 func (s *server) setLevel(name string) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(name)); err != nil {

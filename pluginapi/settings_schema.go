@@ -79,5 +79,4 @@ func (s Schema) parseOptions(raw []byte) (Options, []Diagnostic) {
 	return o, o.typ.Check(raw)
 }
 
-// emptyObjectType returns the type of an object with no fields.
 func emptyObjectType() *schema.Type { return &schema.Type{Go: reflect.TypeFor[struct{}]()} }

@@ -4,7 +4,6 @@ package pluginapi
 
 import "fmt"
 
-// enumName returns names[v], or kind and the number if v is out of range.
 func enumName[T ~uint8](v T, kind string, names ...string) string {
 	if int(v) < len(names) {
 		return names[v]

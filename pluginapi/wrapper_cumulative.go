@@ -210,7 +210,6 @@ func (c *cumulative) Release(handles []any) {
 	}
 }
 
-// blockAll calls blockAt for each unsettled delivery in handles.
 func (c *cumulative) blockAll(handles []any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -247,7 +246,6 @@ func (l *ackList) push(n *ackNode) {
 	l.tail = n
 }
 
-// remove unlinks n. It does nothing if n is not in the list.
 func (l *ackList) remove(n *ackNode) {
 	if n.prev == nil && l.head != n {
 		return

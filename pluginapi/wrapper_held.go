@@ -351,7 +351,6 @@ func (h *held) Release(handles []any) {
 	h.inner.releaser.Release(handles)
 }
 
-// forget drops the recorded scopes of handles.
 func (h *held) forget(handles []any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

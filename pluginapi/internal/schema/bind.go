@@ -78,7 +78,6 @@ func (b *binder) wrongType(path string, t *Type, v any) {
 	b.add(path, "is "+actual, fix)
 }
 
-// bindValue decodes v into target, which must be settable.
 func (b *binder) bindValue(path string, t *Type, l *Limits, v any, target reflect.Value) {
 	switch t.Kind {
 	case Object:
@@ -126,7 +125,6 @@ func (b *binder) bindValue(path string, t *Type, l *Limits, v any, target reflec
 	}
 }
 
-// bindObject decodes the fields of a struct and rejects unknown ones.
 func (b *binder) bindObject(path string, t *Type, m map[string]any, target reflect.Value) {
 	unknown := maps.Clone(m)
 	for i := range t.Fields {
@@ -332,7 +330,6 @@ func (b *binder) addUnmarshalError(path string, err error) {
 	}
 }
 
-// unsupportedFix returns the advice for a name that is tagged as unsupported.
 func (t *Type) unsupportedFix(name string) (fix string, ok bool) {
 	for _, n := range t.Unsupported {
 		if n.Name == name {
@@ -361,7 +358,6 @@ func (t *Type) suggest(name string) string {
 	return "remove it, or use one of " + strings.Join(names, ", ")
 }
 
-// normalizeName lowercases name and removes separators.
 func normalizeName(name string) string {
 	return strings.NewReplacer("_", "", "-", "", " ", "").Replace(strings.ToLower(name))
 }

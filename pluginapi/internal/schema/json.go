@@ -143,7 +143,6 @@ func (t *Type) objectKeywords() object {
 	return append(o, pair{"additionalProperties", false})
 }
 
-// defaultValue returns the field's default as a JSON value.
 func (f *Field) defaultValue() any {
 	switch f.Type.Kind {
 	case String, Secret, Duration, Custom:

@@ -18,7 +18,6 @@ type bound struct {
 	value *big.Rat
 }
 
-// parseLimits parses a field's min, max and enum tags.
 func parseLimits(t *Type, tag reflect.StructTag) (Limits, error) {
 	var l Limits
 	var err error
@@ -92,7 +91,6 @@ func (l *Limits) checkRange(k Kind, value *big.Rat) (message, fix string) {
 	return "", ""
 }
 
-// plural formats a limit with its unit, if it has one.
 func plural(limit *bound, unit string) string {
 	switch {
 	case unit == "":

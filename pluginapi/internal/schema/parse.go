@@ -51,7 +51,6 @@ func CheckObject(raw []byte) []core.Diagnostic {
 	return diags
 }
 
-// rootDiagnostic returns a diagnostic about the input as a whole.
 func rootDiagnostic(message, fix string) []core.Diagnostic {
 	return []core.Diagnostic{{Message: message, Fix: fix}}
 }
@@ -107,7 +106,6 @@ func (p *parser) value(path string, depth int) (any, error) {
 	return object, err
 }
 
-// fieldPath appends a field name to a path.
 func fieldPath(path, name string) string {
 	if path == "" {
 		return name
@@ -115,5 +113,4 @@ func fieldPath(path, name string) string {
 	return path + "." + name
 }
 
-// indexPath appends a list index to a path.
 func indexPath(path string, i int) string { return fmt.Sprintf("%s[%d]", path, i) }

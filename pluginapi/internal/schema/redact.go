@@ -73,7 +73,6 @@ func (t *Type) member(name string) *Type {
 	return nil
 }
 
-// elem returns the element type of a list, or nil if t is not a list.
 func (t *Type) elem() *Type {
 	if t == nil || t.Kind != List {
 		return nil

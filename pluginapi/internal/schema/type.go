@@ -173,7 +173,6 @@ func fields(t reflect.Type, index []int, parents []reflect.Type) ([]Field, error
 	return fs, nil
 }
 
-// unsupportedFields parses the unsupported tags on a struct's blank fields.
 func unsupportedFields(t reflect.Type, supported []Field) ([]Unsupported, error) {
 	var out []Unsupported
 	for sf := range t.Fields() {
@@ -195,7 +194,6 @@ func unsupportedFields(t reflect.Type, supported []Field) ([]Unsupported, error)
 	return out, nil
 }
 
-// field reads the type and the tags of one field.
 func field(sf reflect.StructField, index []int, name string, parents []reflect.Type) (Field, error) {
 	f := Field{Name: name, Doc: sf.Tag.Get("doc"), Index: index}
 	if f.Name == "" {
