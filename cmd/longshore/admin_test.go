@@ -86,7 +86,7 @@ func TestConfiguredAdminTokenStaysSecret(t *testing.T) {
 	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-format", "json")
 	cmd.Stdin = strings.NewReader("[orders] 1\n")
 	url, _, output := startAdmin(t, cmd)
-	output.says(t, "token=[]")
+	output.waitFor(t, "token=[]")
 	expect(t, 0, "SUBSCRIPTION", "status", url)
 	if first, _, _ := strings.Cut(output.String(), "\n"); !json.Valid([]byte(first)) || strings.Contains(output.String(), token) {
 		t.Error("want a JSON log without the token")

@@ -23,8 +23,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// settingsOf writes a settings file.
-func settingsOf(t *testing.T, text string) string {
+// writeSettings writes a settings file.
+func writeSettings(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "settings.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -33,10 +33,10 @@ func settingsOf(t *testing.T, text string) string {
 	return path
 }
 
-// honest are settings of the faulty plugin that make it tell the truth.
-const honest = "dir: '{dir}/q'\n"
+// correctSettings make the faulty test plugin behave correctly.
+const correctSettings = "dir: '{dir}/q'\n"
 
-// files are the names in a folder.
+// files lists the names in a directory.
 func files(t *testing.T, dir string) string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -50,8 +50,8 @@ func files(t *testing.T, dir string) string {
 	return strings.Join(names, " ")
 }
 
-// readCard reads a card in JSON.
-func readCard(t *testing.T, path string) *reportfile.Card {
+// readReport reads a JSON conformance report.
+func readReport(t *testing.T, path string) *reportfile.Card {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
@@ -65,7 +65,7 @@ func readCard(t *testing.T, path string) *reportfile.Card {
 	return c
 }
 
-// caseLine is a line of a case.
+// caseLine matches the progress line of one case.
 var caseLine = regexp.MustCompile(`(?m)^(ok  |FAIL|-   )  ([a-z]+/[a-z0-9-]+) `)
 
 // An honest plugin passes, on the screen and on the cards; the host that one
@@ -73,13 +73,13 @@ var caseLine = regexp.MustCompile(`(?m)^(ok  |FAIL|-   )  ([a-z]+/[a-z0-9-]+) `)
 func TestConform(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest+"token: hunter2\n"), "--run", "^(kill/host|settle/|honesty/)",
+	cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings+"token: hunter2\n"), "--run", "^(kill/host|settle/|honesty/)",
 		"--card", filepath.Join(dir, "card.json"), "--card", filepath.Join(dir, "card.md"))
 	r := finish(t, cmd)
 	if r.status != 0 || r.err != "" {
 		t.Fatalf("got status %d, %s%s; want 0", r.status, r.out, r.err)
 	}
-	c := readCard(t, filepath.Join(dir, "card.json"))
+	c := readReport(t, filepath.Join(dir, "card.json"))
 	if !c.Run.Selected || c.Plugin.Name != "faulty" || c.Run.Passed < 10 || c.Run.Failed > 0 {
 		t.Errorf("got %v of plugin %v, want a selection of cases of the faulty plugin that passed", c.Run, c.Plugin)
 	}
@@ -117,7 +117,7 @@ func TestConform(t *testing.T) {
 // Other forms of the output are the cards; a stable one is the same again.
 func TestConformOutput(t *testing.T) {
 	t.Parallel()
-	args := []string{"conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest), "--run", "^credit/messages$", "--stable", "-o"}
+	args := []string{"conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings), "--run", "^credit/messages$", "--stable", "-o"}
 	first := finish(t, command(t, append(args, "json")...))
 	again := finish(t, command(t, append(args, "json")...))
 	if first.status != 0 || first != again {
@@ -136,7 +136,7 @@ func TestConformOutput(t *testing.T) {
 func TestConformFaultyPlugin(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "card.json")
-	r := finish(t, command(t, "conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest+"lie: ignores-credit\n"),
+	r := finish(t, command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings+"lie: ignores-credit\n"),
 		"--run", "^(credit/messages|settle/ack)$", "--card", path))
 	if r.status != 7 || !strings.HasPrefix(r.err, "longshore: plugin faulty failed ") || !strings.Contains(r.err, "credit/messages") {
 		t.Errorf("got status %d, %q; want 7 and the cases", r.status, r.err)
@@ -144,7 +144,7 @@ func TestConformFaultyPlugin(t *testing.T) {
 	if !strings.Contains(r.out, "FAIL  credit/messages") || !strings.Contains(r.out, "\n      delivery ") {
 		t.Errorf("got output\n%s, want what went wrong", r.out)
 	}
-	c := readCard(t, path)
+	c := readReport(t, path)
 	if c.Run.Failed == 0 || c.Cases[0].Status != conform.Failed || len(c.Cases[0].Faults) == 0 {
 		t.Errorf("got card %+v, want a failed case", c.Cases[0])
 	}
@@ -153,8 +153,8 @@ func TestConformFaultyPlugin(t *testing.T) {
 // Where no case can run there is one line a fault, a status of its own, and no
 // card.
 func TestConformRefused(t *testing.T) {
-	unknown := settingsOf(t, "dir: '{dir}/q'\nlei: x\n")
-	down := settingsOf(t, "dir: /dev/null/q\n")
+	unknown := writeSettings(t, "dir: '{dir}/q'\nlei: x\n")
+	down := writeSettings(t, "dir: /dev/null/q\n")
 	for name, tt := range map[string]struct {
 		args   []string
 		status int
@@ -163,7 +163,7 @@ func TestConformRefused(t *testing.T) {
 		"missing":          {[]string{plugin("none")}, 8, "longshore: start plugin none (" + plugin("none") + "): check: no such file; "},
 		"unknown setting":  {[]string{faultytest.Binary(t, ""), "--settings", unknown}, 9, "longshore: " + unknown + ":2:1: lei: is not a known field; "},
 		"missing setting":  {[]string{faultytest.Binary(t, "")}, 9, "longshore: plugin faulty refuses the settings: schema validation failed: dir: is required; set it"},
-		"unknown option":   {[]string{faultytest.Binary(t, ""), "--settings", settingsOf(t, honest), "--options", unknown}, 9, "longshore: " + unknown + ":1:1: dir: "},
+		"unknown option":   {[]string{faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings), "--options", unknown}, 9, "longshore: " + unknown + ":1:1: dir: "},
 		"transport down":   {[]string{faultytest.Binary(t, ""), "--settings", down}, 10, "longshore: plugin faulty does not connect: "},
 		"lacking injector": {[]string{plugin("pipe")}, 2, "longshore: --inject: "},
 	} {
@@ -190,14 +190,14 @@ func TestConformInterrupted(t *testing.T) {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			dir, temp := t.TempDir(), t.TempDir()
-			cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", settingsOf(t, honest), "--card", filepath.Join(dir, "card.md"))
+			cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings), "--card", filepath.Join(dir, "card.md"))
 			cmd.Env = append(cmd.Env, "TMPDIR="+temp)
 			var out, errs log
 			cmd.Stdout, cmd.Stderr = &out, &errs
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			out.says(t, "ok  ")
+			out.waitFor(t, "ok  ")
 			running := children(cmd.Process.Pid)
 			if err := cmd.Process.Signal(sig); err != nil {
 				t.Fatal(err)
@@ -219,8 +219,7 @@ func TestConformInterrupted(t *testing.T) {
 	}
 }
 
-// children are the processes that a process started; none where they cannot be
-// seen.
+// children returns the child processes of pid, or nil if the system does not list them.
 func children(pid int) (pids []int) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	for _, l := range lists {
@@ -237,7 +236,8 @@ func children(pid int) (pids []int) {
 	return pids
 }
 
-// The words that make this program an injector or a collector of the pipe.
+// The arguments that make the test binary act as an injector or collector for the pipe
+// plugin.
 const (
 	injectorWord  = "conform-injector"
 	collectorWord = "conform-collector"
@@ -245,7 +245,7 @@ const (
 
 func init() {
 	if len(os.Args) > 1 && (os.Args[1] == injectorWord || os.Args[1] == collectorWord) {
-		os.Exit(outsideMain(os.Args[1]))
+		os.Exit(pipeHelperMain(os.Args[1]))
 	}
 }
 
@@ -264,9 +264,8 @@ func TestConformCommands(t *testing.T) {
 	}
 }
 
-// outsideMain is an injector or a collector of the pipe, whose form is lines of
-// text.
-func outsideMain(word string) int {
+// pipeHelperMain runs an injector or collector for the pipe plugin's line format.
+func pipeHelperMain(word string) int {
 	end := os.NewFile(3, "end")
 	err := collectLines(end)
 	if word == injectorWord {
@@ -301,7 +300,7 @@ func collectLines(end *os.File) error {
 	lines := bufio.NewScanner(end)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
-		m := lineForm.FindSubmatch(lines.Bytes())
+		m := pipeLine.FindSubmatch(lines.Bytes())
 		if m == nil {
 			return fmt.Errorf("%q is no line of the pipe", lines.Bytes())
 		}
@@ -319,7 +318,7 @@ func collectLines(end *os.File) error {
 func TestConformReportsSetupMistakesBeforeAnyCase(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for path, fix := range map[string]string{"t.ss": "{dir} or {case}", "{dir}/t.ss": "start: beginning"} {
-		if out := expect(t, 2, fix, "conform", plugin("file"), "--late=1m", "--settings", settingsOf(t, `{"path": "`+path+`"}`)); out != "" {
+		if out := expect(t, 2, fix, "conform", plugin("file"), "--late=1m", "--settings", writeSettings(t, `{"path": "`+path+`"}`)); out != "" {
 			t.Errorf("%s: cases ran:\n%s", path, out)
 		}
 	}

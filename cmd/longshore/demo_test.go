@@ -45,7 +45,7 @@ func TestInterruptedDemoPrintsTotalsSoFar(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	errs.says(t, "pid=")
+	errs.waitFor(t, "pid=")
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
@@ -56,5 +56,5 @@ func TestInterruptedDemoPrintsTotalsSoFar(t *testing.T) {
 	if !strings.Contains(errs.String(), "longshore: interrupted by SIGINT\n") || !strings.Contains(out.String(), " 1 sent = 1 succeeded") {
 		t.Errorf("got:\n%s\n%s", out.String(), errs.String())
 	}
-	gonePlugins(t, errs.String())
+	checkPluginsExited(t, errs.String())
 }

@@ -132,7 +132,7 @@ func TestUnitRestartsACrashedHost(t *testing.T) {
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			errs.says(t, "host is ready")
+			errs.waitFor(t, "host is ready")
 			cmd.Process.Signal(signal)
 			cmd.Wait()
 			if got := unitRestarts(t, cmd.ProcessState); got != (status != 0) || cmd.ProcessState.ExitCode() != status {
@@ -145,7 +145,7 @@ func TestUnitRestartsACrashedHost(t *testing.T) {
 func TestUnitOutlivesAKilledPlugin(t *testing.T) {
 	t.Parallel()
 	url, _, output := startAdmin(t, unitCommand(t, fileService))
-	output.says(t, "host is ready")
+	output.waitFor(t, "host is ready")
 	pid, _ := strconv.Atoi(pids.FindStringSubmatch(output.String())[1])
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)

@@ -68,7 +68,7 @@ func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 	_, err := cmd.StdinPipe() // stays open
 	cmd.Stderr = errs
 	check(errors.Join(err, cmd.Start()))
-	errs.says(t, "host is ready")
+	errs.waitFor(t, "host is ready")
 	expect(t, 1, "0 succeeded, 5 failed, 15 pending (stopped)", "dlq", "replay", file, "--all", "--yes")
 
 	check(errors.Join(os.WriteFile("fixed", nil, 0o600), os.WriteFile("stall", nil, 0o600)))

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// payload takes a payload out of its envelope (rs1, rs2), where it has one.
+// payload unwraps an rs1 or rs2 envelope. It returns other payloads unchanged.
 func payload(text string) string {
 	for _, mark := range []string{"rs1:", "rs2:"} {
 		coded, ok := strings.CutPrefix(text, mark)

@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-// explained is a service that declares everything a pipe allows.
-const explained = `
+// explainedService uses every policy field that the pipe transport supports.
+const explainedService = `
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {loopback: true}}
 subscriptions:
@@ -34,7 +34,7 @@ subscriptions:
 
 func TestExplain(t *testing.T) {
 	t.Parallel()
-	file := service(t, explained)
+	file := service(t, explainedService)
 	t.Run("text", func(t *testing.T) {
 		r := finish(t, command(t, "explain", file))
 		if r.status != 0 {
@@ -97,14 +97,14 @@ subscriptions:
 		}
 	})
 	t.Run("refused", func(t *testing.T) {
-		text := strings.Replace(explained, "loopback: true", "loopback: false", 1)
+		text := strings.Replace(explainedService, "loopback: true", "loopback: false", 1)
 		r := finish(t, command(t, "explain", service(t, text)))
 		if r.status != 3 || r.out != "" || strings.Count(r.err, "retry_to: ") != 2 {
 			t.Errorf("got status %d and output %q, want that both subscriptions are refused:\n%s", r.status, r.out, r.err)
 		}
 	})
 	t.Run("command that is not there", func(t *testing.T) {
-		text := strings.Replace(explained, "    forward: {to: pipe, name: checked}\n    max", "    exec: {command: [longshore-no-such-program]}\n    max", 1)
+		text := strings.Replace(explainedService, "    forward: {to: pipe, name: checked}\n    max", "    exec: {command: [longshore-no-such-program]}\n    max", 1)
 		r := finish(t, command(t, "explain", service(t, text)))
 		if r.status != 0 || !strings.Contains(r.err, "code=L-CHECK") {
 			t.Errorf("got status %d, want the tables with a warning:\n%s", r.status, r.err)
@@ -123,7 +123,7 @@ func TestPluginList(t *testing.T) {
 	}
 	// A second one of that name is found later and hidden.
 	dir := t.TempDir()
-	if err := os.Symlink(truth(t), filepath.Join(dir, "longshore-transport-pipe")); err != nil {
+	if err := os.Symlink(notAPlugin(t), filepath.Join(dir, "longshore-transport-pipe")); err != nil {
 		t.Fatal(err)
 	}
 	cmd := command(t, "plugin", "list", "-o", "json")
@@ -156,7 +156,7 @@ func TestPluginDescribe(t *testing.T) {
 	}{
 		{"not installed", "start plugin nowhere", []string{"nowhere"}},
 		{"no name", `"../pipe" is not a valid transport name`, []string{"../pipe"}},
-		{"no plugin", "handshake", []string{"true", "--path", truth(t)}},
+		{"no plugin", "handshake", []string{"true", "--path", notAPlugin(t)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := finish(t, command(t, append([]string{"plugin", "describe"}, tt.args...)...))
@@ -167,8 +167,8 @@ func TestPluginDescribe(t *testing.T) {
 	}
 }
 
-// truth is a program that is no plugin, under a plugin's name.
-func truth(t *testing.T) string {
+// notAPlugin installs an ordinary program under a plugin's file name.
+func notAPlugin(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "longshore-transport-true")
 	program, err := exec.LookPath("true")

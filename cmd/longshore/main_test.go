@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// bin is where the programs under test are: what a user has in one folder.
+// bin is the directory that holds longshore and its plugins, as in a release.
 var bin string
 
 // transports are the plugins in bin. The integration tier adds Pulsar, which is slow to link.
@@ -77,13 +77,13 @@ func service(t *testing.T, text string) string {
 	return path
 }
 
-// result is what a run came to.
+// result is the exit status and output of a run.
 type result struct {
 	status   int
 	out, err string
 }
 
-// run runs a service file with an input to its end.
+// run runs a service file on input until the service exits.
 func run(t *testing.T, file, input string, args ...string) result {
 	t.Helper()
 	cmd := command(t, append([]string{"run", file}, args...)...)
@@ -101,15 +101,15 @@ func finish(t *testing.T, cmd *exec.Cmd) result {
 		t.Fatal(err)
 	}
 	r := result{cmd.ProcessState.ExitCode(), out.String(), errs.String()}
-	gonePlugins(t, r.err)
+	checkPluginsExited(t, r.err)
 	return r
 }
 
-// pids are the plugin processes that a log tells of.
+// pids matches the plugin process IDs in a log.
 var pids = regexp.MustCompile(`plugin process started.* pid=(\d+)`)
 
-// gonePlugins checks that no plugin of a log is left.
-func gonePlugins(t *testing.T, log string) {
+// checkPluginsExited checks that every plugin started in log has exited.
+func checkPluginsExited(t *testing.T, log string) {
 	t.Helper()
 	for _, m := range pids.FindAllStringSubmatch(log, -1) {
 		pid := 0
@@ -118,7 +118,7 @@ func gonePlugins(t *testing.T, log string) {
 	}
 }
 
-// alive reports whether a process runs; one that nobody has waited for does not.
+// alive reports whether a process is running. A zombie is not.
 func alive(pid int) bool {
 	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil {
 		_, rest, _ := strings.Cut(string(stat), ") ")
@@ -127,16 +127,16 @@ func alive(pid int) bool {
 	return syscall.Kill(pid, 0) == nil
 }
 
-// lineForm is a line of the pipe transport.
-var lineForm = regexp.MustCompile(`^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| ([A-Za-z0-9_.-]+) \| (\d+)\] (.+)$`)
+// pipeLine is a line of the pipe transport.
+var pipeLine = regexp.MustCompile(`^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| ([A-Za-z0-9_.-]+) \| (\d+)\] (.+)$`)
 
-// keyed splits an output into payloads by key; every line must be one of the
-// documented form, counted from 0 for each key.
-func keyed(t *testing.T, out string) map[string][]string {
+// payloadsByKey groups output payloads by key. It checks the format of each line, and
+// that each key's sequence numbers start at 0.
+func payloadsByKey(t *testing.T, out string) map[string][]string {
 	t.Helper()
 	got := map[string][]string{}
 	for line := range strings.Lines(out) {
-		m := lineForm.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
+		m := pipeLine.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
 		if m == nil || !strings.HasSuffix(line, "\n") {
 			t.Fatalf("line %q is not of the documented form", line)
 		}
@@ -148,7 +148,7 @@ func keyed(t *testing.T, out string) map[string][]string {
 	return got
 }
 
-// log is a standard error that can be waited for.
+// log captures standard error, so that a test can wait for a message.
 type log struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -168,8 +168,8 @@ func (l *log) String() string {
 	return l.text.String()
 }
 
-// says waits until the log contains text.
-func (l *log) says(t *testing.T, text string) {
+// waitFor waits until the log contains text.
+func (l *log) waitFor(t *testing.T, text string) {
 	t.Helper()
 	if !waittest.Within(waittest.Timeout, func() bool { return strings.Contains(l.String(), text) }) {
 		t.Fatalf("the log does not say %q:\n%s", text, l)

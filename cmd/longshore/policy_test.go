@@ -52,7 +52,7 @@ subscriptions:
 		if n := strings.Count(r.err, fmt.Sprintf(`msg="%s at `, status)); n != want.runs {
 			t.Errorf("%s ran %d times, want %d", status, n, want.runs)
 		}
-		if dead := holds(keyed(t, r.out)["dead"], status); dead != want.dead {
+		if dead := containsPayload(payloadsByKey(t, r.out)["dead"], status); dead != want.dead {
 			t.Errorf("%s is a dead letter: %v, want %v", status, dead, want.dead)
 		}
 	}
@@ -84,17 +84,17 @@ func TestSnoozedCommands(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
 			script := fmt.Sprintf(`echo x >> %[1]s/runs; [ "$(wc -l < %[1]s/runs)" -gt 2 ] || exit 69; echo "$LONGSHORE_ATTEMPT"`, dir)
-			r := run(t, service(t, executing(script, "    max_attempts: 3\n    snooze: {delay: 50ms"+tt.limit+"}\n")), "[orders] x\n")
-			if r.status != 0 || !holds(keyed(t, r.out)["done"], tt.want) {
+			r := run(t, service(t, execService(script, "    max_attempts: 3\n    snooze: {delay: 50ms"+tt.limit+"}\n")), "[orders] x\n")
+			if r.status != 0 || !containsPayload(payloadsByKey(t, r.out)["done"], tt.want) {
 				t.Errorf("got status %d and %q, want attempt %s:\n%s", r.status, r.out, tt.want, r.err)
 			}
 		})
 	}
 }
 
-// together is the start of a script that waits, 100 s at most, until n commands
-// run at a time; what name they go by is the shell's to say.
-func together(dir, name string, n int) string {
+// barrierScript returns shell code that waits up to 100 s until n commands run at once.
+// name is a shell expression that identifies each command.
+func barrierScript(dir, name string, n int) string {
 	return fmt.Sprintf(`touch "%[1]s/here-%[2]s"; i=0; until [ "$(ls %[1]s | grep -c here-)" -ge %[3]d ]; do i=$((i+1)); [ $i -lt 2000 ] || exit 70; sleep 0.05; done; `,
 		dir, name, n)
 }
@@ -102,9 +102,9 @@ func together(dir, name string, n int) string {
 // Four workers run four commands at a time.
 func TestWorkers(t *testing.T) {
 	t.Parallel()
-	script := "read -r x; " + together(t.TempDir(), "$x", 4) + `echo "$x"`
-	r := run(t, service(t, executing(script, "    workers: 4\n")), "[orders] 1\n[orders] 2\n[orders] 3\n[orders] 4\n")
-	if got := keyed(t, r.out); r.status != 0 || len(got["done"]) != 4 {
+	script := "read -r x; " + barrierScript(t.TempDir(), "$x", 4) + `echo "$x"`
+	r := run(t, service(t, execService(script, "    workers: 4\n")), "[orders] 1\n[orders] 2\n[orders] 3\n[orders] 4\n")
+	if got := payloadsByKey(t, r.out); r.status != 0 || len(got["done"]) != 4 {
 		t.Errorf("got status %d and %q, want all four to meet:\n%s", r.status, r.out, r.err)
 	}
 }
@@ -118,13 +118,13 @@ func TestByKey(t *testing.T) {
 			dir := t.TempDir()
 			variable := "$LONGSHORE_HEADER_" + strings.ToUpper(strings.ReplaceAll(header, "-", "_"))
 			script := fmt.Sprintf(`read -r x; k=%[2]s; mkdir "%[1]s/busy-$k" || exit 70; [ "$x" -gt 1 ] || { %[3]s}; echo "$x" >> "%[1]s/order-$k"; rmdir "%[1]s/busy-$k"; echo ok`,
-				dir, variable, together(dir, "$k", 2))
+				dir, variable, barrierScript(dir, "$k", 2))
 			var in strings.Builder
 			for i := range 10 {
 				fmt.Fprintf(&in, "[orders] %s\n[orders] %s\n", enveloped(header, "acme", fmt.Sprint(i+1)), enveloped(header, "other", fmt.Sprint(i+1)))
 			}
-			r := run(t, service(t, executing(script, "    workers: 4\n    by_key: "+header+"\n")), in.String())
-			if got := keyed(t, r.out); r.status != 0 || len(got["done"]) != 20 {
+			r := run(t, service(t, execService(script, "    workers: 4\n    by_key: "+header+"\n")), in.String())
+			if got := payloadsByKey(t, r.out); r.status != 0 || len(got["done"]) != 20 {
 				t.Fatalf("got status %d and %q, want twenty:\n%s", r.status, r.out, r.err)
 			}
 			for _, tenant := range []string{"acme", "other"} {
@@ -137,7 +137,7 @@ func TestByKey(t *testing.T) {
 	}
 }
 
-// enveloped is a payload with one header, as a line of a pipe has it.
+// enveloped returns a payload with one header in the pipe transport's envelope.
 func enveloped(name, value, payload string) string {
 	header := name + ": " + value
 	b := binary.BigEndian.AppendUint32(nil, uint32(len(header)))
@@ -146,7 +146,7 @@ func enveloped(name, value, payload string) string {
 
 // Explain tells what a command's exit statuses mean.
 func TestExplainExitStatuses(t *testing.T) {
-	text := strings.Replace(executing("exit 1", "    max_attempts: 3\n"), "trim_newline: true", "on_exit: {1: give_up}", 1)
+	text := strings.Replace(execService("exit 1", "    max_attempts: 3\n"), "trim_newline: true", "on_exit: {1: give_up}", 1)
 	r := finish(t, command(t, "explain", service(t, text)))
 	for _, want := range []string{"  exit status 1  ", "  exit status 65 ", "  exit status 70 "} {
 		if !strings.Contains(r.out, want) {

@@ -79,7 +79,7 @@ func TestRetriesRunAndCancelBeforeAndAfterACrash(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	errs.says(t, "L-ERR")
+	errs.waitFor(t, "L-ERR")
 	waittest.Until(t, "four retries are stored", func() bool { return retryIDs(t, file) == "1 2 3 4" })
 	expect(t, 0, "Cancelled 1 retry.", "retries", "cancel", file, "1")
 	expect(t, 0, "Made 1 retry due now.", "retries", "run-now", file, "2")
@@ -91,7 +91,7 @@ func TestRetriesRunAndCancelBeforeAndAfterACrash(t *testing.T) {
 
 	expect(t, 0, "Cancelled 1 retry.", "retries", "cancel", file, "3")
 	expect(t, 0, `"changed": 1`, "retries", "run-now", file, "--all", "-o", "json")
-	got := append(keyed(t, out.String())["shipped"], keyed(t, expect(t, 0, "", "run", file))["shipped"]...)
+	got := append(payloadsByKey(t, out.String())["shipped"], payloadsByKey(t, expect(t, 0, "", "run", file))["shipped"]...)
 	if diff := cmp.Diff([]string{"b", "d"}, got); diff != "" {
 		t.Errorf("shipped (-want +got):\n%s", diff)
 	}
@@ -147,7 +147,7 @@ func TestRetriesCancelDeletesOnlyWhatWasConfirmed(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer terminal.Close()
-		errs.says(t, "Permanently delete 2 retries? [y/N]")
+		errs.waitFor(t, "Permanently delete 2 retries? [y/N]")
 		addRetries(t, j, sampleRetries())
 		_, _ = terminal.WriteString(answer)
 		_, _ = io.Copy(io.Discard, terminal)
@@ -256,5 +256,5 @@ subscriptions:
 	expect(t, 0, "Made 1 retry due now.", "retries", "run-now", file, "1")
 	awaitResponse(t, url+"api/v1/held-keys", token, `"held":1,"dead_letter":"1"`)
 	expect(t, 0, "", "dlq", "delete", file, "1", "--yes")
-	output.says(t, "| shipped |")
+	output.waitFor(t, "| shipped |")
 }

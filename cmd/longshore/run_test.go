@@ -16,17 +16,17 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// forwarding is a service that passes on what it reads.
-const forwarding = `
+// forwardingService forwards every message that it reads.
+const forwardingService = `
 endpoints:
   pipe: {transport: pipe, stdio: true}
 subscriptions:
   - {from: pipe, name: orders, forward: {to: pipe, name: checked}, retry_to: {to: pipe, name: orders}}
 `
 
-// executing is a service that runs a shell script for each message; copies and
+// execService is a service that runs a shell script for each message; copies and
 // dead letters go to the same pipe.
-func executing(script, more string) string {
+func execService(script, more string) string {
 	return fmt.Sprintf(`
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {loopback: true}}
@@ -40,8 +40,8 @@ subscriptions:
 }
 
 func TestLastLineNeedsNoNewline(t *testing.T) {
-	r := run(t, service(t, forwarding), "[orders] one\n[orders] two\n[orders] three")
-	if got := keyed(t, r.out); r.status != 0 || len(got["checked"]) != 3 || len(got) != 1 {
+	r := run(t, service(t, forwardingService), "[orders] one\n[orders] two\n[orders] three")
+	if got := payloadsByKey(t, r.out); r.status != 0 || len(got["checked"]) != 3 || len(got) != 1 {
 		t.Errorf("got status %d and %v, want three lines on checked:\n%s", r.status, got, r.err)
 	}
 }
@@ -52,7 +52,7 @@ func TestDocumentedForm(t *testing.T) {
 	if r.status != 0 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
-	if got := keyed(t, r.out); len(got) != 1 || !slices.Equal(got["checked"], []string{"one", "three"}) {
+	if got := payloadsByKey(t, r.out); len(got) != 1 || !slices.Equal(got["checked"], []string{"one", "three"}) {
 		t.Errorf("got %q, want what orders and everybody got on checked", got)
 	}
 }
@@ -60,12 +60,12 @@ func TestDocumentedForm(t *testing.T) {
 // At log level debug, with a handler that fails, standard output holds
 // nothing but message lines.
 func TestOutputHoldsMessagesAlone(t *testing.T) {
-	file := service(t, executing(`echo noise >&2; read -r x; [ "$x" != bad ] || exit 65; echo "$x"`, ""))
+	file := service(t, execService(`echo noise >&2; read -r x; [ "$x" != bad ] || exit 65; echo "$x"`, ""))
 	r := run(t, file, "[orders] one\n[orders] bad\n[orders] two\n", "--log-level", "debug")
 	if r.status != 0 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
-	if n := len(keyed(t, r.out)["done"]); n != 2 {
+	if n := len(payloadsByKey(t, r.out)["done"]); n != 2 {
 		t.Errorf("got %q, want two lines", r.out)
 	}
 	for _, want := range []string{"level=DEBUG", "host is ready", "host stopped", "msg=noise", "code=L-ERR"} {
@@ -78,8 +78,8 @@ func TestOutputHoldsMessagesAlone(t *testing.T) {
 // Services stand behind one another, and the end goes through all of them.
 func TestChain(t *testing.T) {
 	t.Parallel()
-	second := service(t, strings.NewReplacer("orders", "checked", "checked", "final").Replace(forwarding))
-	first := command(t, "run", service(t, forwarding))
+	second := service(t, strings.NewReplacer("orders", "checked", "checked", "final").Replace(forwardingService))
+	first := command(t, "run", service(t, forwardingService))
 	next := command(t, "run", second)
 	var input strings.Builder
 	for i := range 500 {
@@ -104,7 +104,7 @@ func TestChain(t *testing.T) {
 	if err := <-ended; err != nil || r.status != 0 {
 		t.Fatalf("got %v and status %d:\n%s%s", err, r.status, errs.String(), r.err)
 	}
-	if got := keyed(t, r.out); len(got["final"]) != 500 || len(got) != 1 {
+	if got := payloadsByKey(t, r.out); len(got["final"]) != 500 || len(got) != 1 {
 		t.Errorf("got %d lines on final and keys %d, want 500 on one", len(got["final"]), len(got))
 	}
 }
@@ -112,7 +112,7 @@ func TestChain(t *testing.T) {
 // The reader of standard output is gone: the service ends with its own status,
 // and says why.
 func TestBrokenPipe(t *testing.T) {
-	cmd := command(t, "run", service(t, forwarding))
+	cmd := command(t, "run", service(t, forwardingService))
 	read, write, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -140,7 +140,7 @@ func TestBrokenPipe(t *testing.T) {
 	if !strings.Contains(errs.String(), "longshore: endpoint pipe") {
 		t.Errorf("it does not say why:\n%s", errs.String())
 	}
-	gonePlugins(t, errs.String())
+	checkPluginsExited(t, errs.String())
 }
 
 // Exit statuses of commands become outcomes.
@@ -154,14 +154,14 @@ drop) exit 65 ;;
 dead) exit 70 ;;
 never) exit 1 ;;
 esac`
-	file := service(t, executing(script, "    max_attempts: 3\n"))
+	file := service(t, execService(script, "    max_attempts: 3\n"))
 	r := run(t, file, "[orders] ack\n[orders] retry\n[orders] other\n[orders] drop\n[orders] dead\n[orders] never\n")
 	if r.status != 0 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
-	got := keyed(t, r.out)
+	got := payloadsByKey(t, r.out)
 	for _, want := range []string{"acked at 1", "retried at 2", "other at 3"} {
-		if !holds(got["done"], want) {
+		if !containsPayload(got["done"], want) {
 			t.Errorf("done lacks %q: %q", want, got["done"])
 		}
 	}
@@ -175,8 +175,9 @@ esac`
 	}
 }
 
-// holds reports whether a payload, within an envelope or not, is text.
-func holds(payloads []string, text string) bool {
+// containsPayload reports whether any payload equals text after its envelope is
+// removed.
+func containsPayload(payloads []string, text string) bool {
 	for _, p := range payloads {
 		if payload(p) == text {
 			return true
@@ -191,9 +192,9 @@ func TestCommandTimeout(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	// On a machine that is slow other attempts are cut off as well.
 	script := fmt.Sprintf(`[ -s %[1]s ] && echo again && exit; sleep 600 & echo $! > %[1]s; wait`, pidFile)
-	text := strings.Replace(executing(script, "    max_attempts: 100\n"), "timeout: 100s", "timeout: 300ms", 1)
+	text := strings.Replace(execService(script, "    max_attempts: 100\n"), "timeout: 100s", "timeout: 300ms", 1)
 	r := run(t, service(t, text), "[orders] x\n")
-	if r.status != 0 || !holds(keyed(t, r.out)["done"], "again") {
+	if r.status != 0 || !containsPayload(payloadsByKey(t, r.out)["done"], "again") {
 		t.Fatalf("got status %d, %q:\n%s", r.status, r.out, r.err)
 	}
 	if !strings.Contains(r.err, "timed out after 300ms") {
@@ -284,24 +285,24 @@ func TestClosedStandardError(t *testing.T) {
 		t.Fatal(err)
 	}
 	read.Close()
-	cmd := command(t, "run", service(t, forwarding))
+	cmd := command(t, "run", service(t, forwardingService))
 	cmd.Stdin = strings.NewReader("[orders] one\n[orders] two\n")
 	cmd.Stderr = write
 	out, err := cmd.Output()
 	write.Close()
-	if err != nil || len(keyed(t, string(out))["checked"]) != 2 {
+	if err != nil || len(payloadsByKey(t, string(out))["checked"]) != 2 {
 		t.Errorf("got %q, %v; want both lines", out, err)
 	}
 }
 
 // Secrets and settings from the environment reach the plugin and no message.
 func TestSettingFromTheEnvironment(t *testing.T) {
-	text := strings.Replace(forwarding, "name: checked", "name: \"${env:LONGSHORE_TEST_KEY}\"", 1)
+	text := strings.Replace(forwardingService, "name: checked", "name: \"${env:LONGSHORE_TEST_KEY}\"", 1)
 	cmd := command(t, "run", service(t, text))
 	cmd.Env = append(cmd.Env, "LONGSHORE_TEST_KEY=other")
 	cmd.Stdin = strings.NewReader("[orders] one\n")
 	r := finish(t, cmd)
-	if diff := cmp.Diff(1, len(keyed(t, r.out)["other"])); diff != "" || r.status != 0 {
+	if diff := cmp.Diff(1, len(payloadsByKey(t, r.out)["other"])); diff != "" || r.status != 0 {
 		t.Errorf("got status %d, %q:\n%s", r.status, r.out, r.err)
 	}
 }

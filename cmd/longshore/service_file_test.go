@@ -31,7 +31,7 @@ endpoints:
     settings: {path: ~/a.ss, max_keys: "${env:LONGSHORE_TEST_KEYS:-2}", end_with_eos: yes, rotate: {bytes: 10MB, age: 1d}}
 subscriptions: [{<<: *split, name: a}, {<<: *split, name: b}, {<<: *split, name: c}]
 `), strings.Repeat("[a] x\n[b] x\n[c] x\n", 2))
-	if r.status != 0 || len(keyed(t, r.out)["dead"]) != 2 || !strings.Contains(r.err, "max_keys") {
+	if r.status != 0 || len(payloadsByKey(t, r.out)["dead"]) != 2 || !strings.Contains(r.err, "max_keys") {
 		t.Errorf("got %+v, want only the two messages of the third key dead-lettered", r)
 	}
 }
@@ -80,7 +80,7 @@ subscriptions:
 `)), new(log)
 	cmd.Env, cmd.Stderr = append(cmd.Env, "ADDRESS="+l.Addr().String(), "SECRET_FILE="+service(t, "hush-hush\n")), errs
 	check(cmd.Start())
-	errs.says(t, "host is ready")
+	errs.waitFor(t, "host is ready")
 	waittest.Until(t, "the command is retained", func() bool {
 		m, _ := broker.Topics.Retained.Get("devices/7/cmd")
 		return string(m.Payload) == "reboot"

@@ -29,7 +29,7 @@ func background(t *testing.T, ready string, args ...string) func(stop bool) stri
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	errs.says(t, ready)
+	errs.waitFor(t, ready)
 	return func(stop bool) string {
 		t.Helper()
 		if stop {
@@ -42,8 +42,8 @@ func background(t *testing.T, ready string, args ...string) func(stop bool) stri
 	}
 }
 
-// prints checks the exact output of a successful command line, which is split at spaces.
-func prints(t *testing.T, line, want string) {
+// wantOutput checks the exact output of a successful command line, which is split at spaces.
+func wantOutput(t *testing.T, line, want string) {
 	t.Helper()
 	if r := finish(t, command(t, strings.Fields(line)...)); r.status != 0 || r.out != want {
 		t.Fatalf("%s: got %+v, want %q", line, r, want)
@@ -60,22 +60,22 @@ func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
 	}
 	defer background(t, "host is ready", "run", "service.yaml")(true)
 	watch := background(t, "Subscribed", "sub", "service.yaml", "in", "orders", "-n1", "--show-headers")
-	prints(t, "pub service.yaml in orders address1 -H k:a:b -n2", "Published 2 messages.\n")
+	wantOutput(t, "pub service.yaml in orders address1 -H k:a:b -n2", "Published 2 messages.\n")
 	if got := watch(false); !strings.HasPrefix(got, "[orders] address1\n") || !strings.Contains(got, "  k: a:b\n") {
 		t.Errorf("got %q", got)
 	}
 	os.WriteFile("payload", []byte("address2"), 0o600)
-	prints(t, "pub service.yaml in orders -f payload", "Published 1 message.\n")
+	wantOutput(t, "pub service.yaml in orders -f payload", "Published 1 message.\n")
 	piped := command(t, "pub", "-t", "file", "-s", "path=in.ss", "orders")
 	piped.Stdin = strings.NewReader("address3")
 	finish(t, piped)
-	prints(t, "sub service.yaml out shipped --option start=beginning -n4 -o raw", "address1\naddress1\naddress2\naddress3\n")
+	wantOutput(t, "sub service.yaml out shipped --option start=beginning -n4 -o raw", "address1\naddress1\naddress2\naddress3\n")
 	expect(t, 0, `"failed": 0`, "doctor", "service.yaml", "-o", "json")
 	expect(t, 3, "holds the lock", "pub", "service.yaml", "out", "shipped", "x")
 
 	// A group advances only past the messages that were printed.
-	prints(t, "sub service.yaml in orders --option group=mine -n2 -o raw", "address1\naddress1\n")
-	prints(t, "sub service.yaml in orders --option group=mine --option replay=true -o raw", "address2\naddress3\n")
+	wantOutput(t, "sub service.yaml in orders --option group=mine -n2 -o raw", "address1\naddress1\n")
+	wantOutput(t, "sub service.yaml in orders --option group=mine --option replay=true -o raw", "address2\naddress3\n")
 }
 
 func TestShellToolsLeaveTheMQTTSessionAlone(t *testing.T) {
@@ -121,7 +121,7 @@ subscriptions:
 	defer background(t, "host is ready", "run", file)(true)
 	expect(t, 0, "expected if the service is running", "doctor", file)
 	expect(t, 0, "Published 1", "pub", file, "z", "jobs", "x")
-	prints(t, "sub -t file -s path=out.ss done --option start=beginning -n1", "[done] x\n")
+	wantOutput(t, "sub -t file -s path=out.ss done --option start=beginning -n1", "[done] x\n")
 }
 
 func TestRequestPrintsEachReply(t *testing.T) {
@@ -138,7 +138,7 @@ func TestRequestPrintsEachReply(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PEER", rpc.Addresses()[0])
-	prints(t, "request -t zmq -s pattern=rpc -s peer_wait=10s -s connect=${env:PEER} greet you -H word:hi -n2 -o raw", "hi you\nhi you\n")
+	wantOutput(t, "request -t zmq -s pattern=rpc -s peer_wait=10s -s connect=${env:PEER} greet you -H word:hi -n2 -o raw", "hi you\nhi you\n")
 }
 
 func TestDoctorReportsEveryFailure(t *testing.T) {
@@ -168,7 +168,7 @@ subscriptions:
 func TestPubOnABoundFanOutWaitsForASubscriber(t *testing.T) {
 	t.Chdir(t.TempDir())
 	pub := background(t, "host is ready", strings.Fields("pub -t zmq -s pattern=fan-out -s bind=ipc://f news x --timeout=1m --log-level=info")...)
-	prints(t, "sub -t zmq -s pattern=fan-out -s connect=ipc://f news -n1", "[news] x\n")
+	wantOutput(t, "sub -t zmq -s pattern=fan-out -s connect=ipc://f news -n1", "[news] x\n")
 	if got := pub(false); got != "Published 1 message.\n" {
 		t.Errorf("got %q", got)
 	}

@@ -26,22 +26,21 @@ import (
 // tokenVariable holds the admin token. A flag would show it in the process list.
 const tokenVariable = "LONGSHORE_ADMIN_TOKEN"
 
-// adminServer is the HTTP server behind --admin.
+// adminServer is the HTTP server that --admin starts.
 type adminServer struct {
 	app     *App
 	command string // for usage errors
-	address string // empty if no port is to be opened
+	address string // empty if the server is disabled
 	options admin.Options
 	metrics *telemetry.Metrics // the host's meter; required if address is set
 
 	journalPath string // a SQLite journal, which serve opens
 }
 
-// adminFlags adds --admin and --admin-host to cmd.
 func (a *App) adminFlags(cmd *cobra.Command) *adminServer {
 	s := &adminServer{app: a, command: "longshore " + cmd.Name()}
 	cmd.Flags().StringVar(&s.address, "admin", "", "serve health checks, metrics and the web console on this `host:port`")
-	cmd.Flags().StringSliceVar(&s.options.Hosts, "admin-host", nil, "DNS `name` under which the console is reached (repeatable)")
+	cmd.Flags().StringSliceVar(&s.options.Hosts, "admin-host", nil, "allow console requests for this DNS `name` (repeatable)")
 	return s
 }
 
@@ -53,7 +52,7 @@ func (s *adminServer) meter(exported *telemetry.Metrics) *telemetry.Metrics {
 	return s.metrics
 }
 
-// serve serves the admin routes of h while run runs.
+// serve calls run, and serves the admin routes of h until run returns.
 func (s *adminServer) serve(h *host.Host, log *slog.Logger, run func() error) (err error) {
 	if s.address == "" {
 		if len(s.options.Hosts) > 0 {
@@ -142,7 +141,8 @@ func serveHTTP(l net.Listener, handler http.Handler, log *slog.Logger) (stop fun
 	}
 }
 
-// withoutToken keeps the admin token from handlers, whose output ends up in logs.
+// withoutToken removes the admin token from a handler's environment, because handler
+// output is logged.
 func withoutToken(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(v string) bool { return strings.HasPrefix(v, tokenVariable+"=") })
 }

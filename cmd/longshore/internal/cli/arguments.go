@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// likely is how many letters of a command's name may be wrong for it to be
-// suggested: two, as a swap of neighbours is.
-const likely = 2
+// maxSuggestionDistance is the largest edit distance at which a command name is
+// suggested. Swapping two adjacent letters has distance 2.
+const maxSuggestionDistance = 2
 
-// noArgs refuses arguments. Of a command that has commands they are taken for
-// the name of one.
+// noArgs rejects positional arguments. If cmd has subcommands, it reports the first
+// argument as an unknown command and suggests similar ones.
 func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -25,14 +25,14 @@ func noArgs(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
 	}
 	text := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
-	cmd.SuggestionsMinimumDistance = likely
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		text += ": did you mean " + strings.Join(near, " or ") + "?"
+	cmd.SuggestionsMinimumDistance = maxSuggestionDistance
+	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+		text += ": did you mean " + strings.Join(suggestions, " or ") + "?"
 	}
 	return errors.New(text)
 }
 
-// exactlyOne wants one argument, which the help text calls name.
+// exactlyOne requires one argument, which errors refer to as name.
 func exactlyOne(name string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch len(args) {
@@ -45,77 +45,77 @@ func exactlyOne(name string) cobra.PositionalArgs {
 	}
 }
 
-// duration is a flag that says how a time is written.
-type duration time.Duration
+// durationValue is a duration flag whose parse error gives examples.
+type durationValue time.Duration
 
-// durationFlag adds a flag with a time.
 func durationFlag(cmd *cobra.Command, into *time.Duration, name string, fallback time.Duration, usage string) {
 	*into = fallback
-	cmd.Flags().Var((*duration)(into), name, usage)
+	cmd.Flags().Var((*durationValue)(into), name, usage)
 }
 
 // Set implements pflag.Value.
-func (d *duration) Set(text string) error {
+func (d *durationValue) Set(text string) error {
 	v, err := time.ParseDuration(text)
 	if err != nil {
 		return errors.New("use a duration such as 5s or 1m30s")
 	}
-	*d = duration(v)
+	*d = durationValue(v)
 	return nil
 }
 
 // Type implements pflag.Value.
-func (*duration) Type() string { return "duration" }
+func (*durationValue) Type() string { return "duration" }
 
-// String implements pflag.Value. The help text shows no default that is "0".
-func (d *duration) String() string {
+// String implements pflag.Value. Zero is "0", so that pflag omits the default from the
+// help.
+func (d *durationValue) String() string {
 	if *d == 0 {
 		return "0"
 	}
 	return time.Duration(*d).String()
 }
 
-// words splits a command line as a shell does, with quotes and backslashes and
-// nothing else.
-func words(line string) ([]string, error) {
+// splitWords splits a command line into words. It supports shell quotes and
+// backslashes, but no expansions.
+func splitWords(line string) ([]string, error) {
 	var (
-		list  []string
-		word  strings.Builder
-		begun bool // a word, which may be empty
-		quote rune
-		plain bool // the next character stands for itself
+		list    []string
+		word    strings.Builder
+		inWord  bool // a word has started; it may be empty, as in ''
+		quote   rune
+		escaped bool // the previous character was a backslash
 	)
 	for _, r := range line {
 		switch {
-		case plain:
+		case escaped:
 			if quote == '"' && !strings.ContainsRune("\"\\$`", r) {
 				word.WriteByte('\\')
 			}
 			word.WriteRune(r)
-			plain = false
+			escaped = false
 		case r == '\\' && quote != '\'':
-			begun, plain = true, true
+			inWord, escaped = true, true
 		case r == quote:
 			quote = 0
 		case quote != 0:
 			word.WriteRune(r)
 		case r == '\'' || r == '"':
-			begun, quote = true, r
+			inWord, quote = true, r
 		case strings.ContainsRune(" \t\n", r):
-			if begun {
+			if inWord {
 				list = append(list, word.String())
 			}
 			word.Reset()
-			begun = false
+			inWord = false
 		default:
 			word.WriteRune(r)
-			begun = true
+			inWord = true
 		}
 	}
-	if quote != 0 || plain {
+	if quote != 0 || escaped {
 		return nil, errors.New("unterminated quote or backslash")
 	}
-	if begun {
+	if inWord {
 		list = append(list, word.String())
 	}
 	if len(list) == 0 {

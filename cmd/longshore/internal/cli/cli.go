@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cli is the command line of longshore.
+// Package cli defines the commands of longshore: their flags, help text and exit
+// statuses.
+//
+// [App.Main] parses the arguments with cobra, runs one command, and maps its error to
+// an exit status. Each command has a file or a group of files with its name. Most of
+// the work happens in sibling packages. For example, longshore run loads the service
+// file with config, builds a host with service, and runs the host until a signal
+// arrives.
 package cli
 
 import (
@@ -15,30 +22,30 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 )
 
-// App is one call of the command line. Standard input and output of a service
-// are the process's own.
+// App is one invocation of longshore. Endpoints with stdio: true bypass In and Out and
+// use the process's own streams.
 type App struct {
-	Args    []string // without the program
+	Args    []string // without the program name
 	In      *os.File // for confirmations; may be nil
 	Out     io.Writer
 	Err     io.Writer
-	Style   term.Style // of Out
+	Style   term.Style // colors for Out
 	Environ []string
-	Lookup  func(name string) (string, bool) // of environment variables
+	Lookup  func(name string) (string, bool) // looks up environment variables
 
 	logLevel  string
 	logFormat string
 }
 
-// Standard returns the call that the process was started with.
-func Standard() *App {
+// FromProcess returns an App with this process's arguments, streams and environment.
+func FromProcess() *App {
 	return &App{
 		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
-		Style: term.For(os.Stdout, os.LookupEnv), Environ: os.Environ(), Lookup: os.LookupEnv,
+		Style: term.StyleFor(os.Stdout, os.LookupEnv), Environ: os.Environ(), Lookup: os.LookupEnv,
 	}
 }
 
-// Main runs the call, says on Err what went wrong, and returns the exit status.
+// Main runs the command, prints any error to Err, and returns the exit status.
 func (a *App) Main() int {
 	root := a.root()
 	root.SetArgs(a.Args)
@@ -46,24 +53,27 @@ func (a *App) Main() int {
 	root.SetErr(a.Err)
 	err := root.ExecuteContext(context.Background())
 	if err != nil {
-		_, _ = fmt.Fprintf(a.Err, "longshore: %v\n", err) // the status says it as well
+		_, _ = fmt.Fprintf(a.Err, "longshore: %v\n", err) // the exit status still reports the failure
 	}
-	return status(err)
+	return exitStatus(err)
 }
 
-// root returns the tree of commands.
 func (a *App) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "longshore",
 		Short: "Run messaging services and manage transport plugins",
-		Long: `longshore runs messaging services described in YAML. Transports are plugin
-processes, handlers are commands, and each subscription has a retry policy.
+		Long: `longshore runs messaging services described in a YAML service file. A service
+reads messages through transport plugins, such as MQTT or Pulsar, passes them to
+a handler, and retries or dead-letters the failures. A handler is a command, a
+long-running worker process or an HTTP endpoint.
+
+To get started, run longshore init or longshore demo.
 
 ` + exitStatuses,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          noArgs,
-		Version:       thisBuild().String(),
+		Version:       currentVersion().String(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cmd.Help()
 		},
@@ -75,18 +85,18 @@ processes, handlers are commands, and each subscription has a retry policy.
 	root.PersistentFlags().StringVar(&a.logLevel, "log-level", defaultLogLevel, "minimum log level: debug, info, warn or error")
 	root.PersistentFlags().StringVar(&a.logFormat, "log-format", "text", "log format on standard error: text or json")
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.Flags().Bool("version", false, "print the version") // without a letter of its own
+	root.Flags().Bool("version", false, "print the version") // stops cobra from adding -v
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &usageError{command: cmd.CommandPath(), err: err}
 	})
 	root.AddCommand(a.initCommand(), a.doctorCommand(), a.pubCommand(), a.subCommand(), a.requestCommand())
 	root.AddCommand(a.runCommand(), a.statusCommand(), a.explainCommand(), a.retriesCommand(), a.dlqCommand(), a.journalCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
-	checkArgs(root)
+	wrapArgErrors(root)
 	return root
 }
 
-// checkArgs makes wrong arguments of all commands usage errors.
-func checkArgs(cmd *cobra.Command) {
+// wrapArgErrors turns the argument errors of cmd and its subcommands into usage errors.
+func wrapArgErrors(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
@@ -96,16 +106,15 @@ func checkArgs(cmd *cobra.Command) {
 		}
 	}
 	for _, c := range cmd.Commands() {
-		checkArgs(c)
+		wrapArgErrors(c)
 	}
 }
 
-// defaultLogLevel is what a service logs; commands that print an answer are
-// quieter.
+// defaultLogLevel applies to services. One-shot commands use quietLogger instead.
 const defaultLogLevel = "info"
 
-// quietLogger returns the logger of a command that prints an answer: warnings and
-// errors, unless the flags ask for something else.
+// quietLogger returns the logger for a one-shot command. Its level is warn unless
+// --log-level is set.
 func (a *App) quietLogger(cmd *cobra.Command) (*slog.Logger, error) {
 	if !cmd.Flags().Changed("log-level") {
 		a.logLevel = "warn"
@@ -113,7 +122,6 @@ func (a *App) quietLogger(cmd *cobra.Command) (*slog.Logger, error) {
 	return a.logger(a.Err)
 }
 
-// logger returns the logger that the flags ask for.
 func (a *App) logger(to io.Writer) (*slog.Logger, error) {
 	var level slog.Level
 	switch a.logLevel {
@@ -138,20 +146,20 @@ func (a *App) logger(to io.Writer) (*slog.Logger, error) {
 	return nil, &usageError{"longshore", fmt.Errorf("--log-format cannot be %q: use text or json", a.logFormat)}
 }
 
-// outputFlag adds --output with the forms that a command has; the first one is
-// the default.
-func outputFlag(cmd *cobra.Command, into *string, forms ...string) {
-	list := forms[0]
-	for i, f := range forms[1:] {
-		if i == len(forms)-2 {
+// outputFlag adds an --output flag that accepts the given formats. The first is the
+// default.
+func outputFlag(cmd *cobra.Command, into *string, formats ...string) {
+	list := formats[0]
+	for i, f := range formats[1:] {
+		if i == len(formats)-2 {
 			list += " or " + f
 		} else {
 			list += ", " + f
 		}
 	}
-	cmd.Flags().StringVarP(into, "output", "o", forms[0], "output format: "+list)
+	cmd.Flags().StringVarP(into, "output", "o", formats[0], "output format: "+list)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		for _, f := range forms {
+		for _, f := range formats {
 			if *into == f {
 				return nil
 			}

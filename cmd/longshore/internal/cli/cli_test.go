@@ -116,7 +116,7 @@ func TestBadServiceFile(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	status, out, _ := call(t, "version", "--output", "json")
-	var b build
+	var b buildVersion
 	if err := json.Unmarshal([]byte(out), &b); err != nil || status != ExitOK {
 		t.Fatalf("got status %d, %q: %v", status, out, err)
 	}
@@ -139,13 +139,13 @@ func TestBuiltFrom(t *testing.T) {
 			{Key: "vcs.revision", Value: "0123456789abcdef0123456789abcdef01234567"}, {Key: "vcs.modified", Value: "true"},
 		},
 	}
-	got := builtFrom(info)
+	got := versionFrom(info)
 	got.Go, got.Platform = "go1.26.0", "linux/amd64"
 	want := "longshore v1.2.3 (0123456789ab, modified), plugin protocol 1, go1.26.0, linux/amd64"
 	if diff := cmp.Diff(want, got.String()); diff != "" {
 		t.Errorf("version (-want +got):\n%s", diff)
 	}
-	if got := builtFrom(nil); got.Version != "(devel)" {
+	if got := versionFrom(nil); got.Version != "(devel)" {
 		t.Errorf("got %+v without build information", got)
 	}
 }

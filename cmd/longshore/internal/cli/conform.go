@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/internal/conform/reportfile"
 )
 
-// conformStatuses is the part of the help text about exit statuses.
 const conformStatuses = `Exit status:
   0    no case failed
   1    internal error, or the output or a report cannot be written
@@ -28,14 +27,13 @@ const conformStatuses = `Exit status:
 
 Reports are written only for statuses 0 and 7.`
 
-// conformCommand proves a plugin.
 func (a *App) conformCommand() *cobra.Command {
 	var f conformFlags
 	cmd := &cobra.Command{
 		Use:   "conform PATH",
 		Short: "Run the conformance suite against a transport plugin",
-		Long: `Start the plugin at PATH and test each capability that it declares. Every case
-uses its own processes, names and messages.
+		Long: `Start the plugin at PATH and test each capability that it declares. Every test
+case uses its own processes, topic names and messages.
 
 --settings takes a YAML or JSON file with an endpoint's settings. In settings,
 options and names, {case} expands to a unique word and {dir} to an empty
@@ -44,9 +42,10 @@ directory for each case. Quote them in YAML: "{dir}/queue.db".
 If the plugin cannot receive the messages it publishes, use --inject to send
 messages to the subscription and --collect to read published messages. Both
 commands run without a shell, with LONGSHORE_CONFORM_NAME, LONGSHORE_CONFORM_DIR
-and LONGSHORE_CONFORM_SETTINGS set. An injector reads one line per message from
-standard input and exits with 0 once all are sent. A collector prints
-{"ready":true}, then one line per message until SIGTERM:
+and LONGSHORE_CONFORM_SETTINGS set. The --inject command reads one line per
+message from standard input and exits with 0 once all are sent. The --collect
+command prints {"ready":true}, then one line per message until SIGTERM. Both use
+this format:
 
   {"headers":[["name","base64"]],"payload":"base64"}
 
@@ -63,26 +62,26 @@ as file descriptor 3.
 			return exactlyOne("PATH")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			only, err := f.only()
+			only, err := f.caseFilter()
 			if err != nil {
 				return &usageError{cmd.CommandPath(), err}
 			}
 			if f.list {
 				return a.listCases(only, f.output)
 			}
-			p, err := f.proof(args[0], a.Lookup)
-			var wrong *argumentError
-			if errors.As(err, &wrong) {
+			run, err := f.newSuiteRun(args[0], a.Lookup)
+			var argErr *argumentError
+			if errors.As(err, &argErr) {
 				return &usageError{cmd.CommandPath(), err}
 			}
 			if err != nil {
 				return err
 			}
-			p.options.Only = only
-			return a.conform(cmd, p)
+			run.options.Only = only
+			return a.conform(cmd, run)
 		},
 	}
-	f.add(cmd)
+	f.register(cmd)
 	return cmd
 }
 
@@ -98,95 +97,95 @@ func conformHostCommand() *cobra.Command {
 	}
 }
 
-// proof is what a call asks to be proved.
-type proof struct {
-	subject           conform.Subject
-	options           conform.Options
-	settings, choices *config.Settings // of the endpoint and of the subscription; nil = none
-	cards             []string
-	stable            bool
-	output            string
+// suiteRun is the configuration of one run of the conformance suite.
+type suiteRun struct {
+	subject                       conform.Subject
+	options                       conform.Options
+	settings, subscriptionOptions *config.Settings // from --settings and --options; nil if not given
+	reportPaths                   []string
+	stable                        bool
+	output                        string
 }
 
-// conform runs the suite, shows what it finds, and writes the cards.
-func (a *App) conform(cmd *cobra.Command, p *proof) error {
+func (a *App) conform(cmd *cobra.Command, run *suiteRun) error {
 	log, err := a.quietLogger(cmd)
 	if err != nil {
 		return err
 	}
 	if cmd.Flags().Changed("log-level") {
-		p.options.Logger = log
+		run.options.Logger = log
 	}
 	ctx, caught, release := catchSignals(cmd.Context(), log)
 	defer release()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	shown := &progress{to: a.Out, style: a.Style, width: longestCase()}
-	if p.output != "text" {
-		shown = a.asideProgress()
+	printer := &progressPrinter{to: a.Out, style: a.Style, width: caseIDWidth()}
+	if run.output != "text" {
+		printer = a.stderrProgress()
 	}
-	p.options.Progress = func(r conform.Result) {
-		if shown.result(&r) != nil && len(p.cards) == 0 {
-			stop() // nobody reads it
+	run.options.Progress = func(r conform.Result) {
+		if printer.printResult(&r) != nil && len(run.reportPaths) == 0 {
+			stop() // the output is closed and no report file is wanted
 		}
 	}
-	report, err := a.runSuite(ctx, p, caught)
-	if shown.err != nil && (report == nil || len(p.cards) == 0) {
-		return fmt.Errorf("write output: %w", shown.err)
+	report, err := a.runSuite(ctx, run, caught)
+	if printer.err != nil && (report == nil || len(run.reportPaths) == 0) {
+		return fmt.Errorf("write output: %w", printer.err)
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return &interruptedError{caught.last}
 	case err != nil:
-		return p.explain(err)
+		return run.rewordError(err)
 	}
-	return a.finish(report, p, shown)
+	return a.writeReports(report, run, printer)
 }
 
 // runSuite runs the suite until it ends, or until a second signal.
-func (a *App) runSuite(ctx context.Context, p *proof, caught *signals) (*conform.Report, error) {
+func (a *App) runSuite(ctx context.Context, run *suiteRun, caught *signalCatcher) (*conform.Report, error) {
 	// Not named results: after a second signal, the goroutine writes them after the return.
 	var report *conform.Report
 	var err error
-	ran := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(ran)
-		report, err = conform.Run(ctx, p.subject, p.options)
+		defer close(done)
+		report, err = conform.Run(ctx, run.subject, run.options)
 	}()
 	select {
-	case <-ran:
+	case <-done:
 		return report, err
-	case <-caught.again: // what is left is left to the plugins' leashes
+	case <-caught.abort: // the plugins exit when they detect that this process has died
 		return nil, context.Canceled
 	}
 }
 
-// finish writes what a run has found.
-func (a *App) finish(report *conform.Report, p *proof, shown *progress) error {
+// writeReports writes the report files and the final output. It returns a
+// *casesFailedError if any case failed.
+func (a *App) writeReports(report *conform.Report, run *suiteRun, printer *progressPrinter) error {
 	c := reportfile.From(report)
-	if p.stable {
+	if run.stable {
 		c = c.Stable()
 	}
-	for _, path := range p.cards {
+	for _, path := range run.reportPaths {
 		if err := c.Write(path); err != nil {
 			return err
 		}
 	}
 	var err error
-	switch p.output {
+	switch run.output {
 	case "json":
 		err = writeJSON(a.Out, c)
 	case "markdown":
 		_, err = a.Out.Write(c.Markdown())
 	default:
-		if err = shown.err; err == nil {
+		if err = printer.err; err == nil {
 			_, err = fmt.Fprintf(a.Out, "%s\n", c.Run)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("write output: %w", err)
 	}
-	failed := &failedError{plugin: report.Plugin.Name}
+	failed := &casesFailedError{plugin: report.Plugin.Name}
 	for i := range report.Results {
 		if report.Results[i].Status == conform.Failed {
 			failed.cases = append(failed.cases, report.Results[i].Case)

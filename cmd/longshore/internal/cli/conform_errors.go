@@ -13,28 +13,28 @@ import (
 	"github.com/longshore-go/longshore/internal/process"
 )
 
-// failedError says that a plugin failed.
-type failedError struct {
+type casesFailedError struct {
 	plugin string
 	cases  []string
 }
 
-func (e *failedError) Error() string {
+func (e *casesFailedError) Error() string {
 	if len(e.cases) == 1 {
 		return fmt.Sprintf("plugin %s failed 1 case: %s", e.plugin, e.cases[0])
 	}
 	return fmt.Sprintf("plugin %s failed %d cases: %s", e.plugin, len(e.cases), strings.Join(e.cases, ", "))
 }
 
-// noPluginError says that what was to be proved is no plugin.
-type noPluginError struct{ err *process.StartError }
+// notPluginError reports that the executable under test did not start as a plugin.
+type notPluginError struct{ err *process.StartError }
 
-func (e *noPluginError) Error() string { return e.err.Error() }
-func (e *noPluginError) Unwrap() error { return e.err }
+func (e *notPluginError) Error() string { return e.err.Error() }
+func (e *notPluginError) Unwrap() error { return e.err }
 
-// settingsError is what a plugin says of its settings, in lines of their file.
+// settingsError reports the settings that a plugin rejected, with their positions in
+// the file.
 type settingsError struct {
-	file *config.Settings // nil = there is none
+	file *config.Settings // nil if no file was given
 	err  *conform.SettingsError
 }
 
@@ -57,29 +57,30 @@ func (e *settingsError) Error() string {
 
 func (e *settingsError) Unwrap() error { return e.err }
 
-// explain puts an error of the suite into the words of the command line.
-func (p *proof) explain(err error) error {
+// rewordError rewrites an error from the suite to refer to this command's flags and
+// files.
+func (r *suiteRun) rewordError(err error) error {
 	var (
-		start   *process.StartError
-		refused *conform.SettingsError
-		lacking *conform.SubjectError
+		start      *process.StartError
+		refused    *conform.SettingsError
+		incomplete *conform.SubjectError
 	)
 	switch {
 	case errors.As(err, &start) && start.Stage != process.StageDirectory:
-		own := *start
-		own.Endpoint = "" // there is none here
-		return &noPluginError{&own}
+		withoutEndpoint := *start
+		withoutEndpoint.Endpoint = "" // a conformance run has no named endpoint
+		return &notPluginError{&withoutEndpoint}
 	case errors.As(err, &refused):
 		e := &settingsError{err: refused}
 		switch refused.Step {
 		case "settings":
-			e.file = p.settings
+			e.file = r.settings
 		case "subscription":
-			e.file = p.choices
+			e.file = r.subscriptionOptions
 		}
 		return e
-	case errors.As(err, &lacking):
-		return &usageError{"longshore conform", fmt.Errorf("%s: %s; %s", flagOf(lacking.Field), lacking.Reason, lacking.Fix)}
+	case errors.As(err, &incomplete):
+		return &usageError{"longshore conform", fmt.Errorf("%s: %s; %s", flagForField(incomplete.Field), incomplete.Reason, incomplete.Fix)}
 	}
 	return err
 }

@@ -18,13 +18,12 @@ import (
 	"github.com/longshore-go/longshore/internal/conform/reportfile"
 )
 
-// conformFlags are those of longshore conform.
 type conformFlags struct {
 	settings, options                    string
 	subscription, to                     string
 	inject, collect, disconnect, restart string
 	stalled, echo                        string
-	env, cards                           []string
+	env, reportPaths                     []string
 	pattern                              string
 	parallel                             int
 	wait, quiet, late, maxHold           time.Duration
@@ -32,16 +31,16 @@ type conformFlags struct {
 	output                               string
 }
 
-// defaultParallel is how many cases run at a time: most of them wait.
+// defaultParallel is how many cases run at once. Cases spend most of their time
+// waiting.
 const defaultParallel = 4
 
-// add adds the flags to the command.
-func (f *conformFlags) add(cmd *cobra.Command) {
+func (f *conformFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.settings, "settings", "", "YAML or JSON file with endpoint settings")
-	flags.StringVar(&f.subscription, "subscription", conform.DefaultSubscription, "name to subscribe to")
+	flags.StringVar(&f.subscription, "subscription", conform.DefaultSubscription, "topic, key or queue to subscribe to")
 	flags.StringVar(&f.options, "options", "", "YAML or JSON file with subscription options")
-	flags.StringVar(&f.to, "to", "", "name to publish to (default: the subscription's name)")
+	flags.StringVar(&f.to, "to", "", "topic, key or queue to publish to (default: same as --subscription)")
 	flags.StringVar(&f.inject, "inject", "", "command that sends messages to the subscription")
 	flags.StringVar(&f.collect, "collect", "", "command that reads published messages")
 	flags.StringVar(&f.disconnect, "disconnect", "", "command that breaks the plugin's connection")
@@ -50,18 +49,18 @@ func (f *conformFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.echo, "echo", "", "destination that replies to each request with its payload")
 	flags.StringArrayVar(&f.env, "env", nil, "environment variable to pass to the plugin (repeatable)")
 	flags.StringVar(&f.pattern, "run", "", "run only the cases whose id matches this regular expression")
-	flags.StringArrayVar(&f.cards, "card", nil, "write the conformance report to this .json or .md file (repeatable)")
+	flags.StringArrayVar(&f.reportPaths, "card", nil, "write the conformance report to this .json or .md file (repeatable)")
 	flags.BoolVar(&f.stable, "stable", false, "omit times, notes, logs, version and checksum from reports")
 	flags.IntVar(&f.parallel, "parallel", defaultParallel, "number of cases to run in parallel")
 	durationFlag(cmd, &f.wait, "wait", conform.DefaultWait, "timeout for each step of a case")
 	durationFlag(cmd, &f.quiet, "quiet", conform.DefaultQuiet, "how long to watch for messages that must not arrive")
 	durationFlag(cmd, &f.late, "late", conform.DefaultLate, "how late a delayed message may arrive")
-	durationFlag(cmd, &f.maxHold, "max-hold", conform.DefaultMaxHold, "skip cases that must wait out an ack deadline longer than this")
+	durationFlag(cmd, &f.maxHold, "max-hold", conform.DefaultMaxHold, "skip cases that would wait for an ack timeout longer than this")
 	flags.BoolVar(&f.list, "list", false, "list the cases without running them")
 	outputFlag(cmd, &f.output, "text", "json", "markdown")
 }
 
-// argumentError is a mistake in a flag, found before anything was run.
+// argumentError is an invalid flag value, detected before the suite starts.
 type argumentError struct {
 	flag string
 	err  error
@@ -70,8 +69,8 @@ type argumentError struct {
 func (e *argumentError) Error() string { return e.flag + ": " + e.err.Error() }
 func (e *argumentError) Unwrap() error { return e.err }
 
-// only returns what --run says; nil is all cases.
-func (f *conformFlags) only() (func(id string) bool, error) {
+// caseFilter returns a matcher for --run, or nil to run all cases.
+func (f *conformFlags) caseFilter() (func(id string) bool, error) {
 	if f.pattern == "" {
 		return nil, nil
 	}
@@ -87,9 +86,9 @@ func (f *conformFlags) only() (func(id string) bool, error) {
 	return nil, &argumentError{"--run", fmt.Errorf("no case matches %q; --list shows them", f.pattern)}
 }
 
-// proof returns what the flags ask for. It reads all files and looks for all
-// commands, so that a run ends with what it is to leave behind.
-func (f *conformFlags) proof(path string, lookup func(string) (string, bool)) (*proof, error) {
+// newSuiteRun validates the flags. It checks all files and commands up front, so that a
+// long run does not fail at the end because of a bad path.
+func (f *conformFlags) newSuiteRun(path string, lookup func(string) (string, bool)) (*suiteRun, error) {
 	if f.parallel < 1 {
 		return nil, &argumentError{"--parallel", fmt.Errorf("must be at least 1, got %d", f.parallel)}
 	}
@@ -101,38 +100,38 @@ func (f *conformFlags) proof(path string, lookup func(string) (string, bool)) (*
 			return nil, &argumentError{d.flag, fmt.Errorf("%v is too short; use a longer duration", d.time)}
 		}
 	}
-	for _, c := range f.cards {
+	for _, c := range f.reportPaths {
 		if err := reportfile.Check(c); err != nil {
 			return nil, &argumentError{"--card", err}
 		}
 	}
-	p := &proof{cards: f.cards, stable: f.stable, output: f.output}
-	p.options = conform.Options{Parallel: f.parallel, Host: hostCommand}
-	p.subject = conform.Subject{
+	run := &suiteRun{reportPaths: f.reportPaths, stable: f.stable, output: f.output}
+	run.options = conform.Options{Parallel: f.parallel, Host: hostCommand}
+	run.subject = conform.Subject{
 		Path: path, Env: f.env, Subscription: f.subscription, Destination: f.to, Stalled: f.stalled, Echo: f.echo,
 		Wait: f.wait, Quiet: f.quiet, Late: f.late, MaxHold: f.maxHold,
 	}
-	if err := f.commands(&p.subject); err != nil {
+	if err := f.setCommands(&run.subject); err != nil {
 		return nil, err
 	}
 	var err error
-	if p.settings, err = loadSettings(f.settings, lookup); err != nil {
+	if run.settings, err = loadSettings(f.settings, lookup); err != nil {
 		return nil, err
 	}
-	if p.choices, err = loadSettings(f.options, lookup); err != nil {
+	if run.subscriptionOptions, err = loadSettings(f.options, lookup); err != nil {
 		return nil, err
 	}
-	if p.settings != nil {
-		p.subject.Settings = p.settings.Values
+	if run.settings != nil {
+		run.subject.Settings = run.settings.Values
 	}
-	if p.choices != nil {
-		p.subject.Options = p.choices.Values
+	if run.subscriptionOptions != nil {
+		run.subject.Options = run.subscriptionOptions.Values
 	}
-	return p, nil
+	return run, nil
 }
 
-// commands reads the flags that are commands.
-func (f *conformFlags) commands(s *conform.Subject) error {
+// setCommands parses --inject, --collect, --disconnect and --restart into s.
+func (f *conformFlags) setCommands(s *conform.Subject) error {
 	for _, c := range []struct {
 		flag, line string
 		use        func(command []string)
@@ -145,7 +144,7 @@ func (f *conformFlags) commands(s *conform.Subject) error {
 		if c.line == "" {
 			continue
 		}
-		list, err := words(c.line)
+		list, err := splitWords(c.line)
 		if err != nil {
 			return &argumentError{c.flag, err}
 		}
@@ -157,21 +156,21 @@ func (f *conformFlags) commands(s *conform.Subject) error {
 	return nil
 }
 
-// hostCommand is this program as a host that is killed.
+// hostCommand returns the command that runs this program as a host for the suite to
+// kill.
 func hostCommand() ([]string, error) {
 	path, err := os.Executable()
 	return []string{path, "conform-host"}, err
 }
 
-// flagOf is the flag that fills a field of conform.Subject.
-func flagOf(field string) string {
+func flagForField(field string) string {
 	if field == "destination" {
 		return "--to"
 	}
 	return "--" + strings.ToLower(field)
 }
 
-// loadSettings reads a file, nil without one.
+// loadSettings reads a settings file. It returns nil if path is empty.
 func loadSettings(path string, lookup func(string) (string, bool)) (*config.Settings, error) {
 	if path == "" {
 		return nil, nil

@@ -34,12 +34,12 @@ func TestWords(t *testing.T) {
 		"grün":                {"grün"},
 		`"it's"`:              {"it's"},
 	} {
-		if got, err := words(in); err != nil || !cmp.Equal(want, got) {
+		if got, err := splitWords(in); err != nil || !cmp.Equal(want, got) {
 			t.Errorf("words(%q) = %q, %v; want %q", in, got, err, want)
 		}
 	}
 	for in, want := range map[string]string{"": "the command is empty", "  ": "the command is empty", "a 'b": "unterminated", `a\`: "unterminated", `"a\"`: "unterminated"} {
-		if got, err := words(in); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := splitWords(in); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("words(%q) = %q, %v; want an error that says %q", in, got, err, want)
 		}
 	}
@@ -109,8 +109,8 @@ func TestConformNoPlugin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cards := t.TempDir()
 			status, out, errs := call(t, "conform", tt.path, "--card", filepath.Join(cards, "card.md"))
-			if status != ExitNoPlugin || out != "" {
-				t.Errorf("got status %d and output %q, want %d and none", status, out, ExitNoPlugin)
+			if status != ExitNotPlugin || out != "" {
+				t.Errorf("got status %d and output %q, want %d and none", status, out, ExitNotPlugin)
 			}
 			if !strings.HasPrefix(errs, "longshore: start plugin ") || !strings.Contains(errs, tt.want) || strings.Count(errs, "\n") != 1 {
 				t.Errorf("got %q, want one line that says %q", errs, tt.want)
@@ -136,7 +136,7 @@ func TestListCases(t *testing.T) {
 
 func TestProgress(t *testing.T) {
 	var b bytes.Buffer
-	p := progress{to: &b, style: term.Style{}, width: 15}
+	p := progressPrinter{to: &b, style: term.Style{}, width: 15}
 	for _, r := range []conform.Result{
 		{Case: "credit/messages", Status: conform.Passed, Time: 120*time.Millisecond + 1, Notes: []string{"2 came twice"}},
 		{Case: "credit/bytes", Status: conform.Failed, Time: 1234 * time.Millisecond, Faults: []string{"too much came\nof \x1b[31mit", "and more"}, Log: []string{"[warn] x"}},
@@ -146,7 +146,7 @@ func TestProgress(t *testing.T) {
 		{Case: "leak/rounds", Status: conform.Passed, Time: 150 * time.Second},
 		{Case: "describe/quick", Status: conform.Passed, Time: time.Microsecond},
 	} {
-		if err := p.result(&r); err != nil {
+		if err := p.printResult(&r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -163,40 +163,40 @@ func TestSettingsError(t *testing.T) {
 		{Path: "queue.bogus", Message: "unknown field", Fix: "remove it"}, {Path: "port", Message: "is too small"},
 	}}}
 	for name, tt := range map[string]struct {
-		p    proof
+		p    suiteRun
 		step string
 		want string
 	}{
-		"settings":  {proof{settings: file}, "settings", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
-		"options":   {proof{choices: file}, "subscription", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
-		"no file":   {proof{}, "settings", "plugin x refuses the settings: refused: queue.bogus: unknown field; remove it\nplugin x refuses the settings: refused: port: is too small"},
-		"another's": {proof{settings: file}, "destination", "plugin x refuses the destination: refused: queue.bogus"},
+		"settings":  {suiteRun{settings: file}, "settings", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
+		"options":   {suiteRun{subscriptionOptions: file}, "subscription", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
+		"no file":   {suiteRun{}, "settings", "plugin x refuses the settings: refused: queue.bogus: unknown field; remove it\nplugin x refuses the settings: refused: port: is too small"},
+		"another's": {suiteRun{settings: file}, "destination", "plugin x refuses the destination: refused: queue.bogus"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			refused.Step = tt.step
-			got := tt.p.explain(refused)
-			if !strings.HasPrefix(got.Error(), tt.want) || status(got) != ExitSettings {
-				t.Errorf("got status %d, %q; want %q", status(got), got, tt.want)
+			got := tt.p.rewordError(refused)
+			if !strings.HasPrefix(got.Error(), tt.want) || exitStatus(got) != ExitSettings {
+				t.Errorf("got status %d, %q; want %q", exitStatus(got), got, tt.want)
 			}
 		})
 	}
 }
 
 func TestExplainErrors(t *testing.T) {
-	p := &proof{}
-	start := p.explain(&process.StartError{Name: "x", Endpoint: "conform", Stage: process.StageCheck, Reason: "is none"})
-	if got, want := start.Error(), "start plugin x: check: is none"; got != want || status(start) != ExitNoPlugin {
-		t.Errorf("got status %d, %q; want %q", status(start), got, want)
+	p := &suiteRun{}
+	start := p.rewordError(&process.StartError{Name: "x", Endpoint: "conform", Stage: process.StageCheck, Reason: "is none"})
+	if got, want := start.Error(), "start plugin x: check: is none"; got != want || exitStatus(start) != ExitNotPlugin {
+		t.Errorf("got status %d, %q; want %q", exitStatus(start), got, want)
 	}
-	if got := status(p.explain(&process.StartError{Stage: process.StageDirectory})); got != ExitStart {
+	if got := exitStatus(p.rewordError(&process.StartError{Stage: process.StageDirectory})); got != ExitStart {
 		t.Errorf("got status %d for a folder that cannot be made, want %d: that is no plugin's fault", got, ExitStart)
 	}
-	lacking := p.explain(&conform.SubjectError{Field: "destination", Reason: "is none", Fix: "give one"})
-	if got, want := lacking.Error(), "--to: is none; give one; see longshore conform --help"; got != want || status(lacking) != ExitUsage {
-		t.Errorf("got status %d, %q; want %q", status(lacking), got, want)
+	lacking := p.rewordError(&conform.SubjectError{Field: "destination", Reason: "is none", Fix: "give one"})
+	if got, want := lacking.Error(), "--to: is none; give one; see longshore conform --help"; got != want || exitStatus(lacking) != ExitUsage {
+		t.Errorf("got status %d, %q; want %q", exitStatus(lacking), got, want)
 	}
 	other := errors.New("x")
-	if got := p.explain(other); !errors.Is(got, other) {
+	if got := p.rewordError(other); !errors.Is(got, other) {
 		t.Errorf("got %v, want it as it is", got)
 	}
 }
@@ -206,9 +206,9 @@ func TestSecondSignalDoesNotWaitForTheSuite(t *testing.T) {
 	if err := os.WriteFile(path, []byte("#!/bin/sh\nexec sleep 3600\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	caught := &signals{again: make(chan struct{})}
-	close(caught.again)
-	if _, err := new(App).runSuite(t.Context(), &proof{subject: conform.Subject{Path: path}}, caught); !errors.Is(err, context.Canceled) {
+	caught := &signalCatcher{abort: make(chan struct{})}
+	close(caught.abort)
+	if _, err := new(App).runSuite(t.Context(), &suiteRun{subject: conform.Subject{Path: path}}, caught); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want cancellation", err)
 	}
 }

@@ -15,29 +15,27 @@ import (
 	"github.com/longshore-go/longshore/internal/conform/reportfile"
 )
 
-// progress writes a line for each case that has ended.
-type progress struct {
-	to    io.Writer // nil = nobody
+type progressPrinter struct {
+	to    io.Writer // nil disables output
 	style term.Style
-	width int   // of the longest id
-	err   error // the first one; nothing is written behind it
+	width int   // of the case ID column
+	err   error // the first write error, which stops further output
 }
 
-// shownFaults is how many faults of a case are shown; cards hold all.
-const shownFaults = 5
+// maxShownFaults limits the faults printed for one case. Reports include all of them.
+const maxShownFaults = 5
 
-// asideProgress is the progress of a run whose output is a card: on standard
-// error, where somebody watches it.
-func (a *App) asideProgress() *progress {
+// stderrProgress returns the printer to use when the report goes to standard output. It
+// prints to standard error, but only if that is a terminal.
+func (a *App) stderrProgress() *progressPrinter {
 	f, ok := a.Err.(*os.File)
-	if !ok || !term.Is(f) {
-		return &progress{}
+	if !ok || !term.IsTerminal(f) {
+		return &progressPrinter{}
 	}
-	return &progress{to: f, style: term.For(f, a.Lookup), width: longestCase()}
+	return &progressPrinter{to: f, style: term.StyleFor(f, a.Lookup), width: caseIDWidth()}
 }
 
-// longestCase is the length of the longest id.
-func longestCase() int {
+func caseIDWidth() int {
 	n := 0
 	for _, c := range conform.Cases() {
 		n = max(n, len(c.ID))
@@ -45,22 +43,21 @@ func longestCase() int {
 	return n
 }
 
-// result writes what became of one case.
-func (p *progress) result(r *conform.Result) error {
+func (p *progressPrinter) printResult(r *conform.Result) error {
 	if p.to == nil || p.err != nil {
 		return p.err
 	}
-	word, paint, about := "-", p.style.Faint, string(r.Status)+": "+reportfile.OneLine(r.Reason)
+	label, color, detail := "-", p.style.Faint, string(r.Status)+": "+reportfile.OneLine(r.Reason)
 	switch r.Status {
 	case conform.Passed:
-		word, paint, about = "ok", p.style.Green, shortTime(r.Time)
+		label, color, detail = "ok", p.style.Green, formatElapsed(r.Time)
 	case conform.Failed:
-		word, paint, about = "FAIL", p.style.Red, shortTime(r.Time)
+		label, color, detail = "FAIL", p.style.Red, formatElapsed(r.Time)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s%*s%-*s  %s\n", paint(word), len("FAIL  ")-len(word), "", p.width, r.Case, about)
+	fmt.Fprintf(&b, "%s%*s%-*s  %s\n", color(label), len("FAIL  ")-len(label), "", p.width, r.Case, detail)
 	for i, f := range r.Faults {
-		if i == shownFaults && len(r.Faults) > shownFaults+1 {
+		if i == maxShownFaults && len(r.Faults) > maxShownFaults+1 {
 			fmt.Fprintf(&b, "      and %d more\n", len(r.Faults)-i)
 			break
 		}
@@ -83,9 +80,9 @@ type listedCase struct {
 	Section string `json:"section,omitempty"` // of docs/protocol.md
 }
 
-// listCases writes the cases that only lets through; nil lets all.
+// listCases prints the cases for which only returns true, or all cases if only is nil.
 func (a *App) listCases(only func(id string) bool, output string) error {
-	all, width := []listedCase{}, longestCase()
+	all, width := []listedCase{}, caseIDWidth()
 	var text strings.Builder
 	for _, c := range conform.Cases() {
 		if only == nil || only(c.ID) {
@@ -105,8 +102,8 @@ func (a *App) listCases(only func(id string) bool, output string) error {
 	return nil
 }
 
-// shortTime is a time as people read it.
-func shortTime(d time.Duration) string {
+// formatElapsed rounds a duration for display, as in "12 ms" or "1.5 s".
+func formatElapsed(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return fmt.Sprintf("%d ms", max(d.Milliseconds(), 1))

@@ -18,7 +18,6 @@ import (
 // defaultPace makes the demo last a few seconds, so that one can watch it.
 const defaultPace = 12 * time.Millisecond
 
-// demoCommand shows a service at work.
 func (a *App) demoCommand() *cobra.Command {
 	var (
 		pace    time.Duration
@@ -29,9 +28,9 @@ func (a *App) demoCommand() *cobra.Command {
 		Use:   "demo",
 		Short: "Run one handler and retry policy on three transports",
 		Long: `Send the same orders through the file, MQTT and ZeroMQ plugins, and show the
-three retry routes: native requeues, local retries and republished copies.
+three ways to retry: native requeues, local retries and republished copies.
 The demo kills a plugin and restarts a host to show recovery. It runs its own
-MQTT broker, and exits with 1 if the totals do not add up.
+MQTT broker, and exits with 1 if a message is lost or unexpectedly duplicated.
 
 SIGINT stops sending and prints the totals so far. A second signal aborts.
 
@@ -52,7 +51,7 @@ a link to the web console. It picks a free loopback port unless --admin is set.`
 			ctx, caught, release := catchSignals(cmd.Context(), log)
 			defer release()
 			err = demo.Run(ctx, demo.Options{
-				Out: a.Out, Style: a.Style, Pace: pace, Log: log, Abort: caught.again,
+				Out: a.Out, Style: a.Style, Pace: pace, Log: log, Abort: caught.abort,
 			})
 			if ctx.Err() != nil && !errors.Is(err, demo.ErrTotals) {
 				return &interruptedError{caught.last}

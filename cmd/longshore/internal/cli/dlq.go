@@ -13,7 +13,6 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 )
 
-// dlqCommand groups the commands that work on a service's dead-letter store.
 func (a *App) dlqCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dlq",
@@ -98,7 +97,7 @@ func (a *App) dlqExportCommand() *cobra.Command {
 			return nil
 		}),
 	}
-	sel.require(cmd, "")
+	sel.requireArgs(cmd, "")
 	outputFlag(cmd, new(string), "json")
 	return cmd
 }
@@ -110,13 +109,13 @@ func (a *App) dlqDeleteCommand() *cobra.Command {
 		Short: "Delete dead letters permanently",
 		Long:  "Delete dead letters permanently. Select them by ID, with filters, or with --all.",
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
-			if err := a.review(cmd, s, &c); err != nil || c.dryRun {
+			if err := a.previewOrConfirm(cmd, s, &c); err != nil || c.dryRun {
 				return err
 			}
 			n, err := interruptible(cmd.Context(), func(ctx context.Context) (int, error) { return s.DeleteDeadLetters(ctx, c.filter) })
 			return errors.Join(err, a.print(c.output, map[string]int{"deleted": n}, "Deleted "+retries.CountLetters(n)+".\n"))
 		}),
 	}
-	c.flags(cmd)
+	c.addFlags(cmd)
 	return cmd
 }

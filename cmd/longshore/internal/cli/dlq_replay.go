@@ -17,10 +17,10 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
-// How often dlq replay looks at the progress, and how often it prints it.
+// How often dlq replay polls and prints its progress.
 const (
-	replayPoll   = 100 * time.Millisecond
-	replayReport = 2 * time.Second
+	replayPollInterval  = 100 * time.Millisecond
+	replayPrintInterval = 2 * time.Second
 )
 
 func (a *App) dlqReplayCommand() *cobra.Command {
@@ -31,17 +31,18 @@ func (a *App) dlqReplayCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "replay SERVICE_FILE [ID...]",
-		Short: "Hand dead letters to the handler that failed",
-		Long: `Hand dead letters to the subscription that failed, starting again at attempt 1.
+		Short: "Redeliver dead letters to their original subscription",
+		Long: `Redeliver dead letters to their original subscription, starting at attempt 1.
 Other subscribers do not see them. Each is deleted once its handler succeeds.
-Select them by ID, with filters, or with --all. The last two need confirmation.
+Select them by ID, with filters, or with --all. Filters and --all need confirmation.
 
-The service runs the replay, at its next start if it is stopped. While it runs,
-this command shows the progress, and exits with status 1 unless all succeed.
-Ctrl-C does not end the replay: use longshore dlq cancel.`,
+The service performs the replay. If it is stopped, the replay waits until it
+starts. If it is running, this command shows the progress, and exits with status
+1 unless every message succeeds. Ctrl-C does not stop the replay: use
+longshore dlq cancel.`,
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			c.yes = c.yes || len(c.filter.IDs) > 0
-			if err := a.review(cmd, s, &c); err != nil || c.dryRun {
+			if err := a.previewOrConfirm(cmd, s, &c); err != nil || c.dryRun {
 				return err
 			}
 			replays, err := interruptible(cmd.Context(), func(ctx context.Context) ([]dlq.Replay, error) {
@@ -57,7 +58,7 @@ Ctrl-C does not end the replay: use longshore dlq cancel.`,
 			return errors.Join(err, a.printReplays(cmd, s, c.output, replays, "Nothing to replay: no dead letters match, or they are already in a replay.\n"))
 		}),
 	}
-	c.flags(cmd)
+	c.addFlags(cmd)
 	cmd.Args = cobra.MatchAll(cmd.Args, func(*cobra.Command, []string) error {
 		if o.Rate < 0 || math.IsNaN(o.Rate) || math.IsInf(o.Rate, 0) {
 			return fmt.Errorf("--rate cannot be %v: use a positive number of messages per second", o.Rate)
@@ -67,18 +68,18 @@ Ctrl-C does not end the replay: use longshore dlq cancel.`,
 		}
 		return nil
 	})
-	cmd.Flags().Float64Var(&o.Rate, "rate", 0, "at most `N` messages a second for each subscription")
-	cmd.Flags().IntVar(&o.Trial, "trial", dlq.DefaultTrial, "try `N` first; stop when N fail in a row")
-	cmd.Flags().BoolVar(&o.KeepGoing, "keep-going", false, "try every message, however many fail")
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return once the replay is requested")
+	cmd.Flags().Float64Var(&o.Rate, "rate", 0, "replay at most `N` messages per second to each subscription")
+	cmd.Flags().IntVar(&o.Trial, "trial", dlq.DefaultTrial, "start with `N` messages, and stop whenever N fail in a row")
+	cmd.Flags().BoolVar(&o.KeepGoing, "keep-going", false, "do not stop after consecutive failures")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "request the replay and exit without waiting for it")
 	return cmd
 }
 
-// followReplays shows progress until the replays or the service have ended. It returns an
-// error if a message did not succeed.
+// followReplays prints progress until the replays finish or the service stops. It
+// returns an error if a message was not replayed successfully.
 func (a *App) followReplays(ctx context.Context, s *retries.Store, replays []dlq.Replay) error {
 	var shown string
-	for next := time.Now(); ; time.Sleep(replayPoll) {
+	for next := time.Now(); ; time.Sleep(replayPollInterval) {
 		r, err := s.Progress(ctx, replays)
 		if err != nil {
 			return err
@@ -95,7 +96,7 @@ func (a *App) followReplays(ctx context.Context, s *retries.Store, replays []dlq
 		}
 		if text := r.Text(); text != shown && !time.Now().Before(next) {
 			_, _ = io.WriteString(a.Err, text) // progress is optional
-			shown, next = text, time.Now().Add(replayReport)
+			shown, next = text, time.Now().Add(replayPrintInterval)
 		}
 	}
 }

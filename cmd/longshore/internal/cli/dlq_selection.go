@@ -29,11 +29,11 @@ func (s *letterSelection) filterFlags(cmd *cobra.Command) {
 	}
 	add("endpoint", "only from the endpoint `NAME`", setFilter(&f.Endpoint))
 	add("subscription", "only from the subscription `NAME`", setFilter(&f.Subscription))
-	add("group", "only the error group with this `ID`", func(id string) error { return cmp.Or(checkID(cmd, id), setFilter(&f.Group)(id)) })
+	add("group", "only the error group with this `ID`, as shown by dlq list", func(id string) error { return cmp.Or(checkID(cmd, id), setFilter(&f.Group)(id)) })
 	add("error", "only errors that contain `TEXT`", setFilter(&f.Error))
-	add("message-id", "only the message with this `ID` in the logs", setFilter(&f.MessageID))
-	add("since", "only stored since `TIME`: an age, date or RFC 3339", setTime(&f.Since))
-	add("until", "only stored before `TIME`", setTime(&f.Until))
+	add("message-id", "only the message with this `ID`, as shown in the logs", setFilter(&f.MessageID))
+	add("since", "only those stored since `TIME`: an age such as 2h, a date or an RFC 3339 time", setTime(&f.Since))
+	add("until", "only those stored before `TIME`", setTime(&f.Until))
 }
 
 func setTime(into *time.Time) func(string) error {
@@ -56,7 +56,7 @@ func setTime(into *time.Time) func(string) error {
 	}
 }
 
-func (s *letterSelection) require(cmd *cobra.Command, example string) {
+func (s *letterSelection) requireArgs(cmd *cobra.Command, example string) {
 	s.filterFlags(cmd)
 	requireSelection(cmd, "dead letters", example, &s.filter.IDs, func() bool { return s.filtered })
 }
@@ -78,16 +78,16 @@ type letterChange struct {
 	dryRun, yes    bool
 }
 
-func (c *letterChange) flags(cmd *cobra.Command) {
-	c.require(cmd, "--group 1")
+func (c *letterChange) addFlags(cmd *cobra.Command) {
+	c.requireArgs(cmd, "--group 1")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "count the selected dead letters and change nothing")
 	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation")
 	outputFlag(cmd, &c.output, "text", "json")
 }
 
-// review prints a dry run or asks for confirmation. It narrows the filter, so that letters
-// stored while the question is open are left alone.
-func (a *App) review(cmd *cobra.Command, s *retries.Store, c *letterChange) error {
+// previewOrConfirm prints a dry run or asks for confirmation. It narrows the filter to
+// exclude dead letters that are stored while the prompt is waiting.
+func (a *App) previewOrConfirm(cmd *cobra.Command, s *retries.Store, c *letterChange) error {
 	if err := c.checkExists(cmd.Context(), s); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
@@ -106,7 +106,7 @@ func (a *App) review(cmd *cobra.Command, s *retries.Store, c *letterChange) erro
 	if c.filter.Until.IsZero() || c.filter.Until.After(now) {
 		c.filter.Until = now
 	}
-	if err := a.needTerminal(cmd, change); err != nil || m.Total == 0 {
+	if err := a.requireTerminal(cmd, change); err != nil || m.Total == 0 {
 		return err
 	}
 	return a.confirm(m.Text()+"Do you want to "+change, "nothing was changed")

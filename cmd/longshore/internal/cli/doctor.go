@@ -28,8 +28,9 @@ func (a *App) doctorCommand() *cobra.Command {
 		Long: `Check a service file, its plugins and their lock file, its journal, directories
 and broker connections. Run it as the service's user, in its working directory.
 
-The service can keep running: doctor publishes and consumes nothing. It exits with
-2 if the file is invalid, and with 3 if another check fails. Warnings do not fail.`,
+It publishes and consumes nothing, so you can use it while the service is running.
+The exit status is 2 if the file is invalid, and 3 if another check fails.
+Warnings do not change the exit status.`,
 		Args: exactlyOne("SERVICE_FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkTimeout(timeout); err != nil {
@@ -78,7 +79,8 @@ func (a *App) diagnose(ctx context.Context, path string, timeout time.Duration, 
 	return report, nil
 }
 
-// doctorError wraps the kind of error that run would return, for the same exit status.
+// doctorError wraps the error type that longshore run would return, so that both
+// commands exit with the same status.
 type doctorError struct{ err error }
 
 func (*doctorError) Error() string   { return "the service cannot start; fix the failed checks" }

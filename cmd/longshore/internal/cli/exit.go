@@ -20,36 +20,34 @@ import (
 
 // The exit statuses, as the help text documents them.
 const (
-	ExitOK        = 0
-	ExitInternal  = 1   // a defect, an output that cannot be written, or what has no status of its own
-	ExitUsage     = 2   // wrong arguments, or an error in the service file
-	ExitStart     = 3   // the start was refused: nothing was delivered
-	ExitEndpoint  = 4   // an endpoint was lost permanently, a closed standard output included
-	ExitAbandoned = 5   // the shutdown timed out with work unfinished
-	ExitHandler   = 6   // a message stopped the service, as on_undecodable: fail_fast says
-	ExitFailed    = 7   // a case of the conformance suite failed
-	ExitNoPlugin  = 8   // what was to be proved is no plugin
-	ExitSettings  = 9   // the plugin refuses its settings, subscription or destination
-	ExitConnect   = 10  // the plugin does not connect
-	maxOwnStatus  = 125 // shells use the higher ones
-	exitSignal    = 128
+	ExitOK              = 0
+	ExitInternal        = 1   // a bug, an output error, or any error not listed here
+	ExitUsage           = 2   // wrong arguments, or an error in the service file
+	ExitStart           = 3   // startup failed before any message was delivered
+	ExitEndpoint        = 4   // an endpoint was lost permanently, such as a closed standard output
+	ExitShutdownTimeout = 5   // the shutdown timed out with work unfinished
+	ExitHandler         = 6   // a fail_fast outcome stopped the service
+	ExitCaseFailed      = 7   // a case of the conformance suite failed
+	ExitNotPlugin       = 8   // the executable under test is not a plugin
+	ExitSettings        = 9   // the plugin rejected its settings, subscription or destination
+	ExitConnect         = 10  // the plugin could not connect
+	maxCustomStatus     = 125 // shells reserve higher statuses
+	exitSignalBase      = 128
 )
 
-// exitStatuses is the part of the help text about them.
 const exitStatuses = `Exit status:
   0    success, including a graceful shutdown on SIGINT or SIGTERM
   1    internal error, or the output cannot be written
   2    invalid arguments or service file
   3    startup failed; no message was delivered
   4    an endpoint was lost, for example because standard output was closed
-  5    shutdown timed out (--drain-limit)
-  6    a message stopped the service (fail_fast)
+  5    shutdown timed out (longshore run --drain-limit)
+  6    a message had the outcome fail_fast, which stops the service
   7    a conformance case failed; for 7 to 10 see longshore conform --help
   130  aborted by a second SIGINT (143: SIGTERM)`
 
-// usageError is a mistake in the arguments.
 type usageError struct {
-	command string // whose help says more
+	command string // the command whose --help the error suggests
 	err     error
 }
 
@@ -59,7 +57,7 @@ func (e *usageError) Error() string {
 
 func (e *usageError) Unwrap() error { return e.err }
 
-// interruptedError says that a signal ended a command before it was done.
+// interruptedError reports that a signal stopped a command before it finished.
 type interruptedError struct{ signal os.Signal }
 
 func (e *interruptedError) Error() string {
@@ -77,8 +75,8 @@ type statusError struct {
 
 func (e *statusError) Unwrap() error { return e.error }
 
-// needsEdit reports whether a service fails in the same way until its file is edited.
-// In doubt it returns false, because a needless restart does less harm than an outage.
+// needsEdit reports whether a service will keep failing until its file is edited. If
+// unsure it returns false, because a needless restart does less harm than an outage.
 func needsEdit(err error) bool {
 	if file, ok := errors.AsType[*config.Error](err); ok {
 		return !file.Unavailable
@@ -88,58 +86,57 @@ func needsEdit(err error) bool {
 	return ok && len(refused.Findings) > 0 && len(refused.Unwrap()) == 0
 }
 
-// status returns the exit status for what a command returned.
-func status(err error) int {
+func exitStatus(err error) int {
 	var (
-		chosen      *statusError
+		custom      *statusError
 		usage       *usageError
 		file        *config.Error
-		unreadable  *os.PathError
-		refused     *host.StartError
+		pathErr     *os.PathError
+		startErr    *host.StartError
 		plugin      *process.StartError
-		unusable    *pluginError
-		unopened    *journalError
+		pluginErr   *pluginError
+		journalErr  *journalError
 		endpoint    *host.EndpointError
 		abandoned   *host.AbandonedError
 		handler     *host.HandlerError
 		interrupted *interruptedError
-		failed      *failedError
-		noPlugin    *noPluginError
+		failed      *casesFailedError
+		notPlugin   *notPluginError
 		settings    *conform.SettingsError
-		unconnected *conform.ConnectError
+		connectErr  *conform.ConnectError
 	)
 	switch {
 	case err == nil:
 		return ExitOK
-	case errors.As(err, &chosen):
-		return chosen.status
+	case errors.As(err, &custom):
+		return custom.status
 	case errors.As(err, &interrupted):
 		if s, ok := interrupted.signal.(syscall.Signal); ok {
-			return exitSignal + int(s)
+			return exitSignalBase + int(s)
 		}
-		return exitSignal + int(syscall.SIGINT)
+		return exitSignalBase + int(syscall.SIGINT)
 	case errors.As(err, &usage), errors.As(err, &file), errors.Is(err, journal.ErrNotFound):
 		return ExitUsage
 	case errors.As(err, &failed):
-		return ExitFailed
-	case errors.As(err, &noPlugin):
-		return ExitNoPlugin
+		return ExitCaseFailed
+	case errors.As(err, &notPlugin):
+		return ExitNotPlugin
 	case errors.As(err, &settings):
 		return ExitSettings
-	case errors.As(err, &unconnected):
+	case errors.As(err, &connectErr):
 		return ExitConnect
 	case errors.As(err, &handler):
 		return ExitHandler
 	case errors.As(err, &endpoint):
 		return ExitEndpoint
 	case errors.As(err, &abandoned):
-		return ExitAbandoned
-	case errors.As(err, &refused), errors.As(err, &plugin), errors.As(err, &unusable), errors.As(err, &unopened):
+		return ExitShutdownTimeout
+	case errors.As(err, &startErr), errors.As(err, &plugin), errors.As(err, &pluginErr), errors.As(err, &journalErr):
 		return ExitStart
-	case errors.As(err, &unreadable) && unreadable.Op != "write": // the service file
+	case errors.As(err, &pathErr) && pathErr.Op != "write": // the service file is unreadable
 		return ExitUsage
 	case errors.Is(err, context.Canceled):
-		return exitSignal + int(syscall.SIGINT)
+		return exitSignalBase + int(syscall.SIGINT)
 	}
 	return ExitInternal
 }

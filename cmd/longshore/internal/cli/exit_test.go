@@ -35,8 +35,8 @@ func TestStatus(t *testing.T) {
 		{"abandoned", &host.AbandonedError{}, 5},
 		{"endpoint, then abandoned", errors.Join(&host.AbandonedError{}, &host.EndpointError{}), 4},
 		{"handler", &host.HandlerError{}, 6},
-		{"failed cases", &failedError{}, 7},
-		{"no plugin", &noPluginError{&process.StartError{}}, 8},
+		{"failed cases", &casesFailedError{}, 7},
+		{"no plugin", &notPluginError{&process.StartError{}}, 8},
 		{"refused settings", &settingsError{err: &conform.SettingsError{}}, 9},
 		{"no connection", &conform.ConnectError{}, 10},
 		{"second SIGINT", &interruptedError{syscall.SIGINT}, 130},
@@ -44,7 +44,7 @@ func TestStatus(t *testing.T) {
 		{"cut short", fmt.Errorf("x: %w", context.Canceled), 130},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := status(tt.err); got != tt.want {
+			if got := exitStatus(tt.err); got != tt.want {
 				t.Errorf("got %d, want %d", got, tt.want)
 			}
 		})

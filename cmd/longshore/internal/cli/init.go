@@ -49,7 +49,7 @@ the file transport and no broker. FILE defaults to service.yaml and must not exi
 			if err = errors.Join(err, f.Close()); err != nil {
 				return errors.Join(err, os.Remove(path))
 			}
-			_, err = fmt.Fprintf(a.Out, initNextSteps, quoted(path))
+			_, err = fmt.Fprintf(a.Out, initNextSteps, shellQuote(path))
 			return err
 		},
 	}

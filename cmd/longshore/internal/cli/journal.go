@@ -71,7 +71,7 @@ func (e *journalError) Error() string {
 	if e.file.Journal.Postgres != "" {
 		field = "journal.postgres"
 	}
-	return config.Problem{Position: e.file.At(field), Message: e.err.Error()}.In(e.file.Name())
+	return config.Problem{Position: e.file.At(field), Message: e.err.Error()}.Format(e.file.Name())
 }
 
 func (e *journalError) Unwrap() error { return e.err }

@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
-// journalCommand groups the commands that set up a PostgreSQL journal.
 func (a *App) journalCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "journal",
@@ -36,8 +35,8 @@ func (a *App) journalMigrateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate SERVICE_FILE",
 		Short: "Create or update the PostgreSQL schema",
-		Long: `Create or update the schema longshore, which all services in the database share.
-It is safe to repeat, and to run beside running services.
+		Long: `Create or update the PostgreSQL schema named longshore, which all services in the
+database share. It is safe to repeat, and safe while services are running.
 
 longshore run does this at startup, unless the journal has migrate: false.`,
 		Args: exactlyOne("SERVICE_FILE"),
@@ -72,8 +71,8 @@ func (a *App) journalImportCommand() *cobra.Command {
 		Long: `Copy the retries, dead letters and running replays of a SQLite journal into the
 PostgreSQL journal of a service file. They get new IDs.
 
-Stop the service that uses SQLITE_FILE first. The file is not changed, so a
-service that runs on it again would repeat its retries.
+Stop the service that uses SQLITE_FILE first. The import does not change the
+file, so a service that used it again would repeat the imported retries.
 
 The import is all or nothing, and a second run adds nothing. Like longshore run,
 it first updates the schema, unless the journal has migrate: false.`,

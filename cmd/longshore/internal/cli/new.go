@@ -14,7 +14,6 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/scaffold"
 )
 
-// newCommand groups what can be begun.
 func (a *App) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
@@ -28,7 +27,6 @@ func (a *App) newCommand() *cobra.Command {
 	return cmd
 }
 
-// newTransportCommand writes the module of a transport.
 func (a *App) newTransportCommand() *cobra.Command {
 	var m scaffold.Module
 	cmd := &cobra.Command{
@@ -49,15 +47,14 @@ REPLACE show where your code goes. On failure, no files are written.`,
 	return cmd
 }
 
-// newTransport writes the module and says how to go on.
 func (a *App) newTransport(cmd *cobra.Command, m scaffold.Module) error {
 	files, err := m.Write()
-	var wrong *scaffold.ArgumentError
-	if errors.As(err, &wrong) {
+	var argErr *scaffold.ArgumentError
+	if errors.As(err, &argErr) {
 		return &usageError{cmd.CommandPath(), err}
 	}
 	if err != nil {
-		return &unwrittenError{err}
+		return &scaffoldError{err}
 	}
 	if _, err := fmt.Fprint(a.Out, nextSteps(m, len(files))); err != nil {
 		return fmt.Errorf("write output: %w", err)
@@ -65,17 +62,16 @@ func (a *App) newTransport(cmd *cobra.Command, m scaffold.Module) error {
 	return nil
 }
 
-// unwrittenError says that files could not be written. It does not unwrap: of a
-// path that cannot be read the status would be that of a wrong argument.
-type unwrittenError struct{ err error }
+// scaffoldError reports that the module could not be written. It has no Unwrap method,
+// because exitStatus would treat a wrapped *os.PathError as a usage error.
+type scaffoldError struct{ err error }
 
-func (e *unwrittenError) Error() string { return e.err.Error() }
+func (e *scaffoldError) Error() string { return e.err.Error() }
 
-// nextSteps is what is printed behind the writing.
 func nextSteps(m scaffold.Module, files int) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "wrote %d files of module %s into %s\n\nNext:\n", files, m.Path, m.Dir)
-	fmt.Fprintf(&s, "  cd %s\n", quoted(m.Dir))
+	fmt.Fprintf(&s, "  cd %s\n", shellQuote(m.Dir))
 	if m.Version == "" && m.Replace == "" {
 		fmt.Fprintf(&s, "  go mod edit -replace %s=CHECKOUT   # see below\n", scaffold.Longshore)
 	}
@@ -96,32 +92,31 @@ with --replace. Otherwise go mod tidy looks for the latest published version.
 	return s.String()
 }
 
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./-]+$`)
+var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_./-]+$`)
 
-// quoted returns a word for a shell.
-func quoted(word string) string {
-	if plainWord.MatchString(word) {
+func shellQuote(word string) string {
+	if shellSafe.MatchString(word) {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 var (
-	released  = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
-	nonpublic = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}$`) // a commit, which may be here alone
+	releaseVersion = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
+	pseudoVersion  = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}$`) // names a commit, which may be unpublished
 )
 
-// releaseOf returns the version of this program that others can require, "" for
-// a development build.
+// releaseOf returns this program's version for use in a go.mod, or "" for a development
+// build.
 func releaseOf(info *debug.BuildInfo, ok bool) string {
 	if !ok {
 		return ""
 	}
 	m := info.Main
 	switch {
-	case m.Path != scaffold.Longshore, m.Replace != nil, !released.MatchString(m.Version):
+	case m.Path != scaffold.Longshore, m.Replace != nil, !releaseVersion.MatchString(m.Version):
 		return ""
-	case m.Sum == "" && nonpublic.MatchString(m.Version):
+	case m.Sum == "" && pseudoVersion.MatchString(m.Version):
 		return ""
 	}
 	return m.Version

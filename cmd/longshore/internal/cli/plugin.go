@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/internal/process"
 )
 
-// pluginCommand groups the commands that manage plugins.
 func (a *App) pluginCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plugin",
@@ -52,15 +51,14 @@ func (a *App) pluginAction(run func(context.Context, []string, *slog.Logger) err
 	}
 }
 
-// installed is one line of plugin list.
-type installed struct {
+// listedPlugin is one line of plugin list.
+type listedPlugin struct {
 	Name   string `json:"name"`
 	Path   string `json:"path"`
-	Found  string `json:"found"`            // why this folder was searched
+	Found  string `json:"found"`            // why this directory was searched
 	Hidden bool   `json:"hidden,omitempty"` // another file of this name is found first
 }
 
-// pluginListCommand lists the plugins that are found.
 func (a *App) pluginListCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
@@ -71,19 +69,18 @@ is $LONGSHORE_PLUGIN_DIR, this program's directory, $XDG_DATA_HOME/longshore/plu
 (default ~/.local/share/longshore/plugins), then PATH.`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
-			found := []installed{}
+			found := []listedPlugin{}
 			for _, p := range process.List() {
-				found = append(found, installed{Name: p.Name, Path: p.Path, Found: p.Origin, Hidden: p.Hidden})
+				found = append(found, listedPlugin{Name: p.Name, Path: p.Path, Found: p.Origin, Hidden: p.Hidden})
 			}
-			return a.list(found, output)
+			return a.printPlugins(found, output)
 		},
 	}
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
-// list writes what was found.
-func (a *App) list(found []installed, output string) error {
+func (a *App) printPlugins(found []listedPlugin, output string) error {
 	if output == "json" {
 		return writeJSON(a.Out, found)
 	}
@@ -92,7 +89,7 @@ func (a *App) list(found []installed, output string) error {
 		return err
 	}
 	w := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "NAME\tPATH\tFOUND BY") // Flush says what went wrong
+	_, _ = fmt.Fprintln(w, "NAME\tPATH\tFOUND BY") // Flush reports write errors
 	for _, p := range found {
 		by := p.Found
 		if p.Hidden {
@@ -106,7 +103,6 @@ func (a *App) list(found []installed, output string) error {
 	return nil
 }
 
-// pluginDescribeCommand asks one plugin what it is.
 func (a *App) pluginDescribeCommand() *cobra.Command {
 	var output, path string
 	cmd := &cobra.Command{
@@ -122,9 +118,8 @@ func (a *App) pluginDescribeCommand() *cobra.Command {
 	return cmd
 }
 
-// describe starts a plugin, asks it, and ends it.
 func (a *App) describe(ctx context.Context, o process.Options, output string) error {
-	about, err := process.Describe(ctx, o)
+	description, err := process.Describe(ctx, o)
 	var missing *process.StartError
 	if errors.As(err, &missing) && missing.Stage == process.StageLocate && o.Path == "" {
 		return fmt.Errorf("%w; run longshore plugin list to see the installed plugins", err)
@@ -132,7 +127,7 @@ func (a *App) describe(ctx context.Context, o process.Options, output string) er
 	if err != nil {
 		return err
 	}
-	d := describe.From(about)
+	d := describe.From(description)
 	if output == "json" {
 		return writeJSON(a.Out, d)
 	}

@@ -33,7 +33,7 @@ func (a *App) pluginInstallCommand() *cobra.Command {
 		Long: `Install a plugin into $XDG_DATA_HOME/longshore/plugins (default
 ~/.local/share/longshore/plugins). A failure leaves the installed version intact.
 
-  NAME    ` + process.BundledNames + `; at longshore's own version, or NAME@VERSION
+  NAME    ` + process.BundledNames + ` (at longshore's version, or add @VERSION)
   MODULE  a Go main package, built with the go command and its usual settings
   PATH    an executable, a Go source directory or a .tar.gz archive
   URL     an executable or .tar.gz archive over HTTPS; needs --sha256
@@ -61,8 +61,10 @@ func (a *App) pluginUpgradeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "upgrade NAME",
 		Short: "Reinstall a plugin from its source",
-		Long: `Reinstall a plugin from its source. A bundled transport gets longshore's own
-version, a Go package or NAME@VERSION gets the latest, and a path is read again.
+		Long: `Reinstall a plugin from its source. A plugin installed by NAME is upgraded to
+longshore's own version. One installed as a Go package or NAME@VERSION is upgraded
+to the latest version. One installed from a path is read from there again.
+
 Afterwards, update your lock files and restart the services that use the plugin.`,
 		Args: exactlyOne("NAME"),
 		RunE: a.storeAction(func(ctx context.Context, store *install.Store, name string) error {

@@ -33,10 +33,10 @@ func (a *App) pluginLockCommand() *cobra.Command {
 		Use:   "lock " + lockfile.Target,
 		Short: "Pin a service's plugins in longshore.lock",
 		Long: `Record the version, checksum, protocol and capabilities of a service's plugins in
-longshore.lock, beside the service file. The service then refuses other builds.
-Run this again to accept an upgrade, and commit the file.
+longshore.lock, next to the service file. The service then rejects any other build
+of them. Commit the lock file, and run this command again after an upgrade.
 
-With a directory, lock the plugins in it, for a Go service's host.WithLockFile.`,
+For a Go service that uses host.WithLockFile, pass its plugin directory instead.`,
 		Args: exactlyOne("SERVICE_FILE"),
 		RunE: a.pluginAction(func(ctx context.Context, args []string, log *slog.Logger) error {
 			target, err := a.loadLockTarget(args[0], log)
@@ -45,13 +45,13 @@ With a directory, lock the plugins in it, for a Go service's host.WithLockFile.`
 			}
 			before, after, err := target.update(ctx, add, a.Err)
 			if err != nil {
-				return target.failed(err)
+				return target.wrapError(err)
 			}
 			_, err = fmt.Fprintf(a.Out, "Wrote %s\n%s", target.path, lockSummary(before, after))
 			return err
 		}),
 	}
-	cmd.Flags().StringArrayVar(&add, "add", nil, "add checksums from this `FILE`, another platform's archive or executable (repeatable)")
+	cmd.Flags().StringArrayVar(&add, "add", nil, "add checksums for another platform from this archive or executable `FILE` (repeatable)")
 	return cmd
 }
 
@@ -134,26 +134,27 @@ func (t lockTarget) update(ctx context.Context, add []string, progress io.Writer
 
 func (t lockTarget) verify(ctx context.Context) error {
 	if _, err := os.Lstat(t.path); errors.Is(err, fs.ErrNotExist) {
-		return &pluginError{fmt.Errorf("%w; create it with: longshore plugin lock %s", errNoLock, quoted(t.arg))}
+		return &pluginError{fmt.Errorf("%w; create it with: longshore plugin lock %s", errNoLock, shellQuote(t.arg))}
 	}
 	lock, err := lockfile.Read(t.path)
 	if err != nil {
-		return t.failed(err)
+		return t.wrapError(err)
 	}
 	for _, o := range t.plugins {
 		o.Lock = lock
-		_, refused := process.Describe(ctx, o)
-		err = errors.Join(err, refused)
+		_, describeErr := process.Describe(ctx, o)
+		err = errors.Join(err, describeErr)
 	}
 	if err != nil {
-		return t.failed(err)
+		return t.wrapError(err)
 	}
 	return nil
 }
 
-// failed completes the command that err suggests.
-func (t lockTarget) failed(err error) error {
-	return &pluginError{errors.New(strings.ReplaceAll(err.Error(), lockfile.Target, quoted(t.arg)))}
+// wrapError returns err as a *pluginError. It replaces the placeholder in a suggested
+// command with the user's argument.
+func (t lockTarget) wrapError(err error) error {
+	return &pluginError{errors.New(strings.ReplaceAll(err.Error(), lockfile.Target, shellQuote(t.arg)))}
 }
 
 // lockSummary lists the locked plugins, with the capabilities and platforms that they lost.

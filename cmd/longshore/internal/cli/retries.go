@@ -14,13 +14,18 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 )
 
-// retriesCommand groups the commands that work on a service's journal.
 func (a *App) retriesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retries",
 		Short: "List, run or cancel the retries in a service's journal",
 		Long: `List, run or cancel the retries in a service's journal, whether or not the
-service is running.
+service is running. A retry is in one of these states:
+
+  waiting     it has not started, usually because of its retry delay
+  held        an earlier message with the same key must finish first (keep_order)
+  running     the handler is processing it
+  publishing  the service is publishing it
+  parked      its publish failed and will be tried again, or it is damaged
 
 ` + journalAccess,
 		Example: `  longshore retries list service.yaml --state parked
@@ -36,13 +41,13 @@ service is running.
 
 func (a *App) retriesListCommand() *cobra.Command {
 	var (
-		sel           selection
+		sel           retrySelection
 		output, after string
 		limit         int
 	)
 	cmd := &cobra.Command{
 		Use:   "list SERVICE_FILE",
-		Short: "List stored retries, oldest first, and held keys",
+		Short: "List stored retries, oldest first, and the keys they block",
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
 			if err != nil {
@@ -90,7 +95,6 @@ func (a *App) withRetries(run func(*cobra.Command, *retries.Store) error) func(*
 	}
 }
 
-// print writes a result as JSON or as text.
 func (a *App) print(output string, result any, text string) error {
 	if output == "json" {
 		return writeJSON(a.Out, result)

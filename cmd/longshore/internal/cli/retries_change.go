@@ -15,16 +15,18 @@ import (
 
 func (a *App) retriesRunNowCommand() *cobra.Command {
 	var (
-		sel    selection
+		sel    retrySelection
 		output string
 	)
 	cmd := &cobra.Command{
 		Use:   "run-now SERVICE_FILE [ID...]",
-		Short: "Make retries due now",
-		Long: `Make retries due now. Select them by ID, with filters, or with --all.
+		Short: "Run retries now instead of after their delay",
+		Long: `Run retries now instead of after their delay. Select them by ID, with filters,
+or with --all.
 
 A running service notices within a second. A stopped one runs them when it
-starts. Orphaned retries stay stored, and held messages still wait for their key.`,
+starts. Orphaned retries, whose endpoint or subscription was removed, stay stored.
+Held messages still wait for earlier messages with the same key.`,
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
@@ -37,20 +39,20 @@ starts. Orphaned retries stay stored, and held messages still wait for their key
 			if held {
 				format += "Held messages still wait for the retry or dead letter that holds their key.\n"
 			}
-			_, err = a.change(cmd.Context(), output, format, func(ctx context.Context) (journal.Result, error) {
+			_, err = a.applyChange(cmd.Context(), output, format, func(ctx context.Context) (journal.Result, error) {
 				return s.RunNow(ctx, sel.Filter)
 			})
 			return err
 		}),
 	}
-	sel.require(cmd)
+	sel.requireArgs(cmd)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
 func (a *App) retriesCancelCommand() *cobra.Command {
 	var (
-		sel    selection
+		sel    retrySelection
 		output string
 		yes    bool
 	)
@@ -61,7 +63,8 @@ func (a *App) retriesCancelCommand() *cobra.Command {
 filters, or with --all. Filters and --all need confirmation.
 
 Retries that the service is running or publishing are skipped, and the exit
-status is 1. Cancelling the retry that holds a key releases the next message.`,
+status is 1. With keep_order, cancelling a retry unblocks the next message with
+the same key.`,
 		RunE: a.withRetries(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
 				return err
@@ -74,23 +77,23 @@ status is 1. Cancelling the retry that holds a key releases the next message.`,
 				}
 				cancel = func(ctx context.Context) (journal.Result, error) { return s.CancelIDs(ctx, ids) }
 			}
-			r, err := a.change(cmd.Context(), output, "Cancelled %s.\n", cancel)
+			r, err := a.applyChange(cmd.Context(), output, "Cancelled %s.\n", cancel)
 			if err == nil && r.Publishing > 0 {
 				return fmt.Errorf("could not cancel %s: try again later, or stop the service first", retries.Count(r.Publishing))
 			}
 			return err
 		}),
 	}
-	sel.require(cmd)
+	sel.requireArgs(cmd)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
 
-// confirmCancel returns the IDs that the user agreed to cancel. Retries that are stored
-// while the question is open are not among them.
+// confirmCancel returns the IDs that the user agreed to cancel. They exclude retries
+// that are stored while the prompt is waiting.
 func (a *App) confirmCancel(cmd *cobra.Command, s *retries.Store, f journal.Filter) ([]string, error) {
-	if err := a.needTerminal(cmd, "delete the retries permanently"); err != nil {
+	if err := a.requireTerminal(cmd, "delete the retries permanently"); err != nil {
 		return nil, err
 	}
 	ids, err := s.IDs(cmd.Context(), f)
@@ -100,8 +103,8 @@ func (a *App) confirmCancel(cmd *cobra.Command, s *retries.Store, f journal.Filt
 	return ids, a.confirm("Permanently delete "+retries.Count(len(ids)), "nothing was cancelled")
 }
 
-// change applies a change and prints its counts, even if an error or a signal cut it short.
-func (a *App) change(ctx context.Context, output, format string, apply func(context.Context) (journal.Result, error)) (journal.Result, error) {
+// applyChange applies a change and prints its counts, even if an error or a signal cut it short.
+func (a *App) applyChange(ctx context.Context, output, format string, apply func(context.Context) (journal.Result, error)) (journal.Result, error) {
 	r, err := interruptible(ctx, apply)
 	text := fmt.Sprintf(format, retries.Count(r.Changed))
 	if r.Publishing > 0 {

@@ -13,13 +13,13 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// selection is the set of retries that a command's arguments choose.
-type selection struct{ journal.Filter }
+// retrySelection is the set of retries that a command's arguments choose.
+type retrySelection struct{ journal.Filter }
 
-func (s *selection) filterFlags(cmd *cobra.Command) {
+func (s *retrySelection) filterFlags(cmd *cobra.Command) {
 	cmd.Flags().Func("endpoint", "only retries for the endpoint `NAME`", setFilter(&s.Endpoint))
 	cmd.Flags().Func("subscription", "only retries from the subscription `NAME`", setFilter(&s.Subscription))
-	cmd.Flags().Func("key", "only messages with this `KEY` under keep_order", setFilter(&s.OrderKey))
+	cmd.Flags().Func("key", "only messages with this keep_order `KEY`", setFilter(&s.OrderKey))
 	const states = "waiting, held, running, parked or publishing"
 	cmd.Flags().Func("state", "only retries in this `STATE`: "+states, func(value string) error {
 		switch journal.State(value) {
@@ -30,14 +30,14 @@ func (s *selection) filterFlags(cmd *cobra.Command) {
 	})
 }
 
-// require makes cmd take a service file and exactly one of IDs, filters and --all.
-func (s *selection) require(cmd *cobra.Command) {
+// requireArgs makes cmd take a service file and exactly one of IDs, filters and --all.
+func (s *retrySelection) requireArgs(cmd *cobra.Command) {
 	s.filterFlags(cmd)
 	requireSelection(cmd, "retries", "--state parked", &s.IDs, func() bool { return s.Endpoint != "" || s.Subscription != "" || s.State != "" || s.OrderKey != "" })
 }
 
 // checkExists fails on an unknown ID, before anything is changed.
-func (s *selection) checkExists(ctx context.Context, store *retries.Store) error {
+func (s *retrySelection) checkExists(ctx context.Context, store *retries.Store) error {
 	for _, id := range s.IDs {
 		if _, err := store.Get(ctx, id); err != nil {
 			return fmt.Errorf("%w; nothing was changed", err)

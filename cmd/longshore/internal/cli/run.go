@@ -17,29 +17,34 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// runCommand runs a service file.
 func (a *App) runCommand() *cobra.Command {
 	var (
-		drain   time.Duration
-		stayUp  bool
-		invalid int
-		server  *adminServer
+		drain        time.Duration
+		stayUp       bool
+		configStatus int
+		server       *adminServer
 	)
 	cmd := &cobra.Command{
 		Use:   "run FILE",
 		Short: "Run a service file",
 		Long: `Run the service described in a YAML file. Each subscription passes its messages
-to a command or an HTTP server, forwards them, or both.
+to a handler, forwards them, or both. There are three kinds of handler:
 
-The service exits when all its subscriptions reach the end of their input. On
-SIGINT or SIGTERM it stops reading and finishes in-flight messages. Waiting
-retries stay in the journal, or are published first if there is none. A second
-signal aborts it immediately.
+  command  exec: {command: [jq, .id]} starts a process for each message.
+  worker   exec: {command: [./worker], persistent: true} keeps the process
+           running. It reads and writes one line of JSON per message.
+  HTTP     http: {url: URL} posts each message. A 2xx response acks it.
 
 A command reads the payload from standard input. Its environment includes
 LONGSHORE_NAME, LONGSHORE_ATTEMPT, LONGSHORE_ENDPOINT, LONGSHORE_SUBSCRIPTION and
 LONGSHORE_HEADER_<NAME> for each header. Exit with 0 to ack, 65 to drop or 70 to
-dead-letter the message. Other statuses retry it.
+dead-letter the message. Other statuses retry it. See docs/handlers.md for the
+worker protocol and the outcomes of HTTP statuses.
+
+The service exits when all its subscriptions reach the end of their input. On
+SIGINT or SIGTERM it stops reading and finishes in-flight messages. Waiting
+retries stay in the journal. Without a journal, they are published before the
+exit. A second signal aborts the service immediately.
 
 ` + exitStatuses,
 		Example: "  producer | longshore run service.yaml | consumer",
@@ -48,28 +53,28 @@ dead-letter the message. Other statuses retry it.
 			if drain < 0 {
 				return &usageError{cmd.CommandPath(), fmt.Errorf("--drain-limit cannot be %v: use a positive duration, or 0 for no timeout", drain)}
 			}
-			if cmd.Flags().Changed("config-exit-status") && (invalid < 1 || invalid > maxOwnStatus) {
-				return &usageError{cmd.CommandPath(), fmt.Errorf("--config-exit-status cannot be %d: use 1 to %d, such as 78", invalid, maxOwnStatus)}
+			if cmd.Flags().Changed("config-exit-status") && (configStatus < 1 || configStatus > maxCustomStatus) {
+				return &usageError{cmd.CommandPath(), fmt.Errorf("--config-exit-status cannot be %d: use 1 to %d, such as 78", configStatus, maxCustomStatus)}
 			}
 			opts := []host.Option{host.WithDrainLimit(drain)}
 			if stayUp {
 				opts = append(opts, host.StayUp())
 			}
 			err := a.run(cmd.Context(), args[0], opts, server)
-			if invalid != 0 && needsEdit(err) {
-				return &statusError{invalid, err}
+			if configStatus != 0 && needsEdit(err) {
+				return &statusError{configStatus, err}
 			}
 			return err
 		},
 	}
 	durationFlag(cmd, &drain, "drain-limit", 0, "shutdown timeout for in-flight messages and waiting retries (0: none)")
 	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running after all input has ended")
-	cmd.Flags().IntVar(&invalid, "config-exit-status", 0, "exit with this `status` instead of 2 or 3 if the service file must be edited")
+	cmd.Flags().IntVar(&configStatus, "config-exit-status", 0, "exit with this `status` instead of 2 or 3 if the service file must be edited")
 	server = a.adminFlags(cmd)
 	return cmd
 }
 
-// run runs the service until it ends or is ended.
+// run runs the service until its input ends, it fails, or a signal stops it.
 func (a *App) run(ctx context.Context, path string, opts []host.Option, server *adminServer) (err error) {
 	log, err := a.logger(a.Err)
 	if err != nil {
@@ -87,7 +92,7 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server *
 		defer func() { err = errors.Join(err, closeJournal()) }()
 		opts = append(opts, host.WithJournal(j))
 	}
-	export := otlp.Start(ctx, log, thisBuild().Version)
+	export := otlp.Start(ctx, log, currentVersion().Version)
 	defer func() {
 		if _, aborted := errors.AsType[*interruptedError](err); !aborted {
 			export.Close(ctx)
@@ -102,32 +107,33 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server *
 	if export.Tracer != nil {
 		o.Tracer = export.Tracer
 	}
-	h, found := service.Build(f, o)
-	if len(found) > 0 {
-		return inForm(f, &host.StartError{Findings: found})
+	h, findings := service.Build(f, o)
+	if len(findings) > 0 {
+		return rewordStartError(f, &host.StartError{Findings: findings})
 	}
-	server.options.Reword = service.Tables
-	return inForm(f, server.serve(h, log, func() error { return runUntilSignal(ctx, h) }))
+	server.options.Reword = service.RewordTables
+	return rewordStartError(f, server.serve(h, log, func() error { return runUntilSignal(ctx, h) }))
 }
 
 func runUntilSignal(ctx context.Context, h *host.Host) error {
 	err := host.RunUntilSignal(ctx, h)
-	var again *host.SignalError
-	if errors.As(err, &again) {
-		return &interruptedError{again.Signal}
+	var aborted *host.SignalError
+	if errors.As(err, &aborted) {
+		return &interruptedError{aborted.Signal}
 	}
 	return err
 }
 
-// startError is a refused start, in the words of the service file.
+// startError formats startup findings with the positions and field names of the service
+// file.
 type startError struct {
 	file *config.File
 	err  *host.StartError
 }
 
-// inForm puts a refused start into the words of the service file; all other
-// errors stay as they are.
-func inForm(f *config.File, err error) error {
+// rewordStartError wraps a *host.StartError that has findings in a startError. It
+// returns other errors unchanged.
+func rewordStartError(f *config.File, err error) error {
 	var refused *host.StartError
 	if errors.As(err, &refused) && len(refused.Findings) > 0 {
 		return &startError{file: f, err: refused}
@@ -136,7 +142,7 @@ func inForm(f *config.File, err error) error {
 }
 
 func (e *startError) Error() string {
-	lines := config.FirstFew(e.file.Name(), e.err.Findings, func(fd host.Finding) string { return service.Describe(e.file, fd) })
+	lines := config.FormatFirst(e.file.Name(), e.err.Findings, func(fd host.Finding) string { return service.FormatFinding(e.file, fd) })
 	return "the service cannot start\n" + strings.Join(lines, "\n")
 }
 

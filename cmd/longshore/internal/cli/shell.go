@@ -17,11 +17,12 @@ import (
 
 const targetHelp = `NAME is a topic, key or queue. Without a service file, use --transport and --set
 instead of SERVICE_FILE and ENDPOINT. Values of --set and --option are JSON or
-plain strings, and may contain ${env:NAME}. longshore plugin describe lists them.
+plain strings, and may contain ${env:NAME}. To list the available settings and
+options, run longshore plugin describe TRANSPORT.
 
-The service can keep running. This command does not use its MQTT session, file
-group, Pulsar subscription or journal, and connects to a ZeroMQ address that the
-service binds.`
+You can use this command while the service is running. It does not touch the
+service's MQTT session, file consumer group, Pulsar subscription or journal. If the
+service binds a ZeroMQ address, this command connects to it.`
 
 func (a *App) pubCommand() *cobra.Command {
 	var f shellFlags
@@ -31,8 +32,8 @@ func (a *App) pubCommand() *cobra.Command {
 		Long:  "Publish PAYLOAD, --file or all of standard input, and wait for confirmation.\n\n" + targetHelp,
 		Example: `  longshore pub service.yaml in orders '{"id":1}' -H tenant:north
   longshore pub -t mqtt -s url=mqtt://localhost --option retain=true status up`,
-		Args: f.check(1),
-		RunE: a.sending(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
+		Args: f.checkArgs(1),
+		RunE: a.sendAction(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
 			sent, err := c.Publish(ctx, m, f.count)
 			if sent.Published == 0 {
 				return err
@@ -71,8 +72,8 @@ The transport must support requests, as MQTT and ZeroMQ's rpc pattern do.
 
 ` + targetHelp,
 		Example: `  longshore request -t zmq -s pattern=rpc -s connect=tcp://localhost:5555 price '{"id":1}'`,
-		Args:    f.check(1),
-		RunE: a.sending(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
+		Args:    f.checkArgs(1),
+		RunE: a.sendAction(&f, func(ctx context.Context, c *shell.Client, m core.Message) error {
 			return c.Request(ctx, m, f.count, a.shellPrinter(&f).Print)
 		}),
 	}
@@ -82,8 +83,8 @@ The transport must support requests, as MQTT and ZeroMQ's rpc pattern do.
 	return cmd
 }
 
-// sending returns the body of a command that sends a message.
-func (a *App) sending(f *shellFlags, send func(context.Context, *shell.Client, core.Message) error) func(*cobra.Command, []string) error {
+// sendAction returns the body of a command that sends a message.
+func (a *App) sendAction(f *shellFlags, send func(context.Context, *shell.Client, core.Message) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		client, err := a.shellClient(cmd, f, args, shell.Send)
 		if err != nil {
@@ -116,7 +117,7 @@ Control characters are escaped, except with --output raw to a file or a pipe.
 ` + targetHelp,
 		Example: `  longshore sub service.yaml out shipped --option replay=true
   longshore sub -t mqtt -s url=mqtt://localhost 'sensors/#' --count 10 -o json`,
-		Args: f.check(0),
+		Args: f.checkArgs(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			mode := shell.Watch
 			if consume {

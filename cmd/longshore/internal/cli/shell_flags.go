@@ -58,8 +58,9 @@ func (f *shellFlags) targetArgs() int {
 	return 3
 }
 
-// check validates the arguments and flags of a command that takes up to extra payloads.
-func (f *shellFlags) check(extra int) cobra.PositionalArgs {
+// checkArgs validates the arguments and flags. extra is the number of optional
+// arguments after NAME.
+func (f *shellFlags) checkArgs(extra int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch n := f.targetArgs(); {
 		case len(args) < n || args[n-1] == "":
@@ -134,7 +135,6 @@ func (a *App) keyValues(flag string, pairs []string) (map[string]any, error) {
 	return parsed.Values, nil
 }
 
-// shellMessage reads the message to send.
 func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m core.Message, err error) {
 	for _, header := range f.headers {
 		name, value, ok := strings.Cut(header, ":")
@@ -153,7 +153,7 @@ func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m 
 			return m, fmt.Errorf("read payload: %w", err)
 		}
 		defer func() { _ = in.Close() }() // it was only read
-	case term.Is(in):
+	case term.IsTerminal(in):
 		_, _ = fmt.Fprintln(a.Err, "Type the payload, then press Ctrl-D.")
 	}
 	if m.Payload, err = io.ReadAll(io.LimitReader(in, frame.MaxPayload+1)); err != nil {
@@ -167,5 +167,5 @@ func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m 
 
 func (a *App) shellPrinter(f *shellFlags) shell.Printer {
 	out, _ := a.Out.(*os.File)
-	return shell.Printer{To: a.Out, Terminal: term.Is(out), Format: f.output, Headers: f.showHeaders}
+	return shell.Printer{To: a.Out, Terminal: term.IsTerminal(out), Format: f.output, Headers: f.showHeaders}
 }

@@ -10,31 +10,32 @@ import (
 	"syscall"
 )
 
-// signals turns SIGINT, SIGTERM and SIGHUP into a shutdown: the first one ends the
-// context, the second one closes again.
-type signals struct {
-	again chan struct{} // closed by the second signal
-	last  os.Signal     // valid once again or the context is closed
+// signalCatcher turns SIGINT, SIGTERM and SIGHUP into a shutdown. The first signal
+// cancels the context, and the second closes abort.
+type signalCatcher struct {
+	abort chan struct{} // closed by the second signal
+	last  os.Signal     // valid after the context is canceled or abort is closed
 
 	ch   chan os.Signal
 	done chan struct{}
 }
 
-// catchSignals begins to catch signals until release is called. SIGPIPE is
-// taken as well, so that a log that nobody reads does not end a service; it is
-// caught and not ignored, since commands would inherit that.
-func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context, s *signals, release func()) {
+// catchSignals catches signals until release is called.
+//
+// It also catches SIGPIPE, so that a closed log pipe does not kill the service.
+// Ignoring SIGPIPE instead would make child processes ignore it too.
+func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context, s *signalCatcher, release func()) {
 	ctx, cancel := context.WithCancel(parent)
-	s = &signals{again: make(chan struct{}), ch: make(chan os.Signal, 2), done: make(chan struct{})}
-	pipe := make(chan os.Signal, 1) // never read: delivery to it is what counts
+	s = &signalCatcher{abort: make(chan struct{}), ch: make(chan os.Signal, 2), done: make(chan struct{})}
+	pipe := make(chan os.Signal, 1) // never read; registering it disables the default action
 	signal.Notify(pipe, syscall.SIGPIPE)
 	signal.Notify(s.ch, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores SIGHUP
 		signal.Notify(s.ch, syscall.SIGHUP)
 	}
-	ended := make(chan struct{})
+	stopped := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(stopped)
 		first := true
 		for {
 			select {
@@ -44,7 +45,7 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 				}
 				s.last = sig
 				if !first {
-					close(s.again)
+					close(s.abort)
 					return
 				}
 				first = false
@@ -59,7 +60,7 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 		signal.Stop(s.ch)
 		signal.Stop(pipe)
 		close(s.done)
-		<-ended
+		<-stopped
 		cancel()
 	}
 }

@@ -39,9 +39,10 @@ func (a *App) statusCommand() *cobra.Command {
 		Short: "Show the state of a running service",
 		Long: `Show whether a service started with --admin is ready, and if not, why.
 
-ADDRESS is the service's host:port, or the console link that it printed. With a
-token, from that link or ` + tokenVariable + `, the output also lists endpoints,
-subscriptions, their counters, and the replicas that share a PostgreSQL journal.
+ADDRESS is the service's host:port, or the console link that it printed. With the
+admin token, the output also lists endpoints, subscriptions, their counters, and
+the replicas that share a PostgreSQL journal. The token is read from the link or
+from ` + tokenVariable + `.
 
 The exit status is 0 if the service is ready, and 1 if it is not or does not answer.
 With --live it is 0 while the service runs, even during a broker outage. Use that

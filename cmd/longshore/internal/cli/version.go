@@ -14,17 +14,16 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// build says which program this is.
-type build struct {
+// buildVersion is the output of longshore version.
+type buildVersion struct {
 	Version  string `json:"version"`
 	Commit   string `json:"commit,omitempty"`
 	Modified bool   `json:"modified,omitempty"` // the checkout had changes
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
-	Protocol uint   `json:"protocol"` // of plugins
+	Protocol uint   `json:"protocol"` // the plugin protocol version
 }
 
-// versionCommand prints what this program is.
 func (a *App) versionCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
@@ -32,7 +31,7 @@ func (a *App) versionCommand() *cobra.Command {
 		Short: "Print the longshore and plugin protocol versions",
 		Args:  noArgs,
 		RunE: func(*cobra.Command, []string) error {
-			b := thisBuild()
+			b := currentVersion()
 			if output == "json" {
 				return writeJSON(a.Out, b)
 			}
@@ -46,15 +45,14 @@ func (a *App) versionCommand() *cobra.Command {
 	return cmd
 }
 
-// thisBuild is this program.
-func thisBuild() build {
+func currentVersion() buildVersion {
 	info, _ := debug.ReadBuildInfo()
-	return builtFrom(info)
+	return versionFrom(info)
 }
 
-// builtFrom reads what the Go toolchain recorded.
-func builtFrom(info *debug.BuildInfo) build {
-	b := build{
+// versionFrom converts Go build information, which may be nil.
+func versionFrom(info *debug.BuildInfo) buildVersion {
+	b := buildVersion{
 		Version: "(devel)", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 		Protocol: handshake.Version,
 	}
@@ -75,8 +73,8 @@ func builtFrom(info *debug.BuildInfo) build {
 	return b
 }
 
-// String returns it as one line.
-func (b build) String() string {
+// String formats the version on one line.
+func (b buildVersion) String() string {
 	s := "longshore " + b.Version
 	if b.Commit != "" {
 		s += " (" + b.Commit[:min(12, len(b.Commit))]
@@ -88,7 +86,6 @@ func (b build) String() string {
 	return fmt.Sprintf("%s, plugin protocol %d, %s, %s", s, b.Protocol, b.Go, b.Platform)
 }
 
-// writeJSON writes v, indented, for people and programs alike.
 func writeJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)

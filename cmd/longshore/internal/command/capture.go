@@ -33,7 +33,8 @@ func newCapture(to io.Writer) (*capture, error) {
 	return c, nil
 }
 
-// finish gives the command's children until deadline to close the pipe, then takes what it holds.
+// finish waits until deadline for the command's children to close the pipe. Then it
+// reads any bytes left in the pipe.
 func (c *capture) finish(deadline time.Time) {
 	closeAll(c.w)
 	_ = c.r.SetReadDeadline(deadline) // pipes support deadlines

@@ -28,8 +28,8 @@ import (
 	"github.com/longshore-go/longshore/internal/childproc"
 )
 
-// The exit statuses that say an outcome, from sysexits.h where it fits. 0 acks;
-// any other is a retry.
+// The exit statuses that select an outcome, taken from sysexits.h. Status 0 acks the
+// message, and any status not listed here retries it.
 const (
 	StatusDrop       = 65 // EX_DATAERR
 	StatusSnooze     = 69 // EX_UNAVAILABLE
@@ -38,30 +38,28 @@ const (
 )
 
 const (
-	// endGrace is what a command gets between SIGTERM and SIGKILL, and what a
-	// process that it left behind gets to finish writing: long enough for a trap
-	// or a flush, far below the second that a stop leaves for handlers.
-	endGrace = 500 * time.Millisecond
+	// killGrace is the time between SIGTERM and SIGKILL. A command's leftover children
+	// get the same time to finish writing. It is enough for a trap or a flush, and well
+	// below the one second that shutdown gives handlers.
+	killGrace = 500 * time.Millisecond
 	// maxPayload is the largest payload that the protocol carries.
 	maxPayload = 64 << 20
-	// maxLogged is what is kept of an output for the log: about a screen.
+	// maxLogged limits the logged bytes of each output stream to about one screen.
 	maxLogged = 4 << 10
 )
 
-// Command is a program that is run for messages. Its methods may be called from
-// any goroutine.
+// Command runs a program once per message. It is safe for concurrent use.
 type Command struct {
-	Path    string   // as Find returned it
-	Args    []string // without the program
+	Path    string   // as returned by Find
+	Args    []string // without the program name
 	Timeout time.Duration
-	// Payload keeps the standard output, whole, for Run to return; otherwise it
-	// is written to the log.
-	Payload bool
-	Env     []string // of this process; what Run adds comes behind
-	Logger  *slog.Logger
+	// ReturnOutput makes Run return the standard output instead of logging it.
+	ReturnOutput bool
+	Env          []string // the inherited environment, to which Run appends
+	Logger       *slog.Logger
 }
 
-// Input is what a command gets.
+// Input is the message and metadata passed to a command.
 type Input struct {
 	Endpoint, Subscription string
 	Message                core.Message
@@ -69,35 +67,37 @@ type Input struct {
 	Trace                  core.Headers // traceparent, tracestate and baggage, each if known
 }
 
-// process returns a command whose process group is terminated when ctx ends.
-func (c *Command) process(ctx context.Context, env []string) *exec.Cmd {
+// newCmd returns a command whose process group is terminated when ctx ends.
+func (c *Command) newCmd(ctx context.Context, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
-	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = env, childproc.Attributes(), endGrace
+	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = env, childproc.Attributes(), killGrace
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	return cmd
 }
 
-// Run runs the program once and returns its standard output and the headers that it
-// wrote, if Payload is set. Its error is an *ExitError, ctx's error where that ended the command, or
-// explains why it could not run: see ErrStart and ErrBusy.
+// Run runs the program once. If ReturnOutput is set, it returns the program's standard
+// output and the headers that it wrote.
+//
+// A failed command returns an *ExitError, and a canceled one returns ctx's error. If
+// the program cannot start, the error may wrap ErrStart or ErrBusy.
 func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 	unpin := childproc.Pin()
 	defer unpin()
-	limited, cancel := context.WithTimeout(ctx, c.Timeout)
+	runCtx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	env, left := environment(c.Env, in)
-	for _, name := range left {
+	env, omitted := environment(c.Env, in)
+	for _, name := range omitted {
 		c.Logger.Debug("header omitted from the environment", "header", name)
 	}
-	stdout, stderr, headers := &output{max: maxLogged}, &output{max: maxLogged}, &output{max: maxHeaders}
-	outputs := []*output{stdout, stderr}
-	if c.Payload {
+	stdout, stderr, headers := &limitedBuffer{max: maxLogged}, &limitedBuffer{max: maxLogged}, &limitedBuffer{max: maxTotalHeaderBytes}
+	outputs := []*limitedBuffer{stdout, stderr}
+	if c.ReturnOutput {
 		stdout.max = maxPayload
 		outputs, env = append(outputs, headers), append(env, envOutputHeaders+"=/dev/fd/3")
 	} else {
 		env = append(env, envOutputHeaders+"="+os.DevNull)
 	}
-	cmd := c.process(limited, env)
+	cmd := c.newCmd(runCtx, env)
 	cmd.Stdin = bytes.NewReader(in.Message.Payload)
 	var pipes []*capture
 	for _, to := range outputs {
@@ -113,11 +113,11 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, pipe.w)
 	}
 	terminate := cmd.Cancel
-	var ended atomic.Bool // by us
-	graceEnd := sync.OnceValue(func() time.Time { return time.Now().Add(endGrace) })
+	var terminated atomic.Bool // by the timeout or by ctx
+	graceEnd := sync.OnceValue(func() time.Time { return time.Now().Add(killGrace) })
 	cmd.Cancel = func() error {
-		ended.Store(true)
-		graceEnd() // counts from now, not from the exit
+		terminated.Store(true)
+		graceEnd() // start the grace period now, not when the process exits
 		return terminate()
 	}
 	if err := cmd.Start(); err != nil {
@@ -128,41 +128,40 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		pipe.finish(graceEnd())
 	}
 	for _, pipe := range pipes[2:] {
-		pipe.finish(time.Now()) // a background process inherits it without knowing
+		pipe.finish(time.Now()) // do not wait: background processes inherit this pipe by accident
 	}
-	// Nothing of the group may outlive the message. That it is gone already is
-	// the common case.
+	// Kill any processes left in the group. Usually there are none, so ignore the
+	// error.
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 
-	if !c.Payload {
+	if !c.ReturnOutput {
 		c.log("stdout", stdout)
 	}
 	c.log("stderr", stderr)
-	if ended.Load() && ctx.Err() != nil {
+	if terminated.Load() && ctx.Err() != nil {
 		return core.Message{}, ctx.Err()
 	}
 	state := cmd.ProcessState
-	if status := state.ExitCode(); status > 0 && !ended.Load() {
+	if status := state.ExitCode(); status > 0 && !terminated.Load() {
 		if err := c.checkScript(status); err != nil {
 			return core.Message{}, err
 		}
 	}
-	if ended.Load() || state == nil || !state.Success() {
-		return core.Message{}, c.exitError(state, ended.Load(), stderr, err)
+	if terminated.Load() || state == nil || !state.Success() {
+		return core.Message{}, c.exitError(state, terminated.Load(), stderr, err)
 	}
-	if !c.Payload {
+	if !c.ReturnOutput {
 		return core.Message{}, nil
 	}
 	return c.message(stdout, headers)
 }
 
-// message returns what a successful command wrote.
-func (c *Command) message(stdout, headers *output) (core.Message, error) {
+func (c *Command) message(stdout, headers *limitedBuffer) (core.Message, error) {
 	switch {
-	case stdout.cut > 0:
-		return core.Message{}, c.tooLarge(maxPayload + stdout.cut)
-	case headers.cut > 0:
-		return core.Message{}, fmt.Errorf("command %s: the headers in $%s exceed the limit of %d bytes", c.Path, envOutputHeaders, maxHeaders)
+	case stdout.discarded > 0:
+		return core.Message{}, c.tooLarge(maxPayload + stdout.discarded)
+	case headers.discarded > 0:
+		return core.Message{}, fmt.Errorf("command %s: the headers in $%s exceed the limit of %d bytes", c.Path, envOutputHeaders, maxTotalHeaderBytes)
 	}
 	m := core.Message{Payload: stdout.kept}
 	for line := range bytes.Lines(headers.kept) {

@@ -34,7 +34,7 @@ func shell(t *testing.T, script string) (*Command, *bytes.Buffer) {
 	}
 	var log bytes.Buffer
 	return &Command{
-		Path: path, Args: []string{"-c", script}, Timeout: waittest.Timeout, Payload: true,
+		Path: path, Args: []string{"-c", script}, Timeout: waittest.Timeout, ReturnOutput: true,
 		Env: os.Environ(), Logger: slog.New(slog.NewTextHandler(&log, nil)),
 	}, &log
 }
@@ -103,7 +103,7 @@ func TestEnvironment(t *testing.T) {
 		{Name: "content-type", Value: []byte("text/plain; q=1")},
 		{Name: "größe", Value: []byte("7")},
 		{Name: "zero", Value: []byte("a\x00b")},
-		{Name: "large", Value: bytes.Repeat([]byte("x"), maxHeader)},
+		{Name: "large", Value: bytes.Repeat([]byte("x"), maxHeaderBytes)},
 	}
 	got, err := c.Run(t.Context(), in)
 	if err != nil {
@@ -138,15 +138,15 @@ func TestCommandWritesHeaders(t *testing.T) {
 	c, _ := shell(t, `cat >>"$LONGSHORE_OUTPUT_HEADERS"`)
 	for text, want := range map[string]string{
 		"content-type: text/csv\r\n\nurl:a:b\nempty:": `[content-type="text/csv" url="a:b" empty=""] <nil>`,
-		"a=1":                                `invalid line "a=1"`,
-		strings.Repeat("a: 1\n", maxHeaders): "exceed the limit of 524288 bytes",
+		"a=1": `invalid line "a=1"`,
+		strings.Repeat("a: 1\n", maxTotalHeaderBytes): "exceed the limit of 524288 bytes",
 	} {
 		out, err := c.Run(t.Context(), input(text))
 		if got := fmt.Sprint([]core.Header(out.Headers), err); !strings.Contains(got, want) {
 			t.Errorf("%.40q: got %.200s, want %s", text, got, want)
 		}
 	}
-	c.Payload = false
+	c.ReturnOutput = false
 	if _, err := c.Run(t.Context(), input("a: 1")); err != nil {
 		t.Errorf("without forward: %v", err)
 	}
@@ -166,13 +166,13 @@ func TestManyHeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, _ := strconv.Atoi(strings.TrimSpace(string(got.Payload))); n < 1000 || n > 2000 {
-		t.Errorf("got %s headers, want what fits %d bytes", got.Payload, maxHeaders)
+		t.Errorf("got %s headers, want what fits %d bytes", got.Payload, maxTotalHeaderBytes)
 	}
 }
 
 func TestOutputGoesToTheLog(t *testing.T) {
 	c, log := shell(t, `echo out; echo err >&2; head -c 100000 /dev/zero | tr '\0' 'x'`)
-	c.Payload = false
+	c.ReturnOutput = false
 	got, err := c.Run(t.Context(), input(""))
 	if err != nil || got.Payload != nil {
 		t.Fatalf("got %q, %v; want neither", got.Payload, err)
@@ -257,7 +257,7 @@ func gone(t *testing.T, pidFile string) {
 	waittest.Until(t, "the process has exited", func() bool { return !alive(pid) })
 }
 
-// alive reports whether a process runs; one that nobody has waited for does not.
+// alive reports whether a process is running. A zombie is not.
 func alive(pid int) bool {
 	if stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat"); err == nil {
 		_, rest, _ := strings.Cut(string(stat), ") ")

@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// What the environment holds besides that of this process. A header's name is
-// written in upper case, with _ for everything but letters and digits.
+// The variables added to a command's environment.
 const (
 	envHeader       = "LONGSHORE_HEADER_"
 	envName         = "LONGSHORE_NAME"
@@ -24,16 +23,16 @@ const (
 	envOutputHeaders = "LONGSHORE_OUTPUT_HEADERS"
 )
 
-// Limits of the headers in an environment: a text of it can have 128 KiB on
-// Linux, and it shares what the system allows with the arguments.
+// Size limits for headers in the environment. Linux allows 128 KiB per variable, and
+// the environment shares its total limit with the arguments.
 const (
-	maxHeader  = 64 << 10
-	maxHeaders = 512 << 10
+	maxHeaderBytes      = 64 << 10
+	maxTotalHeaderBytes = 512 << 10
 )
 
 // sourceEnvironment returns the variables that are the same for all messages.
-func sourceEnvironment(own []string, in Input) (env []string) {
-	for _, e := range own {
+func sourceEnvironment(inherited []string, in Input) (env []string) {
+	for _, e := range inherited {
 		name, _, _ := strings.Cut(e, "=")
 		stale := name == envName || name == envAttempt || name == envEndpoint || name == envSubscription || name == envLeftOut || name == envOutputHeaders
 		if !stale && !strings.HasPrefix(name, envHeader) {
@@ -43,24 +42,24 @@ func sourceEnvironment(own []string, in Input) (env []string) {
 	return append(env, envEndpoint+"="+in.Endpoint, envSubscription+"="+in.Subscription)
 }
 
-// environment returns the environment of a command, and the names of headers
-// that it cannot hold: those with a zero byte or above the limits. Of several
-// headers with one name the last counts.
-func environment(own []string, in Input) (env, left []string) {
-	env = append(sourceEnvironment(own, in),
+// environment returns a command's environment and the names of the headers it omits. A
+// header is omitted if it contains a zero byte or exceeds a size limit. If several
+// headers have the same name, the last one wins.
+func environment(inherited []string, in Input) (env, omitted []string) {
+	env = append(sourceEnvironment(inherited, in),
 		envName+"="+strings.ReplaceAll(in.Message.Name, "\x00", ""),
 		envAttempt+"="+strconv.FormatUint(in.Attempt, 10),
 	)
 	env = withTrace(env, in.Trace)
 	headers, total := map[string]string{}, 0
 	for _, h := range slices.Backward(in.Message.Headers) {
-		name := envHeader + variable(h.Name)
-		if _, later := headers[name]; later {
+		name := envHeader + envVarName(h.Name)
+		if _, seen := headers[name]; seen {
 			continue
 		}
 		size := len(name) + len(h.Value)
-		if bytes.IndexByte(h.Value, 0) >= 0 || size > maxHeader || total+size > maxHeaders {
-			left = append(left, h.Name)
+		if bytes.IndexByte(h.Value, 0) >= 0 || size > maxHeaderBytes || total+size > maxTotalHeaderBytes {
+			omitted = append(omitted, h.Name)
 			continue
 		}
 		headers[name] = string(h.Value)
@@ -69,12 +68,12 @@ func environment(own []string, in Input) (env, left []string) {
 	for name, value := range headers {
 		env = append(env, name+"="+value)
 	}
-	if len(left) > 0 {
-		slices.Reverse(left)
-		list := strings.ReplaceAll(strings.Join(left, ","), "\x00", "")
-		env = append(env, envLeftOut+"="+list[:min(len(list), maxHeader)])
+	if len(omitted) > 0 {
+		slices.Reverse(omitted)
+		list := strings.ReplaceAll(strings.Join(omitted, ","), "\x00", "")
+		env = append(env, envLeftOut+"="+list[:min(len(list), maxHeaderBytes)])
 	}
-	return env, left
+	return env, omitted
 }
 
 // withTrace replaces the trace context of this process by a message's, in the variables
@@ -87,13 +86,14 @@ func withTrace(env []string, trace core.Headers) []string {
 		})
 	}
 	for _, h := range trace {
-		env = append(env, variable(h.Name)+"="+string(h.Value))
+		env = append(env, envVarName(h.Name)+"="+string(h.Value))
 	}
 	return env
 }
 
-// variable turns a header's name into that of a variable.
-func variable(header string) string {
+// envVarName converts a header name to upper case, with _ for anything but letters and
+// digits.
+func envVarName(header string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r >= 'a' && r <= 'z':

@@ -13,12 +13,12 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 )
 
-// ExitError says how a command failed.
+// ExitError describes how a command failed.
 type ExitError struct {
 	Command string
 	Status  int            // exit status, -1 after a signal
-	Signal  syscall.Signal // 0 = it exited by itself
-	Timeout time.Duration  // that ended it; 0 = none did
+	Signal  syscall.Signal // 0 if no signal killed it
+	Timeout time.Duration  // the timeout that expired, or 0
 	Stderr  string         // the last line of its standard error
 }
 
@@ -40,21 +40,21 @@ func (e *ExitError) Error() string {
 	return fmt.Sprintf("command %s: %s", e.Command, how)
 }
 
-// Status is an exit status as an error, which the *ExitError of a command that
-// ended so is by errors.Is.
+// Status is an exit status. It matches an [*ExitError] with that status in errors.Is.
 type Status int
 
 // Error names the status.
 func (s Status) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
 
-// Is reports whether target is the Status with which the command ended by itself.
+// Is reports whether target is the command's exit Status. A timeout or signal matches
+// no Status.
 func (e *ExitError) Is(target error) bool {
 	s, ok := target.(Status)
 	return ok && e.Timeout == 0 && e.Signal == 0 && e.Status == int(s)
 }
 
-// Interrupted reports whether a command was ended by a shutdown signal from elsewhere.
-// Shells and the JVM report that as 128 plus the signal's number.
+// Interrupted reports whether another process sent the command a shutdown signal.
+// Shells and the JVM report that by exiting with 128 plus the signal's number.
 func Interrupted(err error) bool {
 	e, ok := errors.AsType[*ExitError](err)
 	if !ok || e.Timeout > 0 {
@@ -68,8 +68,7 @@ func Interrupted(err error) bool {
 	return false
 }
 
-// exitError describes the end of a command that did not succeed.
-func (c *Command) exitError(state *os.ProcessState, timedOut bool, stderr *output, err error) error {
+func (c *Command) exitError(state *os.ProcessState, timedOut bool, stderr *limitedBuffer, err error) error {
 	if state == nil {
 		return fmt.Errorf("wait for command %s: %w", c.Path, err)
 	}
@@ -86,14 +85,13 @@ func (c *Command) exitError(state *os.ProcessState, timedOut bool, stderr *outpu
 	return e
 }
 
-// log writes the lines of an output.
-func (c *Command) log(stream string, o *output) {
+func (c *Command) log(stream string, o *limitedBuffer) {
 	for line := range bytes.Lines(o.kept) {
 		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
 			c.Logger.Info(string(line), "command", c.Path, "stream", stream)
 		}
 	}
-	if o.cut > 0 {
-		c.Logger.Info("command output truncated", "command", c.Path, "stream", stream, "bytes", o.cut)
+	if o.discarded > 0 {
+		c.Logger.Info("command output truncated", "command", c.Path, "stream", stream, "bytes", o.discarded)
 	}
 }

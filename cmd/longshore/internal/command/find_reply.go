@@ -12,20 +12,22 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/term"
 )
 
-// adviceReply ends the error of a worker that timed out, unless findReply knows more.
-const adviceReply = "reply with one line of JSON that has the request's id, and flush it"
+// defaultAdvice is the fix suggested when a worker times out, unless findReply has a
+// better one.
+const defaultAdvice = "reply with one line of JSON that has the request's id, and flush it"
 
 // maxCandidates bounds the search in a line that is full of braces.
 const maxCandidates = 16
 
-// progress matches the end of output that lacks its newline, such as "...", "50% " or "done".
+// progressSuffix matches the end of output that lacks its newline, such as "...", "50% " or "done".
 // Any other text before JSON may be a log message that quotes it, such as "job=" or "INFO - ".
-var progress = regexp.MustCompile(`(^[.\s]*|\d% ?|[\pL\d.#*{}\r])$`)
+var progressSuffix = regexp.MustCompile(`(^[.\s]*|\d% ?|[\pL\d.#*{}\r])$`)
 
-// findReply splits a line of output into the reply to request id and the other output
-// before it. Without a reply, advice may say why the line was not taken for one.
+// findReply splits a line of output into the reply to request id and any other output
+// before it. If the line has no reply, advice may explain why it was rejected.
 //
-// A worker's log can mention the id before the work is done, and must never ack the message.
+// A worker's log can mention the id before the work is done, and must never ack the
+// message.
 func findReply(id string, line []byte) (other, reply []byte, advice string) {
 	line = bytes.TrimPrefix(line, []byte("\xef\xbb\xbf"))
 	last := bytes.LastIndex(line, []byte(`"`+id+`"`))
@@ -40,7 +42,7 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 		err := d.Decode(&head)
 		before, end := line[:at], at+int(d.InputOffset())
 		switch {
-		case tooDeep(err) && progress.Match(tail(before)):
+		case tooDeep(err) && progressSuffix.Match(tail(before)):
 			return before, line[at:], ""
 		case err != nil:
 			advice = "a line with the request's id is not valid JSON: " + term.Escape(err.Error(), maxLine)
@@ -54,7 +56,7 @@ func findReply(id string, line []byte) (other, reply []byte, advice string) {
 			at = end
 		case len(bytes.TrimSpace(before)) == 0:
 			return nil, line[at:end], ""
-		case !progress.Match(tail(before)) || len(bytes.TrimSpace(line[end:])) > 0:
+		case !progressSuffix.Match(tail(before)) || len(bytes.TrimSpace(line[end:])) > 0:
 			return line, nil, "a line with the request's id looks like a log message; write all but replies to standard error"
 		default:
 			return before, line[at:end], ""

@@ -4,35 +4,35 @@ package command
 
 import "bytes"
 
-// output keeps the first max bytes written to it, remembers the last line, and
-// takes all the rest, so that a command never waits for its reader.
-type output struct {
-	max  int
-	kept []byte
-	cut  int    // bytes not kept
-	tail []byte // the end of what was not kept
+// limitedBuffer keeps the first max bytes written to it, and the last line. It discards
+// the rest, so that a command never blocks on its output.
+type limitedBuffer struct {
+	max       int
+	kept      []byte
+	discarded int    // number of bytes beyond max
+	tail      []byte // the last of the discarded bytes
 }
 
-// maxLine is how much of a last line is kept: what fits a log line and a
+// maxLine limits the length of a last line, so that it fits in a log record or a
 // header.
 const maxLine = 256
 
-// Write keeps what there is room for. It never fails.
-func (o *output) Write(p []byte) (int, error) {
+// Write implements io.Writer. It never fails.
+func (o *limitedBuffer) Write(p []byte) (int, error) {
 	keep := min(len(p), o.max-len(o.kept))
 	o.kept = append(o.kept, p[:keep]...)
 	if rest := p[keep:]; len(rest) > 0 {
-		o.cut += len(rest)
+		o.discarded += len(rest)
 		o.tail = append(o.tail, rest[max(0, len(rest)-2*maxLine):]...)
 		o.tail = o.tail[max(0, len(o.tail)-2*maxLine):]
 	}
 	return len(p), nil
 }
 
-// lastLine returns the last line that holds anything, cut to maxLine bytes.
-func (o *output) lastLine() string {
+// lastLine returns at most the last maxLine bytes of the last non-blank line.
+func (o *limitedBuffer) lastLine() string {
 	end := o.kept
-	if o.cut > 0 {
+	if o.discarded > 0 {
 		end = o.tail
 	}
 	end = bytes.TrimSpace(end)
@@ -45,8 +45,8 @@ func (o *output) lastLine() string {
 // lineLogger logs a persistent command's standard error as it is written.
 type lineLogger struct {
 	command *Command
-	line    output
-	all     output // keeps only the last line
+	line    limitedBuffer
+	all     limitedBuffer // keeps only the last line
 }
 
 func (l *lineLogger) Write(p []byte) (int, error) {
@@ -62,5 +62,5 @@ func (l *lineLogger) Write(p []byte) (int, error) {
 
 func (l *lineLogger) flush() {
 	l.command.log("stderr", &l.line)
-	l.line = output{}
+	l.line = limitedBuffer{}
 }

@@ -23,7 +23,7 @@ type Pool struct {
 // Run sends a message to a process and returns the reply's headers and payload, which is nil
 // if it has none. Its errors are those of [Command.Run], and [*ReplyError].
 func (p *Pool) Run(ctx context.Context, in Input) (core.Message, error) {
-	for { // ends at the latest with a new worker, which never returns errRetired
+	for { // terminates, because a new worker never returns errExitedIdle
 		w, err := p.get(in)
 		if err != nil {
 			return core.Message{}, err
@@ -32,10 +32,10 @@ func (p *Pool) Run(ctx context.Context, in Input) (core.Message, error) {
 		if !w.stopped {
 			p.put(w)
 		}
-		if p.Command.Payload && len(out.Payload) > maxPayload {
+		if p.Command.ReturnOutput && len(out.Payload) > maxPayload {
 			return core.Message{}, p.Command.tooLarge(len(out.Payload))
 		}
-		if !errors.Is(err, errRetired) {
+		if !errors.Is(err, errExitedIdle) {
 			return out, err
 		}
 	}

@@ -27,8 +27,8 @@ const (
 	maxReply = 2 * maxPayload
 )
 
-// errRetired means that a worker exited between two messages.
-var errRetired = errors.New("the command exited while idle")
+// errExitedIdle means that a worker exited between two messages.
+var errExitedIdle = errors.New("the command exited while idle")
 
 // worker is one process of a persistent command. It handles one message at a time.
 type worker struct {
@@ -39,7 +39,7 @@ type worker struct {
 	waitErr   error // valid once exited is closed
 
 	stdin, stdout *os.File
-	unread        *os.File // the process's end of stdin, to see what it left there
+	childStdin    *os.File // the read end of stdin, kept open to count unread bytes
 	replies       *bufio.Reader
 	stderr        lineLogger
 
@@ -47,22 +47,22 @@ type worker struct {
 }
 
 func startWorker(c *Command, env []string) (*worker, error) {
-	unread, stdin, err := os.Pipe()
+	childStdin, stdin, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	stdout, childOut, err := os.Pipe()
 	if err != nil {
-		closeAll(unread, stdin)
+		closeAll(childStdin, stdin)
 		return nil, err
 	}
 	defer closeAll(childOut)
-	life, terminate := context.WithCancel(context.Background())
+	ctx, terminate := context.WithCancel(context.Background())
 	w := &worker{
-		command: c, cmd: c.process(life, env), terminate: terminate, exited: make(chan struct{}),
-		stdin: stdin, stdout: stdout, unread: unread, replies: bufio.NewReaderSize(stdout, 64<<10), stderr: lineLogger{command: c},
+		command: c, cmd: c.newCmd(ctx, env), terminate: terminate, exited: make(chan struct{}),
+		stdin: stdin, stdout: stdout, childStdin: childStdin, replies: bufio.NewReaderSize(stdout, 64<<10), stderr: lineLogger{command: c},
 	}
-	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = unread, childOut, &w.stderr
+	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = childStdin, childOut, &w.stderr
 	started := make(chan error)
 	go w.supervise(started)
 	if err := <-started; err != nil {
@@ -72,7 +72,8 @@ func startWorker(c *Command, env []string) (*worker, error) {
 	return w, nil
 }
 
-// supervise runs the process on a thread that lives as long as it does.
+// supervise starts the process and waits for it. It pins the OS thread, because Linux
+// sends the parent-death signal when the starting thread exits.
 func (w *worker) supervise(started chan<- error) {
 	defer close(w.exited)
 	defer childproc.Pin()()
@@ -94,7 +95,7 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 
 	id := strconv.FormatUint(rand.Uint64(), 36)
 	sent, err := w.stdin.Write(encodeRequest(id, in))
-	stray, advice := output{max: maxLogged}, adviceReply
+	stray, advice := limitedBuffer{max: maxLogged}, defaultAdvice
 	defer w.command.log("stdout", &stray)
 	for err == nil {
 		var line []byte
@@ -131,7 +132,8 @@ func (w *worker) setDeadline(t time.Time) {
 	_ = w.stdout.SetReadDeadline(t)
 }
 
-// fail stops a worker that did not reply to a request of sent bytes, and explains why.
+// fail stops a worker that did not reply, and returns an error that explains why. sent
+// is the number of request bytes written.
 func (w *worker) fail(ctx context.Context, sent int, cause error, advice string) error {
 	timedOut, tooLong := errors.Is(cause, os.ErrDeadlineExceeded), errors.Is(cause, bufio.ErrTooLong)
 	grace := exitGrace
@@ -151,7 +153,7 @@ func (w *worker) fail(ctx context.Context, sent int, cause error, advice string)
 		return fmt.Errorf("%w; %s", err, advice)
 	case !received && w.replied:
 		w.command.Logger.Info("restarting command", "reason", err.Error())
-		return errRetired
+		return errExitedIdle
 	case !received && !Interrupted(err):
 		return fmt.Errorf("%w: it exited without reading a message: %w", ErrStart, err)
 	}
@@ -167,8 +169,8 @@ func (w *worker) stop(grace time.Duration) int64 {
 	<-w.exited
 	timer.Stop()
 	w.terminate()
-	unread, _ := io.Copy(io.Discard, w.unread)
-	closeAll(w.unread, w.stdout)
+	unread, _ := io.Copy(io.Discard, w.childStdin)
+	closeAll(w.childStdin, w.stdout)
 	return unread
 }
 

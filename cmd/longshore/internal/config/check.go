@@ -10,17 +10,17 @@ import (
 	"github.com/longshore-go/longshore/internal/suggest"
 )
 
-// checker finds what is wrong between fields.
+// checker validates the rules that involve more than one field.
 type checker struct {
 	file     *File
 	problems []Problem
-	told     map[string]bool // paths of defaults that are wrong for several subscriptions
+	reported map[string]bool // paths already reported, since several subscriptions can share a default
 }
 
-// check returns what is wrong between the fields of f. Fields that could not
-// be decoded are zero; nothing is said of them twice.
+// check returns the problems that involve more than one field of f. Fields that failed
+// to decode are zero, and parse discards further problems about them.
 func check(f *File) []Problem {
-	c := &checker{file: f, told: map[string]bool{}}
+	c := &checker{file: f, reported: map[string]bool{}}
 	c.journal()
 	c.endpoints()
 	c.defaults("defaults", f.Defaults)
@@ -35,15 +35,13 @@ func check(f *File) []Problem {
 	return c.problems
 }
 
-// fail notes a problem at path.
 func (c *checker) fail(path, fix, format string, args ...any) {
 	c.problems = append(c.problems, Problem{
 		Position: c.file.At(path), Path: path, Message: fmt.Sprintf(format, args...), Fix: fix,
 	})
 }
 
-// endpoints checks that there is something to attach, and one standard input
-// at most.
+// endpoints checks that the file has at least one endpoint, and at most one with stdio.
 func (c *checker) endpoints() {
 	if c.file.Endpoints != nil && len(c.file.Endpoints) == 0 {
 		c.fail("endpoints", "add an endpoint, such as in: {transport: pipe, stdio: true}", "is empty")
@@ -61,7 +59,6 @@ func (c *checker) endpoints() {
 	}
 }
 
-// subscription checks one subscription.
 func (c *checker) subscription(path string, s *Subscription) {
 	c.endpoint(path+".from", s.From)
 	if s.Forward != nil {
@@ -81,7 +78,6 @@ func (c *checker) subscription(path string, s *Subscription) {
 	}
 }
 
-// endpoint checks a reference to an endpoint.
 func (c *checker) endpoint(path, name string) {
 	if name == "" || c.file.Endpoints[name] != nil || c.has("endpoints."+name) {
 		return
@@ -97,5 +93,5 @@ func (c *checker) endpoint(path, name string) {
 	c.fail(path, fix, "unknown endpoint %q", name)
 }
 
-// has reports whether the file holds the path, right or wrong.
+// has reports whether the file sets the field at path, even to an invalid value.
 func (c *checker) has(path string) bool { return c.file.Has(path) }

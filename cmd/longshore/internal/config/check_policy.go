@@ -2,14 +2,13 @@
 
 package config
 
-// defaults checks what one level of defaults says.
 func (c *checker) defaults(path string, d *Defaults) {
 	if d != nil {
 		c.policy(path, &d.Policy)
 	}
 }
 
-// policy checks what a subscription or a level of defaults declares.
+// policy checks the policy of a subscription or of a defaults section.
 func (c *checker) policy(path string, p *Policy) {
 	if p.DeadLetter != nil {
 		c.deadLetter(path+".dead_letter", p.DeadLetter)
@@ -29,8 +28,8 @@ func (c *checker) policy(path string, p *Policy) {
 	}
 }
 
-// fieldsOfBackoff are what each kind of a backoff needs.
-var fieldsOfBackoff = map[string][]string{
+// backoffFields lists the fields that each kind of backoff requires.
+var backoffFields = map[string][]string{
 	BackoffConstant:    {"first"},
 	BackoffLinear:      {"first", "max"},
 	BackoffExponential: {"first", "max"},
@@ -41,9 +40,9 @@ var fieldsOfBackoff = map[string][]string{
 func (c *checker) backoff(path string, b *Backoff) {
 	kind := b.KindOrDefault()
 	if b.Kind == "" && (c.has(path+".kind") || c.has(path+".delays")) && b.Delays == nil {
-		return // what is wrong with it is told
+		return // the decoder has already reported the invalid field
 	}
-	needs := fieldsOfBackoff[kind]
+	needs := backoffFields[kind]
 	for _, name := range []string{"first", "max", "delays"} {
 		needed := false
 		for _, n := range needs {
@@ -51,7 +50,7 @@ func (c *checker) backoff(path string, b *Backoff) {
 		}
 		switch given := c.has(path + "." + name); {
 		case needed && !given:
-			c.fail(path+"."+name, "add it: "+meaning[name], "is missing")
+			c.fail(path+"."+name, "add it: "+backoffFieldDocs[name], "is missing")
 		case !needed && given:
 			c.fail(path+"."+name, "remove it or change kind", "does not apply to %s", kind)
 		}
@@ -70,29 +69,27 @@ func (c *checker) backoff(path string, b *Backoff) {
 	c.fail(path+".delays", "add a delay above 0s, or remove backoff to retry immediately", "lists no delay")
 }
 
-// meaning says what the fields of a backoff are.
-var meaning = map[string]string{
+var backoffFieldDocs = map[string]string{
 	"first": "the delay before the second attempt", "max": "the maximum delay", "delays": "the list of retry delays",
 }
 
-// snoozes checks that a command whose exit status may put a message off has
-// been told for how long.
-func (c *checker) snoozes(path string, s *Subscription) {
+// snoozeDelay checks that a snooze delay is set if on_exit maps a status to snooze.
+func (c *checker) snoozeDelay(path string, s *Subscription) {
 	if c.file.SnoozeOf(s) != nil || c.has(path+".snooze") {
 		return
 	}
-	said := func(path string, exits map[string]string) {
-		for status, means := range exits {
-			if at := path + ".exec.on_exit." + status; means == ExitSnooze && !c.told[at] {
-				c.told[at] = true
+	checkExits := func(path string, exits map[string]string) {
+		for status, outcome := range exits {
+			if at := path + ".exec.on_exit." + status; outcome == OutcomeSnooze && !c.reported[at] {
+				c.reported[at] = true
 				c.fail(at, "add snooze: {delay: 30s}", "snooze has no delay")
 			}
 		}
 	}
-	said(path, s.Exec.OnExit)
+	checkExits(path, s.Exec.OnExit)
 	c.file.eachDefaults(s, func(path string, d *Defaults) {
 		if d.Exec != nil {
-			said(path, d.Exec.OnExit)
+			checkExits(path, d.Exec.OnExit)
 		}
 	})
 }

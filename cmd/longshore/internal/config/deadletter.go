@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// DeadLetter says where messages go that fail permanently.
+// DeadLetter is the destination of messages that fail permanently.
 type DeadLetter struct {
 	Store  bool   `json:"store" doc:"Keep dead letters in the journal, for longshore dlq. Use it instead of to and name."`
 	To     string `json:"to" doc:"The endpoint to publish to."`
@@ -16,7 +16,8 @@ type DeadLetter struct {
 	Causes bool   `json:"causes" doc:"Add x-longshore-* failure headers even if the transport encodes headers in the payload."`
 }
 
-// Collect names the subscription whose dead letters a topic holds.
+// Collect configures collect_dead_letters. It names the subscription that receives
+// replays of the collected messages.
 type Collect struct {
 	From string `json:"from" doc:"The endpoint of the subscription that gets the replays. Default: this subscription's."`
 	Name string `json:"name" env:"true" doc:"The subscription that gets the replays. Default: the one in each message's x-longshore-* headers."`

@@ -15,19 +15,20 @@ import (
 	"github.com/longshore-go/longshore/internal/suggest"
 )
 
-// Limits of a file, so that aliases cannot make a small one endless.
+// These limits stop YAML aliases from expanding a small file without bound.
 const (
 	maxNodes = 100_000
 	maxDepth = 64
 )
 
-// maxSuggestions avoids searching for spellings in errors that are only counted.
+// maxSuggestions is the number of problems after which spelling suggestions stop. Such
+// late problems are counted but not shown.
 const maxSuggestions = 100
 
 // extensionPrefix marks fields that are ignored, so that they can hold anchors.
 const extensionPrefix = "x-"
 
-// decoder fills structs from nodes and collects what is wrong.
+// decoder decodes YAML nodes into structs and collects the problems it finds.
 type decoder struct {
 	env        variables
 	positions  map[string]Position
@@ -45,14 +46,12 @@ type decoder struct {
 	secretValues map[string]string
 }
 
-// fail records an error at n.
 func (d *decoder) fail(n *yaml.Node, path, fix, format string, args ...any) {
 	if !d.tooLarge { // later errors would be about the values that were skipped
 		d.problems = append(d.problems, problemAt(n, path, fix, fmt.Sprintf(format, args...)))
 	}
 }
 
-// warn records a warning at n.
 func (d *decoder) warn(n *yaml.Node, path, fix, message string) {
 	if d.expands(path) {
 		d.warnings = append(d.warnings, problemAt(n, path, fix, message))
@@ -110,7 +109,7 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 	}
 	if f.typ == reflect.TypeFor[*KeepOrder]() && n.Kind != yaml.MappingNode {
 		var on bool
-		d.scalar(n, path, reflect.ValueOf(&on).Elem(), field{typ: reflect.TypeFor[bool](), as: "true, false or {hold_on_dead_letter: true}"})
+		d.scalar(n, path, reflect.ValueOf(&on).Elem(), field{typ: reflect.TypeFor[bool](), hint: "true, false or {hold_on_dead_letter: true}"})
 		v.Set(reflect.ValueOf(&KeepOrder{Off: !on}))
 		return
 	}
@@ -118,11 +117,11 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 	case f.format == formatCommand:
 		d.command(n, path, v)
 	case f.typ == reflect.TypeFor[map[string]any]():
-		d.free(n, path, v)
+		d.freeForm(n, path, v)
 	case f.typ.Kind() == reflect.Pointer:
 		v.Set(reflect.New(f.typ.Elem()))
 		f.typ = f.typ.Elem()
-		d.depth-- // the same node once more
+		d.depth-- // the recursive call enters the same node again
 		d.value(n, path, v.Elem(), f)
 		d.depth++
 		if f.typ.Kind() == reflect.Struct && n.Kind != yaml.MappingNode {
@@ -131,7 +130,7 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 	case f.typ.Kind() == reflect.Struct:
 		d.structure(n, path, v)
 	case f.typ.Kind() == reflect.Map:
-		d.named(n, path, v, f)
+		d.namedMap(n, path, v, f)
 	case f.typ.Kind() == reflect.Slice:
 		d.list(n, path, v, f)
 	default:
@@ -139,11 +138,11 @@ func (d *decoder) value(n *yaml.Node, path string, v reflect.Value, f field) {
 	}
 }
 
-// pairs calls each with the entries of a mapping, then with those that a merge key adds. want is
-// the fix if n is not a mapping.
-func (d *decoder) pairs(n *yaml.Node, path, want string, each func(key, value *yaml.Node, path string)) {
+// pairs calls each for the entries of a mapping, then for those that a merge key adds.
+// If n is not a mapping, it reports a problem with the given fix.
+func (d *decoder) pairs(n *yaml.Node, path, fix string, each func(key, value *yaml.Node, path string)) {
 	if n.Kind != yaml.MappingNode {
-		d.fail(n, path, want, "is %s", kindOf(n))
+		d.fail(n, path, fix, "is %s", kindOf(n))
 		return
 	}
 	done := map[string]bool{}
@@ -196,7 +195,7 @@ func (d *decoder) entries(n *yaml.Node, path string, yield func(key, value *yaml
 
 // structure decodes a mapping with known fields.
 func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
-	if v.Type() == reflect.TypeFor[Journal]() && d.splitURL(n, path) {
+	if v.Type() == reflect.TypeFor[Journal]() && d.reportSplitURL(n, path) {
 		return
 	}
 	fields := fieldsOf(v.Type())
@@ -224,16 +223,15 @@ func (d *decoder) structure(n *yaml.Node, path string, v reflect.Value) {
 		return
 	}
 	for _, f := range fields {
-		if given[f.name] && given[f.unless] {
-			d.fail(n, join(path, f.name), "keep one of them", "cannot be combined with %s", f.unless)
+		if given[f.name] && given[f.alternative] {
+			d.fail(n, join(path, f.name), "keep one of them", "cannot be combined with %s", f.alternative)
 		}
-		if f.required && !given[f.name] && !given[f.unless] {
+		if f.required && !given[f.name] && !given[f.alternative] {
 			d.fail(n, join(path, f.name), "add it: "+lowerFirst(f.doc), "is missing")
 		}
 	}
 }
 
-// didYouMean returns the fix for an unknown field.
 func didYouMean(name string, valid []string) string {
 	if s := suggest.Nearest(name, valid); s != "" {
 		return "did you mean " + s + "?"
@@ -244,16 +242,16 @@ func didYouMean(name string, valid []string) string {
 	return "remove it; valid fields are " + strings.Join(valid, ", ")
 }
 
-// named decodes a mapping from names to structs or texts.
-func (d *decoder) named(n *yaml.Node, path string, v reflect.Value, f field) {
+// namedMap decodes a mapping from user-chosen names to structs or strings.
+func (d *decoder) namedMap(n *yaml.Node, path string, v reflect.Value, f field) {
 	v.Set(reflect.MakeMap(f.typ))
-	each := "use a mapping of name: {...}"
+	fix := "use a mapping of name: {...}"
 	if f.typ.Elem().Kind() == reflect.String {
-		each = "use a mapping of name: value"
+		fix = "use a mapping of name: value"
 	}
-	d.pairs(n, path, each, func(key, value *yaml.Node, at string) {
-		if !regexp.MustCompile(f.like).MatchString(key.Value) {
-			d.fail(key, at, "use "+f.as, "invalid name %q", key.Value)
+	d.pairs(n, path, fix, func(key, value *yaml.Node, at string) {
+		if !regexp.MustCompile(f.pattern).MatchString(key.Value) {
+			d.fail(key, at, "use "+f.hint, "invalid name %q", key.Value)
 			return
 		}
 		e := reflect.New(f.typ.Elem()).Elem()
@@ -264,7 +262,6 @@ func (d *decoder) named(n *yaml.Node, path string, v reflect.Value, f field) {
 	})
 }
 
-// list decodes a sequence.
 func (d *decoder) list(n *yaml.Node, path string, v reflect.Value, f field) {
 	if n.Kind != yaml.SequenceNode {
 		d.fail(n, path, "use a list, such as [a, b]", "is %s", kindOf(n))
@@ -281,7 +278,6 @@ func (d *decoder) list(n *yaml.Node, path string, v reflect.Value, f field) {
 	v.Set(out)
 }
 
-// join appends a step to a field path.
 func join(path, step string) string {
 	if path == "" {
 		return step
@@ -289,10 +285,10 @@ func join(path, step string) string {
 	return path + "." + step
 }
 
-// isNull reports whether n is written as nothing, null or ~.
+// isNull reports whether n is empty, null or ~.
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
-// kindOf says for people what n is.
+// kindOf describes n for an error message, as in "a list".
 func kindOf(n *yaml.Node) string {
 	if n.Kind == yaml.MappingNode {
 		return "a mapping"
@@ -314,7 +310,8 @@ func kindOf(n *yaml.Node) string {
 	return "a string"
 }
 
-// lowerFirst makes a sentence fit behind a colon.
+// lowerFirst lower-cases a sentence's first letter and drops its period, for use after
+// a colon.
 func lowerFirst(s string) string {
 	return strings.ToLower(s[:1]) + strings.TrimSuffix(s[1:], ".")
 }

@@ -22,7 +22,8 @@ type RetryTo struct {
 func (c *checker) forward(path string, f *Forward) {
 	c.endpoint(path+".to", f.To)
 	c.literalName(path+".name", f.Name)
-	// A reference is left only if the command does not use this field.
+	// Skip unexpanded references, which remain when the longshore command does not need
+	// this field.
 	if at := path + ".name_template"; c.has(at) && !reference.MatchString(f.NameTemplate) {
 		if _, err := naming.Parse(f.NameTemplate); err != nil {
 			c.fail(at, "for a fixed destination, use name", "%v", err)

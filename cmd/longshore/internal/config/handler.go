@@ -37,7 +37,6 @@ type HTTP struct {
 	credential.TLS `env:"true"`
 }
 
-// handler checks a subscription's handler.
 func (c *checker) handler(path string, s *Subscription) {
 	switch exec, http := c.has(path+".exec"), c.has(path+".http"); {
 	case exec && http:
@@ -58,7 +57,7 @@ func (c *checker) exec(path string, s *Subscription) {
 		}
 	}
 	if !s.Exec.Persistent {
-		c.snoozes(path, s)
+		c.snoozeDelay(path, s)
 	} else if len(s.Exec.OnExit) > 0 {
 		c.fail(path+".exec.on_exit", "remove it and set outcome in the reply", "has no effect on a persistent command")
 	}
@@ -84,7 +83,7 @@ func (c *checker) http(path string, s *Subscription) {
 		}
 	}
 	for status, outcome := range s.HTTP.OnStatus {
-		if outcome == ExitSnooze && c.file.SnoozeOf(s) == nil && !c.has(path+".snooze") {
+		if outcome == OutcomeSnooze && c.file.SnoozeOf(s) == nil && !c.has(path+".snooze") {
 			c.fail(path+".http.on_status."+status, "add snooze: {delay: 30s}", "snooze has no delay")
 		}
 	}

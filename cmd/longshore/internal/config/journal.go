@@ -31,9 +31,9 @@ var (
 	serviceName  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // as in pgjournal.Open
 )
 
-// journalText checks the expanded value s of a field in the journal section. It never quotes s,
+// checkJournalValue checks the expanded value s of a field in the journal section. It never quotes s,
 // because a URL with a password can land in any of them.
-func (d *decoder) journalText(n *yaml.Node, path, s string) {
+func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 	switch {
 	case !d.expands(path):
 		return
@@ -53,9 +53,9 @@ func (d *decoder) journalText(n *yaml.Node, path, s string) {
 	d.unavailable = d.unavailable || reference.MatchString(n.Value)
 }
 
-// splitURL reports a journal section in which YAML has read part of a URL as a key, for example
+// reportSplitURL reports a journal section in which YAML has read part of a URL as a key, for example
 // after a comma. The usual error for an unknown field would show a part of the password.
-func (d *decoder) splitURL(n *yaml.Node, path string) bool {
+func (d *decoder) reportSplitURL(n *yaml.Node, path string) bool {
 	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
 		if key := n.Content[i]; strings.ContainsAny(key.Value, "@=/") && !strings.HasPrefix(key.Value, extensionPrefix) {
 			d.fail(key, path, `write postgres: "URL", with the space and the quotes`, "YAML reads a part of the URL as a field name")

@@ -17,12 +17,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// maxFile is the most that a file may hold: far above any service, far below
-// what would hurt.
+// maxFile is the file size limit in bytes. It is far larger than any real service file.
 const maxFile = 1 << 20
 
-// Load reads and checks the file. Its error is an *Error where the file could
-// be read; lookup finds environment variables, as os.LookupEnv does.
+// Load reads and validates a service file. If the file is readable but invalid, the
+// error is an *Error. lookup finds environment variables, as os.LookupEnv does.
 func Load(path string, lookup func(string) (string, bool)) (*File, error) {
 	text, err := read(path, "service file")
 	if err != nil {
@@ -38,7 +37,7 @@ func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, err
 	if err != nil {
 		return nil, err
 	}
-	f, err := parse(path, text, variables{lookup: lookup, within: "journal."})
+	f, err := parse(path, text, variables{lookup: lookup, pathPrefix: "journal."})
 	if err == nil && f.Journal == nil {
 		return nil, &Error{File: path, Problems: []Problem{{
 			Position: Position{1, 1}, Message: "the service has no journal",
@@ -59,24 +58,25 @@ func LoadForPostgres(path string, lookup func(string) (string, bool), fix string
 	return f, err
 }
 
-// read reads a file, which what names.
-func read(path, what string) ([]byte, error) {
+// read reads a file of at most maxFile bytes. kind describes it in errors, as in
+// "service file".
+func read(path, kind string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", what, err)
+		return nil, fmt.Errorf("read %s: %w", kind, err)
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", what, err)
+		return nil, fmt.Errorf("read %s: %w", kind, err)
 	}
 	if bytes.HasPrefix(text, []byte("SQLite format 3\x00")) {
 		return nil, &Error{File: path, Problems: []Problem{{
-			Position: Position{1, 1}, Message: "this is a journal or another SQLite database", Fix: "pass the " + what + " instead",
+			Position: Position{1, 1}, Message: "this is a journal or another SQLite database", Fix: "pass the " + kind + " instead",
 		}}}
 	}
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("read %s: %s is larger than %d bytes; is it a %s?", what, path, maxFile, what)
+		return nil, fmt.Errorf("read %s: %s is larger than %d bytes; is it a %s?", kind, path, maxFile, kind)
 	}
 	return text, nil
 }
@@ -100,7 +100,7 @@ func readSecret(path string) (string, error) {
 	return secret, nil
 }
 
-// Parse checks the text of a file. name stands in its errors.
+// Parse is like Load, for a file's content. name is the file name to use in errors.
 func Parse(name string, text []byte, lookup func(string) (string, bool)) (*File, error) {
 	return parse(name, text, variables{lookup: lookup})
 }
@@ -128,9 +128,10 @@ func parse(name string, text []byte, env variables) (*File, error) {
 	return file, nil
 }
 
-// decode decodes the one document of a text into v and notes what is wrong;
-// fill and split say what to do about a text without and with several.
-func decode(name string, text []byte, env variables, v reflect.Value, fill, split string) (*decoder, error) {
+// decode decodes a single YAML document into v. The returned decoder holds any
+// problems. emptyFix and multiDocFix are the fixes to suggest for an empty file and for
+// several documents.
+func decode(name string, text []byte, env variables, v reflect.Value, emptyFix, multiDocFix string) (*decoder, error) {
 	dec := yaml.NewDecoder(bytes.NewReader(text))
 	var doc, more yaml.Node
 	if err := dec.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
@@ -138,7 +139,7 @@ func decode(name string, text []byte, env variables, v reflect.Value, fill, spli
 	}
 	if doc.Kind == 0 {
 		return nil, &Error{File: name, Problems: []Problem{{
-			Position: Position{1, 1}, Message: "the file is empty", Fix: fill,
+			Position: Position{1, 1}, Message: "the file is empty", Fix: emptyFix,
 		}}}
 	}
 	d := &decoder{env: env, positions: map[string]Position{}, secretValues: map[string]string{}, lookalikes: findLookalikes(text)}
@@ -153,19 +154,20 @@ func decode(name string, text []byte, env variables, v reflect.Value, fill, spli
 		case err != nil:
 			return nil, syntaxError(name, text, err)
 		case !isNull(more.Content[0]):
-			d.fail(&more, "", split, "multiple YAML documents are not supported")
+			d.fail(&more, "", multiDocFix, "multiple YAML documents are not supported")
 			return d, nil
 		}
 	}
 }
 
-// error returns the problems, or else the lookalike characters that caused some of them.
+// error returns the problems as an *Error. If lookalike characters probably caused
+// them, it reports those characters instead.
 func (d *decoder) error(name string) *Error {
 	lines := make(map[int]bool, len(d.problems))
 	for _, p := range d.problems {
 		lines[p.Line] = true
 	}
-	problems := blame(d.lookalikes, func(line int) bool { return lines[line] })
+	problems := likelyCauses(d.lookalikes, func(line int) bool { return lines[line] })
 	if problems == nil {
 		problems = sorted(d.problems)
 	}

@@ -9,5 +9,5 @@ func LoadForEndpoint(path, endpoint string, lookup func(string) (string, bool)) 
 	if err != nil {
 		return nil, err
 	}
-	return parse(path, text, variables{lookup: lookup, within: "endpoints." + endpoint + "."})
+	return parse(path, text, variables{lookup: lookup, pathPrefix: "endpoints." + endpoint + "."})
 }

@@ -13,5 +13,5 @@ func LoadForPlugins(path string, lookup func(string) (string, bool)) (*File, err
 	if err != nil {
 		return nil, err
 	}
-	return parse(path, text, variables{lookup: lookup, only: pluginField})
+	return parse(path, text, variables{lookup: lookup, pathPattern: pluginField})
 }

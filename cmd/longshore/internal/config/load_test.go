@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-// environment is what the test files find.
+// environment looks up the variables that the test files use.
 func environment(name string) (string, bool) {
 	v, ok := map[string]string{
 		"LONGSHORE_TEST_DIR":        "/opt/longshore",
@@ -67,7 +67,7 @@ func TestBadFiles(t *testing.T) {
 			}
 			var all []byte
 			for _, p := range bad.Problems {
-				all = append(all, p.In(name)+"\n"...)
+				all = append(all, p.Format(name)+"\n"...)
 				if p.Fix == "" || p.Line < 1 || p.Column < 1 {
 					t.Errorf("problem without fix or place: %+v", p)
 				}

@@ -2,9 +2,8 @@
 
 package config
 
-// Policy is what a subscription declares of its deliveries. What it does not
-// say is taken from the defaults of its endpoint, then from those of the file,
-// field by field.
+// Policy holds a subscription's retry and concurrency settings. Each unset field falls
+// back to the endpoint's defaults, then to the top-level defaults.
 type Policy struct {
 	Retry       string      `json:"retry" doc:"Set to local to retry in this subscription alone, without a requeue or a published copy." enum:"local" as:"local, or remove it; max_attempts, backoff and retry_to are separate fields"`
 	MaxAttempts int32       `json:"max_attempts" doc:"Attempt limit, including the first delivery. The message is then dead-lettered, or discarded without dead_letter." min:"1"`
@@ -24,19 +23,19 @@ type Policy struct {
 	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that the transport cannot decode. Default: drop." enum:"drop,retry,dead_letter,ack,fail_fast"`
 }
 
-// Defaults are what holds where nothing is declared.
+// Defaults holds the values for fields that a subscription does not set.
 type Defaults struct {
 	Policy
 	Exec *ExecDefaults `json:"exec" doc:"Defaults for commands."`
 }
 
-// ExecDefaults are what holds for commands.
+// ExecDefaults holds the defaults for exec handlers.
 type ExecDefaults struct {
 	Timeout Duration          `json:"timeout" doc:"Kill a command and its children after this long and retry the message." min:"1ms"`
 	OnExit  map[string]string `json:"on_exit" doc:"Outcomes by exit status, overriding the built-in mapping." like:"^([1-9]|[1-9][0-9]|1[0-9][0-9]|2[0-4][0-9]|25[0-5])$" as:"an exit status from 1 to 255" enum:"retry,drop,dead_letter,give_up,snooze,fail_fast"`
 }
 
-// The kinds of a backoff.
+// The values of Backoff.Kind.
 const (
 	BackoffConstant    = "constant"
 	BackoffLinear      = "linear"
@@ -44,7 +43,7 @@ const (
 	BackoffDelays      = "delays"
 )
 
-// Backoff is the wait before further attempts.
+// Backoff configures the delay between attempts.
 type Backoff struct {
 	Kind   string     `json:"kind" doc:"How delays grow: constant repeats first, linear adds first, exponential doubles, delays follows the list. Default: delays if that field is set, otherwise exponential." enum:"constant,linear,exponential,delays"`
 	First  Duration   `json:"first" doc:"Delay before the second attempt." min:"1ms"`
@@ -53,7 +52,7 @@ type Backoff struct {
 	Jitter *float64   `json:"jitter" doc:"Largest fraction randomly subtracted from each delay. Default: 1 (full jitter)." min:"0" max:"1"`
 }
 
-// Snooze is how a message is put off.
+// Snooze configures retries that do not count as attempts.
 type Snooze struct {
 	Delay Duration `json:"delay" required:"true" doc:"The delay before the command runs again." min:"1ms"`
 	Limit int32    `json:"limit" doc:"Maximum snoozes per delivery. Further snoozes count as attempts. Default: 100." min:"1" without:"100"`
@@ -70,13 +69,13 @@ type KeepOrder struct {
 	HoldOnDeadLetter bool `json:"hold_on_dead_letter" doc:"Also hold a key until its dead letter is replayed or deleted. Needs dead_letter: {store: true}."`
 }
 
-// Window bounds what is unsettled.
+// Window limits a subscription's in-flight messages.
 type Window struct {
 	Messages int32 `json:"messages" doc:"Maximum number of in-flight messages." min:"1" without:"the default"`
 	Bytes    int64 `json:"bytes" format:"size" doc:"Maximum in-flight bytes of payloads and headers, exceeded by at most one message." min:"1" without:"8 MiB"`
 }
 
-// RateLimit bounds how fast messages are begun.
+// RateLimit limits handler calls per second.
 type RateLimit struct {
 	PerSecond float64 `json:"per_second" required:"true" doc:"Messages per second (0.1 is one every ten seconds)." min:"0.000001"`
 	Burst     int32   `json:"burst" doc:"Number of messages allowed at once after an idle period. Default: 1." min:"1" without:"one"`

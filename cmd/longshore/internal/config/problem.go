@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// Problem is one thing that is wrong in a file.
+// Problem is one error or warning about a file.
 type Problem struct {
 	Position
-	Path    string // such as "subscriptions[0].retry_to.to"; "" = the whole file
+	Path    string // such as "subscriptions[0].retry_to.to"; empty for the whole file
 	Message string // what is wrong
 	Fix     string // what to do
 }
 
-// Error is everything that is wrong with a file, in its order.
+// Error lists the problems of an invalid file, sorted by position.
 type Error struct {
 	File     string
 	Problems []Problem
@@ -33,11 +33,11 @@ func (e *Error) Error() string { return strings.Join(describe(e.File, e.Problems
 func (f *File) Warnings() []string { return describe(f.name, sorted(f.warnings)) }
 
 func describe(file string, ps []Problem) []string {
-	return FirstFew(file, ps, func(p Problem) string { return p.In(file) })
+	return FormatFirst(file, ps, func(p Problem) string { return p.Format(file) })
 }
 
-// FirstFew returns a line for each of a file's first ten problems, and one that counts the others.
-func FirstFew[T any](file string, problems []T, line func(T) string) (lines []string) {
+// FormatFirst returns a line for each of a file's first ten problems, and one that counts the others.
+func FormatFirst[T any](file string, problems []T, line func(T) string) (lines []string) {
 	const shown = 10
 	for _, p := range problems[:min(len(problems), shown)] {
 		lines = append(lines, line(p))
@@ -48,8 +48,8 @@ func FirstFew[T any](file string, problems []T, line func(T) string) (lines []st
 	return lines
 }
 
-// In returns the problem as one line, as Error writes it.
-func (p Problem) In(file string) string {
+// Format returns the problem as one line: "file:line:column: path: message; fix".
+func (p Problem) Format(file string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s:%d:%d: ", file, p.Line, p.Column)
 	if p.Path != "" {
@@ -67,4 +67,12 @@ func sorted(ps []Problem) []Problem {
 	return slices.Compact(slices.SortedStableFunc(slices.Values(ps), func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column), strings.Compare(a.Path, b.Path))
 	}))
+}
+
+// oneOf joins names as "a, b or c".
+func oneOf(names []string) string {
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " or " + names[len(names)-1]
 }

@@ -11,7 +11,7 @@ import (
 
 //go:generate go test . -run ^TestSchemaIsFresh$ -update
 
-// Patterns for the strings that can stand for other types.
+// Patterns for strings that are accepted in place of a duration, number or boolean.
 const (
 	orReference     = `|\$\{(env|secret):`
 	durationPattern = `^(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|ms|s|m|h|d))+$` + orReference
@@ -20,11 +20,11 @@ const (
 	boolPattern     = `^(true|false|[yY]es|[nN]o|[oO]n|[oO]ff)$` + orReference
 )
 
-// Schema returns the JSON Schema of the form, for editors and for other
-// programs that write service files. It knows the shape of each field; what one
-// field says of another is checked by Load alone.
+// Schema returns the JSON Schema of a service file, for editors and generators. It
+// describes individual fields. Only Load checks all the rules that involve several
+// fields.
 func Schema() []byte {
-	root := object(reflect.TypeFor[File]())
+	root := structSchema(reflect.TypeFor[File]())
 	root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	root["$id"] = "https://github.com/longshore-go/longshore/cmd/longshore/config.schema.json"
 	root["title"] = "longshore service file"
@@ -34,21 +34,20 @@ func Schema() []byte {
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	if err := enc.Encode(root); err != nil {
-		panic(err) // maps, texts and numbers alone
+		panic(err) // unreachable: maps, strings and numbers always encode
 	}
 	return b.Bytes()
 }
 
-// object is the schema of a struct of the form.
-func object(t reflect.Type) map[string]any {
+func structSchema(t reflect.Type) map[string]any {
 	properties, required := map[string]any{}, []string{}
 	var alternatives []any
 	for _, f := range fieldsOf(t) {
-		s := schemaOf(f)
+		s := fieldSchema(f)
 		s["description"] = f.doc
 		properties[f.name] = s
-		if f.unless != "" {
-			alternatives = []any{map[string]any{"required": []string{f.name}}, map[string]any{"required": []string{f.unless}}}
+		if f.alternative != "" {
+			alternatives = []any{map[string]any{"required": []string{f.name}}, map[string]any{"required": []string{f.alternative}}}
 		} else if f.required {
 			required = append(required, f.name)
 		}
@@ -84,8 +83,7 @@ func object(t reflect.Type) map[string]any {
 	return s
 }
 
-// schemaOf is the schema of one field.
-func schemaOf(f field) map[string]any {
+func fieldSchema(f field) map[string]any {
 	switch {
 	case f.format == formatCommand:
 		return map[string]any{"type": []string{"array", "string"}, "minItems": 1, "items": map[string]any{"type": []string{"string", "number", "boolean"}}}
@@ -95,19 +93,19 @@ func schemaOf(f field) map[string]any {
 		return map[string]any{"type": "string", "pattern": durationPattern, "examples": []string{"250ms", "1.5s", "2m"}}
 	case f.typ.Kind() == reflect.Pointer:
 		f.typ = f.typ.Elem()
-		return schemaOf(f)
+		return fieldSchema(f)
 	case f.typ.Kind() == reflect.Struct:
-		return object(f.typ)
+		return structSchema(f.typ)
 	case f.typ.Kind() == reflect.Map:
 		return map[string]any{
 			"type":                 "object",
 			"minProperties":        1,
-			"propertyNames":        map[string]any{"pattern": f.like},
-			"additionalProperties": schemaOf(f.element()),
+			"propertyNames":        map[string]any{"pattern": f.pattern},
+			"additionalProperties": fieldSchema(f.element()),
 		}
 	case f.typ.Kind() == reflect.Slice:
 		e := f.element()
-		s := map[string]any{"type": "array", "items": schemaOf(e)}
+		s := map[string]any{"type": "array", "items": fieldSchema(e)}
 		if f.required {
 			s["minItems"] = 1
 		}
@@ -115,13 +113,13 @@ func schemaOf(f field) map[string]any {
 	case f.typ.Kind() == reflect.Bool:
 		return map[string]any{"type": []string{"boolean", "string"}, "pattern": boolPattern}
 	case f.typ.Kind() == reflect.Int32, f.typ.Kind() == reflect.Int64:
-		least, most := f.whole()
-		s := map[string]any{"type": []string{"integer", "string"}, "pattern": numberPattern, "minimum": least}
+		lowest, highest := f.intRange()
+		s := map[string]any{"type": []string{"integer", "string"}, "pattern": numberPattern, "minimum": lowest}
 		if f.format == formatSize {
 			s["pattern"] = sizePattern
 		}
-		if most < math.MaxInt64 {
-			s["maximum"] = most
+		if highest < math.MaxInt64 {
+			s["maximum"] = highest
 		}
 		return s
 	case f.typ.Kind() == reflect.Float64:
@@ -135,8 +133,8 @@ func schemaOf(f field) map[string]any {
 	if len(f.enum) > 0 {
 		s["enum"] = f.enum
 	}
-	if f.like != "" {
-		s["pattern"] = f.like
+	if f.pattern != "" {
+		s["pattern"] = f.pattern
 	}
 	if f.required {
 		s["minLength"] = 1

@@ -66,8 +66,8 @@ func TestServiceFilesFitTheSchema(t *testing.T) {
 	}
 }
 
-// asJSON returns what YAML has decoded with texts as keys, which is how editors
-// read a number there.
+// asJSON converts the map keys of decoded YAML to strings, as editors do with numeric
+// keys.
 func asJSON(v any) any {
 	switch v := v.(type) {
 	case []any:

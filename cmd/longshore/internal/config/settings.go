@@ -4,18 +4,17 @@ package config
 
 import "reflect"
 
-// Settings are those of one transport, from a file of their own. What they mean
-// the transport says.
+// Settings holds transport settings read from a separate file. The transport validates
+// them.
 type Settings struct {
-	Values map[string]any // the values of JSON; not nil
+	Values map[string]any // JSON values; never nil
 
 	name      string
 	positions map[string]Position
 }
 
-// LoadSettings reads settings in YAML or JSON. As within a service file,
-// references such as ${env:NAME} are replaced in texts. Its error is an *Error
-// where the file could be read.
+// LoadSettings reads a YAML or JSON settings file and expands references such as
+// ${env:NAME}. If the file is readable but invalid, the error is an *Error.
 func LoadSettings(path string, lookup func(string) (string, bool)) (*Settings, error) {
 	text, err := read(path, "settings file")
 	if err != nil {
@@ -24,7 +23,8 @@ func LoadSettings(path string, lookup func(string) (string, bool)) (*Settings, e
 	return ParseSettings(path, text, lookup)
 }
 
-// ParseSettings checks the text of a file. name stands in its errors.
+// ParseSettings is like LoadSettings, for a file's content. name is the file name to
+// use in errors.
 func ParseSettings(name string, text []byte, lookup func(string) (string, bool)) (*Settings, error) {
 	s := &Settings{name: name}
 	d, err := decode(name, text, variables{lookup: lookup}, reflect.ValueOf(&s.Values).Elem(), "use a mapping, or {} for none", "merge them into one document")
@@ -41,8 +41,8 @@ func ParseSettings(name string, text []byte, lookup func(string) (string, bool))
 	return s, nil
 }
 
-// Problem returns what a transport says of a field as a line of the file. The
-// position is that of the nearest thing around the field that the file holds.
+// Problem formats a transport's error about the field at path, with the field's
+// position. If the file omits the field, it uses the position of the nearest parent.
 func (s *Settings) Problem(path, message, fix string) string {
-	return Problem{Position: (&File{positions: s.positions}).At(path), Path: path, Message: message, Fix: fix}.In(s.name)
+	return Problem{Position: (&File{positions: s.positions}).At(path), Path: path, Message: message, Fix: fix}.Format(s.name)
 }

@@ -193,7 +193,7 @@ func TestUnusedSectionsNeedNoVariablesOrSecrets(t *testing.T) {
 		top: "secrets: {p: missing}\njournal: {path: a.db}", settings: "password: ${secret:p}",
 		sub: "backoff: {delays: ['${env:X}']}\n    exec: ~/x\n    forward: {to: in, name_template: '${env:X}/{name}'}",
 	}.text()
-	if f, err := parse("x", text, variables{lookup: environment, within: "journal."}); err != nil || f.Journal.Path != "a.db" {
+	if f, err := parse("x", text, variables{lookup: environment, pathPrefix: "journal."}); err != nil || f.Journal.Path != "a.db" {
 		t.Errorf("got %+v, %v", f, err)
 	}
 }

@@ -34,7 +34,7 @@ func syntaxError(name string, text []byte, err error) *Error {
 		p = Problem{Position: positionOf(text, at), Message: "the file is not UTF-8 text", Fix: "save it as UTF-8"}
 	} else if at := unquotedBrace(text); at >= 0 {
 		p = Problem{Position: positionOf(text, at), Message: "YAML reads this brace as the start of a mapping", Fix: `put the whole value in quotes, as in "${env:NAME}"`}
-	} else if ps := blame(findLookalikes(text), func(line int) bool { return line >= p.Line-1 && line <= p.Line+1 }); ps != nil {
+	} else if ps := likelyCauses(findLookalikes(text), func(line int) bool { return line >= p.Line-1 && line <= p.Line+1 }); ps != nil {
 		return &Error{File: name, Problems: ps}
 	} else {
 		p.Line, p.Fix = commonMistake(text, p.Line, p.Fix)
@@ -76,7 +76,8 @@ func unquotedBrace(text []byte) int {
 	return -1
 }
 
-// commonMistake returns the line and fix of a common mistake near line, or else its arguments.
+// commonMistake looks for a common YAML mistake near line and returns its line and fix.
+// If it finds none, it returns line and fix unchanged.
 func commonMistake(text []byte, line int, fix string) (int, string) {
 	lines := bytes.Split(text, []byte("\n"))
 	for i := max(line-2, 0); i < min(line+1, len(lines)); i++ {

@@ -13,7 +13,8 @@ import (
 )
 
 var (
-	// literal matches the text in which any character may be meant: a quoted string or a comment.
+	// literal matches a quoted string or a comment, where unusual characters may be
+	// intentional.
 	literal = regexp.MustCompile(`(?ms)(?:^|[ \t:,\[{])(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')|(?:^|[ \t])#[^\n]*`)
 	// blockHeader matches a line that starts a block scalar. Its group is the indentation of the key.
 	blockHeader = regexp.MustCompile(`^( *(?:- +)*?)(?:- +|[^ -].*: +)[|>][-+0-9]*\s*$`)
@@ -97,9 +98,10 @@ func describeLookalike(r, previous rune, startsLine bool) (name, fix string) {
 	return "", ""
 }
 
-// blame returns the lookalikes that explain why a file is invalid: those in its structure, and
-// those on the lines that failed. The errors that follow from them would only mislead.
-func blame(found []lookalike, failed func(line int) bool) (problems []Problem) {
+// likelyCauses returns the lookalikes that explain why a file is invalid: those outside
+// values, and those on lines that failed. Reporting the errors that they cause would
+// mislead the user.
+func likelyCauses(found []lookalike, failed func(line int) bool) (problems []Problem) {
 	for _, l := range found {
 		if l.structural || failed(l.Line) {
 			problems = append(problems, l.Problem)

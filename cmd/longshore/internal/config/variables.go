@@ -21,16 +21,17 @@ var (
 	pathField = regexp.MustCompile(`^secrets\.|(^|[._])(path|file|dir|groups|tls_ca|tls_cert|tls_key)$`)
 )
 
-// variables resolves references in the fields whose path starts with within.
+// variables resolves references in the fields whose path starts with pathPrefix.
 type variables struct {
-	lookup func(name string) (string, bool)
-	within string
-	only   *regexp.Regexp // if set, the path must also match
+	lookup      func(name string) (string, bool)
+	pathPrefix  string
+	pathPattern *regexp.Regexp // if set, the path must also match
 }
 
-// expands reports whether the command needs the field's value.
+// expands reports whether references are expanded at path. Some longshore commands need
+// only part of the file.
 func (d *decoder) expands(path string) bool {
-	return strings.HasPrefix(path, d.env.within) && (d.env.only == nil || d.env.only.MatchString(path))
+	return strings.HasPrefix(path, d.env.pathPrefix) && (d.env.pathPattern == nil || d.env.pathPattern.MatchString(path))
 }
 
 // expand replaces the references in a scalar. Problems never include their values.
@@ -43,12 +44,12 @@ func (d *decoder) expand(n *yaml.Node, path string) (string, bool) {
 
 func (d *decoder) substitute(n *yaml.Node, path string) (string, bool) {
 	before := len(d.problems)
-	d.warnOfLiteral(n, path, reference.ReplaceAllString(n.Value, " "))
+	d.warnSuspiciousLiteral(n, path, reference.ReplaceAllString(n.Value, " "))
 	s := reference.ReplaceAllStringFunc(n.Value, func(text string) string {
 		m := reference.FindStringSubmatch(text)
 		switch {
 		case m[1] == "secret" && d.secrets == nil:
-			d.warnOfLiteral(n, path, text)
+			d.warnSuspiciousLiteral(n, path, text)
 			return text
 		case text[1] == '$':
 			return text[1:]
@@ -58,7 +59,7 @@ func (d *decoder) substitute(n *yaml.Node, path string) (string, bool) {
 		return d.variable(n, path, m[2])
 	})
 	if strings.HasPrefix(s, "~") && pathField.MatchString(path) {
-		s = d.home(n, path, s)
+		s = d.expandHome(n, path, s)
 	}
 	return s, len(d.problems) == before
 }
@@ -128,8 +129,8 @@ func (d *decoder) secret(n *yaml.Node, path, name string) string {
 	return value
 }
 
-// home expands a leading ~/, unless the working directory has an entry named ~.
-func (d *decoder) home(n *yaml.Node, path, s string) string {
+// expandHome expands a leading ~/, unless the working directory has an entry named ~.
+func (d *decoder) expandHome(n *yaml.Node, path, s string) string {
 	if !strings.HasPrefix(s, "~/") || !d.expands(path) && !strings.HasPrefix(path, "secrets.") {
 		return s
 	}
@@ -144,9 +145,10 @@ func (d *decoder) home(n *yaml.Node, path, s string) string {
 	return home + s[1:]
 }
 
-// warnOfLiteral warns if s, which is used as is, was probably meant otherwise. s may be a
-// password, so the warning repeats only what is clearly a variable's name.
-func (d *decoder) warnOfLiteral(n *yaml.Node, path, s string) {
+// warnSuspiciousLiteral warns if s is used literally but looks like a mistyped
+// reference or has stray quoting. s may be a password, so the warning quotes at most a
+// variable name.
+func (d *decoder) warnSuspiciousLiteral(n *yaml.Node, path, s string) {
 	isSet := func(name string) bool { _, ok := d.env.lookup(name); return ok }
 	name := ""
 	if m := foreignReference.FindStringSubmatch(s); m != nil {

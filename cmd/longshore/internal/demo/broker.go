@@ -26,7 +26,6 @@ type broker struct {
 	secret  string // the password
 }
 
-// newBroker starts a broker.
 func newBroker() (*broker, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -51,7 +50,6 @@ func newBroker() (*broker, error) {
 	return b, nil
 }
 
-// close ends the broker and all connections.
 func (b *broker) close() {
 	// Server.Close can deadlock on its client list if a client leaves at that moment.
 	b.server.Listeners.Close("demo", func(string) {
@@ -74,17 +72,17 @@ type passwordHook struct {
 }
 
 // ID names the hook.
-func (d *passwordHook) ID() string { return "passwordHook" }
+func (h *passwordHook) ID() string { return "passwordHook" }
 
 // Provides reports whether the hook handles an event.
-func (d *passwordHook) Provides(b byte) bool {
+func (h *passwordHook) Provides(b byte) bool {
 	return bytes.Contains([]byte{server.OnConnectAuthenticate, server.OnACLCheck}, []byte{b})
 }
 
 // OnConnectAuthenticate reports whether a client may connect.
-func (d *passwordHook) OnConnectAuthenticate(_ *server.Client, p packets.Packet) bool {
-	return subtle.ConstantTimeCompare(p.Connect.Password, d.secret) == 1
+func (h *passwordHook) OnConnectAuthenticate(_ *server.Client, p packets.Packet) bool {
+	return subtle.ConstantTimeCompare(p.Connect.Password, h.secret) == 1
 }
 
 // OnACLCheck reports whether a client may use a topic.
-func (d *passwordHook) OnACLCheck(*server.Client, string, bool) bool { return true }
+func (h *passwordHook) OnACLCheck(*server.Client, string, bool) bool { return true }

@@ -41,9 +41,9 @@ type order struct {
 
 // stage is the subscription that runs on one transport.
 type stage struct {
-	name    string
-	calls   string  // the service that it pretends to call
-	slowest float64 // longest pause between orders, as a multiple of the pace
+	name       string
+	dependency string  // the service that it pretends to call
+	maxPause   float64 // longest pause between orders, as a multiple of the pace
 }
 
 func (s stage) handle(_ context.Context, m *host.Message[order]) error {
@@ -51,9 +51,9 @@ func (s stage) handle(_ context.Context, m *host.Message[order]) error {
 	case o.ID%97 == 1 && s.name == "shipments":
 		return fmt.Errorf("unknown address for order %d", o.ID)
 	case o.ID%59 == 2 && time.Since(o.Placed) < outage:
-		return fmt.Errorf("%s timed out for order %d", s.calls, o.ID)
+		return fmt.Errorf("%s timed out for order %d", s.dependency, o.ID)
 	case o.ID%13 == 3 && m.Attempt() == 1:
-		return fmt.Errorf("%s is busy", s.calls)
+		return fmt.Errorf("%s is busy", s.dependency)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func (s stage) feed(ctx context.Context, h *host.Host, to *host.Publisher[order]
 			return
 		}
 		wave := 0.7 + 0.3*math.Sin(float64(id)/80)
-		pause.Reset(time.Duration(float64(o.Pace) * s.slowest * wave))
+		pause.Reset(time.Duration(float64(o.Pace) * s.maxPause * wave))
 		next := order{ID: id, Customer: customers[id%len(customers)], Cents: 500 + rand.N(20000), Placed: time.Now().UTC()}
 		if _, err := to.Publish(ctx, next); err != nil {
 			o.Log.Debug("order was not published", "subscription", s.name, "error", err)

@@ -32,7 +32,7 @@ type service struct {
 	plugin    pluginProcess
 
 	calls atomic.Uint64
-	held  atomic.Bool // order killAt or restartAt is being held back
+	held  atomic.Bool // the handler has delayed order killAt or restartAt
 }
 
 func newService(t transport, dir string, j host.Journal, before totals, o Options) *service {
@@ -160,7 +160,6 @@ func (s *service) crash(ctx context.Context) error {
 	return s.options.printf("  %s during order %d: the plugin restarted and redelivered it\n", s.options.Style.Red("kill -9"), s.killAt)
 }
 
-// poll waits until done reports true.
 func poll(ctx context.Context, done func() bool) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()

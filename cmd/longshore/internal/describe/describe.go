@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package describe shows what a plugin says of itself.
+// Package describe formats a plugin's capabilities and settings for longshore plugin
+// describe. [From] converts the plugin's response to a [Plugin], which can be printed
+// as text or encoded as JSON.
 package describe
 
 import (
@@ -12,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Plugin is what a plugin says of itself.
+// Plugin is a plugin's description of itself.
 type Plugin struct {
 	Name       string      `json:"name"`
 	Version    string      `json:"version"`
@@ -21,19 +23,20 @@ type Plugin struct {
 	Requests   bool        `json:"requests"`
 	Seeks      bool        `json:"seeks"`
 	LinkStates bool        `json:"link_states"`
-	Sources    []Source    `json:"sources"`    // the most that subscriptions can do
-	Publishing Destination `json:"publishing"` // the most that destinations can do
+	Sources    []Source    `json:"sources"`    // best-case subscription capabilities
+	Publishing Destination `json:"publishing"` // best-case publishing capabilities
 	Schemas    Schemas     `json:"schemas"`
 }
 
-// Schemas are JSON Schemas of settings; nil where there are none.
+// Schemas holds the JSON Schemas of a plugin's settings and options. A missing schema
+// is nil.
 type Schemas struct {
 	Settings     json.RawMessage `json:"settings"`
 	Subscription json.RawMessage `json:"subscription"`
 	Publish      json.RawMessage `json:"publish"`
 }
 
-// Source is a set of capabilities. Durations are texts; "" is no limit.
+// Source is one set of subscription capabilities. An empty duration means no limit.
 type Source struct {
 	Ack        core.AckMode     `json:"ack"`
 	Requeue    core.RequeueMode `json:"requeue"`
@@ -42,15 +45,15 @@ type Source struct {
 	Extend     bool             `json:"extend"`
 	Reject     core.RejectMode  `json:"reject"`
 	Counts     core.CountMode   `json:"counts"`
-	Recounts   bool             `json:"recounts,omitempty"` // in the source's memory
-	OwnAddress bool             `json:"own_address"`        // publishing there returns to the subscription
+	Recounts   bool             `json:"recounts,omitempty"` // the delivery count is not persisted
+	OwnAddress bool             `json:"own_address"`        // messages published to the subscription's address come back to it
 	Unsettled  core.Unsettled   `json:"unsettled"`
 	Durable    bool             `json:"durable"`
 	Order      core.OrderMode   `json:"order"`
-	Rewinds    bool             `json:"rewinds,omitempty"` // a requeue takes the scope back to it
+	Rewinds    bool             `json:"rewinds,omitempty"` // a requeue rewinds the partition to that message
 }
 
-// Destination is what destinations can do.
+// Destination is a set of publishing capabilities.
 type Destination struct {
 	Confirms   core.Confirm    `json:"confirms"`
 	Retains    core.Retention  `json:"retains"`
@@ -61,7 +64,7 @@ type Destination struct {
 	MaxHeaders int             `json:"max_headers,omitempty"`
 }
 
-// From reads the answer to Describe.
+// From converts the response of the Describe RPC.
 func From(d *transportpb.DescribeResponse) Plugin {
 	p := Plugin{
 		Name:       d.GetName(),
@@ -74,9 +77,9 @@ func From(d *transportpb.DescribeResponse) Plugin {
 		Sources:    []Source{},
 		Publishing: destination(convert.ToPublishing(d.GetPublishing())),
 		Schemas: Schemas{
-			Settings:     schema(d.GetSettingsSchema()),
-			Subscription: schema(d.GetSubscriptionSchema()),
-			Publish:      schema(d.GetPublishSchema()),
+			Settings:     validJSON(d.GetSettingsSchema()),
+			Subscription: validJSON(d.GetSubscriptionSchema()),
+			Publish:      validJSON(d.GetPublishSchema()),
 		},
 	}
 	for _, c := range convert.ToProfiles(d.GetCeilings()) {
@@ -85,8 +88,8 @@ func From(d *transportpb.DescribeResponse) Plugin {
 	return p
 }
 
-// schema passes on what is JSON; anything else would break the output.
-func schema(b []byte) json.RawMessage {
+// validJSON returns b, or nil if b is invalid JSON that would break the output.
+func validJSON(b []byte) json.RawMessage {
 	if !json.Valid(b) {
 		return nil
 	}
@@ -95,7 +98,7 @@ func schema(b []byte) json.RawMessage {
 
 func source(c core.Capabilities) Source {
 	return Source{
-		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: limit(c.MaxDelay), MaxHold: limit(c.MaxHold), Extend: c.Extend,
+		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: formatLimit(c.MaxDelay), MaxHold: formatLimit(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, OwnAddress: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable,
 		Order: c.Order, Rewinds: c.Rewinds,
 	}
@@ -103,13 +106,12 @@ func source(c core.Capabilities) Source {
 
 func destination(p core.Publishing) Destination {
 	return Destination{
-		Confirms: p.Confirms, Retains: p.Retains, MaxDelay: limit(p.MaxDelay), Dedups: p.Dedups, Headers: p.Headers,
+		Confirms: p.Confirms, Retains: p.Retains, MaxDelay: formatLimit(p.MaxDelay), Dedups: p.Dedups, Headers: p.Headers,
 		MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders,
 	}
 }
 
-// limit is a limit as text, "" for none.
-func limit(d time.Duration) string {
+func formatLimit(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}

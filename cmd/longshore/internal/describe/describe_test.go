@@ -18,33 +18,33 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// settingsOfTest have every kind of setting.
-type settingsOfTest struct {
-	Address string             `json:"address" doc:"where the broker listens" required:"true"`
-	Secret  core.Secret        `json:"password" doc:"never shown"`
-	Wait    core.Duration      `json:"wait" doc:"longest wait" default:"5s" min:"1ms"`
-	Mode    string             `json:"mode" doc:"how" enum:"fast,safe" default:"safe"`
-	Plain   bool               `json:"plain" doc:"no TLS"`
-	Names   []string           `json:"names" doc:"who" max:"5"`
-	TLS     tlsOfTest          `json:"tls" doc:"how it is secured"`
-	Queues  map[string]ofQueue `json:"queues" doc:"by name"`
-	Peers   []ofQueue          `json:"peers" doc:"in order"`
+// testSettings has every kind of setting.
+type testSettings struct {
+	Address string               `json:"address" doc:"where the broker listens" required:"true"`
+	Secret  core.Secret          `json:"password" doc:"never shown"`
+	Wait    core.Duration        `json:"wait" doc:"longest wait" default:"5s" min:"1ms"`
+	Mode    string               `json:"mode" doc:"how" enum:"fast,safe" default:"safe"`
+	Plain   bool                 `json:"plain" doc:"no TLS"`
+	Names   []string             `json:"names" doc:"who" max:"5"`
+	TLS     testTLS              `json:"tls" doc:"how it is secured"`
+	Queues  map[string]testQueue `json:"queues" doc:"by name"`
+	Peers   []testQueue          `json:"peers" doc:"in order"`
 }
 
-type tlsOfTest struct {
+type testTLS struct {
 	CA string `json:"ca_file" doc:"who may sign"`
 }
 
-type ofQueue struct {
+type testQueue struct {
 	Size int `json:"size" doc:"how many" default:"7" max:"9"`
 }
 
-// response is a plugin's answer that has everything.
+// response returns a Describe response with every capability set.
 func response() *transportpb.DescribeResponse {
 	return &transportpb.DescribeResponse{
 		Name: "test", Version: "1.2.3", Restart: transportpb.RestartMode_RESTART_MODE_NEVER,
 		WantsStdio: true, Requests: true, Seeks: true, LinkStates: true,
-		SettingsSchema: pluginapi.SchemaOf[settingsOfTest]().JSON(),
+		SettingsSchema: pluginapi.SchemaOf[testSettings]().JSON(),
 		Ceilings: convert.FromProfiles([]core.Capabilities{
 			{
 				Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: time.Hour, MaxHold: 30 * time.Second, Extend: true,

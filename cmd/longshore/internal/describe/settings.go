@@ -9,18 +9,17 @@ import (
 	"strings"
 )
 
-// setting is one line of a list of settings.
 type setting struct {
-	name     string // with the names around it: tls.ca_file, topics[].name
-	kind     string
-	required bool
-	bounds   string // "" = none
-	fallback string // "" = none
-	doc      string
+	name        string // the full path, such as tls.ca_file or topics[].name
+	kind        string
+	required    bool
+	bounds      string // empty if unbounded
+	defaultText string // empty without a default
+	doc         string
 }
 
-// shape is what is read of a JSON Schema.
-type shape struct {
+// schemaNode is the subset of JSON Schema that this package reads.
+type schemaNode struct {
 	Type        any             `json:"type"`
 	Description string          `json:"description"`
 	Default     json.RawMessage `json:"default"`
@@ -37,58 +36,58 @@ type shape struct {
 	MaxItems    *json.Number    `json:"maxItems"`
 	Properties  json.RawMessage `json:"properties"`
 	Required    []string        `json:"required"`
-	Items       *shape          `json:"items"`
+	Items       *schemaNode     `json:"items"`
 	Additional  json.RawMessage `json:"additionalProperties"`
 }
 
-// settings lists what a schema describes, in its order. What is no schema lists
-// nothing.
+// settings lists a schema's settings in their original order. It returns nil for an
+// invalid schema.
 func settings(text json.RawMessage) []setting {
-	var s shape
+	var s schemaNode
 	if json.Unmarshal(text, &s) != nil {
 		return nil
 	}
 	return s.settings("")
 }
 
-func (s *shape) settings(prefix string) []setting {
+func (s *schemaNode) settings(prefix string) []setting {
 	required := map[string]bool{}
 	for _, r := range s.Required {
 		required[r] = true
 	}
 	var list []setting
 	for _, name := range orderedKeys(s.Properties) {
-		var all map[string]shape
+		var all map[string]schemaNode
 		if json.Unmarshal(s.Properties, &all) != nil {
 			return nil
 		}
 		p := all[name]
 		list = append(list, setting{
-			name: prefix + name, kind: p.kind(), bounds: p.bounds(), required: required[name], fallback: p.fallback(),
+			name: prefix + name, kind: p.kind(), bounds: p.bounds(), required: required[name], defaultText: p.defaultText(),
 			doc: p.Description,
 		})
-		list = append(list, p.within(prefix+name)...)
+		list = append(list, p.nestedSettings(prefix+name)...)
 	}
 	return list
 }
 
-// within lists what is inside a setting.
-func (s *shape) within(name string) []setting {
+// nestedSettings lists the settings inside an object, list or map.
+func (s *schemaNode) nestedSettings(name string) []setting {
 	switch {
 	case s.Properties != nil:
 		return s.settings(name + ".")
 	case s.Items != nil:
-		return s.Items.within(name + "[]")
+		return s.Items.nestedSettings(name + "[]")
 	}
-	var of shape
-	if bytes.HasPrefix(bytes.TrimSpace(s.Additional), []byte("{")) && json.Unmarshal(s.Additional, &of) == nil {
-		return of.within(name + ".<name>")
+	var values schemaNode
+	if bytes.HasPrefix(bytes.TrimSpace(s.Additional), []byte("{")) && json.Unmarshal(s.Additional, &values) == nil {
+		return values.nestedSettings(name + ".<name>")
 	}
 	return nil
 }
 
-// kind says what a setting takes.
-func (s *shape) kind() string {
+// kind describes a setting's type or its allowed values.
+func (s *schemaNode) kind() string {
 	if len(s.Enum) > 0 {
 		words := make([]string, len(s.Enum))
 		for i, e := range s.Enum {
@@ -114,8 +113,9 @@ func (s *shape) kind() string {
 	return kind
 }
 
-// bounds says what the least and the most is, of texts and lists in their size.
-func (s *shape) bounds() string {
+// bounds describes a setting's minimum and maximum. For strings and lists, they limit
+// the length.
+func (s *schemaNode) bounds() string {
 	var parts []string
 	for _, b := range []struct {
 		word, time, unit string
@@ -135,8 +135,8 @@ func (s *shape) bounds() string {
 	return strings.Join(parts, ", ")
 }
 
-// fallback is the default as one would write it.
-func (s *shape) fallback() string {
+// defaultText returns the default value, without quotes if it is a string.
+func (s *schemaNode) defaultText() string {
 	var text string
 	if json.Unmarshal(s.Default, &text) == nil {
 		return text
@@ -144,7 +144,7 @@ func (s *shape) fallback() string {
 	return string(s.Default)
 }
 
-// orderedKeys returns the keys of a JSON object in its order.
+// orderedKeys returns the keys of a JSON object in their original order.
 func orderedKeys(object json.RawMessage) []string {
 	dec := json.NewDecoder(bytes.NewReader(object))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {

@@ -13,22 +13,22 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Write writes p for people.
+// Write writes p as human-readable text.
 func (p Plugin) Write(w io.Writer, s term.Style) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, strings.TrimSpace(s.Bold(p.Name)+" "+p.Version))
-	for _, line := range p.traits() {
+	for _, line := range p.features() {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}
 	fmt.Fprintf(&b, "\n%s\n", s.Bold("Subscription capabilities (depending on settings)"))
 	for _, c := range p.Sources {
-		writeWords(&b, c.words())
+		writeBullet(&b, c.phrases())
 	}
 	if len(p.Sources) == 0 {
 		b.WriteString("  none\n")
 	}
 	fmt.Fprintf(&b, "\n%s\n", s.Bold("Publishing capabilities (depending on settings)"))
-	writeWords(&b, p.Publishing.words())
+	writeBullet(&b, p.Publishing.phrases())
 	writeSettings(&b, s.Bold("Endpoint settings"), p.Schemas.Settings)
 	writeSettings(&b, s.Bold("Subscription options"), p.Schemas.Subscription)
 	writeSettings(&b, s.Bold("Publish options"), p.Schemas.Publish)
@@ -36,8 +36,7 @@ func (p Plugin) Write(w io.Writer, s term.Style) error {
 	return err
 }
 
-// traits are what holds for the plugin as a whole.
-func (p Plugin) traits() []string {
+func (p Plugin) features() []string {
 	lines := []string{"restarts after a crash"}
 	if !p.Restarts {
 		lines[0] = "does not restart after a crash: the endpoint is lost"
@@ -57,9 +56,8 @@ func (p Plugin) traits() []string {
 	return lines
 }
 
-// words says what a subscription can do.
-func (c Source) words() []string {
-	words := []string{map[core.AckMode]string{
+func (c Source) phrases() []string {
+	phrases := []string{map[core.AckMode]string{
 		core.AckNone:       "no acks",
 		core.AckSingle:     "individual acks",
 		core.AckCumulative: "cumulative acks",
@@ -67,87 +65,86 @@ func (c Source) words() []string {
 	switch c.Requeue {
 	case core.RequeueNone:
 	case core.RequeueNow:
-		words = append(words, "requeues immediately")
+		phrases = append(phrases, "requeues immediately")
 	case core.RequeueDelayed:
-		words = append(words, "requeues after a delay"+below(c.MaxDelay))
+		phrases = append(phrases, "requeues after a delay"+limitSuffix(c.MaxDelay))
 	}
 	switch {
 	case c.Rewinds && c.Unsettled == core.UnsettledOnTimeout:
-		words = append(words, "a requeue or ack timeout rewinds the partition to that message")
+		phrases = append(phrases, "a requeue or ack timeout rewinds the partition to that message")
 	case c.Rewinds:
-		words = append(words, "a requeue rewinds the partition to that message")
+		phrases = append(phrases, "a requeue rewinds the partition to that message")
 	}
 	if c.Reject != core.RejectNone {
-		words = append(words, "rejects ("+c.Reject.String()+")")
+		phrases = append(phrases, "rejects ("+c.Reject.String()+")")
 	}
 	if c.Counts == core.CountNative {
 		counts := "counts deliveries"
 		if c.Recounts {
 			counts += " in memory"
 		}
-		words = append(words, counts)
+		phrases = append(phrases, counts)
 	}
 	if c.MaxHold != "" {
-		words = append(words, "ack deadline: "+c.MaxHold)
+		phrases = append(phrases, "ack deadline: "+c.MaxHold)
 		if c.Extend {
-			words = append(words, "deadline can be extended")
+			phrases = append(phrases, "deadline can be extended")
 		}
 	}
 	if c.OwnAddress {
-		words = append(words, "has its own address")
+		phrases = append(phrases, "has its own address")
 	}
 	unsettled := "a crash loses in-flight messages"
 	if c.Unsettled != core.UnsettledLost {
 		unsettled = "unacked messages are redelivered " + c.Unsettled.String()
 	}
-	words = append(words, unsettled)
+	phrases = append(phrases, unsettled)
 	if c.Durable {
-		words = append(words, "survives broker restarts")
+		phrases = append(phrases, "survives broker restarts")
 	}
-	return append(words, "order: "+c.Order.String())
+	return append(phrases, "order: "+c.Order.String())
 }
 
-// words says what a destination can do.
-func (d Destination) words() []string {
-	words := []string{
+func (d Destination) phrases() []string {
+	phrases := []string{
 		"confirmation: " + d.Confirms.String(),
 		"retained by: " + d.Retains.String(),
 		"headers: " + d.Headers.String(),
 	}
 	if d.MaxDelay != "" {
-		words = append(words, "supports delays"+below(d.MaxDelay))
+		phrases = append(phrases, "supports delays"+limitSuffix(d.MaxDelay))
 	}
 	if d.Dedups {
-		words = append(words, "deduplicates")
+		phrases = append(phrases, "deduplicates")
 	}
 	if d.MaxBytes > 0 {
-		words = append(words, fmt.Sprintf("at most %d bytes", d.MaxBytes))
+		phrases = append(phrases, fmt.Sprintf("at most %d bytes", d.MaxBytes))
 	}
 	if d.MaxHeaders > 0 {
-		words = append(words, fmt.Sprintf("at most %d headers", d.MaxHeaders))
+		phrases = append(phrases, fmt.Sprintf("at most %d headers", d.MaxHeaders))
 	}
-	return words
+	return phrases
 }
 
-// below is an exclusive limit in words.
-func below(limit string) string {
+// limitSuffix formats an exclusive limit, as in " below 1h". It returns "" if there is
+// no limit.
+func limitSuffix(limit string) string {
 	if limit == "" {
 		return ""
 	}
 	return " below " + limit
 }
 
-// width is where lists of words are broken: what a terminal shows at least.
-const width = 80
+const lineWidth = 80
 
-// writeWords writes words as one paragraph.
-func writeWords(b *strings.Builder, words []string) {
+// writeBullet writes phrases as one wrapped list item.
+func writeBullet(b *strings.Builder, phrases []string) {
 	line := "  -"
-	for i, w := range words {
-		if i < len(words)-1 {
+	for i, w := range phrases {
+		if i < len(phrases)-1 {
 			w += ";"
 		}
-		if len(line)+1+len(w) > width {
+		if len(line)+1+len(w) > lineWidth {
 			b.WriteString(line + "\n")
 			line = "   "
 		}
@@ -156,7 +153,6 @@ func writeWords(b *strings.Builder, words []string) {
 	b.WriteString(line + "\n")
 }
 
-// writeSettings writes a list of settings, if there are any.
 func writeSettings(b *strings.Builder, heading string, schema json.RawMessage) {
 	list := settings(schema)
 	if len(list) == 0 {
@@ -172,8 +168,8 @@ func writeSettings(b *strings.Builder, heading string, schema json.RawMessage) {
 		switch {
 		case s.required:
 			about += ", required"
-		case s.fallback != "":
-			about += ", default " + s.fallback
+		case s.defaultText != "":
+			about += ", default " + s.defaultText
 		}
 		_, _ = fmt.Fprintf(w, "  %s\t%s\t%s\n", s.name, about, s.doc)
 	}

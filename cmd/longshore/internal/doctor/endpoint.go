@@ -21,7 +21,8 @@ import (
 	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
-// localTimeout applies to checks without a network, which only a busy machine can delay.
+// localTimeout applies to checks that use no network. It is long to allow for a busy
+// machine.
 const localTimeout = time.Minute
 
 // checkEndpoint checks an endpoint whose settings are valid.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package doctor checks whether a service can run on this machine.
+// [Report.CheckService] checks its configuration, journal and endpoints without
+// publishing or consuming messages, and records each result as a [Check].
 package doctor
 
 import (

@@ -57,16 +57,17 @@ func (r *Report) checkConfiguration(ctx context.Context, f *config.File, o servi
 	}
 	broken := map[string]bool{}
 	for _, fd := range found {
-		r.Add(name, "", errors.New(service.Describe(f, fd)))
+		r.Add(name, "", errors.New(service.FormatFinding(f, fd)))
 		broken[fd.Endpoint] = broken[fd.Endpoint] || fd.Subscription == ""
 	}
 	for _, t := range tables {
 		for _, w := range t.Findings {
 			fd := host.Finding{Endpoint: t.Endpoint, Subscription: t.Subscription, Option: w.Option, Message: w.Message, Fix: w.Fix}
-			r.Add(name, "", warning{errors.New(service.Describe(f, fd))})
+			r.Add(name, "", warning{errors.New(service.FormatFinding(f, fd))})
 		}
 		if len(t.Profiles) > 0 && t.Profiles[0].Overview.Copies != "" {
-			// The service may be the only reader, so this is no warning.
+			// This is not a warning, because the service may be the topic's only
+			// reader.
 			r.Add("retries", fmt.Sprintf("%s on %s republishes copies. %s", t.Subscription, t.Endpoint, t.Profiles[0].Overview.Copies), nil)
 		}
 	}

@@ -70,7 +70,7 @@ func extract(ctx context.Context, r io.Reader, dir string) error {
 	}
 	content := &boundedReader{ctx: ctx, r: unzipped}
 	archive := tar.NewReader(content)
-	room := int64(maxSize) // sparse entries are larger than the bytes read
+	remaining := int64(maxSize) // sparse entries are larger than the bytes read
 	for {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
@@ -83,7 +83,7 @@ func extract(ctx context.Context, r io.Reader, dir string) error {
 		if !filepath.IsLocal(h.Name) {
 			return fmt.Errorf("entry %q points outside the archive; do not trust this file", h.Name)
 		}
-		if room -= max(h.Size, 0); room < 0 {
+		if remaining -= max(h.Size, 0); remaining < 0 {
 			return errTooLarge
 		}
 		name := filepath.Base(h.Name)

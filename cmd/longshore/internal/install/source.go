@@ -21,7 +21,7 @@ import (
 
 // Source is somewhere to install plugins from.
 type Source struct {
-	Origin string // the argument that upgrades them; it has no credentials
+	Origin string // the argument that plugin upgrade reinstalls from, without credentials
 	fetch  fetcher
 }
 
@@ -32,7 +32,7 @@ type fetcher func(ctx context.Context, dir string, progress io.Writer) error
 type Resolver struct {
 	Client *http.Client
 
-	// The bundled transports that match this program come from the first of these that has them.
+	// Bundled transports are looked up in these places, in order.
 	ExecutableDir string
 	Checkout      string // the clone that this program was built in
 	Release       string // its published version

@@ -17,7 +17,8 @@ import (
 // target is how one signal is exported. The exporters read all other variables themselves.
 type target struct {
 	grpc bool
-	// local means that no endpoint is set. The specified default has no TLS, unlike the SDK's.
+	// local means that no endpoint is set. The OTLP specification then defaults to
+	// plain text, but the SDK defaults to TLS.
 	local bool
 }
 
@@ -72,7 +73,7 @@ func propagator() (_ propagation.TextMapPropagator, unknown []string) {
 	return propagation.NewCompositeTextMapPropagator(all...), unknown
 }
 
-// keyword returns a variable whose value is case-insensitive.
+// keyword returns an environment variable's value, trimmed and in lower case.
 func keyword(name string) string { return strings.ToLower(strings.TrimSpace(os.Getenv(name))) }
 
 // flushTimeout returns how long an unreachable collector can delay the exit. The default

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package otlp exports a service's traces and metrics as the standard OTEL_* variables
-// request. A telemetry problem is logged and never stops the service, since the variables
-// may be meant for its commands.
+// Package otlp exports a service's traces and metrics as configured by the standard
+// OTEL_* variables. Telemetry problems are logged and never stop the service, because
+// the variables may be intended for its handlers.
 package otlp
 
 import (

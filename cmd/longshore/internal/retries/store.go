@@ -2,6 +2,9 @@
 
 // Package retries reads a service's journal and formats it for longshore retries and
 // longshore dlq.
+//
+// A [Store] opens the SQLite or PostgreSQL journal. Its methods return reports such as
+// [Page] and [Detail], which encode as JSON and have a Text method for the terminal.
 package retries
 
 import (
@@ -20,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
-// batchSize is the most entries that one journal call reads or names.
+// batchSize limits the entries that one journal call reads or cancels.
 const batchSize = 1000
 
 // Store is the journal of a service, which may be running.
@@ -28,8 +31,8 @@ type Store struct {
 	journal.Inspector
 	io.Closer
 	file *config.File
-	// replicated is set while replicas run on a shared journal. They may have endpoints and
-	// subscriptions that file lacks, so it cannot tell what is orphaned.
+	// replicated is set if replicas are running on a shared journal. They may have
+	// endpoints and subscriptions that file lacks, so no entry is reported as orphaned.
 	replicated bool
 }
 
@@ -118,7 +121,8 @@ func (s *Store) IDs(ctx context.Context, f journal.Filter) ([]string, error) {
 // CancelIDs cancels exactly the given retries, which are in stored order and may be none or millions.
 func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, error) {
 	var total journal.Result
-	// Newest first, or a batch would release held messages that a later one is to cancel.
+	// Cancel the newest first. Otherwise one batch would release held messages that a
+	// later batch should cancel.
 	for _, batch := range slices.Backward(slices.Collect(slices.Chunk(ids, batchSize))) {
 		r, err := s.Cancel(ctx, journal.Filter{IDs: batch})
 		total.Changed += r.Changed

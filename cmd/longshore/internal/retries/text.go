@@ -17,7 +17,8 @@ import (
 	"github.com/longshore-go/longshore/internal/redact"
 )
 
-// The most characters of one value in a list and in a detail view. JSON is never cut.
+// Character limits for one value in a list and in a detail view. JSON output is never
+// truncated.
 const (
 	cellLimit  = 40
 	valueLimit = 4096

@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// command returns a command in a folder.
+// command returns a command that runs in dir.
 func command(t *testing.T, dir, name string, args ...string) *exec.Cmd {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // allows for a cold build
@@ -45,9 +45,9 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 	return string(out)
 }
 
-// written writes the module with what go mod tidy would add, taken from the
-// module of longshore: so nothing has to be fetched.
-func written(t *testing.T, root string) string {
+// writeModule writes the module and copies longshore's own requirements into it, so
+// that nothing is downloaded.
+func writeModule(t *testing.T, root string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "harbour")
 	if _, err := (Module{Name: "harbour", Dir: dir, Replace: root}).Write(); err != nil {
@@ -85,7 +85,7 @@ func TestWrittenModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := written(t, root)
+	dir := writeModule(t, root)
 	bin := filepath.Join(dir, "bin")
 	output(t, command(t, dir, "go", "build", "-ldflags=-s", "-o", "bin/", ".")) // named by the module's path
 	if err := programtest.Folder(bin, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"); err != nil {
@@ -102,16 +102,16 @@ func TestWrittenModule(t *testing.T) {
 		}
 	})
 	t.Run("service", func(t *testing.T) { runService(t, dir, longshore) })
-	t.Run("settings", func(t *testing.T) { refuseSettings(t, dir, longshore) })
-	t.Run("card", func(t *testing.T) { writeCard(t, dir) })
+	t.Run("settings", func(t *testing.T) { checkInvalidSettings(t, dir, longshore) })
+	t.Run("card", func(t *testing.T) { writeReport(t, dir) })
 	t.Run("conformance", func(t *testing.T) { passSuite(t, dir) })
 }
 
-// needMore are cases that the queue cannot be tried in: no destination hangs, no
-// delivery has an identity, and there is no connection to cut.
-var needMore = []string{"publish/stalled", "settle/identity", "unsettled/disconnect", "unsettled/void"}
+// inapplicableCases need features that the queue lacks: a stalled destination, delivery
+// identities, or a connection to break.
+var inapplicableCases = []string{"publish/stalled", "settle/identity", "unsettled/disconnect", "unsettled/void"}
 
-// passSuite runs the module's own test: every case that applies has passed.
+// passSuite runs the module's own test and checks that every applicable case passes.
 func passSuite(t *testing.T, dir string) {
 	out := output(t, command(t, dir, "go", "test", "-vet=off", "-v", "./..."))
 	cases := regexp.MustCompile(`(?m)^ +plugintest\.go:\d+: (passed|not run) +(\S+)$`).FindAllStringSubmatch(out, -1)
@@ -120,7 +120,7 @@ func passSuite(t *testing.T, dir string) {
 		switch {
 		case c[1] == "passed":
 			passed++
-		case !slices.Contains(needMore, c[2]):
+		case !slices.Contains(inapplicableCases, c[2]):
 			t.Errorf("%s was not run:\n%s", c[2], out)
 		}
 	}
@@ -129,8 +129,9 @@ func passSuite(t *testing.T, dir string) {
 	}
 }
 
-// writeCard runs the line of the workflow that writes the card, with few cases.
-func writeCard(t *testing.T, dir string) {
+// writeReport runs the workflow's command that writes the conformance report, on a few
+// cases.
+func writeReport(t *testing.T, dir string) {
 	workflow, err := os.ReadFile(filepath.Join(dir, ".github", "workflows", "ci.yml"))
 	if err != nil {
 		t.Fatal(err)
@@ -147,8 +148,8 @@ func writeCard(t *testing.T, dir string) {
 	}
 }
 
-// runService runs the service file of the module: every line is retried once, by
-// the queue's own count, and printed.
+// runService runs the module's service file. Each line is retried once, using the
+// queue's delivery count, and then printed.
 func runService(t *testing.T, dir, longshore string) {
 	cmd := command(t, dir, longshore, "run", "service.yaml")
 	input, err := cmd.StdinPipe()
@@ -187,9 +188,9 @@ func runService(t *testing.T, dir, longshore string) {
 	}
 }
 
-// refuseSettings: what is wrong is named, field by field, and a queue that nobody
-// reads is refused before anything runs.
-func refuseSettings(t *testing.T, dir, longshore string) {
+// checkInvalidSettings checks that errors name each invalid field, and that a queue
+// with no reader is rejected at startup.
+func checkInvalidSettings(t *testing.T, dir, longshore string) {
 	for _, tt := range []struct {
 		name, settings, dead string
 		want                 []string

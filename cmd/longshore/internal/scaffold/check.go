@@ -14,8 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// ArgumentError says that something that was given cannot be used. Nothing has
-// been written.
+// ArgumentError reports an invalid argument. No files have been written.
 type ArgumentError struct {
 	Argument string // as on the command line: NAME, --dir, --module, --replace
 	Reason   string
@@ -25,18 +24,19 @@ type ArgumentError struct {
 // Error names the argument, the reason and the fix.
 func (e *ArgumentError) Error() string { return e.Argument + " " + e.Reason + "; " + e.Fix }
 
-// nameLimit is the most that a host takes for the name of a transport.
-const nameLimit = 64
+// maxNameLength is the longest transport name that a host accepts.
+const maxNameLength = 64
 
 var (
-	nameForm  = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
-	wordForm  = regexp.MustCompile(`^[A-Za-z0-9_~-][A-Za-z0-9._~-]*$`)
-	majorForm = regexp.MustCompile(`^v[2-9]$|^v[1-9][0-9]+$`)
-	bareForm  = regexp.MustCompile(`^[A-Za-z0-9._~/+-]+$`) // of a path that go.mod needs no quotes around
-	otherRune = regexp.MustCompile(`[^a-z0-9_-]+`)
+	validName        = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+	validPathElement = regexp.MustCompile(`^[A-Za-z0-9_~-][A-Za-z0-9._~-]*$`)
+	majorVersion     = regexp.MustCompile(`^v[2-9]$|^v[1-9][0-9]+$`)
+	unquotedPath     = regexp.MustCompile(`^[A-Za-z0-9._~/+-]+$`) // a path that needs no quotes in go.mod
+	invalidNameChars = regexp.MustCompile(`[^a-z0-9_-]+`)
 )
 
-// check returns the target of the replace line, or an *ArgumentError.
+// check validates m and returns the path for go.mod's replace directive. An invalid
+// field returns an *ArgumentError.
 func (m Module) check() (replace string, err error) {
 	if e := checkName(m.Name); e != nil {
 		return "", e
@@ -50,10 +50,9 @@ func (m Module) check() (replace string, err error) {
 	if e := checkCheckout(m.Replace); e != nil {
 		return "", e
 	}
-	return m.target()
+	return m.replaceTarget()
 }
 
-// checkName checks that a transport can have this name.
 func checkName(name string) *ArgumentError {
 	refuse := func(reason string) *ArgumentError {
 		return &ArgumentError{Argument: "NAME", Reason: reason, Fix: nameFix(name)}
@@ -61,38 +60,39 @@ func checkName(name string) *ArgumentError {
 	switch {
 	case strings.HasPrefix(name, handshake.FilePrefix):
 		return refuse(fmt.Sprintf("cannot be %q: the prefix %s is added automatically", name, handshake.FilePrefix))
-	case len(name) > nameLimit:
-		return refuse(fmt.Sprintf("has %d characters, and the limit is %d", len(name), nameLimit))
-	case !nameForm.MatchString(name):
+	case len(name) > maxNameLength:
+		return refuse(fmt.Sprintf("has %d characters, and the limit is %d", len(name), maxNameLength))
+	case !validName.MatchString(name):
 		return refuse(fmt.Sprintf("cannot be %q: it must start with a letter or digit and contain only lower-case letters, digits, - and _", name))
 	}
 	return nil
 }
 
-// nameFix names what may be meant.
+// nameFix suggests a valid name that is similar to name.
 func nameFix(name string) string {
-	near := otherRune.ReplaceAllString(strings.ToLower(name), "-")
-	near = strings.Trim(strings.TrimPrefix(near, handshake.FilePrefix), "-_")
-	if near == "" || len(near) > nameLimit {
+	suggestion := invalidNameChars.ReplaceAllString(strings.ToLower(name), "-")
+	suggestion = strings.Trim(strings.TrimPrefix(suggestion, handshake.FilePrefix), "-_")
+	if suggestion == "" || len(suggestion) > maxNameLength {
 		return "choose one like redis or local-queue"
 	}
-	return "use " + near
+	return "use " + suggestion
 }
 
-// checkPath checks that go install gives the program its name.
+// checkPath checks that the module path is valid, and that go install would name the
+// executable correctly.
 func (m Module) checkPath() *ArgumentError {
-	words := strings.Split(m.Path, "/")
-	for _, w := range words {
-		if !wordForm.MatchString(w) || strings.HasSuffix(w, ".") {
+	elements := strings.Split(m.Path, "/")
+	for _, w := range elements {
+		if !validPathElement.MatchString(w) || strings.HasSuffix(w, ".") {
 			return &ArgumentError{
 				Argument: "--module", Reason: fmt.Sprintf("cannot be %q: invalid module path", m.Path),
 				Fix: "use one like github.com/you/" + m.Program(),
 			}
 		}
 	}
-	last := words[len(words)-1]
-	if len(words) > 1 && majorForm.MatchString(last) {
-		last = words[len(words)-2]
+	last := elements[len(elements)-1]
+	if len(elements) > 1 && majorVersion.MatchString(last) {
+		last = elements[len(elements)-2]
 	}
 	if last != m.Program() {
 		return &ArgumentError{
@@ -103,7 +103,6 @@ func (m Module) checkPath() *ArgumentError {
 	return nil
 }
 
-// checkCheckout checks that dir holds the source of longshore.
 func checkCheckout(dir string) *ArgumentError {
 	refuse := func(reason string) *ArgumentError {
 		return &ArgumentError{
@@ -127,9 +126,9 @@ func checkCheckout(dir string) *ArgumentError {
 	return refuse("its go.mod names no module")
 }
 
-// target returns the checkout as go.mod names it: a path that was given relative
-// to the working directory is made relative to the module.
-func (m Module) target() (string, error) {
+// replaceTarget returns the checkout's path as written in go.mod. A relative path is
+// converted from the working directory to the module's directory.
+func (m Module) replaceTarget() (string, error) {
 	dir := filepath.Clean(m.Replace)
 	if !filepath.IsAbs(dir) {
 		module, err := realPath(m.Dir)
@@ -147,14 +146,14 @@ func (m Module) target() (string, error) {
 			dir = "./" + dir
 		}
 	}
-	if bareForm.MatchString(dir) {
+	if unquotedPath.MatchString(dir) {
 		return dir, nil
 	}
 	return strconv.Quote(dir), nil
 }
 
-// realPath returns the absolute path of what may not be there yet, links
-// resolved: .. goes by them.
+// realPath returns the absolute path of name, which need not exist. It resolves
+// symbolic links, because they change the meaning of "..".
 func realPath(name string) (string, error) {
 	abs, err := filepath.Abs(name)
 	if err != nil {
@@ -162,8 +161,8 @@ func realPath(name string) (string, error) {
 	}
 	rest := ""
 	for dir := abs; ; dir = filepath.Dir(dir) {
-		if there, err := filepath.EvalSymlinks(dir); err == nil {
-			return filepath.Join(there, rest), nil
+		if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+			return filepath.Join(resolved, rest), nil
 		}
 		if dir == filepath.Dir(dir) {
 			return abs, nil

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package scaffold writes the module of a new transport: a queue in memory that
-// builds and passes the conformance suite as it stands.
+// Package scaffold generates the Go module for a new transport. The generated plugin
+// builds and passes the conformance suite without changes.
+//
+// [Module.Files] renders the embedded templates, and [Module.Write] saves them.
 package scaffold
 
 import (
@@ -16,22 +18,22 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// Longshore is the path of the module that a transport needs.
+// Longshore is longshore's module path.
 const Longshore = "github.com/longshore-go/longshore"
 
-// Module says what is written.
+// Module describes the module to generate.
 type Module struct {
-	Name    string // of the transport
-	Dir     string // the module's folder; "" = Program in the working directory
-	Path    string // of the module; "" = example.com/ and Program
-	Version string // of longshore; "" = go mod tidy finds the newest one
-	Replace string // the folder of a longshore checkout to build with; "" = none
+	Name    string // the transport's name
+	Dir     string // the output directory; defaults to Program()
+	Path    string // the module path; defaults to "example.com/" + Program()
+	Version string // the longshore version to require; if empty, go mod tidy picks the latest
+	Replace string // an optional longshore checkout to build against
 }
 
-// Program is the name of the plugin's file.
+// Program returns the name of the plugin's executable.
 func (m Module) Program() string { return handshake.FilePrefix + m.Name }
 
-// WithDefaults returns m with nothing left out.
+// WithDefaults returns m with Dir and Path set to their defaults if they are empty.
 func (m Module) WithDefaults() Module {
 	if m.Dir == "" {
 		m.Dir = m.Program()
@@ -44,7 +46,7 @@ func (m Module) WithDefaults() Module {
 
 // File is one file of the module.
 type File struct {
-	Name string // within the module's folder, with slashes
+	Name string // slash-separated path within the module
 	Text []byte
 }
 
@@ -52,11 +54,11 @@ type File struct {
 var templates embed.FS
 
 const (
-	folder = "template"
-	ending = ".tmpl" // keeps Go files from being compiled here
+	templateDir    = "template"
+	templateSuffix = ".tmpl" // keeps Go files from being compiled here
 )
 
-// Files returns the files of the module by name. Its error is an
+// Files renders the module's files, sorted by name. An invalid field of m returns an
 // *ArgumentError.
 func (m Module) Files() ([]File, error) {
 	m = m.WithDefaults()
@@ -66,10 +68,10 @@ func (m Module) Files() ([]File, error) {
 	}
 	m.Replace = replace
 	if m.Replace != "" && m.Version == "" {
-		m.Version = "v0.0.0" // the folder counts
+		m.Version = "v0.0.0" // a placeholder; the replace directive overrides it
 	}
 	var files []File
-	err = fs.WalkDir(templates, folder, func(name string, d fs.DirEntry, err error) error {
+	err = fs.WalkDir(templates, templateDir, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -77,14 +79,14 @@ func (m Module) Files() ([]File, error) {
 		if err != nil {
 			return fmt.Errorf("write %s: %w", name, err)
 		}
-		files = append(files, File{Name: strings.TrimSuffix(strings.TrimPrefix(name, folder+"/"), ending), Text: text})
+		files = append(files, File{Name: strings.TrimSuffix(strings.TrimPrefix(name, templateDir+"/"), templateSuffix), Text: text})
 		return nil
 	})
 	return files, err
 }
 
-// render fills one template in. Its marks are square brackets: curly ones belong
-// to the files themselves.
+// render executes one template. The delimiters are [[ and ]], because the generated
+// files contain curly braces.
 func (m Module) render(name string) ([]byte, error) {
 	text, err := templates.ReadFile(name)
 	if err != nil {

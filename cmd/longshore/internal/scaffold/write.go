@@ -10,52 +10,51 @@ import (
 	"path/filepath"
 )
 
-// Write writes the module into its folder, which must not be there or be empty,
-// and returns what it has written. It writes all or nothing: into a folder of
-// another name first. An *ArgumentError says that something given cannot be
-// used.
+// Write writes the module to Dir, which must be new or empty, and returns the files. It
+// stages them in a temporary directory, so a failure leaves none behind. An invalid
+// field of m returns an *ArgumentError.
 func (m Module) Write() ([]File, error) {
 	m = m.WithDefaults()
 	files, err := m.Files()
 	if err != nil {
 		return nil, err
 	}
-	there, err := m.free()
+	exists, err := m.checkDir()
 	if err != nil {
 		return nil, err
 	}
-	// Beside the folder, so that it can be renamed; within it where it is there,
-	// since it may be the working directory or a file system of its own.
-	beside := filepath.Dir(m.Dir)
-	if there {
-		beside = m.Dir
+	// Stage next to Dir, so that one rename creates it. If Dir exists, stage inside it,
+	// because it may be the working directory or a mount point.
+	tempParent := filepath.Dir(m.Dir)
+	if exists {
+		tempParent = m.Dir
 	}
-	if err := os.MkdirAll(beside, 0o777); err != nil {
+	if err := os.MkdirAll(tempParent, 0o777); err != nil {
 		return nil, fmt.Errorf("create directory: %w", err)
 	}
-	draft, err := os.MkdirTemp(beside, ".longshore-new-")
+	tempDir, err := os.MkdirTemp(tempParent, ".longshore-new-")
 	if err != nil {
 		return nil, fmt.Errorf("create directory: %w", err)
 	}
-	whole := filepath.Join(draft, "module")
-	err = fill(whole, files)
-	if err == nil && there {
-		err = moveAll(whole, m.Dir)
+	staged := filepath.Join(tempDir, "module")
+	err = writeFiles(staged, files)
+	if err == nil && exists {
+		err = moveAll(staged, m.Dir)
 	} else if err == nil {
-		err = os.Rename(whole, m.Dir)
+		err = os.Rename(staged, m.Dir)
 	}
 	if err != nil {
 		err = fmt.Errorf("write the module: %w", err)
 	}
-	if err := errors.Join(err, os.RemoveAll(draft)); err != nil {
+	if err := errors.Join(err, os.RemoveAll(tempDir)); err != nil {
 		return nil, err
 	}
 	return files, nil
 }
 
-// free reports whether the folder is there, and refuses one that holds
-// something.
-func (m Module) free() (there bool, err error) {
+// checkDir reports whether Dir exists. It fails unless Dir is missing or an empty
+// directory.
+func (m Module) checkDir() (exists bool, err error) {
 	refuse := func(reason string) error {
 		return &ArgumentError{Argument: "--dir", Reason: fmt.Sprintf("cannot be %q: %s", m.Dir, reason), Fix: "use a new or empty directory"}
 	}
@@ -82,8 +81,7 @@ func (m Module) free() (there bool, err error) {
 	return true, nil
 }
 
-// fill writes the files below dir.
-func fill(dir string, files []File) error {
+func writeFiles(dir string, files []File) error {
 	for _, f := range files {
 		name := filepath.Join(dir, filepath.FromSlash(f.Name))
 		if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
@@ -96,7 +94,8 @@ func fill(dir string, files []File) error {
 	return nil
 }
 
-// moveAll moves all that is in from into to; what it cannot finish it undoes.
+// moveAll moves the entries of one directory into another. On failure, it removes the
+// entries already moved.
 func moveAll(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {

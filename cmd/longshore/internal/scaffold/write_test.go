@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// names returns what is in a folder.
+// names lists the entries of a directory.
 func names(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)

@@ -38,7 +38,7 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 			wantOut: []string{"1 squared is 1", "2 squared is 4", "3 squared is 9"},
 		},
 		{
-			file: "examples/tail-to-pipe/tail.yaml", subscription: "cranes.*", source: pattern(hosttest.Group()),
+			file: "examples/tail-to-pipe/tail.yaml", subscription: "cranes.*", source: withoutAddress(hosttest.Group()),
 			in: []string{"crane 4 moves", "crane 7 moves"}, out: "cranes",
 			wantOut: []string{"crane 4 moves", "crane 7 moves"},
 		},
@@ -48,7 +48,7 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 			wantOut: []string{"gate 3 is open"},
 		},
 		{
-			file: "examples/redis-transport/service.yaml", subscription: "orders", source: counting(hosttest.Lease()),
+			file: "examples/redis-transport/service.yaml", subscription: "orders", source: withNativeRetries(hosttest.Lease()),
 			in: []string{"three loaves\n", "no bread\n"}, out: "orders.done", dead: "orders.dead",
 			wantOut: []string{"three loaves, attempt 1"}, wantDead: []string{"no bread\n"},
 		},
@@ -82,14 +82,15 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 	}
 }
 
-// pattern makes a source one of many keys, which has no address of its own.
-func pattern(c core.Capabilities) core.Capabilities {
+// withoutAddress makes a source act as a wildcard subscription, which has no address of
+// its own.
+func withoutAddress(c core.Capabilities) core.Capabilities {
 	c.Address = ""
 	return c
 }
 
-// counting makes a source count and requeue after a delay.
-func counting(c core.Capabilities) core.Capabilities {
+// withNativeRetries gives a source delivery counts and delayed requeues.
+func withNativeRetries(c core.Capabilities) core.Capabilities {
 	c.Counts, c.Requeue, c.Extend = core.CountNative, core.RequeueDelayed, true
 	return c
 }

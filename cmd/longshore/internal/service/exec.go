@@ -19,14 +19,13 @@ import (
 )
 
 const (
-	// commandSignalLag is how much earlier than this process a command may get a signal
-	// that is sent to both.
+	// commandSignalLag is how long to wait for this process's shutdown signal after a
+	// command dies from one. A signal sent to both can reach the command first.
 	commandSignalLag = time.Second
 	// maxOutputLines bounds the publishes that one message keeps in memory.
 	maxOutputLines = 65_536
 )
 
-// execHandler passes each message to a command.
 type execHandler struct {
 	run      func(context.Context, command.Input) (core.Message, error)
 	config   *config.Exec
@@ -41,7 +40,7 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 		return nil, err
 	}
 	c := &command.Command{
-		Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), Payload: s.Forward != nil,
+		Path: path, Args: s.Exec.Command[1:], Timeout: f.TimeoutOf(s), ReturnOutput: s.Forward != nil,
 		Env: o.Environ, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),
 	}
 	if err := c.FindScript(); err != nil && o.Resources != nil { // explain may run in another directory
@@ -50,7 +49,7 @@ func newExecHandler(f *config.File, s *config.Subscription, o Options, failures 
 	if err := c.CheckLineEndings(); err != nil {
 		c.Logger.Warn(err.Error(), "code", core.LogCheck.String())
 	}
-	e := &execHandler{run: c.Run, config: s.Exec, exits: exits(f, s), failures: failures, tracer: o.Tracer}
+	e := &execHandler{run: c.Run, config: s.Exec, exits: exitOutcomes(f, s), failures: failures, tracer: o.Tracer}
 	if s.Exec.Persistent {
 		pool := &command.Pool{Command: c}
 		o.Resources.add(pool.Close)
@@ -90,7 +89,7 @@ func (e *execHandler) outcome(m *host.Message[[]byte], began time.Time, err erro
 		return host.Snooze(defaultSnoozeDelay, err)
 	}
 	if reply, ok := errors.AsType[*command.ReplyError](err); ok {
-		if reply.Outcome == config.ExitDrop {
+		if reply.Outcome == config.OutcomeDrop {
 			return host.Drop(err)
 		}
 		return e.failures.outcome(reply.Outcome, reply.Delay, err)
@@ -107,24 +106,24 @@ func (e *execHandler) outcome(m *host.Message[[]byte], began time.Time, err erro
 	return host.Retry(err)
 }
 
-// exits returns the outcomes of exit statuses. For a persistent command, any exit is a crash.
-func exits(f *config.File, s *config.Subscription) map[int]string {
+// exitOutcomes returns the outcomes of exit statuses. For a persistent command, any exit is a crash.
+func exitOutcomes(f *config.File, s *config.Subscription) map[int]string {
 	if s.Exec.Persistent {
 		return nil
 	}
-	out := map[int]string{command.StatusDrop: config.ExitDrop, command.StatusDeadLetter: config.ExitDeadLetter}
+	out := map[int]string{command.StatusDrop: config.OutcomeDrop, command.StatusDeadLetter: config.OutcomeDeadLetter}
 	if f.SnoozeOf(s) != nil {
-		out[command.StatusSnooze] = config.ExitSnooze
+		out[command.StatusSnooze] = config.OutcomeSnooze
 	}
 	maps.Copy(out, f.OnExitOf(s))
 	return out
 }
 
 var exitReactions = map[string]host.Reaction{
-	config.ExitDrop:       host.AsDrop,
-	config.ExitDeadLetter: host.AsDeadLetter,
-	config.ExitGiveUp:     host.NeverRetry,
-	config.ExitFailFast:   host.FailFast,
+	config.OutcomeDrop:       host.AsDrop,
+	config.OutcomeDeadLetter: host.AsDeadLetter,
+	config.OutcomeGiveUp:     host.NeverRetry,
+	config.OutcomeFailFast:   host.FailFast,
 }
 
 func execRules(exits map[int]string) []host.Rule {
@@ -137,7 +136,6 @@ func execRules(exits map[int]string) []host.Rule {
 	return rs
 }
 
-// forwardLines forwards each non-empty line of out as a message.
 func forwardLines(m *host.Message[[]byte], out []byte) error {
 	var lines [][]byte
 	for line := range bytes.Lines(out) {

@@ -15,21 +15,21 @@ import (
 	"github.com/longshore-go/longshore/internal/lockfile"
 )
 
-// optionCommand is the option of findings about a command.
+// optionCommand is the Finding.Option for problems with a command.
 const optionCommand = "exec.command"
 
-// What the paths of a transport's settings and options begin with.
+// Path prefixes of a transport's settings and options.
 const (
-	settingsField = "settings."
-	optionsField  = "options."
+	settingsPrefix = "settings."
+	optionsPrefix  = "options."
 )
 
 // handlerResult matches the host's name for a rule of handlerRules.
 var handlerResult = regexp.MustCompile(`error Is\((exit status [0-9]+|HTTP [0-9x]+|reply [a-z_]+)\)`)
 
-// field returns the field of the form behind an option that a host names; paths
-// such as settings.loopback are the form's own.
-func field(option string) string {
+// fieldForOption maps a Finding.Option from the Go API to a field of the service file.
+// Paths such as settings.loopback are returned unchanged.
+func fieldForOption(option string) string {
 	switch option {
 	case "Endpoint", "Handle":
 		return ""
@@ -50,21 +50,21 @@ func field(option string) string {
 		}
 		return strings.ToLower(name)
 	}
-	// What a transport says of a field when it connects or subscribes.
+	// These are fields that a transport rejected while connecting or subscribing.
 	if name, ok := strings.CutPrefix(option, "Connect."); ok {
-		return settingsField + name
+		return settingsPrefix + name
 	}
 	if name, ok := strings.CutPrefix(option, "Subscription."); ok {
-		if strings.HasPrefix(name, settingsField) {
-			return name // of the endpoint, met when a subscription was opened
+		if strings.HasPrefix(name, settingsPrefix) {
+			return name // an endpoint setting that was rejected while subscribing
 		}
-		return optionsField + name
+		return optionsPrefix + name
 	}
-	return inForm(option)
+	return toYAMLNames(option)
 }
 
-// formNames maps names and phrases of the Go API to those of a service file.
-var formNames = map[string]string{
+// yamlNames maps names and phrases of the Go API to those of a service file.
+var yamlNames = map[string]string{
 	"Forward.options": "forward.options",
 	"RetryToFunc":     "retry_to",
 	"AsDeadLetter":    "dead_letter",
@@ -110,10 +110,10 @@ var formNames = map[string]string{
 	"set Plugin.Stdio to &host.Stdio{}": "set stdio: true",
 }
 
-// formTokens matches the longest of a quoted string, a word and a key of formNames.
-var formTokens = func() *regexp.Regexp {
+// yamlTokens matches a quoted string, a word or a key of yamlNames, whichever is longest.
+var yamlTokens = func() *regexp.Regexp {
 	tokens := []string{`"(\\.|[^"\\])*"`, `[\pL\pN_/-]+`}
-	for name := range formNames {
+	for name := range yamlNames {
 		tokens = append(tokens, regexp.QuoteMeta(name))
 	}
 	re := regexp.MustCompile(strings.Join(tokens, "|"))
@@ -121,27 +121,28 @@ var formTokens = func() *regexp.Regexp {
 	return re
 }()
 
-// inForm applies formNames to whole words. Quoted strings are the user's and stay unchanged.
-func inForm(text string) string {
+// toYAMLNames applies yamlNames to whole words. Quoted strings come from the user and
+// stay unchanged.
+func toYAMLNames(text string) string {
 	text = handlerResult.ReplaceAllString(text, "$1")
-	return formTokens.ReplaceAllStringFunc(text, func(token string) string { return cmp.Or(formNames[token], token) })
+	return yamlTokens.ReplaceAllStringFunc(text, func(token string) string { return cmp.Or(yamlNames[token], token) })
 }
 
-// Describe writes a finding for the reader of a service file: with its line, and
-// with the names that the file uses.
-func Describe(f *config.File, fd host.Finding) string {
-	fd.Option = field(fd.Option)
-	if own := subscription(f, fd); own != "" && !f.Has(own+"."+fd.Option) && f.Has(own+"."+optionsField+fd.Option) {
-		fd.Option = optionsField + fd.Option // as the transport's inspection names it
+// FormatFinding formats a finding with its position and field names in the service
+// file.
+func FormatFinding(f *config.File, fd host.Finding) string {
+	fd.Option = fieldForOption(fd.Option)
+	if own := subscriptionPath(f, fd); own != "" && !f.Has(own+"."+fd.Option) && f.Has(own+"."+optionsPrefix+fd.Option) {
+		fd.Option = optionsPrefix + fd.Option // the transport reports options without this prefix
 	}
-	at := f.At(path(f, fd))
-	fd.Message, fd.Fix, fd.Places = inForm(fd.Message), inForm(fd.Fix), nil // the places are in this program
+	at := f.At(findingPath(f, fd))
+	fd.Message, fd.Fix, fd.Places = toYAMLNames(fd.Message), toYAMLNames(fd.Fix), nil // Places would point into longshore's own source
 	return fmt.Sprintf("%s:%d:%d: %s", f.Name(), at.Line, at.Column, strings.ReplaceAll(fd.String(), lockfile.Target, f.Name()))
 }
 
-// Tables puts the form's names into tables: into their findings, and into the
-// rows of exit statuses.
-func Tables(tables []core.Table) []core.Table {
+// RewordTables returns a copy of tables whose findings and outcomes use the names of
+// the service file.
+func RewordTables(tables []core.Table) []core.Table {
 	out := slices.Clone(tables)
 	for i := range out {
 		out[i].Profiles = slices.Clone(out[i].Profiles)
@@ -155,30 +156,30 @@ func Tables(tables []core.Table) []core.Table {
 		out[i].Findings = slices.Clone(out[i].Findings)
 		for k := range out[i].Findings {
 			fd := &out[i].Findings[k]
-			fd.Option = field(fd.Option)
-			fd.Message, fd.Fix = inForm(fd.Message), inForm(fd.Fix)
+			fd.Option = fieldForOption(fd.Option)
+			fd.Message, fd.Fix = toYAMLNames(fd.Message), toYAMLNames(fd.Fix)
 		}
 	}
 	return out
 }
 
-// path returns the field path of what a finding is about: the subscription's own
-// field, or that of the defaults that it has it from.
-func path(f *config.File, fd host.Finding) string {
+// findingPath returns the path of the field that a finding is about. If the
+// subscription inherits the field, the path points into the defaults.
+func findingPath(f *config.File, fd host.Finding) string {
 	defaults := []string{"defaults"}
 	base := ""
 	if fd.Endpoint != "" {
 		base = "endpoints." + fd.Endpoint
 		defaults = []string{base + ".defaults", "defaults"}
 	}
-	if !strings.HasPrefix(fd.Option, settingsField) {
-		base = cmp.Or(subscription(f, fd), base)
+	if !strings.HasPrefix(fd.Option, settingsPrefix) {
+		base = cmp.Or(subscriptionPath(f, fd), base)
 	}
 	if fd.Option == "" {
 		return base
 	}
 	own := strings.TrimPrefix(base+"."+fd.Option, ".")
-	for _, at := range append([]string{own}, joined(defaults, fd.Option)...) {
+	for _, at := range append([]string{own}, appendField(defaults, fd.Option)...) {
 		if f.Has(at) {
 			return at
 		}
@@ -186,9 +187,9 @@ func path(f *config.File, fd host.Finding) string {
 	return own
 }
 
-// subscription returns the path of the subscription that a finding is about, ""
-// where it is about none. Of two alike the second one is too many.
-func subscription(f *config.File, fd host.Finding) (path string) {
+// subscriptionPath returns the path of a finding's subscription, or "" if it has none.
+// For duplicate subscriptions it returns the last, which is the one to remove.
+func subscriptionPath(f *config.File, fd host.Finding) (path string) {
 	for i, s := range f.Subscriptions {
 		if s.From == fd.Endpoint && s.Name == fd.Subscription {
 			path = fmt.Sprintf("subscriptions[%d]", i)
@@ -197,8 +198,7 @@ func subscription(f *config.File, fd host.Finding) (path string) {
 	return path
 }
 
-// joined appends a field to each path.
-func joined(paths []string, field string) []string {
+func appendField(paths []string, field string) []string {
 	out := make([]string, len(paths))
 	for i, p := range paths {
 		out[i] = p + "." + field

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-const form = `endpoints:
+const sampleService = `endpoints:
   in:
     transport: pipe
     stdio: true
@@ -30,7 +30,7 @@ subscriptions:
     forward: {to: in, name: x}
 `
 
-// load reads a service file from a text.
+// load parses a service file from a string.
 func load(t *testing.T, text string) *config.File {
 	t.Helper()
 	f, err := config.Parse("service.yaml", []byte(text), func(string) (string, bool) { return "", false })
@@ -42,7 +42,7 @@ func load(t *testing.T, text string) *config.File {
 
 // Whatever a host finds is told with the line and in the words of the file.
 func TestDescribe(t *testing.T) {
-	f := load(t, strings.Replace(form, "    name: orders\n    forward", "    name: returns\n    forward", 1))
+	f := load(t, strings.Replace(sampleService, "    name: orders\n    forward", "    name: returns\n    forward", 1))
 	for _, tt := range []struct {
 		name string
 		in   host.Finding
@@ -109,7 +109,7 @@ func TestDescribe(t *testing.T) {
 		{"host", host.Finding{Message: "is broken"}, "service.yaml:1:1: host: is broken"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, Describe(f, tt.in)); diff != "" {
+			if diff := cmp.Diff(tt.want, FormatFinding(f, tt.in)); diff != "" {
 				t.Errorf("description (-want +got):\n%s", diff)
 			}
 		})
@@ -139,7 +139,7 @@ subscriptions:
 		{"of the file by itself", host.Finding{Option: "Workers"}, "service.yaml:5:12: host: workers"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, Describe(f, tt.in)); diff != "" {
+			if diff := cmp.Diff(tt.want, FormatFinding(f, tt.in)); diff != "" {
 				t.Errorf("description (-want +got):\n%s", diff)
 			}
 		})
@@ -156,7 +156,7 @@ func TestLoggedFindings(t *testing.T) {
 		}
 		return a
 	}})
-	log := slog.New(formHandler{plain}).With("endpoint", "in")
+	log := slog.New(yamlNameHandler{plain}).With("endpoint", "in")
 	log.Warn("a retry cannot be carried out", "code", "L-CHECK", "option", "MaxAttempts", "fix", "declare MaxAttempts, DeadLetterTo or Backoff", "place", "service/build.go:1", "n", 1)
 	log.Warn("x", "code", "L-ERR", "error", "MaxAttempts")
 	want := `level=WARN msg="a retry cannot be carried out" endpoint=in code=L-CHECK option=max_attempts fix="declare max_attempts, dead_letter or backoff" n=1
@@ -173,7 +173,7 @@ func TestOnlyWholeUnquotedNamesAreTranslated(t *testing.T) {
 		`"a \" Workers" has Workers, "Floor"`:   `"a \" Workers" has workers, "Floor"`,
 		"RetryTo or RetryToFunc; Floor(0).":     "retry_to; floor: 0s.",
 	} {
-		if got := inForm(text); got != want {
+		if got := toYAMLNames(text); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

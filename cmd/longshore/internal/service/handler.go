@@ -56,28 +56,28 @@ func handler(h *host.Host, f *config.File, s *config.Subscription, o Options) (h
 	if err == nil {
 		return handle, nil
 	}
-	found := host.Finding{Endpoint: s.From, Subscription: s.Name, Option: option, Message: err.Error(), Err: err}
+	finding := host.Finding{Endpoint: s.From, Subscription: s.Name, Option: option, Message: err.Error(), Err: err}
 	if fault, ok := errors.AsType[*core.Fault](err); ok { // about a credential file
 		d := fault.Diagnostics[0]
-		found.Option, found.Message, found.Fix = "http."+d.Path, d.Message, d.Fix
+		finding.Option, finding.Message, finding.Fix = "http."+d.Path, d.Message, d.Fix
 	}
-	return func(context.Context, *host.Message[[]byte]) error { return err }, []host.Finding{found}
+	return func(context.Context, *host.Message[[]byte]) error { return err }, []host.Finding{finding}
 }
 
 // handlerRules returns the rules that map a handler's errors to outcomes.
 func handlerRules(f *config.File, s *config.Subscription, o Options) []host.Rule {
 	switch {
 	case s.Exec != nil:
-		rs := execRules(exits(f, s))
+		rs := execRules(exitOutcomes(f, s))
 		if s.Exec.Persistent {
-			rs = append(rs, host.OnError(host.Is(command.Outcome(config.ExitDeadLetter)), host.AsDeadLetter))
+			rs = append(rs, host.OnError(host.Is(command.Outcome(config.OutcomeDeadLetter)), host.AsDeadLetter))
 		}
-		if o.Resources != nil { // explain shows message outcomes, and this is a setup error
+		if o.Resources != nil { // a startup error is not a message outcome, so explain omits it
 			rs = append(rs, host.OnError(host.Is(command.ErrStart), host.FailFast))
 		}
 		return rs
 	case s.HTTP != nil:
-		return httpRules(statuses(f, s))
+		return httpRules(statusOutcomes(f, s))
 	}
 	return nil
 }
@@ -116,9 +116,9 @@ type failurePolicy struct {
 // outcomes are left to handlerRules, so that explain can show them.
 func (p failurePolicy) outcome(name string, delay time.Duration, err error) error {
 	switch {
-	case name == config.ExitSnooze:
+	case name == config.OutcomeSnooze:
 		return host.Snooze(cmp.Or(delay, p.snooze), err)
-	case name != "" && name != config.ExitRetry:
+	case name != "" && name != config.OutcomeRetry:
 		return err
 	case delay > 0:
 		return host.RetryAfter(delay, err)
@@ -126,17 +126,19 @@ func (p failurePolicy) outcome(name string, delay time.Duration, err error) erro
 	return host.Retry(err)
 }
 
-// interrupted returns the outcome for a handler that may have been stopped together with
-// this process, or nil if no shutdown begins within wait. A snooze during shutdown leaves
-// the message unacked if the transport redelivers it, and otherwise runs it again.
+// interrupted handles a handler that may have been stopped together with this process.
+// It snoozes the message if a shutdown begins within wait, and otherwise returns nil.
+// During shutdown, a snoozed message stays unacked if the transport can redeliver it,
+// and otherwise runs again.
 func (p failurePolicy) interrupted(m *host.Message[[]byte], began time.Time, wait time.Duration, err error) error {
 	for deadline := time.Now().Add(wait); p.host.Health().State != host.StateStopping; time.Sleep(shutdownPoll) {
 		if time.Now().After(deadline) {
 			return nil
 		}
 	}
-	// Only messages that cannot be redelivered start this late. If the rerun fails too, the
-	// retry policy can still save the message, and shutdown stays bounded.
+	// A rerun starts this late in a shutdown only if the message cannot be redelivered.
+	// It has now failed again, so leave it to the retry policy. That keeps the shutdown
+	// bounded.
 	if m.Snoozes() > 0 && began.Sub(p.host.Health().Since) >= rerunDelay {
 		return nil
 	}

@@ -149,7 +149,7 @@ func TestTemporaryStatusesDependOnTheLimitAndTheClass(t *testing.T) {
 	} {
 		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file}}\n"+
 			"subscriptions: [{from: e, name: in, http: {url: 'http://localhost', on_status: {%s}}}]", tt.defaults, tt.onStatus))
-		if table := statuses(f, f.Subscriptions[0]); table.outcome(401) != tt.of401 || table.outcome(404) != tt.of404 {
+		if table := statusOutcomes(f, f.Subscriptions[0]); table.outcome(401) != tt.of401 || table.outcome(404) != tt.of404 {
 			t.Errorf("%+v: got %v", tt, table)
 		}
 	}
@@ -198,7 +198,7 @@ func workerHandler(cases string) string {
 
 func TestHandlersChooseTheRetryDelay(t *testing.T) {
 	for _, fields := range []string{fmt.Sprintf("http: {url: %q}", statusServer(t, "600")), workerHandler(`*) reply ',"delay":"10m"';;`)} {
-		s := startHandler(t, counting(hosttest.Lease()), "max_attempts: 2, backoff: {delays: [1h]}, "+fields, "429")
+		s := startHandler(t, withNativeRetries(hosttest.Lease()), "max_attempts: 2, backoff: {delays: [1h]}, "+fields, "429")
 		if v := s.broker.WaitVerdicts(t, "in", 1)[0]; v.Delay != 10*time.Minute {
 			t.Errorf("%s: got %v, want a delay of 10m", fields, v)
 		}
@@ -338,7 +338,7 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := ""
-		for _, fd := range Tables(tables)[0].Findings {
+		for _, fd := range RewordTables(tables)[0].Findings {
 			if fd.Option == "dead_letter" {
 				got += fd.Message + "; " + fd.Fix
 			}

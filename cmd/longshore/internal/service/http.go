@@ -17,8 +17,8 @@ import (
 
 const (
 	outcomeAck = "ack"
-	// serverSignalLag is how much earlier than this process a server may be told to stop.
-	// It is short because it delays every connection error.
+	// serverSignalLag is how long to wait for this process's shutdown signal after a
+	// server goes away. It is short because it delays every connection error.
 	serverSignalLag = 100 * time.Millisecond
 )
 
@@ -30,14 +30,14 @@ type statusOutcome struct {
 // statusTable maps response statuses to outcomes. The first match applies.
 type statusTable []statusOutcome
 
-func statuses(f *config.File, s *config.Subscription) statusTable {
-	outcomes := map[string]string{"2xx": outcomeAck, "408": config.ExitRetry, "429": config.ExitRetry, "4xx": config.ExitDeadLetter}
-	// Refused credentials and missing routes say nothing about the message, so they follow
-	// only a class outcome that keeps it.
-	if class := s.HTTP.OnStatus["4xx"]; class != config.ExitSnooze && class != config.ExitFailFast {
-		outcomes["401"], outcomes["403"], outcomes["407"] = config.ExitRetry, config.ExitRetry, config.ExitRetry
-		if f.Limited(s) { // a 404 may also mean that the message's subject is gone
-			outcomes["404"] = config.ExitRetry
+func statusOutcomes(f *config.File, s *config.Subscription) statusTable {
+	outcomes := map[string]string{"2xx": outcomeAck, "408": config.OutcomeRetry, "429": config.OutcomeRetry, "4xx": config.OutcomeDeadLetter}
+	// Authentication and routing errors are not the message's fault, so they are
+	// retried. A 4xx override applies to them only if it keeps the message.
+	if class := s.HTTP.OnStatus["4xx"]; class != config.OutcomeSnooze && class != config.OutcomeFailFast {
+		outcomes["401"], outcomes["403"], outcomes["407"] = config.OutcomeRetry, config.OutcomeRetry, config.OutcomeRetry
+		if f.HasRetryLimit(s) { // needs a limit, because a 404 may also be permanent for this message
+			outcomes["404"] = config.OutcomeRetry
 		}
 	}
 	maps.Copy(outcomes, s.HTTP.OnStatus)
@@ -54,16 +54,16 @@ func (t statusTable) outcome(code int) string {
 			return row.outcome
 		}
 	}
-	return config.ExitRetry
+	return config.OutcomeRetry
 }
 
 var httpReactions = map[string]host.Reaction{
-	outcomeAck:            host.AsAck,
-	config.ExitRetry:      host.AsRetry,
-	config.ExitDrop:       host.AsDrop,
-	config.ExitDeadLetter: host.NeverRetry,
-	config.ExitGiveUp:     host.NeverRetry,
-	config.ExitFailFast:   host.FailFast,
+	outcomeAck:               host.AsAck,
+	config.OutcomeRetry:      host.AsRetry,
+	config.OutcomeDrop:       host.AsDrop,
+	config.OutcomeDeadLetter: host.NeverRetry,
+	config.OutcomeGiveUp:     host.NeverRetry,
+	config.OutcomeFailFast:   host.FailFast,
 }
 
 func httpRules(t statusTable) []host.Rule {
@@ -78,7 +78,7 @@ func httpRules(t statusTable) []host.Rule {
 }
 
 func newHTTPHandler(f *config.File, s *config.Subscription, o Options, failures failurePolicy) (host.Handler[[]byte], error) {
-	table := statuses(f, s)
+	table := statusOutcomes(f, s)
 	client, err := webhook.New(webhook.Config{
 		URL: s.HTTP.URL, Headers: s.HTTP.Headers, Body: s.Forward != nil,
 		TLS: s.HTTP.TLS, TokenFile: s.HTTP.TokenFile, Logger: o.Logger.With("endpoint", s.From, "subscription", s.Name),

@@ -14,9 +14,8 @@ import (
 // partitionKey is the header that the rule ByKey reads.
 const partitionKey = "partition-key"
 
-// rules returns what a subscription declares.
-func rules(f *config.File, s *config.Subscription) []host.Rule {
-	rs := policy(&s.Policy)
+func subscriptionRules(f *config.File, s *config.Subscription) []host.Rule {
+	rs := policyRules(&s.Policy)
 	if s.Forward != nil {
 		rs = append(rs, forward(s.Forward))
 	}
@@ -52,8 +51,9 @@ func retryTo(r *config.RetryTo) host.Rule {
 	})
 }
 
-// policy returns the rules that can stand in defaults as well.
-func policy(p *config.Policy) []host.Rule {
+// policyRules converts a policy, from a subscription or a defaults section, to host
+// rules.
+func policyRules(p *config.Policy) []host.Rule {
 	var rs []host.Rule
 	if p.Retry == config.RetryLocal {
 		rs = append(rs, host.LocalRetries())
@@ -79,32 +79,32 @@ func policy(p *config.Policy) []host.Rule {
 	if p.Floor != nil {
 		rs = append(rs, host.Floor(time.Duration(*p.Floor)))
 	}
-	if s := p.Snooze; s != nil { // its bounds go with its delay, not with one of an outer level
-		rs = append(rs, host.SnoozeLimit(orElse(int(s.Limit), defaultSnoozes), orElse(time.Duration(s.Total), defaultSnoozed)))
+	if s := p.Snooze; s != nil { // set both limits, so that neither is inherited from the defaults
+		rs = append(rs, host.SnoozeLimit(orElse(int(s.Limit), defaultSnoozeLimit), orElse(time.Duration(s.Total), defaultSnoozeTotal)))
 	}
 	if r, ok := reactions[p.OnUndecodable]; ok {
 		rs = append(rs, host.OnUndecodable(r))
 	}
-	return append(rs, dispatch(p)...)
+	return append(rs, dispatchRules(p)...)
 }
 
-// The bounds of a snooze where the form leaves one of them out.
+// The defaults of snooze.limit and snooze.total.
 const (
-	defaultSnoozes = 100
-	defaultSnoozed = time.Hour
+	defaultSnoozeLimit = 100
+	defaultSnoozeTotal = time.Hour
 )
 
-// orElse returns v, or the default where v is zero.
-func orElse[T comparable](v, or T) T {
+func orElse[T comparable](v, fallback T) T {
 	var zero T
 	if v == zero {
-		return or
+		return fallback
 	}
 	return v
 }
 
-// dispatch returns the rules about what is begun, and when.
-func dispatch(p *config.Policy) []host.Rule {
+// dispatchRules returns the rules for concurrency, key ordering, rate limits and the
+// circuit breaker.
+func dispatchRules(p *config.Policy) []host.Rule {
 	var rs []host.Rule
 	if p.Workers > 0 {
 		rs = append(rs, host.Workers(int(p.Workers)))
@@ -130,7 +130,6 @@ func dispatch(p *config.Policy) []host.Rule {
 	return rs
 }
 
-// schedule returns the waits of a backoff.
 func schedule(b *config.Backoff) host.Schedule {
 	first, longest := time.Duration(b.First), time.Duration(b.Max)
 	var s host.Schedule

@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package service makes a host of a service file.
+// Package service builds a host from a service file.
+//
+// [Build] declares the file's endpoints and subscriptions, and converts each policy to
+// host rules. The host passes each message to a handler that calls package command (for
+// exec) or package webhook (for http). The handler maps the exit status, reply or HTTP
+// status to an outcome, and replaces the payload if the subscription forwards it.
+//
+// The host's findings name options of the Go API. [FormatFinding] and [RewordTables]
+// translate those names to fields of the service file.
 package service
 
 import (
@@ -16,30 +24,30 @@ import (
 	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
-// Options say how a service is run.
+// Options configures Build.
 type Options struct {
 	Logger  *slog.Logger
-	Host    []host.Option // beside the logger
-	Environ []string      // of the commands
+	Host    []host.Option // additional host options
+	Environ []string      // the environment for exec handlers
 	// Tracer, if set, traces the host, and passes each attempt's span to its handler.
 	Tracer host.PropagatingTracer
 	// Resources receives what handlers keep open. It is nil if the host is only explained.
 	Resources *Resources
 }
 
-// Build declares all that f holds on a new host. Its findings are what only the
-// command line can see, such as commands that are not there; the host has none
-// of them.
+// Build returns a new host with the endpoints and subscriptions of f. It also returns
+// the problems that the host's own startup check cannot detect, such as a missing
+// command.
 func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 	for _, warning := range f.Warnings() {
 		o.Logger.Warn(warning, "code", core.LogCheck.String())
 	}
-	opts := append(slices.Clone(o.Host), LockOption(f), host.WithLogger(slog.New(formHandler{o.Logger.Handler()})))
+	opts := append(slices.Clone(o.Host), LockOption(f), host.WithLogger(slog.New(yamlNameHandler{o.Logger.Handler()})))
 	if o.Tracer != nil {
 		opts = append(opts, host.WithTracer(o.Tracer))
 	}
 	if f.Defaults != nil {
-		opts = append(opts, host.WithDefaults(policy(&f.Defaults.Policy)...))
+		opts = append(opts, host.WithDefaults(policyRules(&f.Defaults.Policy)...))
 	}
 	if f.Journal != nil && f.Journal.Retention > 0 {
 		opts = append(opts, host.WithDeadLetterRetention(time.Duration(f.Journal.Retention)))
@@ -58,10 +66,10 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 		}
 		endpoints[name] = h.Endpoint(name, p, settings)
 		if e.Defaults != nil {
-			endpoints[name].Defaults(policy(&e.Defaults.Policy)...)
+			endpoints[name].Defaults(policyRules(&e.Defaults.Policy)...)
 		}
 	}
-	var found []host.Finding
+	var findings []host.Finding
 	subs := make(map[*config.Subscription]*host.Subscription)
 	for _, s := range f.Subscriptions {
 		sub := endpoints[s.From].Subscription(s.Name, subscriptionOptions(f, s)...)
@@ -72,18 +80,18 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 			continue
 		}
 		handle, problems := handler(h, f, s, o)
-		found = append(found, problems...)
-		host.Handle(sub, handle, append(rules(f, s), handlerRules(f, s, o)...)...)
+		findings = append(findings, problems...)
+		host.Handle(sub, handle, append(subscriptionRules(f, s), handlerRules(f, s, o)...)...)
 	}
 	for _, s := range f.Subscriptions {
 		if s.Collect != nil { // it may name a later subscription
 			host.CollectDeadLetters(subs[s], subs[f.CollectedFor(s)])
 		}
 	}
-	return h, found
+	return h, findings
 }
 
-// subscriptionOptions returns what a subscription has beside its rules.
+// subscriptionOptions returns a subscription's transport options and window.
 func subscriptionOptions(f *config.File, s *config.Subscription) []host.SubscriptionOption {
 	var opts []host.SubscriptionOption
 	if s.Options != nil {

@@ -86,7 +86,7 @@ func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent S
 	return sent, err
 }
 
-// Request sends m count times and passes each reply to each.
+// Request sends m count times and calls each with every reply.
 func (c *Client) Request(ctx context.Context, m core.Message, count int, each func(core.Message) error) error {
 	h, e := c.newHost()
 	return c.whileRunning(ctx, h, func(ctx context.Context) error {
@@ -103,8 +103,9 @@ func (c *Client) Request(ctx context.Context, m core.Message, count int, each fu
 	})
 }
 
-// Subscribe passes messages to each until ctx or the subscription ends, or count messages
-// have arrived. Zero means no limit. Only messages that each accepted are acked.
+// Subscribe calls each for every message until ctx ends, the subscription ends, or
+// count messages have arrived. A count of zero means no limit. A message is acked only
+// if each returns nil.
 func (c *Client) Subscribe(ctx context.Context, count int, ready func(), each func(core.Message) error) error {
 	err := c.subscribe(ctx, count, ready, each)
 	// Nothing is retried here, but the host requires a retry destination for some

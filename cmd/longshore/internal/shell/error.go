@@ -24,7 +24,8 @@ func (c *Client) Explain(err error) error {
 	}
 	lines := make([]string, len(refused.Findings))
 	for i, f := range refused.Findings {
-		// Places and capitalized options refer to this program's use of the Go API.
+		// Drop Places and capitalized option names, which refer to the Go API and mean
+		// nothing to the user.
 		if first, rest, _ := strings.Cut(f.Option, "."); first != strings.ToLower(first) {
 			f.Option = strings.ToLower(rest)
 		}

@@ -2,6 +2,10 @@
 
 // Package shell publishes and subscribes from the command line without disturbing a
 // service that runs on the same endpoint.
+//
+// A [Target] selects the endpoint and removes the service's identity from its settings.
+// A [Client] runs a short-lived host on that endpoint, and a [Printer] formats the
+// messages.
 package shell
 
 import (
@@ -31,7 +35,7 @@ const (
 // Target is a name on an endpoint.
 type Target struct {
 	File     *config.File   // nil without a service file
-	Endpoint string         // in File, or else a transport
+	Endpoint string         // an endpoint in File, or a transport name if File is nil
 	Name     string         // the topic, key or queue
 	Settings map[string]any // override the endpoint's
 	Options  map[string]any // of the subscription or of each message
@@ -103,7 +107,8 @@ func (t Target) ServiceReads() bool {
 	return slices.ContainsFunc(t.File.Subscriptions, func(s *config.Subscription) bool { return s.From == t.Endpoint })
 }
 
-// adaptZMQ makes the client a peer of a service that binds, or a sibling of one that connects.
+// adaptZMQ adjusts bind and connect for the client. If the service binds, the client
+// connects to it. If the service connects, the client connects to the same peers.
 func (t Target) adaptZMQ(settings map[string]any) error {
 	explicit := t.Settings["bind"] != nil || t.Settings["connect"] != nil
 	if explicit {
@@ -115,16 +120,16 @@ func (t Target) adaptZMQ(settings map[string]any) error {
 		settings["connect"] = []any{address}
 	}
 	if !explicit && t.File != nil && t.Mode != Probe {
-		does := "send"
+		verb := "send"
 		if t.ServiceReads() {
-			does = "receive"
+			verb = "receive"
 		}
 		bind, binds := settings["bind"].(string)
 		switch sameSide := t.ServiceReads() == t.subscribes(); {
 		case binds && sameSide:
-			return fmt.Errorf("the service binds %s to %s, and only one process can: to replace a stopped service, add --set bind=ADDRESS", bind, does)
+			return fmt.Errorf("the service binds %s to %s, and only one process can: to replace a stopped service, add --set bind=ADDRESS", bind, verb)
 		case !binds && !sameSide:
-			return fmt.Errorf("the service connects to a ZeroMQ peer to %s and has no address of its own: to act as that peer, add --set bind=ADDRESS", does)
+			return fmt.Errorf("the service connects to a ZeroMQ peer to %s and has no address of its own: to act as that peer, add --set bind=ADDRESS", verb)
 		case binds:
 			address, err := dialAddress(bind)
 			if err != nil {

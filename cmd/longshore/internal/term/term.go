@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package term writes for terminals, and plainly for everything else.
+// Package term detects terminals, colors text for them, and escapes untrusted text.
 package term
 
 import (
@@ -9,27 +9,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Style colours texts. The zero value leaves them as they are.
-type Style struct{ on bool }
+// Style colors text. The zero value leaves text unchanged.
+type Style struct{ enabled bool }
 
-// For returns the style for a file: colours on a terminal, unless NO_COLOR is
-// set or the terminal is dumb.
-func For(f *os.File, lookup func(string) (string, bool)) Style {
+// StyleFor returns the style for f. Colors are enabled on a terminal, unless NO_COLOR
+// is set or TERM is dumb.
+func StyleFor(f *os.File, lookup func(string) (string, bool)) Style {
 	if v, ok := lookup("NO_COLOR"); ok && v != "" {
 		return Style{}
 	}
 	if v, _ := lookup("TERM"); v == "dumb" {
 		return Style{}
 	}
-	return Style{on: Is(f)}
+	return Style{enabled: IsTerminal(f)}
 }
 
-// Is reports whether a file is a terminal.
-func Is(f *os.File) bool {
+// IsTerminal reports whether a file is a terminal.
+func IsTerminal(f *os.File) bool {
 	if f == nil {
 		return false
 	}
-	// Not Fd: it can change the flags of a file that is shared with others.
+	// Avoid f.Fd, which can switch a shared file to blocking mode.
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return false
@@ -42,7 +42,7 @@ func Is(f *os.File) bool {
 	return err == nil && terminal
 }
 
-// The escape sequences of SGR (ECMA-48).
+// ANSI (ECMA-48 SGR) escape sequences.
 const (
 	reset = "\x1b[0m"
 	bold  = "\x1b[1m"
@@ -51,20 +51,20 @@ const (
 	green = "\x1b[32m"
 )
 
-// Bold makes headings.
-func (s Style) Bold(text string) string { return s.with(bold, text) }
+// Bold styles a heading.
+func (s Style) Bold(text string) string { return s.wrap(bold, text) }
 
-// Faint makes what is beside the point.
-func (s Style) Faint(text string) string { return s.with(faint, text) }
+// Faint styles secondary details.
+func (s Style) Faint(text string) string { return s.wrap(faint, text) }
 
-// Red makes what went wrong.
-func (s Style) Red(text string) string { return s.with(red, text) }
+// Red styles a failure.
+func (s Style) Red(text string) string { return s.wrap(red, text) }
 
-// Green makes what went well.
-func (s Style) Green(text string) string { return s.with(green, text) }
+// Green styles a success.
+func (s Style) Green(text string) string { return s.wrap(green, text) }
 
-func (s Style) with(code, text string) string {
-	if !s.on || text == "" {
+func (s Style) wrap(code, text string) string {
+	if !s.enabled || text == "" {
 		return text
 	}
 	return code + text + reset

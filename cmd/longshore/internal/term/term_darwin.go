@@ -4,5 +4,5 @@ package term
 
 import "golang.org/x/sys/unix"
 
-// getTermios asks a terminal for its settings.
+// getTermios is the ioctl request that reads a terminal's settings.
 const getTermios = unix.TIOCGETA

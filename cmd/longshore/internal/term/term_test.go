@@ -42,7 +42,7 @@ func TestColoursOnTerminalsOnly(t *testing.T) {
 		{"no file", nil, nil, "x"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := For(tt.file, func(name string) (string, bool) { v, ok := tt.env[name]; return v, ok })
+			s := StyleFor(tt.file, func(name string) (string, bool) { v, ok := tt.env[name]; return v, ok })
 			if got := s.Red("x"); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}

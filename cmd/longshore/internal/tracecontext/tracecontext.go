@@ -16,7 +16,7 @@ const Parent = "traceparent"
 
 const (
 	state    = "tracestate"
-	maxState = 512 // what the standard asks to propagate
+	maxState = 512 // the length that the standard asks vendors to propagate
 )
 
 // From returns the valid trace headers that get finds, or nil without a valid traceparent.

@@ -65,5 +65,4 @@ func (c *connections) send(ctx context.Context, newRequest func(context.Context)
 	return c.fresh.RoundTrip(newRequest(ctx))
 }
 
-// close closes the idle connections.
 func (c *connections) close() { c.pool.CloseIdleConnections() }

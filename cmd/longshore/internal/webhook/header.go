@@ -18,8 +18,9 @@ import (
 const (
 	// headerPrefix keeps message headers apart from those of a request or response.
 	headerPrefix = "Longshore-Header-"
-	// queryHeader repeats, as a query string, the headers whose names servers drop. An alias
-	// with hyphens would not do: some servers join its value to the original's.
+	// queryHeader repeats, as a query string, the headers that some servers drop
+	// because of their names. A hyphenated alias would not work, because some servers
+	// merge it with the original.
 	queryHeader = "Longshore-Headers"
 )
 

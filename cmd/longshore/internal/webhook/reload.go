@@ -9,21 +9,21 @@ import (
 	"sync"
 )
 
-// reloaded is a value that is loaded again whenever one of its files changes.
-type reloaded[T any] struct {
+// reloader holds a value and loads it again whenever one of its files changes.
+type reloader[T any] struct {
 	paths []string
 	load  func() (T, error)
 	log   *slog.Logger
 
 	mu      sync.Mutex
 	value   T
-	loaded  []os.FileInfo // of the files that value is from
+	loaded  []os.FileInfo // the state of the files when value was loaded
 	lastErr string        // so that each failure is logged once
 }
 
-// newReloaded loads the value for the first time. It ignores empty paths.
-func newReloaded[T any](log *slog.Logger, load func() (T, error), paths ...string) (*reloaded[T], error) {
-	r := &reloaded[T]{paths: slices.DeleteFunc(paths, func(p string) bool { return p == "" }), load: load, log: log}
+// newReloader loads the value for the first time. It ignores empty paths.
+func newReloader[T any](log *slog.Logger, load func() (T, error), paths ...string) (*reloader[T], error) {
+	r := &reloader[T]{paths: slices.DeleteFunc(paths, func(p string) bool { return p == "" }), load: load, log: log}
 	r.loaded = r.stat()
 	var err error
 	r.value, err = load()
@@ -32,7 +32,7 @@ func newReloaded[T any](log *slog.Logger, load func() (T, error), paths ...strin
 
 // get returns the current value. While the files are unusable, as in the middle of a
 // rotation, that is the last good one.
-func (r *reloaded[T]) get() T {
+func (r *reloader[T]) get() T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.stat() // before the load, so that a change during it is seen next time
@@ -51,7 +51,7 @@ func (r *reloaded[T]) get() T {
 }
 
 // stat returns nil for each file that is missing.
-func (r *reloaded[T]) stat() []os.FileInfo {
+func (r *reloader[T]) stat() []os.FileInfo {
 	infos := make([]os.FileInfo, len(r.paths))
 	for i, path := range r.paths {
 		infos[i], _ = os.Stat(path)

@@ -39,7 +39,7 @@ type StatusError struct {
 }
 
 func newStatusError(resp *http.Response) *StatusError {
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxUnused)) // the status has decided
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxDrainBytes)) // the body is optional detail
 	return &StatusError{
 		Code:       resp.StatusCode,
 		RetryAfter: retryAfter(resp.Header),

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package webhook posts messages to an HTTP server.
+// Package webhook implements HTTP handlers. [Client.Post] sends a message as a POST
+// request. It returns a successful response as a message, and any other as a
+// [*StatusError].
 package webhook
 
 import (
@@ -23,8 +25,8 @@ import (
 const (
 	// maxPayload is the largest payload that the plugin protocol carries.
 	maxPayload = 64 << 20
-	// maxUnused is how much of an unused response body is read to keep the connection.
-	maxUnused = 256 << 10
+	// maxDrainBytes is how much of an unused response body is read to keep the connection.
+	maxDrainBytes = 256 << 10
 )
 
 // ErrConnection marks a request that failed without a complete response or a timeout.
@@ -45,7 +47,7 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// Input is what a request carries.
+// Input is the message and metadata sent in a request.
 type Input struct {
 	core.Message
 	Attempt uint64
@@ -56,8 +58,8 @@ type Input struct {
 type Client struct {
 	config   Config
 	template *http.Request
-	conns    *reloaded[*connections]
-	token    *reloaded[string] // nil without a token file
+	conns    *reloader[*connections]
+	token    *reloader[string] // nil without a token file
 }
 
 // New returns a client. Its errors, like those of Post, omit the URL's credentials,
@@ -80,11 +82,11 @@ func New(c Config) (*Client, error) {
 	}
 	client := &Client{config: c, template: r}
 	if c.TokenFile != "" {
-		if client.token, err = newReloaded(c.Logger, client.readToken, c.TokenFile); err != nil {
+		if client.token, err = newReloader(c.Logger, client.readToken, c.TokenFile); err != nil {
 			return nil, err
 		}
 	}
-	if client.conns, err = newReloaded(c.Logger, client.connect, c.TLS.CA, c.TLS.Cert, c.TLS.Key); err != nil {
+	if client.conns, err = newReloader(c.Logger, client.connect, c.TLS.CA, c.TLS.Cert, c.TLS.Key); err != nil {
 		return nil, err
 	}
 	return client, nil
@@ -131,7 +133,7 @@ func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 		return core.Message{}, newStatusError(resp)
 	}
 	if !c.config.Body {
-		_, _ = io.CopyN(io.Discard, resp.Body, maxUnused) // the status has decided
+		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // the status already means success
 		return core.Message{}, nil
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxPayload+1))

@@ -24,12 +24,13 @@ const (
 	maxListLimit     = 10_000 // a page is built in memory
 )
 
-const journalAccess = `These commands need no plugins or brokers, and only the journal's own secrets.
-If its path is relative, run them in the service's working directory.`
+const journalAccess = `These commands use only the journal, so they need no plugins, brokers or broker
+credentials. If the journal's path is relative, run them in the service's working
+directory.`
 
 // pageFlags makes cmd take a service file, --limit and --after.
 func pageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
-	cmd.Flags().IntVar(limit, "limit", defaultListLimit, "the most "+items+" to list")
+	cmd.Flags().IntVar(limit, "limit", defaultListLimit, "maximum number of "+items+" to list")
 	cmd.Flags().StringVar(after, "after", "", "start after this `ID`")
 	cmd.Args = cobra.MatchAll(exactlyOne("SERVICE_FILE"), func(*cobra.Command, []string) error {
 		if *limit < 1 || *limit > maxListLimit {
@@ -52,10 +53,11 @@ func fileAndID(id *string) cobra.PositionalArgs {
 	}
 }
 
-// requireSelection makes cmd take a service file and exactly one of IDs, filters and --all.
-// Without an example of a filter, selecting nothing means --all.
+// requireSelection makes cmd take a service file and exactly one of IDs, filters and
+// --all. example is the filter to suggest if nothing is selected. If example is empty,
+// the default is --all.
 func requireSelection(cmd *cobra.Command, items, example string, ids *[]string, filtered func() bool) {
-	all := cmd.Flags().Bool("all", false, "all "+items+" in the journal")
+	all := cmd.Flags().Bool("all", false, "select all "+items+" in the journal")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return errors.New("SERVICE_FILE is missing")
@@ -97,14 +99,15 @@ func setFilter[T ~string](into *T) func(string) error {
 	}
 }
 
-func (a *App) needTerminal(cmd *cobra.Command, action string) error {
-	if term.Is(a.In) {
+func (a *App) requireTerminal(cmd *cobra.Command, action string) error {
+	if term.IsTerminal(a.In) {
 		return nil
 	}
 	return &usageError{cmd.CommandPath(), errors.New("cannot ask for confirmation without a terminal: add --yes to " + action)}
 }
 
-// confirm returns an error with the text declined unless the user agrees.
+// confirm asks a yes-or-no question. Unless the user agrees, it returns declined as an
+// error.
 func (a *App) confirm(question, declined string) error {
 	if _, err := fmt.Fprintf(a.Err, "%s? [y/N] ", question); err != nil {
 		return fmt.Errorf("ask for confirmation: %w", err)

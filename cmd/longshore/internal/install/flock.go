@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	waitTimeout = 10 * time.Minute // the commands ahead may each build a plugin
+	waitTimeout = 10 * time.Minute // long, because each earlier command may build a plugin
 	waitPoll    = 50 * time.Millisecond
 )
 

@@ -16,17 +16,17 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// started is a service under way.
-type started struct {
+// runningService is a longshore run process.
+type runningService struct {
 	cmd  *exec.Cmd
 	log  *log
 	feed io.Writer
 }
 
-// start starts a service and waits until it serves.
-func start(t *testing.T, file string, args ...string) *started {
+// start starts a service and waits until it is ready.
+func start(t *testing.T, file string, args ...string) *runningService {
 	t.Helper()
-	s := &started{cmd: command(t, append([]string{"run", file}, args...)...), log: &log{}}
+	s := &runningService{cmd: command(t, append([]string{"run", file}, args...)...), log: &log{}}
 	feed, err := s.cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -36,29 +36,29 @@ func start(t *testing.T, file string, args ...string) *started {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.cmd.Process.Kill() }) // it has ended unless the test failed
-	s.log.says(t, "host is ready")
+	s.log.waitFor(t, "host is ready")
 	return s
 }
 
-// ends waits for the end, by itself and not for the limit of a run, and checks
-// the status.
-func (s *started) ends(t *testing.T, status int) {
+// wantExit waits for the service to exit before the test's timeout, and checks its
+// status.
+func (s *runningService) wantExit(t *testing.T, status int) {
 	t.Helper()
 	_ = s.cmd.Wait()
 	if got := s.cmd.ProcessState.ExitCode(); got != status {
 		t.Fatalf("got status %d, want %d:\n%s", got, status, s.log.String())
 	}
-	gonePlugins(t, s.log.String())
+	checkPluginsExited(t, s.log.String())
 }
 
-func (s *started) signal(t *testing.T, sig syscall.Signal) {
+func (s *runningService) signal(t *testing.T, sig syscall.Signal) {
 	t.Helper()
 	if err := s.cmd.Process.Signal(sig); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (s *started) send(t *testing.T, lines string) {
+func (s *runningService) send(t *testing.T, lines string) {
 	t.Helper()
 	if _, err := io.WriteString(s.feed, lines); err != nil {
 		t.Fatal(err)
@@ -80,24 +80,24 @@ func awaitPID(t *testing.T, file string) (pid int) {
 func TestSignalStops(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		t.Run(sig.String(), func(t *testing.T) {
-			s := start(t, service(t, forwarding))
+			s := start(t, service(t, forwardingService))
 			s.signal(t, sig)
-			s.ends(t, 0)
+			s.wantExit(t, 0)
 		})
 	}
 }
 
 func TestSignalWaitsForCommands(t *testing.T) {
 	t.Chdir(t.TempDir())
-	s := start(t, service(t, executing(`echo $$ > pid; until [ -e release ]; do sleep 0.02; done; touch finished`, "")), "--drain-limit", "1h")
+	s := start(t, service(t, execService(`echo $$ > pid; until [ -e release ]; do sleep 0.02; done; touch finished`, "")), "--drain-limit", "1h")
 	s.send(t, "[orders] x\n")
 	awaitPID(t, "pid")
 	s.signal(t, syscall.SIGTERM)
-	s.log.says(t, "host is shutting down")
+	s.log.waitFor(t, "host is shutting down")
 	if err := os.WriteFile("release", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.ends(t, 0)
+	s.wantExit(t, 0)
 	if _, err := os.Stat("finished"); err != nil {
 		t.Error("the command was cut off")
 	}
@@ -107,13 +107,13 @@ func TestSignalWaitsForCommands(t *testing.T) {
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	script := fmt.Sprintf(`sleep 600 & echo $! > %s; wait`, pidFile)
-	s := start(t, service(t, executing(script, "")), "--drain-limit", "1h")
+	s := start(t, service(t, execService(script, "")), "--drain-limit", "1h")
 	s.send(t, "[orders] x\n")
 	pid := awaitPID(t, pidFile)
 	s.signal(t, syscall.SIGINT)
-	s.log.says(t, "send the signal again to abort")
+	s.log.waitFor(t, "send the signal again to abort")
 	s.signal(t, syscall.SIGTERM) // a repeated signal could be ignored as a duplicate
-	s.ends(t, 143)
+	s.wantExit(t, 143)
 	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
 }
 
@@ -124,11 +124,11 @@ func TestDrainLimit(t *testing.T) {
 	t.Parallel()
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	script := fmt.Sprintf(`echo $$ > %s; sleep 600`, pidFile)
-	s := start(t, service(t, executing(script, "    max_attempts: 1\n")), "--drain-limit", "1s")
+	s := start(t, service(t, execService(script, "    max_attempts: 1\n")), "--drain-limit", "1s")
 	s.send(t, "[orders] one\n[orders] two\n[orders] three\n")
 	awaitPID(t, pidFile)
 	s.signal(t, syscall.SIGTERM)
-	s.ends(t, 5)
+	s.wantExit(t, 5)
 	if !strings.Contains(s.log.String(), "longshore: shutdown left work unfinished: subscription orders of endpoint pipe: ") {
 		t.Errorf("it does not say what was cut off:\n%s", s.log.String())
 	}
@@ -141,11 +141,11 @@ func TestDrainLimit(t *testing.T) {
 // their own.
 func TestAbandonedCopies(t *testing.T) {
 	t.Parallel()
-	s := start(t, service(t, executing(`exit 75`, "    max_attempts: 5\n    backoff: {first: 1h, max: 1h}\n")), "--drain-limit", "2s")
+	s := start(t, service(t, execService(`exit 75`, "    max_attempts: 5\n    backoff: {first: 1h, max: 1h}\n")), "--drain-limit", "2s")
 	s.send(t, "[orders] x\n")
-	s.log.says(t, "L-ERR")
+	s.log.waitFor(t, "L-ERR")
 	s.signal(t, syscall.SIGTERM)
-	s.ends(t, 5)
+	s.wantExit(t, 5)
 	if !strings.Contains(s.log.String(), "1 waiting copies") {
 		t.Errorf("the copy is not listed:\n%s", s.log.String())
 	}
@@ -154,11 +154,11 @@ func TestAbandonedCopies(t *testing.T) {
 // Kill -9 leaves neither plugin nor command.
 func TestKillLeavesNothing(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
-	s := start(t, service(t, executing(fmt.Sprintf(`echo $$ > %s; exec sleep 600`, pidFile), "")))
+	s := start(t, service(t, execService(fmt.Sprintf(`echo $$ > %s; exec sleep 600`, pidFile), "")))
 	s.send(t, "[orders] x\n")
 	pid := awaitPID(t, pidFile)
 	s.signal(t, syscall.SIGKILL)
 	_ = s.cmd.Wait()
 	waittest.Until(t, "the command is gone", func() bool { return !alive(pid) })
-	gonePlugins(t, s.log.String())
+	checkPluginsExited(t, s.log.String())
 }

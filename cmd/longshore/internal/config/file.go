@@ -1,23 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package config reads the YAML form of a service: strictly, with the position
-// of everything that it holds, so that an error names the line, the field and
-// the fix. The structs here are the form: the decoder, the JSON Schema and the
-// suggestions for misspelt fields are all derived from their tags.
-//
-//	json      the field's name
-//	doc       one line for people
-//	required  "true": must be given
-//	unless    a field that can be given instead of this required one
-//	format    "size" or "command": further spellings of a number or list
-//	env       "true": references such as ${env:NAME} are replaced in its texts
-//	enum      comma-separated texts, one of which it must be
-//	min, max  the least value of a number or duration, and the most of a number
-//	without   what holds where a whole number is left out; none by default
-//	like, as  a pattern for the text, the texts of the list or the keys of the
-//	          map, and how to say it; as can also say an enum
-//
-// They are those of pluginapi.SchemaOf where that has them.
 package config
 
 import (
@@ -26,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// File is one service: its endpoints and what is done with what they deliver.
+// File is a parsed service file.
 type File struct {
 	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
@@ -39,7 +21,7 @@ type File struct {
 	warnings  []Problem
 }
 
-// Endpoint is one attached transport.
+// Endpoint is one configured transport.
 type Endpoint struct {
 	Transport string         `json:"transport" required:"true" doc:"Transport name, as in longshore-transport-<name>." like:"^[a-z0-9][a-z0-9_-]*$" as:"lower-case letters, digits, - and _"`
 	Path      string         `json:"path" env:"true" doc:"Plugin executable to use instead of searching by name."`
@@ -51,7 +33,7 @@ type Endpoint struct {
 	Defaults  *Defaults      `json:"defaults" doc:"Default policy for this endpoint's subscriptions. Overrides the top-level defaults."`
 }
 
-// Subscription is one thing to read and what is done with it.
+// Subscription is a source of messages with its handler and policy.
 type Subscription struct {
 	From    string         `json:"from" required:"true" doc:"The endpoint to read from."`
 	Name    string         `json:"name" required:"true" env:"true" doc:"The topic, key, queue or filter to subscribe to."`
@@ -69,18 +51,17 @@ type Subscription struct {
 	Paused     bool `json:"paused" doc:"Validate and open the subscription, but read no messages."`
 }
 
-// Duration is written as text such as 250ms, 1.5s or 2m.
+// Duration is written as a string such as 250ms, 1.5s or 2m.
 type Duration = core.Duration
 
-// Position is a place in the file, both from 1.
+// Position is a location in a file. Lines and columns start at 1.
 type Position struct{ Line, Column int }
 
 // Name returns the name of the file as it was given to Load.
 func (f *File) Name() string { return f.name }
 
-// At returns the position of a field path such as
-// "subscriptions[0].retry_to.to", or of the nearest thing around it that the
-// file holds.
+// At returns the position of a field path such as "subscriptions[0].retry_to.to". If
+// the file omits the field, At returns the position of its nearest parent.
 func (f *File) At(path string) Position {
 	for ; path != ""; path = parent(path) {
 		if p, ok := f.positions[path]; ok {
@@ -90,7 +71,7 @@ func (f *File) At(path string) Position {
 	return Position{Line: 1, Column: 1}
 }
 
-// Has reports whether the file holds a field path.
+// Has reports whether the file sets the field at path.
 func (f *File) Has(path string) bool { _, ok := f.positions[path]; return ok }
 
 // MayHave reports whether the file declares a subscription. A name with a reference that
@@ -101,7 +82,7 @@ func (f *File) MayHave(endpoint, subscription string) bool {
 	})
 }
 
-// parent cuts the last step off a field path.
+// parent removes the last element of a field path.
 func parent(path string) string {
 	for i := len(path) - 1; i > 0; i-- {
 		if path[i] == '.' || path[i] == '[' {

@@ -48,8 +48,8 @@ func (d *decoder) command(n *yaml.Node, path string, v reflect.Value) {
 	case len(words) == 0 || words[0] == "":
 		d.fail(n, path, "name a program", "is empty")
 	default:
-		words[0] = d.home(n, path, words[0])
-		d.warnOfVariables(n, path, words)
+		words[0] = d.expandHome(n, path, words[0])
+		d.warnUnexpanded(n, path, words)
 		v.Set(reflect.ValueOf(words))
 	}
 }
@@ -82,7 +82,7 @@ func (d *decoder) split(n *yaml.Node, path string) (words []string) {
 			d.fail(n, path, useShell, "contains %.1s, but commands run without a shell", shellSyntax.FindString(token))
 			return nil
 		case !inWord:
-			token = d.home(n, path, token)
+			token = d.expandHome(n, path, token)
 		}
 		if !inWord {
 			words, inWord = append(words, ""), true
@@ -92,8 +92,9 @@ func (d *decoder) split(n *yaml.Node, path string) (words []string) {
 	return words
 }
 
-// warnOfVariables warns of references that the command would receive as text.
-func (d *decoder) warnOfVariables(n *yaml.Node, path string, words []string) {
+// warnUnexpanded warns about variable references that the command would receive
+// literally.
+func (d *decoder) warnUnexpanded(n *yaml.Node, path string, words []string) {
 	script := slices.ContainsFunc(words, scriptFlag.MatchString)
 	for _, word := range words {
 		name := ""

@@ -25,7 +25,7 @@ var octal = regexp.MustCompile(`^[-+]?0[0_]*[1-7]_*[0-7][0-7_]*$`)
 // scalar decodes a string, number, duration or boolean.
 func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 	if f.typ.Kind() == reflect.String {
-		d.text(n, path, v, f)
+		d.stringValue(n, path, v, f)
 		return
 	}
 	s, ok := d.expand(n, path)
@@ -42,7 +42,7 @@ func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 	case n.ShortTag() == "!!int" && octal.MatchString(s):
 		d.fail(n, path, "remove the leading zero", "YAML reads %s as octal", s)
 	case f.typ.Kind() == reflect.Float64:
-		d.fraction(n, path, s, v, f)
+		d.float(n, path, s, v, f)
 	default:
 		d.integer(n, path, s, v, f)
 	}
@@ -53,44 +53,44 @@ func (d *decoder) scalar(n *yaml.Node, path string, v reflect.Value, f field) {
 func (d *decoder) boolean(n *yaml.Node, path, s string, f field) bool {
 	b, ok := settingvalue.Bool(s)
 	if !ok {
-		d.fail(n, path, "use "+cmp.Or(f.as, "true or false"), "is %s", kindOf(n))
+		d.fail(n, path, "use "+cmp.Or(f.hint, "true or false"), "is %s", kindOf(n))
 	}
 	return b
 }
 
 func (d *decoder) integer(n *yaml.Node, path, s string, v reflect.Value, f field) {
-	least, most := f.whole()
-	fix := fmt.Sprintf("use an integer from %d to %d", least, most)
+	lowest, highest := f.intRange()
+	fix := fmt.Sprintf("use an integer from %d to %d", lowest, highest)
 	got, ok := settingvalue.Int(s)
 	if f.format == formatSize {
 		fix = "use a positive size such as 4096, 10MB or 1GiB"
 		got, ok = settingvalue.Size(s)
 	}
 	if !f.required {
-		fix += ", or omit it for " + f.without()
+		fix += ", or omit it for " + f.describeDefault()
 	}
 	if n.ShortTag() == "!!int" {
 		ok = n.Decode(&got) == nil
 	}
-	if !ok || got < least || got > most {
+	if !ok || got < lowest || got > highest {
 		d.fail(n, path, fix, "is %s", kindOf(n))
 		return
 	}
 	v.SetInt(got)
 }
 
-func (d *decoder) fraction(n *yaml.Node, path, s string, v reflect.Value, f field) {
-	least, _ := settingvalue.Float(f.min)
-	most, bounded := settingvalue.Float(f.max)
+func (d *decoder) float(n *yaml.Node, path, s string, v reflect.Value, f field) {
+	lowest, _ := settingvalue.Float(f.min)
+	highest, bounded := settingvalue.Float(f.max)
 	fix := "use a number from " + f.min + " to " + f.max
 	if !bounded {
-		most, fix = math.MaxFloat64, "use a number of at least "+f.min
+		highest, fix = math.MaxFloat64, "use a number of at least "+f.min
 	}
 	got, ok := settingvalue.Float(s)
 	if tag := n.ShortTag(); tag == "!!int" || tag == "!!float" {
 		ok = n.Decode(&got) == nil && !math.IsNaN(got)
 	}
-	if !ok || got < least || got > most {
+	if !ok || got < lowest || got > highest {
 		d.fail(n, path, fix, "is %s", kindOf(n))
 		return
 	}
@@ -99,25 +99,25 @@ func (d *decoder) fraction(n *yaml.Node, path, s string, v reflect.Value, f fiel
 
 func (d *decoder) duration(n *yaml.Node, path, s string, v reflect.Value, f field) {
 	const fix = "use a duration such as 250ms, 1.5s or 2m"
-	least, _ := time.ParseDuration(f.min)
+	lowest, _ := time.ParseDuration(f.min)
 	switch got, ok := settingvalue.Duration(s); {
 	case !ok && n.ShortTag() != "!!str":
 		d.fail(n, path, fix, "is %s, not a duration", kindOf(n))
 	case !ok:
 		d.fail(n, path, fix, "%q is not a duration", n.Value)
-	case got < least:
+	case got < lowest:
 		d.fail(n, path, "use at least "+f.min, "%s is too short", n.Value)
 	default:
 		v.SetInt(int64(got))
 	}
 }
 
-// text decodes a string. Numbers and dates are taken as they were typed.
-func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
+// stringValue decodes a string. Numbers and dates are taken as they were typed.
+func (d *decoder) stringValue(n *yaml.Node, path string, v reflect.Value, f field) {
 	if n.Kind != yaml.ScalarNode || !slices.Contains([]string{"!!str", "!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
 		fix := "use a string in quotes"
-		if len(f.enum) > 0 || n.ShortTag() == "!!bool" && f.as != "" {
-			fix = "use " + cmp.Or(f.as, oneOf(f.enum))
+		if len(f.enum) > 0 || n.ShortTag() == "!!bool" && f.hint != "" {
+			fix = "use " + cmp.Or(f.hint, oneOf(f.enum))
 		}
 		d.fail(n, path, fix, "is %s, not a string", kindOf(n))
 		return
@@ -136,23 +136,22 @@ func (d *decoder) text(n *yaml.Node, path string, v reflect.Value, f field) {
 		d.fail(n, path, "set a value", "is empty")
 		return
 	case len(f.enum) > 0 && !slices.Contains(f.enum, s):
-		fix := "use " + cmp.Or(f.as, oneOf(f.enum))
+		fix := "use " + cmp.Or(f.hint, oneOf(f.enum))
 		if m := suggest.Nearest(s, f.enum); m != "" && len(f.enum) > 1 {
 			fix = "did you mean " + m + "? Use " + oneOf(f.enum)
 		}
 		d.fail(n, path, fix, "cannot be %q", s)
 		return
-	case f.like != "" && !regexp.MustCompile(f.like).MatchString(s):
-		d.fail(n, path, "use "+f.as, "invalid value %q", s)
+	case f.pattern != "" && !regexp.MustCompile(f.pattern).MatchString(s):
+		d.fail(n, path, "use "+f.hint, "invalid value %q", s)
 		return
 	}
-	d.journalText(n, path, s)
+	d.checkJournalValue(n, path, s)
 	v.SetString(s)
 }
 
-// free decodes what a transport describes: the values of JSON, whatever their
-// names.
-func (d *decoder) free(n *yaml.Node, path string, v reflect.Value) {
+// freeForm decodes transport settings or options: a mapping of arbitrary JSON values.
+func (d *decoder) freeForm(n *yaml.Node, path string, v reflect.Value) {
 	if isNull(n) {
 		return
 	}
@@ -163,7 +162,7 @@ func (d *decoder) free(n *yaml.Node, path string, v reflect.Value) {
 	v.Set(reflect.ValueOf(out))
 }
 
-// any decodes a value of JSON.
+// any decodes an arbitrary JSON value.
 func (d *decoder) any(n *yaml.Node, path string) any {
 	n, ok := d.enter(n)
 	if !ok {

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// What an exit status can mean beside success.
+// The outcomes that on_exit and on_status can assign to a failure.
 const (
-	ExitRetry      = "retry"
-	ExitDrop       = "drop"
-	ExitDeadLetter = "dead_letter"
-	ExitGiveUp     = "give_up"
-	ExitSnooze     = "snooze"
-	ExitFailFast   = "fail_fast"
+	OutcomeRetry      = "retry"
+	OutcomeDrop       = "drop"
+	OutcomeDeadLetter = "dead_letter"
+	OutcomeGiveUp     = "give_up"
+	OutcomeSnooze     = "snooze"
+	OutcomeFailFast   = "fail_fast"
 )
 
-// eachDefaults calls f with the defaults that hold for s and their path, the
-// nearest first.
+// eachDefaults calls each with the defaults sections that apply to s: the endpoint's
+// first, then the top-level one.
 func (f *File) eachDefaults(s *Subscription, each func(path string, d *Defaults)) {
 	if s.NoDefaults {
 		return
@@ -46,15 +46,14 @@ func (f *File) TimeoutOf(s *Subscription) time.Duration {
 	return time.Duration(t)
 }
 
-// OnExitOf returns what the exit statuses of the command of s mean that the
-// form speaks of.
+// OnExitOf returns the on_exit outcomes of s by exit status, merged with its defaults.
 func (f *File) OnExitOf(s *Subscription) map[int]string {
 	out := map[int]string{}
 	add := func(exits map[string]string) {
-		for status, means := range exits {
-			n, _ := strconv.Atoi(status) // the form takes numbers alone
-			if _, nearer := out[n]; !nearer {
-				out[n] = means
+		for status, outcome := range exits {
+			n, _ := strconv.Atoi(status) // the decoder has validated it
+			if _, overridden := out[n]; !overridden {
+				out[n] = outcome
 			}
 		}
 	}
@@ -67,7 +66,7 @@ func (f *File) OnExitOf(s *Subscription) map[int]string {
 	return out
 }
 
-// SnoozeOf returns how messages of s are put off, nil where nothing says it.
+// SnoozeOf returns the snooze settings that apply to s, or nil if there are none.
 func (f *File) SnoozeOf(s *Subscription) *Snooze {
 	snooze := s.Snooze
 	f.eachDefaults(s, func(_ string, d *Defaults) {
@@ -78,8 +77,8 @@ func (f *File) SnoozeOf(s *Subscription) *Snooze {
 	return snooze
 }
 
-// Limited reports whether max_attempts or max_elapsed applies to s.
-func (f *File) Limited(s *Subscription) bool {
+// HasRetryLimit reports whether max_attempts or max_elapsed applies to s.
+func (f *File) HasRetryLimit(s *Subscription) bool {
 	limited := s.MaxAttempts > 0 || s.MaxElapsed > 0
 	f.eachDefaults(s, func(_ string, d *Defaults) { limited = limited || d.MaxAttempts > 0 || d.MaxElapsed > 0 })
 	return limited
@@ -95,8 +94,7 @@ func (f *File) KeepOrderOf(s *Subscription) *KeepOrder {
 	return order
 }
 
-// WindowOf returns the bounds of what is unsettled of s; a zero number is not
-// given.
+// WindowOf returns the window that applies to s. Unset limits are zero.
 func (f *File) WindowOf(s *Subscription) Window {
 	window := s.Window
 	f.eachDefaults(s, func(_ string, d *Defaults) {
@@ -110,7 +108,7 @@ func (f *File) WindowOf(s *Subscription) Window {
 	return *window
 }
 
-// KindOrDefault returns the kind of b.
+// KindOrDefault returns Kind, or infers it from the other fields if it is unset.
 func (b *Backoff) KindOrDefault() string {
 	switch {
 	case b.Kind != "":
