@@ -47,7 +47,7 @@ type selection struct {
 	IDs   []string  `json:"ids"`
 	Group string    `json:"group"`
 	All   bool      `json:"all"`
-	Until time.Time `json:"until"` // inclusive, so a group's "last" spares newer letters
+	Until time.Time `json:"until"` // inclusive, so passing a group's "last" time selects it but no newer letters
 }
 
 func (s selection) filter() (journal.DeadLetterFilter, error) {

@@ -20,7 +20,7 @@ type retry struct {
 	Destination  string        `json:"destination"`
 	Attempt      uint64        `json:"attempt"`
 	Error        string        `json:"error,omitempty"`
-	Endpoint     string        `json:"endpoint,omitempty"` // of Subscription
+	Endpoint     string        `json:"endpoint,omitempty"` // the subscription's endpoint
 	Local        bool          `json:"local,omitempty"`    // nothing is published to Destination
 	Key          excerpt       `json:"key,omitzero"`
 	content
@@ -32,7 +32,7 @@ type heldKey struct {
 	Key          excerpt   `json:"key"`
 	Held         int       `json:"held"`
 	Retry        string    `json:"retry,omitempty"`
-	Due          time.Time `json:"due,omitzero"` // of Retry
+	Due          time.Time `json:"due,omitzero"` // when Retry is due
 	DeadLetter   string    `json:"dead_letter,omitempty"`
 }
 

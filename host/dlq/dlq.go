@@ -21,7 +21,7 @@ type Letter struct {
 	Subscription string
 	Message      core.Message // without the headers that count retries
 	Time         time.Time    // when it was stored
-	Error        string       // of the latest failure
+	Error        string       // the latest failure's error message
 	// Key, if not empty, is the same for all redeliveries of the message.
 	Key   string
 	Carry []byte // opaque transport data, to be returned unchanged
@@ -32,7 +32,7 @@ type Letter struct {
 type Details struct {
 	ErrorType string    `json:"error_type,omitempty"` // the Go type of the error
 	Stack     string    `json:"stack,omitempty"`      // of a panic
-	Attempts  uint64    `json:"attempts"`             // made before it was stored; 0 if unknown
+	Attempts  uint64    `json:"attempts"`             // attempts before it was stored; 0 if unknown
 	Replays   int       `json:"replays"`              // failed replays
 	History   []Attempt `json:"history,omitempty"`    // the known attempts, oldest first
 	// Identity is the transport's ID of the message. It is kept only for host.Inbox.
@@ -82,7 +82,8 @@ type Replay struct {
 	Requested    time.Time   `json:"requested"`
 	State        ReplayState `json:"state"`
 	Reason       string      `json:"reason,omitempty"`
-	// Total is the sum of the next three, plus the letters that were deleted meanwhile.
+	// Total is Succeeded + Failed + Pending, plus any letters that were deleted during
+	// the replay.
 	Total     int `json:"total"`
 	Succeeded int `json:"succeeded"`
 	Failed    int `json:"failed"`
@@ -93,7 +94,7 @@ type Replay struct {
 
 // Checkpoint is what a host must remember across restarts to stop a failing replay.
 type Checkpoint struct {
-	Starts       int // since the last final result or clean shutdown
+	Starts       int // times a host has started the replay since its last final result or clean shutdown
 	FailedInARow int
 }
 
@@ -111,9 +112,10 @@ type Progress struct {
 type Store interface {
 	// RunningReplays returns the running replays, oldest first. The host polls it.
 	RunningReplays(ctx context.Context) ([]Replay, error)
-	// ReadReplay returns a running replay's pending letters in the order they were stored, starting
-	// after the given letter ID, or at the first if that is empty. It stops after n letters, or
-	// after the one whose message reaches a total of size bytes. The host keeps the memory.
+	// ReadReplay returns a running replay's pending letters in the order they were
+	// stored, starting after the given letter ID, or at the first if that is empty. It
+	// stops after n letters, or once their messages total at least size bytes. The host
+	// keeps the returned memory.
 	ReadReplay(ctx context.Context, id, after string, n, size int) ([]Letter, error)
 	// RecordReplay applies p atomically and durably. It ignores letters that no longer exist.
 	RecordReplay(ctx context.Context, id string, p Progress) error

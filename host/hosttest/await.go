@@ -15,20 +15,20 @@ import (
 // Polling intervals for state that has no change notification. A broker event
 // resets the interval. The first is tiny because it advances a synctest clock.
 const (
-	lookFirst      = time.Microsecond
-	lookMost       = 5 * time.Millisecond
-	lookMostBubble = 10 * time.Second
+	firstPoll       = time.Microsecond
+	maxPoll         = 5 * time.Millisecond
+	maxPollInBubble = 10 * time.Second
 )
 
 // poll waits until done returns true, the host stops, or limit expires. ok is
 // done's result, and inTime is false after a timeout.
 func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) {
-	most := lookMost
-	if bubbled() {
-		most = lookMostBubble
+	maxPause := maxPoll
+	if inBubble() {
+		maxPause = maxPollInBubble
 	}
 	deadline := time.Now().Add(limit)
-	pauses := backoff.Sequence{First: lookFirst, Limit: most}
+	pauses := backoff.Sequence{First: firstPoll, Limit: maxPause}
 	for {
 		if done() {
 			return true, true
@@ -43,8 +43,8 @@ func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) 
 		select {
 		case <-timer.C:
 		case <-s.changed:
-			pauses.Reset() // the host may need a moment more
-		case <-s.life.Done():
+			pauses.Reset() // the host may lag slightly behind the broker
+		case <-s.running.Done():
 		}
 		timer.Stop()
 	}
@@ -53,7 +53,7 @@ func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) 
 // awaitIdle waits for a synctest bubble to become idle, so that startup takes no fake
 // time. It does nothing outside a bubble or during another synctest.Wait.
 func awaitIdle() {
-	if bubbled() {
+	if inBubble() {
 		defer func() { _ = recover() }()
 		synctest.Wait()
 	}
@@ -72,7 +72,7 @@ func (s *Service) awaitReady() error {
 	case s.err != nil:
 		return fmt.Errorf("the host did not start: %w", s.err)
 	default:
-		return nil // its sources had ended
+		return nil // the host exited cleanly because its sources ended
 	}
 }
 
@@ -96,9 +96,9 @@ func (s *Service) awaitEnd() {
 	if _, inTime := s.poll(s.limit(), s.ended); inTime {
 		return
 	}
-	reports := s.reports() // before the abort changes it
+	reports := s.reports() // capture the state before the abort changes it
 	err := s.abort()
-	s.taken.Store(true)
+	s.errReported.Store(true)
 	s.tb.Errorf("hosttest: %v; a handler that ignores its context blocks shutdown; set a timeout with host.WithDrainLimit%s", err, reports)
 }
 
@@ -107,7 +107,7 @@ func (s *Service) cleanup() {
 	s.cancel()
 	s.awaitEnd()
 	s.awaitResponders()
-	if s.ended() && s.err != nil && !s.taken.Load() {
+	if s.ended() && s.err != nil && !s.errReported.Load() {
 		s.tb.Errorf("hosttest: the host ended with an error: %v%s", s.err, s.reports())
 	}
 }
@@ -116,7 +116,7 @@ func (s *Service) cleanup() {
 // outlive its goroutines.
 func (s *Service) awaitResponders() {
 	s.tb.Helper()
-	if !bubbled() {
+	if !inBubble() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.limit())

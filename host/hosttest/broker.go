@@ -22,16 +22,16 @@ import (
 // but methods that take a testing.TB can call Fatal and must run on the test's
 // goroutine.
 type Broker struct {
-	queues *memory.Broker
-	match  func(subscription, name string) bool
-	limit  time.Duration
-	most   int
-	back   int
+	queues       *memory.Broker
+	match        func(subscription, name string) bool
+	limit        time.Duration
+	messageLimit int
+	returnLimit  int
 
 	mu           sync.Mutex
 	sources      map[string][]core.Capabilities
 	destinations map[string]core.Publishing
-	running      map[string]process.Generation // the newest of each endpoint
+	running      map[string]process.Generation // the newest generation of each endpoint
 	services     []*Service
 }
 
@@ -55,7 +55,7 @@ func MessageLimit(n int) BrokerOption {
 	if n < 1 {
 		panic(fmt.Sprintf("hosttest: MessageLimit: %d is not a valid limit; use 1 or more", n))
 	}
-	return func(b *Broker) { b.most = n }
+	return func(b *Broker) { b.messageLimit = n }
 }
 
 // ReturnLimit limits the deliveries of a single message, counting retry copies by
@@ -66,7 +66,7 @@ func ReturnLimit(n int) BrokerOption {
 	if n < 1 {
 		panic(fmt.Sprintf("hosttest: ReturnLimit: %d is not a valid limit; use 1 or more", n))
 	}
-	return func(b *Broker) { b.back = n }
+	return func(b *Broker) { b.returnLimit = n }
 }
 
 // Matching sets how subscriptions match destination names other than their own. By
@@ -77,15 +77,15 @@ func Matching(match func(subscription, name string) bool) BrokerOption {
 
 // The default limits: far above what a test needs, and reached within seconds.
 const (
-	defaultMost = 100_000
-	defaultBack = 1_000
+	defaultMessageLimit = 100_000
+	defaultReturnLimit  = 1_000
 )
 
 // NewBroker returns an empty broker. Queues are created on first use. With
 // testing/synctest, call it inside the bubble.
 func NewBroker(opts ...BrokerOption) *Broker {
 	b := &Broker{
-		queues: memory.New(), most: defaultMost, back: defaultBack,
+		queues: memory.New(), messageLimit: defaultMessageLimit, returnLimit: defaultReturnLimit,
 		sources: map[string][]core.Capabilities{}, destinations: map[string]core.Publishing{},
 		running: map[string]process.Generation{},
 	}
@@ -96,8 +96,8 @@ func NewBroker(opts ...BrokerOption) *Broker {
 	}
 	b.queues.KeepVerdicts()
 	b.queues.Patient()
-	b.queues.Limit(b.most)
-	b.queues.LimitReturns(b.back)
+	b.queues.Limit(b.messageLimit)
+	b.queues.LimitReturns(b.returnLimit)
 	if b.match == nil {
 		b.match = memory.Matches
 	} else {
@@ -113,7 +113,7 @@ func NewBroker(opts ...BrokerOption) *Broker {
 // The endpoints share the broker's queues. If two of them use the same name for
 // different things, use [ReplaceEach].
 func (b *Broker) Replace() host.Option {
-	return host.WithPlugins(func(_ string, p host.Plugin, s any) (host.Plugin, any) { return b.instead(p, s) })
+	return host.WithPlugins(func(_ string, p host.Plugin, s any) (host.Plugin, any) { return b.substitute(p, s) })
 }
 
 // ReplaceEach is like [Broker.Replace] but takes a broker for each endpoint name.
@@ -122,20 +122,20 @@ func ReplaceEach(brokers map[string]*Broker) host.Option {
 	brokers = maps.Clone(brokers)
 	return host.WithPlugins(func(endpoint string, p host.Plugin, s any) (host.Plugin, any) {
 		if b := brokers[endpoint]; b != nil {
-			return b.instead(p, s)
+			return b.substitute(p, s)
 		}
 		return p, s
 	})
 }
 
-// instead returns what stands in the place of an endpoint's plugin and settings.
-func (b *Broker) instead(p host.Plugin, s any) (host.Plugin, any) {
-	mine := b.Plugin()
-	mine.Optional = p.Optional
+// substitute returns the broker's replacement for an endpoint's plugin and settings.
+func (b *Broker) substitute(p host.Plugin, s any) (host.Plugin, any) {
+	plugin := b.Plugin()
+	plugin.Optional = p.Optional
 	if _, err := pluginapi.EncodeSettings(s); err != nil {
-		return mine, s // the start finds that
+		return plugin, s // keep settings that cannot be encoded, so that startup reports them
 	}
-	return mine, nil
+	return plugin, nil
 }
 
 // Plugin returns a plugin that connects one endpoint to the broker. Its
@@ -167,7 +167,8 @@ func (b *Broker) Destination(name string, p core.Publishing) {
 	b.destinations[name] = p
 }
 
-// settings are the settings of a transport whose subscriptions are like source.
+// settings returns the memory transport's settings. source is the default for
+// subscriptions that Broker.Source has not configured.
 func (b *Broker) settings(source []core.Capabilities) settings.Settings {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -184,8 +185,8 @@ func (b *Broker) settings(source []core.Capabilities) settings.Settings {
 	return s
 }
 
-// began keeps a plugin that was started.
-func (b *Broker) began(endpoint string, g process.Generation) {
+// recordPlugin saves a started plugin for Crash.
+func (b *Broker) recordPlugin(endpoint string, g process.Generation) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.running[endpoint] = g

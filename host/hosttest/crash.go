@@ -22,7 +22,7 @@ func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	names := slices.Sorted(maps.Keys(b.running))
 	b.mu.Unlock()
 	if g == nil {
-		tb.Fatalf("hosttest: crash endpoint %q: it has no plugin on this broker; %s", endpoint, listed("endpoints on this broker:", names))
+		tb.Fatalf("hosttest: crash endpoint %q: it has no plugin on this broker; %s", endpoint, formatList("endpoints on this broker:", names))
 	}
 	select {
 	case <-g.Done():
@@ -43,7 +43,7 @@ func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	services := slices.Clone(b.services)
 	b.mu.Unlock()
 	for _, s := range services {
-		s.notices(endpoint, g.Generation())
+		s.awaitCrashNoticed(endpoint, g.Generation())
 	}
 }
 
@@ -61,10 +61,10 @@ func (b *Broker) Disconnect(tb testing.TB, endpoint string) {
 	c.Disconnect()
 }
 
-// listed names things after an introduction.
-func listed(what string, names []string) string {
+// formatList returns label followed by the names, or by "none".
+func formatList(label string, names []string) string {
 	if len(names) == 0 {
-		return what + " none"
+		return label + " none"
 	}
-	return what + " " + strings.Join(names, ", ")
+	return label + " " + strings.Join(names, ", ")
 }

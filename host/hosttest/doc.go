@@ -68,5 +68,5 @@
 //     host.Window overrides it.
 //   - The broker models capabilities, not a specific transport, and accepts any
 //     settings and options. Validate those against the real transport's schema. For
-//     a Go transport that needs no process; see the example.
+//     a Go transport, this needs no plugin process; see the example.
 package hosttest

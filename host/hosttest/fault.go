@@ -18,32 +18,32 @@ const Always = -1
 // after a disconnect, and a [Stream] never. Requests for [Broker.Respond] are lost
 // in the same way.
 func (b *Broker) Lose(subscription string, n int) {
-	b.queues.Lose(subscription, times("Lose", n))
+	b.queues.Lose(subscription, checkCount("Lose", n))
 }
 
 // Double duplicates each of a subscription's next n deliveries. The duplicate
 // directly follows the original.
 func (b *Broker) Double(subscription string, n int) {
-	b.queues.Double(subscription, times("Double", n))
+	b.queues.Double(subscription, checkCount("Double", n))
 }
 
 // Delay delays a subscription's next n deliveries by d. Later messages overtake
 // them.
 func (b *Broker) Delay(subscription string, d time.Duration, n int) {
-	b.queues.Delay(subscription, d, times("Delay", n))
+	b.queues.Delay(subscription, d, checkCount("Delay", n))
 }
 
 // Reorder collects a subscription's next n messages and delivers them in reverse
 // order.
 func (b *Broker) Reorder(subscription string, n int) {
-	b.queues.Reorder(subscription, times("Reorder", n))
+	b.queues.Reorder(subscription, checkCount("Reorder", n))
 }
 
 // FailVerdicts makes a subscription's next n verdicts fail, leaving the deliveries
 // unsettled. n may be [Always].
 func (b *Broker) FailVerdicts(subscription string, n int) {
 	b.queues.FailSettles(subscription, memory.SettleFault{
-		Status: memory.SettleFailed, Times: timesOrAlways("FailVerdicts", n),
+		Status: memory.SettleFailed, Times: checkCountOrAlways("FailVerdicts", n),
 		Fault: &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "verdict failed (injected fault)"},
 	})
 }
@@ -84,7 +84,7 @@ func (f PublishFailure) String() string {
 // [Always]. An [Unanswered] request never arrives, and a [StoredUnanswered] request
 // arrives but its reply is lost. Both block until the request times out.
 func (b *Broker) FailPublishes(name string, how PublishFailure, n int) {
-	f := memory.PublishFault{Status: memory.PublishRefused, Times: timesOrAlways("FailPublishes", n)}
+	f := memory.PublishFault{Status: memory.PublishRefused, Times: checkCountOrAlways("FailPublishes", n)}
 	switch how {
 	case Unavailable:
 		f.Fault = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "publish failed (injected fault)"}
@@ -152,18 +152,19 @@ func (b *Broker) Break(subscription string, cause *core.Fault) {
 	b.queues.End(subscription, cause)
 }
 
-// times returns n, and panics if it is not positive.
-func times(what string, n int) int {
+// checkCount returns n, and panics if it is not positive.
+func checkCount(method string, n int) int {
 	if n < 1 {
-		panic(fmt.Sprintf("hosttest: %s: %d is not a valid count; use 1 or more", what, n))
+		panic(fmt.Sprintf("hosttest: %s: %d is not a valid count; use 1 or more", method, n))
 	}
 	return n
 }
 
-// timesOrAlways is times with Always as the memory broker's 0.
-func timesOrAlways(what string, n int) int {
+// checkCountOrAlways is like checkCount, but converts Always to 0, which the memory
+// broker treats as unlimited.
+func checkCountOrAlways(method string, n int) int {
 	if n == Always {
 		return 0
 	}
-	return times(what, n)
+	return checkCount(method, n)
 }

@@ -18,44 +18,45 @@ import (
 // Logger returns an option that sends the host's log to the test's output.
 // Multi-line values, such as stack traces, are printed below their record.
 func Logger(tb testing.TB) host.Option {
-	return host.WithLogger(slog.New(newLines(tb.Output())))
+	return host.WithLogger(slog.New(newMultilineHandler(tb.Output())))
 }
 
-// lines writes records as text, and values of several lines below them.
-type lines struct {
+// multilineHandler is a text slog.Handler that prints multi-line values below their
+// record.
+type multilineHandler struct {
 	out  *output
-	text slog.Handler // writes to out.line, as it was given attributes and groups
+	text slog.Handler // formats into out.line
 }
 
-// output is where all handlers of one log write.
+// output is shared by a handler and all handlers derived from it.
 type output struct {
 	mu   sync.Mutex
 	to   io.Writer
 	line bytes.Buffer
 }
 
-func newLines(to io.Writer) *lines {
+func newMultilineHandler(to io.Writer) *multilineHandler {
 	o := &output{to: to}
-	return &lines{out: o, text: slog.NewTextHandler(&o.line, &slog.HandlerOptions{Level: slog.LevelDebug})}
+	return &multilineHandler{out: o, text: slog.NewTextHandler(&o.line, &slog.HandlerOptions{Level: slog.LevelDebug})}
 }
 
 // Enabled implements slog.Handler.
-func (l *lines) Enabled(ctx context.Context, level slog.Level) bool {
+func (l *multilineHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return l.text.Enabled(ctx, level)
 }
 
 // WithAttrs implements slog.Handler.
-func (l *lines) WithAttrs(as []slog.Attr) slog.Handler {
-	return &lines{out: l.out, text: l.text.WithAttrs(as)}
+func (l *multilineHandler) WithAttrs(as []slog.Attr) slog.Handler {
+	return &multilineHandler{out: l.out, text: l.text.WithAttrs(as)}
 }
 
 // WithGroup implements slog.Handler.
-func (l *lines) WithGroup(name string) slog.Handler {
-	return &lines{out: l.out, text: l.text.WithGroup(name)}
+func (l *multilineHandler) WithGroup(name string) slog.Handler {
+	return &multilineHandler{out: l.out, text: l.text.WithGroup(name)}
 }
 
 // Handle implements slog.Handler.
-func (l *lines) Handle(ctx context.Context, r slog.Record) error {
+func (l *multilineHandler) Handle(ctx context.Context, r slog.Record) error {
 	var as, long []slog.Attr
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Value = a.Value.Resolve(); strings.Contains(a.Value.String(), "\n") {

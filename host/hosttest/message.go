@@ -29,8 +29,6 @@ type Message struct {
 	// Undecodable makes the transport report that it could not read the message.
 	Undecodable error
 
-	// What follows is set by the broker alone.
-
 	// The broker sets the remaining fields.
 	ID          uint64            // increases across all of the broker's messages
 	Endpoint    string            // the endpoint that published it

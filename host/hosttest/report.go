@@ -13,9 +13,9 @@ import (
 
 // Limits that keep a report to about one screen.
 const (
-	shownQueues   = 16
-	shownMessages = 12
-	shownPayload  = 48
+	maxReportQueues   = 16
+	maxReportMessages = 12
+	maxExcerptRunes   = 48
 )
 
 // Report returns a readable summary of the state of the broker's messages. Failed
@@ -35,7 +35,7 @@ func (b *Broker) report() string {
 	b.view(func(v memory.View) {
 		names := v.Names()
 		for i, name := range names {
-			if i == shownQueues {
+			if i == maxReportQueues {
 				fmt.Fprintf(&text, "  and %d more queues\n", len(names)-i)
 				break
 			}
@@ -49,10 +49,10 @@ func writeQueue(text *strings.Builder, v memory.View, name string) {
 	all := v.All(name)
 	reads := "no subscribers"
 	if n := v.Subscriptions(name); n > 0 {
-		reads = "read by " + count(n, "subscription")
+		reads = "read by " + plural(n, "subscription")
 	}
-	fmt.Fprintf(text, "  %q, %s: %s\n", name, reads, count(len(all), "message"))
-	from := max(len(all)-shownMessages, 0)
+	fmt.Fprintf(text, "  %q, %s: %s\n", name, reads, plural(len(all), "message"))
+	from := max(len(all)-maxReportMessages, 0)
 	if from > 0 {
 		fmt.Fprintf(text, "    %d earlier messages omitted\n", from)
 	}
@@ -62,17 +62,17 @@ func writeQueue(text *strings.Builder, v memory.View, name string) {
 		if s.By != "" {
 			by = ", published by " + s.By
 		}
-		fmt.Fprintf(text, "    %d %s: %s%s\n", fromMemory(s.Message).ID, excerpt(s.Payload), place(s, v.Subscriptions(name) > 0), by)
+		fmt.Fprintf(text, "    %d %s: %s%s\n", fromMemory(s.Message).ID, excerpt(s.Payload), describeState(s, v.Subscriptions(name) > 0), by)
 	}
 }
 
-// place says where a message is.
-func place(s *memory.Settlement, read bool) string {
+// describeState describes a message's state for a report.
+func describeState(s *memory.Settlement, subscribed bool) string {
 	text := s.State.String()
 	switch {
 	case s.State == memory.Queued && s.Waits:
 		text = "queued with a delay"
-	case s.State == memory.Queued && read:
+	case s.State == memory.Queued && subscribed:
 		text = "queued; the host has not asked for it"
 	case s.State == memory.Outstanding && s.Astray:
 		text = "lost in transit (injected fault), unsettled"
@@ -89,14 +89,14 @@ func place(s *memory.Settlement, read bool) string {
 	return text
 }
 
-// excerpt is the start of a payload.
+// excerpt returns the quoted start of a payload, or its size if it is binary.
 func excerpt(p []byte) string {
 	s := string(p)
 	if !utf8.ValidString(s) {
 		return fmt.Sprintf("%d bytes", len(p))
 	}
-	if r := []rune(s); len(r) > shownPayload {
-		return strconv.Quote(string(r[:shownPayload])) + "..."
+	if r := []rune(s); len(r) > maxExcerptRunes {
+		return strconv.Quote(string(r[:maxExcerptRunes])) + "..."
 	}
 	return strconv.Quote(s)
 }

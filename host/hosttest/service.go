@@ -20,16 +20,16 @@ import (
 
 // Service is a host running in a test. Create one with [Start].
 type Service struct {
-	tb      testing.TB
-	host    *host.Host
-	brokers []*Broker
-	cancel  context.CancelFunc
-	life    context.Context //nolint:containedctx // ends when Run has returned
-	err     error           // what Run returned, valid then
-	taken   atomic.Bool     // the test has the error
-	changed chan struct{}   // something happened at a broker
+	tb          testing.TB
+	host        *host.Host
+	brokers     []*Broker
+	cancel      context.CancelFunc
+	running     context.Context //nolint:containedctx // cancelled when Run has returned
+	err         error           // Run's result; valid once running is done
+	errReported atomic.Bool     // the test has seen err, so cleanup does not report it
+	changed     chan struct{}   // signalled on any broker event
 
-	elsewhere bool // brokers were given, and no endpoint is on one
+	brokersUnused bool // Start was given brokers, but no endpoint runs in-process
 }
 
 // Start runs h and waits until it is ready or its subscriptions have already ended.
@@ -46,12 +46,12 @@ func Start(tb testing.TB, h *host.Host, brokers ...*Broker) *Service {
 	s := run(h, brokers)
 	s.tb = tb
 	tb.Cleanup(s.cleanup)
-	if s.elsewhere {
-		s.taken.Store(true)
+	if s.brokersUnused {
+		s.errReported.Store(true)
 		tb.Fatalf("hosttest: no endpoint of the host runs on the broker that Start was given; make the host with host.New(broker.Replace()), or attach endpoints with broker.Plugin()")
 	}
 	if err := s.awaitReady(); err != nil {
-		s.taken.Store(true)
+		s.errReported.Store(true)
 		tb.Fatalf("hosttest: %v", err)
 	}
 	return s
@@ -67,31 +67,32 @@ func Serve(h *host.Host) (stop func() error, err error) {
 	return s.stop, nil
 }
 
-// run runs a host, and finds the brokers that it is on beside those given.
+// run starts h on a new goroutine. The Service has the given brokers and those that h's
+// endpoints use.
 func run(h *host.Host, brokers []*Broker) *Service {
 	s := &Service{host: h, changed: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
 	life, ended := context.WithCancel(context.Background())
-	s.cancel, s.life = cancel, life
+	s.cancel, s.running = cancel, life
 	var inProcess []pluginapi.Transport
-	asked := false
-	told := make(chan struct{})
+	reported := false
+	notified := make(chan struct{})
 	ctx = kit.Ask(ctx, func(ts []pluginapi.Transport) {
-		inProcess, asked = ts, true
-		close(told)
+		inProcess, reported = ts, true
+		close(notified)
 	})
 	go func() {
 		defer ended()
 		s.err = h.Run(ctx)
 	}()
 	select {
-	case <-told:
-	case <-life.Done(): // it did not come so far
+	case <-notified:
+	case <-life.Done(): // Run returned before reporting its transports
 	}
-	s.elsewhere = asked && len(brokers) > 0 && len(inProcess) == 0
+	s.brokersUnused = reported && len(brokers) > 0 && len(inProcess) == 0
 	s.brokers = slices.Clone(brokers)
 	for _, t := range inProcess {
-		if t, ok := t.(*standIn); ok {
+		if t, ok := t.(*fakeTransport); ok {
 			s.brokers = append(s.brokers, t.broker)
 		}
 	}
@@ -110,20 +111,20 @@ func run(h *host.Host, brokers []*Broker) *Service {
 	return s
 }
 
-// limit is the longest limit of the service's brokers.
+// limit returns the longest WaitLimit of the service's brokers.
 func (s *Service) limit() time.Duration {
 	limit := time.Duration(0)
 	for _, b := range s.brokers {
 		limit = max(limit, b.limit)
 	}
-	return limitOr(limit)
+	return limitOrDefault(limit)
 }
 
 // ended reports whether Run has returned.
-func (s *Service) ended() bool { return s.life.Err() != nil }
+func (s *Service) ended() bool { return s.running.Err() != nil }
 
-// notices waits until the host knows that a generation of a plugin is dead.
-func (s *Service) notices(endpoint string, generation uint64) {
+// awaitCrashNoticed waits until the host no longer reports the given generation as up.
+func (s *Service) awaitCrashNoticed(endpoint string, generation uint64) {
 	s.tb.Helper()
 	_, inTime := s.poll(s.limit(), func() bool {
 		for _, e := range s.host.Health().Endpoints {
@@ -145,33 +146,33 @@ func (s *Service) notices(endpoint string, generation uint64) {
 // were left unsettled, unless a lease will redeliver them.
 func (s *Service) Wait() {
 	s.tb.Helper()
-	left := ""
+	pending := ""
 	ok, inTime := s.poll(s.limit(), func() bool {
-		if left = s.left(); left == "" {
-			left = s.left() // what left the host in between is at a broker
+		if pending = s.pendingWork(); pending == "" {
+			pending = s.pendingWork() // check twice, because a message may have moved from the host to a broker meanwhile
 		}
-		return left == "" || s.flooded() != nil
+		return pending == "" || s.floodedBroker() != nil
 	})
-	switch b := s.flooded(); {
-	case left == "":
+	switch b := s.floodedBroker(); {
+	case pending == "":
 	case b != nil:
-		s.tb.Fatalf("hosttest: %s%s", b.limitReached(), s.reports())
+		s.tb.Fatalf("hosttest: %s%s", b.describeLimit(), s.reports())
 	case ok || inTime:
-		s.tb.Fatalf("hosttest: the host has ended, and there is still %s%s", left, s.reports())
+		s.tb.Fatalf("hosttest: the host has ended, and there is still %s%s", pending, s.reports())
 	default:
-		s.tb.Fatalf("hosttest: waited %v for everything to be settled, and there is still %s%s", s.limit(), left, s.reports())
+		s.tb.Fatalf("hosttest: waited %v for everything to be settled, and there is still %s%s", s.limit(), pending, s.reports())
 	}
 }
 
-// left says what is still to be done, "" for nothing.
-func (s *Service) left() string {
+// pendingWork describes the unfinished work, or returns "" if the service is idle.
+func (s *Service) pendingWork() string {
 	var parts []string
-	add := func(n uint64, one, more, of string) {
+	add := func(n uint64, one, many, suffix string) {
 		switch {
 		case n == 1:
-			parts = append(parts, "1 "+one+of)
+			parts = append(parts, "1 "+one+suffix)
 		case n > 1:
-			parts = append(parts, fmt.Sprintf("%d %s%s", n, more, of))
+			parts = append(parts, fmt.Sprintf("%d %s%s", n, many, suffix))
 		}
 	}
 	for _, b := range s.brokers {
@@ -195,8 +196,9 @@ func (s *Service) left() string {
 	return strings.Join(parts, ", ")
 }
 
-// flooded returns a broker whose MessageLimit is reached, nil without.
-func (s *Service) flooded() *Broker {
+// floodedBroker returns a broker that has reached its MessageLimit or ReturnLimit, or
+// nil.
+func (s *Service) floodedBroker() *Broker {
 	for _, b := range s.brokers {
 		if b.flooded() {
 			return b
@@ -211,7 +213,7 @@ func (s *Service) Stop() error {
 	s.tb.Helper()
 	s.cancel()
 	s.awaitEnd()
-	s.taken.Store(true)
+	s.errReported.Store(true)
 	return s.err
 }
 
@@ -222,11 +224,11 @@ func (s *Service) Ended() error {
 	if _, inTime := s.poll(s.limit(), s.ended); !inTime {
 		s.tb.Fatalf("hosttest: waited %v for the host to end by itself: %s%s", s.limit(), s.state(), s.reports())
 	}
-	s.taken.Store(true)
+	s.errReported.Store(true)
 	return s.err
 }
 
-// stop stops the host, with force after the limit.
+// stop shuts down the host, and aborts it after the wait timeout.
 func (s *Service) stop() error {
 	s.cancel()
 	if _, inTime := s.poll(s.limit(), s.ended); inTime {
@@ -235,7 +237,8 @@ func (s *Service) stop() error {
 	return s.abort()
 }
 
-// abort ends a host that did not stop, and says so.
+// abort aborts a host whose shutdown timed out, and returns an error that describes
+// this.
 func (s *Service) abort() error {
 	s.host.Abort()
 	if _, inTime := s.poll(s.limit(), s.ended); inTime {
@@ -259,25 +262,25 @@ func (s *Service) state() string {
 	}
 	for _, e := range h.Endpoints {
 		if e.State != host.EndpointUp {
-			text += fmt.Sprintf("; endpoint %s is %s%s", e.Name, e.State, because(e.Reason))
+			text += fmt.Sprintf("; endpoint %s is %s%s", e.Name, e.State, reasonSuffix(e.Reason))
 		}
 		for _, sub := range e.Subscriptions {
 			if sub.State != host.SubscriptionOpen {
-				text += fmt.Sprintf("; subscription %s is %s%s", sub.Name, sub.State, because(sub.Reason))
+				text += fmt.Sprintf("; subscription %s is %s%s", sub.Name, sub.State, reasonSuffix(sub.Reason))
 			}
 		}
 	}
 	return text
 }
 
-func because(reason string) string {
+func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
 	}
 	return " (" + reason + ")"
 }
 
-// reports are those of the brokers, on lines of their own.
+// reports returns the brokers' reports, each preceded by a newline.
 func (s *Service) reports() string {
 	text := ""
 	for _, b := range s.brokers {

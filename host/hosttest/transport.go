@@ -10,35 +10,35 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// transportName is what logs call the transport.
+// transportName is the transport's name in logs.
 const transportName = "hosttest"
 
-// standIn is the memory transport in the place of any other: it takes whatever
-// settings and options that one would.
-type standIn struct {
+// fakeTransport wraps the memory transport so that it can replace any other. It accepts
+// all settings and options.
+type fakeTransport struct {
 	broker *Broker
 	memory *transport.Transport
 	source []core.Capabilities
 }
 
-var _ process.Watched = (*standIn)(nil)
+var _ process.Watched = (*fakeTransport)(nil)
 
-func newTransport(b *Broker, source []core.Capabilities) *standIn {
-	return &standIn{broker: b, source: source, memory: transport.New(
+func newTransport(b *Broker, source []core.Capabilities) *fakeTransport {
+	return &fakeTransport{broker: b, source: source, memory: transport.New(
 		transport.Dial(b.queues.Dial), transport.Match(b.match), transport.Telling(),
 	)}
 }
 
-// Describe says that anything is possible.
-func (t *standIn) Describe() pluginapi.Spec {
+// Describe returns the memory transport's spec, with schemas that accept anything.
+func (t *fakeTransport) Describe() pluginapi.Spec {
 	s := t.memory.Describe()
 	s.Name = transportName
 	s.Settings, s.Subscription, s.Publish = pluginapi.AnySchema(), pluginapi.AnySchema(), pluginapi.AnySchema()
 	return s
 }
 
-// Configure binds the broker's settings, not those of the host.
-func (t *standIn) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
+// Configure ignores the endpoint's settings and uses the broker's.
+func (t *fakeTransport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	o, err := pluginapi.EncodeOptions(t.broker.settings(t.source))
 	if err != nil {
 		return nil, err
@@ -47,8 +47,10 @@ func (t *standIn) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	return t.memory.Configure(s)
 }
 
-// Began keeps what Crash kills.
-func (t *standIn) Began(endpoint string, g process.Generation) { t.broker.began(endpoint, g) }
+// Began implements process.Watched.
+func (t *fakeTransport) Began(endpoint string, g process.Generation) {
+	t.broker.recordPlugin(endpoint, g)
+}
 
 // Repeatable implements kit.Repeatable.
-func (*standIn) Repeatable(kit.Token) {}
+func (*fakeTransport) Repeatable(kit.Token) {}

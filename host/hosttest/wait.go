@@ -12,48 +12,48 @@ import (
 	"github.com/longshore-go/longshore/internal/memory"
 )
 
-// The default limits of waits. In a bubble an hour of backoff passes at once, so
-// its limit is far longer; it is reached as fast when nothing is left to happen.
+// The default wait timeouts. The one for synctest bubbles is far longer, because hours
+// of fake time pass instantly.
 const (
-	waitLimit       = time.Minute // of a busy machine
+	waitLimit       = time.Minute // allows for a busy machine
 	waitLimitBubble = 24 * time.Hour
 )
 
-// bubbleEnd is a time that the clock of a synctest bubble, which begins with the
-// year 2000, does not reach, and that lies in the past of every other clock.
+// bubbleEnd distinguishes fake time from real time. A synctest clock starts in 2000 and
+// does not reach it, while a real clock is past it.
 var bubbleEnd = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC) //nolint:gochecknoglobals // a constant
 
-// bubbled reports whether the caller runs in a synctest bubble.
-func bubbled() bool { return time.Now().Before(bubbleEnd) }
+// inBubble reports whether the caller runs in a synctest bubble.
+func inBubble() bool { return time.Now().Before(bubbleEnd) }
 
 // waitLimit returns how long a wait may take.
-func (b *Broker) waitLimit() time.Duration { return limitOr(b.limit) }
+func (b *Broker) waitLimit() time.Duration { return limitOrDefault(b.limit) }
 
-func limitOr(d time.Duration) time.Duration {
+func limitOrDefault(d time.Duration) time.Duration {
 	switch {
 	case d > 0:
 		return d
-	case bubbled():
+	case inBubble():
 		return waitLimitBubble
 	default:
 		return waitLimit
 	}
 }
 
-// errHostEnded ends a wait when no host of the broker runs any more.
+// errHostEnded cancels a wait when the broker's last host has stopped.
 var errHostEnded = errors.New("the host has ended")
 
-// wait is one wait of a test.
+// wait is the state of one blocking call, such as WaitPublished.
 type wait struct {
-	broker *Broker
-	what   string
-	began  time.Time
-	ctx    context.Context //nolint:containedctx // of the wait, which is one call
-	end    func()
+	broker      *Broker
+	description string
+	began       time.Time
+	ctx         context.Context //nolint:containedctx // lives only as long as that call
+	end         func()
 }
 
-// wait begins a wait, which ends at its limit, with the test, and with the last
-// host on the broker.
+// wait starts a wait that ends on timeout, when the test ends, or when the broker's
+// last host stops.
 func (b *Broker) wait(tb testing.TB, what string) *wait {
 	ctx, cancel := context.WithCancelCause(tb.Context())
 	ctx, timeout := context.WithTimeout(ctx, b.waitLimit())
@@ -61,52 +61,54 @@ func (b *Broker) wait(tb testing.TB, what string) *wait {
 	services := append([]*Service(nil), b.services...)
 	b.mu.Unlock()
 	stop := func() bool { return true }
-	if len(services) > 0 { // those before it have ended, or end by themselves
-		stop = context.AfterFunc(services[len(services)-1].life, func() { cancel(errHostEnded) })
+	if len(services) > 0 { // only the newest host counts; a test may have stopped earlier ones
+		stop = context.AfterFunc(services[len(services)-1].running, func() { cancel(errHostEnded) })
 	}
-	return &wait{broker: b, what: what, began: time.Now(), ctx: ctx, end: func() {
+	return &wait{broker: b, description: what, began: time.Now(), ctx: ctx, end: func() {
 		stop()
 		timeout()
 		cancel(nil)
 	}}
 }
 
-// until waits until done says so; its text is what there is instead.
+// until waits for done to return true, and otherwise fails the test. done also
+// describes the current state, for the failure message.
 func (w *wait) until(tb testing.TB, done func(v memory.View) (bool, string)) {
 	tb.Helper()
 	defer w.end()
-	flooded, there := false, ""
-	look := func(v memory.View) (ok bool) {
-		ok, there = done(v)
+	flooded, actual := false, ""
+	check := func(v memory.View) (ok bool) {
+		ok, actual = done(v)
 		flooded = v.Flooded()
 		return ok
 	}
-	if err := w.broker.queues.Wait(w.ctx, w.what, func(v memory.View) bool { return look(v) || flooded }); err == nil && !flooded {
+	if err := w.broker.queues.Wait(w.ctx, w.description, func(v memory.View) bool { return check(v) || flooded }); err == nil && !flooded {
 		return
 	}
-	// What came together with the end counts.
+	// Check once more, because the condition may have become true just as the wait
+	// ended.
 	ok := false
-	w.broker.view(func(v memory.View) { ok = look(v) })
+	w.broker.view(func(v memory.View) { ok = check(v) })
 	if !ok {
-		w.fail(tb, there)
+		w.fail(tb, actual)
 	}
 }
 
-// fail ends the test with what was waited for, what there is instead, why the
-// wait ended, and where every message is.
-func (w *wait) fail(tb testing.TB, there string) {
+// fail fails the test. It reports the expected and actual state, why the wait ended,
+// and the state of every message.
+func (w *wait) fail(tb testing.TB, actual string) {
 	tb.Helper()
 	defer w.end()
 	why := ""
 	switch cause := context.Cause(w.ctx); {
 	case w.broker.flooded():
-		why = ", and " + w.broker.limitReached()
+		why = ", and " + w.broker.describeLimit()
 	case errors.Is(cause, errHostEnded):
 		why = ", and the host has ended"
 	case errors.Is(cause, context.Canceled):
 		why = ", and the test has ended"
 	}
-	tb.Fatalf("hosttest: waited %v for %s%s: %s\n%s", time.Since(w.began).Round(time.Microsecond), w.what, why, there, w.broker.report())
+	tb.Fatalf("hosttest: waited %v for %s%s: %s\n%s", time.Since(w.began).Round(time.Microsecond), w.description, why, actual, w.broker.report())
 }
 
 func (b *Broker) flooded() bool {
@@ -115,19 +117,19 @@ func (b *Broker) flooded() bool {
 	return flooded
 }
 
-// limitReached says which limit is reached.
-func (b *Broker) limitReached() string {
-	text := fmt.Sprintf("the broker has made %d deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop", b.most)
+// describeLimit explains whether MessageLimit or ReturnLimit was reached.
+func (b *Broker) describeLimit() string {
+	text := fmt.Sprintf("the broker has made %d deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop", b.messageLimit)
 	b.view(func(v memory.View) {
 		if m, ok := v.Round(); ok {
 			text = fmt.Sprintf("message %d of %q, %s, has come back %d times, the broker's ReturnLimit: check for endless retries",
-				fromMemory(m).ID, m.Queue, excerpt(m.Payload), b.back)
+				fromMemory(m).ID, m.Queue, excerpt(m.Payload), b.returnLimit)
 		}
 	})
 	return text
 }
 
-// view shows f the queues at one moment.
+// view calls f with a consistent view of the queues.
 func (b *Broker) view(f func(v memory.View)) {
 	_ = b.queues.Wait(context.Background(), "", func(v memory.View) bool { f(v); return true }) // never waits
 }
@@ -137,9 +139,9 @@ func (b *Broker) view(f func(v memory.View)) {
 func (b *Broker) WaitPublished(tb testing.TB, name string, n int) []Message {
 	tb.Helper()
 	var got []Message
-	b.wait(tb, fmt.Sprintf("%s published to %q", count(n, "message"), name)).until(tb, func(v memory.View) (bool, string) {
+	b.wait(tb, fmt.Sprintf("%s published to %q", plural(n, "message"), name)).until(tb, func(v memory.View) (bool, string) {
 		got = published(v.Published(name))
-		return len(got) >= n, count(len(got), "message") + " came"
+		return len(got) >= n, plural(len(got), "message") + " came"
 	})
 	return got
 }
@@ -149,9 +151,9 @@ func (b *Broker) WaitPublished(tb testing.TB, name string, n int) []Message {
 func (b *Broker) WaitVerdicts(tb testing.TB, subscription string, n int) []Verdict {
 	tb.Helper()
 	var got []Verdict
-	b.wait(tb, fmt.Sprintf("%s on %q", count(n, "verdict"), subscription)).until(tb, func(v memory.View) (bool, string) {
+	b.wait(tb, fmt.Sprintf("%s on %q", plural(n, "verdict"), subscription)).until(tb, func(v memory.View) (bool, string) {
 		got = verdicts(v.Verdicts(subscription))
-		return len(got) >= n, count(len(got), "verdict") + " came"
+		return len(got) >= n, plural(len(got), "verdict") + " came"
 	})
 	return got
 }
@@ -160,9 +162,9 @@ func (b *Broker) WaitVerdicts(tb testing.TB, subscription string, n int) []Verdi
 // counting redeliveries.
 func (b *Broker) WaitDelivered(tb testing.TB, subscription string, n int) {
 	tb.Helper()
-	b.wait(tb, fmt.Sprintf("%s of %q", count(n, "delivery"), subscription)).until(tb, func(v memory.View) (bool, string) {
+	b.wait(tb, fmt.Sprintf("%s of %q", plural(n, "delivery"), subscription)).until(tb, func(v memory.View) (bool, string) {
 		made := v.Account(subscription).Deliveries
-		return made >= n, count(made, "delivery") + " made"
+		return made >= n, plural(made, "delivery") + " made"
 	})
 }
 
@@ -183,14 +185,14 @@ func (b *Broker) Handled(tb testing.TB, subscription string, m Message) Verdict 
 	return got
 }
 
-// count writes a number of things.
-func count(n int, of string) string {
+// plural returns a count with its noun, such as "2 messages".
+func plural(n int, noun string) string {
 	switch {
 	case n == 1:
-		return "1 " + of
-	case of == "delivery":
+		return "1 " + noun
+	case noun == "delivery":
 		return fmt.Sprintf("%d deliveries", n)
 	default:
-		return fmt.Sprintf("%d %ss", n, of)
+		return fmt.Sprintf("%d %ss", n, noun)
 	}
 }

@@ -22,7 +22,7 @@ type Admin struct{ db *database }
 func OpenAdmin(path string) (*Admin, error) {
 	db, err := openExisting(path)
 	if err != nil {
-		return nil, describe(path, err)
+		return nil, wrapError(path, err)
 	}
 	return &Admin{db}, nil
 }
@@ -43,12 +43,12 @@ func openExisting(path string) (*database, error) {
 }
 
 // Close closes the file. Closing twice is harmless.
-func (a *Admin) Close() error { return describe(a.db.path, a.db.close()) }
+func (a *Admin) Close() error { return wrapError(a.db.path, a.db.close()) }
 
 // HostRunning reports whether a host has the journal open.
 func (a *Admin) HostRunning() (bool, error) {
 	running, err := hostRunning(a.db.path)
-	return running, describe(a.db.path, err)
+	return running, wrapError(a.db.path, err)
 }
 
 // Stats returns the totals of the copies for each destination endpoint, sorted by endpoint.
@@ -64,10 +64,11 @@ func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) (pa
 	}
 	err = a.db.read(ctx, func() error {
 		last, err := a.db.lastID()
-		// Search a growing range of IDs, or a table without matches is scanned to its end for every page.
+		// Search a growing range of IDs. Otherwise every page would scan a table
+		// without matches to its end.
 		width := int64(limit)
 		if len(f.IDs) > 0 || f.OrderKey != "" {
-			width = last // an index finds these
+			width = last // an index covers these filters
 		}
 		for from := stored.ParseID(after); err == nil && from < last; width *= 2 {
 			width = min(width, last-from)
@@ -117,18 +118,18 @@ func (d *database) list(f Filter, after, last int64, limit int) (entries []Entry
 		return nil, err
 	}
 	n, size = 0, 0
-	err = d.since(localVersion, func() error { return d.scanLocal(f.ofLocal(after, last, running), limit, running, add) })
+	err = d.sinceVersion(localVersion, func() error { return d.scanLocal(f.ofLocal(after, last, running), limit, running, add) })
 	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(stored.ParseID(a.ID), stored.ParseID(b.ID)) })
 	return entries, err
 }
 
 // readSince calls f unless the journal predates a version.
 func (a *Admin) readSince(ctx context.Context, version int, f func() error) error {
-	return a.db.read(ctx, func() error { return a.db.since(version, f) })
+	return a.db.read(ctx, func() error { return a.db.sinceVersion(version, f) })
 }
 
 func (a *Admin) notFound(id, hint string) error {
-	return describe(a.db.path, fmt.Errorf("%w %q: %s", ErrNotFound, id, hint))
+	return wrapError(a.db.path, fmt.Errorf("%w %q: %s", ErrNotFound, id, hint))
 }
 
 // Get returns one entry, or an error that matches [ErrNotFound].

@@ -87,9 +87,9 @@ func (d *database) read(ctx context.Context, f func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.conn == nil {
-		return describe(d.path, fs.ErrClosed)
+		return wrapError(d.path, fs.ErrClosed)
 	}
-	return describe(d.path, whileBusy(ctx, f))
+	return wrapError(d.path, whileBusy(ctx, f))
 }
 
 // whileBusy calls f again for as long as another process has the database locked.

@@ -59,7 +59,7 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 		}
 		added[groups[k]] += n
 	}
-	for id, n := range added { // adding zero removes a group that was made for a duplicate
+	for id, n := range added { // adding zero triggers the removal of an empty group that was created for a duplicate
 		if _, err := d.exec("UPDATE letter_groups SET size = size + ?, last = max(last, ?) WHERE id = ?", n, last[id], id); err != nil {
 			return err
 		}

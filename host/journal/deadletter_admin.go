@@ -80,7 +80,7 @@ func (a *Admin) changeLetters(ctx context.Context, f DeadLetterFilter, change fu
 func (a *Admin) withWriter(f func(*database) error) error {
 	w, err := connect(a.db.path, readWrite)
 	if err != nil {
-		return describe(a.db.path, err)
+		return wrapError(a.db.path, err)
 	}
-	return errors.Join(f(w), describe(w.path, w.close()))
+	return errors.Join(f(w), wrapError(w.path, w.close()))
 }

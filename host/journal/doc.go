@@ -12,9 +12,9 @@
 // returns to its own subscription. Both kinds take their IDs from one sequence, and [Admin]
 // lists and changes them together.
 //
-// Local retries with the same order key are handled in the order they were stored. Only the
-// first can be due, and the others are held. A dead letter can hold a key too, until it is
-// replayed successfully, deleted or expired.
+// Local retries with the same order key form a line, and are handled in the order they were
+// stored. Only the first can be due, and the others are held. A dead letter can hold a key
+// too, until it is replayed successfully, deleted or expired.
 //
 // # Files
 //

@@ -17,9 +17,9 @@ var (
 	// ErrNotFound means that no retry, dead letter or replay has the given ID.
 	ErrNotFound = errors.New("no such entry")
 
-	errCorrupt    = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")
-	errNotJournal = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
-	errForeign    = errors.New("the file is another application's SQLite database: use another path")
+	errCorrupt       = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")
+	errNotJournal    = errors.New("the file is corrupt or is not a journal: check the path, or move the file away to start with an empty journal")
+	errOtherDatabase = errors.New("the file is another application's SQLite database: use another path")
 )
 
 // resultCode returns the primary SQLite result code for err, or 0.
@@ -33,8 +33,8 @@ func resultCode(err error) int {
 	return 0
 }
 
-// describe adds the journal's path to err, and the fix if SQLite's error has one.
-func describe(path string, err error) error {
+// wrapError adds the journal's path to err, and the fix if SQLite's error has one.
+func wrapError(path string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -14,7 +14,8 @@ import (
 
 const (
 	ownerOnly = 0o600
-	// minFileSize is SQLite's smallest page. It would overwrite some shorter files.
+	// minFileSize is SQLite's smallest page size. SQLite would treat some shorter files
+	// as empty and overwrite them.
 	minFileSize = 512
 	// maxCheckedSize keeps startup fast: a structure check reads the whole file.
 	maxCheckedSize = 32 << 20
@@ -80,7 +81,7 @@ func locate(path string) (string, error) {
 			return "", err
 		case name != dir && !info.Mode().IsRegular():
 			return "", fmt.Errorf("%s is not a regular file: use a path such as retries.db", name)
-		case info.Mode()&0o222 == 0 || denied(unix.Access(name, unix.W_OK)): // root passes Access
+		case info.Mode()&0o222 == 0 || denied(unix.Access(name, unix.W_OK)): // Access always succeeds for root
 			return "", fmt.Errorf("%s is read-only for this user: make it writable, or run as its owner", name)
 		}
 	}

@@ -21,7 +21,8 @@ type Journal struct {
 	db     *database
 	unlock func() error
 
-	// Due has yet to return the IDs in (returned, inherited].
+	// The Due method has yet to return the entries with IDs in (returned, inherited],
+	// which earlier runs stored.
 	dueMu               sync.Mutex
 	returned, inherited int64
 
@@ -46,7 +47,7 @@ func Open(path string) (*Journal, error) {
 		return nil, errors.New("journal path is empty: use a path such as retries.db")
 	}
 	j, err := open(path)
-	return j, describe(path, err)
+	return j, wrapError(path, err)
 }
 
 func open(path string) (*Journal, error) {
@@ -104,7 +105,7 @@ func (j *Journal) takeOver() error {
 // Close closes the file and lets another host open it. Call it after the host's Run has
 // returned. Closing twice is harmless.
 func (j *Journal) Close() error {
-	return describe(j.db.path, errors.Join(j.db.close(), j.unlock()))
+	return wrapError(j.db.path, errors.Join(j.db.close(), j.unlock()))
 }
 
 // Write implements [host.BatchJournal]. The batch is synced to disk before Write returns.

@@ -11,9 +11,10 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace an
-// entry by one with the same Key. Within a batch, IDs follow the order of Add only in each
-// line. After an error nothing has changed, not even the claims.
+// WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace
+// an entry by one with the same Key. Within a batch, IDs follow the order of Add only
+// for entries with the same order key. After an error nothing has changed, not even the
+// claims.
 func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	level := unsynced
 	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {
@@ -39,7 +40,7 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 			return err
 		}
 		for queue := range ended {
-			if err := j.db.publishClaims(queue, j.claims[queue], nil); err != nil {
+			if err := j.db.storeClaims(queue, j.claims[queue], nil); err != nil {
 				return err
 			}
 		}
@@ -61,8 +62,8 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	return nil
 }
 
-// ClaimLocal implements [localretry.Store]. A line's followers end before the first one that
-// is claimed, damaged or due later than c.Now.
+// ClaimLocal implements [localretry.Store]. For each order key, it returns held entries
+// only up to the first one that is claimed, damaged or due later than c.Now.
 func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
 	j.claimsMu.Lock()
 	defer j.claimsMu.Unlock()
@@ -85,7 +86,8 @@ func (j *Journal) LocalStats(ctx context.Context) (all []localretry.Stats, err e
 	return all, err
 }
 
-// localStats uses the cursors only for the host: they skip its claims, even after it has gone.
+// localStats returns the totals of each queue. Only the host may use the queue cursors:
+// they skip its claimed entries, even after it has exited.
 func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Stats, err error) {
 	var s localretry.Stats
 	var q localQueue
@@ -110,7 +112,8 @@ func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Sta
 	return all, nil
 }
 
-// HeldKeys implements [localretry.Store]. It reads a page at a time, and each may use the journal.
+// HeldKeys implements [localretry.Store]. It reads one page at a time and holds no lock
+// during callbacks, so they may use the journal.
 func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, each func(key string, entries int)) error {
 	type line struct {
 		key    string

@@ -10,7 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// The parameter of these expressions on a local entry says whether a host is running.
+// SQL expressions for the state of a local entry. Their parameter is whether a host is
+// running.
 const (
 	localClaimed = "(? AND id IN (SELECT value FROM local_claims, json_each(ids)))"
 	localState   = "CASE WHEN " + localClaimed + " THEN 'running' WHEN damaged THEN 'parked' WHEN held THEN 'held' ELSE 'waiting' END"
@@ -24,7 +25,7 @@ type HeldKey struct {
 	Held         int       // the messages behind First or DeadLetter
 	First        string    // the ID of the entry that holds the key, or empty if a dead letter does
 	DeadLetter   string    // the ID of the oldest dead letter that holds the key, if any
-	Due          time.Time // of First; zero without one
+	Due          time.Time // when First is due; zero if First is empty
 }
 
 // LocalStats describes each subscription that has local retries or held keys, sorted by

@@ -46,20 +46,20 @@ func (c claims) end(ids []int64) map[int64][]int64 {
 	return ended
 }
 
-// publishClaims stores a queue's claims for Admin.
-func (d *database) publishClaims(queue int64, claimed map[int64]bool, added []int64) error {
+// storeClaims stores a queue's claims for Admin.
+func (d *database) storeClaims(queue int64, claimed map[int64]bool, added []int64) error {
 	_, err := d.exec("REPLACE INTO local_claims VALUES (?, ?)", queue, numberList(slices.AppendSeq(slices.Clip(added), maps.Keys(claimed))))
 	return err
 }
 
-// localQueue is what it takes to find the unclaimed entries of a queue.
+// localQueue holds the state needed to find a queue's unclaimed entries.
 type localQueue struct {
 	id, cursor int64
 	claimed    map[int64]bool
 }
 
-// unclaimed returns the earliest n entries that can be claimed at a time, and when the last
-// of them is due. It reads only the index.
+// unclaimed returns the earliest n unclaimed entries that are due by now, and the due
+// time of the last. It reads only the index.
 func (d *database) unclaimed(q localQueue, now int64, n int) (ids []int64, last int64, err error) {
 	var id, due int64
 	err = d.each("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND due BETWEEN ? AND ? ORDER BY due, id",
@@ -77,7 +77,7 @@ func (d *database) unclaimed(q localQueue, now int64, n int) (ids []int64, last 
 type claimer struct {
 	localretry.Claim
 	db    *database
-	queue localQueue // before this claim
+	queue localQueue // the state before this claim
 
 	entries []localretry.Entry
 	ids     []int64
@@ -102,7 +102,7 @@ func (c *claimer) run(all claims) error {
 	if err := c.takeFollowers(); err != nil {
 		return err
 	}
-	return c.db.publishClaims(c.queue.id, c.queue.claimed, c.ids)
+	return c.db.storeClaims(c.queue.id, c.queue.claimed, c.ids)
 }
 
 // full reports whether the byte limit is reached. The first entry always fits.
@@ -111,7 +111,8 @@ func (c *claimer) full() bool { return len(c.ids) > 0 && c.size >= c.Bytes }
 // takeDue takes the due entries, and marks the damaged ones that it passes.
 func (c *claimer) takeDue() error {
 	for len(c.ids) < c.Messages && !c.full() {
-		// A further round finds this claim's entries again, followed by new ones.
+		// After the first iteration, ids starts with the entries that this claim
+		// already has.
 		ids, _, err := c.db.unclaimed(c.queue, stored.Nanos(c.Now), c.Messages)
 		if err != nil || len(ids) == len(c.ids) {
 			return err
@@ -134,7 +135,8 @@ func (c *claimer) takeDue() error {
 	return nil
 }
 
-// takeFollowers gives each line an equal share. What a line leaves goes to the later ones.
+// takeFollowers claims held entries behind those already taken. Each line gets an equal
+// share of c.Followers, and any unused share goes to later lines.
 func (c *claimer) takeFollowers() error {
 	var firsts []int64
 	for i := range c.entries {

@@ -19,7 +19,9 @@ func (d *database) queueID(endpoint, subscription string) (int64, error) {
 	return d.findOrInsert(queueByName, "INSERT INTO local_queues (endpoint, subscription) VALUES (?, ?) RETURNING id", endpoint, subscription)
 }
 
-// lineID finds or creates a line. The caller must then update a count, which deletes an empty line.
+// lineID finds or creates a line: the entries of a queue that share an order key. The
+// caller must then update one of its counts, so that a trigger deletes the line if it
+// stays empty.
 func (d *database) lineID(queue int64, key string) (int64, error) {
 	return d.findOrInsert("SELECT id FROM local_lines WHERE queue = ? AND key = ?",
 		"INSERT INTO local_lines (queue, key) VALUES (?, ?) RETURNING id", queue, key)
@@ -34,7 +36,7 @@ func (d *database) findOrInsert(find, insert string, args ...any) (id int64, err
 
 // addLocal inserts entries, one subscription at a time.
 func (d *database) addLocal(entries []localretry.Entry) error {
-	for _, group := range arrange(entries) {
+	for _, group := range groupAndSort(entries) {
 		queue, err := d.queueID(group[0].Endpoint, group[0].Subscription)
 		if err == nil {
 			err = d.addToQueue(queue, group)
@@ -46,16 +48,16 @@ func (d *database) addLocal(entries []localretry.Entry) error {
 	return nil
 }
 
-// newEntry is an entry with its rank in a batch.
+// newEntry is an entry with its sort key within a batch.
 type newEntry struct {
 	*localretry.Entry
 	rank int64
 }
 
-// arrange groups entries by subscription and drops those with a repeated Key. It sorts each
+// groupAndSort groups entries by subscription and drops those with a repeated Key. It sorts each
 // group by due time, except that lines keep their order. Entries that share a page are then
 // claimed and deleted together, which saves most of the I/O when delays are random.
-func arrange(entries []localretry.Entry) (groups [][]newEntry) {
+func groupAndSort(entries []localretry.Entry) (groups [][]newEntry) {
 	type line struct {
 		group int
 		key   string
@@ -139,7 +141,7 @@ func (d *database) addToQueue(queue int64, entries []newEntry) error {
 	return err
 }
 
-// rescheduleLocal updates entries. The caller must rewind for them.
+// rescheduleLocal updates entries. The caller must then call rewind with their IDs.
 func (d *database) rescheduleLocal(entries []localretry.Entry) error {
 	var body []byte
 	for i := range entries {
@@ -204,7 +206,8 @@ func (d *database) addLocalLetters(letters []localretry.DeadLetter) error {
 	return d.addLetters(run)
 }
 
-// hold puts a letter first in its line. l must be the latest letter, or a duplicate.
+// hold makes a dead letter block its order key. l must be the last letter inserted, or
+// a duplicate of a stored one.
 func (d *database) hold(l *localretry.DeadLetter) error {
 	queue, err := d.queueID(l.Endpoint, l.Subscription)
 	if err != nil {

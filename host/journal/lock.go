@@ -55,7 +55,8 @@ func hostRunning(path string) (bool, error) {
 	return false, errors.Join(err, unlock(f))
 }
 
-// unlock releases the lock before it closes f. A child between fork and exec shares it.
+// unlock releases the lock before closing f, because a child process shares the lock
+// between fork and exec.
 func unlock(f *os.File) error { return errors.Join(flock(f, unix.LOCK_UN), f.Close()) }
 
 func flock(f *os.File, how int) error {

@@ -120,7 +120,7 @@ func (d *database) version() (int, error) {
 	case id == 0 && version == 0 && objects == 0:
 		return 0, nil
 	case id != applicationID:
-		return 0, errForeign
+		return 0, errOtherDatabase
 	case version < 1:
 		return 0, errCorrupt
 	case version > schemaVersion:
@@ -129,9 +129,9 @@ func (d *database) version() (int, error) {
 	return version, nil
 }
 
-// since calls f unless the journal predates a version. Admin must not upgrade the file,
+// sinceVersion calls f unless the journal predates a version. Admin must not upgrade the file,
 // because an older host may still be using it.
-func (d *database) since(version int, f func() error) error {
+func (d *database) sinceVersion(version int, f func() error) error {
 	if current, err := d.version(); err != nil || current < version {
 		return err
 	}

@@ -24,8 +24,9 @@ type Store interface {
 	// WriteLocal applies a batch atomically and durably. A batch that only removes or releases
 	// entries need not survive a power failure.
 	WriteLocal(ctx context.Context, b Batch) error
-	// ClaimLocal returns due entries, earliest first, and then any followers. An entry is not
-	// returned again until it is rescheduled or released, or the host that claimed it is gone.
+	// ClaimLocal returns due entries, earliest first, followed by held entries (see
+	// [Claim].Followers). An entry is not returned again until it is rescheduled or
+	// released, or the host that claimed it is gone.
 	ClaimLocal(ctx context.Context, c Claim) ([]Entry, error)
 	// LocalStats describes each subscription that has entries or held keys. The host calls it
 	// after every batch and once a second, so it must not scan the entries.
@@ -97,7 +98,7 @@ type Claim struct {
 	// one transaction for each message. They directly follow a returned entry in its line, are
 	// in order, and have reached their own Due. A store may return none.
 	Followers int
-	// Bytes ends the claim after the entry whose message reaches that total.
+	// Bytes ends the claim once the returned messages total at least this size.
 	Bytes int64
 }
 

@@ -12,7 +12,7 @@ import (
 // headerCorrelationID links related messages.
 const headerCorrelationID = "correlation-id"
 
-// correlationKey is the key of the id in a context.
+// correlationKey is the context key for the correlation ID.
 type correlationKey struct{}
 
 // CorrelationID stores the message's correlation-id header in the handler's

@@ -26,14 +26,14 @@ import (
 func Deduplicate(header string, most int, keep time.Duration) func(host.Next) host.Next {
 	switch {
 	case header == "":
-		return refuse("middleware.Deduplicate: the header name is empty; pass the header that holds the ID")
+		return failSetup("middleware.Deduplicate: the header name is empty; pass the header that holds the ID")
 	case most < 1:
-		return refuse("middleware.Deduplicate: invalid number of IDs %d; use 1 or more", most)
+		return failSetup("middleware.Deduplicate: invalid number of IDs %d; use 1 or more", most)
 	case keep <= 0:
-		return refuse("middleware.Deduplicate: invalid retention %v; use a positive duration", keep)
+		return failSetup("middleware.Deduplicate: invalid retention %v; use a positive duration", keep)
 	}
 	return func(next host.Next) host.Next {
-		d := &seenIDs{most: most, keep: keep, byID: make(map[string]*handled)}
+		d := &seenIDs{maxIDs: most, retention: keep, byID: make(map[string]*idEntry)}
 		return func(ctx context.Context, m host.Incoming) error {
 			id := m.Header(header)
 			if id == "" {
@@ -44,7 +44,7 @@ func Deduplicate(header string, most int, keep time.Duration) func(host.Next) ho
 				return err
 			}
 			done := false
-			defer func() { d.end(h, done) }() // whatever the handler throws
+			defer func() { d.end(h, done) }() // also after a panic
 			if err := next(ctx, m); err != nil {
 				return err
 			}
@@ -55,44 +55,44 @@ func Deduplicate(header string, most int, keep time.Duration) func(host.Next) ho
 	}
 }
 
-// seenIDs remembers what one subscription has handled.
+// seenIDs holds the IDs that one subscription has handled recently.
 type seenIDs struct {
-	most int
-	keep time.Duration
+	maxIDs    int
+	retention time.Duration
 
-	mu   sync.Mutex
-	byID map[string]*handled
-	old  []*handled // those that are done, the oldest first
+	mu        sync.Mutex
+	byID      map[string]*idEntry
+	completed []*idEntry // oldest first
 }
 
-// handled is an id that is or was handled.
-type handled struct {
-	id   string
-	done bool
-	at   time.Time     // when it was done
-	over chan struct{} // closed when it is done or has failed
+// idEntry is an ID whose message is being handled or was handled.
+type idEntry struct {
+	id       string
+	done     bool
+	doneAt   time.Time
+	finished chan struct{} // closed when the handler succeeds or fails
 }
 
 // begin claims id or reports that it is a duplicate. It waits while another
 // delivery holds the claim.
-func (d *seenIDs) begin(ctx context.Context, id string) (h *handled, duplicate bool, err error) {
+func (s *seenIDs) begin(ctx context.Context, id string) (entry *idEntry, duplicate bool, err error) {
 	for {
-		d.mu.Lock()
-		d.expire()
-		other := d.byID[id]
+		s.mu.Lock()
+		s.expire()
+		other := s.byID[id]
 		if other == nil {
-			h = &handled{id: id, over: make(chan struct{})}
-			d.byID[id] = h
-			d.mu.Unlock()
-			return h, false, nil
+			entry = &idEntry{id: id, finished: make(chan struct{})}
+			s.byID[id] = entry
+			s.mu.Unlock()
+			return entry, false, nil
 		}
 		done := other.done
-		d.mu.Unlock()
+		s.mu.Unlock()
 		if done {
 			return nil, true, nil
 		}
 		select {
-		case <-other.over:
+		case <-other.finished:
 		case <-ctx.Done():
 			return nil, false, fmt.Errorf("wait for another delivery with ID %q: %w", id, ctx.Err())
 		}
@@ -100,46 +100,46 @@ func (d *seenIDs) begin(ctx context.Context, id string) (h *handled, duplicate b
 }
 
 // end releases a claim, and records the ID if done is true.
-func (d *seenIDs) end(h *handled, done bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	close(h.over)
+func (s *seenIDs) end(entry *idEntry, done bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(entry.finished)
 	if !done {
-		d.drop(h)
+		s.drop(entry)
 		return
 	}
-	h.done, h.at = true, time.Now()
-	d.old = append(d.old, h)
-	if len(d.old) > d.most {
-		d.dropOldest()
+	entry.done, entry.doneAt = true, time.Now()
+	s.completed = append(s.completed, entry)
+	if len(s.completed) > s.maxIDs {
+		s.dropOldest()
 	}
 }
 
 // forget removes an ID whose delivery was not acked.
-func (d *seenIDs) forget(h *handled) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.drop(h)
+func (s *seenIDs) forget(entry *idEntry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.drop(entry)
 }
 
-// expire forgets what is too old. d.mu is held.
-func (d *seenIDs) expire() {
+// expire removes IDs older than the retention. s.mu must be held.
+func (s *seenIDs) expire() {
 	now := time.Now()
-	for len(d.old) > 0 && now.Sub(d.old[0].at) >= d.keep {
-		d.dropOldest()
+	for len(s.completed) > 0 && now.Sub(s.completed[0].doneAt) >= s.retention {
+		s.dropOldest()
 	}
 }
 
-// dropOldest forgets the oldest. d.mu is held.
-func (d *seenIDs) dropOldest() {
-	d.drop(d.old[0])
-	d.old[0] = nil
-	d.old = d.old[1:]
+// dropOldest removes the oldest completed ID. s.mu must be held.
+func (s *seenIDs) dropOldest() {
+	s.drop(s.completed[0])
+	s.completed[0] = nil
+	s.completed = s.completed[1:]
 }
 
-// drop forgets one, unless its id is somebody else's by now. d.mu is held.
-func (d *seenIDs) drop(h *handled) {
-	if d.byID[h.id] == h {
-		delete(d.byID, h.id)
+// drop removes entry, unless a later delivery has claimed its ID. s.mu must be held.
+func (s *seenIDs) drop(entry *idEntry) {
+	if s.byID[entry.id] == entry {
+		delete(s.byID, entry.id)
 	}
 }

@@ -23,8 +23,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// refuse returns middleware that panics during setup. The host reports that as a
+// failSetup returns middleware that panics during setup. The host reports that as a
 // startup error with its source location.
-func refuse(format string, args ...any) func(host.Next) host.Next {
+func failSetup(format string, args ...any) func(host.Next) host.Next {
 	return func(host.Next) host.Next { panic(fmt.Sprintf(format, args...)) }
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// refusePublish is refuse for publishing.
-func refusePublish(format string, args ...any) func(host.PublishNext) host.PublishNext {
+// failPublishSetup is like failSetup for publish middleware.
+func failPublishSetup(format string, args ...any) func(host.PublishNext) host.PublishNext {
 	return func(host.PublishNext) host.PublishNext { panic(fmt.Sprintf(format, args...)) }
 }
 
@@ -36,7 +36,7 @@ func PublishRecover() func(host.PublishNext) host.PublishNext {
 // a single publisher or message, see [host.PublishTimeout] and [host.WithTimeout].
 func PublishTimeout(d time.Duration) func(host.PublishNext) host.PublishNext {
 	if d <= 0 {
-		return refusePublish("middleware.PublishTimeout: invalid timeout %v; use a positive duration", d)
+		return failPublishSetup("middleware.PublishTimeout: invalid timeout %v; use a positive duration", d)
 	}
 	return func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
@@ -52,7 +52,7 @@ func PublishTimeout(d time.Duration) func(host.PublishNext) host.PublishNext {
 // sent.
 func PublishRateLimit(l Limiter) func(host.PublishNext) host.PublishNext {
 	if l == nil {
-		return refusePublish("middleware.PublishRateLimit: the limiter is nil; pass one")
+		return failPublishSetup("middleware.PublishRateLimit: the limiter is nil; pass one")
 	}
 	return func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {

@@ -21,7 +21,7 @@ type Limiter interface {
 // subscription prefer [host.RateLimit], which does not occupy a worker.
 func RateLimit(l Limiter) func(host.Next) host.Next {
 	if l == nil {
-		return refuse("middleware.RateLimit: the limiter is nil; pass one")
+		return failSetup("middleware.RateLimit: the limiter is nil; pass one")
 	}
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {

@@ -14,7 +14,7 @@ import (
 // its context keeps running. Use [host.Timeout] to cover the whole chain.
 func Timeout(d time.Duration) func(host.Next) host.Next {
 	if d <= 0 {
-		return refuse("middleware.Timeout: invalid timeout %v; use a positive duration", d)
+		return failSetup("middleware.Timeout: invalid timeout %v; use a positive duration", d)
 	}
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {

@@ -10,7 +10,7 @@ import (
 // scopeName is the instrumentation scope of all metrics and spans.
 const scopeName = "github.com/longshore-go/longshore/host/telemetry"
 
-// The messaging operations. Each is both a name and a type.
+// The messaging operations. Each serves as both operation name and operation type.
 const (
 	operationProcess = "process"
 	operationSend    = "send"

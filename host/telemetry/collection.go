@@ -16,7 +16,8 @@ type collection struct {
 	start, now       time.Time
 	counters, gauges map[instrument][]metricdata.DataPoint[int64]
 	histograms       map[instrument][]metricdata.HistogramDataPoint[float64]
-	// index finds the point of a series. Subscriptions with the same name share theirs.
+	// index maps a series to its data point. Subscriptions with the same name share one
+	// point.
 	index map[series]int
 }
 

@@ -40,7 +40,7 @@ func (h *histogram) record(d time.Duration) {
 }
 
 func (h *histogram) snapshot() metricdata.HistogramDataPoint[float64] {
-	limits := bounds // the reader owns the result
+	limits := bounds // copied, because the reader owns the result
 	p := metricdata.HistogramDataPoint[float64]{
 		Bounds: limits[:], BucketCounts: make([]uint64, len(h.buckets)), Sum: math.Float64frombits(h.sum.Load()),
 	}

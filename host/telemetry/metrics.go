@@ -35,7 +35,8 @@ var _ host.PollingMeter = (*Metrics)(nil)
 
 type subscriptionKey struct{ endpoint, name string }
 
-// errorTypes gives the error.type of each cause. Error texts and Go types are not bounded.
+// errorTypes gives the error.type of each cause. Error messages or Go types would make
+// its cardinality unbounded.
 var errorTypes = [...]string{
 	core.CauseReturned:    "",
 	core.CauseError:       "error",

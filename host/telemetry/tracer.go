@@ -115,7 +115,7 @@ func (t *Tracer) recordFailedSend(ctx context.Context, err error) {
 func (t *Tracer) StartPublishing(ctx context.Context, o *host.Outgoing) (context.Context, func(error)) {
 	kind, name := trace.SpanKindProducer, clean(o.To.Name)
 	producer := link(t.propagator.Extract(context.Background(), &carrier{o.Message.Headers}), "producer")
-	if producer != nil { // the message keeps the context that it has
+	if producer != nil { // the message already has a trace context, and keeps it
 		kind = trace.SpanKindClient
 	}
 	ctx, span := t.tracer.Start(ctx, operationSend+" "+o.To.Endpoint, trace.WithSpanKind(kind), trace.WithLinks(producer...),
@@ -146,7 +146,8 @@ func finish(span trace.Span, err error) {
 	span.End()
 }
 
-// clean bounds text from a message. Invalid UTF-8 would make OTLP reject a whole batch of spans.
+// clean truncates a string from a message and makes it valid UTF-8. Otherwise OTLP
+// would reject a whole batch of spans.
 func clean(s string) string {
 	return strings.Clone(strings.ToValidUTF8(errtext.Truncate(s, errtext.Long), "\uFFFD"))
 }

@@ -83,7 +83,7 @@ func (in *inserter) insertSome(entries []host.JournalEntry) error {
 	for i := range n {
 		in.lastID++
 		id := in.lastID
-		if key := entries[i].Key; key != "" && added < int64(n) { // it may be the duplicate
+		if key := entries[i].Key; key != "" && added < int64(n) { // some row was ignored as a duplicate, so look up the real ID
 			if err := in.db.get("SELECT id FROM entries WHERE key = ?", []any{[]byte(key)}, &id); err != nil {
 				return err
 			}

@@ -7,8 +7,9 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
-// publishing is a condition whose parameter says whether a host is running.
-const publishing = "(lease IS NOT NULL AND ?)"
+// isPublishing is the SQL condition for a claimed copy. Its parameter is whether a host
+// is running.
+const isPublishing = "(lease IS NOT NULL AND ?)"
 
 // State says what is happening to an entry.
 type State string
@@ -59,9 +60,9 @@ func (f Filter) ofCopies(after, last int64, running bool) condition {
 	c := f.ofIDs(after, last)
 	c.andIf(f.Endpoint != "", "+endpoint = ?", f.Endpoint) // the plus keeps SQLite reading in ID order
 	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
-	c.andIf(f.State == StateWaiting, "failures <= 0 AND NOT "+publishing, running)
-	c.andIf(f.State == StateParked, "failures > 0 AND NOT "+publishing, running)
-	c.andIf(f.State == StatePublishing, publishing, running)
+	c.andIf(f.State == StateWaiting, "failures <= 0 AND NOT "+isPublishing, running)
+	c.andIf(f.State == StateParked, "failures > 0 AND NOT "+isPublishing, running)
+	c.andIf(f.State == StatePublishing, isPublishing, running)
 	c.andIf(f.State == StateHeld || f.State == StateRunning || f.OrderKey != "", "FALSE")
 	return c
 }

@@ -44,8 +44,9 @@ func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
 // stored after the call began. It works in short transactions, so after an error the result
 // counts the changes made so far.
 func (a *Admin) Cancel(ctx context.Context, f Filter) (Result, error) {
-	// Lines are deleted from the back. Otherwise each page would release an entry, which the
-	// host could then run, or which could begin to match a filter for waiting entries.
+	// Delete local retries newest first. Otherwise each page would release the next
+	// entry of its order key, which the host could then run, or which could begin to
+	// match a filter for waiting entries.
 	return a.change(ctx, f, edit{apply: func(w *database, ids []int64) error {
 		_, err := w.exec("DELETE FROM entries WHERE "+inList, numberList(ids))
 		return err
@@ -113,7 +114,7 @@ func (a *Admin) findPage(ctx context.Context, f Filter, e edit, after, last int6
 }
 
 func (d *database) changePage(ctx context.Context, e edit, page []int64) (r Result, err error) {
-	query := "SELECT id, " + publishing + " FROM entries WHERE " + inList
+	query := "SELECT id, " + isPublishing + " FROM entries WHERE " + inList
 	if e.local {
 		query = "SELECT id, " + localClaimed + " FROM local_entries WHERE " + inList
 	}
