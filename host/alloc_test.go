@@ -39,9 +39,9 @@ func TestRawHandlersDoNotAllocate(t *testing.T) {
 
 // plain is a runner that reuses buffers.
 func plain[T any](f Handler[T]) *runner[T] {
-	rules, _ := resolve([]Rule{ReuseBuffers()}, nil)
+	rules, _ := resolveRules([]Rule{ReuseBuffers()}, nil)
 	e := &Endpoint{name: "in", host: new(Host)}
-	return &runner[T]{outcomeMapper: outcomeMapper{rules: &rules, from: &Subscription{endpoint: e, name: "orders"}}, handler: f}
+	return &runner[T]{outcomeMapper: outcomeMapper{rules: &rules, subscription: &Subscription{endpoint: e, name: "orders"}}, handler: f}
 }
 
 // TestRawBatchesDoNotAllocate is the same for batches: messages and lists are used

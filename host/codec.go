@@ -36,41 +36,41 @@ type Codec interface {
 // Values of type []byte and [core.Message] never pass through a codec.
 func WithCodec(c Codec) Option {
 	at := caller()
-	return Option{name: "WithCodec", place: at, many: true, set: func(o *options) *problem {
+	return Option{name: "WithCodec", location: at, repeatable: true, set: func(o *options) *problem {
 		if c == nil {
 			return &problem{"is nil", "pass a codec, or omit the option"}
 		}
-		wrong, twice := o.codecs.add(c, at)
-		for _, d := range twice {
-			o.found = append(o.found, Finding{
+		invalid, duplicates := o.codecs.add(c, at)
+		for _, d := range duplicates {
+			o.findings = append(o.findings, Finding{
 				Option: "WithCodec", Message: "content type " + d.contentType + " has two codecs",
-				Fix: "keep one of them", Places: places(d.first, at),
+				Fix: "keep one of them", Places: locationStrings(d.first, at),
 			})
 		}
-		return wrong
+		return invalid
 	}}
 }
 
-// codecs are those of a host that are not built in. A nil one has none.
-type codecs struct{ byType map[string]registered }
+// codecs holds the codecs registered with WithCodec. A nil *codecs is empty.
+type codecs struct{ byType map[string]registeredCodec }
 
-// registered is a codec with the place that gave it.
-type registered struct {
-	codec Codec
-	place place
+// registeredCodec is a codec and the location of its WithCodec call.
+type registeredCodec struct {
+	codec    Codec
+	location location
 }
 
 // duplicateCodec records a content type that has two codecs.
 type duplicateCodec struct {
 	contentType string
-	first       place
+	first       location
 }
 
-// add takes a codec in, and says which content types had one.
-func (cs *codecs) add(c Codec, at place) (wrong *problem, twice []duplicateCodec) {
+// add registers c. It returns the content types that already had a codec.
+func (cs *codecs) add(c Codec, at location) (invalid *problem, duplicates []duplicateCodec) {
 	defer func() {
 		if v := recover(); v != nil {
-			wrong = &problem{fmt.Sprintf("%T.ContentTypes panicked: %v", c, v), "fix the method, or pass a non-nil codec"}
+			invalid = &problem{fmt.Sprintf("%T.ContentTypes panicked: %v", c, v), "fix the method, or pass a non-nil codec"}
 		}
 	}()
 	types := c.ContentTypes()
@@ -78,7 +78,7 @@ func (cs *codecs) add(c Codec, at place) (wrong *problem, twice []duplicateCodec
 		return &problem{"names no content type", "return at least one from ContentTypes"}, nil
 	}
 	if cs.byType == nil {
-		cs.byType = make(map[string]registered)
+		cs.byType = make(map[string]registeredCodec)
 	}
 	for _, t := range types {
 		n := baseType(t)
@@ -88,15 +88,15 @@ func (cs *codecs) add(c Codec, at place) (wrong *problem, twice []duplicateCodec
 			}, nil
 		}
 		if former, ok := cs.byType[n]; ok {
-			twice = append(twice, duplicateCodec{n, former.place})
+			duplicates = append(duplicates, duplicateCodec{n, former.location})
 			continue
 		}
-		cs.byType[n] = registered{c, at}
+		cs.byType[n] = registeredCodec{c, at}
 	}
-	return nil, twice
+	return nil, duplicates
 }
 
-// find returns the codec for a content type, nil if it is none of these.
+// find returns the registered codec for a content type, or nil.
 func (cs *codecs) find(contentType string) Codec {
 	if cs == nil || len(cs.byType) == 0 || contentType == "" {
 		return nil
@@ -104,16 +104,16 @@ func (cs *codecs) find(contentType string) Codec {
 	return cs.byType[baseType(contentType)].codec
 }
 
-// empty reports whether all codecs are built in.
+// empty reports whether no custom codec is registered.
 func (cs *codecs) empty() bool { return cs == nil || len(cs.byType) == 0 }
 
-// baseType is a content type without its parameters, in lower case.
+// baseType returns a content type in lower case, without its parameters.
 func baseType(contentType string) string {
 	t, _, _ := strings.Cut(contentType, ";")
 	return strings.ToLower(strings.TrimSpace(t))
 }
 
-// unmarshal has c fill a zero T.
+// unmarshal decodes payload with c. If T is a pointer, it allocates the target.
 func unmarshal[T any](c Codec, contentType string, payload []byte, into *T) error {
 	var v any = into
 	fresh, pointer := reflect.Value{}, reflect.TypeFor[T]().Kind() == reflect.Pointer
@@ -130,7 +130,6 @@ func unmarshal[T any](c Codec, contentType string, payload []byte, into *T) erro
 	return nil
 }
 
-// marshal has c write v.
 func marshal(c Codec, contentType string, v any) ([]byte, error) {
 	payload, err := c.Marshal(v)
 	if err != nil {

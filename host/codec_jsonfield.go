@@ -9,59 +9,58 @@ import (
 
 // jsonField is a field as encoding/json sees it.
 type jsonField struct {
-	path   string // of Go names, through embedded structs
+	path   string // Go field names, joined with dots through embedded structs
 	typ    reflect.Type
 	tagged bool
 }
 
-// embedded is a struct whose fields count as those of the one around it.
-type embedded struct {
+// embeddedStruct is a struct whose fields are promoted to the enclosing struct.
+type embeddedStruct struct {
 	typ  reflect.Type
-	path string // before its fields, "" or with a dot at its end
+	path string // prefix of its fields' paths; empty or ending in a dot
 }
 
-// jsonFields returns the fields of a struct that JSON has, those of embedded
-// structs included. Of several with one name the outermost counts, of those the
-// one whose tag says the name, and otherwise none.
+// jsonFields returns the fields that encoding/json encodes for a struct, including
+// promoted ones. If several share a name, the shallowest wins, then the tagged one. If
+// that leaves a tie, all are omitted.
 func jsonFields(t reflect.Type) []jsonField {
 	var out []jsonField
 	hidden := make(map[string]bool)
 	visited := map[reflect.Type]bool{t: true}
-	for level := []embedded{{typ: t}}; len(level) > 0; {
-		var l depth
+	for level := []embeddedStruct{{typ: t}}; len(level) > 0; {
+		var fields embeddingLevel
 		for _, e := range level {
-			l.read(e)
+			fields.addStruct(e)
 		}
-		for _, name := range l.names {
-			if f := dominant(l.fields[name]); f != nil && !hidden[name] {
+		for _, name := range fields.names {
+			if f := dominant(fields.fields[name]); f != nil && !hidden[name] {
 				out = append(out, *f)
 			}
 			hidden[name] = true
 		}
 		level = nil
-		for _, e := range l.inner {
+		for _, e := range fields.inner {
 			if !visited[e.typ] {
 				level = append(level, e)
 			}
 		}
-		for _, e := range level { // twice at one depth is read twice
+		for _, e := range level { // marked afterwards, so a type embedded twice at one depth conflicts with itself
 			visited[e.typ] = true
 		}
 	}
 	return out
 }
 
-// depth is what structs that are embedded equally deep have.
-type depth struct {
-	names  []string // in their order
+// embeddingLevel collects the fields of all structs at one embedding depth.
+type embeddingLevel struct {
+	names  []string // in declaration order
 	fields map[string][]jsonField
-	inner  []embedded
+	inner  []embeddedStruct
 }
 
-// read adds the fields of one struct.
-func (l *depth) read(e embedded) {
-	if l.fields == nil {
-		l.fields = make(map[string][]jsonField)
+func (d *embeddingLevel) addStruct(e embeddedStruct) {
+	if d.fields == nil {
+		d.fields = make(map[string][]jsonField)
 	}
 	for i := range e.typ.NumField() {
 		f := e.typ.Field(i)
@@ -71,27 +70,27 @@ func (l *depth) read(e embedded) {
 		if inner.Kind() == reflect.Pointer {
 			inner = inner.Elem()
 		}
-		within := f.Anonymous && inner.Kind() == reflect.Struct
-		if tag == "-" || !f.IsExported() && !within {
+		isEmbedded := f.Anonymous && inner.Kind() == reflect.Struct
+		if tag == "-" || !f.IsExported() && !isEmbedded {
 			continue
 		}
-		if within && name == "" {
-			l.inner = append(l.inner, embedded{inner, e.path + f.Name + "."})
+		if isEmbedded && name == "" {
+			d.inner = append(d.inner, embeddedStruct{inner, e.path + f.Name + "."})
 			continue
 		}
-		key := name
-		if key == "" {
-			key = f.Name
+		jsonName := name
+		if jsonName == "" {
+			jsonName = f.Name
 		}
-		if l.fields[key] == nil {
-			l.names = append(l.names, key)
+		if d.fields[jsonName] == nil {
+			d.names = append(d.names, jsonName)
 		}
-		l.fields[key] = append(l.fields[key], jsonField{e.path + f.Name, f.Type, name != ""})
+		d.fields[jsonName] = append(d.fields[jsonName], jsonField{e.path + f.Name, f.Type, name != ""})
 	}
 }
 
-// dominant returns the one of several fields of one name and depth that counts,
-// nil if none does.
+// dominant picks the winner among fields with the same name and depth. It returns nil
+// for a tie.
 func dominant(fs []jsonField) *jsonField {
 	if len(fs) == 1 {
 		return &fs[0]

@@ -15,14 +15,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The content types that publishing writes and decoding reads.
+// The content-type header and the values that the built-in codecs write.
 const (
 	headerContentType = "content-type"
 	typeProtobuf      = "application/protobuf"
 	typeJSON          = "application/json"
 )
 
-// format is a wire form of a payload.
+// format identifies a built-in payload encoding.
 type format uint8
 
 const (
@@ -32,7 +32,7 @@ const (
 	formatUnknown
 )
 
-// formatOf reads a content type; parameters do not matter.
+// formatOf returns the format of a content type, ignoring its parameters.
 func formatOf(contentType string) format {
 	switch t := baseType(contentType); {
 	case t == "":
@@ -46,7 +46,7 @@ func formatOf(contentType string) format {
 	}
 }
 
-// isRaw reports whether a T takes the message without a codec.
+// isRaw reports whether T bypasses the codecs.
 func isRaw[T any]() bool {
 	var zero T
 	switch any(zero).(type) {
@@ -56,12 +56,11 @@ func isRaw[T any]() bool {
 	return false
 }
 
-// decode reads a message into a zero T: []byte and core.Message without a codec,
-// what one of cs is for with that, values that are protobuf messages as protobuf
-// unless the content type says JSON, everything else as JSON. assumed is the
-// content type of a message that names none, "" = what its T is by default. It
-// fills the caller's value, which costs nothing where there is no codec.
-func decode[T any](cs *codecs, assumed string, m *core.Message, into *T) error {
+// decode decodes m into a zero T. Raw types need no codec and no allocation. Otherwise
+// a custom codec takes precedence over the built-in ones. defaultType applies if m has
+// no content-type header. If both are empty, protobuf messages are decoded as protobuf
+// and other types as JSON.
+func decode[T any](cs *codecs, defaultType string, m *core.Message, into *T) error {
 	switch p := any(into).(type) {
 	case *[]byte:
 		*p = m.Payload
@@ -72,13 +71,13 @@ func decode[T any](cs *codecs, assumed string, m *core.Message, into *T) error {
 	}
 	contentType := contentTypeOf(m.Headers)
 	if contentType == "" {
-		contentType = assumed
+		contentType = defaultType
 	}
 	if c := cs.find(contentType); c != nil {
 		return unmarshal(c, contentType, m.Payload, into)
 	}
 	f := formatOf(contentType)
-	if pm, ok := protobufOf(into); ok {
+	if pm, ok := asProtobuf(into); ok {
 		fresh := pm.ProtoReflect().Type().New().Interface()
 		if err := decodeProto(f, contentType, m.Payload, fresh); err != nil {
 			return err
@@ -99,19 +98,19 @@ func decode[T any](cs *codecs, assumed string, m *core.Message, into *T) error {
 	}
 }
 
-// contentTypeOf is the content type that headers name, "" = none. The most usual
-// one needs no memory.
+// contentTypeOf returns the content-type header, or "". It avoids an allocation for the
+// common JSON case.
 func contentTypeOf(hs core.Headers) string {
-	v, _ := last(hs, headerContentType)
+	v, _ := lastHeader(hs, headerContentType)
 	if string(v) == typeJSON {
 		return typeJSON
 	}
 	return string(v)
 }
 
-// protobufOf is the protobuf message in v, where there is one. What cannot be one is
-// not looked into, which would copy it.
-func protobufOf[T any](v *T) (proto.Message, bool) {
+// asProtobuf returns *v if it is a protobuf message. It checks the type first, because
+// converting *v to an interface would copy it.
+func asProtobuf[T any](v *T) (proto.Message, bool) {
 	switch t := reflect.TypeFor[T](); {
 	case t.Kind() == reflect.Pointer, t.Kind() == reflect.Interface, t.NumMethod() > 0:
 		m, ok := any(*v).(proto.Message)
@@ -121,7 +120,6 @@ func protobufOf[T any](v *T) (proto.Message, bool) {
 	}
 }
 
-// decodeProto fills m from a payload.
 func decodeProto(f format, contentType string, payload []byte, m proto.Message) error {
 	switch f {
 	case formatDefault, formatProtobuf:
@@ -142,11 +140,11 @@ func unknownContentType(contentType string) error {
 	return fmt.Errorf("decode payload of content type %q: no codec for it; add one with WithCodec, or handle []byte or core.Message", contentType)
 }
 
-// encode writes v as T is written: []byte and core.Message as they are, a content
-// type that one of cs is for with that, protobuf messages as protobuf, everything
-// else as JSON. contentType is what the sender asked for, "" = the default; the
-// content type that is returned goes into the headers, "" = none.
-func encode[T any](cs *codecs, v T, contentType string) (payload []byte, headers core.Headers, written string, err error) {
+// encode encodes v for contentType. Raw types need no codec. Otherwise a custom codec
+// takes precedence over the built-in ones. An empty contentType selects protobuf for
+// protobuf messages and JSON for other types. headerValue is the content-type header to
+// send, or "" for none.
+func encode[T any](cs *codecs, v T, contentType string) (payload []byte, headers core.Headers, headerValue string, err error) {
 	switch p := any(v).(type) {
 	case []byte:
 		return p, nil, contentType, nil
@@ -172,7 +170,7 @@ func encode[T any](cs *codecs, v T, contentType string) (payload []byte, headers
 	}
 }
 
-func encodeProto(m proto.Message, contentType string) (payload []byte, headers core.Headers, written string, err error) {
+func encodeProto(m proto.Message, contentType string) (payload []byte, headers core.Headers, headerValue string, err error) {
 	switch formatOf(contentType) {
 	case formatDefault, formatProtobuf:
 		if contentType == "" {
@@ -190,9 +188,9 @@ func encodeProto(m proto.Message, contentType string) (payload []byte, headers c
 	return payload, nil, contentType, nil
 }
 
-// last returns the last value of a header whose name matches in any case. It is
-// the list's own.
-func last(hs core.Headers, name string) ([]byte, bool) {
+// lastHeader returns the last value of a header, ignoring case. The value is not
+// copied.
+func lastHeader(hs core.Headers, name string) ([]byte, bool) {
 	for i := len(hs) - 1; i >= 0; i-- {
 		if strings.EqualFold(hs[i].Name, name) {
 			return hs[i].Value, true
@@ -201,8 +199,8 @@ func last(hs core.Headers, name string) ([]byte, bool) {
 	return nil, false
 }
 
-// lookup is last, as text.
-func lookup(hs core.Headers, name string) (string, bool) {
-	v, ok := last(hs, name)
+// lookupHeader is like lastHeader but returns a string.
+func lookupHeader(hs core.Headers, name string) (string, bool) {
+	v, ok := lastHeader(hs, name)
 	return string(v), ok
 }

@@ -179,7 +179,7 @@ func TestForwardedHeaders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := append(core.Headers(nil), c.in...)
-			if diff := cmp.Diff(c.want, forwarded(c.in)); diff != "" {
+			if diff := cmp.Diff(c.want, withoutRuntimeHeaders(c.in)); diff != "" {
 				t.Errorf("headers (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(before, c.in); diff != "" {

@@ -22,9 +22,9 @@ func checkEncodable[T any](cs *codecs) *problem {
 	if t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(reflect.TypeFor[proto.Message]()) {
 		return &problem{fmt.Sprintf("the type %v is a protobuf message but not a pointer", t), fmt.Sprintf("use *%v", t)}
 	}
-	field, what := jsonTypeWalker{}.in(t, "")
+	field, unsupported := jsonTypeWalker{}.findUnsupported(t, "")
 	switch {
-	case what == nil:
+	case unsupported == nil:
 		return nil
 	case field == "":
 		return &problem{
@@ -33,7 +33,7 @@ func checkEncodable[T any](cs *codecs) *problem {
 		}
 	}
 	return &problem{
-		fmt.Sprintf("the type %v cannot be represented as JSON: its field %s is a %v", t, field, what),
+		fmt.Sprintf("the type %v cannot be represented as JSON: its field %s is a %v", t, field, unsupported),
 		"tag the field `json:\"-\"`, or implement MarshalJSON and UnmarshalJSON on its type",
 	}
 }
@@ -50,8 +50,8 @@ func checkDecodable[T any](cs *codecs) *problem {
 	}
 }
 
-// coders are the interfaces that customize a type's JSON encoding.
-var coders = [...]reflect.Type{
+// jsonInterfaces are the interfaces that customize a type's JSON encoding.
+var jsonInterfaces = [...]reflect.Type{
 	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.Unmarshaler](),
 	reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
 }
@@ -60,8 +60,8 @@ var coders = [...]reflect.Type{
 // because types can be recursive.
 type jsonTypeWalker map[reflect.Type]bool
 
-// in returns the first unsupported type within t and its field path, or nil.
-func (seen jsonTypeWalker) in(t reflect.Type, path string) (field string, what reflect.Type) {
+// findUnsupported returns the first unsupported type within t and its field path, or nil.
+func (seen jsonTypeWalker) findUnsupported(t reflect.Type, path string) (field string, unsupported reflect.Type) {
 	if seen[t] || hasCustomJSON(t) {
 		return "", nil
 	}
@@ -73,17 +73,17 @@ func (seen jsonTypeWalker) in(t reflect.Type, path string) (field string, what r
 		if !isJSONKey(t.Key()) {
 			return path, t
 		}
-		return seen.in(t.Elem(), path)
+		return seen.findUnsupported(t.Elem(), path)
 	case reflect.Pointer, reflect.Slice, reflect.Array:
-		return seen.in(t.Elem(), path)
+		return seen.findUnsupported(t.Elem(), path)
 	case reflect.Struct:
 		for _, f := range jsonFields(t) {
-			at := f.path
+			fieldPath := f.path
 			if path != "" {
-				at = path + "." + at
+				fieldPath = path + "." + fieldPath
 			}
-			if field, what = seen.in(f.typ, at); what != nil {
-				return field, what
+			if field, unsupported = seen.findUnsupported(f.typ, fieldPath); unsupported != nil {
+				return field, unsupported
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func (seen jsonTypeWalker) in(t reflect.Type, path string) (field string, what r
 
 // hasCustomJSON reports whether t customizes its JSON encoding.
 func hasCustomJSON(t reflect.Type) bool {
-	for _, c := range coders {
+	for _, c := range jsonInterfaces {
 		if t.Implements(c) || reflect.PointerTo(t).Implements(c) {
 			return true
 		}
@@ -100,7 +100,7 @@ func hasCustomJSON(t reflect.Type) bool {
 	return false
 }
 
-// isJSONKey reports whether t can be the key of an object.
+// isJSONKey reports whether encoding/json supports t as a map key.
 func isJSONKey(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.String,

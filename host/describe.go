@@ -25,14 +25,14 @@ type EndpointDescription struct {
 // Describe returns the endpoints of a running host in registration order, or nil until its
 // plugins have started. Unlike [Host.Explain], it starts no process.
 func (h *Host) Describe() []EndpointDescription {
-	r := h.started("Describe")
+	r := h.startedRun("Describe")
 	if r == nil {
 		return nil
 	}
 	var all []EndpointDescription
 	for _, a := range r.endpoints {
 		d := EndpointDescription{
-			Name: a.endpoint.name, Version: a.spec.GetVersion(),
+			Name: a.config.name, Version: a.spec.GetVersion(),
 			Capabilities: convert.ToProfiles(a.spec.GetCeilings()), Publishing: convert.ToPublishing(a.spec.GetPublishing()),
 			Requests: a.spec.GetRequests(), Seeks: a.spec.GetSeeks(),
 		}
@@ -47,20 +47,20 @@ func (h *Host) Describe() []EndpointDescription {
 // LookupSubscription returns a subscription of a running host. It returns nil if there is no
 // such subscription or the plugins have not started yet.
 func (h *Host) LookupSubscription(endpoint, name string) *Subscription {
-	if r := h.started("LookupSubscription"); r != nil {
+	if r := h.startedRun("LookupSubscription"); r != nil {
 		for _, s := range r.subs {
-			if s.on.endpoint.name == endpoint && s.sub.name == name {
-				return s.sub
+			if s.endpoint.config.name == endpoint && s.config.name == name {
+				return s.config
 			}
 		}
 	}
 	return nil
 }
 
-// started returns the run that passed its startup checks, or nil.
-func (h *Host) started(method string) *run {
-	h.made(method)
+// startedRun returns the run that passed its startup checks, or nil.
+func (h *Host) startedRun(method string) *run {
+	h.mustExist(method)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.shown
+	return h.builtRun
 }

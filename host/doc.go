@@ -14,10 +14,35 @@
 //	}, host.MaxAttempts(3), host.DeadLetterTo(in.To("orders/dead")))
 //	err := h.Run(ctx)
 //
-// A delivery is one arrival of a message. The host settles it by carrying out the
-// handler's outcome, usually by sending the transport a verdict: ack, requeue or
-// reject. If the transport cannot retry natively, the host republishes the message
-// instead. The republished message is called a copy.
+// # What a service needs
+//
+// The package is large, but most services use only these names:
+//
+//   - Connect: [New] creates a host. [Host.Endpoint] attaches a transport, which a
+//     [Plugin] selects.
+//   - Receive: [Endpoint.Subscription] names a topic or queue. [Handle] registers
+//     its handler, which gets a decoded [Message]. [HandleBatch] takes several at once.
+//   - Choose an outcome: return nil to ack, or an error to retry. Return
+//     [RetryAfter], [Drop] or [DeadLetter] for other outcomes.
+//   - Limit retries: pass [MaxAttempts], [Backoff] with an [Exponential] schedule,
+//     and [DeadLetterTo] to Handle. [WithJournal] makes waiting retries survive a crash.
+//   - Scale: [Workers] runs handlers concurrently, [ByKey] keeps each key in order,
+//     and [Timeout] bounds each call.
+//   - Publish: [Endpoint.To] names a destination, [To] creates a publisher for it,
+//     and [Publisher.Publish] sends a value. [Request] waits for an answer from a
+//     [HandleReply] handler.
+//   - Run: call [RunUntilSignal] from main, or [Host.Run]. [WithDrainLimit] sets the
+//     shutdown timeout, and [Host.Health] reports the status.
+//
+// To test a service without a broker, use [github.com/longshore-go/longshore/host/hosttest].
+//
+// # The path of a message
+//
+// A delivery is one arrival of a message from a plugin. The host decodes it and
+// calls the handler. It then settles the delivery, usually by sending the transport
+// a verdict: ack, requeue or reject. If the transport cannot retry natively, the
+// host retries locally or republishes the message. The republished message is
+// called a copy. [Host.Explain] shows the steps for each outcome.
 //
 // # Lifecycle
 //
@@ -34,22 +59,31 @@
 //     plugins. [Host.Abort] skips the wait. The host also shuts down when all
 //     subscriptions have ended or caught up, unless [StayUp] is set.
 //
-// # API overview
+// # Optional features
 //
-//   - Handler results: nil, an error, [Retry], [RetryAfter], [Snooze], [Drop],
-//     [DeadLetter], [Leave].
-//   - Retry policy: [MaxAttempts], [MaxElapsed], [Backoff], [DeadLetterTo],
-//     [RetryTo], [OnError], [OnPanic], [OnUndecodable].
-//   - Shared rules: [WithDefaults], [Endpoint.Defaults].
-//   - Concurrency and flow control: [Workers], [ByKey], [Window], [RateLimit],
-//     [CircuitBreaker], [Subscription.Pause].
-//   - Extension points: [Middleware], [AfterSettle], [OnFinalFailure], [WithCodec]
-//     and package middleware.
-//   - Publishing: [Publisher.Publish], [Publisher.PublishAsync],
-//     [Publisher.PublishWith], [Request], [Forward].
-//   - Operations: [RunUntilSignal], [Host.WaitReady], [Host.Health], [Host.Explain],
-//     [WithMeter], [WithTracer].
-//   - Testing: package hosttest.
+//   - Retries: [MaxElapsed], [Snooze], [OnError], [OnPanic], [OnUndecodable],
+//     [LocalRetries], [RetryTo], [KeepOrder], [StoreDeadLetters].
+//   - Flow control: [Window], [RateLimit], [CircuitBreaker], [Subscription.Pause].
+//   - Publishing: [Publisher.PublishAsync], [Publisher.PublishWith], [Forward], and
+//     with PostgreSQL [Publisher.PublishTx] and [Inbox].
+//   - Customizing: [WithDefaults], [Middleware], [AfterSettle], [OnFinalFailure],
+//     [WithCodec].
+//   - Monitoring: [Host.WaitReady], [WithLogger], [WithMeter], [WithTracer].
+//
+// # Names for tools, journals and transports
+//
+// A service can ignore these:
+//
+//   - Tools and test kits use [Host.Describe], [EndpointDescription],
+//     [Host.LookupSubscription] and [WithPlugins].
+//   - Journals implement [Journal], [BatchJournal] and [Tx], using [Copy], [Row],
+//     [JournalEntry], [JournalBatch], [JournalClaim] and [JournalStats]. Packages
+//     journal (SQLite) and pgjournal (PostgreSQL) are ready to use.
+//   - Telemetry adapters implement [Meter], [PollingMeter], [Tracer] and
+//     [PropagatingTracer], using [TraceInfo] and event types such as [HandledEvent].
+//     Package telemetry does this for OpenTelemetry and Prometheus.
+//   - Transports implement [github.com/longshore-go/longshore/pluginapi] and need
+//     nothing from this package. [Plugin].InProcess runs one without a process.
 //
 // # Caveats
 //

@@ -40,7 +40,7 @@ type Plugin struct {
 // os.Stdin and os.Stdout.
 type Stdio struct{ In, Out *os.File }
 
-// files returns the two files.
+// files returns In and Out with their defaults applied.
 func (s *Stdio) files() (in, out *os.File) {
 	in, out = s.In, s.Out
 	if in == nil {
@@ -59,7 +59,7 @@ type Endpoint struct {
 	name     string
 	plugin   Plugin
 	settings any
-	place    place
+	location location
 	subs     []*Subscription
 	defaults []Rule
 }
@@ -68,24 +68,24 @@ type Endpoint struct {
 // endpoint in logs, errors and destinations. settings is a struct from the
 // transport's settings package, a map, or nil.
 func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
-	h.registering("Endpoint")
-	e := &Endpoint{host: h, name: name, plugin: p, settings: settings, place: caller()}
+	h.beginRegistration("Endpoint")
+	e := &Endpoint{host: h, name: name, plugin: p, settings: settings, location: caller()}
 	if name == "" {
 		h.report(Finding{
-			Option: "Endpoint", Message: "an endpoint has no name", Fix: "give it one", Places: places(e.place),
+			Option: "Endpoint", Message: "an endpoint has no name", Fix: "give it one", Places: locationStrings(e.location),
 		})
 		return e
 	}
 	if p.Name == "" && p.InProcess == nil {
 		h.report(Finding{
-			Endpoint: name, Option: "Plugin.Name", Message: "names no transport", Fix: "set Plugin.Name", Places: places(e.place),
+			Endpoint: name, Option: "Plugin.Name", Message: "names no transport", Fix: "set Plugin.Name", Places: locationStrings(e.location),
 		})
 		return e
 	}
 	if former, ok := h.byName[name]; ok {
 		h.report(Finding{
 			Endpoint: name, Option: "Endpoint", Message: "attached twice", Fix: "use a different name for each endpoint",
-			Places: places(former.place, e.place),
+			Places: locationStrings(former.location, e.location),
 		})
 		return e
 	}
@@ -97,22 +97,22 @@ func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	return e
 }
 
-// made panics if the endpoint is uninitialized or Run has been called.
-func (e *Endpoint) made(what string) {
-	e.exists(what)
-	e.host.registering(what)
+// beginRegistration panics if the endpoint is uninitialized or Run has been called.
+func (e *Endpoint) beginRegistration(method string) {
+	e.mustExist(method)
+	e.host.beginRegistration(method)
 }
 
-// exists panics where no host has made the endpoint.
-func (e *Endpoint) exists(what string) {
+// mustExist panics if e was not created by Host.Endpoint.
+func (e *Endpoint) mustExist(method string) {
 	if e == nil || e.host == nil {
-		panic("longshore: " + what + " called on an uninitialized Endpoint; create it with Host.Endpoint")
+		panic("longshore: " + method + " called on an uninitialized Endpoint; create it with Host.Endpoint")
 	}
 }
 
 // Name returns the endpoint's name.
 func (e *Endpoint) Name() string {
-	e.exists("Endpoint.Name")
+	e.mustExist("Endpoint.Name")
 	return e.name
 }
 
@@ -120,13 +120,13 @@ func (e *Endpoint) Name() string {
 // chosen ports. It returns nil if the endpoint is not up or does not listen. The
 // addresses may change when the plugin restarts. It is safe for concurrent use.
 func (e *Endpoint) Addresses() []string {
-	e.exists("Endpoint.Addresses")
+	e.mustExist("Endpoint.Addresses")
 	r := e.host.run.Load()
 	if r == nil {
 		return nil
 	}
 	a := r.byName[e.name]
-	if a == nil || a.endpoint != e {
+	if a == nil || a.config != e {
 		return nil
 	}
 	g := a.current()
@@ -138,20 +138,20 @@ func (e *Endpoint) Addresses() []string {
 
 // To returns the destination for a topic, key or queue on this endpoint.
 func (e *Endpoint) To(name string) core.Destination {
-	e.exists("Endpoint.To")
+	e.mustExist("Endpoint.To")
 	return core.Destination{Endpoint: e.name, Name: name}
 }
 
 // Subscription is a source of messages on an endpoint. Create one with
 // [Endpoint.Subscription]; methods panic on a nil or zero Subscription.
 type Subscription struct {
-	endpoint *Endpoint
-	name     string
-	options  any
-	window   window
-	place    place
-	handled  *registration
-	pausing  pauseState
+	endpoint   *Endpoint
+	name       string
+	options    any
+	window     window
+	location   location
+	handler    *registration
+	pauseState pauseState
 }
 
 // window bounds unsettled deliveries; zero values are the defaults.
@@ -172,8 +172,8 @@ func Options(v any) SubscriptionOption {
 // Subscription declares a topic, key, queue or filter to read. The transport
 // interprets name. Every subscription needs a handler; see [Handle].
 func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscription {
-	e.made("Endpoint.Subscription")
-	s := &Subscription{endpoint: e, name: name, place: caller()}
+	e.beginRegistration("Endpoint.Subscription")
+	s := &Subscription{endpoint: e, name: name, location: caller()}
 	for _, o := range opts {
 		if o != nil {
 			o(s)
@@ -182,13 +182,13 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 	if s.window.messages < 0 || s.window.bytes < 0 {
 		e.host.report(Finding{
 			Endpoint: e.name, Subscription: name, Option: "Window",
-			Message: "is negative", Fix: "use a positive value, or 0 for the default", Places: places(s.place),
+			Message: "is negative", Fix: "use a positive value, or 0 for the default", Places: locationStrings(s.location),
 		})
 	}
 	if name == "" {
 		e.host.report(Finding{
 			Endpoint: e.name, Option: "Subscription", Message: "a subscription has no name", Fix: "pass the topic, key or queue to read",
-			Places: places(s.place),
+			Places: locationStrings(s.location),
 		})
 		return s
 	}
@@ -196,7 +196,7 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 		if former.name == name {
 			e.host.report(Finding{
 				Endpoint: e.name, Subscription: name, Option: "Subscription", Message: "declared twice on its endpoint",
-				Fix: "keep one, or attach a second endpoint", Places: places(former.place, s.place),
+				Fix: "keep one, or attach a second endpoint", Places: locationStrings(former.location, s.location),
 			})
 			return s
 		}
@@ -207,13 +207,13 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 
 // Name returns the topic, key, queue or filter that the subscription reads.
 func (s *Subscription) Name() string {
-	s.exists("Subscription.Name")
+	s.mustExist("Subscription.Name")
 	return s.name
 }
 
-// exists panics where no endpoint has made the subscription.
-func (s *Subscription) exists(what string) {
+// mustExist panics if s was not created by Endpoint.Subscription.
+func (s *Subscription) mustExist(method string) {
 	if s == nil || s.endpoint == nil {
-		panic("longshore: " + what + " called on an uninitialized Subscription; create it with Endpoint.Subscription")
+		panic("longshore: " + method + " called on an uninitialized Subscription; create it with Endpoint.Subscription")
 	}
 }

@@ -14,7 +14,7 @@ type pluginLosses struct {
 func (l *pluginLosses) total() uint64 { return l.earlier + l.current }
 
 // countLost records a generation's total. The reply to Close can overtake an earlier report.
-func (a *attached) countLost(g process.Generation, total uint64) {
+func (a *attachedEndpoint) countLost(g process.Generation, total uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch l, n := &a.status.losses, g.Generation(); {

@@ -24,21 +24,21 @@ func (e *refusedError) Error() string {
 	return (&StartError{Findings: e.findings}).Error()
 }
 
-// Unwrap makes a supervisor give up at once.
+// Unwrap returns a permanent fault, so that the supervisor does not restart the plugin.
 func (e *refusedError) Unwrap() error {
 	return &core.Fault{Code: core.FaultInvalid, Message: "refused"}
 }
 
-// protocolError says that a plugin broke the contract in what it answered.
-type protocolError struct{ what string }
+// protocolError reports a plugin response that violates the protocol.
+type protocolError struct{ detail string }
 
-func (e *protocolError) Error() string { return "the plugin violated the protocol: " + e.what }
+func (e *protocolError) Error() string { return "the plugin violated the protocol: " + e.detail }
 
-// open connects a generation and opens its streams. Later generations than the
-// first are configured and inspected again before.
-func (a *attached) open(ctx context.Context, p process.Generation) error {
+// open connects a generation and opens its streams. A restarted plugin is first
+// configured and inspected again.
+func (a *attachedEndpoint) open(ctx context.Context, p process.Generation) error {
 	if p.Generation() > 1 {
-		if err := a.renew(ctx, p); err != nil {
+		if err := a.reconfigure(ctx, p); err != nil {
 			return err
 		}
 	}
@@ -49,32 +49,32 @@ func (a *attached) open(ctx context.Context, p process.Generation) error {
 		return fmt.Errorf("connect: %w", err)
 	}
 	a.mu.Lock()
-	a.opening, a.breach = g, nil
+	a.opening, a.killReason = g, nil
 	a.mu.Unlock()
 	err := a.openStreams(ctx, g)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.opening = nil
 	if err == nil {
-		a.now = g
+		a.live = g
 		return nil
 	}
 	g.cancel()
-	if a.breach != nil {
-		return fmt.Errorf("open streams: %w", a.breach) // what else failed follows from it
+	if a.killReason != nil {
+		return fmt.Errorf("open streams: %w", a.killReason) // the root cause of err
 	}
 	return err
 }
 
 // openStreams opens the publish stream and the subscriptions.
-func (a *attached) openStreams(ctx context.Context, g *generation) error {
+func (a *attachedEndpoint) openStreams(ctx context.Context, g *generation) error {
 	publish, cancel := context.WithCancel(g.ctx)
-	out, err := within(ctx, cancel, func() (link.PublishStream, error) { return g.Link().Publish(publish) })
+	out, err := callCancelable(ctx, cancel, func() (link.PublishStream, error) { return g.Link().Publish(publish) })
 	if err != nil {
 		cancel()
 		return fmt.Errorf("open publish stream: %w", err)
 	}
-	a.run.retries.Restarted(a.endpoint.name)
+	a.run.retries.Restarted(a.config.name)
 	a.outbox.Attach(out, g.Generation.Generation(), cancel)
 	if err := a.subscribe(ctx, g); err != nil {
 		a.outbox.Detach(err)
@@ -83,8 +83,8 @@ func (a *attached) openStreams(ctx context.Context, g *generation) error {
 	return nil
 }
 
-// renew configures and inspects a generation that replaces another one.
-func (a *attached) renew(ctx context.Context, p process.Generation) error {
+// reconfigure configures and inspects a restarted plugin.
+func (a *attachedEndpoint) reconfigure(ctx context.Context, p process.Generation) error {
 	found, err := a.configure(ctx, p)
 	if err != nil {
 		return fmt.Errorf("configure: %w", err)
@@ -98,17 +98,17 @@ func (a *attached) renew(ctx context.Context, p process.Generation) error {
 	}
 	for i, r := range report.GetRegistrations() {
 		for _, f := range r.GetFindings() {
-			found = append(found, pluginFinding(a.subs[i].at(), f, nil))
+			found = append(found, pluginFinding(a.subs[i].newFinding(), f, nil))
 		}
 	}
-	if found = refusals(found); len(found) > 0 {
+	if found = errorsOnly(found); len(found) > 0 {
 		return &refusedError{found}
 	}
 	return nil
 }
 
-// connect opens the endpoint with what the last generation handed over.
-func (a *attached) connect(ctx context.Context, g *generation) error {
+// connect calls the plugin's Connect, passing the previous generation's resume state.
+func (a *attachedEndpoint) connect(ctx context.Context, g *generation) error {
 	ctx, cancel := context.WithTimeout(ctx, a.run.opts.connectLimit)
 	defer cancel()
 	a.mu.Lock()
@@ -119,26 +119,26 @@ func (a *attached) connect(ctx context.Context, g *generation) error {
 		return err
 	}
 	if len(r.GetResume()) > 0 {
-		a.keepResume(r.GetResume())
+		a.setResume(r.GetResume())
 	}
-	a.keepAddresses(g, r.GetAddresses())
+	a.setAddresses(g, r.GetAddresses())
 	return nil
 }
 
-// keepAddresses keeps where a generation listens, and tells.
-func (a *attached) keepAddresses(g *generation, all []string) {
-	kept, left := convert.Addresses(all)
-	if left > 0 {
+// setAddresses records and logs the addresses that a generation listens on.
+func (a *attachedEndpoint) setAddresses(g *generation, all []string) {
+	kept, ignored := convert.Addresses(all)
+	if ignored > 0 {
 		a.log.Warn("ignoring plugin addresses that are unprintable or exceed the protocol's limits",
-			"generation", g.Generation.Generation(), "addresses", left)
+			"generation", g.Generation.Generation(), "addresses", ignored)
 	}
 	if g.addresses = kept; len(kept) > 0 {
 		a.log.Info("endpoint is listening", "generation", g.Generation.Generation(), "addresses", kept)
 	}
 }
 
-// keepResume keeps what the next generation gets.
-func (a *attached) keepResume(resume []byte) {
+// setResume saves the resume state for the next generation.
+func (a *attachedEndpoint) setResume(resume []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.resume = append([]byte(nil), resume...)
@@ -146,15 +146,15 @@ func (a *attached) keepResume(resume []byte) {
 
 // subscribe opens all subscriptions that have not ended, and attaches their
 // consumers once all of them are open.
-func (a *attached) subscribe(ctx context.Context, g *generation) error {
+func (a *attachedEndpoint) subscribe(ctx context.Context, g *generation) error {
 	if a.run.stopping() {
-		return nil // copies may still leave, nothing is read any more
+		return nil // shutdown may still publish copies, but receives no more messages
 	}
 	attachments := make([]*stream.Attachment, len(a.subs))
 	errs := make([]error, len(a.subs))
 	var all sync.WaitGroup
 	for i, s := range a.subs {
-		if s.over() {
+		if s.reachedEnd() {
 			continue
 		}
 		all.Go(func() { attachments[i], errs[i] = s.open(ctx, g) })
@@ -171,7 +171,7 @@ func (a *attached) subscribe(ctx context.Context, g *generation) error {
 	for i, s := range a.subs {
 		if attachments[i] != nil {
 			a.mu.Lock()
-			s.lost = nil
+			s.fatalErr = nil
 			a.mu.Unlock()
 			s.consumer.Attach(*attachments[i])
 		}
@@ -179,32 +179,32 @@ func (a *attached) subscribe(ctx context.Context, g *generation) error {
 	return nil
 }
 
-// over reports whether the subscription has come to its end, so that a new
-// generation does not read it all again.
-func (s *subscribed) over() bool {
+// reachedEnd reports whether the subscription has ended without an error. It is then
+// not reopened after a plugin restart, which would read everything again.
+func (s *servedSubscription) reachedEnd() bool {
 	state := s.consumer.State()
 	return state.Ended && state.Fault == nil
 }
 
-// openError says which subscription could not be opened.
+// openError reports that a subscription could not be opened.
 type openError struct {
-	on  *subscribed
+	sub *servedSubscription
 	err error
 }
 
 func (e *openError) Error() string {
-	return fmt.Sprintf("open subscription %s: %v", e.on.sub.name, e.err)
+	return fmt.Sprintf("open subscription %s: %v", e.sub.config.name, e.err)
 }
 
 func (e *openError) Unwrap() error { return e.err }
 
-// open opens the subscription's stream on a generation and checks what it can
-// do now.
-func (s *subscribed) open(ctx context.Context, g *generation) (*stream.Attachment, error) {
-	ctx, done := context.WithTimeout(ctx, s.on.run.opts.connectLimit)
+// open opens the subscription's stream on a generation and validates the capabilities
+// that the plugin reports for it.
+func (s *servedSubscription) open(ctx context.Context, g *generation) (*stream.Attachment, error) {
+	ctx, done := context.WithTimeout(ctx, s.endpoint.run.opts.connectLimit)
 	defer done()
 	sctx, cancel := context.WithCancel(g.ctx)
-	at, err := within(ctx, cancel, func() (*stream.Attachment, error) { return s.begin(sctx, g) })
+	at, err := callCancelable(ctx, cancel, func() (*stream.Attachment, error) { return s.startStream(sctx, g) })
 	if err != nil {
 		cancel()
 		return nil, &openError{s, err}
@@ -213,14 +213,14 @@ func (s *subscribed) open(ctx context.Context, g *generation) (*stream.Attachmen
 	return at, nil
 }
 
-// begin sends Start and waits for Started.
-func (s *subscribed) begin(ctx context.Context, g *generation) (*stream.Attachment, error) {
+// startStream sends the Start request and waits for the Started response.
+func (s *servedSubscription) startStream(ctx context.Context, g *generation) (*stream.Attachment, error) {
 	sub, err := g.Link().Subscribe(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := sub.Send(&frame.SubscribeRequest{
-		Start: &transportpb.SubscribeStart{Registration: s.on.usage.request.Registrations[s.id]},
+		Start: &transportpb.SubscribeStart{Registration: s.endpoint.usage.request.Registrations[s.id]},
 	}); err != nil {
 		return nil, err
 	}
@@ -242,17 +242,18 @@ func (s *subscribed) begin(ctx context.Context, g *generation) (*stream.Attachme
 		profiles = s.profiles
 	}
 	found := s.checkNarrower(profiles)
-	if found = append(found, refusals(s.checkPolicy(profiles, nil))...); len(found) > 0 {
+	if found = append(found, errorsOnly(s.checkPolicy(profiles, nil))...); len(found) > 0 {
 		return nil, &refusedError{found}
 	}
 	return &stream.Attachment{
-		Stream: sub, Profiles: profiles, Plugin: s.on.plugin(), Number: g.Generation.Generation(), Copies: s.on.outbox.Retries(),
+		Stream: sub, Profiles: profiles, Plugin: s.endpoint.plugin(), Number: g.Generation.Generation(), Copies: s.endpoint.outbox.Retries(),
 	}, nil
 }
 
-// within runs f, whose context cancel ends, and ends it when ctx does. The error
-// is then ctx's.
-func within[T any](ctx context.Context, cancel context.CancelFunc, f func() (T, error)) (T, error) {
+// callCancelable calls f, and calls cancel to interrupt it if ctx is done first. The
+// error then wraps ctx's cause. It lets a timeout cover the opening of a stream that
+// outlives ctx.
+func callCancelable[T any](ctx context.Context, cancel context.CancelFunc, f func() (T, error)) (T, error) {
 	stop := context.AfterFunc(ctx, cancel)
 	v, err := f()
 	if stop() {
@@ -265,9 +266,9 @@ func within[T any](ctx context.Context, cancel context.CancelFunc, f func() (T, 
 	return zero, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 }
 
-// reopen opens one subscription again that ended with a transient fault.
-func (s *subscribed) reopen(ctx context.Context) error {
-	g := s.on.current()
+// reopen reopens a subscription that ended with a transient fault.
+func (s *servedSubscription) reopen(ctx context.Context) error {
+	g := s.endpoint.current()
 	if g == nil {
 		return ErrEndpointDown // the next generation opens it
 	}
@@ -275,9 +276,9 @@ func (s *subscribed) reopen(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.on.mu.Lock()
-	defer s.on.mu.Unlock()
-	if s.on.now != g {
+	s.endpoint.mu.Lock()
+	defer s.endpoint.mu.Unlock()
+	if s.endpoint.live != g {
 		at.Cancel()
 		return ErrEndpointDown
 	}

@@ -12,25 +12,25 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// routesKept bounds the cache of dynamic destinations. It exceeds the number of
+// maxCachedRoutes bounds the cache of dynamic destinations. It exceeds the number of
 // retry and reply queues in typical services, and the cache is cleared when full.
-const routesKept = 1024
+const maxCachedRoutes = 1024
 
-// nameKept is the longest name that is cached. Names taken from messages can be
+// maxCachedName is the longest name that is cached. Names taken from messages can be
 // arbitrarily long.
-const nameKept = 1 << 10
+const maxCachedName = 1 << 10
 
-// routes resolves and caches destinations that were unknown at startup.
-type routes struct {
-	s       *subscribed
+// routeResolver resolves and caches destinations that were unknown at startup.
+type routeResolver struct {
+	sub     *servedSubscription
 	purpose transportpb.Purpose
 	cache   routeCache
 }
 
-// routeCache remembers what plugins answered about destinations.
+// routeCache caches the results of inspecting destinations.
 type routeCache struct {
 	mu    sync.Mutex
-	known map[routeKey]knownRoute
+	known map[routeKey]cachedRoute
 }
 
 type routeKey struct {
@@ -38,60 +38,60 @@ type routeKey struct {
 	purpose transportpb.Purpose
 }
 
-// knownRoute is a route, or why there is none.
-type knownRoute struct {
+// cachedRoute is a route, or the reason that the destination was refused.
+type cachedRoute struct {
 	route core.Route
 	err   error
 }
 
-// to returns the route to a destination; one that nothing can carry is refused,
-// with the reason.
-func (c *routes) to(d core.Destination) (core.Route, error) {
-	return c.cache.get(routeKey{d, c.purpose}, func() (core.Route, bool, error) { return c.ask(d) })
+// resolve returns the route to d. For an unusable destination it returns a refused
+// route and the reason.
+func (r *routeResolver) resolve(d core.Destination) (core.Route, error) {
+	return r.cache.get(routeKey{d, r.purpose}, func() (core.Route, bool, error) { return r.inspect(d) })
 }
 
-// get returns a cached route, or calls ask and caches a lasting answer.
-func (c *routeCache) get(d routeKey, ask func() (route core.Route, lasting bool, err error)) (core.Route, error) {
+// get returns a cached route. On a miss it calls ask, and stores the result if that is
+// cacheable.
+func (c *routeCache) get(d routeKey, ask func() (route core.Route, cacheable bool, err error)) (core.Route, error) {
 	c.mu.Lock()
 	known, ok := c.known[d]
 	c.mu.Unlock()
 	if ok {
 		return known.route, known.err
 	}
-	route, lasting, err := ask()
-	if lasting && len(d.Name) <= nameKept {
+	route, cacheable, err := ask()
+	if cacheable && len(d.Name) <= maxCachedName {
 		c.mu.Lock()
-		if c.known == nil || len(c.known) >= routesKept {
-			c.known = make(map[routeKey]knownRoute)
+		if c.known == nil || len(c.known) >= maxCachedRoutes {
+			c.known = make(map[routeKey]cachedRoute)
 		}
-		c.known[d] = knownRoute{route, err}
+		c.known[d] = cachedRoute{route, err}
 		c.mu.Unlock()
 	}
 	return route, err
 }
 
-// ask asks the destination's plugin. What it answered is lasting.
-func (c *routes) ask(to core.Destination) (route core.Route, lasting bool, err error) {
-	a := c.s.on.run.byName[to.Endpoint]
+// inspect asks the destination's plugin for the route.
+func (r *routeResolver) inspect(to core.Destination) (route core.Route, cacheable bool, err error) {
+	a := r.sub.endpoint.run.byName[to.Endpoint]
 	if a == nil {
 		return core.Route{To: to, State: core.RouteRefused}, true, fmt.Errorf("the endpoint of %v is not attached", to)
 	}
-	target := &transportpb.Target{Name: to.Name, Purpose: c.purpose}
-	if a == c.s.on && c.purpose == transportpb.Purpose_PURPOSE_RETRY {
-		target.For = []uint32{c.s.id}
+	target := &transportpb.Target{Name: to.Name, Purpose: r.purpose}
+	if a == r.sub.endpoint && r.purpose == transportpb.Purpose_PURPOSE_RETRY {
+		target.For = []uint32{r.sub.id}
 	}
-	route, lasting, err = a.ask(context.Background(), target)
-	route.Own = a == c.s.on
-	return route, lasting, err
+	route, cacheable, err = a.inspectRoute(context.Background(), target)
+	route.Own = a == r.sub.endpoint
+	return route, cacheable, err
 }
 
-// ask inspects a destination that was unknown at startup, bounded by ctx and the
-// start timeout. Without an answer it assumes the endpoint's widest capabilities
-// and lets the publish fail if need be. lasting reports whether the result can be
-// cached.
-func (a *attached) ask(ctx context.Context, target *transportpb.Target) (route core.Route, lasting bool, err error) {
+// inspectRoute inspects a destination that was unknown at startup, bounded by ctx and
+// the start timeout. If the plugin does not answer, it assumes the endpoint's widest
+// capabilities, so the publish itself may fail. Such a guess is not cacheable.
+func (a *attachedEndpoint) inspectRoute(ctx context.Context, target *transportpb.Target) (route core.Route, cacheable bool, err error) {
 	route = core.Route{
-		To:    core.Destination{Endpoint: a.endpoint.name, Name: target.GetName()},
+		To:    core.Destination{Endpoint: a.config.name, Name: target.GetName()},
 		Caps:  convert.ToPublishing(a.spec.GetPublishing()),
 		State: core.RouteOpen, Restarts: a.restarts(),
 	}

@@ -13,36 +13,36 @@ import (
 
 // retryFuncRoutes finds the routes to the destinations of a RetryToFunc.
 type retryFuncRoutes struct {
-	routes
+	routeResolver
 }
 
-func newRetryFuncRoutes(s *subscribed) *retryFuncRoutes {
-	return &retryFuncRoutes{routes{s: s, purpose: transportpb.Purpose_PURPOSE_RETRY}}
+func newRetryFuncRoutes(s *servedSubscription) *retryFuncRoutes {
+	return &retryFuncRoutes{routeResolver{sub: s, purpose: transportpb.Purpose_PURPOSE_RETRY}}
 }
 
-// route asks the function and returns the route to what it named. A destination
-// that nothing can carry is refused, with the reason.
-func (c *retryFuncRoutes) route(d *settlement.Delivery) (route core.Route, err error) {
-	to, err := c.call(d)
+// route calls the RetryToFunc and returns the route to its result. For an unusable
+// destination it returns a refused route and the reason.
+func (r *retryFuncRoutes) route(d *settlement.Delivery) (route core.Route, err error) {
+	to, err := r.call(d)
 	if err != nil {
 		return core.Route{State: core.RouteRefused}, err
 	}
-	return c.to(c.s.resolve(to))
+	return r.resolve(r.sub.resolve(to))
 }
 
 // call runs the user's function on its own goroutine, so that a panic or
 // runtime.Goexit becomes an error.
-func (c *retryFuncRoutes) call(d *settlement.Delivery) (to core.Destination, err error) {
+func (r *retryFuncRoutes) call(d *settlement.Delivery) (to core.Destination, err error) {
 	err = errors.New("RetryToFunc ended its goroutine with runtime.Goexit")
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		defer func() {
-			if thrown := recover(); thrown != nil {
-				err = fmt.Errorf("RetryToFunc: %w", &PanicError{Value: thrown})
+			if recovered := recover(); recovered != nil {
+				err = fmt.Errorf("RetryToFunc: %w", &PanicError{Value: recovered})
 			}
 		}()
-		to, err = c.s.rules().retryFunc(d.Message, d.Number)
+		to, err = r.sub.rules().retryFunc(d.Message, d.Number)
 	}()
 	<-done
 	if err == nil && to.Name == "" {

@@ -21,101 +21,101 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/inproc"
 )
 
-// attached is the runtime state of an endpoint. It outlives plugin restarts.
-type attached struct {
-	run      *run
-	endpoint *Endpoint
-	log      *slog.Logger
-	subs     []*subscribed
+// attachedEndpoint is the runtime state of an endpoint. It outlives plugin restarts.
+type attachedEndpoint struct {
+	run    *run
+	config *Endpoint
+	log    *slog.Logger
+	subs   []*servedSubscription
 
-	// Set by the start, before any other goroutine sees them.
+	// These fields are set during startup, before other goroutines read them.
 	settings              []byte
 	spec                  *transportpb.DescribeResponse
-	first                 process.Generation // started and configured, not connected; nil after it was handed over
+	initial               process.Generation // configured but not connected; nil once the supervisor owns it
 	configured, inspected bool
 	usage                 usage
-	targets               []*transportpb.TargetReport // of usage's destinations
-	publishSchema         *schemacheck.Schema         // of the options of messages
-	goodOptions           optioncache.Texts           // of messages
+	targets               []*transportpb.TargetReport // one for each destination in usage
+	publishSchema         *schemacheck.Schema         // validates message options
+	validOptions          optioncache.Texts           // message options that passed publishSchema
 
-	outbox     *outbox.Outbox
-	requests   requests
-	undeclared routeCache         // destinations of requests and of WithName
-	opened     chan error         // result of the first attempt to open
-	release    context.CancelFunc // ends the supervisor
-	giveUp     context.CancelFunc // ends its wait for the plugin to exit
-	supervised chan struct{}      // closed when it has ended
+	outbox         *outbox.Outbox
+	requests       requestLimiter
+	dynamicRoutes  routeCache         // destinations of requests and of WithName
+	opened         chan error         // result of the first attempt to open
+	stopSupervisor context.CancelFunc // cancels the supervisor's context
+	stopWaiting    context.CancelFunc // ends the supervisor's wait for the plugin to exit
+	supervisorDone chan struct{}      // closed when the supervisor has returned
 
-	mu       sync.Mutex
-	now      *generation // nil = down
-	opening  *generation // connected, its streams are being opened
-	resume   []byte
-	linkDown bool
-	gone     bool  // an optional endpoint that failed permanently
-	breach   error // why the host killed the last generation; nil = it did not
-	status   endpointStatus
+	mu         sync.Mutex
+	live       *generation // nil while the endpoint is down
+	opening    *generation // connected, but still opening its streams
+	resume     []byte
+	linkDown   bool
+	gone       bool  // an optional endpoint that failed permanently
+	killReason error // why the host killed the last generation, if it did
+	status     endpointStatus
 }
 
 // generation is one connected instance of a plugin.
 type generation struct {
 	process.Generation
-	ctx       context.Context // of its streams
+	ctx       context.Context // parent of its streams' contexts
 	cancel    context.CancelFunc
-	addresses []string // where it listens; set before it is up
+	addresses []string // listen addresses; set before the generation goes live
 }
 
-// subscribed is the runtime state of a subscription.
-type subscribed struct {
-	sub *Subscription
-	on  *attached
-	id  uint32 // index in the endpoint's usage
+// servedSubscription is the runtime state of a subscription.
+type servedSubscription struct {
+	config   *Subscription
+	endpoint *attachedEndpoint
+	id       uint32 // index in the endpoint's usage
 
-	options  []byte
-	refused  bool // has a startup error, so profiles may be missing
-	profiles []core.Capabilities
-	policy   core.Policy
-	declared core.Declared
-	retry    core.Route
-	dead     core.Route
-	causes   bool
+	options         []byte
+	refused         bool // has a startup error, so profiles may be missing
+	profiles        []core.Capabilities
+	policy          core.Policy
+	declared        core.Declared
+	retryRoute      core.Route
+	deadLetterRoute core.Route
+	causeHeaders    bool
 
 	forwardOptions []byte
 
 	consumer    *engine.Consumer
-	hooks       *hooks // nil = none
+	hooks       *hooks // nil without hook rules
 	reopening   atomic.Bool
 	ended       atomic.Bool   // had already ended when shutdown began
-	lost        error         // why it failed permanently; guarded by the endpoint's mu
-	staleBefore atomic.Uint64 // deliveries that were stale when the generation came up
+	fatalErr    error         // why it failed permanently; guarded by the endpoint's mu
+	staleBefore atomic.Uint64 // the Stale counter when the current generation came up
 }
 
 // rules returns the declared rules.
-func (s *subscribed) rules() *ruleSet { return &s.sub.handled.rules }
+func (s *servedSubscription) rules() *ruleSet { return &s.config.handler.rules }
 
-// at returns a finding about the subscription with nothing in it.
-func (s *subscribed) at() Finding {
-	return Finding{Endpoint: s.on.endpoint.name, Subscription: s.sub.name}
+// newFinding returns a blank finding that names the subscription.
+func (s *servedSubscription) newFinding() Finding {
+	return Finding{Endpoint: s.endpoint.config.name, Subscription: s.config.name}
 }
 
-// at returns a finding about the endpoint with nothing in it.
-func (a *attached) at() Finding { return Finding{Endpoint: a.endpoint.name} }
+// newFinding returns a blank finding that names the endpoint.
+func (a *attachedEndpoint) newFinding() Finding { return Finding{Endpoint: a.config.name} }
 
 // restarts reports whether the plugin is started again after a crash.
-func (a *attached) restarts() bool {
+func (a *attachedEndpoint) restarts() bool {
 	return a.spec.GetRestart() != transportpb.RestartMode_RESTART_MODE_NEVER
 }
 
 // plugin returns the transport's name.
-func (a *attached) plugin() string {
+func (a *attachedEndpoint) plugin() string {
 	if name := a.spec.GetName(); name != "" {
 		return name
 	}
-	return a.endpoint.plugin.Name
+	return a.config.plugin.Name
 }
 
 // spawn starts one generation of the endpoint's plugin.
-func (a *attached) spawn(ctx context.Context, number uint64) (process.Generation, error) {
-	p := a.endpoint.plugin
+func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Generation, error) {
+	p := a.config.plugin
 	if p.InProcess != nil {
 		return a.spawnInProcess(number)
 	}
@@ -124,12 +124,12 @@ func (a *attached) spawn(ctx context.Context, number uint64) (process.Generation
 	}
 	o := process.Options{
 		Name: p.Name, Path: p.Path, Checksum: p.Checksum, Env: p.Env, Lock: a.run.opts.lock,
-		Endpoint:   a.endpoint.name,
+		Endpoint:   a.config.name,
 		Host:       version(),
 		Logger:     a.run.opts.logger,
 		StartLimit: a.run.opts.startLimit,
 		Heartbeat:  a.run.opts.heartbeat,
-		Missed:     a.run.opts.missed,
+		Missed:     a.run.opts.missedHeartbeats,
 	}
 	if p.Stdio != nil {
 		in, out := p.Stdio.files()
@@ -137,15 +137,15 @@ func (a *attached) spawn(ctx context.Context, number uint64) (process.Generation
 	}
 	g, err := process.Start(ctx, number, o)
 	if err != nil {
-		return nil, err // not g: a nil *Process is no nil Generation
+		return nil, err // a nil *Process in g would be a non-nil Generation
 	}
 	return g, nil
 }
 
 // spawnInProcess starts a generation without a process.
-func (a *attached) spawnInProcess(number uint64) (process.Generation, error) {
-	p := a.endpoint.plugin
-	o := inproc.Options{Endpoint: a.endpoint.name, Generation: number, Logger: a.log.With("generation", number)}
+func (a *attachedEndpoint) spawnInProcess(number uint64) (process.Generation, error) {
+	p := a.config.plugin
+	o := inproc.Options{Endpoint: a.config.name, Generation: number, Logger: a.log.With("generation", number)}
 	if p.Stdio != nil {
 		stdio, err := pluginapi.NewStdio(p.Stdio.files())
 		if err != nil {
@@ -170,15 +170,14 @@ func (a *attached) spawnInProcess(number uint64) (process.Generation, error) {
 	return g, nil
 }
 
-// closeStdio closes the descriptors of a transport that ran in process; it has
-// no use for them any more.
+// closeStdio closes the file descriptors of an in-process transport that has ended.
 func closeStdio(s *pluginapi.Stdio) {
 	if s != nil {
-		_ = s.Close() // descriptors of its own, nothing is buffered
+		_ = s.Close() // nothing is buffered, so no data can be lost
 	}
 }
 
-// version names the host and its version, for the logs of plugins.
+// version returns the host's name and version, for plugin logs.
 func version() string {
 	const name, path = "longshore", "github.com/longshore-go/longshore"
 	info, ok := debug.ReadBuildInfo()
@@ -194,14 +193,14 @@ func version() string {
 }
 
 // configure sends the settings to the plugin and returns the problems it reports.
-func (a *attached) configure(ctx context.Context, g process.Generation) ([]Finding, error) {
+func (a *attachedEndpoint) configure(ctx context.Context, g process.Generation) ([]Finding, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startLimit)
 	defer cancel()
 	r, err := g.Link().Configure(ctx, &transportpb.ConfigureRequest{
-		Endpoint:   a.endpoint.name,
+		Endpoint:   a.config.name,
 		Generation: g.Generation(),
 		Settings:   a.settings,
-		Stdio:      a.endpoint.plugin.Stdio != nil,
+		Stdio:      a.config.plugin.Stdio != nil,
 	})
 	if err != nil {
 		return nil, err
@@ -210,8 +209,8 @@ func (a *attached) configure(ctx context.Context, g process.Generation) ([]Findi
 	if f == nil {
 		return nil, nil
 	}
-	at := a.at()
-	at.Places, at.Err = places(a.endpoint.place), f
+	at := a.newFinding()
+	at.Places, at.Err = locationStrings(a.config.location), f
 	if len(f.Diagnostics) == 0 {
 		at.Option, at.Message = "settings", shorten(f.Message)
 		return []Finding{at}, nil
@@ -219,23 +218,23 @@ func (a *attached) configure(ctx context.Context, g process.Generation) ([]Findi
 	return settingFindings(at, "settings", f.Diagnostics), nil
 }
 
-// current returns the generation that is up, nil when there is none.
-func (a *attached) current() *generation {
+// current returns the live generation, or nil if the endpoint is down.
+func (a *attachedEndpoint) current() *generation {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.now
+	return a.live
 }
 
 // isGone reports whether an optional endpoint has failed permanently.
-func (a *attached) isGone() bool {
+func (a *attachedEndpoint) isGone() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.gone
 }
 
-// ready reports whether the endpoint serves.
-func (a *attached) ready() bool {
+// ready reports whether the plugin is running and connected.
+func (a *attachedEndpoint) ready() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.now != nil && !a.linkDown && !a.gone
+	return a.live != nil && !a.linkDown && !a.gone
 }

@@ -17,96 +17,96 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// The pauses before a subscription that ended with a transient fault is opened
-// again, unless the fault itself says when.
+// The backoff for reopening a subscription after a transient fault. The fault's
+// RetryAfter, if set, replaces the first delay.
 const (
-	reopenFirst = 250 * time.Millisecond
-	reopenMax   = 30 * time.Second
+	minReopenDelay = 250 * time.Millisecond
+	maxReopenDelay = 30 * time.Second
 )
 
-// brokenGrace is how long a plugin whose stream broke may take to be seen dead;
-// one that lives on by then has broken the protocol and is killed.
-const brokenGrace = 2 * time.Second
+// brokenStreamGrace is how long the host waits for a plugin to exit after losing a
+// stream. A plugin that is still running then has violated the protocol and is killed.
+const brokenStreamGrace = 2 * time.Second
 
-// supervise keeps the endpoint's plugin alive until ctx ends. The result of the
-// first try to open it goes to opened. ending bounds the wait for the plugin to exit.
-func (a *attached) supervise(ctx, ending context.Context) {
+// supervise runs and restarts the plugin until ctx is done. It sends the result of the
+// first open to a.opened. exitWait bounds the wait for the plugin to exit.
+func (a *attachedEndpoint) supervise(ctx, exitWait context.Context) {
 	o := a.run.opts
 	policy := process.RestartPolicy{
 		Never: !a.restarts(), First: o.backoffFirst, Max: o.backoffMax,
-		Crashes: o.crashes, Within: o.crashesWithin, Optional: a.endpoint.plugin.Optional,
+		Crashes: o.crashes, Within: o.crashesWithin, Optional: a.config.plugin.Optional,
 	}
-	supervisor := process.NewSupervisor(a.start, policy, process.Hooks{
-		Up: a.up, Down: a.down, State: a.breaker, Link: a.link, Lost: a.countLost,
-		Resume: func(_ process.Generation, resume []byte) { a.keepResume(resume) },
+	supervisor := process.NewSupervisor(a.startGeneration, policy, process.Hooks{
+		Up: a.onUp, Down: a.onDown, State: a.onBreaker, Link: a.onLink, Lost: a.countLost,
+		Resume: func(_ process.Generation, resume []byte) { a.setResume(resume) },
 	})
-	supervisor.Ending = ending
+	supervisor.Ending = exitWait
 	err := supervisor.Run(ctx)
 	a.reportOpened(err)
 	a.detach(err)
 	if err != nil && ctx.Err() == nil {
-		a.lost(a.loss(err))
+		a.failPermanently(a.endpointError(err))
 	}
 }
 
-// start hands over the generation that the host's start left, and starts every
-// other one.
-func (a *attached) start(ctx context.Context, number uint64) (process.Generation, error) {
-	if g := a.first; g != nil {
-		a.first = nil
+// startGeneration gives the supervisor a plugin: first the one that startup configured,
+// then a new one for each restart.
+func (a *attachedEndpoint) startGeneration(ctx context.Context, number uint64) (process.Generation, error) {
+	if g := a.initial; g != nil {
+		a.initial = nil
 		return g, nil
 	}
 	g, err := a.spawn(ctx, number)
-	a.started(number, g)
+	a.recordStart(number, g)
 	if err != nil && ctx.Err() == nil {
-		a.stillDown(err)
+		a.setDownReason(err)
 	}
 	return g, err
 }
 
-// up opens a generation.
-func (a *attached) up(ctx context.Context, g process.Generation) error {
+// onUp opens a generation that has started.
+func (a *attachedEndpoint) onUp(ctx context.Context, g process.Generation) error {
 	err := a.open(ctx, g)
 	if err == nil {
-		a.mark()
-		a.isUp(g)
-		about := []any{"generation", g.Generation()}
-		if a.endpoint.plugin.InProcess == nil { // its own pid tells nobody anything
-			about = append(about, "pid", g.PID())
+		a.recordStaleCounts()
+		a.markUp(g)
+		attrs := []any{"generation", g.Generation()}
+		if a.config.plugin.InProcess == nil { // an in-process plugin has the host's PID
+			attrs = append(attrs, "pid", g.PID())
 		}
-		a.log.Info("endpoint is up", about...)
+		a.log.Info("endpoint is up", attrs...)
 	} else if ctx.Err() == nil {
-		a.stillDown(err)
+		a.setDownReason(err)
 		if g.Generation() > 1 {
 			a.log.Warn("endpoint could not be opened", "generation", g.Generation(), "error", err)
 		}
 	}
 	a.reportOpened(err)
-	a.run.nudge()
+	a.run.notifyChanged()
 	return err
 }
 
-// reportOpened passes on what the first try to open the endpoint came to.
-func (a *attached) reportOpened(err error) {
+// reportOpened sends the result of an open to startup, which reads only the first.
+func (a *attachedEndpoint) reportOpened(err error) {
 	select {
 	case a.opened <- err:
 	default:
 	}
 }
 
-// down lets go of a generation that is lost.
-func (a *attached) down(g process.Generation, cause error) {
+// onDown detaches a generation whose plugin has died.
+func (a *attachedEndpoint) onDown(g process.Generation, cause error) {
 	a.log.Warn("plugin is lost", "generation", g.Generation(), "error", cause)
 	a.setState(EndpointRestarting, cause)
 	a.detach(cause)
-	a.run.nudge()
+	a.run.notifyChanged()
 }
 
-// detach takes the generation that is up, if any, off consumers and outbox.
-func (a *attached) detach(cause error) {
+// detach disconnects the live generation, if any, from the consumers and the outbox.
+func (a *attachedEndpoint) detach(cause error) {
 	a.mu.Lock()
-	g := a.now
-	a.now, a.linkDown = nil, false
+	g := a.live
+	a.live, a.linkDown = nil, false
 	a.mu.Unlock()
 	if g == nil {
 		return
@@ -118,8 +118,8 @@ func (a *attached) detach(cause error) {
 	g.cancel()
 }
 
-// breaker reports an endpoint that is given up for now.
-func (a *attached) breaker(open bool, cause error) {
+// onBreaker records that the crash breaker has opened or closed.
+func (a *attachedEndpoint) onBreaker(open bool, cause error) {
 	if open {
 		a.setState(EndpointTripped, cause)
 		a.log.Error("plugin keeps crashing", "error", cause)
@@ -128,11 +128,11 @@ func (a *attached) breaker(open bool, cause error) {
 	}
 }
 
-// link reports the connection to the transport.
-func (a *attached) link(g process.Generation, up bool, reason string) {
+// onLink records that the plugin has gained or lost its broker connection.
+func (a *attachedEndpoint) onLink(g process.Generation, up bool, reason string) {
 	a.outbox.SetConnected(up)
 	changed := false
-	a.change(func() {
+	a.updateStatus(func() {
 		changed = a.linkDown == up
 		a.linkDown = !up
 		if changed && up {
@@ -145,18 +145,18 @@ func (a *attached) link(g process.Generation, up bool, reason string) {
 	case !changed:
 	case up:
 		a.log.Info("connection is up", "generation", g.Generation())
-		a.run.nudge()
+		a.run.notifyChanged()
 	default:
 		a.log.Warn("no connection", "generation", g.Generation(), "reason", reason)
 	}
 }
 
-// broken handles a failed stream by killing the plugin, which can no longer be
+// onStreamBroken handles a failed stream by killing the plugin, which can no longer be
 // trusted. After a lost connection it first waits for the plugin to exit. Any other
 // cause is a protocol violation.
-func (a *attached) broken(number uint64, cause error) {
+func (a *attachedEndpoint) onStreamBroken(number uint64, cause error) {
 	a.mu.Lock()
-	g := a.now
+	g := a.live
 	if g == nil {
 		g = a.opening
 	}
@@ -166,10 +166,10 @@ func (a *attached) broken(number uint64, cause error) {
 	}
 	var fault *core.Fault
 	if a.run.stopping() && errors.As(cause, &fault) && fault.Code == core.FaultClosed {
-		return // a stream that was opened just before the plugin was told to close
+		return // a stream opened during shutdown raced with Close
 	}
 	var lost *link.LostError
-	grace := brokenGrace
+	grace := brokenStreamGrace
 	if !errors.As(cause, &lost) {
 		grace = 0
 	}
@@ -183,45 +183,45 @@ func (a *attached) broken(number uint64, cause error) {
 		case <-timer.C:
 			a.log.Error("killing plugin after a stream failure", "generation", number, "error", cause)
 			a.mu.Lock()
-			a.breach = cause
+			a.killReason = cause
 			a.mu.Unlock()
 			g.Kill()
 		}
 	})
 }
 
-// mark remembers what was stale when a generation came up, so that a loss
-// counts only its own deliveries.
-func (a *attached) mark() {
+// recordStaleCounts saves each subscription's Stale counter, so that an EndpointError
+// counts only the deliveries of the last generation.
+func (a *attachedEndpoint) recordStaleCounts() {
 	for _, s := range a.subs {
 		s.staleBefore.Store(s.consumer.Counters().Stale)
 	}
 }
 
-// loss is the error of an endpoint that is lost permanently.
-func (a *attached) loss(cause error) *EndpointError {
+// endpointError returns the error for an endpoint that has failed permanently.
+func (a *attachedEndpoint) endpointError(cause error) *EndpointError {
 	a.mu.Lock()
-	breach := a.breach
+	breach := a.killReason
 	a.mu.Unlock()
 	if breach != nil {
 		cause = fmt.Errorf("%w; the host killed it: %w", cause, breach)
 	}
-	e := &EndpointError{Endpoint: a.endpoint.name, Err: cause}
+	e := &EndpointError{Endpoint: a.config.name, Err: cause}
 	for _, s := range a.subs {
 		e.add(s)
 	}
 	return e
 }
 
-// lossOf is the error of a subscription that ended permanently.
-func (a *attached) lossOf(s *subscribed, cause error) *EndpointError {
-	e := &EndpointError{Endpoint: a.endpoint.name, Subscription: s.sub.name, Err: cause}
+// subscriptionError returns the error for a subscription that has failed permanently.
+func (a *attachedEndpoint) subscriptionError(s *servedSubscription, cause error) *EndpointError {
+	e := &EndpointError{Endpoint: a.config.name, Subscription: s.config.name, Err: cause}
 	e.add(s)
 	return e
 }
 
-// add counts a subscription's deliveries.
-func (e *EndpointError) add(s *subscribed) {
+// add adds a subscription's delivery counts and last position to e.
+func (e *EndpointError) add(s *servedSubscription) {
 	c := s.consumer.Counters()
 	e.Received += c.Received
 	e.Unsettled += c.InWork + c.Stale - s.staleBefore.Load()
@@ -230,56 +230,56 @@ func (e *EndpointError) add(s *subscribed) {
 	}
 }
 
-// lost stops the host for an endpoint that is gone permanently; one that is
-// optional is only not ready any more.
-func (a *attached) lost(e *EndpointError) {
+// failPermanently marks the endpoint as lost and shuts down the host. If the endpoint
+// is optional, the host keeps running but is not ready.
+func (a *attachedEndpoint) failPermanently(e *EndpointError) {
 	a.setState(EndpointLost, e.Err)
-	a.outbox.Lose(!a.endpoint.plugin.Optional)
-	if a.endpoint.plugin.Optional {
+	a.outbox.Lose(!a.config.plugin.Optional)
+	if a.config.plugin.Optional {
 		a.log.Error("optional endpoint is lost", "error", e)
 		a.mu.Lock()
 		a.gone = true
 		a.mu.Unlock()
-		a.run.nudge()
+		a.run.notifyChanged()
 		return
 	}
 	a.run.fail(e)
 }
 
-// lose deals with a subscription that has ended permanently with an error. It
-// stops the host; one of an optional endpoint stays down until the endpoint's
-// next generation.
-func (s *subscribed) lose(cause error) {
-	a, e := s.on, s.on.lossOf(s, cause)
+// failPermanently records the subscription's fatal error and shuts down the host. If
+// the endpoint is optional, the subscription stays down until the plugin restarts.
+func (s *servedSubscription) failPermanently(cause error) {
+	a, e := s.endpoint, s.endpoint.subscriptionError(s, cause)
 	a.mu.Lock()
-	s.lost = cause
+	s.fatalErr = cause
 	a.mu.Unlock()
-	if !a.endpoint.plugin.Optional {
+	if !a.config.plugin.Optional {
 		a.run.fail(e)
 		return
 	}
-	a.log.Error("subscription of an optional endpoint is lost", "subscription", s.sub.name, "error", e)
-	a.run.nudge()
+	a.log.Error("subscription of an optional endpoint is lost", "subscription", s.config.name, "error", e)
+	a.run.notifyChanged()
 }
 
-// isGone reports whether nothing comes any more for a loss that the host bears.
-func (s *subscribed) isGone() bool {
-	return s.on.endpoint.plugin.Optional && (s.on.isGone() || s.lostFor() != nil)
+// isGone reports whether the endpoint is optional and it or the subscription has failed
+// permanently.
+func (s *servedSubscription) isGone() bool {
+	return s.endpoint.config.plugin.Optional && (s.endpoint.isGone() || s.fatalError() != nil)
 }
 
-// lostFor returns why the subscription is not opened again, nil if it is.
-func (s *subscribed) lostFor() error {
-	s.on.mu.Lock()
-	defer s.on.mu.Unlock()
-	return s.lost
+// fatalError returns the error that failed the subscription permanently, or nil.
+func (s *servedSubscription) fatalError() error {
+	s.endpoint.mu.Lock()
+	defer s.endpoint.mu.Unlock()
+	return s.fatalErr
 }
 
-// keepReopening opens the subscription again until it is open, its generation
-// is gone, or the run ends.
-func (s *subscribed) keepReopening() {
-	defer s.on.run.nudge()
+// keepReopening tries to reopen the subscription, with backoff, until that succeeds,
+// the plugin goes down or the run ends.
+func (s *servedSubscription) keepReopening() {
+	defer s.endpoint.run.notifyChanged()
 	defer s.reopening.Store(false)
-	pause := reopenFirst
+	pause := minReopenDelay
 	if f := s.consumer.State().Fault; f != nil && f.RetryAfter > 0 {
 		pause = f.RetryAfter
 	}
@@ -288,22 +288,22 @@ func (s *subscribed) keepReopening() {
 	for failures := 1; ; failures++ {
 		select {
 		case <-timer.C:
-		case <-s.on.run.ended.Done():
+		case <-s.endpoint.run.ended.Done():
 			return
 		}
-		if s.on.run.stopping() || !s.consumer.State().Ended {
+		if s.endpoint.run.stopping() || !s.consumer.State().Ended {
 			return // a new generation opened it
 		}
-		err := s.reopen(s.on.run.ended)
+		err := s.reopen(s.endpoint.run.ended)
 		if err == nil || errors.Is(err, ErrEndpointDown) {
 			return
 		}
 		var f *core.Fault
 		if errors.As(err, &f) && !f.Transient {
-			s.lose(err)
+			s.failPermanently(err)
 			return
 		}
-		s.on.log.Warn("subscription could not be opened", "subscription", s.sub.name, slog.Any("error", err))
-		timer.Reset(backoff.Delay(pause, reopenMax, failures))
+		s.endpoint.log.Warn("subscription could not be opened", "subscription", s.config.name, slog.Any("error", err))
+		timer.Reset(backoff.Delay(pause, maxReopenDelay, failures))
 	}
 }

@@ -117,7 +117,7 @@ type Abandoned struct {
 	Unresponsive bool     // the plugin did not close in time; its last acks and publishes may not have arrived
 }
 
-// counts lists what is not zero.
+// counts describes the nonzero counts.
 func (a *Abandoned) counts() string {
 	var parts []string
 	for _, c := range []struct {
@@ -161,7 +161,7 @@ func (e *AbandonedError) Error() string {
 	return b.String()
 }
 
-// fix says what to do about what was cut off.
+// fix suggests how to avoid the unfinished work.
 func (e *AbandonedError) fix() string {
 	var all Abandoned
 	for _, s := range e.Subscriptions {
@@ -179,7 +179,7 @@ func (e *AbandonedError) fix() string {
 	}
 	switch {
 	case all.Copies > 0:
-		fixes = append(fixes, "raise the drain limit above the longest delay of copies that other processes consume, or "+addJournal)
+		fixes = append(fixes, "raise the drain limit above the longest delay of copies that other processes consume, or "+addJournalHint)
 	case len(fixes) == 0 || all.Cancelled > 0:
 		fixes = append(fixes, "raise the drain limit")
 	}

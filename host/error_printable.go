@@ -23,7 +23,7 @@ func printable(err error) (out error) {
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			// fmt knows the nil pointers among them.
+			// fmt recovers from the panic, and prints a nil pointer as <nil>.
 			out = &unprintableError{err, fmt.Sprintf("%T whose Error method panicked: %v", err, err)}
 		}
 	}()

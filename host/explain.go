@@ -18,14 +18,14 @@ import (
 // once. An invalid configuration returns a [*StartError];
 // warnings are in each table's Findings.
 func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
-	h.made("Explain")
+	h.mustExist("Explain")
 	r := newRun(h)
 	defer r.finish()
-	defer r.discard()
-	ctx, cancel := h.untilAbort(ctx)
+	defer r.discardInitial()
+	ctx, cancel := h.cancelOnAbort(ctx)
 	defer cancel()
 	found := r.prepare(ctx)
-	if refused := refusals(found); ctx.Err() != nil || len(refused) > 0 {
+	if refused := errorsOnly(found); ctx.Err() != nil || len(refused) > 0 {
 		return nil, startError(ctx, refused)
 	}
 	tables := make([]core.Table, 0, len(r.subs))
@@ -35,13 +35,13 @@ func (h *Host) Explain(ctx context.Context) ([]core.Table, error) {
 	return tables, nil
 }
 
-func (s *subscribed) explain(found []Finding) core.Table {
-	t := core.Explain(s.policy, s.profiles, s.retry, s.dead, s.declared)
-	t.Endpoint, t.Subscription = s.on.endpoint.name, s.sub.name
+func (s *servedSubscription) explain(found []Finding) core.Table {
+	t := core.Explain(s.policy, s.profiles, s.retryRoute, s.deadLetterRoute, s.declared)
+	t.Endpoint, t.Subscription = s.endpoint.config.name, s.config.name
 	if s.rules().retryFunc != nil {
 		s.describeComputedRetries(&t)
 	}
-	t.Transport, t.Window = s.on.plugin(), s.describeWindow()
+	t.Transport, t.Window = s.endpoint.plugin(), s.describeWindow()
 	nameProfiles(&t, s.profiles)
 	t.Findings = s.warnings(found, t.Findings)
 	return t
@@ -49,10 +49,10 @@ func (s *subscribed) explain(found []Finding) core.Table {
 
 // describeComputedRetries keeps the step tables' placeholder for a RetryToFunc
 // out of the overviews, where it would read as a real destination.
-func (s *subscribed) describeComputedRetries(t *core.Table) {
-	unnamed := s.retry
+func (s *servedSubscription) describeComputedRetries(t *core.Table) {
+	unnamed := s.retryRoute
 	unnamed.To.Name = ""
-	for i, p := range core.Explain(s.policy, s.profiles, unnamed, s.dead, s.declared).Profiles {
+	for i, p := range core.Explain(s.policy, s.profiles, unnamed, s.deadLetterRoute, s.declared).Profiles {
 		t.Profiles[i].Overview = p.Overview
 	}
 }
@@ -72,10 +72,10 @@ func nameProfiles(t *core.Table, profiles []core.Capabilities) {
 }
 
 // warnings adds the host's findings about the subscription to known.
-func (s *subscribed) warnings(found []Finding, known []core.Finding) []core.Finding {
+func (s *servedSubscription) warnings(found []Finding, known []core.Finding) []core.Finding {
 	for _, f := range found {
 		w := core.Finding{Warning: f.Warning, Option: f.Option, Message: f.Message, Fix: f.Fix}
-		if f.Endpoint == s.on.endpoint.name && f.Subscription == s.sub.name && !slices.Contains(known, w) {
+		if f.Endpoint == s.endpoint.config.name && f.Subscription == s.config.name && !slices.Contains(known, w) {
 			known = append(known, w)
 		}
 	}

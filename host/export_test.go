@@ -10,7 +10,7 @@ import (
 // RaceEnabled reports whether the race detector is on.
 const RaceEnabled = raceEnabled
 
-// RunUntil is RunUntilSignal with the signals that come.
+// RunUntil is like RunUntilSignal, but reads signals from caught.
 func (h *Host) RunUntil(ctx context.Context, caught <-chan os.Signal) error {
 	return h.runUntil(ctx, caught)
 }
@@ -24,8 +24,7 @@ func (h *Host) Crash(endpoint string) {
 	}
 }
 
-// Generation returns the number of an endpoint's generation that is up, 0 when
-// it is down.
+// Generation returns the number of an endpoint's live generation, or 0 if it is down.
 func (h *Host) Generation(endpoint string) uint64 {
 	if r := h.run.Load(); r != nil {
 		if g := r.byName[endpoint].current(); g != nil {

@@ -31,122 +31,122 @@ type Handler[T any] func(ctx context.Context, m *Message[T]) error
 // [HandleReply] and [HandleBatch] for each subscription. f may be nil if the rules
 // include [Forward]. Handle panics if s is nil or Run has been called.
 func Handle[T any](s *Subscription, f Handler[T], rules ...Rule) {
-	h := register(s, "Handle", caller(), rules)
-	if h == nil {
+	reg := register(s, "Handle", caller(), rules)
+	if reg == nil {
 		return
 	}
-	h.idle = f == nil
-	checkPayloadType[T](h, s, checkDecodable[T])
-	h.decoded = !isRaw[T]()
-	h.runs = &runner[T]{outcomeMapper: h.outcomeMapper(s), handler: f}
+	reg.nilHandler = f == nil
+	checkPayloadType[T](reg, s, checkDecodable[T])
+	reg.decoded = !isRaw[T]()
+	reg.runner = &runner[T]{outcomeMapper: reg.outcomeMapper(s), handler: f}
 }
 
 // registration is a handler with its rules.
 type registration struct {
-	place   place
-	as      string // Handle, HandleReply or HandleBatch
-	own     []Rule // as they were given
-	rules   ruleSet
-	idle    bool // there is no function: the rule Forward has to be there
-	decoded bool
-	most    int // messages of a batch; 0 = it handles them one by one
-	runs    handlerRunner
+	location   location
+	funcName   string // Handle, HandleReply or HandleBatch
+	ownRules   []Rule // the handler's rules, without defaults
+	rules      ruleSet
+	nilHandler bool // valid only with the Forward rule
+	decoded    bool
+	batchSize  int // 0 unless registered with HandleBatch
+	runner     handlerRunner
 
 	mu       sync.Mutex
 	prepared bool
-	found    []Finding // by the preparation
+	findings []Finding // cached result of prepare
 }
 
-// outcomeMapper returns what runners of the subscription's have in common.
-func (h *registration) outcomeMapper(s *Subscription) outcomeMapper {
+// outcomeMapper returns a new outcomeMapper for the subscription's runner.
+func (reg *registration) outcomeMapper(s *Subscription) outcomeMapper {
 	o := &s.endpoint.host.options
-	return outcomeMapper{rules: &h.rules, from: s, codecs: &o.codecs, tracer: o.tracer}
+	return outcomeMapper{rules: &reg.rules, subscription: s, codecs: &o.codecs, tracer: o.tracer}
 }
 
-// prepare prepares the handler once for all runs, and returns what is wrong.
-func (h *registration) prepare() []Finding {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !h.prepared {
-		h.prepared = true
-		h.found = h.runs.prepare()
+// prepare prepares the runner and returns its findings. Explain and Run share the
+// result.
+func (reg *registration) prepare() []Finding {
+	reg.mu.Lock()
+	defer reg.mu.Unlock()
+	if !reg.prepared {
+		reg.prepared = true
+		reg.findings = reg.runner.prepare()
 	}
-	return slices.Clone(h.found)
+	return slices.Clone(reg.findings)
 }
 
-// register takes a handler's registration and its rules. It returns nil if
-// the subscription has a handler already.
-func register(s *Subscription, as string, at place, rules []Rule) *registration {
+// register records a handler's rules on s. It returns nil if s already has a handler.
+func register(s *Subscription, funcName string, at location, rules []Rule) *registration {
 	if s == nil || s.endpoint == nil {
-		panic("longshore: " + as + " without a subscription; create one with Endpoint.Subscription")
+		panic("longshore: " + funcName + " without a subscription; create one with Endpoint.Subscription")
 	}
-	s.endpoint.host.registering(as)
-	if s.handled != nil {
+	s.endpoint.host.beginRegistration(funcName)
+	if s.handler != nil {
 		s.endpoint.host.report(Finding{
-			Endpoint: s.endpoint.name, Subscription: s.name, Option: as,
-			Message: "has two handlers", Fix: "keep one of them", Places: places(s.handled.place, at),
+			Endpoint: s.endpoint.name, Subscription: s.name, Option: funcName,
+			Message: "has two handlers", Fix: "keep one of them", Places: locationStrings(s.handler.location, at),
 		})
 		return nil
 	}
-	set, found := resolve(rules, nil)
-	h := &registration{place: at, as: as, own: rules, rules: set}
-	h.report(s, append(found, h.misplaced()...)...)
-	s.handled = h
-	return h
+	set, found := resolveRules(rules, nil)
+	reg := &registration{location: at, funcName: funcName, ownRules: rules, rules: set}
+	reg.report(s, append(found, reg.inapplicableRules()...)...)
+	s.handler = reg
+	return reg
 }
 
-// declare merges defaults into the handler's rules and validates the result.
-func (h *registration) declare(s *Subscription, defaults ...[]Rule) []Finding {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+// mergeDefaults merges defaults into the handler's rules and validates the result.
+func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Finding {
+	reg.mu.Lock()
+	defer reg.mu.Unlock()
 	var found []Finding
 	add := func(f Finding) {
 		f.Endpoint, f.Subscription = s.endpoint.name, s.name
 		found = append(found, f)
 	}
-	h.rules, _ = resolve(h.own, func(r Rule) bool {
-		c := h.misfit(r.name)
-		if c != nil && (r.name == "Middleware" || r.name == "Inbox") { // somebody may rely on it
+	reg.rules, _ = resolveRules(reg.ownRules, func(r Rule) bool {
+		c := reg.checkApplies(r.name)
+		if c != nil && (r.name == "Middleware" || r.name == "Inbox") { // skipping these silently could break the handler
 			add(Finding{
 				Option: r.name, Message: "the default is not used: it " + c.message, Fix: c.fix + ", or add NoDefaults",
-				Places: places(r.place, h.place), Warning: r.name != "Inbox",
+				Places: locationStrings(r.location, reg.location), Warning: r.name != "Inbox",
 			})
 		}
 		return c == nil
 	}, defaults...)
-	h.prepared = false
-	if _, forwards := h.rules.given["Forward"]; h.idle && !forwards {
-		add(Finding{Option: h.as, Message: "has no handler", Fix: "pass a function, or add the Forward rule", Places: places(h.place)})
+	reg.prepared = false
+	if _, forwards := reg.rules.given["Forward"]; reg.nilHandler && !forwards {
+		add(Finding{Option: reg.funcName, Message: "has no handler", Fix: "pass a function, or add the Forward rule", Places: locationStrings(reg.location)})
 	}
 	return found
 }
 
-// misplaced reports rules that do not apply to this kind of handler.
-func (h *registration) misplaced() []Finding {
+// inapplicableRules reports rules that do not apply to this kind of handler.
+func (reg *registration) inapplicableRules() []Finding {
 	var found []Finding
-	for _, r := range h.own {
-		if c := h.misfit(r.name); c != nil {
-			found = append(found, Finding{Option: r.name, Message: c.message, Fix: c.fix, Places: places(r.place, h.place)})
+	for _, r := range reg.ownRules {
+		if c := reg.checkApplies(r.name); c != nil {
+			found = append(found, Finding{Option: r.name, Message: c.message, Fix: c.fix, Places: locationStrings(r.location, reg.location)})
 		}
 	}
 	return found
 }
 
-// misfit returns a problem if the rule does not apply to this kind of handler.
-func (h *registration) misfit(rule string) *problem {
+// checkApplies returns a problem if the rule does not apply to this kind of handler.
+func (reg *registration) checkApplies(rule string) *problem {
 	switch {
-	case (rule == "ReplyTo" || rule == "ReplyOn") && h.as != "HandleReply":
-		return &problem{"cannot be used with " + h.as + ", which does not reply", "use HandleReply, or omit the rule"}
-	case rule == "Inbox" && h.as == "HandleBatch":
+	case (rule == "ReplyTo" || rule == "ReplyOn") && reg.funcName != "HandleReply":
+		return &problem{"cannot be used with " + reg.funcName + ", which does not reply", "use HandleReply, or omit the rule"}
+	case rule == "Inbox" && reg.funcName == "HandleBatch":
 		return &problem{"gives each message its own transaction and cannot be used with HandleBatch", "use Handle"}
-	case rule == "Middleware" && h.as == "HandleBatch":
+	case rule == "Middleware" && reg.funcName == "HandleBatch":
 		return &problem{"wraps single deliveries and cannot be used with HandleBatch", "move its logic into the handler"}
 	}
 	return nil
 }
 
 // report records findings to report at startup.
-func (h *registration) report(s *Subscription, found ...Finding) {
+func (reg *registration) report(s *Subscription, found ...Finding) {
 	for _, f := range found {
 		f.Endpoint, f.Subscription = s.endpoint.name, s.name
 		s.endpoint.host.report(f)
@@ -154,13 +154,13 @@ func (h *registration) report(s *Subscription, found ...Finding) {
 }
 
 // checkPayloadType reports a T that cannot be encoded or fails one of the extra checks.
-func checkPayloadType[T any](h *registration, s *Subscription, more ...func(*codecs) *problem) {
+func checkPayloadType[T any](reg *registration, s *Subscription, checks ...func(*codecs) *problem) {
 	cs := &s.endpoint.host.options.codecs
 	found := []*problem{checkEncodable[T](cs)}
-	for _, also := range more {
-		found = append(found, also(cs))
+	for _, check := range checks {
+		found = append(found, check(cs))
 	}
-	if c := allOf(found...); c != nil {
-		h.report(s, Finding{Option: h.as, Message: c.message, Fix: c.fix, Places: places(h.place)})
+	if c := joinProblems(found...); c != nil {
+		reg.report(s, Finding{Option: reg.funcName, Message: c.message, Fix: c.fix, Places: locationStrings(reg.location)})
 	}
 }

@@ -38,50 +38,50 @@ const maxBatch = 100_000
 // f may reorder the slice or remove messages from it. The errors then refer to the
 // slice as it is when f returns. In other respects HandleBatch behaves like [Handle].
 func HandleBatch[T any](s *Subscription, max int, wait time.Duration, f func(ctx context.Context, ms []*Message[T]) []error, rules ...Rule) {
-	h := register(s, "HandleBatch", caller(), rules)
-	if h == nil {
+	reg := register(s, "HandleBatch", caller(), rules)
+	if reg == nil {
 		return
 	}
-	wrong := func(message, fix string) {
-		h.report(s, Finding{Option: "HandleBatch", Message: message, Fix: fix, Places: places(h.place)})
+	report := func(message, fix string) {
+		reg.report(s, Finding{Option: "HandleBatch", Message: message, Fix: fix, Places: locationStrings(reg.location)})
 	}
 	if f == nil {
-		wrong("has no handler", "pass a function")
+		report("has no handler", "pass a function")
 	}
 	if max < 1 || max > maxBatch {
-		wrong(fmt.Sprintf("invalid batch size %d", max), fmt.Sprintf("use 1 to %d", maxBatch))
+		report(fmt.Sprintf("invalid batch size %d", max), fmt.Sprintf("use 1 to %d", maxBatch))
 	}
 	if wait <= 0 {
-		wrong(fmt.Sprintf("invalid batch wait %v", wait), "use a positive duration, such as 10ms")
+		report(fmt.Sprintf("invalid batch wait %v", wait), "use a positive duration, such as 10ms")
 	}
-	checkPayloadType[T](h, s, checkDecodable[T])
-	h.decoded, h.most = !isRaw[T](), max
-	h.runs = &batcher[T]{runner: runner[T]{outcomeMapper: h.outcomeMapper(s)}, max: max, wait: wait, handler: f}
+	checkPayloadType[T](reg, s, checkDecodable[T])
+	reg.decoded, reg.batchSize = !isRaw[T](), max
+	reg.runner = &batcher[T]{runner: runner[T]{outcomeMapper: reg.outcomeMapper(s)}, max: max, wait: wait, handler: f}
 }
 
 // batcher calls a handler for several deliveries at a time.
 type batcher[T any] struct {
-	runner[T] // without a handler: it decodes
+	runner[T] // used for decoding; its handler is nil
 	max       int
 	wait      time.Duration
 	handler   func(ctx context.Context, ms []*Message[T]) []error
 	lists     sync.Pool // of *[]*Message[T]
 }
 
-func (b *batcher[T]) prepare() []Finding { return b.assumes(assumable[T]) }
+func (b *batcher[T]) prepare() []Finding { return b.checkContentType(supportsFormat[T]) }
 
 func (b *batcher[T]) batch() *dispatch.Batch {
-	return &dispatch.Batch{Max: b.max, Wait: b.wait, Open: b.open, Handle: b.handleAll, Exited: b.allExited}
+	return &dispatch.Batch{Max: b.max, Wait: b.wait, Open: b.open, Handle: b.handleAll, Exited: b.exitedAll}
 }
 
-// open is the dispatch.Batch.Open of b.
+// open decodes one delivery. It implements dispatch.Batch.Open.
 func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult, ok bool) {
-	if unready(d) {
-		return b.unread(ctx, d), false
+	if failedEarly(d) {
+		return b.earlyFailure(ctx, d), false
 	}
-	m := b.message(d)
+	m := b.newMessage(d)
 	defer func() {
-		if v := recover(); v != nil { // of a codec
+		if v := recover(); v != nil { // the codec panicked
 			result, ok = b.panicked(ctx, d, newPanicError(v)), false
 		}
 	}()
@@ -92,7 +92,7 @@ func (b *batcher[T]) open(ctx context.Context, d *settlement.Delivery) (result s
 	return settlement.HandlerResult{}, true
 }
 
-// handleAll is the dispatch.Batch.Handle of b.
+// handleAll implements dispatch.Batch.Handle.
 func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) (outcomes int) {
 	list, _ := b.lists.Get().(*[]*Message[T])
 	if list == nil {
@@ -105,10 +105,10 @@ func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, r
 		ms = append(ms, m)
 	}
 	if !b.call(ctx, ds, ms[:len(ms):len(ms)], result, &outcomes) {
-		return outcomes // after a panic the messages may still be in somebody's hands
+		return outcomes // after a panic, user code may still refer to the messages
 	}
 	for _, d := range ds { // the handler may have changed ms
-		b.done(d.Value.(*Message[T]))
+		b.release(d.Value.(*Message[T]))
 	}
 	if b.rules.reuse {
 		clear(ms)
@@ -132,9 +132,9 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 		for i, d := range ds {
 			m := d.Value.(*Message[T])
 			if returned || e != nil {
-				m.e.undoUnless(&result[i])
-			} else { // it ends the goroutine; what is decided is up to allExited
-				m.e.undone(dispatch.ErrExited)
+				m.e.undoUnlessAcked(&result[i])
+			} else { // runtime.Goexit; exitedAll sets the outcomes
+				m.e.runUndo(dispatch.ErrExited)
 			}
 		}
 	}()
@@ -146,11 +146,11 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 	for i, d := range ds {
 		switch {
 		case errs == nil, i < len(errs) && errs[i] == nil:
-			b.acked(&d.Value.(*Message[T]).e, &result[i])
-		case i < len(errs) && errs[i] != errLeftOut: //nolint:errorlint // it is the batch's own
+			b.fillAck(&d.Value.(*Message[T]).e, &result[i])
+		case i < len(errs) && errs[i] != errNoResult: //nolint:errorlint // the sentinel is never wrapped
 			result[i] = b.classify(ctx, d, errs[i])
 		default:
-			result[i] = b.missing(ctx, d)
+			result[i] = b.missingResult(ctx, d)
 			if i < len(errs) {
 				*outcomes--
 			}
@@ -159,7 +159,7 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 	return true
 }
 
-// run calls the user's handler, within its limits and spans.
+// run calls the handler with its timeout and tracing spans.
 func (b *batcher[T]) run(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {
 	if b.rules.timeout > 0 {
 		limited, cancel := context.WithTimeout(ctx, b.rules.timeout)
@@ -167,13 +167,13 @@ func (b *batcher[T]) run(ctx context.Context, ds []*settlement.Delivery, ms []*M
 		ctx = limited
 	}
 	if b.tracer != nil {
-		return tracedBatch(ctx, b.tracer, ms, func(ctx context.Context) []error { return b.user(ctx, ds, ms) })
+		return tracedBatch(ctx, b.tracer, ms, func(ctx context.Context) []error { return b.callHandler(ctx, ds, ms) })
 	}
-	return b.user(ctx, ds, ms)
+	return b.callHandler(ctx, ds, ms)
 }
 
-// user calls the handler and returns its errors in delivery order.
-func (b *batcher[T]) user(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {
+// callHandler calls the handler and returns its errors in delivery order.
+func (b *batcher[T]) callHandler(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {
 	for _, m := range ms {
 		m.e.ctx = ctx
 	}
@@ -183,30 +183,29 @@ func (b *batcher[T]) user(ctx context.Context, ds []*settlement.Delivery, ms []*
 	}
 	sorted := make([]error, len(ds))
 	for i := range sorted {
-		sorted[i] = errLeftOut
+		sorted[i] = errNoResult
 	}
 	for i, m := range ms[:min(len(ms), len(errs))] {
-		// One that is there twice is decided by its first entry.
-		if m.of(ds) && sorted[m.e.index] == errLeftOut { //nolint:errorlint // it is the batch's own
+		// If a message appears twice, its first result counts.
+		if m.inBatch(ds) && sorted[m.e.index] == errNoResult { //nolint:errorlint // the sentinel is never wrapped
 			sorted[m.e.index] = errs[i]
 		}
 	}
 	return sorted
 }
 
-// reordered reports whether the messages of a batch are not in the order of its
-// deliveries any more.
+// reordered reports whether the handler has changed the order or contents of ms.
 func reordered[T any](ds []*settlement.Delivery, ms []*Message[T]) bool {
 	for i, m := range ms {
-		if m == nil || m.e.index != i || !m.of(ds) {
+		if m == nil || m.e.index != i || !m.inBatch(ds) {
 			return true
 		}
 	}
 	return false
 }
 
-// of reports whether m is one of the messages of a batch.
-func (m *Message[T]) of(ds []*settlement.Delivery) bool {
+// inBatch reports whether m belongs to one of the deliveries in ds.
+func (m *Message[T]) inBatch(ds []*settlement.Delivery) bool {
 	if m == nil || m.e.index >= len(ds) {
 		return false
 	}
@@ -214,16 +213,16 @@ func (m *Message[T]) of(ds []*settlement.Delivery) bool {
 	return ok && own == m
 }
 
-// missing returns the outcome of a message that a batch handler gave no result for.
-func (c *outcomeMapper) missing(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
+// missingResult returns the outcome of a message that a batch handler gave no result for.
+func (om *outcomeMapper) missingResult(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
 	if ctx.Err() != nil {
 		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
 	}
-	return c.backedOff(d, settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry}})
+	return om.applyBackoff(d, settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry}})
 }
 
-// allExited is the dispatch.Batch.Exited of b.
-func (b *batcher[T]) allExited(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) {
+// exitedAll implements dispatch.Batch.Exited.
+func (b *batcher[T]) exitedAll(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) {
 	for i, d := range ds {
 		result[i] = b.exited(ctx, d)
 	}

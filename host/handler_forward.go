@@ -12,52 +12,52 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// What publishes are for, as the engine numbers it.
+// Publish purposes, as the uint8 values that the engine uses.
 const (
 	purposeApplication = uint8(transportpb.Purpose_PURPOSE_APPLICATION)
 	purposeReply       = uint8(transportpb.Purpose_PURPOSE_REPLY)
 )
 
 // forward appends the publishes of the Forward rule. A retry cannot fix its errors.
-func (c *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]settlement.Publish, error) {
+func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([]settlement.Publish, error) {
 	payloads := [][]byte{e.payload()}
-	if e.forwards {
+	if e.hasReplaced {
 		payloads = e.replaced
 	}
 	headers, optional := e.headers(), core.Headers(nil)
 	if e.newHeaders != nil {
 		headers, optional = replaceHeaders(headers, *e.newHeaders)
 	}
-	to := c.serving.resolve(c.rules.forward)
-	if t := c.rules.forwardTemplate; t != nil && len(payloads) > 0 {
+	to := om.served.resolve(om.rules.forward)
+	if t := om.rules.forwardTemplate; t != nil && len(payloads) > 0 {
 		var err error
 		if to.Name, err = t.Expand(e.name(), append(slices.Clip(headers), optional...)); err != nil {
 			return nil, fmt.Errorf("forward: %w", err)
 		}
-		if to == c.serving.own() {
+		if to == om.served.ownAddress() {
 			return nil, fmt.Errorf("forward to %v: the message would come back to this subscription", to)
 		}
 	}
-	headers = forwarded(headers)
+	headers = withoutRuntimeHeaders(headers)
 	for i, payload := range payloads {
 		m := core.Message{Name: to.Name, Headers: headers, Payload: payload}
 		if len(payloads) > 1 {
-			m.Headers = numbered(headers, i+1)
+			m.Headers = withNumberedID(headers, i+1)
 		}
-		addOptional(&m, c.serving.declared.Forward.Caps, optional)
+		addOptional(&m, om.served.declared.Forward.Caps, optional)
 		if e.delivery.Trace != nil {
-			addTrace(&m, c.serving.declared.Forward.Caps, e.traceHeaders()...)
+			addTrace(&m, om.served.declared.Forward.Caps, e.traceHeaders()...)
 		}
 		publishes = append(publishes, settlement.Publish{
-			To: to, Message: m, Purpose: purposeApplication, Options: c.serving.forwardOptions,
+			To: to, Message: m, Purpose: purposeApplication, Options: om.served.forwardOptions,
 		})
 	}
 	return publishes, nil
 }
 
-// numbered gives the nth message that is forwarded for one delivery an ID of its own, so that an
-// inbox does not take it for a duplicate of another.
-func numbered(hs core.Headers, n int) core.Headers {
+// withNumberedID appends "/n" to the ID header. If one delivery forwards several
+// messages, an inbox would otherwise treat them as duplicates.
+func withNumberedID(hs core.Headers, n int) core.Headers {
 	id, ok := hs.Get(core.IDHeader)
 	if !ok || len(id) == 0 {
 		return hs
@@ -75,7 +75,7 @@ func replaceHeaders(received, changes core.Headers) (headers, optional core.Head
 	for _, h := range changes {
 		switch {
 		case h.Value == nil:
-		case optionalHeader(h.Name) && !received.Has(h.Name):
+		case isOptionalHeader(h.Name) && !received.Has(h.Name):
 			optional = append(optional, h)
 		default:
 			headers = append(headers, h)
@@ -84,27 +84,27 @@ func replaceHeaders(received, changes core.Headers) (headers, optional core.Head
 	return headers, optional
 }
 
-// optionalHeader reports whether a header is one that web servers add without being asked.
-func optionalHeader(name string) bool {
+// isOptionalHeader reports whether a header is one that web servers add without being asked.
+func isOptionalHeader(name string) bool {
 	return strings.EqualFold(name, headerContentType) || strings.EqualFold(name, headerTraceParent) || strings.EqualFold(name, headerTraceState)
 }
 
-// The headers of the runtime's own, which a forwarded message leaves behind.
+// Runtime headers, which Forward removes.
 const (
-	headerCount     = "x-ruststream-retry-count"
-	prefixLongshore = "x-longshore-"
+	headerRetryCount = "x-ruststream-retry-count"
+	prefixLongshore  = "x-longshore-"
 )
 
-// forwarded returns hs without the runtime's own headers. Without any of those
-// it is hs itself.
-func forwarded(hs core.Headers) core.Headers {
+// withoutRuntimeHeaders returns hs without runtime headers. It copies hs only if it has
+// any.
+func withoutRuntimeHeaders(hs core.Headers) core.Headers {
 	for i, h := range hs {
-		if !ownHeader(h.Name) {
+		if !isRuntimeHeader(h.Name) {
 			continue
 		}
 		kept := append(make(core.Headers, 0, len(hs)-1), hs[:i]...)
 		for _, h := range hs[i+1:] {
-			if !ownHeader(h.Name) {
+			if !isRuntimeHeader(h.Name) {
 				kept = append(kept, h)
 			}
 		}
@@ -113,8 +113,7 @@ func forwarded(hs core.Headers) core.Headers {
 	return hs
 }
 
-// ownHeader reports whether a header is the runtime's own.
-func ownHeader(name string) bool {
-	return strings.EqualFold(name, headerCount) ||
+func isRuntimeHeader(name string) bool {
+	return strings.EqualFold(name, headerRetryCount) ||
 		len(name) >= len(prefixLongshore) && strings.EqualFold(name[:len(prefixLongshore)], prefixLongshore)
 }

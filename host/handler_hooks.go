@@ -16,52 +16,52 @@ import (
 // bursts while bounding the memory of copied messages.
 const maxQueuedHooks = 1024
 
-// hooksPoll is how often a subscription with too many waiting calls looks again.
+// hooksPoll is how often paused dispatch checks for room in the hook queue.
 const hooksPoll = 5 * time.Millisecond
 
-// hooks calls AfterSettle and OnFinalFailure of one subscription, off its workers.
-// Its goroutine runs while there is something to call.
+// hooks runs a subscription's AfterSettle and OnFinalFailure callbacks on a separate
+// goroutine, which exits whenever the queue is empty.
 type hooks struct {
-	log     *slog.Logger
-	settled func(context.Context, Settled)
-	failed  func(context.Context, Failure)
-	own     Settled          // what is the same for all of them
-	dead    core.Destination // of dead letters
-	ctx     context.Context  //nolint:containedctx // of the calls; shutdown ends it
-	cancel  context.CancelFunc
+	log          *slog.Logger
+	settled      func(context.Context, Settled)
+	failed       func(context.Context, Failure)
+	base         Settled          // the fields that all calls share
+	deadLetterTo core.Destination // the dead-letter destination
+	ctx          context.Context  //nolint:containedctx // passed to the hooks; cancelled by shutdown
+	cancel       context.CancelFunc
 
 	mu      sync.Mutex
-	queue   []settledCall // from head on
+	queue   []settledCall // pending calls start at head
 	head    int
-	running bool          // a goroutine works on the queue
-	idle    chan struct{} // closed when nothing is left; nil = nobody waits
-	closed  bool          // nothing is called any more
-	missed  int           // calls that came after that
+	running bool          // the worker goroutine is running
+	idle    chan struct{} // closed when the queue is empty; nil unless drain is waiting
+	closed  bool          // set by drain
+	missed  int           // calls that arrived after drain
 }
 
 // settledCall is a queued hook call.
 type settledCall struct {
-	s     Settled
-	lost  bool
-	final bool
+	settled Settled
+	lost    bool
+	final   bool
 }
 
 // newHooks returns the hooks of a subscription, nil if it has none.
-func newHooks(s *subscribed) *hooks {
+func newHooks(s *servedSubscription) *hooks {
 	rules := s.rules()
 	if rules.afterSettle == nil && rules.finalFailure == nil {
 		return nil
 	}
 	h := &hooks{
-		log: s.on.log.With("subscription", s.sub.name), settled: rules.afterSettle, failed: rules.finalFailure,
-		own: Settled{Endpoint: s.on.endpoint.name, Subscription: s.sub.name}, dead: s.dead.To,
+		log: s.endpoint.log.With("subscription", s.config.name), settled: rules.afterSettle, failed: rules.finalFailure,
+		base: Settled{Endpoint: s.endpoint.config.name, Subscription: s.config.name}, deadLetterTo: s.deadLetterRoute.To,
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	return h
 }
 
-// full returns how long to wait for room, 0 where there is some.
-func (h *hooks) full() time.Duration {
+// backpressure returns how long dispatch must wait, or 0 if the queue has room.
+func (h *hooks) backpressure() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.queue)-h.head >= maxQueuedHooks {
@@ -70,8 +70,8 @@ func (h *hooks) full() time.Duration {
 	return 0
 }
 
-// keep reports whether a hook may need the message of a delivery with this plan.
-func (h *hooks) keep(result *settlement.HandlerResult, p *core.Plan) bool {
+// needsMessage reports whether a hook may need the message of a delivery with this plan.
+func (h *hooks) needsMessage(result *settlement.HandlerResult, p *core.Plan) bool {
 	switch result.Outcome.Kind {
 	case core.OutcomeLeave, core.OutcomeFailFast:
 		return p.Notes&core.NoteOverCap != 0
@@ -81,20 +81,21 @@ func (h *hooks) keep(result *settlement.HandlerResult, p *core.Plan) bool {
 	return true
 }
 
-// finished is the engine.Options.Finished of the subscription.
+// finished queues the hook calls for a settled delivery. It implements
+// engine.Options.Finished.
 func (h *hooks) finished(f *settlement.Finished) {
 	switch f.Handler.Outcome.Kind {
 	case core.OutcomeLeave, core.OutcomeFailFast:
-		if !f.Over { // of one over its cap the handler did not run, and has said nothing
+		if !f.Over { // over the attempt limit, no handler ran and Outcome is meaningless
 			return
 		}
 	}
-	c := settledCall{s: h.own, lost: f.Lost, final: final(f)}
+	c := settledCall{settled: h.base, lost: f.Lost, final: isFinalFailure(f)}
 	if h.settled == nil && !c.final {
 		return
 	}
-	c.s.Message, c.s.Attempt = f.Delivery.Message, f.Delivery.Number
-	c.s.Outcome, c.s.Err, c.s.Result, c.s.Took = f.Handler.Outcome, f.Handler.Err, Result(f.Result), f.Took
+	c.settled.Message, c.settled.Attempt = f.Delivery.Message, f.Delivery.Number
+	c.settled.Outcome, c.settled.Err, c.settled.Result, c.settled.Took = f.Handler.Outcome, f.Handler.Err, Result(f.Result), f.Took
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -108,8 +109,8 @@ func (h *hooks) finished(f *settlement.Finished) {
 	}
 }
 
-// final reports whether a message was given up.
-func final(f *settlement.Finished) bool {
+// isFinalFailure reports whether the message failed and will not be retried.
+func isFinalFailure(f *settlement.Finished) bool {
 	switch {
 	case f.Lost, f.Result == settlement.ResultDeadLettered:
 		return true
@@ -119,8 +120,7 @@ func final(f *settlement.Finished) bool {
 	return false
 }
 
-// next takes a call off the queue; false when there is none, or nothing is called
-// any more.
+// next dequeues a call. It returns false if the queue is empty or closed.
 func (h *hooks) next() (settledCall, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -135,19 +135,19 @@ func (h *hooks) next() (settledCall, bool) {
 	c := h.queue[h.head]
 	h.queue[h.head] = settledCall{}
 	h.head++
-	if h.head == maxQueuedHooks { // what was called is not kept
+	if h.head == maxQueuedHooks { // compact the queue
 		h.queue = append(h.queue[:0], h.queue[h.head:]...)
 		h.head = 0
 	}
 	return c, true
 }
 
-// work makes calls until none is left. A hook that ends the goroutine does not
-// end the next ones.
+// work runs queued calls until none is left. It restarts itself if a hook calls
+// runtime.Goexit.
 func (h *hooks) work() {
-	over := false
+	returned := false
 	defer func() {
-		if !over {
+		if !returned {
 			h.log.Error("hook ended its goroutine with runtime.Goexit")
 			go h.work()
 		}
@@ -158,20 +158,20 @@ func (h *hooks) work() {
 			break
 		}
 		if h.settled != nil {
-			h.call("AfterSettle", func() { h.settled(h.ctx, c.s) })
+			h.call("AfterSettle", func() { h.settled(h.ctx, c.settled) })
 		}
 		if h.failed != nil && c.final {
-			x := Failure{Settled: c.s, Lost: c.lost}
-			if c.s.Result == ResultDeadLettered {
-				x.DeadLetter = h.dead
+			failure := Failure{Settled: c.settled, Lost: c.lost}
+			if c.settled.Result == ResultDeadLettered {
+				failure.DeadLetter = h.deadLetterTo
 			}
-			h.call("OnFinalFailure", func() { h.failed(h.ctx, x) })
+			h.call("OnFinalFailure", func() { h.failed(h.ctx, failure) })
 		}
 	}
-	over = true
+	returned = true
 }
 
-// call makes one call; a panic is logged.
+// call runs f and logs any panic.
 func (h *hooks) call(rule string, f func()) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -182,8 +182,8 @@ func (h *hooks) call(rule string, f func()) {
 	f()
 }
 
-// drain waits until all calls are made, or ctx ends; it then ends their context
-// and returns how many were not made or did not return.
+// drain waits until the queue is empty or ctx is done, then cancels the hooks' context.
+// It returns the number of calls that did not finish.
 func (h *hooks) drain(ctx context.Context) int {
 	h.mu.Lock()
 	if h.running {
@@ -199,27 +199,26 @@ func (h *hooks) drain(ctx context.Context) int {
 	defer h.mu.Unlock()
 	h.closed = true
 	h.cancel()
-	left := h.left()
+	unfinished := h.pendingLocked()
 	h.queue, h.head = nil, 0
-	return left
+	return unfinished
 }
 
-// late returns how many calls came after drain.
-func (h *hooks) late() int {
+// missedCalls returns the number of calls that arrived after drain.
+func (h *hooks) missedCalls() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.missed
 }
 
-// waiting returns how many calls are not made yet.
-func (h *hooks) waiting() uint64 {
+// pending returns the number of queued and running calls.
+func (h *hooks) pending() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return uint64(h.left())
+	return uint64(h.pendingLocked())
 }
 
-// left is waiting with h.mu held.
-func (h *hooks) left() int {
+func (h *hooks) pendingLocked() int {
 	n := len(h.queue) - h.head
 	if h.running {
 		n++

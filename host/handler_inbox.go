@@ -23,12 +23,12 @@ const (
 
 var errNoInboxID = errors.New("the inbox cannot identify the message; have its producer set the " + core.IDHeader + " header, or use InboxID")
 
-// inInbox calls the handler in a transaction, unless the message is a duplicate, and fills result.
-func (c *outcomeMapper) inInbox(ctx context.Context, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) {
-	tx, err := c.beginInbox(ctx, e)
+// runInInbox calls the handler in a transaction, unless the message is a duplicate, and fills result.
+func (om *outcomeMapper) runInInbox(ctx context.Context, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) {
+	tx, err := om.beginInbox(ctx, e)
 	if tx != nil {
 		defer tx.Rollback() // also after a panic
-		err = c.commitAfter(ctx, tx, e, result, handler)
+		err = om.callAndCommit(ctx, tx, e, result, handler)
 	} else if err == nil {
 		result.Outcome.Kind = core.OutcomeAck
 	}
@@ -36,20 +36,20 @@ func (c *outcomeMapper) inInbox(ctx context.Context, e *envelope, result *settle
 		err = Snooze(restartSnooze, err)
 	}
 	if err != nil {
-		*result = c.classify(ctx, e.delivery, err)
+		*result = om.classify(ctx, e.delivery, err)
 	}
 }
 
 // beginInbox returns neither a transaction nor an error for a duplicate.
-func (c *outcomeMapper) beginInbox(ctx context.Context, e *envelope) (shared.InboxTx, error) {
-	mark, r := c.inboxMark(e), c.serving.on.run
+func (om *outcomeMapper) beginInbox(ctx context.Context, e *envelope) (shared.InboxTx, error) {
+	mark, r := om.inboxMark(e), om.served.endpoint.run
 	if mark == nil {
 		return nil, errNoInboxID
 	}
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	for {
-		tx, err := r.shared.BeginInbox(ctx, mark, c.rules.inbox.retention)
+		tx, err := r.shared.BeginInbox(ctx, mark, om.rules.inbox.retention)
 		if !errors.Is(err, shared.ErrUnavailable) || ctx.Err() != nil || r.stopping() {
 			return tx, err
 		}
@@ -57,10 +57,11 @@ func (c *outcomeMapper) beginInbox(ctx context.Context, e *envelope) (shared.Inb
 	}
 }
 
-// inboxMark returns what all duplicates of a message have in common, or nil. It is a stored format.
-func (c *outcomeMapper) inboxMark(e *envelope) []byte {
-	id, mark := e.headers().Value(core.IDHeader), fmt.Appendf(nil, "%q %q ", c.from.endpoint.name, c.from.name)
-	f := c.rules.inbox.id
+// inboxMark returns the deduplication key of a message, or nil if it has no ID. The
+// format is stored in the database and must not change.
+func (om *outcomeMapper) inboxMark(e *envelope) []byte {
+	id, mark := e.headers().Value(core.IDHeader), fmt.Appendf(nil, "%q %q ", om.subscription.endpoint.name, om.subscription.name)
+	f := om.rules.inbox.id
 	if f != nil {
 		id = f(e.message)
 	}
@@ -73,19 +74,20 @@ func (c *outcomeMapper) inboxMark(e *envelope) []byte {
 	return nil
 }
 
-// commitAfter calls the handler, and commits its publishes with its work if it succeeds.
-func (c *outcomeMapper) commitAfter(ctx context.Context, tx shared.InboxTx, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) error {
+// callAndCommit calls the handler, and commits its publishes with its work if it succeeds.
+func (om *outcomeMapper) callAndCommit(ctx context.Context, tx shared.InboxTx, e *envelope, result *settlement.HandlerResult, handler func(context.Context) error) error {
 	if e.guard != nil {
 		e.guard.inbox = tx
 	}
 	if err := handler(tx.Context(ctx)); err != nil {
-		// A timeout closes the connection too, and is the handler's own failure.
+		// A timeout also closes the connection, but counts as a handler failure rather
+		// than an outage.
 		if explicit, _ := outcomeIn(err); tx.Rollback() && explicit == nil && !errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("%w: %w", shared.ErrUnavailable, err)
 		}
 		return err
 	}
-	if c.acked(e, result); result.Outcome.Kind != core.OutcomeAck {
+	if om.fillAck(e, result); result.Outcome.Kind != core.OutcomeAck {
 		return nil
 	}
 	messages := make([]shared.Outgoing, len(result.Publishes))
@@ -93,7 +95,7 @@ func (c *outcomeMapper) commitAfter(ctx context.Context, tx shared.InboxTx, e *e
 		m := &messages[i]
 		m.Endpoint, m.Out = p.To.Endpoint, frame.Outgoing{Message: p.Message, Purpose: p.Purpose, DedupID: p.DedupID, Options: p.Options}
 		m.Out.Message.Name = p.To.Name
-		identify(&m.Out.Message, e.headers().Value(core.IDHeader))
+		ensureID(&m.Out.Message, e.headers().Value(core.IDHeader))
 		if p.WithCarry {
 			m.Out.Carry = e.delivery.Carry
 		}
@@ -101,14 +103,14 @@ func (c *outcomeMapper) commitAfter(ctx context.Context, tx shared.InboxTx, e *e
 			m.Due = time.Now().Add(p.DeliverAfter)
 		}
 		if fault := m.Out.Check(); fault != nil {
-			return refuse(p.To, fault)
+			return notSentError(p.To, fault)
 		}
 	}
 	result.Publishes, result.Failed = nil, nil
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	if len(messages) > 0 {
-		defer c.serving.on.run.relay.Expect()
+		defer om.served.endpoint.run.relay.Expect()
 	}
 	return tx.Commit(ctx, messages)
 }

@@ -16,127 +16,128 @@ import (
 
 // outcomeMapper turns handler results into outcomes. Runners of all payload types share it.
 type outcomeMapper struct {
-	rules   *ruleSet
-	from    *Subscription
-	codecs  *codecs
-	tracer  Tracer    // nil = none
-	replies *replying // nil = the handler's result is no reply
-	serving *subscribed
+	rules        *ruleSet
+	subscription *Subscription
+	codecs       *codecs
+	tracer       Tracer   // nil without WithTracer
+	replies      *replier // nil except for HandleReply
+	served       *servedSubscription
 }
 
-// serve makes it ready for deliveries of a subscription in a run.
-func (c *outcomeMapper) serve(s *subscribed) {
-	c.serving = s
-	if c.replies != nil {
-		c.replies.routes = &routes{s: s, purpose: transportpb.Purpose_PURPOSE_REPLY}
+func (om *outcomeMapper) bind(s *servedSubscription) {
+	om.served = s
+	if om.replies != nil {
+		om.replies.routes = &routeResolver{sub: s, purpose: transportpb.Purpose_PURPOSE_REPLY}
 	}
 }
 
 // classify returns the outcome of a handler error. ctx is the shutdown context,
 // without the Timeout rule's deadline.
-func (c *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
+func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
 	if ctx.Err() != nil {
 		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeLeave}}
 	}
 	explicit, panicked := outcomeIn(err)
 	if panicked != nil {
-		return c.panicked(ctx, d, panicked)
+		return om.panicked(ctx, d, panicked)
 	}
 	if explicit == nil {
-		result, fits, thrown := c.rules.classified(err)
+		result, matched, recovered := om.rules.matchError(err)
 		switch {
-		case thrown != nil:
-			return c.panicked(ctx, d, thrown)
-		case fits:
+		case recovered != nil:
+			return om.panicked(ctx, d, recovered)
+		case matched:
 			result.Err = printable(result.Err)
-			return c.backedOff(d, result)
+			return om.applyBackoff(d, result)
 		}
 	}
 	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
 	result.Outcome, result.Err = outcomeOf(err)
 	result.Err = printable(result.Err)
-	if explicit == nil && c.awaitsRestart(err) {
+	if explicit == nil && om.awaitsRestart(err) {
 		result.Snooze, result.SnoozeFor = true, restartSnooze
 	}
-	return c.backedOff(d, result)
+	return om.applyBackoff(d, result)
 }
 
-// restartSnooze is how long a handler that found an endpoint down waits to run again.
+// restartSnooze is the snooze for a handler that failed because an endpoint or the
+// database was down.
 const restartSnooze = time.Second
 
-// awaitsRestart reports whether err is a publish to an endpoint whose plugin is restarting.
-func (c *outcomeMapper) awaitsRestart(err error) bool {
+// awaitsRestart reports whether err comes from a publish to an endpoint whose plugin is
+// restarting.
+func (om *outcomeMapper) awaitsRestart(err error) bool {
 	e, ok := errors.AsType[*PublishError](err)
-	if !ok || c.serving == nil || !errors.Is(e, ErrEndpointDown) {
+	if !ok || om.served == nil || !errors.Is(e, ErrEndpointDown) {
 		return false
 	}
-	a := c.serving.on.run.byName[e.To.Endpoint]
+	a := om.served.endpoint.run.byName[e.To.Endpoint]
 	return a != nil && !a.isGone()
 }
 
 // panicked returns the outcome of a panic in user code.
-func (c *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {
-	result := c.rules.panics.said(core.CausePanic, printable(e))
+func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {
+	result := om.rules.panics.handlerResult(core.CausePanic, printable(e))
 	result.Thrown, result.Stack = fmt.Sprint(e.Value), e.Stack
 	if ctx.Err() != nil {
 		result.Outcome.Kind = core.OutcomeLeave
 	}
-	return c.backedOff(d, result)
+	return om.applyBackoff(d, result)
 }
 
 // undecodable returns the outcome of a decoding failure.
-func (c *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.HandlerResult {
-	return c.backedOff(d, c.rules.undecodable.said(core.CauseUndecodable, printable(err)))
+func (om *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.HandlerResult {
+	return om.applyBackoff(d, om.rules.undecodable.handlerResult(core.CauseUndecodable, printable(err)))
 }
 
 // exited returns the outcome of runtime.Goexit in a handler.
-func (c *outcomeMapper) exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
-	return c.panicked(ctx, d, &PanicError{Value: dispatch.ErrExited})
+func (om *outcomeMapper) exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
+	return om.panicked(ctx, d, &PanicError{Value: dispatch.ErrExited})
 }
 
-// unready reports whether a delivery failed before decoding: the transport could
+// failedEarly reports whether a delivery failed before decoding: the transport could
 // not read it, or the key function failed.
-func unready(d *settlement.Delivery) bool { return d.Undecodable != nil || d.KeyErr != nil }
+func failedEarly(d *settlement.Delivery) bool { return d.Undecodable != nil || d.KeyErr != nil }
 
-// unread returns the outcome of a delivery that failed before decoding.
-func (c *outcomeMapper) unread(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
+// earlyFailure returns the outcome of a delivery that failed before decoding.
+func (om *outcomeMapper) earlyFailure(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
 	if d.Undecodable != nil {
-		return c.undecodable(d, d.Undecodable)
+		return om.undecodable(d, d.Undecodable)
 	}
 	var e *PanicError
 	if !errors.As(d.KeyErr, &e) {
-		e = &PanicError{Value: d.KeyErr} // it has ended its goroutine
+		e = &PanicError{Value: d.KeyErr} // the key function called runtime.Goexit
 	}
-	return c.panicked(ctx, d, e)
+	return om.panicked(ctx, d, e)
 }
 
-// backedOff turns a plain retry under a Backoff into a retry later.
-func (c *outcomeMapper) backedOff(d *settlement.Delivery, result settlement.HandlerResult) settlement.HandlerResult {
-	if c.rules.backoff.given() && result.Outcome.Kind == core.OutcomeRetry && !result.Spent {
+// applyBackoff adds the Backoff rule's delay to an immediate retry.
+func (om *outcomeMapper) applyBackoff(d *settlement.Delivery, result settlement.HandlerResult) settlement.HandlerResult {
+	if om.rules.backoff.isSet() && result.Outcome.Kind == core.OutcomeRetry && !result.Spent {
 		result.Outcome.Kind = core.OutcomeRetryAfter
-		result.Outcome.After = c.rules.backoff.draw(max(d.Number, uint64(d.Returned)+1))
+		result.Outcome.After = om.rules.backoff.jitteredDelay(max(d.Number, uint64(d.Returned)+1))
 	}
 	return result
 }
 
-// acked fills the empty said with an ack and the publishes that must precede it.
-func (c *outcomeMapper) acked(e *envelope, result *settlement.HandlerResult) {
+// fillAck sets an empty result to an ack, with the publishes that must precede it.
+func (om *outcomeMapper) fillAck(e *envelope, result *settlement.HandlerResult) {
 	result.Outcome.Kind = core.OutcomeAck
-	if e.held.Load() != nil {
-		result.Publishes = e.release()
+	if e.buffer.Load() != nil {
+		result.Publishes = e.closeBuffer()
 	}
-	if !c.rules.forward.IsZero() {
+	if !om.rules.forward.IsZero() {
 		var err error
-		if result.Publishes, err = c.forward(result.Publishes, e); err != nil {
-			undone(c.from, e.undo, err)
-			*result = NeverRetry.said(core.CauseError, err)
+		if result.Publishes, err = om.forward(result.Publishes, e); err != nil {
+			runUndo(om.subscription, e.undo, err)
+			*result = NeverRetry.handlerResult(core.CauseError, err)
 			return
 		}
 	}
-	if c.replies != nil && e.replies {
-		reply, ok, err := c.replies.publish(c, e)
+	if om.replies != nil && e.hasReply {
+		reply, ok, err := om.replies.publish(om, e)
 		if err != nil {
-			*result = c.failed(e.delivery, err)
+			*result = om.publishFailed(e.delivery, err)
 			return
 		}
 		if ok {
@@ -144,25 +145,25 @@ func (c *outcomeMapper) acked(e *envelope, result *settlement.HandlerResult) {
 		}
 	}
 	if len(result.Publishes) > 0 {
-		result.Failed = c.unpublished(e.undo)
+		result.Failed = om.publishFailureFunc(e.undo)
 	}
 }
 
-// unpublished returns the callback for a failed publish before an ack. The callback
+// publishFailureFunc returns the callback for a failed publish before an ack. The callback
 // also runs undo.
-func (c *outcomeMapper) unpublished(undo []func(error)) func(d *settlement.Delivery, err error) settlement.HandlerResult {
+func (om *outcomeMapper) publishFailureFunc(undo []func(error)) func(d *settlement.Delivery, err error) settlement.HandlerResult {
 	if len(undo) == 0 {
-		return c.failed
+		return om.publishFailed
 	}
 	return func(d *settlement.Delivery, err error) settlement.HandlerResult {
-		result := c.failed(d, err)
-		undone(c.from, undo, result.Err)
+		result := om.publishFailed(d, err)
+		runUndo(om.subscription, undo, result.Err)
 		return result
 	}
 }
 
-// failed returns the outcome of a failed publish before an ack.
-func (c *outcomeMapper) failed(d *settlement.Delivery, err error) settlement.HandlerResult {
+// publishFailed returns the outcome of a failed publish before an ack.
+func (om *outcomeMapper) publishFailed(d *settlement.Delivery, err error) settlement.HandlerResult {
 	result := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
 	var failed *settlement.PublishError
 	if errors.As(err, &failed) {
@@ -171,5 +172,5 @@ func (c *outcomeMapper) failed(d *settlement.Delivery, err error) settlement.Han
 			result.Outcome.Cause = core.CauseReplyFailed
 		}
 	}
-	return c.backedOff(d, result)
+	return om.applyBackoff(d, result)
 }

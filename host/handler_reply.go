@@ -35,27 +35,27 @@ const (
 //
 // In other respects HandleReply behaves like [Handle].
 func HandleReply[In, Out any](s *Subscription, f func(ctx context.Context, m *Message[In]) (Out, error), rules ...Rule) {
-	h := register(s, "HandleReply", caller(), rules)
-	if h == nil {
+	reg := register(s, "HandleReply", caller(), rules)
+	if reg == nil {
 		return
 	}
 	if f == nil {
-		h.report(s, Finding{Option: "HandleReply", Message: "has no handler", Fix: "pass a function", Places: places(h.place)})
+		reg.report(s, Finding{Option: "HandleReply", Message: "has no handler", Fix: "pass a function", Places: locationStrings(reg.location)})
 	}
-	checkPayloadType[In](h, s, checkDecodable[In])
-	checkPayloadType[Out](h, s)
-	h.decoded = !isRaw[In]()
-	r := &runner[In]{outcomeMapper: h.outcomeMapper(s), also: []func(format) bool{assumable[Out]}}
-	r.replies = &replying{write: write[Out], typ: reflect.TypeFor[Out]().String()}
+	checkPayloadType[In](reg, s, checkDecodable[In])
+	checkPayloadType[Out](reg, s)
+	reg.decoded = !isRaw[In]()
+	r := &runner[In]{outcomeMapper: reg.outcomeMapper(s), formatChecks: []func(format) bool{supportsFormat[Out]}}
+	r.replies = &replier{encoder: encodeReply[Out], typeName: reflect.TypeFor[Out]().String()}
 	r.handler = func(ctx context.Context, m *Message[In]) error {
-		m.e.reply, m.e.replies = nil, false // of a previous call, by middleware that tries again
+		m.e.reply, m.e.hasReply = nil, false // middleware may call the handler again
 		out, err := f(ctx, m)
 		if err == nil {
-			m.e.reply, m.e.replies = out, true
+			m.e.reply, m.e.hasReply = out, true
 		}
 		return err
 	}
-	h.runs = r
+	reg.runner = r
 }
 
 // ReplyTo sets where [HandleReply] sends replies to requests without a reply-to
@@ -63,7 +63,7 @@ func HandleReply[In, Out any](s *Subscription, f func(ctx context.Context, m *Me
 func ReplyTo(d core.Destination) Rule {
 	return Rule{"ReplyTo", caller(), func(s *ruleSet) *problem {
 		s.replyTo = d
-		return nameless(d)
+		return checkHasName(d)
 	}}
 }
 
@@ -80,91 +80,92 @@ func ReplyOn(e *Endpoint) Rule {
 	}}
 }
 
-// replying publishes the replies of one subscription.
-type replying struct {
-	write  func(cs *codecs, v any, contentType string) (core.Message, error)
-	typ    string // of the replies
-	routes *routes
+// replier builds the replies of one subscription.
+type replier struct {
+	encoder  func(cs *codecs, v any, contentType string) (core.Message, error)
+	typeName string // the reply's Go type, for errors
+	routes   *routeResolver
 }
 
-// write writes a reply, whose type is T.
-func write[T any](cs *codecs, v any, contentType string) (core.Message, error) {
-	reply, _ := v.(T) // a nil of an interface type is its zero value
+// encodeReply encodes v, which has type T.
+func encodeReply[T any](cs *codecs, v any, contentType string) (core.Message, error) {
+	reply, _ := v.(T) // a nil interface gives the zero T
 	if isRaw[T]() {
 		contentType = ""
 	}
-	payload, headers, written, err := encode(cs, reply, contentType)
+	payload, headers, headerValue, err := encode(cs, reply, contentType)
 	if err != nil {
 		return core.Message{}, err
 	}
 	m := core.Message{Payload: payload, Headers: headers}
-	if written != "" {
-		m.Headers = withHeaders(headers, nil, written)
+	if headerValue != "" {
+		m.Headers = withHeaders(headers, nil, headerValue)
 	}
 	return m, nil
 }
 
-// destination is where the reply to a message goes; zero = nowhere.
-func (r *replying) destination(c *outcomeMapper, e *envelope) (to core.Destination, named bool) {
-	if name, ok := lookup(e.headers(), headerReplyTo); ok && name != "" {
-		on := c.from.endpoint
-		if c.rules.replyOn != nil {
-			on = c.rules.replyOn
+// destination returns where to send the reply, or zero to discard it. named reports
+// that the destination comes from the reply-to header.
+func (r *replier) destination(om *outcomeMapper, e *envelope) (to core.Destination, named bool) {
+	if name, ok := lookupHeader(e.headers(), headerReplyTo); ok && name != "" {
+		on := om.subscription.endpoint
+		if om.rules.replyOn != nil {
+			on = om.rules.replyOn
 		}
 		return core.Destination{Endpoint: on.name, Name: name}, true
 	}
-	to = c.rules.replyTo
+	to = om.rules.replyTo
 	if to.Name != "" && to.Endpoint == "" {
-		to.Endpoint = c.from.endpoint.name
+		to.Endpoint = om.subscription.endpoint.name
 	}
 	return to, false
 }
 
-// publish returns the publish of a reply; ok is false if it goes nowhere. Its
-// error is a *settlement.PublishError.
-func (r *replying) publish(c *outcomeMapper, e *envelope) (p settlement.Publish, ok bool, err error) {
-	to, named := r.destination(c, e)
+// publish builds the publish for a reply. ok is false if the reply has no destination.
+// The error is a *settlement.PublishError.
+func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish, ok bool, err error) {
+	to, named := r.destination(om, e)
 	if to.IsZero() {
-		c.log().Debug("reply discarded: the message has no reply-to header and ReplyTo is not set",
-			"endpoint", c.from.endpoint.name, "subscription", c.from.name, "attempt", e.delivery.Number)
+		om.log().Debug("reply discarded: the message has no reply-to header and ReplyTo is not set",
+			"endpoint", om.subscription.endpoint.name, "subscription", om.subscription.name, "attempt", e.delivery.Number)
 		return p, false, nil
 	}
 	fail := func(code core.FaultCode, err error) (settlement.Publish, bool, error) {
 		return p, false, &settlement.PublishError{
-			To: to, Purpose: purposeReply, Type: r.typ, Fault: &core.Fault{Code: code, Message: err.Error()},
+			To: to, Purpose: purposeReply, Type: r.typeName, Fault: &core.Fault{Code: code, Message: err.Error()},
 		}
 	}
-	m, err := r.written(c, e.reply)
+	m, err := r.encode(om, e.reply)
 	if err != nil {
 		return fail(core.FaultInvalid, err)
 	}
-	route := c.serving.declared.Reply
+	route := om.served.declared.Reply
 	if named {
-		if route, err = r.routes.to(to); err != nil {
+		if route, err = r.routes.resolve(to); err != nil {
 			return fail(core.FaultNotFound, err)
 		}
 	}
-	if id, ok := last(e.headers(), headerCorrelationID); ok {
-		if _, own := last(m.Headers, headerCorrelationID); !own {
+	if id, ok := lastHeader(e.headers(), headerCorrelationID); ok {
+		if _, own := lastHeader(m.Headers, headerCorrelationID); !own {
 			m.Headers = append(m.Headers[:len(m.Headers):len(m.Headers)], core.Header{Name: headerCorrelationID, Value: id})
 		}
 	}
 	addTrace(&m, route.Caps, e.traceHeaders()...)
 	m.Name = to.Name
 	return settlement.Publish{
-		To: to, Message: m, Purpose: purposeReply, Type: r.typ, WithCarry: to.Endpoint == c.from.endpoint.name,
+		To: to, Message: m, Purpose: purposeReply, Type: r.typeName, WithCarry: to.Endpoint == om.subscription.endpoint.name,
 	}, true, nil
 }
 
-// written writes a reply; what its codec throws is an error.
-func (r *replying) written(c *outcomeMapper, v any) (m core.Message, err error) {
+// encode encodes a reply, and turns a codec panic into an error.
+func (r *replier) encode(om *outcomeMapper, v any) (m core.Message, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("encode reply: %w", newPanicError(v))
 		}
 	}()
-	return r.write(c.codecs, v, c.rules.contentType)
+	return r.encoder(om.codecs, v, om.rules.contentType)
 }
 
 // log returns the host's logger.
-func (c *outcomeMapper) log() *slog.Logger { return c.from.endpoint.host.options.logger }
+func (om *outcomeMapper) log() *slog.Logger { return om.subscription.endpoint.host.options.logger }

@@ -13,84 +13,84 @@ import (
 
 // handlerRunner runs the user's code of one subscription.
 type handlerRunner interface {
-	// prepare reads the rules once all of them are known, and says what is wrong.
+	// prepare validates the final rules and builds the middleware chain.
 	prepare() []Finding
-	// serve makes it ready for deliveries of a subscription in a run.
-	serve(s *subscribed)
+	// bind attaches the runner to its subscription for one run.
+	bind(s *servedSubscription)
 	handle(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
 	exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
-	// batch is nil if deliveries are handled one by one.
+	// batch returns nil except for HandleBatch.
 	batch() *dispatch.Batch
 }
 
-// runner calls a handler for deliveries one by one.
+// runner calls a handler with one delivery at a time.
 type runner[T any] struct {
 	outcomeMapper
-	handler Handler[T]
-	also    []func(format) bool // assumable of other types than T
-	next    Next                // the handler with its middleware; nil = without
-	pool    sync.Pool           // of *Message[T]
+	handler      Handler[T]
+	formatChecks []func(format) bool // supportsFormat for other types, such as the reply's
+	next         Next                // the chain around the handler; nil without middleware or a tracer
+	pool         sync.Pool           // of *Message[T]
 }
 
 func (r *runner[T]) batch() *dispatch.Batch { return nil }
 
 func (r *runner[T]) prepare() []Finding {
 	r.next = nil
-	found := r.assumes(append(r.also, assumable[T])...)
+	found := r.checkContentType(append(r.formatChecks, supportsFormat[T])...)
 	if len(r.rules.middleware) > 0 {
-		next, wrong := chain(r.rules.middleware, r.last)
-		found = append(found, wrong...)
+		next, findings := buildChain(r.rules.middleware, r.chainEnd)
+		found = append(found, findings...)
 		r.next = next
 	}
-	r.next = traced(r.tracer, r.next, r.last)
+	r.next = traced(r.tracer, r.next, r.chainEnd)
 	return found
 }
 
-// last is the end of the chain.
-func (r *runner[T]) last(ctx context.Context, in Incoming) error {
+// chainEnd is the innermost step of the middleware chain. It calls the handler.
+func (r *runner[T]) chainEnd(ctx context.Context, in Incoming) error {
 	m, ok := in.(*Message[T])
-	if !ok { // one that embeds it
+	if !ok { // middleware passed its own type that embeds the message
 		if e := envelopeOf(in); e != nil {
 			m, _ = e.self.(*Message[T])
 		}
 	}
-	if m == nil || m.e.from != r.from || m.e.cloned {
-		return errForeign
+	if m == nil || m.e.subscription != r.subscription || m.e.cloned {
+		return errWrongMessage
 	}
-	if w := m.e.guard; w != nil {
-		if err := w.begin(); err != nil {
+	if guard := m.e.guard; guard != nil {
+		if err := guard.begin(); err != nil {
 			return err
 		}
-		defer w.end()
+		defer guard.end()
 	}
 	if m.e.delivery == nil {
-		return errForeign
+		return errWrongMessage
 	}
-	return r.user(ctx, m)
+	return r.callWithRollback(ctx, m)
 }
 
-// user calls the user's handler, if there is one, for middleware, which may call
-// it again.
-func (r *runner[T]) user(ctx context.Context, m *Message[T]) error {
+// callWithRollback calls the handler on behalf of middleware, which may call it again.
+// If the handler fails, its buffered publishes and inbox work are rolled back.
+func (r *runner[T]) callWithRollback(ctx context.Context, m *Message[T]) error {
 	undo, err := m.e.savepoint(ctx)
 	if err != nil {
 		return err
 	}
-	n, acked := m.e.holds(), false
+	n, acked := m.e.bufferedCount(), false
 	defer func() {
 		if !acked {
-			m.e.forget(n)
+			m.e.truncateBuffer(n)
 			undo()
 		}
 	}()
-	err = r.once(ctx, m)
+	err = r.callHandler(ctx, m)
 	acked = err == nil
 	return err
 }
 
-// once calls the user's handler, if there is one. What it holds back after it
-// failed is left to the message's end.
-func (r *runner[T]) once(ctx context.Context, m *Message[T]) error {
+// callHandler calls the handler unless it is nil. It rolls nothing back after a
+// failure.
+func (r *runner[T]) callHandler(ctx context.Context, m *Message[T]) error {
 	if r.handler == nil {
 		return nil
 	}
@@ -98,88 +98,87 @@ func (r *runner[T]) once(ctx context.Context, m *Message[T]) error {
 	return r.handler(ctx, m)
 }
 
-// message returns one for a delivery.
-func (r *runner[T]) message(d *settlement.Delivery) *Message[T] {
+// newMessage returns a Message for d, from the pool under ReuseBuffers.
+func (r *runner[T]) newMessage(d *settlement.Delivery) *Message[T] {
 	var m *Message[T]
 	if r.rules.reuse {
 		m, _ = r.pool.Get().(*Message[T])
 	}
 	if m == nil {
 		m = new(Message[T])
-		m.e.self, m.e.from = m, r.from
+		m.e.self, m.e.subscription = m, r.subscription
 	}
 	if len(r.rules.middleware) > 0 {
-		m.e.guard = &nextGuard{single: true}
+		m.e.guard = &nextGuard{exclusive: true}
 	}
 	m.e.delivery = d
 	m.e.set(d)
 	if !r.rules.reuse {
-		m.e.own()
+		m.e.copyBytes()
 		d.Message = m.e.message
 	}
 	return m
 }
 
-// handle is the dispatch.Handler of r.
+// handle implements dispatch.Handler.
 func (r *runner[T]) handle(ctx context.Context, d *settlement.Delivery) (result settlement.HandlerResult) {
-	if unready(d) {
-		return r.unread(ctx, d)
+	if failedEarly(d) {
+		return r.earlyFailure(ctx, d)
 	}
-	m := r.message(d)
+	m := r.newMessage(d)
 	r.call(ctx, m, &result)
-	// Only what came to an end in order is used again: after a panic the message
-	// may still be in somebody's hands.
+	// After a panic, user code may still refer to m, so it is not reused.
 	if result.Outcome.Cause != core.CausePanic {
-		r.done(m)
+		r.release(m)
 	}
 	return result
 }
 
-// done ends the handling of m. Under ReuseBuffers it returns m to the pool, unless
+// release ends the handling of m. Under ReuseBuffers it returns m to the pool, unless
 // middleware or PublishWith may still refer to it.
-func (r *runner[T]) done(m *Message[T]) {
-	if !r.rules.reuse || m.e.guard != nil || m.e.held.Load() != nil {
-		m.e.release()
+func (r *runner[T]) release(m *Message[T]) {
+	if !r.rules.reuse || m.e.guard != nil || m.e.buffer.Load() != nil {
+		m.e.closeBuffer()
 		m.e.delivery = nil
 		return
 	}
 	var zero T
 	m.Value = zero
-	m.e.done()
+	m.e.reset()
 	r.pool.Put(m)
 }
 
-// call decodes the message, runs the handler and reads what it said into result,
-// which is empty. Decoding may be code of the user's as well.
+// call is decodeAndRun with handling for panics and runtime.Goexit, which can also come
+// from a codec. result must be empty.
 func (r *runner[T]) call(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
 	returned := false
 	defer func() {
 		if v := recover(); v != nil {
 			*result = r.panicked(ctx, m.e.delivery, newPanicError(v))
 		} else if !returned {
-			result.Outcome.Kind, result.Err = core.OutcomeRetry, dispatch.ErrExited // for undo alone
+			result.Outcome.Kind, result.Err = core.OutcomeRetry, dispatch.ErrExited // read only by undoUnlessAcked
 		}
-		m.e.undoUnless(result)
+		m.e.undoUnlessAcked(result)
 	}()
-	r.outcome(ctx, m, result)
+	r.decodeAndRun(ctx, m, result)
 	returned = true
 }
 
-// outcome is call without what happens when the user's code does not return.
-func (r *runner[T]) outcome(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
+// decodeAndRun decodes the message, runs the handler and fills result.
+func (r *runner[T]) decodeAndRun(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
 	if err := decode(r.codecs, r.rules.contentType, &m.e.delivery.Message, &m.Value); err != nil {
 		*result = r.undecodable(m.e.delivery, err)
 		return
 	}
 	if r.rules.inbox != nil {
-		r.inInbox(ctx, &m.e, result, func(ctx context.Context) error { return r.run(ctx, m) })
+		r.runInInbox(ctx, &m.e, result, func(ctx context.Context) error { return r.run(ctx, m) })
 		return
 	}
 	if err := r.run(ctx, m); err != nil {
 		*result = r.classify(ctx, m.e.delivery, err)
 		return
 	}
-	r.acked(&m.e, result)
+	r.fillAck(&m.e, result)
 }
 
 // run calls the handler with its middleware.
@@ -190,10 +189,10 @@ func (r *runner[T]) run(ctx context.Context, m *Message[T]) error {
 		ctx = limited
 	}
 	if r.next == nil {
-		return r.once(ctx, m)
+		return r.callHandler(ctx, m)
 	}
-	if w := m.e.guard; w != nil {
-		defer w.close()
+	if guard := m.e.guard; guard != nil {
+		defer guard.close()
 	}
 	return r.next(ctx, m)
 }

@@ -47,7 +47,7 @@ type Replica struct {
 	Name    string    `json:"name"` // the machine's name and the process ID
 	Started time.Time `json:"started"`
 	Seen    time.Time `json:"seen"`           // its latest heartbeat
-	Self    bool      `json:"self,omitempty"` // it is the host that reports
+	Self    bool      `json:"self,omitempty"` // true for the host that reports this snapshot
 }
 
 // State is a stage in a host's lifecycle.
@@ -186,15 +186,13 @@ type Counters struct {
 	InWork  uint64 `json:"in_work"` // gauge: in flight
 	Waiting uint64 `json:"waiting"` // gauge: delayed retries in memory, included in InWork
 
-	// These are not part of the sum.
-
 	// The remaining counters are not part of the sum.
 	Lost    uint64 `json:"lost"`    // messages lost unintentionally
 	Failed  uint64 `json:"failed"`  // verdicts that failed or came too late
 	Reports uint64 `json:"reports"` // transport errors not tied to a delivery
 }
 
-// countersOf turns a consumer's counts into a subscription's.
+// countersOf converts the engine's counters to the public type.
 func countersOf(c settlement.Counters) Counters {
 	return Counters{
 		Received: c.Received, Acked: c.Acked, Retried: c.Retried, Dropped: c.Dropped,

@@ -17,10 +17,10 @@ import (
 // subscriptions. It may be called at any time from any goroutine and does not
 // contact the plugins.
 func (h *Host) Health() Health {
-	h.made("Health")
+	h.mustExist("Health")
 	h.mu.Lock()
 	now := Health{State: h.state, Since: h.since, Reason: h.reason, Endpoints: []EndpointHealth{}}
-	r, ran := h.shown, h.ran
+	r, ran := h.builtRun, h.ran
 	h.mu.Unlock()
 	switch {
 	case r != nil:
@@ -34,9 +34,9 @@ func (h *Host) Health() Health {
 		for _, a := range r.endpoints {
 			now.Endpoints = append(now.Endpoints, a.health(now))
 		}
-	case ran: // nothing is registered any more
+	case ran: // registration is over, so h.endpoints is safe to read
 		for _, e := range h.endpoints {
-			now.Endpoints = append(now.Endpoints, e.unbuilt(now))
+			now.Endpoints = append(now.Endpoints, e.unopenedHealth(now))
 		}
 	}
 	return now
@@ -48,18 +48,18 @@ func (r *run) retryProblem(status retry.Status) string {
 		return shorten("journal failed: " + status.Err.Error())
 	}
 	for _, s := range r.subs {
-		if r.retries.Full(r.retries.Origin(s.on.endpoint.name, s.sub.name)) {
-			return fmt.Sprintf("subscription %s: %v", s.sub.name, retry.ErrFull)
+		if r.retries.Full(r.retries.Origin(s.endpoint.config.name, s.config.name)) {
+			return fmt.Sprintf("subscription %s: %v", s.config.name, retry.ErrFull)
 		}
 		if reason := s.stallReason(s.consumer.Waiting()); reason != "" {
-			return fmt.Sprintf("subscription %s: %s", s.sub.name, reason)
+			return fmt.Sprintf("subscription %s: %s", s.config.name, reason)
 		}
 	}
 	return ""
 }
 
 // stallReason returns why waiting retries keep new messages from arriving, or "".
-func (s *subscribed) stallReason(waiting dispatch.Waiting) string {
+func (s *servedSubscription) stallReason(waiting dispatch.Waiting) string {
 	switch {
 	case waiting.Full:
 		return dispatch.WindowFull
@@ -70,15 +70,15 @@ func (s *subscribed) stallReason(waiting dispatch.Waiting) string {
 	}
 }
 
-// enter sets the host's state. A nil cause keeps the previous reason.
-func (h *Host) enter(s State, cause error) {
+// setState sets the host's state. A nil cause keeps the previous reason.
+func (h *Host) setState(s State, cause error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.state != s {
 		h.state, h.since = s, time.Now()
 	}
 	if s == StateStopping {
-		h.stop = h.since
+		h.shutdownAt = h.since
 	}
 	if cause != nil {
 		h.reason, h.cause = cause.Error(), cause
@@ -86,22 +86,22 @@ func (h *Host) enter(s State, cause error) {
 	h.changed.notify()
 }
 
-// stopped returns when shutdown began.
-func (h *Host) stopped() time.Time {
+// shutdownTime returns when shutdown began.
+func (h *Host) shutdownTime() time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.stop
+	return h.shutdownAt
 }
 
-// show lets Health read a run, whose consumers and outboxes are there.
-func (h *Host) show(r *run) {
+// setBuiltRun makes r visible to Health. Its consumers and outboxes must exist.
+func (h *Host) setBuiltRun(r *run) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.shown = r
+	h.builtRun = r
 }
 
-// unbuilt returns the health of an endpoint that has not been opened.
-func (e *Endpoint) unbuilt(now Health) EndpointHealth {
+// unopenedHealth returns the health of an endpoint that has not been opened.
+func (e *Endpoint) unopenedHealth(now Health) EndpointHealth {
 	out := EndpointHealth{
 		Name: e.name, Transport: e.plugin.Name, Optional: e.plugin.Optional, State: EndpointStarting, Since: now.Since,
 		Subscriptions: []SubscriptionHealth{},
@@ -118,147 +118,146 @@ func (e *Endpoint) unbuilt(now Health) EndpointHealth {
 
 // endpointStatus is the endpoint status that Health reports.
 type endpointStatus struct {
-	state      EndpointState
-	since      time.Time
-	fell       time.Time // when it ceased to be up; valid while it is not
-	reason     string
-	generation uint64             // that is up, or was last
-	tries      uint64             // starts so far
-	last       process.Generation // the one that was started last, for what it printed
-	panicked   string             // the panic of a process before last
-	losses     pluginLosses
+	state        EndpointState
+	since        time.Time
+	downSince    time.Time // valid while the endpoint is not up
+	reason       string
+	generation   uint64             // the last generation that was up
+	starts       uint64             // attempts to start the plugin
+	last         process.Generation // the last plugin started, kept for its stderr
+	earlierPanic string             // the panic of a previous plugin process
+	losses       pluginLosses
 }
 
 // lastPanic returns the first line of the latest panic since the endpoint was up, or "".
-func (c *endpointStatus) lastPanic() string {
-	if c.last != nil && c.state != EndpointUp {
+func (st *endpointStatus) lastPanic() string {
+	if st.last != nil && st.state != EndpointUp {
 		// Stderr puts a panic before all other lines.
-		if lines := c.last.Stderr(); len(lines) > 0 && (strings.HasPrefix(lines[0], "panic: ") || strings.HasPrefix(lines[0], "fatal error: ")) {
+		if lines := st.last.Stderr(); len(lines) > 0 && (strings.HasPrefix(lines[0], "panic: ") || strings.HasPrefix(lines[0], "fatal error: ")) {
 			return shorten(lines[0])
 		}
 	}
-	return c.panicked
+	return st.earlierPanic
 }
 
-// set changes the condition; cause is why it is not up.
-func (c *endpointStatus) set(s EndpointState, cause string) {
-	if c.state != s {
+// set changes the state. cause explains why the endpoint is not up.
+func (st *endpointStatus) set(s EndpointState, cause string) {
+	if st.state != s {
 		now := time.Now()
-		if c.state == EndpointUp {
-			c.fell = now
+		if st.state == EndpointUp {
+			st.downSince = now
 		}
-		c.state, c.since = s, now
+		st.state, st.since = s, now
 	}
-	c.reason = shorten(cause)
+	st.reason = shorten(cause)
 }
 
 // setState sets the endpoint's state. EndpointLost is final.
-func (a *attached) setState(s EndpointState, cause error) {
+func (a *attachedEndpoint) setState(s EndpointState, cause error) {
 	text := ""
 	if cause != nil {
 		text = cause.Error()
 	}
-	a.change(func() {
+	a.updateStatus(func() {
 		if a.status.state != EndpointLost {
 			a.status.set(s, text)
 		}
 	})
 }
 
-// isUp notes that a generation is up.
-func (a *attached) isUp(g process.Generation) {
-	a.change(func() {
-		a.status.generation, a.status.panicked = g.Generation(), ""
+// markUp records that g is up.
+func (a *attachedEndpoint) markUp(g process.Generation) {
+	a.updateStatus(func() {
+		a.status.generation, a.status.earlierPanic = g.Generation(), ""
 		a.status.set(EndpointUp, "")
 	})
 }
 
-// stillDown notes why the endpoint is not up yet.
-func (a *attached) stillDown(cause error) {
-	a.change(func() { a.status.set(a.status.state, cause.Error()) })
+// setDownReason records why the endpoint is not up, without changing its state.
+func (a *attachedEndpoint) setDownReason(cause error) {
+	a.updateStatus(func() { a.status.set(a.status.state, cause.Error()) })
 }
 
-// change calls f with a.mu held, and tells the meter where that has changed the
-// endpoint's state.
-func (a *attached) change(f func()) {
+// updateStatus calls f with a.mu held, and reports any state change to the meter.
+func (a *attachedEndpoint) updateStatus(f func()) {
 	a.mu.Lock()
 	was := a.status.state
 	f()
-	c := a.status
+	st := a.status
 	a.mu.Unlock()
-	if m := a.run.opts.meter; m != nil && c.state != was {
+	if m := a.run.opts.meter; m != nil && st.state != was {
 		m.EndpointChanged(EndpointEvent{
-			Endpoint: a.endpoint.name, State: c.state, Since: c.since, Reason: c.reason, Generation: c.generation,
+			Endpoint: a.config.name, State: st.state, Since: st.since, Reason: st.reason, Generation: st.generation,
 		})
 	}
 }
 
-// started notes a start of its plugin; g is nil if it failed.
-func (a *attached) started(number uint64, g process.Generation) {
+// recordStart counts an attempt to start the plugin. g is nil if it failed.
+func (a *attachedEndpoint) recordStart(number uint64, g process.Generation) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.status.tries = max(a.status.tries, number)
+	a.status.starts = max(a.status.starts, number)
 	if g != nil {
-		a.status.panicked = a.status.lastPanic()
+		a.status.earlierPanic = a.status.lastPanic()
 		a.status.last = g
 	}
 }
 
 // health returns the endpoint's health, given the host's.
-func (a *attached) health(host Health) EndpointHealth {
+func (a *attachedEndpoint) health(host Health) EndpointHealth {
 	a.mu.Lock()
-	c := a.status
+	st := a.status
 	a.mu.Unlock()
 	p := a.outbox.Counts()
 	out := EndpointHealth{
-		Name: a.endpoint.name, Transport: a.plugin(), Optional: a.endpoint.plugin.Optional,
-		State: c.state, Since: c.since, Reason: c.reason, Panic: c.lastPanic(),
-		Generation: c.generation, Restarts: max(c.tries, 1) - 1, Lost: c.losses.total(),
+		Name: a.config.name, Transport: a.plugin(), Optional: a.config.plugin.Optional,
+		State: st.state, Since: st.since, Reason: st.reason, Panic: st.lastPanic(),
+		Generation: st.generation, Restarts: max(st.starts, 1) - 1, Lost: st.losses.total(),
 		Published:     Published{Confirmed: p.Confirmed, Refused: p.Refused, Unknown: p.Unknown, Missing: p.Missing},
 		Subscriptions: []SubscriptionHealth{},
 	}
-	if c.last != nil {
-		out.Stderr = c.last.Stderr()
+	if st.last != nil {
+		out.Stderr = st.last.Stderr()
 	}
 	for _, s := range a.subs {
-		out.Subscriptions = append(out.Subscriptions, s.health(&out, &c, host))
+		out.Subscriptions = append(out.Subscriptions, s.health(&out, &st, host))
 	}
 	return out
 }
 
 // health returns the subscription's health, given the endpoint's and the host's.
-func (s *subscribed) health(on *EndpointHealth, c *endpointStatus, host Health) SubscriptionHealth {
-	consumer, waiting, lost := s.consumer.State(), s.consumer.Waiting(), s.lostFor()
+func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus, host Health) SubscriptionHealth {
+	consumer, waiting, lost := s.consumer.State(), s.consumer.Waiting(), s.fatalError()
 	out := SubscriptionHealth{
-		Name: s.sub.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
-		Since: latest(consumer.Since, on.Since, host.Since), Paused: consumer.Paused,
+		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
+		Since: latest(consumer.Since, endpoint.Since, host.Since), Paused: consumer.Paused,
 		LocalRetries: waiting.Retries, HeldKeys: waiting.HeldKeys, Held: waiting.Held,
 	}
 	if s.hooks != nil {
-		if s.consumer.State().Reporting { // read after the counters, so that no call goes unseen
+		if s.consumer.State().Reporting { // read after the counters, so that a hook call about to be queued is counted
 			out.Hooks = 1
 		}
-		out.Hooks = max(out.Hooks, int(s.hooks.waiting())) //nolint:gosec // of what is in memory
+		out.Hooks = max(out.Hooks, int(s.hooks.pending())) //nolint:gosec // the length of an in-memory queue fits in an int
 	}
 	down := func(since time.Time, reason string) {
 		out.State, out.Since, out.Reason = SubscriptionDown, since, shorten(reason)
 	}
-	stops := host.State == StateStopping || host.State == StateStopped
+	stopping := host.State == StateStopping || host.State == StateStopped
 	switch {
-	case consumer.Ended && consumer.Fault == nil && (!stops || s.ended.Load()):
+	case consumer.Ended && consumer.Fault == nil && (!stopping || s.ended.Load()):
 		out.State, out.Since = SubscriptionEnded, consumer.Since
 	case lost != nil:
 		down(consumer.Since, lost.Error())
-	case stops:
-		out.State, out.Since = SubscriptionStopped, s.on.run.host.stopped()
-	case c.generation == 0:
-		out.State, out.Since, out.Reason = SubscriptionWaiting, consumer.Since, on.Reason
+	case stopping:
+		out.State, out.Since = SubscriptionStopped, s.endpoint.run.host.shutdownTime()
+	case st.generation == 0:
+		out.State, out.Since, out.Reason = SubscriptionWaiting, consumer.Since, endpoint.Reason
 	case host.State == StateStarting:
 		out.State, out.Since = SubscriptionWaiting, host.Since
 	case consumer.Ended:
 		down(consumer.Since, consumer.Fault.Error())
-	case c.state != EndpointUp:
-		down(c.fell, on.Reason)
+	case st.state != EndpointUp:
+		down(st.downSince, endpoint.Reason)
 	case !consumer.Attached:
 		down(consumer.Since, "its stream has ended")
 	case consumer.Paused:

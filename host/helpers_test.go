@@ -17,27 +17,26 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// logBook collects what a host logs.
-type logBook struct {
+// logBuffer collects a host's log output.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *logBook) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
 }
 
-// text returns all of it.
-func (l *logBook) text() string {
+func (l *logBuffer) text() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
 }
 
-// lines returns the lines that hold all the words.
-func (l *logBook) lines(words ...string) []string {
+// lines returns the lines that contain all the words.
+func (l *logBuffer) lines(words ...string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []string
@@ -56,24 +55,24 @@ lines:
 // service is a host under test.
 type service struct {
 	*host.Host
-	log   *logBook
+	log   *logBuffer
 	stop  context.CancelFunc
 	done  chan error
 	ended time.Time // valid after done
 }
 
-// stopTook returns how long after began the host had ended.
+// stopTook returns the time from began until Run returned.
 func (s *service) stopTook(began time.Time) time.Duration { return s.ended.Sub(began) }
 
-// newService returns a host that logs into a book.
+// newService returns a host that logs to a logBuffer.
 func newService(opts ...host.Option) *service {
-	s := &service{log: &logBook{}, done: make(chan error, 1)}
+	s := &service{log: &logBuffer{}, done: make(chan error, 1)}
 	logger := slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s.Host = host.New(append([]host.Option{host.WithLogger(logger)}, opts...)...)
 	return s
 }
 
-// run starts the host; the test's end aborts it.
+// run starts the host. Test cleanup aborts it.
 func (s *service) run(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -125,7 +124,7 @@ func (s *service) shutDown(t *testing.T) {
 	}
 }
 
-// attach attaches queues in process.
+// attach adds an in-process endpoint backed by q.
 func attach(h *host.Host, name string, q *queues) *host.Endpoint {
 	return h.Endpoint(name, host.Plugin{InProcess: q}, nil)
 }
@@ -149,7 +148,6 @@ func startError(t *testing.T, s *service) *host.StartError {
 	return se
 }
 
-// dest is a destination.
 func dest(endpoint, name string) core.Destination {
 	return core.Destination{Endpoint: endpoint, Name: name}
 }

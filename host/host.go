@@ -15,28 +15,28 @@ import (
 // Register everything from a single goroutine, then call [Host.Run] once. All other
 // methods are safe for concurrent use.
 type Host struct {
-	options    options
-	endpoints  []*Endpoint
-	byName     map[string]*Endpoint
-	publishers []*publisher
-	found      []Finding   // what was wrong at registration
-	registered int         // how often something was registered
-	declaredAt int         // what registered was when the defaults were put under all rules
-	undeclared []Finding   // what was wrong with them
-	requesting PublishNext // what requests pass through first; nil = nothing
+	options       options
+	endpoints     []*Endpoint
+	byName        map[string]*Endpoint
+	publishers    []*publisher
+	findings      []Finding   // problems found during registration
+	registrations int         // number of registration calls
+	mergedAt      int         // value of registrations when mergeDefaults last ran
+	mergeFindings []Finding   // cached result of mergeDefaults
+	requestChain  PublishNext // middleware and tracing for requests; nil without either
 
-	mu    sync.Mutex
-	ran   bool
-	alive context.Context // ends at an abort
-	abort context.CancelFunc
-	run   atomic.Pointer[run] // what serves; nil before and after
+	mu       sync.Mutex
+	ran      bool
+	abortCtx context.Context // cancelled by Abort
+	abort    context.CancelFunc
+	run      atomic.Pointer[run] // set after startup, and cleared when Run returns
 
-	state  State // as Health tells it
-	since  time.Time
-	reason string
-	cause  error     // the error behind reason
-	stop   time.Time // when the stop began
-	shown  *run      // what Health looks at; nil = nothing was opened
+	state      State // reported by Health
+	since      time.Time
+	reason     string
+	cause      error // the error behind reason
+	shutdownAt time.Time
+	builtRun   *run // read by Health; nil until startup has built the engine
 
 	changed broadcast // readiness may have changed
 }
@@ -44,39 +44,39 @@ type Host struct {
 // New returns a host without endpoints.
 func New(opts ...Option) *Host {
 	h := &Host{byName: make(map[string]*Endpoint), state: StateNew, since: time.Now()}
-	h.alive, h.abort = context.WithCancel(context.Background())
-	h.found = h.options.apply(opts)
+	h.abortCtx, h.abort = context.WithCancel(context.Background())
+	h.findings = h.options.apply(opts)
 	next, _ := publishChain(h.options.middleware)
-	h.requesting = h.options.tracedPublish(next)
+	h.requestChain = h.options.tracedPublish(next)
 	h.bindMeter()
 	return h
 }
 
-// registering panics when the host runs already: what is declared then would
-// silently do nothing.
-func (h *Host) registering(what string) {
-	h.made(what)
+// beginRegistration counts a registration call. It panics after Run, when the call
+// would silently have no effect.
+func (h *Host) beginRegistration(method string) {
+	h.mustExist(method)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.ran {
-		panic("longshore: " + what + " after Run; register everything before Run is called")
+		panic("longshore: " + method + " after Run; register everything before Run is called")
 	}
-	h.registered++
+	h.registrations++
 }
 
-// made panics if the host was not created by New.
-func (h *Host) made(what string) {
+// mustExist panics if the host was not created by New.
+func (h *Host) mustExist(method string) {
 	if h == nil || h.byName == nil {
-		panic("longshore: " + what + " called on an uninitialized Host; create it with New")
+		panic("longshore: " + method + " called on an uninitialized Host; create it with New")
 	}
 }
 
 // report records a finding to report at startup.
-func (h *Host) report(f Finding) { h.found = append(h.found, f) }
+func (h *Host) report(f Finding) { h.findings = append(h.findings, f) }
 
 // Abort stops the host immediately, without waiting for or settling in-flight
 // messages. Run returns once all plugins have exited. Further calls have no effect.
 func (h *Host) Abort() {
-	h.made("Abort")
+	h.mustExist("Abort")
 	h.abort()
 }

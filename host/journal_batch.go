@@ -64,8 +64,8 @@ type JournalClaim struct {
 	Endpoint string // of the destination
 	Now      time.Time
 	Lease    time.Duration
-	// Messages is the most entries to return. Bytes ends the claim after the entry whose
-	// message reaches that total.
+	// Messages is the maximum number of entries to return. The claim also ends once
+	// their messages total at least Bytes.
 	Messages int
 	Bytes    int64
 }

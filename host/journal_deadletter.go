@@ -44,8 +44,8 @@ func CollectDeadLetters(s, failedIn *Subscription) {
 		*set.collect = core.Destination{Endpoint: failedIn.endpoint.name, Name: failedIn.name}
 		return nil
 	}}
-	if h := register(s, "CollectDeadLetters", at, []Rule{collect, NoDefaults()}); h != nil {
-		h.runs = &runner[[]byte]{outcomeMapper: h.outcomeMapper(s), handler: func(context.Context, *Message[[]byte]) error { return DeadLetter(nil) }}
+	if reg := register(s, "CollectDeadLetters", at, []Rule{collect, NoDefaults()}); reg != nil {
+		reg.runner = &runner[[]byte]{outcomeMapper: reg.outcomeMapper(s), handler: func(context.Context, *Message[[]byte]) error { return DeadLetter(nil) }}
 	}
 }
 
@@ -53,9 +53,9 @@ func CollectDeadLetters(s, failedIn *Subscription) {
 // being replayed. The host checks at startup and once a minute, and logs each deletion as
 // L-EXPIRED. By default dead letters are kept until they are replayed or deleted.
 func WithDeadLetterRetention(d time.Duration) Option {
-	return Option{name: "WithDeadLetterRetention", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithDeadLetterRetention", location: caller(), set: func(o *options) *problem {
 		o.retention = d
-		return unless(d > 0, fmt.Sprintf("invalid duration %v", d), "use a positive duration, or omit the option to keep dead letters")
+		return require(d > 0, fmt.Sprintf("invalid duration %v", d), "use a positive duration, or omit the option to keep dead letters")
 	}}
 }
 
@@ -70,8 +70,8 @@ func (r *run) checkStore() (found []Finding) {
 	_, ok := r.opts.journal.(deadLetterJournal)
 	for _, s := range r.subs {
 		if !ok && s.rules().store {
-			f := s.at()
-			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal with a dead-letter store", places(s.placeOf("StoreDeadLetters"))
+			f := s.newFinding()
+			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal with a dead-letter store", locationStrings(s.locationOf("StoreDeadLetters"))
 			f.Fix = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 			if !alreadyReported(found, f, s.rules().defaulted[f.Option]) {
 				found = append(found, f)
@@ -83,9 +83,9 @@ func (r *run) checkStore() (found []Finding) {
 
 // deadLetterName is the dead-letter destination reported to the plugin. To a plugin,
 // the store is another endpoint, and a collector is a handler that always succeeds.
-func (s *subscribed) deadLetterName() string {
+func (s *servedSubscription) deadLetterName() string {
 	if rules := s.rules(); !rules.store || rules.collect != nil {
-		return s.asSeen(rules.deadLetter)
+		return s.formatDestination(rules.deadLetter)
 	}
 	return settlement.StoreRoute().To.String()
 }
@@ -99,7 +99,7 @@ func (r *run) startReplays() *replay.Replayer {
 	targets := make(map[core.Destination]replay.Target)
 	for _, s := range r.subs {
 		if s.rules().collect == nil {
-			targets[s.on.endpoint.To(s.sub.name)] = replay.Target{Injector: s.consumer.NewInjector(), Capacity: max(s.rules().workers, 1) * max(s.sub.handled.most, 1)}
+			targets[s.endpoint.config.To(s.config.name)] = replay.Target{Injector: s.consumer.NewInjector(), Capacity: max(s.rules().workers, 1) * max(s.config.handler.batchSize, 1)}
 		}
 	}
 	return replay.Start(replay.Options{Store: guardedStore{store}, Log: r.log, Targets: targets, Retention: r.opts.retention})

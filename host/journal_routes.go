@@ -13,14 +13,15 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// storedRouteTimeout bounds a question to a plugin about a stored destination, and is also
-// the pause after an unanswered one. Journal writes wait meanwhile.
+// storedRouteTimeout limits how long a plugin may take to inspect a stored destination,
+// during which journal writes wait. After a timeout, the plugin is not asked again for
+// as long.
 const storedRouteTimeout = 5 * time.Second
 
 // storedRoutes caches the destinations of journal rows that were unknown at startup.
 type storedRoutes struct {
-	cache  routeCache
-	silent map[string]time.Time // when each endpoint last gave no answer; used by the loader alone
+	cache        routeCache
+	unansweredAt map[string]time.Time // by endpoint; used only by the journal's loader
 }
 
 // routeOf implements retry.Options.Route.
@@ -33,65 +34,66 @@ func (r *run) routeOf(record *retry.Record) core.Route {
 	if t := r.target(key.Destination, key.purpose); t != nil {
 		return r.classify(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
 	}
-	route, _ := r.stored.cache.get(key, func() (core.Route, bool, error) { return r.stored.ask(a, key) }) // an error means a refused route
+	route, _ := r.storedRoutes.cache.get(key, func() (core.Route, bool, error) { return r.storedRoutes.inspect(a, key) }) // an error means a refused route
 	return r.classify(route, key.purpose)
 }
 
-// readerOf implements retry.Options.Reader. Of several readers, it prefers the one that failed.
+// readerOf implements retry.Options.Reader. If several subscriptions read the copy, it
+// prefers the one where the message failed.
 func (r *run) readerOf(record *retry.Record) retry.Reader {
 	readers := r.soleReaders(record.Destination())
-	i := slices.IndexFunc(readers, func(s *subscribed) bool { return s.sub.name == record.Origin.Subscription })
-	return &copyReader{s: readers[max(i, 0)]}
+	i := slices.IndexFunc(readers, func(s *servedSubscription) bool { return s.config.name == record.Origin.Subscription })
+	return &copyReader{sub: readers[max(i, 0)]}
 }
 
 // copyReader implements retry.Reader.
 type copyReader struct {
-	s        *subscribed
-	polled   bool
-	own, all uint64 // messages received at the last poll, by s and by its endpoint
+	sub                      *servedSubscription
+	polled                   bool
+	ownReceived, allReceived uint64 // messages received at the last poll, by s and by its endpoint
 }
 
-func (c *copyReader) Name() string { return c.s.sub.name }
+func (c *copyReader) Name() string { return c.sub.config.name }
 
-func (c *copyReader) RedeemQueued() { c.s.consumer.RedeemQueued() }
+func (c *copyReader) RedeemQueued() { c.sub.consumer.RedeemQueued() }
 
 // Poll looks at the whole endpoint, because its subscriptions can share one queue at the broker.
 func (c *copyReader) Poll() (idle bool, passed uint64) {
-	before, hungry := *c, false
-	idle, c.polled, c.all = c.s.on.ready(), true, 0
-	for _, s := range c.s.on.subs {
+	before, starved := *c, false
+	idle, c.polled, c.allReceived = c.sub.endpoint.ready(), true, 0
+	for _, s := range c.sub.endpoint.subs {
 		state, received := s.consumer.State(), s.consumer.Counters().Received
 		waits := state.InWork == 0 && !state.Withheld()
 		idle = idle && waits
-		c.all += received
-		if s == c.s {
-			c.own, hungry = received, waits && state.Attached && !state.Ended
+		c.allReceived += received
+		if s == c.sub {
+			c.ownReceived, starved = received, waits && state.Attached && !state.Ended
 		}
 	}
 	switch {
 	case !before.polled:
 		return false, 0
-	case hungry:
-		return idle, c.all - before.all
+	case starved:
+		return idle, c.allReceived - before.allReceived
 	default:
-		return false, c.own - before.own
+		return false, c.ownReceived - before.ownReceived
 	}
 }
 
-func (s *storedRoutes) ask(a *attached, key routeKey) (route core.Route, lasting bool, err error) {
-	if time.Since(s.silent[key.Endpoint]) < storedRouteTimeout {
+func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route core.Route, cacheable bool, err error) {
+	if time.Since(s.unansweredAt[key.Endpoint]) < storedRouteTimeout {
 		return core.Route{}, false, nil
 	}
 	ctx, cancel := context.WithTimeout(a.run.ended, storedRouteTimeout)
 	defer cancel()
-	route, lasting, err = a.ask(ctx, &transportpb.Target{Name: key.Name, Purpose: key.purpose})
+	route, cacheable, err = a.inspectRoute(ctx, &transportpb.Target{Name: key.Name, Purpose: key.purpose})
 	// A plain Journal never retries a parked row, so guessed capabilities are its best chance.
-	if lasting || !a.run.retries.Offloads() {
-		return route, lasting, err
+	if cacheable || !a.run.retries.Offloads() {
+		return route, cacheable, err
 	}
-	if s.silent == nil {
-		s.silent = make(map[string]time.Time)
+	if s.unansweredAt == nil {
+		s.unansweredAt = make(map[string]time.Time)
 	}
-	s.silent[key.Endpoint] = time.Now()
+	s.unansweredAt[key.Endpoint] = time.Now()
 	return core.Route{}, false, nil
 }

@@ -29,7 +29,7 @@ func (r *run) newRelay() *relay.Relay {
 	}
 	o := relay.Options{Store: r.shared, Log: r.log, Clock: r.clock, PublishTimeout: r.opts.publishLimit}
 	for _, a := range r.endpoints {
-		o.Endpoints = append(o.Endpoints, relay.Endpoint{Name: a.endpoint.name, Outbox: a.outbox, Caps: convert.ToPublishing(a.spec.GetPublishing())})
+		o.Endpoints = append(o.Endpoints, relay.Endpoint{Name: a.config.name, Outbox: a.outbox, Caps: convert.ToPublishing(a.spec.GetPublishing())})
 	}
 	return relay.New(o)
 }
@@ -42,14 +42,14 @@ func (r *run) join(ctx context.Context) error {
 	var last shared.View
 	m := shared.Member{
 		Connected: func(endpoint string) bool { return r.byName[endpoint].ready() },
-		Changed:   func(now *shared.View) { r.follow(&last, now); last = *now },
+		Changed:   func(now *shared.View) { r.applyView(&last, now); last = *now },
 	}
 	for _, a := range r.endpoints {
-		m.Endpoints = append(m.Endpoints, a.endpoint.name)
+		m.Endpoints = append(m.Endpoints, a.config.name)
 	}
 	for _, s := range r.subs {
 		if s.rules().collect == nil {
-			m.Subscriptions = append(m.Subscriptions, s.on.endpoint.To(s.sub.name))
+			m.Subscriptions = append(m.Subscriptions, s.endpoint.config.To(s.config.name))
 		}
 	}
 	err := r.shared.Join(ctx, m)
@@ -57,15 +57,15 @@ func (r *run) join(ctx context.Context) error {
 	return err
 }
 
-// follow acts on what has changed between two heartbeats.
-func (r *run) follow(last, now *shared.View) {
+// applyView applies the pauses and logs the replica changes since the last heartbeat.
+func (r *run) applyView(last, now *shared.View) {
 	first := last.Lease.Owner == 0
 	for _, s := range r.subs {
 		// An old request to resume must not undo a pause that this host starts with.
-		at := s.on.endpoint.To(s.sub.name)
+		at := s.endpoint.config.To(s.config.name)
 		if p := now.Pauses[at]; p.Version > last.Pauses[at].Version && (p.Paused || !first) {
-			s.sub.pause(p.Paused)
-			s.on.log.Info("subscription was paused or resumed for all replicas", "subscription", s.sub.name, "paused", p.Paused)
+			s.config.pause(p.Paused)
+			s.endpoint.log.Info("subscription was paused or resumed for all replicas", "subscription", s.config.name, "paused", p.Paused)
 		}
 	}
 	if !first && now.Lease.Owner != last.Lease.Owner {
@@ -77,19 +77,20 @@ func (r *run) follow(last, now *shared.View) {
 			r.log.Info("replica has left or is silent", "replica", gone.Name)
 		}
 	}
-	r.nudge()
+	r.notifyChanged()
 }
 
-// leave hands the claims to the other replicas. If it fails, they take over a little later.
+// leave hands this host's journal claims to the other replicas. If that fails, they
+// take them over a little later.
 func (r *run) leave(drain context.Context) {
 	if r.joined {
-		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, closeLimitLate))
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, minCloseTimeout))
 		defer cancel()
 		r.shared.Leave(ctx)
 	}
 }
 
-// addReplicas adds what a shared journal knows to h.
+// addReplicas adds the shared journal's replicas and outbox counts to h.
 func (r *run) addReplicas(h *Health) {
 	if r.shared == nil {
 		return
@@ -105,7 +106,7 @@ func (r *run) addReplicas(h *Health) {
 			h.Orphaned += n
 		}
 	}
-	if h.Outbox == 0 && h.State == StateServing && r.relay.Busy() { // added since the heartbeat
+	if h.Outbox == 0 && h.State == StateServing && r.relay.Busy() { // a message was stored since the last heartbeat
 		h.Outbox = 1
 	}
 }

@@ -49,8 +49,8 @@ func acksOnly() core.Capabilities {
 	return c
 }
 
-// inBothPlaces runs a test with retries in a journal, and with retries in place.
-func inBothPlaces(t *testing.T, source core.Capabilities, test func(*testing.T, *localRig)) {
+// withAndWithoutJournal runs a test twice: with retries in a journal, and in memory.
+func withAndWithoutJournal(t *testing.T, source core.Capabilities, test func(*testing.T, *localRig)) {
 	for name, journaled := range map[string]bool{"journal": true, "in place": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { test(t, newLocalRig(t, source, journaled)) })

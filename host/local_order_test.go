@@ -28,7 +28,7 @@ func (r *localRig) held() string {
 }
 
 func TestLaterMessagesOfAKeyWaitBehindARetry(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(_ *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(_ *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), every(time.Minute))
 		r.send("a1!2", "a2!1", "b1", "a3", "b2")
 		r.expect("[a1!2#1@0s b1#1@0s b2#1@0s] retries=1 keys=1 held=2", r.after(time.Second), r.held())
@@ -40,7 +40,7 @@ func TestLaterMessagesOfAKeyWaitBehindARetry(t *testing.T) {
 }
 
 func TestSnoozeKeepsItsKey(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(_ *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(_ *testing.T, r *localRig) {
 		r.start(func(_ context.Context, m *rawMessage) error {
 			if string(m.Value) == "a1" && m.Snoozes() == 0 {
 				return host.Snooze(time.Minute, nil)
@@ -53,7 +53,7 @@ func TestSnoozeKeepsItsKey(t *testing.T) {
 }
 
 func TestDeadLetterReleasesItsKey(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(_ *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(_ *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), every(time.Minute), host.DeadLetterTo(dest("in", "dead")))
 		r.send("a1!9", "a2")
 		r.expect("[a1!9#1@0s a1!9#2@1m0s a2#1@1m0s]", r.after(5*time.Minute))
@@ -158,7 +158,7 @@ func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 	const keys, perKey = 4, 150
 	for seed := range uint64(4) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			inBothPlaces(t, acksOnly(), func(t *testing.T, r *localRig) {
+			withAndWithoutJournal(t, acksOnly(), func(t *testing.T, r *localRig) {
 				var mu sync.Mutex
 				random, next := rand.New(rand.NewPCG(seed, 0)), make([]int, keys)
 				draw := func(n int) int {

@@ -26,7 +26,7 @@ func TestLocalRetriesPublishNothingOnAnySource(t *testing.T) {
 		"counting topic": hosttest.CountingTopic(), "extendable lease": hosttest.CountingLease(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBothPlaces(t, source, func(t *testing.T, r *localRig) {
+			withAndWithoutJournal(t, source, func(t *testing.T, r *localRig) {
 				r.start(failsAsNamed, host.LocalRetries(), host.MaxAttempts(3), every(time.Minute), host.DeadLetterTo(dest("in", "dead")))
 				r.send("a!2", "b!9", "c")
 				r.expect("[a!2#1@0s b!9#1@0s c#1@0s] 2 2", r.after(time.Second), r.Health().Waiting, r.health().LocalRetries)
@@ -46,7 +46,7 @@ func TestLocalRetriesPublishNothingOnAnySource(t *testing.T) {
 }
 
 func TestLocalRetryKeepsTheMessageAsItArrived(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(t *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(t *testing.T, r *localRig) {
 		var seen []string
 		r.start(func(ctx context.Context, m *rawMessage) error {
 			seen = append(seen, fmt.Sprintf("%s %v %s %q %v", m.Name(), m.Headers(), m.ID(), m.Position(), m.Published().UnixNano()))
@@ -62,7 +62,7 @@ func TestLocalRetryKeepsTheMessageAsItArrived(t *testing.T) {
 }
 
 func TestUnlimitedLocalRetriesHaveAMinimumDelay(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(_ *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(_ *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.LocalRetries())
 		r.send("a!7")
 		r.expect("[a!7#1@0s a!7#2@0s a!7#3@0s a!7#4@100ms a!7#5@300ms a!7#6@700ms a!7#7@1.5s a!7#8@2.5s]", r.after(time.Minute))
@@ -70,7 +70,7 @@ func TestUnlimitedLocalRetriesHaveAMinimumDelay(t *testing.T) {
 }
 
 func TestLocalRetriesEndAfterMaxElapsed(t *testing.T) {
-	inBothPlaces(t, hosttest.Stream(), func(_ *testing.T, r *localRig) {
+	withAndWithoutJournal(t, hosttest.Stream(), func(_ *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.LocalRetries(), host.MaxElapsed(90*time.Second), every(time.Minute))
 		r.send("a!9")
 		r.expect("[a!9#1@0s a!9#2@1m0s a!9#3@2m0s] 1", r.after(5*time.Minute), r.health().Counters.Dropped)
@@ -78,7 +78,7 @@ func TestLocalRetriesEndAfterMaxElapsed(t *testing.T) {
 }
 
 func TestFailedForwardIsRetriedLocally(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(_ *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(_ *testing.T, r *localRig) {
 		r.broker.FailPublishes("out", hosttest.Refused, 1)
 		r.start(acks, host.ByKey(), host.KeepOrder(), host.Workers(4), every(time.Second), host.Forward(dest("in", "out")))
 		r.send("a1", "a2")
@@ -87,7 +87,7 @@ func TestFailedForwardIsRetriedLocally(t *testing.T) {
 }
 
 func TestBatchMembersAreRetriedLocally(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(t *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(t *testing.T, r *localRig) {
 		var batches []int
 		r.send("a!1", "b", "c!1")
 		host.HandleBatch(r.declare(), 10, time.Second, func(ctx context.Context, ms []*rawMessage) []error {
@@ -164,7 +164,7 @@ func TestStoredRetryStaysUndecodable(t *testing.T) {
 }
 
 func TestFiniteSourceWaitsForLocalRetries(t *testing.T) {
-	inBothPlaces(t, hosttest.Stream(), func(t *testing.T, r *localRig) {
+	withAndWithoutJournal(t, hosttest.Stream(), func(t *testing.T, r *localRig) {
 		r.send("a!2")
 		r.broker.End("orders")
 		r.start(failsAsNamed, host.LocalRetries(), every(10*time.Second))
@@ -173,7 +173,7 @@ func TestFiniteSourceWaitsForLocalRetries(t *testing.T) {
 }
 
 func TestDueRetriesAndNewMessagesTakeTurns(t *testing.T) {
-	inBothPlaces(t, acksOnly(), func(t *testing.T, r *localRig) {
+	withAndWithoutJournal(t, acksOnly(), func(t *testing.T, r *localRig) {
 		r.start(func(ctx context.Context, m *rawMessage) error {
 			if m.Attempt() == 2 {
 				time.Sleep(time.Second)
@@ -353,7 +353,7 @@ func TestSubscriptionWithoutAnAddressRetriesFromTheJournal(t *testing.T) {
 }
 
 func TestSeekPastAWaitingRetryKeepsIt(t *testing.T) {
-	inBothPlaces(t, hosttest.Log(), func(t *testing.T, r *localRig) {
+	withAndWithoutJournal(t, hosttest.Log(), func(t *testing.T, r *localRig) {
 		r.start(failsAsNamed, host.LocalRetries(), every(time.Minute))
 		r.send("a!1")
 		r.expect("<nil> [a!1#1@0s a!1#2@1m0s]", r.sub.Seek(t.Context(), host.Latest()), r.after(5*time.Minute))

@@ -24,7 +24,7 @@ func (m *Message[T]) Name() string { return m.e.name() }
 // Header returns the last value of the named header, or "" if it is absent. Names
 // are case-insensitive.
 func (m *Message[T]) Header(name string) string {
-	v, _ := lookup(m.e.headers(), name)
+	v, _ := lookupHeader(m.e.headers(), name)
 	return v
 }
 
@@ -42,18 +42,18 @@ func (m *Message[T]) Last() bool { return m.e.last }
 
 // Endpoint returns the name of the subscription's endpoint.
 func (m *Message[T]) Endpoint() string {
-	if m.e.from == nil {
+	if m.e.subscription == nil {
 		return ""
 	}
-	return m.e.from.endpoint.name
+	return m.e.subscription.endpoint.name
 }
 
 // Subscription returns the name of the subscription that received the message.
 func (m *Message[T]) Subscription() string {
-	if m.e.from == nil {
+	if m.e.subscription == nil {
 		return ""
 	}
-	return m.e.from.name
+	return m.e.subscription.name
 }
 
 // Published returns the publish time reported by the transport, or the zero time if
@@ -80,7 +80,7 @@ func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }
 // ReplaceAll is like [Message.Replace], but [Forward] publishes one message per payload, in
 // order. Without payloads the message is only acked. If one publish fails, the retry
 // duplicates the others. With several payloads, a [core.IDHeader] gets the suffixes "/1", "/2" and so on.
-func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.forwards = payloads, true }
+func (m *Message[T]) ReplaceAll(payloads ...[]byte) { m.e.replaced, m.e.hasReplaced = payloads, true }
 
 // ReplaceHeaders sets headers of the messages that [Forward] publishes, in place of the
 // received ones with the same names. A nil value removes the header. A later call undoes an
@@ -111,9 +111,9 @@ func (m *Message[T]) OnNotAcked(undo func(error)) {
 // and are shared with the original.
 func (m *Message[T]) Clone() *Message[T] {
 	c := &Message[T]{Value: m.Value}
-	c.e.self, c.e.from, c.e.cloned = c, m.e.from, true
+	c.e.self, c.e.subscription, c.e.cloned = c, m.e.subscription, true
 	c.e.received = m.e.received
-	c.e.own()
+	c.e.copyBytes()
 	switch v := any(m.Value).(type) {
 	case []byte:
 		c.Value = any(cloneBytes(v)).(T)

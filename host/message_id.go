@@ -5,7 +5,7 @@ package host
 // ID returns the ID under which the message appears in logs, spans and stored dead letters.
 // It is the same for every attempt, and for identical messages; see core.Message.ID.
 func (m *Message[T]) ID() string {
-	if m.e.from == nil {
+	if m.e.subscription == nil {
 		return ""
 	}
 	return m.e.message.ID()

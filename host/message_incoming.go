@@ -34,21 +34,21 @@ type Incoming interface {
 // envelope is the untyped part of a Message.
 type envelope struct {
 	received
-	self     any                  // the *Message that it is part of
-	delivery *settlement.Delivery // nil once the handler has returned
-	from     *Subscription
-	ctx      context.Context //nolint:containedctx // the handler's, for what it publishes without naming one
+	self         any                  // the enclosing *Message
+	delivery     *settlement.Delivery // nil once the handler has returned
+	subscription *Subscription
+	ctx          context.Context //nolint:containedctx // the handler's context, for PublishWith
 
-	replaced   [][]byte
-	newHeaders *core.Headers // from ReplaceHeaders; a pointer keeps each message in a smaller size class
-	reply      any           // what the handler of HandleReply returned
-	undo       []func(error)
-	held       atomic.Pointer[publishBuffer] // by PublishWith; nil = nothing
-	guard      *nextGuard                    // through its middleware; nil = there is none
-	index      int                           // in its batch
-	forwards   bool                          // replaced is set
-	replies    bool                          // reply is set
-	cloned     bool                          // it is not the handler's
+	replaced    [][]byte
+	newHeaders  *core.Headers // from ReplaceHeaders; a pointer keeps each message in a smaller size class
+	reply       any           // what the handler of HandleReply returned
+	undo        []func(error)
+	buffer      atomic.Pointer[publishBuffer] // nil until PublishWith is called
+	guard       *nextGuard                    // nil without middleware
+	index       int                           // position in its batch
+	hasReplaced bool                          // replaced is set
+	hasReply    bool                          // reply is set
+	cloned      bool                          // created by Message.Clone
 }
 
 // envelopeOf returns m's envelope, or nil if m is nil or embeds a nil.
@@ -61,10 +61,10 @@ func envelopeOf(m Incoming) (e *envelope) {
 	return m.envelope()
 }
 
-// done resets the envelope for reuse. Rarely used fields are cleared only if set.
-func (e *envelope) done() {
-	if e.forwards || e.replies || e.undo != nil || e.newHeaders != nil {
-		*e = envelope{self: e.self, from: e.from}
+// reset resets the envelope for reuse. Rarely used fields are cleared only if set.
+func (e *envelope) reset() {
+	if e.hasReplaced || e.hasReply || e.undo != nil || e.newHeaders != nil {
+		*e = envelope{self: e.self, subscription: e.subscription}
 		return
 	}
 	e.received, e.delivery, e.ctx = received{}, nil, nil
@@ -74,15 +74,15 @@ func (e *envelope) name() string          { return e.message.Name }
 func (e *envelope) headers() core.Headers { return e.message.Headers }
 func (e *envelope) payload() []byte       { return e.message.Payload }
 
-// undone runs the OnNotAcked callbacks.
-func (e *envelope) undone(why error) { undone(e.from, e.undo, why) }
+// runUndo runs the OnNotAcked callbacks.
+func (e *envelope) runUndo(why error) { runUndo(e.subscription, e.undo, why) }
 
-// undone runs OnNotAcked callbacks, shielding the engine's goroutine from panics
+// runUndo runs OnNotAcked callbacks, shielding the engine's goroutine from panics
 // and runtime.Goexit.
-func undone(from *Subscription, undo []func(error), why error) {
+func runUndo(from *Subscription, undo []func(error), why error) {
 	for _, f := range undo {
 		done := make(chan struct{})
-		go func() { // which it may end
+		go func() { // f may call runtime.Goexit
 			defer close(done)
 			defer func() {
 				if v := recover(); v != nil {
@@ -97,9 +97,9 @@ func undone(from *Subscription, undo []func(error), why error) {
 	}
 }
 
-// undoUnless runs the OnNotAcked callbacks unless the outcome is an ack.
-func (e *envelope) undoUnless(result *settlement.HandlerResult) {
+// undoUnlessAcked runs the OnNotAcked callbacks unless the outcome is an ack.
+func (e *envelope) undoUnlessAcked(result *settlement.HandlerResult) {
 	if len(e.undo) > 0 && result.Outcome.Kind != core.OutcomeAck {
-		e.undone(result.Err)
+		e.runUndo(result.Err)
 	}
 }

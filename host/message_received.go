@@ -40,9 +40,10 @@ func (r *received) set(d *settlement.Delivery) {
 	}
 }
 
-// own replaces the borrowed bytes with copies. Keeping the frame instead would let one
-// small message pin hundreds of others. Strings never point into a frame.
-func (r *received) own() {
+// copyBytes replaces the borrowed bytes with copies. Retaining the wire frame instead
+// would let one small message keep hundreds of others in memory. Strings never point
+// into a frame.
+func (r *received) copyBytes() {
 	m := &r.message
 	m.Payload, m.Headers = slices.Clone(m.Payload), slices.Clone(m.Headers)
 	size := len(r.position)

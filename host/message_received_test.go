@@ -18,7 +18,7 @@ func TestKeptMessagesDoNotChange(t *testing.T) {
 		kept = append(kept, []*Message[[]byte]{m})
 		return nil
 	})
-	*single.rules, _ = resolve(nil, nil)
+	*single.rules, _ = resolveRules(nil, nil)
 	batch := &batcher[[]byte]{handler: func(_ context.Context, ms []*Message[[]byte]) []error {
 		kept = append(kept, ms)
 		return nil

@@ -115,7 +115,7 @@ type EndpointEvent struct {
 
 // WithMeter sends metrics events to m. Without a meter, the host creates no events.
 func WithMeter(m Meter) Option {
-	return Option{name: "WithMeter", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithMeter", location: caller(), set: func(o *options) *problem {
 		if m == nil {
 			return &problem{"is nil", "pass a meter, or omit the option"}
 		}
@@ -124,7 +124,7 @@ func WithMeter(m Meter) Option {
 	}}
 }
 
-// bindMeter gives a PollingMeter its host.
+// bindMeter calls Bind if the meter is a PollingMeter.
 func (h *Host) bindMeter() {
 	if g := h.options.meter; g != nil {
 		if polling, ok := g.meter.(PollingMeter); ok {
@@ -141,15 +141,16 @@ func (g *guardedMeter) settled(o *engine.Options, f *settlement.Finished) {
 	})
 }
 
-// published returns what reports an endpoint's publishes, nil without a meter.
-func (a *attached) published() func(out *frame.Outgoing, r frame.Receipt, took time.Duration) {
+// publishObserver returns the callback that meters the endpoint's publishes, or nil
+// without a meter.
+func (a *attachedEndpoint) publishObserver() func(out *frame.Outgoing, r frame.Receipt, took time.Duration) {
 	m := a.run.opts.meter
 	if m == nil {
 		return nil
 	}
 	return func(out *frame.Outgoing, r frame.Receipt, took time.Duration) {
 		e := PublishedEvent{
-			To:      core.Destination{Endpoint: a.endpoint.name, Name: out.Message.Name},
+			To:      core.Destination{Endpoint: a.config.name, Name: out.Message.Name},
 			Purpose: purposeOf(transportpb.Purpose(out.Purpose)),
 			Receipt: statusOf(r.Status),
 			Bytes:   frame.Weight(&out.Message),
@@ -162,7 +163,6 @@ func (a *attached) published() func(out *frame.Outgoing, r frame.Receipt, took t
 	}
 }
 
-// purposeOf is the word for a purpose.
 func purposeOf(p transportpb.Purpose) Purpose {
 	switch p {
 	case transportpb.Purpose_PURPOSE_RETRY:
@@ -176,7 +176,6 @@ func purposeOf(p transportpb.Purpose) Purpose {
 	}
 }
 
-// statusOf is the word for a receipt's status.
 func statusOf(s frame.ReceiptStatus) ReceiptStatus {
 	switch s {
 	case frame.ReceiptConfirmed:

@@ -19,9 +19,9 @@ type handlerMeter struct {
 	handled                func(HandledEvent)
 }
 
-// metered connects a subscription to the meter, if there is one.
-func (s *subscribed) metered(o *engine.Options) {
-	g := s.on.run.opts.meter
+// attachMeter connects a subscription to the meter, if there is one.
+func (s *servedSubscription) attachMeter(o *engine.Options) {
+	g := s.endpoint.run.opts.meter
 	if g == nil {
 		return
 	}

@@ -13,8 +13,8 @@ import (
 // that of a [Handler].
 type Next func(ctx context.Context, m Incoming) error
 
-// errForeign is what a handler says that was given somebody else's message.
-var errForeign = errors.New("middleware called next with a different message; pass the message it received")
+// errWrongMessage is returned by next if middleware substitutes another message.
+var errWrongMessage = errors.New("middleware called next with a different message; pass the message it received")
 
 // Middleware wraps the handler with ms, the first outermost. Each function in ms is
 // called once per handler at startup. The resulting chain runs for every
@@ -38,7 +38,7 @@ func Middleware(ms ...func(Next) Next) Rule {
 	at := caller()
 	return Rule{"Middleware", at, func(s *ruleSet) *problem {
 		for i, m := range ms {
-			s.middleware = append(s.middleware, wrapper{m, at, i + 1})
+			s.middleware = append(s.middleware, middlewareEntry{m, at, i + 1})
 			if m == nil {
 				return &problem{fmt.Sprintf("argument %d is nil", i+1), "pass a function, or remove it"}
 			}
@@ -47,35 +47,35 @@ func Middleware(ms ...func(Next) Next) Rule {
 	}}
 }
 
-// wrapper is one of the functions that Middleware was given.
-type wrapper struct {
-	wrap   func(Next) Next
-	place  place // of the rule
-	number int   // in it, from 1 on
+// middlewareEntry is one argument of the Middleware rule.
+type middlewareEntry struct {
+	wrap     func(Next) Next
+	location location // where the rule was called
+	number   int      // argument number, starting at 1
 }
 
-// chain puts ms around last, the first outermost. It returns nil if one of
-// them cannot be built, and what is wrong with it.
-func chain(ms []wrapper, last Next) (next Next, found []Finding) {
+// buildChain wraps last in ms, the first outermost. If one of them fails during setup,
+// it returns nil and a finding.
+func buildChain(ms []middlewareEntry, last Next) (next Next, found []Finding) {
 	next = last
 	for _, m := range slices.Backward(ms) {
 		if m.wrap == nil {
-			continue // complained of with the rule
+			continue // already reported by the rule
 		}
 		var c *problem
-		if next, c = m.around(next); c != nil {
-			return nil, []Finding{{Option: "Middleware", Message: c.message, Fix: c.fix, Places: places(m.place)}}
+		if next, c = m.apply(next); c != nil {
+			return nil, []Finding{{Option: "Middleware", Message: c.message, Fix: c.fix, Places: locationStrings(m.location)}}
 		}
 	}
 	return next, nil
 }
 
-// around has m wrap last.
-func (m *wrapper) around(last Next) (next Next, c *problem) {
+// apply wraps last in m. A panic or a nil result is returned as a problem.
+func (m *middlewareEntry) apply(last Next) (next Next, c *problem) {
 	defer func() {
-		if thrown := recover(); thrown != nil {
+		if recovered := recover(); recovered != nil {
 			next, c = nil, &problem{
-				fmt.Sprintf("argument %d panicked during setup: %v", m.number, thrown),
+				fmt.Sprintf("argument %d panicked during setup: %v", m.number, recovered),
 				"fix its arguments, or return an error per delivery instead",
 			}
 		}

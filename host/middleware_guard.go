@@ -10,80 +10,81 @@ import (
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
-// The errors of middleware that calls its next out of turn.
+// Errors for middleware that calls next at the wrong time.
 var (
-	errOver = errors.New("next was called after middleware returned; call it before returning")
-	errBusy = errors.New("middleware called next concurrently; wait for the previous call")
+	errNextAfterReturn = errors.New("next was called after middleware returned; call it before returning")
+	errNextConcurrent  = errors.New("middleware called next concurrently; wait for the previous call")
 )
 
 // nextGuard tracks the calls of next for one message. Middleware may start them on
 // other goroutines and return early, so the message must stay valid until all have
 // returned.
 type nextGuard struct {
-	inbox  shared.InboxTx // nil without the Inbox rule
-	single bool           // one call at a time
+	inbox     shared.InboxTx // nil without the Inbox rule
+	exclusive bool           // allow only one call at a time
 
 	mu      sync.Mutex
 	running int
-	over    bool
-	idle    chan struct{}        // closed when nothing runs; nil = nobody waits
-	cancels []context.CancelFunc // of calls
+	closed  bool
+	idle    chan struct{}        // closed when no call is running; nil unless close is waiting
+	cancels []context.CancelFunc // cancel the running calls
 }
 
-// begin begins a call of next.
-func (w *nextGuard) begin() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// begin registers a call of next, or returns why it is not allowed.
+func (g *nextGuard) begin() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	switch {
-	case w.over:
-		return errOver
-	case w.single && w.running > 0:
-		return errBusy
+	case g.closed:
+		return errNextAfterReturn
+	case g.exclusive && g.running > 0:
+		return errNextConcurrent
 	}
-	w.running++
+	g.running++
 	return nil
 }
 
-// end ends a call of next.
-func (w *nextGuard) end() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.running--; w.running > 0 {
+// end records that a call of next has returned.
+func (g *nextGuard) end() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.running--; g.running > 0 {
 		return
 	}
-	w.cancels = nil
-	if w.idle != nil {
-		close(w.idle)
-		w.idle = nil
+	g.cancels = nil
+	if g.idle != nil {
+		close(g.idle)
+		g.idle = nil
 	}
 }
 
-// close lets no further call begin and waits for those that run.
-func (w *nextGuard) close() {
-	w.mu.Lock()
-	w.over = true
-	for _, cancel := range w.cancels {
+// close rejects further calls, cancels the contexts from cancelOnClose and waits for
+// running calls.
+func (g *nextGuard) close() {
+	g.mu.Lock()
+	g.closed = true
+	for _, cancel := range g.cancels {
 		cancel()
 	}
-	w.cancels = nil
-	if w.running == 0 {
-		w.mu.Unlock()
+	g.cancels = nil
+	if g.running == 0 {
+		g.mu.Unlock()
 		return
 	}
 	idle := make(chan struct{})
-	w.idle = idle
-	w.mu.Unlock()
+	g.idle = idle
+	g.mu.Unlock()
 	<-idle
 }
 
-// until returns ctx for a call of next, which close ends.
-func (w *nextGuard) until(ctx context.Context) (context.Context, context.CancelFunc) {
+// cancelOnClose returns a child of ctx that close cancels.
+func (g *nextGuard) cancelOnClose(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.over { // it has begun just before
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed { // close ran between begin and this call
 		cancel()
 	}
-	w.cancels = append(w.cancels, cancel)
+	g.cancels = append(g.cancels, cancel)
 	return ctx, cancel
 }

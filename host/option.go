@@ -12,43 +12,43 @@ import (
 
 // Option configures a host; see [New]. Invalid values are reported at startup.
 type Option struct {
-	name  string
-	place place
-	many  bool // it may be given several times
-	set   func(*options) *problem
+	name       string
+	location   location
+	repeatable bool
+	set        func(*options) *problem
 }
 
-// options are a host's options, resolved. Zero numbers are the defaults of
-// those who use them.
+// options holds the applied options. Zero values select the defaults of the components
+// that read them.
 type options struct {
-	logger        *slog.Logger
-	journal       Journal
-	retention     time.Duration // of stored dead letters
-	lock          *lockfile.File
-	lockErr       error // from reading it
-	drainLimit    time.Duration
-	publishLimit  time.Duration
-	waitMessages  int
-	waitBytes     int64
-	windowCount   int
-	windowBytes   int64
-	stayUp        bool
-	defaults      []Rule
-	backoffFirst  time.Duration
-	backoffMax    time.Duration
-	crashes       int
-	crashesWithin time.Duration
-	heartbeat     time.Duration
-	missed        int
-	startLimit    time.Duration
-	connectLimit  time.Duration
-	meter         *guardedMeter // nil = nobody is told
-	tracer        Tracer
-	plugins       func(endpoint string, p Plugin, settings any) (Plugin, any)
-	codecs        codecs
-	middleware    []func(PublishNext) PublishNext
+	logger           *slog.Logger
+	journal          Journal
+	retention        time.Duration // how long stored dead letters are kept
+	lock             *lockfile.File
+	lockErr          error // the error from reading the lock file
+	drainLimit       time.Duration
+	publishLimit     time.Duration
+	waitMessages     int
+	waitBytes        int64
+	windowCount      int
+	windowBytes      int64
+	stayUp           bool
+	defaults         []Rule
+	backoffFirst     time.Duration
+	backoffMax       time.Duration
+	crashes          int
+	crashesWithin    time.Duration
+	heartbeat        time.Duration
+	missedHeartbeats int
+	startLimit       time.Duration
+	connectLimit     time.Duration
+	meter            *guardedMeter // nil without WithMeter
+	tracer           Tracer
+	plugins          func(endpoint string, p Plugin, settings any) (Plugin, any)
+	codecs           codecs
+	middleware       []func(PublishNext) PublishNext
 
-	found []Finding // what options found beside what set returned
+	findings []Finding // findings in addition to the problems that Option.set returns
 }
 
 // defaultConnectLimit allows for DNS, TLS and a slow broker, while still reporting
@@ -57,7 +57,7 @@ const defaultConnectLimit = 30 * time.Second
 
 // WithLogger sets the host's logger. The default is slog.Default().
 func WithLogger(l *slog.Logger) Option {
-	return Option{name: "WithLogger", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithLogger", location: caller(), set: func(o *options) *problem {
 		if l == nil || l.Handler() == nil {
 			return &problem{"is nil, or has no handler", "pass a logger created with slog.New, or omit the option"}
 		}
@@ -78,7 +78,7 @@ func WithLogger(l *slog.Logger) Option {
 //   - A failed write is tried again every second. Meanwhile its delivery stays unacked
 //     and the host is not ready.
 func WithJournal(j Journal) Option {
-	return Option{name: "WithJournal", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithJournal", location: caller(), set: func(o *options) *problem {
 		o.journal = j
 		if j == nil {
 			return &problem{"is nil", "pass a journal, or omit the option"}
@@ -99,7 +99,7 @@ func WithJournal(j Journal) Option {
 // Run returns within 2 s of the deadline even if a plugin is frozen. The plugin is killed,
 // or left behind if it is in-process, and listed in an [*AbandonedError].
 func WithDrainLimit(d time.Duration) Option {
-	return Option{name: "WithDrainLimit", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithDrainLimit", location: caller(), set: func(o *options) *problem {
 		o.drainLimit = d
 		return atLeast(d, 0)
 	}}
@@ -108,7 +108,7 @@ func WithDrainLimit(d time.Duration) Option {
 // WithPublishLimit sets how long the host keeps trying to publish a retry copy or
 // dead letter after transient failures. The default is 60 s.
 func WithPublishLimit(d time.Duration) Option {
-	return Option{name: "WithPublishLimit", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithPublishLimit", location: caller(), set: func(o *options) *problem {
 		o.publishLimit = d
 		return atLeast(d, 1)
 	}}
@@ -122,9 +122,9 @@ func WithPublishLimit(d time.Duration) Option {
 // rounding, plus about 500 B. Add 600 B if a hook or meter observes it, and 1 KiB while
 // it is being published. The garbage collector may need as much memory again.
 func WithWaitingLimits(messages int, bytes int64) Option {
-	return Option{name: "WithWaitingLimits", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithWaitingLimits", location: caller(), set: func(o *options) *problem {
 		o.waitMessages, o.waitBytes = messages, bytes
-		return allOf(number("messages", messages, 1), number("bytes", bytes, 1))
+		return joinProblems(argAtLeast("messages", messages, 1), argAtLeast("bytes", bytes, 1))
 	}}
 }
 
@@ -132,16 +132,16 @@ func WithWaitingLimits(messages int, bytes int64) Option {
 // bytes. A quarter is reserved for retry copies and dead letters, so both values
 // must be at least 4. The defaults are 1024 messages and 8 MiB.
 func WithPublishWindow(messages int, bytes int64) Option {
-	return Option{name: "WithPublishWindow", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithPublishWindow", location: caller(), set: func(o *options) *problem {
 		o.windowCount, o.windowBytes = messages, bytes
-		return allOf(number("messages", messages, 4), number("bytes", bytes, 4))
+		return joinProblems(argAtLeast("messages", messages, 4), argAtLeast("bytes", bytes, 4))
 	}}
 }
 
 // StayUp keeps the host running after all subscriptions have ended or caught up. By
 // default it shuts down at that point.
 func StayUp() Option {
-	return Option{name: "StayUp", place: caller(), set: func(o *options) *problem {
+	return Option{name: "StayUp", location: caller(), set: func(o *options) *problem {
 		o.stayUp = true
 		return nil
 	}}
@@ -151,9 +151,9 @@ func StayUp() Option {
 // starts at first and doubles with each crash, with jitter, up to longest. The
 // defaults are 250 ms and 30 s.
 func WithRestartBackoff(first, longest time.Duration) Option {
-	return Option{name: "WithRestartBackoff", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithRestartBackoff", location: caller(), set: func(o *options) *problem {
 		o.backoffFirst, o.backoffMax = first, longest
-		return allOf(number("first", first, 1), number("longest", longest, max(first, 1)))
+		return joinProblems(argAtLeast("first", first, 1), argAtLeast("longest", longest, max(first, 1)))
 	}}
 }
 
@@ -162,9 +162,9 @@ func WithRestartBackoff(first, longest time.Duration) Option {
 // not ready. The default is 5 crashes in 2 minutes. A restarted plugin that cannot reach its
 // broker, or whose credentials are refused, has not crashed: it is tried until it connects.
 func WithBreaker(crashes int, within time.Duration) Option {
-	return Option{name: "WithBreaker", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithBreaker", location: caller(), set: func(o *options) *problem {
 		o.crashes, o.crashesWithin = crashes, within
-		return allOf(number("crashes", crashes, 1), number("within", within, 1))
+		return joinProblems(argAtLeast("crashes", crashes, 1), argAtLeast("within", within, 1))
 	}}
 }
 
@@ -172,16 +172,16 @@ func WithBreaker(crashes int, within time.Duration) Option {
 // plugin may miss before it is considered hung and killed. The defaults are 1 s and
 // 5.
 func WithHeartbeat(every time.Duration, missed int) Option {
-	return Option{name: "WithHeartbeat", place: caller(), set: func(o *options) *problem {
-		o.heartbeat, o.missed = every, missed
-		return allOf(number("every", every, time.Millisecond), number("missed", missed, 1))
+	return Option{name: "WithHeartbeat", location: caller(), set: func(o *options) *problem {
+		o.heartbeat, o.missedHeartbeats = every, missed
+		return joinProblems(argAtLeast("every", every, time.Millisecond), argAtLeast("missed", missed, 1))
 	}}
 }
 
 // WithStartLimit sets the timeout for a plugin to start and describe itself. The
 // same timeout then applies to configuring it. The default is 10 s.
 func WithStartLimit(d time.Duration) Option {
-	return Option{name: "WithStartLimit", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithStartLimit", location: caller(), set: func(o *options) *problem {
 		o.startLimit = d
 		return atLeast(d, 1)
 	}}
@@ -190,7 +190,7 @@ func WithStartLimit(d time.Duration) Option {
 // WithConnectLimit sets the timeout for each attempt to connect an endpoint or open
 // a subscription. The default is 30 s.
 func WithConnectLimit(d time.Duration) Option {
-	return Option{name: "WithConnectLimit", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithConnectLimit", location: caller(), set: func(o *options) *problem {
 		o.connectLimit = d
 		return atLeast(d, 1)
 	}}
@@ -201,7 +201,7 @@ func WithConnectLimit(d time.Duration) Option {
 // requests. Retry copies, dead letters, replies and messages sent by [Forward]
 // bypass it.
 func WithPublishMiddleware(ms ...func(PublishNext) PublishNext) Option {
-	return Option{name: "WithPublishMiddleware", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithPublishMiddleware", location: caller(), set: func(o *options) *problem {
 		o.middleware = ms
 		_, c := publishChain(ms)
 		return c
@@ -214,7 +214,7 @@ func WithPublishMiddleware(ms ...func(PublishNext) PublishNext) Option {
 // Plugin.Name is validated. Package hosttest uses this option to provide an
 // in-memory transport.
 func WithPlugins(replace func(endpoint string, p Plugin, settings any) (Plugin, any)) Option {
-	return Option{name: "WithPlugins", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithPlugins", location: caller(), set: func(o *options) *problem {
 		o.plugins = replace
 		if replace == nil {
 			return &problem{"is nil", "pass a function, or omit the option"}
@@ -223,26 +223,26 @@ func WithPlugins(replace func(endpoint string, p Plugin, settings any) (Plugin, 
 	}}
 }
 
-// apply sets the options and returns what is wrong with them.
+// apply applies opts, fills in defaults and returns any findings.
 func (o *options) apply(opts []Option) []Finding {
 	var found []Finding
-	given := make(map[string]place, len(opts))
+	given := make(map[string]location, len(opts))
 	for _, opt := range opts {
 		if opt.set == nil {
 			continue
 		}
-		if first, twice := given[opt.name]; twice && !opt.many {
+		if first, twice := given[opt.name]; twice && !opt.repeatable {
 			found = append(found, Finding{
-				Option: opt.name, Message: "given twice", Fix: "keep one of them", Places: places(first, opt.place),
+				Option: opt.name, Message: "given twice", Fix: "keep one of them", Places: locationStrings(first, opt.location),
 			})
 			continue
 		}
-		given[opt.name] = opt.place
+		given[opt.name] = opt.location
 		if c := opt.set(o); c != nil {
-			found = append(found, Finding{Option: opt.name, Message: c.message, Fix: c.fix, Places: places(opt.place)})
+			found = append(found, Finding{Option: opt.name, Message: c.message, Fix: c.fix, Places: locationStrings(opt.location)})
 		}
 	}
-	found = append(found, o.found...)
+	found = append(found, o.findings...)
 	if o.logger == nil {
 		o.logger = slog.Default()
 	}
@@ -258,7 +258,7 @@ func (o *options) apply(opts []Option) []Finding {
 	return found
 }
 
-// defaultStartLimit is the limit of one plugin's start.
+// defaultStartLimit is the default of WithStartLimit.
 const defaultStartLimit = 10 * time.Second
 
 // atLeast reports a value below least.
@@ -269,18 +269,18 @@ func atLeast[N int | int64 | time.Duration](v, least N) *problem {
 	return nil
 }
 
-// number reports one of several numbers below least.
-func number[N int | int64 | time.Duration](what string, v, least N) *problem {
+// argAtLeast is like atLeast for one named argument of several.
+func argAtLeast[N int | int64 | time.Duration](name string, v, least N) *problem {
 	c := atLeast(v, least)
 	if c != nil {
-		c.message = what + " " + c.message
-		c.fix = fmt.Sprintf("use %v or more for %s", least, what)
+		c.message = name + " " + c.message
+		c.fix = fmt.Sprintf("use %v or more for %s", least, name)
 	}
 	return c
 }
 
-// allOf combines the non-nil problems into one, or returns nil.
-func allOf(cs ...*problem) *problem {
+// joinProblems combines the non-nil problems into one, or returns nil.
+func joinProblems(cs ...*problem) *problem {
 	var all *problem
 	for _, c := range cs {
 		switch {
@@ -297,9 +297,9 @@ func allOf(cs ...*problem) *problem {
 	return all
 }
 
-// unless returns a problem if holds is false.
-func unless(holds bool, message, fix string) *problem {
-	if holds {
+// require returns a problem if ok is false.
+func require(ok bool, message, fix string) *problem {
+	if ok {
 		return nil
 	}
 	return &problem{message, fix}

@@ -12,7 +12,7 @@ import "github.com/longshore-go/longshore/internal/lockfile"
 // refuses every plugin. In-process transports are not checked, so tests need no file.
 // By default no lock file is read.
 func WithLockFile(path string) Option {
-	return Option{name: "WithLockFile", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithLockFile", location: caller(), set: func(o *options) *problem {
 		o.lock, o.lockErr = lockfile.Read(path)
 		return nil
 	}}

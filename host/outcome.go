@@ -9,11 +9,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// outcomeError is an error that says an outcome. Its text is its cause's.
+// outcomeError is an error that selects a handler's outcome, as returned by Retry or
+// Drop.
 type outcomeError struct {
 	kind   core.OutcomeKind
 	after  time.Duration
-	snooze bool // a retry later that is not counted
+	snooze bool // a delayed retry that does not count as an attempt
 	cause  error
 }
 
@@ -92,30 +93,30 @@ func (e *outcomeError) Unwrap() error { return e.cause }
 // outcomeIn returns the explicit outcome or panic in err's chain. If both are
 // present, the outer one wins.
 func outcomeIn(err error) (explicit *outcomeError, panicked *PanicError) {
-	says := errors.As(err, &explicit)
+	hasOutcome := errors.As(err, &explicit)
 	if !errors.As(err, &panicked) || panicked == nil {
 		return explicit, nil
 	}
 	var inner *outcomeError
-	if says && (!errors.As(panicked.Unwrap(), &inner) || inner != explicit) {
+	if hasOutcome && (!errors.As(panicked.Unwrap(), &inner) || inner != explicit) {
 		return explicit, nil
 	}
 	return nil, panicked
 }
 
-// outcomeOf reads what a handler returned. The error is what is logged and put
-// onto a dead letter; nil if the handler gave no cause.
+// outcomeOf converts a handler's error to an outcome and its cause. The cause is logged
+// and recorded on dead letters, and may be nil.
 func outcomeOf(err error) (core.Outcome, error) {
 	if err == nil {
 		return core.Outcome{Kind: core.OutcomeAck}, nil
 	}
-	var said *outcomeError
-	if !errors.As(err, &said) {
+	var explicit *outcomeError
+	if !errors.As(err, &explicit) {
 		return core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, err
 	}
-	o := core.Outcome{Kind: said.kind, After: said.after}
+	o := core.Outcome{Kind: explicit.kind, After: explicit.after}
 	cause := err
-	if direct, ok := err.(*outcomeError); ok { //nolint:errorlint // only the marker itself is taken off, wrapping around it is kept
+	if direct, ok := err.(*outcomeError); ok { //nolint:errorlint // strip only an outermost outcomeError, to keep any wrapping text
 		cause = direct.cause
 	}
 	if cause != nil && o.Kind != core.OutcomeLeave {

@@ -13,8 +13,8 @@ import (
 // running. Create one with [To]; methods panic on a nil or zero Publisher.
 type Publisher[T any] struct{ p *publisher }
 
-// made returns the untyped publisher, and panics if To did not create p.
-func (p *Publisher[T]) made() *publisher {
+// untyped returns the untyped publisher, and panics if To did not create p.
+func (p *Publisher[T]) untyped() *publisher {
 	if p == nil || p.p == nil {
 		panic("longshore: uninitialized Publisher; create it with To")
 	}
@@ -33,16 +33,16 @@ func To[T any](h *Host, d core.Destination, opts ...PublisherOption) *Publisher[
 	if h == nil {
 		panic("longshore: To without a host; create one with New")
 	}
-	h.registering("To")
+	h.beginRegistration("To")
 	at := caller()
 	if c := checkEncodable[T](&h.options.codecs); c != nil {
-		h.report(Finding{Endpoint: d.Endpoint, Option: "To", Message: c.message, Fix: c.fix, Places: places(at)})
+		h.report(Finding{Endpoint: d.Endpoint, Option: "To", Message: c.message, Fix: c.fix, Places: locationStrings(at)})
 	}
 	return &Publisher[T]{newPublisher(h, d, at, opts)}
 }
 
 // Destination returns the publisher's destination.
-func (p *Publisher[T]) Destination() core.Destination { return p.made().to }
+func (p *Publisher[T]) Destination() core.Destination { return p.untyped().to }
 
 // Publish encodes v, publishes it and waits for confirmation. What a confirmation
 // guarantees depends on the transport. Publish blocks while the [InFlight] limit or
@@ -52,21 +52,21 @@ func (p *Publisher[T]) Destination() core.Destination { return p.made().to }
 //
 // If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {
-	c := p.made().newCall()
-	o, err := prepare(p.p, c, &v, opts)
+	c := p.untyped().newCall()
+	dest, err := preparePublish(p.p, c, &v, opts)
 	if err != nil {
 		p.p.free(c)
 		return Receipt{}, err
 	}
-	if o.shares && isRaw[T]() {
-		c.own()
+	if dest.inProcess && isRaw[T]() {
+		c.copyBytes()
 	}
-	if p.p.first != nil {
-		return p.p.publishSyncChained(ctx, c, o)
+	if p.p.chain != nil {
+		return p.p.publishSyncChained(ctx, c, dest)
 	}
-	receipt, err, again := p.p.publishSync(ctx, o, &c.out, &c.f, c.limit)
-	if again {
-		if err != nil { // a transport that was lost may still read it
+	receipt, err, reusable := p.p.publishSync(ctx, dest, &c.out, &c.op, c.timeout)
+	if reusable {
+		if err != nil { // a crashed in-process transport may still read these buffers
 			c.bytes, c.headers = nil, nil
 		}
 		p.p.free(c)
@@ -86,14 +86,14 @@ func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Re
 // receipt arrives, or after an error with MaybeSent set. To publish a received
 // message from a handler, clone it or wait for the receipt before returning.
 func (p *Publisher[T]) PublishAsync(ctx context.Context, v T, opts ...SendOption) (*Pending, error) {
-	c := p.made().newCall()
+	c := p.untyped().newCall()
 	defer p.p.free(c)
-	o, err := prepare(p.p, c, &v, opts)
+	dest, err := preparePublish(p.p, c, &v, opts)
 	if err != nil {
 		return nil, err
 	}
-	if p.p.first == nil {
-		return p.p.publishAsync(ctx, o, &c.out, c.limit)
+	if p.p.chain == nil {
+		return p.p.publishAsync(ctx, dest, &c.out, c.timeout)
 	}
-	return p.p.publishAsyncChained(ctx, c, o)
+	return p.p.publishAsyncChained(ctx, c, dest)
 }

@@ -65,7 +65,7 @@ func confirmed[T any](tb testing.TB, opts ...PublisherOption) *Publisher[T] {
 	ctx, cancel := context.WithCancel(context.Background())
 	box.Attach(&confirming{more: make(chan struct{}, 1), done: ctx.Done()}, 1, cancel)
 	tb.Cleanup(box.Close)
-	p.p.bound.Store(&boundDestination{on: &attached{outbox: box}, to: d, caps: core.Publishing{Headers: core.HeadersNativeBytes}})
+	p.p.bound.Store(&boundDestination{endpoint: &attachedEndpoint{outbox: box}, to: d, caps: core.Publishing{Headers: core.HeadersNativeBytes}})
 	return p
 }
 

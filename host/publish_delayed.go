@@ -12,12 +12,12 @@ import (
 
 // newDelayer returns the store for the endpoint's delayed publishes, or nil without a
 // journal.
-func (a *attached) newDelayer() outbox.Delayer {
+func (a *attachedEndpoint) newDelayer() outbox.Delayer {
 	r := a.run
 	if r.opts.journal == nil {
 		return nil
 	}
-	return &retry.Delayer{Scheduler: r.retries, Endpoint: a.endpoint.name}
+	return &retry.Delayer{Scheduler: r.retries, Endpoint: a.config.name}
 }
 
 // packedOptions is stored in the otherwise unused Copy.Carry of a delayed publish,

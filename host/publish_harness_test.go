@@ -16,8 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// exchange is a memory broker with its transport in this process, and a service
-// with the endpoint "mem" on it.
+// exchange is an in-process memory broker and a service whose endpoint "mem" uses it.
 type exchange struct {
 	*memory.Broker
 	*service
@@ -35,7 +34,7 @@ func newExchange(t *testing.T, set settings.Settings, opts ...host.Option) *exch
 	return &exchange{b, s, s.Endpoint("mem", host.Plugin{InProcess: transport.New(transport.Dial(b.Dial))}, set), ctx}
 }
 
-// held waits until the receipts of n messages to a queue are kept back.
+// held waits until the broker is withholding the receipts of n messages to a queue.
 func (x *exchange) held(t *testing.T, queue string, n int) {
 	t.Helper()
 	if err := x.Wait(x.ctx, "receipts kept back", func(v memory.View) bool { return v.HeldReceipts(queue) == n }); err != nil {
@@ -43,7 +42,7 @@ func (x *exchange) held(t *testing.T, queue string, n int) {
 	}
 }
 
-// texts returns the payloads that came to a queue, in order.
+// texts returns the payloads published to a queue, in order.
 func (x *exchange) texts(queue string) []string {
 	var out []string
 	for _, m := range x.Published(queue) {
@@ -52,7 +51,7 @@ func (x *exchange) texts(queue string) []string {
 	return out
 }
 
-// isDone reports whether a publish has come to its end.
+// isDone reports whether a publish has completed.
 func isDone(p *host.Pending) bool {
 	select {
 	case <-p.Done():
@@ -82,7 +81,7 @@ func failure(t *testing.T, err error) *host.PublishError {
 	return e
 }
 
-// faultCode returns the code of the fault behind an error.
+// faultCode returns the code of the fault that err wraps.
 func faultCode(t *testing.T, err error) core.FaultCode {
 	t.Helper()
 	var f *core.Fault

@@ -12,93 +12,95 @@ import (
 // inFlight is a FIFO semaphore over messages and bytes. The byte limit can be
 // exceeded by at most one message.
 type inFlight struct {
-	messages int // the limits
-	bytes    int64
+	maxMessages int
+	maxBytes    int64
 
-	mu      sync.Mutex
-	n       int // taken
-	taken   int64
-	waiting list.List     // of *roomWaiter
-	idle    chan struct{} // closed when nothing is taken; nil = nobody waits
+	mu           sync.Mutex
+	usedMessages int
+	usedBytes    int64
+	waiting      list.List     // of *capacityWaiter
+	idle         chan struct{} // closed when usage drops to zero; nil unless drain is waiting
 }
 
-// roomWaiter waits for room.
-type roomWaiter struct {
-	size int64
-	got  chan struct{} // closed when it has the room
+// capacityWaiter is a blocked call of acquire.
+type capacityWaiter struct {
+	size     int64
+	acquired chan struct{} // closed once the capacity is reserved
 }
 
-// has reports whether one more message may go. b.mu is held.
-func (b *inFlight) has() bool { return b.n < b.messages && b.taken < b.bytes }
+// hasRoom reports whether another message fits. l.mu must be held.
+func (l *inFlight) hasRoom() bool { return l.usedMessages < l.maxMessages && l.usedBytes < l.maxBytes }
 
-// tryTake takes room for a message of size where there is some.
-func (b *inFlight) tryTake(size int64) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.waiting.Len() > 0 || !b.has() {
+// tryAcquire reserves capacity for one message without blocking, and reports whether it
+// succeeded.
+func (l *inFlight) tryAcquire(size int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.waiting.Len() > 0 || !l.hasRoom() {
 		return false
 	}
-	b.n++
-	b.taken += size
+	l.usedMessages++
+	l.usedBytes += size
 	return true
 }
 
-// take takes room for a message of size, and waits for it until ctx ends or
-// late comes; nil = never. It reports whether it has it.
-func (b *inFlight) take(ctx context.Context, size int64, late <-chan time.Time) bool {
-	w := &roomWaiter{size: size, got: make(chan struct{})}
-	b.mu.Lock()
-	at := b.waiting.PushBack(w)
-	b.admit()
-	b.mu.Unlock()
+// acquire waits for capacity for one message. It returns false if ctx is done or
+// timeout fires first. timeout may be nil.
+func (l *inFlight) acquire(ctx context.Context, size int64, timeout <-chan time.Time) bool {
+	w := &capacityWaiter{size: size, acquired: make(chan struct{})}
+	l.mu.Lock()
+	at := l.waiting.PushBack(w)
+	l.admit()
+	l.mu.Unlock()
 	select {
-	case <-w.got:
+	case <-w.acquired:
 		return true
 	case <-ctx.Done():
-	case <-late:
+	case <-timeout:
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	select {
-	case <-w.got: // it arrived concurrently
+	case <-w.acquired: // admitted concurrently
 		return true
 	default:
 	}
-	b.waiting.Remove(at)
+	l.waiting.Remove(at)
 	return false
 }
 
-// give gives a message's room back.
-func (b *inFlight) give(size int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.n--
-	b.taken -= size
-	b.admit()
-	if b.n == 0 && b.idle != nil {
-		close(b.idle)
-		b.idle = nil
+// release returns one message's capacity.
+func (l *inFlight) release(size int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.usedMessages--
+	l.usedBytes -= size
+	l.admit()
+	if l.usedMessages == 0 && l.idle != nil {
+		close(l.idle)
+		l.idle = nil
 	}
 }
 
-// admit gives room to those who wait. b.mu is held.
-func (b *inFlight) admit() {
-	for b.waiting.Len() > 0 && b.has() {
-		w, _ := b.waiting.Remove(b.waiting.Front()).(*roomWaiter)
-		b.n++
-		b.taken += w.size
-		close(w.got)
+// admit reserves capacity for waiters, in order. l.mu must be held.
+func (l *inFlight) admit() {
+	for l.waiting.Len() > 0 && l.hasRoom() {
+		w, _ := l.waiting.Remove(l.waiting.Front()).(*capacityWaiter)
+		l.usedMessages++
+		l.usedBytes += w.size
+		close(w.acquired)
 	}
 }
 
-// drain waits until nothing is taken, or ctx ends, and returns what is left.
-func (b *inFlight) drain(ctx context.Context) int {
-	b.mu.Lock()
-	if b.n > 0 && b.idle == nil {
-		b.idle = make(chan struct{})
+// drain waits until all capacity is released or ctx is done. It returns the number of
+// messages still in flight.
+func (l *inFlight) drain(ctx context.Context) int {
+	l.mu.Lock()
+	if l.usedMessages > 0 && l.idle == nil {
+		l.idle = make(chan struct{})
 	}
-	n, idle := b.n, b.idle
-	b.mu.Unlock()
+	n, idle := l.usedMessages, l.idle
+	l.mu.Unlock()
 	if n == 0 {
 		return 0
 	}
@@ -106,7 +108,7 @@ func (b *inFlight) drain(ctx context.Context) int {
 	case <-idle:
 	case <-ctx.Done():
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.n
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.usedMessages
 }

@@ -31,13 +31,13 @@ func (o *Outgoing) Transport() string {
 	if o.bound == nil {
 		return ""
 	}
-	return o.bound.on.plugin()
+	return o.bound.endpoint.plugin()
 }
 
 // Header returns the last value of the named header, or "" if it is absent. Names
 // are case-insensitive.
 func (o *Outgoing) Header(name string) string {
-	v, _ := lookup(o.Message.Headers, name)
+	v, _ := lookupHeader(o.Message.Headers, name)
 	return v
 }
 
@@ -47,7 +47,7 @@ func (o *Outgoing) SetHeader(name, value string) {
 	o.Message.Headers = setHeader(o.Message.Headers, name, value)
 }
 
-// setHeader returns a list of its own in which name has one value.
+// setHeader returns a copy of hs in which name has only the given value.
 func setHeader(hs core.Headers, name, value string) core.Headers {
 	out := make(core.Headers, 0, len(hs)+1)
 	for _, h := range hs {
@@ -79,8 +79,8 @@ func publishChain(ms []func(PublishNext) PublishNext) (next PublishNext, c *prob
 		return nil, nil
 	}
 	defer func() {
-		if thrown := recover(); thrown != nil {
-			next, c = nil, &problem{fmt.Sprintf("has middleware that panicked during setup: %v", thrown), "fix its arguments"}
+		if recovered := recover(); recovered != nil {
+			next, c = nil, &problem{fmt.Sprintf("has middleware that panicked during setup: %v", recovered), "fix its arguments"}
 		}
 	}()
 	next = sendOutgoing
@@ -98,53 +98,53 @@ func publishChain(ms []func(PublishNext) PublishNext) (next PublishNext, c *prob
 // chainEnd sends one message at the end of its publish middleware chain.
 type chainEnd struct {
 	to core.Destination
-	// send checks and sends it. maybe says of an error that it may have left.
-	send  func(ctx context.Context, o *Outgoing) (receipt Receipt, maybe bool, err error)
-	many  bool        // it may leave several times
-	taken atomic.Bool // it is leaving, or has left
-	left  atomic.Bool // it has left, or may have
+	// send validates and sends the message. maybeSent applies if it fails.
+	send       func(ctx context.Context, o *Outgoing) (receipt Receipt, maybeSent bool, err error)
+	repeatable bool        // middleware may send more than once
+	claimed    atomic.Bool // a send is running, or has sent or may have sent the message
+	maybeSent  atomic.Bool // the message was or may have been sent
 
 	guard nextGuard
 }
 
-// The errors of middleware that does what it may not.
+// Errors for middleware that misuses next.
 var (
-	errOutgoing = errors.New("middleware must call next with the Outgoing it received")
-	errTwice    = errors.New("the message was already sent; middleware may call next only once here")
+	errWrongOutgoing = errors.New("middleware must call next with the Outgoing it received")
+	errAlreadySent   = errors.New("the message was already sent; middleware may call next only once here")
 )
 
 // sendOutgoing is the innermost step of every publish middleware chain.
 func sendOutgoing(ctx context.Context, o *Outgoing) (Receipt, error) {
 	if o == nil || o.end == nil {
-		return Receipt{}, errOutgoing
+		return Receipt{}, errWrongOutgoing
 	}
-	w := o.end
-	if o.To != w.to {
+	end := o.end
+	if o.To != end.to {
 		return Receipt{}, fmt.Errorf("middleware changed the destination to %v; use a separate publisher for it", o.To)
 	}
-	if err := w.guard.begin(); err != nil {
+	if err := end.guard.begin(); err != nil {
 		return Receipt{}, err
 	}
-	defer w.guard.end()
-	if w.taken.Swap(true) && !w.many {
-		return Receipt{}, errTwice
+	defer end.guard.end()
+	if end.claimed.Swap(true) && !end.repeatable {
+		return Receipt{}, errAlreadySent
 	}
-	ctx, cancel := w.guard.until(ctx)
+	ctx, cancel := end.guard.cancelOnClose(ctx)
 	defer cancel()
-	receipt, maybe, err := w.send(ctx, o)
-	if err == nil || maybe {
-		w.left.Store(true)
+	receipt, maybeSent, err := end.send(ctx, o)
+	if err == nil || maybeSent {
+		end.maybeSent.Store(true)
 	} else {
-		w.taken.Store(false)
+		end.claimed.Store(false)
 	}
 	return receipt, err
 }
 
-// through passes o through the middleware. maybe says of an error that the
-// message may have left.
-func (w *chainEnd) through(ctx context.Context, first PublishNext, o *Outgoing) (_ Receipt, maybe bool, err error) {
-	o.end = w
-	defer w.guard.close()
+// run passes o through the chain that begins at first. After an error, maybeSent
+// reports whether the message may have been sent.
+func (end *chainEnd) run(ctx context.Context, first PublishNext, o *Outgoing) (_ Receipt, maybeSent bool, err error) {
+	o.end = end
+	defer end.guard.close()
 	receipt, err := first(ctx, o)
-	return receipt, w.left.Load(), err
+	return receipt, end.maybeSent.Load(), err
 }

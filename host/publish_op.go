@@ -15,11 +15,11 @@ import (
 // or when the caller gives up. If it was sent, only the receipt releases its
 // in-flight capacity.
 type publishOp struct {
-	sending outbox.Publish
-	p       *publisher
-	o       *boundDestination
-	size    int64
-	wake    chan struct{} // signals completion to Publish; nil for a Pending
+	entry     outbox.Publish
+	publisher *publisher
+	dest      *boundDestination
+	size      int64
+	wake      chan struct{} // signals completion to Publish; nil for a Pending
 
 	mu        sync.Mutex
 	completed bool
@@ -27,108 +27,110 @@ type publishOp struct {
 	err       error
 	done      chan struct{} // closed on completion; nil if nobody waits
 	timer     *time.Timer   // nil without a timeout
-	limit     time.Duration
+	timeout   time.Duration
 
-	// Of a publisher with OrderedReceipts, under its receiptQueue's lock.
-	next    *publishOp
-	decided bool // the result is known
-	back    bool // the receipt is in
-	past    bool // it has had its turn
+	// These fields are used with OrderedReceipts, and are guarded by receiptQueue.mu.
+	next       *publishOp
+	decided    bool // the result is known
+	outboxDone bool // the outbox no longer holds the publish
+	dequeued   bool // removed from the receiptQueue
 }
 
-// reset makes a synchronous publish ready for the next one.
-func (f *publishOp) reset() {
-	f.sending, f.p, f.o = outbox.Publish{}, nil, nil
-	f.completed, f.receipt, f.err = false, Receipt{}, nil
-	f.decided, f.back, f.past = false, false, false
+// reset clears a synchronous publish for reuse.
+func (op *publishOp) reset() {
+	op.entry, op.publisher, op.dest = outbox.Publish{}, nil, nil
+	op.completed, op.receipt, op.err = false, Receipt{}, nil
+	op.decided, op.outboxDone, op.dequeued = false, false, false
 }
 
-// Receive takes the receipt.
-func (f *publishOp) Receive(_ uint64, r frame.Receipt) {
-	receipt, err := f.o.read(r)
-	if f.p.ordered != nil {
-		f.p.ordered.decide(f, receipt, err, true)
+// Receive is called by the outbox with the publish's receipt.
+func (op *publishOp) Receive(_ uint64, r frame.Receipt) {
+	receipt, err := op.dest.receiptResult(r)
+	if op.publisher.ordered != nil {
+		op.publisher.ordered.decide(op, receipt, err, true)
 		return
 	}
-	f.p.room.give(f.size)
-	f.complete(receipt, err)
+	op.publisher.capacity.release(op.size)
+	op.complete(receipt, err)
 }
 
 // complete completes the publish unless it is already complete. The caller of Publish
-// may reuse f as soon as it does.
-func (f *publishOp) complete(receipt Receipt, err error) {
-	f.mu.Lock()
-	if f.completed {
-		f.mu.Unlock()
+// may reuse op immediately afterwards.
+func (op *publishOp) complete(receipt Receipt, err error) {
+	op.mu.Lock()
+	if op.completed {
+		op.mu.Unlock()
 		return
 	}
-	f.completed, f.receipt, f.err = true, receipt, err
-	if f.timer != nil {
-		f.timer.Stop()
+	op.completed, op.receipt, op.err = true, receipt, err
+	if op.timer != nil {
+		op.timer.Stop()
 	}
-	if f.done != nil {
-		close(f.done)
+	if op.done != nil {
+		close(op.done)
 	}
-	wake := f.wake
-	f.mu.Unlock()
+	wake := op.wake
+	op.mu.Unlock()
 	if wake != nil {
 		wake <- struct{}{}
 	}
 }
 
-// wait waits for a synchronous publish. again reports whether f can be reused.
-func (f *publishOp) wait(ctx context.Context, late <-chan time.Time) (_ Receipt, err error, again bool) {
+// wait waits for a synchronous publish. reusable reports whether op can return to the
+// pool.
+func (op *publishOp) wait(ctx context.Context, timeout <-chan time.Time) (_ Receipt, err error, reusable bool) {
 	select {
-	case <-f.wake:
-		return f.receipt, f.err, true
+	case <-op.wake:
+		return op.receipt, op.err, true
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-late:
-		err = &timeoutError{f.limit}
+	case <-timeout:
+		err = &timeoutError{op.timeout}
 	}
-	sent := !f.o.on.outbox.Cancel(&f.sending)
-	f.mu.Lock()
-	if f.completed { // it arrived concurrently
-		f.mu.Unlock()
-		<-f.wake
-		return f.receipt, f.err, true
+	sent := !op.dest.endpoint.outbox.Cancel(&op.entry)
+	op.mu.Lock()
+	if op.completed { // the receipt arrived concurrently
+		op.mu.Unlock()
+		<-op.wake
+		return op.receipt, op.err, true
 	}
-	f.completed = true
-	f.mu.Unlock()
-	if f.p.ordered != nil {
-		f.p.ordered.decide(f, Receipt{}, nil, !sent)
+	op.completed = true
+	op.mu.Unlock()
+	if op.publisher.ordered != nil {
+		op.publisher.ordered.decide(op, Receipt{}, nil, !sent)
 	} else if !sent {
-		f.p.room.give(f.size)
+		op.publisher.capacity.release(op.size)
 	}
 	if sent {
-		// What is still read must not be changed by the caller, who gets it back.
-		f.o.on.outbox.AwaitWritten(&f.sending)
+		// The caller may modify the bytes after we return, so wait until the outbox has
+		// written them.
+		op.dest.endpoint.outbox.AwaitWritten(&op.entry)
 	}
-	return Receipt{}, &PublishError{To: f.o.to, MaybeSent: sent, Err: err}, false
+	return Receipt{}, &PublishError{To: op.dest.to, MaybeSent: sent, Err: err}, false
 }
 
-// within gives a synchronous publishAsync a limit.
-func (f *publishOp) within(limit time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !f.completed {
-		f.limit = limit
-		f.timer = time.AfterFunc(limit, f.expire)
+// startTimer starts the timeout of an asynchronous publish.
+func (op *publishOp) startTimer(limit time.Duration) {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	if !op.completed {
+		op.timeout = limit
+		op.timer = time.AfterFunc(limit, op.expire)
 	}
 }
 
 // expire fails a publish that has timed out.
-func (f *publishOp) expire() {
-	sent := !f.o.on.outbox.Cancel(&f.sending)
-	err := &PublishError{To: f.o.to, MaybeSent: sent, Err: &timeoutError{f.limit}}
-	if f.p.ordered != nil {
-		f.p.ordered.decide(f, Receipt{}, err, !sent)
+func (op *publishOp) expire() {
+	sent := !op.dest.endpoint.outbox.Cancel(&op.entry)
+	err := &PublishError{To: op.dest.to, MaybeSent: sent, Err: &timeoutError{op.timeout}}
+	if op.publisher.ordered != nil {
+		op.publisher.ordered.decide(op, Receipt{}, err, !sent)
 		return
 	}
 	if !sent {
-		f.p.room.give(f.size)
+		op.publisher.capacity.release(op.size)
 	}
-	f.complete(Receipt{}, err)
+	op.complete(Receipt{}, err)
 }
 
 // receiptQueue completes publishes in submission order.
@@ -137,47 +139,46 @@ type receiptQueue struct {
 	first, last *publishOp
 }
 
-// join puts f at the end.
-func (l *receiptQueue) join(f *publishOp) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.last == nil {
-		l.first = f
+func (q *receiptQueue) push(op *publishOp) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.last == nil {
+		q.first = op
 	} else {
-		l.last.next = f
+		q.last.next = op
 	}
-	l.last = f
+	q.last = op
 }
 
-// decide records f's result, if it has none yet, and completes the publishes whose
-// turn has come. back means the outbox no longer holds f. Capacity is released only
-// when f is both back and complete, which bounds the queue.
-func (l *receiptQueue) decide(f *publishOp, receipt Receipt, err error, back bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !f.decided {
-		f.decided = true
-		f.mu.Lock()
-		if !f.completed {
-			f.receipt, f.err = receipt, err
+// decide records op's result, if it has none yet, and completes the decided publishes
+// at the head of the queue. Capacity is released only when op is complete and the
+// outbox is done with it, which bounds the queue.
+func (q *receiptQueue) decide(op *publishOp, receipt Receipt, err error, outboxDone bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !op.decided {
+		op.decided = true
+		op.mu.Lock()
+		if !op.completed {
+			op.receipt, op.err = receipt, err
 		}
-		f.mu.Unlock()
+		op.mu.Unlock()
 	}
-	f.back = f.back || back
-	if f.past {
-		if back {
-			f.p.room.give(f.size)
+	op.outboxDone = op.outboxDone || outboxDone
+	if op.dequeued {
+		if outboxDone {
+			op.publisher.capacity.release(op.size)
 		}
 		return
 	}
-	for l.first != nil && l.first.decided {
-		n := l.first
-		if l.first = n.next; l.first == nil {
-			l.last = nil
+	for q.first != nil && q.first.decided {
+		n := q.first
+		if q.first = n.next; q.first == nil {
+			q.last = nil
 		}
-		n.past, n.next = true, nil
-		if n.back {
-			n.p.room.give(n.size)
+		n.dequeued, n.next = true, nil
+		if n.outboxDone {
+			n.publisher.capacity.release(n.size)
 		}
 		n.complete(n.receipt, n.err)
 	}

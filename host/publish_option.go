@@ -7,14 +7,13 @@ import "time"
 // PublisherOption configures a publisher; see [To]. Repeated options and invalid
 // values are reported at startup.
 type PublisherOption struct {
-	name  string
-	place place
-	set   func(*publisher) *problem
+	name     string
+	location location
+	set      func(*publisher) *problem
 }
 
-// The bounds of a publisher's publishes in flight: enough to keep a broker that
-// answers within milliseconds busy, and a third of an endpoint's publish window,
-// so that one publisher does not keep the others waiting.
+// The defaults of InFlight. They keep a broker with millisecond latency busy, but leave
+// part of the endpoint's publish window to other publishers.
 const (
 	defaultInFlight      = 256
 	defaultInFlightBytes = 4 << 20
@@ -26,8 +25,8 @@ const (
 // not count. The defaults are 256 messages and 4 MiB.
 func InFlight(messages int, bytes int64) PublisherOption {
 	return PublisherOption{"InFlight", caller(), func(p *publisher) *problem {
-		p.room.messages, p.room.bytes = messages, bytes
-		return allOf(number("messages", messages, 1), number("bytes", bytes, 1))
+		p.capacity.maxMessages, p.capacity.maxBytes = messages, bytes
+		return joinProblems(argAtLeast("messages", messages, 1), argAtLeast("bytes", bytes, 1))
 	}}
 }
 
@@ -46,7 +45,7 @@ func OrderedReceipts() PublisherOption {
 // no timeout.
 func PublishTimeout(d time.Duration) PublisherOption {
 	return PublisherOption{"PublishTimeout", caller(), func(p *publisher) *problem {
-		p.limit = d
+		p.timeout = d
 		return atLeast(d, 1)
 	}}
 }
@@ -71,31 +70,31 @@ func PublishMiddleware(ms ...func(PublishNext) PublishNext) PublisherOption {
 	}}
 }
 
-// apply sets the options and reports what is wrong with them.
+// apply applies opts, builds the middleware chain and reports any findings to the host.
 func (p *publisher) apply(opts []PublisherOption) {
-	given := make(map[string]place, len(opts))
-	wrong := func(option string, c *problem, ps ...place) {
-		p.host.report(Finding{Endpoint: p.to.Endpoint, Option: option, Message: c.message, Fix: c.fix, Places: places(ps...)})
+	given := make(map[string]location, len(opts))
+	report := func(option string, c *problem, ps ...location) {
+		p.host.report(Finding{Endpoint: p.to.Endpoint, Option: option, Message: c.message, Fix: c.fix, Places: locationStrings(ps...)})
 	}
 	for _, o := range opts {
 		if o.set == nil {
 			continue
 		}
 		if first, twice := given[o.name]; twice {
-			wrong(o.name, &problem{"given twice", "keep one of them"}, first, o.place)
+			report(o.name, &problem{"given twice", "keep one of them"}, first, o.location)
 			continue
 		}
-		given[o.name] = o.place
+		given[o.name] = o.location
 		if c := o.set(p); c != nil {
-			wrong(o.name, c, o.place)
+			report(o.name, c, o.location)
 		}
 	}
 	var c *problem
 	if _, c = publishChain(p.middleware); c != nil {
-		wrong("PublishMiddleware", c, given["PublishMiddleware"])
+		report("PublishMiddleware", c, given["PublishMiddleware"])
 		return
 	}
 	ms := append(append([]func(PublishNext) PublishNext(nil), p.host.options.middleware...), p.middleware...)
-	p.first, _ = publishChain(ms) // those of the host are checked with its options
-	p.first = p.host.options.tracedPublish(p.first)
+	p.chain, _ = publishChain(ms) // WithPublishMiddleware has already validated the host's middleware
+	p.chain = p.host.options.tracedPublish(p.chain)
 }

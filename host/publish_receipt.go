@@ -33,15 +33,15 @@ type PublishError struct {
 
 // Error names the destination and the reason.
 func (e *PublishError) Error() string {
-	maybe := ""
+	maybeSent := ""
 	if e.MaybeSent {
-		maybe = " (it may have been sent)"
+		maybeSent = " (it may have been sent)"
 	}
 	reason := e.Err.Error()
-	if engine, ok := e.Err.(*settlement.PublishError); ok { //nolint:errorlint // its own text would name the destination again
+	if engine, ok := e.Err.(*settlement.PublishError); ok { //nolint:errorlint // its Error method would repeat the destination
 		reason = engine.Text()
 	}
-	return fmt.Sprintf("publish to %v%s: %s", e.To, maybe, reason)
+	return fmt.Sprintf("publish to %v%s: %s", e.To, maybeSent, reason)
 }
 
 // Unwrap returns the reason.
@@ -52,18 +52,18 @@ func (e *PublishError) Is(target error) bool {
 	return target == ErrEndpointDown && errors.Is(e.Err, outbox.ErrDown)
 }
 
-// refuse returns the error of what was not sent.
-func refuse(to core.Destination, err error) error { return &PublishError{To: to, Err: err} }
+// notSentError returns a PublishError for a message that was certainly not sent.
+func notSentError(to core.Destination, err error) error { return &PublishError{To: to, Err: err} }
 
 // timeoutError reports a publish or request timeout.
-type timeoutError struct{ limit time.Duration }
+type timeoutError struct{ timeout time.Duration }
 
-func (e *timeoutError) Error() string { return fmt.Sprintf("timed out after %v", e.limit) }
+func (e *timeoutError) Error() string { return fmt.Sprintf("timed out after %v", e.timeout) }
 
-// Unwrap makes it what a context's deadline is.
+// Unwrap makes the error match context.DeadlineExceeded.
 func (e *timeoutError) Unwrap() error { return context.DeadlineExceeded }
 
-// notRunError is [ErrEndpointDown] of a host whose Run was not called yet.
+// notRunError is the [ErrEndpointDown] for a publish before Run.
 type notRunError struct{}
 
 func (notRunError) Error() string {
@@ -72,8 +72,8 @@ func (notRunError) Error() string {
 
 func (notRunError) Unwrap() error { return ErrEndpointDown }
 
-// notServing says why a host that does not serve publishes nothing.
-func (h *Host) notServing() error {
+// notServingError returns the error for a publish while the host is not serving.
+func (h *Host) notServingError() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.ran {
@@ -82,14 +82,14 @@ func (h *Host) notServing() error {
 	return ErrEndpointDown
 }
 
-// read returns what a receipt says of a publish to o.
-func (o *boundDestination) read(r frame.Receipt) (Receipt, error) {
+// receiptResult converts a plugin's receipt to the result of Publish.
+func (dest *boundDestination) receiptResult(r frame.Receipt) (Receipt, error) {
 	if r.Status == frame.ReceiptConfirmed {
 		return Receipt{Unrouted: r.Unrouted, Position: r.Position}, nil
 	}
-	e := &PublishError{To: o.to, MaybeSent: r.Status != frame.ReceiptRefused}
+	e := &PublishError{To: dest.to, MaybeSent: r.Status != frame.ReceiptRefused}
 	switch {
-	case o.on.outbox.Down(r):
+	case dest.endpoint.outbox.Down(r):
 		e.Err = ErrEndpointDown
 	case r.Fault != nil:
 		e.Err = r.Fault

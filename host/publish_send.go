@@ -15,24 +15,24 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// publisher is a [Publisher] without its type.
+// publisher is the untyped part of a [Publisher].
 type publisher struct {
 	host        *Host
 	to          core.Destination
-	place       place
-	limit       time.Duration // 0 = none
+	location    location
+	timeout     time.Duration // 0 for no timeout
 	contentType string
-	middleware  []func(PublishNext) PublishNext // its own
-	first       PublishNext                     // of all middleware; nil = there is none
-	room        inFlight
+	middleware  []func(PublishNext) PublishNext // from PublishMiddleware
+	chain       PublishNext                     // all middleware and tracing; nil without either
+	capacity    inFlight
 	ordered     *receiptQueue // nil if receipts are reported as they arrive
 	bound       atomic.Pointer[boundDestination]
-	calls       sync.Pool // of *call; the publisher's own, since a channel belongs to a testing/synctest bubble
+	calls       sync.Pool // of *publishCall; not global, because a channel belongs to one testing/synctest bubble
 }
 
-func newPublisher(h *Host, to core.Destination, at place, opts []PublisherOption) *publisher {
-	p := &publisher{host: h, to: to, place: at}
-	p.room.messages, p.room.bytes = defaultInFlight, defaultInFlightBytes
+func newPublisher(h *Host, to core.Destination, at location, opts []PublisherOption) *publisher {
+	p := &publisher{host: h, to: to, location: at}
+	p.capacity.maxMessages, p.capacity.maxBytes = defaultInFlight, defaultInFlightBytes
 	p.apply(opts)
 	h.publishers = append(h.publishers, p)
 	return p
@@ -40,20 +40,20 @@ func newPublisher(h *Host, to core.Destination, at place, opts []PublisherOption
 
 // publishCall is the pooled state of one publish.
 type publishCall struct {
-	send
+	sendOptions
 	out frame.Outgoing
-	f   publishOp
+	op  publishOp
 
-	bytes   []byte // of own
+	bytes   []byte // buffer for copyBytes
 	headers core.Headers
 }
 
-// keptBytes is how much memory a free call keeps for copies at most.
-const keptBytes = 64 << 10
+// maxPooledBytes is the largest buffer that a pooled publishCall keeps.
+const maxPooledBytes = 64 << 10
 
-// own copies the payload and headers into the call's buffer, which may be reused
+// copyBytes copies the payload and headers into the call's buffer, which may be reused
 // only once the transport has finished reading it.
-func (c *publishCall) own() {
+func (c *publishCall) copyBytes() {
 	m := &c.out.Message
 	b := slices.Grow(c.bytes[:0], frame.Weight(m))
 	add := func(v []byte) []byte {
@@ -68,91 +68,91 @@ func (c *publishCall) own() {
 	m.Payload, m.Headers, c.bytes = add(m.Payload), c.headers, b
 }
 
-// newCall returns a call that is free.
+// newCall returns a publishCall from the pool, or a new one.
 func (p *publisher) newCall() *publishCall {
 	if c, ok := p.calls.Get().(*publishCall); ok {
 		return c
 	}
 	c := new(publishCall)
-	c.f.wake = make(chan struct{}, 1)
+	c.op.wake = make(chan struct{}, 1)
 	return c
 }
 
-// free gives the call back. Nobody else may hold it or its publishOp.
+// free returns c to the pool. Nothing else may refer to c or its publishOp.
 func (p *publisher) free(c *publishCall) {
-	c.send, c.out = send{}, frame.Outgoing{}
-	if cap(c.bytes) > keptBytes {
+	c.sendOptions, c.out = sendOptions{}, frame.Outgoing{}
+	if cap(c.bytes) > maxPooledBytes {
 		c.bytes = nil
 	}
 	clear(c.headers)
-	c.f.reset()
+	c.op.reset()
 	p.calls.Put(c)
 }
 
-// prepare applies the options and encodes v. Its error is a *PublishError.
-func prepare[T any](p *publisher, c *publishCall, v *T, opts []SendOption) (*boundDestination, error) {
-	c.limit, c.contentType = p.limit, ""
+// preparePublish applies the options and encodes v. Its error is a *PublishError.
+func preparePublish[T any](p *publisher, c *publishCall, v *T, opts []SendOption) (*boundDestination, error) {
+	c.timeout, c.contentType = p.timeout, ""
 	for _, opt := range opts {
 		if opt != nil {
-			opt(&c.send)
+			opt(&c.sendOptions)
 		}
 	}
-	o := p.bound.Load()
+	dest := p.bound.Load()
 	switch {
-	case o == nil:
-		return nil, refuse(c.destination(p.to), p.host.notServing())
+	case dest == nil:
+		return nil, notSentError(c.destination(p.to), p.host.notServingError())
 	case c.err != nil:
-		return nil, refuse(c.destination(p.to), c.err)
+		return nil, notSentError(c.destination(p.to), c.err)
 	case c.named:
-		o = o.renamed(c.name)
+		dest = dest.renamed(c.name)
 	}
-	if err := fill(&c.out, &c.send, o, &p.host.options.codecs, p.contentType, v); err != nil {
-		return nil, refuse(o.to, err)
+	if err := buildOutgoing(&c.out, &c.sendOptions, dest, &p.host.options.codecs, p.contentType, v); err != nil {
+		return nil, notSentError(dest.to, err)
 	}
-	return o, nil
+	return dest, nil
 }
 
-// fill makes the message out of v and the options. usual is the content type
-// where the options name none.
-func fill[T any](out *frame.Outgoing, s *send, o *boundDestination, cs *codecs, usual string, v *T) error {
-	asked := s.contentType
-	if asked == "" {
-		asked = usual
+// buildOutgoing encodes v and applies the send options to out. defaultType is the
+// content type if the options set none.
+func buildOutgoing[T any](out *frame.Outgoing, s *sendOptions, dest *boundDestination, cs *codecs, defaultType string, v *T) error {
+	requested := s.contentType
+	if requested == "" {
+		requested = defaultType
 	}
 	var payload []byte
 	var headers core.Headers
-	written := asked
-	switch raw := any(v).(type) { // a pointer: nothing is allocated for raw values
+	headerValue := requested
+	switch raw := any(v).(type) { // switching on the pointer avoids an allocation
 	case *[]byte:
 		payload = *raw
 	case *core.Message:
 		payload, headers = raw.Payload, raw.Headers
-		if _, has := lookup(headers, headerContentType); has && s.contentType == "" {
-			written = ""
+		if _, has := lookupHeader(headers, headerContentType); has && s.contentType == "" {
+			headerValue = ""
 		}
 	default:
 		var err error
-		if payload, headers, written, err = encode(cs, *v, asked); err != nil {
+		if payload, headers, headerValue, err = encode(cs, *v, requested); err != nil {
 			return err
 		}
-		if asked == "" && o.caps.Headers == core.HeadersNone {
-			written = ""
+		if requested == "" && dest.caps.Headers == core.HeadersNone {
+			headerValue = ""
 		}
 	}
-	if len(s.headers) > 0 || written != "" {
-		headers = withHeaders(headers, s.headers, written)
+	if len(s.headers) > 0 || headerValue != "" {
+		headers = withHeaders(headers, s.headers, headerValue)
 	}
 	*out = frame.Outgoing{
-		Message:      core.Message{Name: o.to.Name, Payload: payload, Headers: headers},
+		Message:      core.Message{Name: dest.to.Name, Payload: payload, Headers: headers},
 		Purpose:      purposeApplication,
-		DeliverAfter: s.after,
+		DeliverAfter: s.delay,
 		DedupID:      s.dedupID,
 		Options:      s.options,
 	}
 	return nil
 }
 
-// withHeaders returns a list of its own of what a publish sends.
+// withHeaders returns a new list of base, added and any content type.
 func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	hs := make(core.Headers, 0, len(base)+len(added)+1)
 	hs = append(append(hs, base...), added...)
@@ -162,78 +162,78 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	return hs
 }
 
-// submit reserves capacity and submits out as f. If it returns false without an
-// error, f holds the reason.
-func (p *publisher) submit(ctx context.Context, o *boundDestination, out *frame.Outgoing, f *publishOp, late <-chan time.Time) (sent bool, err error) {
+// submit reserves capacity and submits out to the outbox. If it returns false without
+// an error, op holds the reason.
+func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, expired <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
-		return false, refuse(o.to, err)
+		return false, notSentError(dest.to, err)
 	}
-	caps, err := o.admit(ctx, out, f.limit)
+	caps, err := dest.admit(ctx, out, op.timeout)
 	if err != nil {
-		return false, refuse(o.to, err)
+		return false, notSentError(dest.to, err)
 	}
 	size := int64(frame.Weight(&out.Message))
-	if !p.room.tryTake(size) && !p.room.take(ctx, size, late) {
+	if !p.capacity.tryAcquire(size) && !p.capacity.acquire(ctx, size, expired) {
 		if err := ctx.Err(); err != nil {
-			return false, refuse(o.to, err)
+			return false, notSentError(dest.to, err)
 		}
-		return false, refuse(o.to, &timeoutError{f.limit})
+		return false, notSentError(dest.to, &timeoutError{op.timeout})
 	}
-	f.p, f.o, f.size = p, o, size
+	op.publisher, op.dest, op.size = p, dest, size
 	if p.ordered != nil {
-		p.ordered.join(f)
+		p.ordered.push(op)
 	}
-	f.sending = outbox.Publish{Out: *out, Caps: caps, Receiver: f}
-	return o.on.outbox.Send(&f.sending), nil
+	op.entry = outbox.Publish{Out: *out, Caps: caps, Receiver: op}
+	return dest.endpoint.outbox.Send(&op.entry), nil
 }
 
-// publishSync publishes out as f and waits for its receipt. again reports that nobody
-// holds f any more.
-func (p *publisher) publishSync(ctx context.Context, o *boundDestination, out *frame.Outgoing, f *publishOp, limit time.Duration) (_ Receipt, err error, again bool) {
-	var late <-chan time.Time
-	if f.limit = limit; limit > 0 {
+// publishSync publishes out and waits for its receipt. reusable reports whether op can
+// return to the pool.
+func (p *publisher) publishSync(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, limit time.Duration) (_ Receipt, err error, reusable bool) {
+	var expired <-chan time.Time
+	if op.timeout = limit; limit > 0 {
 		t := time.NewTimer(limit)
 		defer t.Stop()
-		late = t.C
+		expired = t.C
 	}
-	if _, err := p.submit(ctx, o, out, f, late); err != nil {
+	if _, err := p.submit(ctx, dest, out, op, expired); err != nil {
 		return Receipt{}, err, true
 	}
-	return f.wait(ctx, late)
+	return op.wait(ctx, expired)
 }
 
 // publishAsync submits out without waiting for its receipt.
-func (p *publisher) publishAsync(ctx context.Context, o *boundDestination, out *frame.Outgoing, limit time.Duration) (*Pending, error) {
+func (p *publisher) publishAsync(ctx context.Context, dest *boundDestination, out *frame.Outgoing, limit time.Duration) (*Pending, error) {
 	pending := new(Pending)
-	f := &pending.f
-	var late <-chan time.Time
+	op := &pending.op
+	var expired <-chan time.Time
 	var began time.Time
-	if f.limit = limit; limit > 0 {
+	if op.timeout = limit; limit > 0 {
 		began = time.Now()
 		t := time.NewTimer(limit)
 		defer t.Stop()
-		late = t.C
+		expired = t.C
 	}
-	sent, err := p.submit(ctx, o, out, f, late)
+	sent, err := p.submit(ctx, dest, out, op, expired)
 	switch {
 	case err != nil:
 		return nil, err
 	case !sent:
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		return nil, f.err
+		op.mu.Lock()
+		defer op.mu.Unlock()
+		return nil, op.err
 	case limit > 0:
-		f.within(limit - time.Since(began))
+		op.startTimer(limit - time.Since(began))
 	}
 	return pending, nil
 }
 
-// outgoing is a message as middleware sees it.
-func (o *boundDestination) outgoing(out *frame.Outgoing) *Outgoing {
-	return &Outgoing{To: o.to, Message: out.Message, DedupID: out.DedupID, Delay: out.DeliverAfter, Options: out.Options, bound: o}
+// outgoing converts a message to the form that middleware sees.
+func (dest *boundDestination) outgoing(out *frame.Outgoing) *Outgoing {
+	return &Outgoing{To: dest.to, Message: out.Message, DedupID: out.DedupID, Delay: out.DeliverAfter, Options: out.Options, bound: dest}
 }
 
-// frame is what middleware has made of a message.
+// frame converts the middleware's message back to its wire form.
 func (o *Outgoing) frame() frame.Outgoing {
 	out := frame.Outgoing{
 		Message: o.Message, Purpose: purposeApplication,
@@ -244,54 +244,54 @@ func (o *Outgoing) frame() frame.Outgoing {
 }
 
 // publishSyncChained publishes synchronously through the middleware.
-func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, o *boundDestination) (Receipt, error) {
-	m, limit := o.outgoing(&c.out), c.limit
-	c.bytes, c.headers = nil, nil // it is m's
+func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, dest *boundDestination) (Receipt, error) {
+	m, limit := dest.outgoing(&c.out), c.timeout
+	c.bytes, c.headers = nil, nil // m now owns these buffers
 	p.free(c)
-	w := &chainEnd{to: o.to, many: true}
-	w.send = func(ctx context.Context, m *Outgoing) (Receipt, bool, error) {
+	end := &chainEnd{to: dest.to, repeatable: true}
+	end.send = func(ctx context.Context, m *Outgoing) (Receipt, bool, error) {
 		out := m.frame()
-		receipt, err, _ := p.publishSync(ctx, o, &out, &publishOp{wake: make(chan struct{}, 1)}, limit)
+		receipt, err, _ := p.publishSync(ctx, dest, &out, &publishOp{wake: make(chan struct{}, 1)}, limit)
 		var failed *PublishError
 		return receipt, errors.As(err, &failed) && failed.MaybeSent, err
 	}
-	receipt, maybe, err := w.through(ctx, p.first, m)
+	receipt, maybeSent, err := end.run(ctx, p.chain, m)
 	if err != nil {
-		return Receipt{}, o.failed(err, maybe)
+		return Receipt{}, dest.publishError(err, maybeSent)
 	}
 	return receipt, nil
 }
 
 // publishAsyncChained publishes asynchronously through the middleware.
-func (p *publisher) publishAsyncChained(ctx context.Context, c *publishCall, o *boundDestination) (*Pending, error) {
-	m, limit := o.outgoing(&c.out), c.limit
-	w := &chainEnd{to: o.to}
-	var left atomic.Pointer[Pending] // middleware may use goroutines of its own
-	w.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {
+func (p *publisher) publishAsyncChained(ctx context.Context, c *publishCall, dest *boundDestination) (*Pending, error) {
+	m, limit := dest.outgoing(&c.out), c.timeout
+	end := &chainEnd{to: dest.to}
+	var submitted atomic.Pointer[Pending] // middleware may call next on another goroutine
+	end.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybeSent bool, err error) {
 		out := m.frame()
-		pending, err := p.publishAsync(ctx, o, &out, limit)
+		pending, err := p.publishAsync(ctx, dest, &out, limit)
 		if err != nil {
 			return Receipt{}, false, err
 		}
-		left.Store(pending)
+		submitted.Store(pending)
 		return Receipt{}, false, nil
 	}
-	receipt, maybe, err := w.through(ctx, p.first, m)
+	receipt, maybeSent, err := end.run(ctx, p.chain, m)
 	if err != nil {
-		return nil, o.failed(err, maybe)
+		return nil, dest.publishError(err, maybeSent)
 	}
-	pending := left.Load()
-	if pending == nil { // it did not leave
+	pending := submitted.Load()
+	if pending == nil { // middleware suppressed the message
 		pending = new(Pending)
-		pending.f.complete(receipt, nil)
+		pending.op.complete(receipt, nil)
 	}
 	return pending, nil
 }
 
-// failed is the error of a publish that middleware had in its hands.
-func (o *boundDestination) failed(err error, maybe bool) error {
-	if e, ok := err.(*PublishError); ok { //nolint:errorlint // one that is wrapped keeps what middleware has said around it
+// publishError converts an error from the middleware chain to a *PublishError.
+func (dest *boundDestination) publishError(err error, maybeSent bool) error {
+	if e, ok := err.(*PublishError); ok { //nolint:errorlint // errors.As would drop the text that middleware wrapped around it
 		return e
 	}
-	return &PublishError{To: o.to, MaybeSent: maybe, Err: err}
+	return &PublishError{To: dest.to, MaybeSent: maybeSent, Err: err}
 }

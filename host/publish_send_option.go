@@ -12,19 +12,19 @@ import (
 )
 
 // SendOption configures one publish or [Request]. Options may be reused.
-type SendOption func(*send)
+type SendOption func(*sendOptions)
 
-// send is what the options of one publish say.
-type send struct {
+// sendOptions holds the applied options of one publish.
+type sendOptions struct {
 	name        string
 	named       bool
 	headers     core.Headers
 	contentType string
 	dedupID     string
-	after       time.Duration
-	limit       time.Duration // 0 = none
+	delay       time.Duration
+	timeout     time.Duration // 0 for no timeout
 	options     []byte
-	err         error // the first option that is wrong
+	err         error // from the first invalid option
 }
 
 // WithName sends the message to another topic, key or queue on the same endpoint. The transport
@@ -34,16 +34,16 @@ type send struct {
 // The name is used as is. Build names from untrusted text with
 // [github.com/longshore-go/longshore/host/naming].
 func WithName(name string) SendOption {
-	return func(s *send) {
+	return func(s *sendOptions) {
 		s.name, s.named = name, true
 		if name == "" || !utf8.ValidString(name) {
-			s.fail(refused(core.FaultInvalid, "WithName: invalid name %.80q; use a non-empty UTF-8 string", name))
+			s.fail(newFault(core.FaultInvalid, "WithName: invalid name %.80q; use a non-empty UTF-8 string", name))
 		}
 	}
 }
 
 // destination applies WithName to d.
-func (s *send) destination(d core.Destination) core.Destination {
+func (s *sendOptions) destination(d core.Destination) core.Destination {
 	if s.named {
 		d.Name = s.name
 	}
@@ -52,19 +52,19 @@ func (s *send) destination(d core.Destination) core.Destination {
 
 // WithHeader adds a header. If a name is repeated, all values are sent in order.
 func WithHeader(name, value string) SendOption {
-	return func(s *send) { s.headers = append(s.headers, core.Header{Name: name, Value: []byte(value)}) }
+	return func(s *sendOptions) { s.headers = append(s.headers, core.Header{Name: name, Value: []byte(value)}) }
 }
 
 // WithContentType sets the content-type header and selects the codec. A content
 // type without a codec works only with []byte and core.Message. By default the
 // header is set only on protobuf messages, and only if the destination supports
 // headers.
-func WithContentType(t string) SendOption { return func(s *send) { s.contentType = t } }
+func WithContentType(t string) SendOption { return func(s *sendOptions) { s.contentType = t } }
 
 // WithDedupID sets an ID that the destination uses to discard duplicates. It has no
 // effect unless the destination deduplicates; see core.Publishing.Dedups or
 // "longshore plugin describe".
-func WithDedupID(id string) SendOption { return func(s *send) { s.dedupID = id } }
+func WithDedupID(id string) SendOption { return func(s *sendOptions) { s.dedupID = id } }
 
 // WithDelay delivers the message after d. If the destination cannot delay it that
 // long, the host stores it in the journal and publishes it, at least once, when it is
@@ -74,7 +74,7 @@ func WithDedupID(id string) SendOption { return func(s *send) { s.dedupID = id }
 // If the transport later refuses the message, it is parked; see [WithJournal]. While a
 // [BatchJournal] is failing, the publish waits. If it is cancelled or times out with
 // [PublishError.MaybeSent] set, the message may still be stored.
-func WithDelay(d time.Duration) SendOption { return func(s *send) { s.after = d } }
+func WithDelay(d time.Duration) SendOption { return func(s *sendOptions) { s.delay = d } }
 
 // WithTimeout limits how long a publish may take, including the wait for capacity.
 // The timeout restarts each time middleware calls next. On expiry the error wraps
@@ -84,8 +84,8 @@ func WithDelay(d time.Duration) SendOption { return func(s *send) { s.after = d 
 // For [Request], it limits the time until the reply. [Publisher.PublishWith] does
 // not support it.
 func WithTimeout(d time.Duration) SendOption {
-	return func(s *send) {
-		s.limit = d
+	return func(s *sendOptions) {
+		s.timeout = d
 		if d <= 0 {
 			s.fail(fmt.Errorf("WithTimeout: invalid timeout %v; use a positive duration", d))
 		}
@@ -100,7 +100,7 @@ func WithOptions(v any) SendOption {
 	if v == nil || string(options) == "null" {
 		options = nil
 	}
-	return func(s *send) {
+	return func(s *sendOptions) {
 		s.options = options
 		if err != nil {
 			s.fail(fmt.Errorf("encode options: %w", err))
@@ -109,7 +109,7 @@ func WithOptions(v any) SendOption {
 }
 
 // fail keeps the first error.
-func (s *send) fail(err error) {
+func (s *sendOptions) fail(err error) {
 	if s.err == nil {
 		s.err = err
 	}

@@ -32,32 +32,32 @@ type Tx interface {
 //
 // Errors have type [*PublishError]. Roll back after one.
 func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOption) error {
-	c := p.made().newCall()
+	c := p.untyped().newCall()
 	defer p.p.free(c)
-	o, err := prepare(p.p, c, &v, opts)
+	dest, err := preparePublish(p.p, c, &v, opts)
 	if err != nil {
 		return err
 	}
-	limit := c.limit
+	limit := c.timeout
 	store := func(ctx context.Context, out *frame.Outgoing) error {
-		if o.caps.Headers != core.HeadersNone {
-			identify(&out.Message, "")
+		if dest.caps.Headers != core.HeadersNone {
+			ensureID(&out.Message, "")
 		}
-		if fault := o.validate(out); fault != nil {
-			return refuse(o.to, fault)
+		if fault := dest.validate(out); fault != nil {
+			return notSentError(dest.to, fault)
 		}
-		o.on.run.relay.Expect()
-		return enqueue(ctx, tx, o.to, out, limit)
+		dest.endpoint.run.relay.Expect()
+		return enqueue(ctx, tx, dest.to, out, limit)
 	}
-	if p.p.first == nil {
+	if p.p.chain == nil {
 		return store(ctx, &c.out)
 	}
-	w := &chainEnd{to: o.to, many: true}
-	w.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {
+	end := &chainEnd{to: dest.to, repeatable: true}
+	end.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybeSent bool, err error) {
 		return Receipt{}, false, store(ctx, new(m.frame()))
 	}
-	if _, _, err := w.through(ctx, p.p.first, o.outgoing(&c.out)); err != nil {
-		return o.failed(err, false)
+	if _, _, err := end.run(ctx, p.p.chain, dest.outgoing(&c.out)); err != nil {
+		return dest.publishError(err, false)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOp
 // the service that owns the journal. v is encoded with the built-in codecs, no middleware runs,
 // and the destination's limits are not checked until the message is published.
 func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts ...SendOption) error {
-	var s send
+	var s sendOptions
 	for _, opt := range opts {
 		if opt != nil {
 			opt(&s)
@@ -74,26 +74,26 @@ func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts
 	}
 	switch to = s.destination(to); {
 	case s.err != nil:
-		return refuse(to, s.err)
+		return notSentError(to, s.err)
 	case to.Endpoint == "" || to.Name == "":
-		return refuse(to, errors.New("the destination is incomplete; set its Endpoint and Name"))
-	case s.after < 0:
-		return refuse(to, negativeDelay(s.after))
+		return notSentError(to, errors.New("the destination is incomplete; set its Endpoint and Name"))
+	case s.delay < 0:
+		return notSentError(to, negativeDelay(s.delay))
 	}
 	var out frame.Outgoing
-	if err := fill(&out, &s, &boundDestination{to: to, caps: core.Publishing{Headers: core.HeadersNativeText}}, nil, "", &v); err != nil {
-		return refuse(to, err)
+	if err := buildOutgoing(&out, &s, &boundDestination{to: to, caps: core.Publishing{Headers: core.HeadersNativeText}}, nil, "", &v); err != nil {
+		return notSentError(to, err)
 	}
-	identify(&out.Message, "")
-	return enqueue(ctx, tx, to, &out, s.limit)
+	ensureID(&out.Message, "")
+	return enqueue(ctx, tx, to, &out, s.timeout)
 }
 
 func enqueue(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoing, timeout time.Duration) error {
 	if tx == nil {
-		return refuse(to, errors.New("the transaction is nil; pass one from the journal's Tx or SQLTx"))
+		return notSentError(to, errors.New("the transaction is nil; pass one from the journal's Tx or SQLTx"))
 	}
 	if fault := out.Check(); fault != nil {
-		return refuse(to, fault)
+		return notSentError(to, fault)
 	}
 	if timeout > 0 {
 		var cancel context.CancelFunc
@@ -102,13 +102,14 @@ func enqueue(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoin
 	}
 	c := Copy{To: to, Message: out.Message, Purpose: pluginapi.PurposeApplication, DedupID: out.DedupID, Options: out.Options}
 	if err := tx.Enqueue(ctx, c, out.DeliverAfter); err != nil {
-		return refuse(to, err)
+		return notSentError(to, err)
 	}
 	return nil
 }
 
-// identify gives m a random ID, unless it has one other than inherited.
-func identify(m *core.Message, inherited string) {
+// ensureID gives m a random ID if it has none, or only the one it inherited from a
+// delivery.
+func ensureID(m *core.Message, inherited string) {
 	if id := m.Headers.Value(core.IDHeader); id == "" || id == inherited {
 		m.Headers = append(slices.Clip(m.Headers.Without(core.IDHeader)), core.Header{Name: core.IDHeader, Value: []byte(rand.Text())})
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// The bounds of what one delivery holds back: an endpoint's publish window,
-// since all of it is handed over at once. Bytes are exceeded by one message at
-// most.
+// The limits of one delivery's publish buffer. They equal the default publish window,
+// because the whole buffer is submitted at once. The byte limit can be exceeded by at
+// most one message.
 const (
 	maxBuffered      = 1024
 	maxBufferedBytes = 8 << 20
@@ -36,7 +36,7 @@ func Publishes(targets ...Target) Rule {
 			if !ok {
 				return &problem{fmt.Sprintf("argument %d is not a publisher", i+1), "pass publishers created with To"}
 			}
-			if c := nameless(d); c != nil {
+			if c := checkHasName(d); c != nil {
 				return c
 			}
 			if !slices.Contains(s.publishes, d) {
@@ -47,7 +47,7 @@ func Publishes(targets ...Target) Rule {
 	}}
 }
 
-// destinationOf asks a target; ok is false for one that cannot say it, as a nil.
+// destinationOf returns t's destination. ok is false if t panics, as a nil Target does.
 func destinationOf(t Target) (d core.Destination, ok bool) {
 	defer func() {
 		if recover() != nil {
@@ -77,35 +77,35 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 // If v is a []byte or core.Message, do not modify its bytes until m is settled.
 // Bytes taken from m stay valid for that long.
 func (p *Publisher[T]) PublishWith(m Incoming, v T, opts ...SendOption) error {
-	c := p.made().newCall()
+	c := p.untyped().newCall()
 	defer p.p.free(c)
-	o, err := prepare(p.p, c, &v, opts)
+	dest, err := preparePublish(p.p, c, &v, opts)
 	if err != nil {
 		return err
 	}
-	if c.limit != p.p.limit {
-		return refuse(o.to, errors.New("WithTimeout is not supported by PublishWith; remove it, and see WithPublishLimit"))
+	if c.timeout != p.p.timeout {
+		return notSentError(dest.to, errors.New("WithTimeout is not supported by PublishWith; remove it, and see WithPublishLimit"))
 	}
-	h, ctx, err := bufferOf(m, p.p.to)
+	buf, ctx, err := bufferOf(m, p.p.to)
 	if err != nil {
-		return refuse(o.to, err)
+		return notSentError(dest.to, err)
 	}
-	if p.p.first == nil {
-		if err := h.hold(ctx, o, &c.out); err != nil {
-			return refuse(o.to, err)
+	if p.p.chain == nil {
+		if err := buf.add(ctx, dest, &c.out); err != nil {
+			return notSentError(dest.to, err)
 		}
 		return nil
 	}
-	w := &chainEnd{to: o.to, many: true}
-	w.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybe bool, err error) {
+	end := &chainEnd{to: dest.to, repeatable: true}
+	end.send = func(ctx context.Context, m *Outgoing) (_ Receipt, maybeSent bool, err error) {
 		out := m.frame()
-		if err := h.hold(ctx, o, &out); err != nil {
-			return Receipt{}, false, refuse(o.to, err)
+		if err := buf.add(ctx, dest, &out); err != nil {
+			return Receipt{}, false, notSentError(dest.to, err)
 		}
 		return Receipt{}, false, nil
 	}
-	if _, _, err := w.through(ctx, p.p.first, o.outgoing(&c.out)); err != nil {
-		return o.failed(err, false)
+	if _, _, err := end.run(ctx, p.p.chain, dest.outgoing(&c.out)); err != nil {
+		return dest.publishError(err, false)
 	}
 	return nil
 }
@@ -115,10 +115,9 @@ type publishBuffer struct {
 	mu        sync.Mutex
 	publishes []settlement.Publish
 	bytes     int64
-	over      bool // the handler has returned
+	closed    bool // the handler has returned
 }
 
-// errNotHandled says that there is nothing to hold a message back with.
 var errNotHandled = errors.New("the message passed to PublishWith is not being handled; pass the handler's own message, before the handler returns")
 
 // bufferOf returns m's publish buffer and the handler's context.
@@ -127,24 +126,24 @@ func bufferOf(m Incoming, to core.Destination) (*publishBuffer, context.Context,
 	if e == nil || e.delivery == nil || e.cloned {
 		return nil, nil, errNotHandled
 	}
-	if !e.from.handled.rules.allows(e.from.endpoint.name, to) {
-		return nil, nil, fmt.Errorf("the subscription does not declare this destination; add the Publishes rule with this publisher to %s", e.from.name)
+	if !e.subscription.handler.rules.declaresPublish(e.subscription.endpoint.name, to) {
+		return nil, nil, fmt.Errorf("the subscription does not declare this destination; add the Publishes rule with this publisher to %s", e.subscription.name)
 	}
 	ctx := e.ctx
-	if ctx == nil { // middleware, before the handler
+	if ctx == nil { // called from middleware, before the handler has run
 		ctx = context.Background()
 	}
 	for {
-		if h := e.held.Load(); h != nil {
-			return h, ctx, nil
+		if buf := e.buffer.Load(); buf != nil {
+			return buf, ctx, nil
 		}
-		e.held.CompareAndSwap(nil, new(publishBuffer))
+		e.buffer.CompareAndSwap(nil, new(publishBuffer))
 	}
 }
 
-// allows reports whether the rule Publishes names d, for a subscription of an
-// endpoint.
-func (s *ruleSet) allows(endpoint string, d core.Destination) bool {
+// declaresPublish reports whether the Publishes rule lists d. endpoint is the default
+// for entries without one.
+func (s *ruleSet) declaresPublish(endpoint string, d core.Destination) bool {
 	for _, t := range s.publishes {
 		if t.Endpoint == "" {
 			t.Endpoint = endpoint
@@ -156,69 +155,69 @@ func (s *ruleSet) allows(endpoint string, d core.Destination) bool {
 	return false
 }
 
-// hold checks a message and holds it back.
-func (h *publishBuffer) hold(ctx context.Context, o *boundDestination, out *frame.Outgoing) error {
-	caps, err := o.admit(ctx, out, 0)
+// add validates a message and buffers it.
+func (b *publishBuffer) add(ctx context.Context, dest *boundDestination, out *frame.Outgoing) error {
+	caps, err := dest.admit(ctx, out, 0)
 	if err != nil {
 		return err
 	}
 	if f := out.Check(); f != nil {
 		return f
 	}
-	if o.on.outbox.Unavailable() != nil {
+	if dest.endpoint.outbox.Unavailable() != nil {
 		return ErrEndpointDown
 	}
 	size := int64(frame.Weight(&out.Message))
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	switch {
-	case h.over:
+	case b.closed:
 		return errNotHandled
-	case len(h.publishes) >= maxBuffered || h.bytes >= maxBufferedBytes:
-		return refused(core.FaultExhausted, "one delivery can buffer at most %d messages and %d bytes; send the rest with Publish", maxBuffered, int64(maxBufferedBytes))
+	case len(b.publishes) >= maxBuffered || b.bytes >= maxBufferedBytes:
+		return newFault(core.FaultExhausted, "one delivery can buffer at most %d messages and %d bytes; send the rest with Publish", maxBuffered, int64(maxBufferedBytes))
 	}
-	h.bytes += size
-	h.publishes = append(h.publishes, settlement.Publish{
-		To: o.to, Caps: caps, Message: out.Message, Purpose: out.Purpose, Options: out.Options, DedupID: out.DedupID, DeliverAfter: out.DeliverAfter,
+	b.bytes += size
+	b.publishes = append(b.publishes, settlement.Publish{
+		To: dest.to, Caps: caps, Message: out.Message, Purpose: out.Purpose, Options: out.Options, DedupID: out.DedupID, DeliverAfter: out.DeliverAfter,
 	})
 	return nil
 }
 
-// holds is how much m holds back.
-func (e *envelope) holds() int {
-	h := e.held.Load()
-	if h == nil {
+// bufferedCount returns the number of messages that PublishWith has buffered.
+func (e *envelope) bufferedCount() int {
+	buf := e.buffer.Load()
+	if buf == nil {
 		return 0
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.publishes)
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	return len(buf.publishes)
 }
 
-// forget drops all that m holds back but the first n: a handler that middleware
-// calls again holds it back again.
-func (e *envelope) forget(n int) {
-	h := e.held.Load()
-	if h == nil {
+// truncateBuffer discards all buffered messages after the first n. It prevents
+// duplicates when middleware calls a failed handler again.
+func (e *envelope) truncateBuffer(n int) {
+	buf := e.buffer.Load()
+	if buf == nil {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for i := n; i < len(h.publishes); i++ {
-		h.bytes -= int64(frame.Weight(&h.publishes[i].Message))
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	for i := n; i < len(buf.publishes); i++ {
+		buf.bytes -= int64(frame.Weight(&buf.publishes[i].Message))
 	}
-	clear(h.publishes[n:])
-	h.publishes = h.publishes[:n]
+	clear(buf.publishes[n:])
+	buf.publishes = buf.publishes[:n]
 }
 
-// release returns what m holds back, which is the end of it.
-func (e *envelope) release() []settlement.Publish {
-	h := e.held.Load()
-	if h == nil {
+// closeBuffer returns the buffered messages and makes further PublishWith calls fail.
+func (e *envelope) closeBuffer() []settlement.Publish {
+	buf := e.buffer.Load()
+	if buf == nil {
 		return nil
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.over = true
-	return h.publishes
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	buf.closed = true
+	return buf.publishes
 }

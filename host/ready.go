@@ -13,16 +13,16 @@ import (
 // ErrStopped means the host failed to start or has begun to shut down.
 var ErrStopped = errors.New("host stopped")
 
-// journalRecheck is how often WaitReady looks at a failing journal, which does not
-// announce its recovery.
+// journalRecheck is how often WaitReady polls a failing journal, which does not signal
+// its recovery.
 const journalRecheck = 100 * time.Millisecond
 
 // Ready reports whether every endpoint is connected, every subscription is open,
 // and shutdown has not begun.
 func (h *Host) Ready() bool {
-	h.made("Ready")
+	h.mustExist("Ready")
 	h.mu.Lock()
-	state, r := h.state, h.shown
+	state, r := h.state, h.builtRun
 	h.mu.Unlock()
 	return state == StateServing && r.ready()
 }
@@ -33,15 +33,15 @@ func (h *Host) Ready() bool {
 // If startup fails or shutdown has begun, the error wraps [ErrStopped] and the cause, such
 // as a [*StartError]. If ctx is done first, WaitReady returns ctx.Err().
 func (h *Host) WaitReady(ctx context.Context) error {
-	h.made("WaitReady")
+	h.mustExist("WaitReady")
 	recheck := time.NewTicker(journalRecheck)
 	defer recheck.Stop()
 	for {
 		changed := h.changed.next()
 		h.mu.Lock()
-		state, cause, r := h.state, h.cause, h.shown
+		state, cause, r := h.state, h.cause, h.builtRun
 		h.mu.Unlock()
-		var again <-chan time.Time
+		var tick <-chan time.Time
 		switch state {
 		case StateStopping, StateStopped:
 			if cause == nil {
@@ -53,12 +53,12 @@ func (h *Host) WaitReady(ctx context.Context) error {
 				return nil
 			}
 			if r.opts.journal != nil {
-				again = recheck.C
+				tick = recheck.C
 			}
 		}
 		select {
 		case <-changed:
-		case <-again:
+		case <-tick:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

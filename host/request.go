@@ -22,12 +22,12 @@ import (
 // requests.
 var ErrNoRequests = errors.New("the transport does not support requests; publish with a reply-to header and subscribe to the replies")
 
-// defaultRequestLimit is how long a reply is waited for where nobody says how
-// long: long enough for slow work, and an end to waiting for nobody.
-const defaultRequestLimit = 30 * time.Second
+// defaultRequestTimeout allows for slow responders, but ends the wait if nobody
+// responds.
+const defaultRequestTimeout = 30 * time.Second
 
-// The requests of an endpoint that are in flight at a time, as the defaults of
-// its publish window are.
+// The limits of an endpoint's in-flight requests. They equal the default publish
+// window.
 const (
 	maxRequests     = 1024
 	maxRequestBytes = 8 << 20
@@ -42,11 +42,11 @@ type RequestError struct {
 
 // Error names the destination and the reason.
 func (e *RequestError) Error() string {
-	maybe := ""
+	maybeSent := ""
 	if e.MaybeSent {
-		maybe = " (it may have been sent)"
+		maybeSent = " (it may have been sent)"
 	}
-	return fmt.Sprintf("request to %v%s: %v", e.To, maybe, e.Err)
+	return fmt.Sprintf("request to %v%s: %v", e.To, maybeSent, e.Err)
 }
 
 // Unwrap returns the reason.
@@ -69,33 +69,33 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 	if h == nil {
 		panic("longshore: Request without a host; create one with New")
 	}
-	s := send{limit: defaultRequestLimit}
+	s := sendOptions{timeout: defaultRequestTimeout}
 	for _, o := range opts {
 		if o != nil {
 			o(&s)
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, max(s.limit, 0), &timeoutError{s.limit})
+	ctx, cancel := context.WithTimeoutCause(ctx, max(s.timeout, 0), &timeoutError{s.timeout})
 	defer cancel()
 	d = s.destination(d)
-	q := &request{host: h, to: d}
+	req := &request{host: h, to: d}
 	err := s.err
 	if err == nil {
-		err = q.open(ctx)
+		err = req.bind(ctx)
 	}
 	if err != nil {
-		return out, q.failed(err, false)
+		return out, req.wrapError(err, false)
 	}
 	var m frame.Outgoing
-	if err := fill(&m, &s, q.bound, &h.options.codecs, "", &v); err != nil {
-		return out, q.failed(err, false)
+	if err := buildOutgoing(&m, &s, req.bound, &h.options.codecs, "", &v); err != nil {
+		return out, req.wrapError(err, false)
 	}
-	reply, maybe, err := q.reply(ctx, q.bound.outgoing(&m))
+	reply, maybeSent, err := req.roundTrip(ctx, req.bound.outgoing(&m))
 	if err == nil {
 		err = decode(&h.options.codecs, "", &reply, &out)
 	}
 	if err != nil {
-		return out, q.failed(err, maybe)
+		return out, req.wrapError(err, maybeSent)
 	}
 	return out, nil
 }
@@ -107,90 +107,90 @@ type request struct {
 	bound *boundDestination
 }
 
-// failed is the error of a request.
-func (q *request) failed(err error, maybe bool) error {
-	if e, ok := err.(*RequestError); ok { //nolint:errorlint // one that is wrapped keeps what middleware has said around it
+// wrapError converts err to a *RequestError.
+func (req *request) wrapError(err error, maybeSent bool) error {
+	if e, ok := err.(*RequestError); ok { //nolint:errorlint // errors.As would drop the text that middleware wrapped around it
 		return e
 	}
-	return &RequestError{To: q.to, MaybeSent: maybe, Err: err}
+	return &RequestError{To: req.to, MaybeSent: maybeSent, Err: err}
 }
 
-// open finds the endpoint and what the destination can carry.
-func (q *request) open(ctx context.Context) (err error) {
-	if err := ended(ctx); err != nil {
+// bind looks up the destination's endpoint and capabilities.
+func (req *request) bind(ctx context.Context) (err error) {
+	if err := contextError(ctx); err != nil {
 		return err
 	}
-	r := q.host.run.Load()
+	r := req.host.run.Load()
 	if r == nil {
-		return q.host.notServing()
+		return req.host.notServingError()
 	}
-	a := r.byName[q.to.Endpoint]
+	a := r.byName[req.to.Endpoint]
 	switch {
-	case q.to.Name == "":
+	case req.to.Name == "":
 		return errors.New("the destination has no name; create it with endpoint.To(\"name\")")
-	case q.to.Endpoint == "":
-		return fmt.Errorf("%v names no endpoint; create it with endpoint.To", q.to)
+	case req.to.Endpoint == "":
+		return fmt.Errorf("%v names no endpoint; create it with endpoint.To", req.to)
 	case a == nil:
-		return fmt.Errorf("the endpoint of %v is not attached; attach one named %q, or use another endpoint", q.to, q.to.Endpoint)
+		return fmt.Errorf("the endpoint of %v is not attached; attach one named %q, or use another endpoint", req.to, req.to.Endpoint)
 	case a.current() == nil:
 		return ErrEndpointDown
 	case !a.spec.GetRequests():
 		return ErrNoRequests
 	}
-	if q.bound, err = a.lookUp(ctx, q.to); ctx.Err() != nil {
-		return ended(ctx)
+	if req.bound, err = a.lookUp(ctx, req.to); ctx.Err() != nil {
+		return contextError(ctx)
 	}
 	return err
 }
 
-// reply passes the message through the middleware and returns the reply.
-func (q *request) reply(ctx context.Context, o *Outgoing) (reply core.Message, maybe bool, err error) {
-	var got atomic.Pointer[core.Message] // middleware may use goroutines of its own
-	w := &chainEnd{to: q.to}
-	w.send = func(ctx context.Context, o *Outgoing) (Receipt, bool, error) {
-		m, maybe, err := q.send(ctx, o)
+// roundTrip passes the message through the middleware and returns the reply.
+func (req *request) roundTrip(ctx context.Context, o *Outgoing) (reply core.Message, maybeSent bool, err error) {
+	var got atomic.Pointer[core.Message] // middleware may call next on another goroutine
+	end := &chainEnd{to: req.to}
+	end.send = func(ctx context.Context, o *Outgoing) (Receipt, bool, error) {
+		m, maybeSent, err := req.send(ctx, o)
 		if err != nil {
-			return Receipt{}, maybe, q.failed(err, maybe)
+			return Receipt{}, maybeSent, req.wrapError(err, maybeSent)
 		}
 		got.Store(&m)
 		return Receipt{}, true, nil
 	}
-	first := q.host.requesting
+	first := req.host.requestChain
 	if first == nil {
 		first = sendOutgoing
 	}
-	if _, maybe, err = w.through(ctx, first, o); err != nil {
-		return reply, maybe, err
+	if _, maybeSent, err = end.run(ctx, first, o); err != nil {
+		return reply, maybeSent, err
 	}
 	m := got.Load()
 	if m == nil {
-		return reply, maybe, errors.New("middleware neither sent the request nor returned an error")
+		return reply, maybeSent, errors.New("middleware neither sent the request nor returned an error")
 	}
 	return *m, true, nil
 }
 
 // send sends the request and waits for the reply.
-func (q *request) send(ctx context.Context, o *Outgoing) (reply core.Message, maybe bool, err error) {
-	if o.Header(headerCorrelationID) == "" && q.bound.caps.Headers != core.HeadersNone {
+func (req *request) send(ctx context.Context, o *Outgoing) (reply core.Message, maybeSent bool, err error) {
+	if o.Header(headerCorrelationID) == "" && req.bound.caps.Headers != core.HeadersNone {
 		o.SetHeader(headerCorrelationID, rand.Text())
 	}
 	out := o.frame()
-	if f := q.bound.validate(&out); f != nil {
+	if f := req.bound.validate(&out); f != nil {
 		return reply, false, f
 	}
 	if f := out.Check(); f != nil {
 		return reply, false, f
 	}
-	if q.bound.shares { // it may be cut off
+	if req.bound.inProcess { // the transport may still read the bytes after a cancelled request returns
 		out.Message = out.Message.Clone()
 	}
-	a := q.bound.on
+	a := req.bound.endpoint
 	size := int64(frame.Weight(&out.Message))
-	if !a.requests.room.tryTake(size) && !a.requests.room.take(ctx, size, nil) {
-		return reply, false, ended(ctx)
+	if !a.requests.capacity.tryAcquire(size) && !a.requests.capacity.acquire(ctx, size, nil) {
+		return reply, false, contextError(ctx)
 	}
-	defer a.requests.room.give(size)
-	if err := ended(ctx); err != nil {
+	defer a.requests.capacity.release(size)
+	if err := contextError(ctx); err != nil {
 		return reply, false, err
 	}
 	g := a.current()
@@ -198,8 +198,8 @@ func (q *request) send(ctx context.Context, o *Outgoing) (reply core.Message, ma
 		return reply, false, ErrEndpointDown
 	}
 	deadline, limited := ctx.Deadline()
-	if !limited { // middleware made a context of its own
-		deadline = time.Now().Add(defaultRequestLimit)
+	if !limited { // middleware replaced the context
+		deadline = time.Now().Add(defaultRequestTimeout)
 		limited, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		ctx = limited
@@ -213,20 +213,20 @@ func (q *request) send(ctx context.Context, o *Outgoing) (reply core.Message, ma
 		Timeout: int64(time.Until(deadline)),
 	})
 	if err != nil {
-		maybe, err = unanswered(ctx, err)
-		return reply, maybe, err
+		maybeSent, err = classifyRequestError(ctx, err)
+		return reply, maybeSent, err
 	}
 	return convert.ToMessage(r.GetReply()), true, nil
 }
 
-// unanswered reads the error of a call. maybe says whether the request may have
-// been sent.
-func unanswered(ctx context.Context, err error) (maybe bool, _ error) {
+// classifyRequestError converts the error of the Request RPC, and reports whether the
+// request may have been sent.
+func classifyRequestError(ctx context.Context, err error) (maybeSent bool, _ error) {
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		<-ctx.Done() // the plugin was as punctual as we are
+		<-ctx.Done() // the plugin hit the same deadline just before ctx did
 	}
-	if late := ended(ctx); late != nil {
-		return true, late
+	if ctxErr := contextError(ctx); ctxErr != nil {
+		return true, ctxErr
 	}
 	var lost *link.LostError
 	if err = errtext.Sanitize(err); errors.As(err, &lost) {
@@ -245,17 +245,17 @@ func unanswered(ctx context.Context, err error) (maybe bool, _ error) {
 	return true, f
 }
 
-// ended is why ctx has ended, nil while it has not.
-func ended(ctx context.Context) error {
+// contextError is like ctx.Err, but returns the timeoutError if that is the cause.
+func contextError(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
 	}
-	var late *timeoutError
-	if cause := context.Cause(ctx); errors.As(cause, &late) {
-		return late
+	var timeout *timeoutError
+	if cause := context.Cause(ctx); errors.As(cause, &timeout) {
+		return timeout
 	}
 	return ctx.Err()
 }
 
-// requests are an endpoint's.
-type requests struct{ room inFlight }
+// requestLimiter limits an endpoint's in-flight requests.
+type requestLimiter struct{ capacity inFlight }

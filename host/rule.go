@@ -16,47 +16,47 @@ import (
 // that gives both source locations. Use [WithDefaults] and [Endpoint.Defaults] to
 // apply rules to many subscriptions.
 type Rule struct {
-	name  string
-	place place
-	set   func(*ruleSet) *problem
+	name     string
+	location location
+	set      func(*ruleSet) *problem
 }
 
 // problem describes an invalid rule or option and how to fix it.
 type problem struct{ message, fix string }
 
-// ruleSet is the rules of one subscription, resolved.
+// ruleSet holds the applied rules of one subscription.
 type ruleSet struct {
-	maxAttempts uint32
-	deadLetter  core.Destination
-	causes      bool
-	store       bool              // StoreDeadLetters
-	collect     *core.Destination // see settlement.Options.Collect
-	retryTo     core.Destination
-	retryFunc   func(core.Message, uint64) (core.Destination, error)
-	backoff     Schedule
-	maxElapsed  time.Duration
-	snoozes     int // how often Snooze may put a delivery off
-	snoozedIn   time.Duration
-	errors      []errorClass // in the order they are asked
-	floor       time.Duration
-	noFloor     bool
-	timeout     time.Duration
-	panics      Reaction
-	undecodable Reaction
-	replyTo     core.Destination
-	replyOn     *Endpoint // nil = the subscription's own
-	publishes   []core.Destination
+	maxAttempts   uint32
+	deadLetter    core.Destination
+	causeHeaders  bool
+	store         bool              // StoreDeadLetters
+	collect       *core.Destination // see settlement.Options.Collect
+	retryTo       core.Destination
+	retryFunc     func(core.Message, uint64) (core.Destination, error)
+	backoff       Schedule
+	maxElapsed    time.Duration
+	maxSnoozes    int // from SnoozeLimit
+	maxSnoozeTime time.Duration
+	errors        []errorClass // in matching order
+	floor         time.Duration
+	noFloor       bool
+	timeout       time.Duration
+	panics        Reaction
+	undecodable   Reaction
+	replyTo       core.Destination
+	replyOn       *Endpoint // nil for the subscription's endpoint
+	publishes     []core.Destination
 	forwardRules
 	dispatchRules
 	localRules
 	inbox        *inboxRules // nil without Inbox
 	afterSettle  func(context.Context, Settled)
 	finalFailure func(context.Context, Failure)
-	contentType  string // assumed of messages that name none
-	middleware   []wrapper
+	contentType  string // from DefaultContentType
+	middleware   []middlewareEntry
 
-	given     map[string]place // the rules that were given, by name
-	defaulted map[string]bool  // those of them that are defaults
+	given     map[string]location // the rules that were given, by name
+	defaulted map[string]bool     // the rules in given that come from defaults
 }
 
 // MaxAttempts limits a message to n attempts, including the first. When the last
@@ -81,7 +81,7 @@ type DeadLetterOption func(*ruleSet)
 // WithCauses adds the x-longshore-* headers, which record a dead letter's origin
 // and cause, even if the destination must embed headers in the payload.
 // Destinations with native headers always receive them.
-func WithCauses() DeadLetterOption { return func(s *ruleSet) { s.causes = true } }
+func WithCauses() DeadLetterOption { return func(s *ruleSet) { s.causeHeaders = true } }
 
 // DeadLetterTo publishes a message to d when it runs out of attempts or its handler
 // returns [DeadLetter]. Without [MaxAttempts] or [MaxElapsed], messages go there on
@@ -94,7 +94,7 @@ func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 				o(s)
 			}
 		}
-		return nameless(d)
+		return checkHasName(d)
 	}}
 }
 
@@ -104,7 +104,7 @@ func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 func RetryTo(d core.Destination) Rule {
 	return Rule{"RetryTo", caller(), func(s *ruleSet) *problem {
 		s.retryTo = d
-		return nameless(d)
+		return checkHasName(d)
 	}}
 }
 
@@ -157,7 +157,7 @@ func Timeout(d time.Duration) Rule {
 func OnPanic(r Reaction) Rule {
 	return Rule{"OnPanic", caller(), func(s *ruleSet) *problem {
 		s.panics = r
-		return unknownReaction(r)
+		return checkReaction(r)
 	}}
 }
 
@@ -166,20 +166,20 @@ func OnPanic(r Reaction) Rule {
 func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
 		s.undecodable = r
-		return unknownReaction(r)
+		return checkReaction(r)
 	}}
 }
 
-// nameless reports a destination without a name.
-func nameless(d core.Destination) *problem {
+// checkHasName returns a problem if d has no name.
+func checkHasName(d core.Destination) *problem {
 	if d.Name == "" {
 		return &problem{"names no destination", "pass the name to publish to, as in endpoint.To(\"name\")"}
 	}
 	return nil
 }
 
-// unknownReaction reports a number that is no reaction.
-func unknownReaction(r Reaction) *problem {
+// checkReaction returns a problem if r is not a valid Reaction.
+func checkReaction(r Reaction) *problem {
 	if !r.valid() {
 		return &problem{fmt.Sprintf("unknown reaction %d", int64(r)), "use FailFast, AsAck, AsRetry, AsRetryAfter, AsDrop, AsDeadLetter or NeverRetry"}
 	}

@@ -22,26 +22,26 @@ func DefaultContentType(t string) Rule {
 	}}
 }
 
-// assumes reports a DefaultContentType for which there is no codec. ok says
-// of a built-in format whether it can be the type's.
-func (c *outcomeMapper) assumes(oks ...func(format) bool) []Finding {
-	t := c.rules.contentType
-	if t == "" || c.codecs.find(t) != nil {
+// checkContentType reports a DefaultContentType that has no codec. Each function in oks
+// reports whether one of the handler's types supports a built-in format.
+func (om *outcomeMapper) checkContentType(oks ...func(format) bool) []Finding {
+	t := om.rules.contentType
+	if t == "" || om.codecs.find(t) != nil {
 		return nil
 	}
 	for _, ok := range oks {
 		if !ok(formatOf(t)) {
 			return []Finding{{
 				Option: "DefaultContentType", Message: fmt.Sprintf("there is no codec for %q and the handler's type", t),
-				Fix: "add one with WithCodec, or name another content type", Places: places(c.rules.given["DefaultContentType"]),
+				Fix: "add one with WithCodec, or name another content type", Places: locationStrings(om.rules.given["DefaultContentType"]),
 			}}
 		}
 	}
 	return nil
 }
 
-// assumable reports whether a T can be read and written in a built-in format.
-func assumable[T any](f format) bool {
+// supportsFormat reports whether a T can be read and written in a built-in format.
+func supportsFormat[T any](f format) bool {
 	if isRaw[T]() {
 		return true
 	}

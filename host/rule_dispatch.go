@@ -16,21 +16,21 @@ import (
 // maxWorkers bounds Workers. A larger value is almost certainly a mistake.
 const maxWorkers = 10_000
 
-// headerKey is the header that ByKey reads.
-const headerKey = "partition-key"
+// headerPartitionKey is the header that ByKey reads.
+const headerPartitionKey = "partition-key"
 
-// dispatchRules is what the rules about dispatch declare.
+// dispatchRules holds the rules that control concurrency and flow.
 type dispatchRules struct {
-	workers int // 0 = 1
+	workers int // 0 means one worker
 	key     func(m *core.Message) (string, error)
-	header  string     // whose last value is the key
-	limit   rate.Limit // 0 = none
+	header  string     // the header that holds the key
+	limit   rate.Limit // 0 for no rate limit
 	burst   int
 	circuit *dispatch.Circuit
 	reuse   bool // ReuseBuffers
 }
 
-// keyed reports whether there are keys.
+// keyed reports whether ByKey or ByKeyFunc is set.
 func (d *dispatchRules) keyed() bool { return d.key != nil || d.header != "" }
 
 // Workers handles up to n deliveries or batches concurrently. Without [ByKey] they
@@ -54,7 +54,7 @@ func Workers(n int) Rule {
 // that waits for a retry, unless [KeepOrder] is set.
 func ByKey() Rule {
 	return Rule{"ByKey", caller(), func(s *ruleSet) *problem {
-		s.key, s.header = nil, headerKey
+		s.key, s.header = nil, headerPartitionKey
 		return nil
 	}}
 }
@@ -88,10 +88,10 @@ func ByKeyFunc(f func(m core.Message) string) Rule {
 func RateLimit(perSecond float64, burst int) Rule {
 	return Rule{"RateLimit", caller(), func(s *ruleSet) *problem {
 		s.limit, s.burst = rate.Limit(perSecond), burst
-		return allOf(
-			unless(perSecond > 0 && !math.IsInf(perSecond, 0), fmt.Sprintf("invalid rate %v per second", perSecond),
+		return joinProblems(
+			require(perSecond > 0 && !math.IsInf(perSecond, 0), fmt.Sprintf("invalid rate %v per second", perSecond),
 				"use a number above 0, or omit the rule for no limit"),
-			unless(burst > 0, fmt.Sprintf("invalid burst %d", burst), "use a burst of 1 or more"),
+			require(burst > 0, fmt.Sprintf("invalid burst %d", burst), "use a burst of 1 or more"),
 		)
 	}}
 }
@@ -107,11 +107,11 @@ type Circuit struct {
 
 // The defaults of Circuit.
 const (
-	circuitShare   = 0.5
-	circuitOf      = 20
-	circuitPause   = 5 * time.Second
-	circuitLongest = time.Minute
-	circuitProbes  = 1
+	defaultCircuitShare   = 0.5
+	defaultCircuitOf      = 20
+	defaultCircuitPause   = 5 * time.Second
+	defaultCircuitLongest = time.Minute
+	defaultCircuitProbes  = 1
 )
 
 // CircuitBreaker pauses a subscription while too many deliveries fail, so that an
@@ -124,71 +124,72 @@ const (
 func CircuitBreaker(c Circuit) Rule {
 	return Rule{"CircuitBreaker", caller(), func(s *ruleSet) *problem {
 		if c.Share == 0 {
-			c.Share = circuitShare
+			c.Share = defaultCircuitShare
 		}
 		if c.Of == 0 {
-			c.Of = circuitOf
+			c.Of = defaultCircuitOf
 		}
 		if c.Pause == 0 {
-			c.Pause = circuitPause
+			c.Pause = defaultCircuitPause
 		}
 		if c.Longest == 0 {
-			c.Longest = max(circuitLongest, c.Pause)
+			c.Longest = max(defaultCircuitLongest, c.Pause)
 		}
 		if c.Probes == 0 {
-			c.Probes = circuitProbes
+			c.Probes = defaultCircuitProbes
 		}
 		s.circuit = &dispatch.Circuit{Share: c.Share, Of: c.Of, Pause: c.Pause, Longest: c.Longest, Probes: c.Probes}
-		return allOf(
-			unless(c.Share > 0 && c.Share <= 1, fmt.Sprintf("Share %v is out of range", c.Share), "use a Share above 0 and at most 1"),
-			unless(c.Of > 0 && c.Of <= maxOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", maxOutcomes)),
-			unless(c.Pause > 0, fmt.Sprintf("Pause %v is negative", c.Pause), "use a Pause above 0"),
-			unless(c.Pause < 0 || c.Longest >= c.Pause, fmt.Sprintf("Longest %v is below Pause %v", c.Longest, c.Pause), "set Longest to at least Pause"),
-			unless(c.Pause >= 0 || c.Longest >= 0, fmt.Sprintf("Longest %v is negative", c.Longest), "use a Longest above 0"),
-			unless(c.Probes > 0, fmt.Sprintf("Probes %d is negative", c.Probes), "use 1 or more for Probes"),
+		return joinProblems(
+			require(c.Share > 0 && c.Share <= 1, fmt.Sprintf("Share %v is out of range", c.Share), "use a Share above 0 and at most 1"),
+			require(c.Of > 0 && c.Of <= maxOutcomes, fmt.Sprintf("Of %d is out of range", c.Of), fmt.Sprintf("use 1 to %d for Of", maxOutcomes)),
+			require(c.Pause > 0, fmt.Sprintf("Pause %v is negative", c.Pause), "use a Pause above 0"),
+			require(c.Pause < 0 || c.Longest >= c.Pause, fmt.Sprintf("Longest %v is below Pause %v", c.Longest, c.Pause), "set Longest to at least Pause"),
+			require(c.Pause >= 0 || c.Longest >= 0, fmt.Sprintf("Longest %v is negative", c.Longest), "use a Longest above 0"),
+			require(c.Probes > 0, fmt.Sprintf("Probes %d is negative", c.Probes), "use 1 or more for Probes"),
 		)
 	}}
 }
 
-// maxOutcomes bounds what a circuit breaker remembers of each subscription.
+// maxOutcomes is the maximum of Circuit.Of, which bounds a circuit breaker's memory.
 const maxOutcomes = 10_000
 
-// idleKeys warns of keys that have no effect.
-func (s *subscribed) idleKeys() []Finding {
+// unusedKeyFindings warns if ByKey or ByKeyFunc has no effect.
+func (s *servedSubscription) unusedKeyFindings() []Finding {
 	rules := s.rules()
 	if !rules.keyed() || rules.workers > 1 || rules.keepOrder {
 		return nil
 	}
-	f := s.at()
+	f := s.newFinding()
 	f.Option, f.Warning = "ByKey", true
 	if _, ok := rules.given["ByKeyFunc"]; ok {
 		f.Option = "ByKeyFunc"
 	}
 	f.Message = "has no effect: one worker handles all deliveries in order"
 	f.Fix = "add Workers, or remove this rule"
-	f.Places = places(s.placeOf(f.Option))
+	f.Places = locationStrings(s.locationOf(f.Option))
 	return []Finding{f}
 }
 
-// pace returns what the engine asks before it begins a delivery, nil if
-// nothing holds it up. Each run has a limiter of its own.
-func (s *subscribed) pace() func(now time.Time) time.Duration {
+// pacer returns a function that tells dispatch how long to wait before the next
+// delivery, because of the rate limit or a full hook queue. It returns nil without
+// either rule. Each run gets its own limiter.
+func (s *servedSubscription) pacer() func(now time.Time) time.Duration {
 	limited := s.rules().limiter()
 	switch {
 	case s.hooks == nil:
 		return limited
 	case limited == nil:
-		return func(time.Time) time.Duration { return s.hooks.full() }
+		return func(time.Time) time.Duration { return s.hooks.backpressure() }
 	}
 	return func(now time.Time) time.Duration {
-		if wait := s.hooks.full(); wait > 0 {
+		if wait := s.hooks.backpressure(); wait > 0 {
 			return wait
 		}
 		return limited(now)
 	}
 }
 
-// limiter returns RateLimit as the engine asks for it, nil without that.
+// limiter returns the wait function for RateLimit, or nil without that rule.
 func (d *dispatchRules) limiter() func(now time.Time) time.Duration {
 	if d.limit == 0 {
 		return nil
@@ -198,7 +199,7 @@ func (d *dispatchRules) limiter() func(now time.Time) time.Duration {
 		r := l.ReserveN(now, 1)
 		wait := r.DelayFrom(now)
 		if wait > 0 {
-			r.CancelAt(now) // it is asked again then
+			r.CancelAt(now) // dispatch reserves again after the wait
 		}
 		return wait
 	}

@@ -16,28 +16,28 @@ import (
 // ErrorMatch selects errors for [OnError]. Create one with [Is], [As] or [When].
 // Using the zero value is a startup error.
 type ErrorMatch struct {
-	words   string // for people
-	match   func(error) bool
-	targets []error      // of Is
-	as      reflect.Type // of As
-	wrong   *problem
+	description string // shown in findings and by Explain
+	match       func(error) bool
+	targets     []error      // set by Is
+	as          reflect.Type // set by As
+	invalid     *problem
 }
 
 // Is matches any of errs, using errors.Is.
 func Is(errs ...error) ErrorMatch {
 	m := ErrorMatch{targets: slices.Clone(errs)}
-	words := make([]string, 0, len(errs))
+	texts := make([]string, 0, len(errs))
 	for i, e := range errs {
 		if e == nil {
-			m.wrong = &problem{fmt.Sprintf("argument %d of Is is nil", i+1), "name the errors, such as sql.ErrNoRows"}
+			m.invalid = &problem{fmt.Sprintf("argument %d of Is is nil", i+1), "name the errors, such as sql.ErrNoRows"}
 			return m
 		}
-		words = append(words, printable(e).Error())
+		texts = append(texts, printable(e).Error())
 	}
 	if len(errs) == 0 {
-		m.wrong = &problem{"Is names no error", "name one, such as sql.ErrNoRows"}
+		m.invalid = &problem{"Is names no error", "name one, such as sql.ErrNoRows"}
 	}
-	m.words = "Is(" + strings.Join(words, ", ") + ")"
+	m.description = "Is(" + strings.Join(texts, ", ") + ")"
 	m.match = func(err error) bool {
 		return slices.ContainsFunc(m.targets, func(e error) bool { return errors.Is(err, e) })
 	}
@@ -47,13 +47,13 @@ func Is(errs ...error) ErrorMatch {
 // As matches errors of type E, using errors.As.
 func As[E error]() ErrorMatch {
 	t := reflect.TypeFor[E]()
-	m := ErrorMatch{as: t, words: "As(" + t.String() + ")"}
+	m := ErrorMatch{as: t, description: "As(" + t.String() + ")"}
 	m.match = func(err error) bool {
 		var e E
 		return errors.As(err, &e)
 	}
 	if t == reflect.TypeFor[error]() {
-		m.wrong = &problem{"As[error] matches every error", "name a type of your own, or use When to match all"}
+		m.invalid = &problem{"As[error] matches every error", "name a type of your own, or use When to match all"}
 	}
 	return m
 }
@@ -62,18 +62,18 @@ func As[E error]() ErrorMatch {
 // workers, concurrently if there are several. A panic in f is treated as a handler
 // panic.
 func When(f func(error) bool) ErrorMatch {
-	m := ErrorMatch{words: "When(" + string(caller()) + ")", match: f}
+	m := ErrorMatch{description: "When(" + string(caller()) + ")", match: f}
 	if f == nil {
-		m.wrong = &problem{"When has no function", "pass one"}
+		m.invalid = &problem{"When has no function", "pass one"}
 	}
 	return m
 }
 
-// errorClass is one OnError.
+// errorClass is one OnError rule.
 type errorClass struct {
 	ErrorMatch
 	reaction Reaction
-	place    place
+	location location
 }
 
 // OnError sets the outcome for handler errors that match m. It may be repeated, and
@@ -91,25 +91,25 @@ func OnError(m ErrorMatch, r Reaction) Rule {
 	at := caller()
 	return Rule{"OnError", at, func(s *ruleSet) *problem {
 		switch {
-		case m.wrong != nil:
-			return m.wrong
+		case m.invalid != nil:
+			return m.invalid
 		case m.match == nil:
 			return &problem{"matches nothing", "use Is, As or When"}
 		}
 		s.errors = append(s.errors, errorClass{m, r, at})
-		return unknownReaction(r)
+		return checkReaction(r)
 	}}
 }
 
-// sameErrors reports classes that were given together and name the same.
-func sameErrors(classes []errorClass) []Finding {
+// duplicateMatches reports OnError rules that list the same error or type.
+func duplicateMatches(classes []errorClass) []Finding {
 	var found []Finding
 	for i := range classes {
 		for j := range classes[:i] {
-			if same := classes[j].same(&classes[i]); same != "" {
+			if same := classes[j].overlap(&classes[i]); same != "" {
 				found = append(found, Finding{
 					Option: "OnError", Message: same + " is given twice", Fix: "keep one of them",
-					Places: places(classes[j].place, classes[i].place),
+					Places: locationStrings(classes[j].location, classes[i].location),
 				})
 			}
 		}
@@ -117,25 +117,24 @@ func sameErrors(classes []errorClass) []Finding {
 	return found
 }
 
-// same returns what both classes name, "" where nothing.
-func (c *errorClass) same(other *errorClass) string {
+// overlap describes an error or type that both classes list, or returns "".
+func (c *errorClass) overlap(other *errorClass) string {
 	if c.as != nil && c.as == other.as {
-		return c.words
+		return c.description
 	}
 	for _, e := range c.targets {
 		if !reflect.TypeOf(e).Comparable() {
 			continue
 		}
-		if slices.ContainsFunc(other.targets, func(o error) bool { return reflect.TypeOf(o).Comparable() && o == e }) { //nolint:errorlint // the same value, whatever wraps it
+		if slices.ContainsFunc(other.targets, func(o error) bool { return reflect.TypeOf(o).Comparable() && o == e }) { //nolint:errorlint // identity is intended, not errors.Is
 			return "Is(" + printable(e).Error() + ")"
 		}
 	}
 	return ""
 }
 
-// classified returns what an error counts as by the rules, false if none is
-// about it.
-func (s *ruleSet) classified(err error) (result settlement.HandlerResult, ok bool, panicked *PanicError) {
+// matchError applies the first OnError rule that matches err. ok is false if none does.
+func (s *ruleSet) matchError(err error) (result settlement.HandlerResult, ok bool, panicked *PanicError) {
 	defer func() {
 		if v := recover(); v != nil {
 			panicked = newPanicError(v)
@@ -143,18 +142,18 @@ func (s *ruleSet) classified(err error) (result settlement.HandlerResult, ok boo
 	}()
 	for i := range s.errors {
 		if c := &s.errors[i]; c.match(err) {
-			result = c.reaction.said(core.CauseError, err)
+			result = c.reaction.handlerResult(core.CauseError, err)
 			return result, true, nil
 		}
 	}
 	return result, false, nil
 }
 
-// errorClasses are the rules for errors as Explain tells them.
+// errorClasses returns the OnError rules for Explain.
 func (s *ruleSet) errorClasses() []core.ErrorClass {
 	out := make([]core.ErrorClass, 0, len(s.errors))
 	for i := range s.errors {
-		out = append(out, core.ErrorClass{Match: s.errors[i].words, Reaction: s.errors[i].reaction.declared()})
+		out = append(out, core.ErrorClass{Match: s.errors[i].description, Reaction: s.errors[i].reaction.declared()})
 	}
 	return out
 }

@@ -64,7 +64,7 @@ func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
 		"an error of no value": {[]Rule{OnError(Is(odd{"a"}), AsDrop)}, odd{"a"}, kind(core.OutcomeRetry)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			rules, found := resolve(c.rules, nil)
+			rules, found := resolveRules(c.rules, nil)
 			if len(found) > 0 {
 				t.Fatal(found)
 			}
@@ -82,7 +82,7 @@ func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
 
 // What a stop has cancelled is no error, and a panic is told by OnPanic.
 func TestOnErrorIsNotAsked(t *testing.T) {
-	rules, _ := resolve([]Rule{OnError(When(func(error) bool { return true }), AsDrop), OnPanic(NeverRetry)}, nil)
+	rules, _ := resolveRules([]Rule{OnError(When(func(error) bool { return true }), AsDrop), OnPanic(NeverRetry)}, nil)
 	calls := outcomeMapper{rules: &rules}
 	ctx, cancel := context.WithCancel(t.Context())
 	got := calls.classify(ctx, &settlement.Delivery{}, fmt.Errorf("middleware: %w", &PanicError{Value: "x"}))
@@ -112,7 +112,7 @@ func TestErrorMatchesThatAreRefused(t *testing.T) {
 		"no values":             {[]Rule{OnError(Is(odd{"a"}), AsDrop), OnError(Is(odd{"a"}), AsAck)}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, found := resolve(c.rules, nil)
+			_, found := resolveRules(c.rules, nil)
 			n := 0
 			for _, f := range found {
 				n += len(f.Places)
@@ -133,7 +133,7 @@ func TestErrorMatchesThatAreRefused(t *testing.T) {
 }
 
 func TestErrorMatchesInWords(t *testing.T) {
-	rules, _ := resolve([]Rule{
+	rules, _ := resolveRules([]Rule{
 		OnError(Is(errGone, errOther), NeverRetry), OnError(As[*net.OpError](), AsRetryAfter(time.Second)),
 		OnError(When(func(error) bool { return false }), AsAck),
 	}, nil)

@@ -38,7 +38,7 @@ type forwardRules struct {
 	forwardOptions  any
 }
 
-func forwardRule(at place, d core.Destination, f Forwarding) Rule {
+func forwardRule(at location, d core.Destination, f Forwarding) Rule {
 	return Rule{"Forward", at, func(s *ruleSet) *problem {
 		var template *naming.Template
 		if f.Template {
@@ -48,7 +48,7 @@ func forwardRule(at place, d core.Destination, f Forwarding) Rule {
 			}
 		}
 		s.forwardRules = forwardRules{d, template, f.Options}
-		return nameless(d)
+		return checkHasName(d)
 	}}
 }
 
@@ -57,12 +57,12 @@ var patternSyntax = regexp.MustCompile(`[^\pL\pN _./:-]+`)
 
 // forwardTarget returns the destination that startup checks. For a template it is an example,
 // based on the subscription's own name if that can reveal a loop.
-func (s *subscribed) forwardTarget() core.Destination {
+func (s *servedSubscription) forwardTarget() core.Destination {
 	to := s.resolve(s.rules().forward)
 	if t := s.rules().forwardTemplate; t != nil {
 		name := ""
-		if to.Endpoint == s.on.endpoint.name {
-			name = patternSyntax.ReplaceAllString(s.sub.name, "example")
+		if to.Endpoint == s.endpoint.config.name {
+			name = patternSyntax.ReplaceAllString(s.config.name, "example")
 		}
 		to.Name = t.Example(name)
 	}
@@ -71,18 +71,18 @@ func (s *subscribed) forwardTarget() core.Destination {
 
 // prepareForwardOptions encodes and validates the message options. It also adds them to the
 // usage, because they can change the destination's guarantees.
-func (s *subscribed) prepareForwardOptions(to core.Destination) []Finding {
-	a, options := s.on.run.byName[to.Endpoint], s.rules().forwardOptions
+func (s *servedSubscription) prepareForwardOptions(to core.Destination) []Finding {
+	a, options := s.endpoint.run.byName[to.Endpoint], s.rules().forwardOptions
 	if options == nil || a == nil || a.publishSchema == nil {
 		return nil
 	}
-	at := s.user("Forward").at(a)
+	at := s.asUser("Forward").newFinding(a)
 	encoded, err := encodeSettings(options)
 	if err != nil {
 		at.Message, at.Err = err.Error(), err
 		return []Finding{at}
 	}
-	s.forwardOptions = converted(options, encoded, a.spec.GetPublishSchema())
+	s.forwardOptions = convertToSchema(options, encoded, a.spec.GetPublishSchema())
 	if found := checkSettings(at, "Forward.options", a.publishSchema, s.forwardOptions, nil); len(found) > 0 {
 		return found
 	}
@@ -97,16 +97,16 @@ func (s *subscribed) prepareForwardOptions(to core.Destination) []Finding {
 // checkRenamedRetries refuses retry copies that a template would forward to the wrong
 // destination, because they arrive under the name of the retry destination.
 func (r *run) checkRenamedRetries() []Finding {
-	copies := edgeKind{purpose: transportpb.Purpose_PURPOSE_RETRY, to: func(s *subscribed) core.Destination { return s.retry.To }}
-	usesName := func(s *subscribed) bool { t := s.rules().forwardTemplate; return t != nil && t.UsesName() }
+	copies := edgeKind{purpose: transportpb.Purpose_PURPOSE_RETRY, to: func(s *servedSubscription) core.Destination { return s.retryRoute.To }}
+	usesName := func(s *servedSubscription) bool { t := s.rules().forwardTemplate; return t != nil && t.UsesName() }
 	var found []Finding
 	for _, s := range r.subs {
 		readers, _ := r.readers(s, copies)
-		if s.retry.To.Name == s.sub.name || s.retry.To == s.own() || !slices.ContainsFunc(readers, usesName) {
+		if s.retryRoute.To.Name == s.config.name || s.retryRoute.To == s.ownAddress() || !slices.ContainsFunc(readers, usesName) {
 			continue
 		}
-		f := s.user("RetryTo").at(s.on)
-		f.Message = fmt.Sprintf("retries are renamed to %s, so a template that uses the name would forward them to the wrong destination", s.retry.To.Name)
+		f := s.asUser("RetryTo").newFinding(s.endpoint)
+		f.Message = fmt.Sprintf("retries are renamed to %s, so a template that uses the name would forward them to the wrong destination", s.retryRoute.To.Name)
 		f.Fix = "keep each message's name with RetryToFunc, or use only headers in the template"
 		found = append(found, f)
 	}

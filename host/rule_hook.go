@@ -24,16 +24,15 @@ const (
 	ResultStale        = Result(settlement.ResultStale)        // reclaimed by the transport before it was settled
 )
 
-// resultWords are the texts of the results.
-var resultWords = [...]string{
+var resultNames = [...]string{
 	ResultAcked: "acked", ResultRetried: "retried", ResultDropped: "dropped", ResultDeadLettered: "dead-lettered",
 	ResultParked: "parked", ResultReleased: "released", ResultStale: "stale",
 }
 
 // String returns the result's name.
 func (r Result) String() string {
-	if int(r) < len(resultWords) {
-		return resultWords[r]
+	if int(r) < len(resultNames) {
+		return resultNames[r]
 	}
 	return "unknown"
 }

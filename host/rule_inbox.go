@@ -11,7 +11,7 @@ import (
 
 const defaultInboxRetention = 7 * 24 * time.Hour
 
-// inboxRules is what Inbox declares.
+// inboxRules holds the options of the Inbox rule.
 type inboxRules struct {
 	id        func(core.Message) string // nil for the default
 	retention time.Duration
@@ -38,8 +38,8 @@ func Inbox(opts ...InboxOption) Rule {
 			if o == nil {
 				continue
 			}
-			if wrong := o(s.inbox); wrong != nil {
-				return wrong
+			if p := o(s.inbox); p != nil {
+				return p
 			}
 		}
 		return nil
@@ -51,7 +51,7 @@ func Inbox(opts ...InboxOption) Rule {
 func InboxID(f func(m core.Message) string) InboxOption {
 	return func(r *inboxRules) *problem {
 		r.id = f
-		return unless(f != nil, "InboxID has no function", "pass one, or omit the option")
+		return require(f != nil, "InboxID has no function", "pass one, or omit the option")
 	}
 }
 
@@ -59,17 +59,17 @@ func InboxID(f func(m core.Message) string) InboxOption {
 func InboxRetention(d time.Duration) InboxOption {
 	return func(r *inboxRules) *problem {
 		r.retention = d
-		return unless(d > 0, fmt.Sprintf("invalid InboxRetention %v", d), "use a positive duration, or omit the option for 7 days")
+		return require(d > 0, fmt.Sprintf("invalid InboxRetention %v", d), "use a positive duration, or omit the option for 7 days")
 	}
 }
 
-// inboxFindings refuses an Inbox that cannot work.
-func (s *subscribed) inboxFindings() []Finding {
-	if s.rules().inbox == nil || s.on.run.shared != nil {
+// inboxFindings reports an Inbox rule without a PostgreSQL journal.
+func (s *servedSubscription) inboxFindings() []Finding {
+	if s.rules().inbox == nil || s.endpoint.run.shared != nil {
 		return nil
 	}
-	f := s.at()
-	f.Option, f.Places = "Inbox", places(s.placeOf("Inbox"))
+	f := s.newFinding()
+	f.Option, f.Places = "Inbox", locationStrings(s.locationOf("Inbox"))
 	f.Message, f.Fix = "needs a PostgreSQL journal", "pass the result of pgjournal.Open to WithJournal"
 	return []Finding{f}
 }

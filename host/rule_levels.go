@@ -13,9 +13,9 @@ var contradictions = [...]struct{ a, b, fix string }{
 	{"ByKey", "ByKeyFunc", "keep one of them"},
 }
 
-// adds reports whether a rule adds to what the levels around it declare, instead
-// of replacing it. Such a rule's set appends to what is there.
-func adds(name string) bool { return name == "OnError" || name == "Middleware" }
+// accumulates reports whether a rule is appended to the defaults of the same name
+// instead of replacing them.
+func accumulates(name string) bool { return name == "OnError" || name == "Middleware" }
 
 // WithDefaults sets default rules for every subscription of the host. The same rule
 // or a conflicting one in [Endpoint.Defaults] or on a handler overrides a default,
@@ -36,7 +36,7 @@ func WithDefaults(rules ...Rule) Option {
 // handler's own rules. Repeated calls add to the same list. Defaults panics if Run
 // has been called.
 func (e *Endpoint) Defaults(rules ...Rule) {
-	e.made("Endpoint.Defaults")
+	e.beginRegistration("Endpoint.Defaults")
 	e.defaults = append(e.defaults, rules...)
 }
 
@@ -46,39 +46,38 @@ func NoDefaults() Rule {
 	return Rule{"NoDefaults", caller(), func(*ruleSet) *problem { return nil }}
 }
 
-// resolve applies a handler's rules on top of defaults, outermost first, and
-// validates the handler's rules. If fits is not nil, it selects the defaults that
-// apply.
-func resolve(own []Rule, fits func(Rule) bool, defaults ...[]Rule) (ruleSet, []Finding) {
+// resolveRules applies a handler's rules on top of defaults, outermost first, and
+// validates the handler's rules. If applies is not nil, it filters the defaults.
+func resolveRules(own []Rule, applies func(Rule) bool, defaults ...[]Rule) (ruleSet, []Finding) {
 	set := ruleSet{
-		panics: AsRetry, undecodable: AsDrop, snoozes: defaultSnoozes, snoozedIn: defaultSnoozedIn,
-		given: make(map[string]place, len(own)), defaulted: make(map[string]bool),
+		panics: AsRetry, undecodable: AsDrop, maxSnoozes: defaultSnoozes, maxSnoozeTime: defaultSnoozeTime,
+		given: make(map[string]location, len(own)), defaulted: make(map[string]bool),
 	}
 	for i, level := range defaults {
 		inner := append(defaults[i+1:len(defaults):len(defaults)], own)
-		set.level(level, func(r Rule) bool {
-			if overridden(r.name, inner) || r.name == "NoDefaults" || fits != nil && !fits(r) {
+		set.applyLevel(level, func(r Rule) bool {
+			if overridden(r.name, inner) || r.name == "NoDefaults" || applies != nil && !applies(r) {
 				return false
 			}
 			set.defaulted[r.name] = true
 			return true
 		})
 	}
-	found := set.level(own, func(r Rule) bool {
+	found := set.applyLevel(own, func(r Rule) bool {
 		delete(set.defaulted, r.name)
 		return true
 	})
 	return set, found
 }
 
-// overridden reports whether a rule of one of the inner levels stands above the
-// one with this name.
+// overridden reports whether a rule in a more specific level overrides the named
+// default.
 func overridden(name string, inner [][]Rule) bool {
 	for _, level := range inner {
 		for _, r := range level {
 			switch {
 			case r.set == nil:
-			case r.name == "NoDefaults", r.name == name && !adds(name):
+			case r.name == "NoDefaults", r.name == name && !accumulates(name):
 				return true
 			}
 			for _, c := range contradictions {
@@ -91,11 +90,11 @@ func overridden(name string, inner [][]Rule) bool {
 	return false
 }
 
-// level applies the rules that were given together, those that are to be, and
-// says what is wrong with them.
-func (s *ruleSet) level(rules []Rule, use func(Rule) bool) []Finding {
+// applyLevel applies and validates the rules of one level: the host, an endpoint or a
+// handler. It skips rules for which use returns false.
+func (s *ruleSet) applyLevel(rules []Rule, use func(Rule) bool) []Finding {
 	var found []Finding
-	here := make(map[string]place, len(rules))
+	here := make(map[string]location, len(rules))
 	outer := s.errors
 	s.errors = nil
 	for _, r := range rules {
@@ -104,62 +103,61 @@ func (s *ruleSet) level(rules []Rule, use func(Rule) bool) []Finding {
 		}
 		if first, twice := here[r.name]; twice && r.name != "OnError" {
 			found = append(found, Finding{
-				Option: r.name, Message: "given twice", Fix: "keep one of them", Places: places(first, r.place),
+				Option: r.name, Message: "given twice", Fix: "keep one of them", Places: locationStrings(first, r.location),
 			})
 			continue
 		}
-		here[r.name], s.given[r.name] = r.place, r.place
+		here[r.name], s.given[r.name] = r.location, r.location
 		if c := r.set(s); c != nil {
-			found = append(found, Finding{Option: r.name, Message: c.message, Fix: c.fix, Places: places(r.place)})
+			found = append(found, Finding{Option: r.name, Message: c.message, Fix: c.fix, Places: locationStrings(r.location)})
 		}
 	}
-	found = append(found, sameErrors(s.errors)...)
+	found = append(found, duplicateMatches(s.errors)...)
 	s.errors = append(s.errors, outer...)
 	for _, c := range contradictions {
 		a, hasA := here[c.a]
 		b, hasB := here[c.b]
 		if hasA && hasB {
 			found = append(found, Finding{
-				Option: c.a, Message: "contradicts " + c.b, Fix: c.fix, Places: places(a, b),
+				Option: c.a, Message: "contradicts " + c.b, Fix: c.fix, Places: locationStrings(a, b),
 			})
 		}
 	}
 	return found
 }
 
-// declare merges the defaults into every handler's rules and validates them. It
+// mergeDefaults merges the defaults into every handler's rules and validates them. It
 // recomputes only after a new registration, because a running host reads the rules.
-func (h *Host) declare() []Finding {
+func (h *Host) mergeDefaults() []Finding {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.declaredAt == h.registered && h.declaredAt > 0 {
-		return h.undeclared
+	if h.mergedAt == h.registrations && h.mergedAt > 0 {
+		return h.mergeFindings
 	}
-	h.declaredAt = h.registered
-	found := wrongDefaults(h.options.defaults, "")
+	h.mergedAt = h.registrations
+	found := checkDefaults(h.options.defaults, "")
 	for _, r := range h.options.defaults {
 		if r.set != nil && r.name == "NoDefaults" {
 			found = append(found, Finding{
-				Option: r.name, Message: "has no effect in WithDefaults", Fix: "remove it", Places: places(r.place),
+				Option: r.name, Message: "has no effect in WithDefaults", Fix: "remove it", Places: locationStrings(r.location),
 			})
 		}
 	}
 	for _, e := range h.endpoints {
-		found = append(found, wrongDefaults(e.defaults, e.name)...)
+		found = append(found, checkDefaults(e.defaults, e.name)...)
 		for _, s := range e.subs {
-			if s.handled != nil {
-				found = append(found, s.handled.declare(s, h.options.defaults, e.defaults)...)
+			if s.handler != nil {
+				found = append(found, s.handler.mergeDefaults(s, h.options.defaults, e.defaults)...)
 			}
 		}
 	}
-	h.undeclared = found
+	h.mergeFindings = found
 	return found
 }
 
-// wrongDefaults is what is wrong with the defaults of a host or an endpoint by
-// themselves.
-func wrongDefaults(rules []Rule, endpoint string) []Finding {
-	_, found := resolve(rules, nil)
+// checkDefaults validates the defaults of a host or an endpoint in isolation.
+func checkDefaults(rules []Rule, endpoint string) []Finding {
+	_, found := resolveRules(rules, nil)
 	for i := range found {
 		found[i].Endpoint = endpoint
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // at gives a rule the place p.
-func at(p place, r Rule) Rule {
-	r.place = p
+func at(p location, r Rule) Rule {
+	r.location = p
 	return r
 }
 
@@ -25,51 +25,51 @@ func TestDefaultsStandBelowARegistration(t *testing.T) {
 	type want struct {
 		attempts uint32
 		timeout  time.Duration
-		given    map[string]place
+		given    map[string]location
 	}
 	for name, c := range map[string]struct {
 		host, endpoint, own []Rule
 		want                want
 	}{
-		"none": {nil, nil, nil, want{0, 0, map[string]place{}}},
+		"none": {nil, nil, nil, want{0, 0, map[string]location{}}},
 		"the host's": {
 			[]Rule{at("h", MaxAttempts(3)), at("h", Timeout(time.Second))}, nil, nil,
-			want{3, time.Second, map[string]place{"MaxAttempts": "h", "Timeout": "h"}},
+			want{3, time.Second, map[string]location{"MaxAttempts": "h", "Timeout": "h"}},
 		},
 		"the endpoint's above it": {
 			[]Rule{at("h", MaxAttempts(3)), at("h", Timeout(time.Second))}, []Rule{at("e", MaxAttempts(4))}, nil,
-			want{4, time.Second, map[string]place{"MaxAttempts": "e", "Timeout": "h"}},
+			want{4, time.Second, map[string]location{"MaxAttempts": "e", "Timeout": "h"}},
 		},
 		"its own above both": {
 			[]Rule{at("h", MaxAttempts(3)), at("h", Timeout(time.Second))}, []Rule{at("e", MaxAttempts(4))},
 			[]Rule{at("o", MaxAttempts(5)), at("o", Timeout(time.Minute))},
-			want{5, time.Minute, map[string]place{"MaxAttempts": "o", "Timeout": "o"}},
+			want{5, time.Minute, map[string]location{"MaxAttempts": "o", "Timeout": "o"}},
 		},
 		"one that contradicts": {
 			[]Rule{at("h", RetryToFunc(fn)), at("h", MaxAttempts(3))}, nil, []Rule{at("o", RetryTo(q))},
-			want{3, 0, map[string]place{"MaxAttempts": "h", "RetryTo": "o"}},
+			want{3, 0, map[string]location{"MaxAttempts": "h", "RetryTo": "o"}},
 		},
 		"one that contradicts, the other way round": {
 			[]Rule{at("h", RetryTo(q))}, []Rule{at("e", RetryToFunc(fn))}, nil,
-			want{0, 0, map[string]place{"RetryToFunc": "e"}},
+			want{0, 0, map[string]location{"RetryToFunc": "e"}},
 		},
 		"none of them": {
 			[]Rule{at("h", MaxAttempts(3))}, []Rule{at("e", Timeout(time.Second))}, []Rule{at("o", NoDefaults())},
-			want{0, 0, map[string]place{"NoDefaults": "o"}},
+			want{0, 0, map[string]location{"NoDefaults": "o"}},
 		},
 		"none of the host's": {
 			[]Rule{at("h", MaxAttempts(3))}, []Rule{at("e", Timeout(time.Second)), at("e", NoDefaults())}, nil,
-			want{0, time.Second, map[string]place{"Timeout": "e"}},
+			want{0, time.Second, map[string]location{"Timeout": "e"}},
 		},
 		"one that is nothing to it": {
 			[]Rule{at("h", ReplyTo(q)), at("h", MaxAttempts(3))}, nil, nil,
-			want{3, 0, map[string]place{"MaxAttempts": "h"}},
+			want{3, 0, map[string]location{"MaxAttempts": "h"}},
 		},
-		"the zero rule": {[]Rule{{}}, []Rule{{}}, []Rule{{}}, want{0, 0, map[string]place{}}},
+		"the zero rule": {[]Rule{{}}, []Rule{{}}, []Rule{{}}, want{0, 0, map[string]location{}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fits := func(r Rule) bool { return r.name != "ReplyTo" }
-			set, found := resolve(c.own, fits, c.host, c.endpoint)
+			set, found := resolveRules(c.own, fits, c.host, c.endpoint)
 			if len(found) > 0 {
 				t.Error(found)
 			}
@@ -99,7 +99,7 @@ func TestDefaultsThatAddUp(t *testing.T) {
 		})
 	}
 	both := func(name string, rs ...Rule) []Rule { return append([]Rule{mark(name)}, rs...) }
-	set, found := resolve(
+	set, found := resolveRules(
 		both("own", OnError(Is(errGone), AsAck), OnError(Is(errOther), AsAck)), nil,
 		both("host", OnError(Is(errGone), AsDrop)), both("endpoint", OnError(Is(errGone), NeverRetry)),
 	)
@@ -113,7 +113,7 @@ func TestDefaultsThatAddUp(t *testing.T) {
 	if diff := cmp.Diff([]Reaction{AsAck, AsAck, NeverRetry, AsDrop}, got); diff != "" {
 		t.Errorf("matches (-want +got):\n%s", diff)
 	}
-	next, wrong := chain(set.middleware, func(context.Context, Incoming) error { return nil })
+	next, wrong := buildChain(set.middleware, func(context.Context, Incoming) error { return nil })
 	if wrong != nil {
 		t.Fatal(wrong)
 	}
@@ -135,8 +135,8 @@ func TestDefaultsThatAreRefused(t *testing.T) {
 	}
 	e.Defaults(at("e1", Timeout(time.Second)), at("e2", OnError(Is(errGone), AsAck)))
 	e.Defaults(at("e3", Timeout(time.Second)), at("e4", OnError(Is(errGone), -77)))
-	if len(h.found) > 0 {
-		t.Errorf("at registration: %v", h.found)
+	if len(h.findings) > 0 {
+		t.Errorf("at registration: %v", h.findings)
 	}
 	want := [][]string{
 		{"", "MaxAttempts", "h1"}, {"", "RetryTo", "h3", "h4"}, {"", "NoDefaults", "h2"},
@@ -144,7 +144,7 @@ func TestDefaultsThatAreRefused(t *testing.T) {
 	}
 	for range 2 { // it may be asked again
 		var got [][]string
-		for _, f := range h.declare() {
+		for _, f := range h.mergeDefaults() {
 			if f.Subscription != "" || f.Message == "" || f.Fix == "" {
 				t.Errorf("%+v", f)
 			}
@@ -165,14 +165,14 @@ func TestDefaultsAreTakenAtTheStart(t *testing.T) {
 	h := New()
 	e := h.Endpoint("in", Plugin{Name: "mqtt"}, nil)
 	Handle[[]byte](e.Subscription("a"), nil)
-	if found := h.declare(); len(found) != 1 || found[0].Option != "Handle" || found[0].Subscription != "a" {
+	if found := h.mergeDefaults(); len(found) != 1 || found[0].Option != "Handle" || found[0].Subscription != "a" {
 		t.Errorf("found %v, want that a has no handler", found)
 	}
 	e.Defaults(Forward(core.Destination{Name: "q"}), MaxAttempts(3))
-	if found := h.declare(); len(found) > 0 {
+	if found := h.mergeDefaults(); len(found) > 0 {
 		t.Errorf("found %v", found)
 	}
-	if got := e.subs[0].handled.rules.maxAttempts; got != 3 {
+	if got := e.subs[0].handler.rules.maxAttempts; got != 3 {
 		t.Errorf("%d attempts", got)
 	}
 }
@@ -201,11 +201,11 @@ func TestDefaultMiddlewareAndBatches(t *testing.T) {
 	HandleBatch(e.Subscription("a"), 10, time.Second, batch)
 	HandleBatch(e.Subscription("b"), 10, time.Second, batch, NoDefaults())
 	Handle(e.Subscription("c"), func(context.Context, *Message[[]byte]) error { return nil })
-	found := h.declare()
+	found := h.mergeDefaults()
 	if len(found) != 1 || !found[0].Warning || found[0].Subscription != "a" || found[0].Places[0] != "h" {
 		t.Errorf("found %v, want a warning about a", found)
 	}
-	if n := len(e.subs[0].handled.rules.middleware); n != 0 {
+	if n := len(e.subs[0].handler.rules.middleware); n != 0 {
 		t.Errorf("a has %d functions of middleware", n)
 	}
 }

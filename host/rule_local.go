@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// localRules is what the rules about local retries declare.
+// localRules holds the settings of LocalRetries and KeepOrder.
 type localRules struct {
 	local     bool
 	keepOrder bool
@@ -61,39 +61,39 @@ func KeepOrder(opts ...KeepOrderOption) Rule {
 // retriesLocally reports whether the subscription asks for local retries, or needs them
 // because it has nowhere to send copies. Replies are left out of the second case: whoever sent
 // the request has usually stopped waiting by the time a stored retry runs.
-func (s *subscribed) retriesLocally() bool {
-	if rules := s.rules(); rules.local || rules.redirects() {
+func (s *servedSubscription) retriesLocally() bool {
+	if rules := s.rules(); rules.local || rules.redirectsRetries() {
 		return rules.local
 	}
 	// A copy can be stranded in the broker session of a replica that never returns.
-	if s.on.run.shared != nil && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts != core.CountNative }) {
+	if s.endpoint.run.shared != nil && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts != core.CountNative }) {
 		return true
 	}
-	if s.on.run.localStore() == nil || s.sub.handled.as == "HandleReply" || !s.own().IsZero() {
+	if s.endpoint.run.localStore() == nil || s.config.handler.funcName == "HandleReply" || !s.ownAddress().IsZero() {
 		return false
 	}
-	return slices.ContainsFunc(core.Check(s.policy, s.profiles, core.Route{}, s.dead, s.declared),
+	return slices.ContainsFunc(core.Check(s.policy, s.profiles, core.Route{}, s.deadLetterRoute, s.declared),
 		func(f core.Finding) bool { return f.Option == "RetryTo" && !f.Warning })
 }
 
-// orderFindings refuses a KeepOrder that cannot work.
-func (s *subscribed) orderFindings() []Finding {
-	f, rules := s.at(), s.rules()
-	_, journaled := s.on.run.opts.journal.(deadLetterJournal)
+// orderFindings reports a KeepOrder rule whose requirements are not met.
+func (s *servedSubscription) orderFindings() []Finding {
+	f, rules := s.newFinding(), s.rules()
+	_, journaled := s.endpoint.run.opts.journal.(deadLetterJournal)
 	switch {
 	case !rules.keepOrder:
 		return nil
-	case s.sub.handled.as == "HandleBatch":
+	case s.config.handler.funcName == "HandleBatch":
 		f.Message, f.Fix = "cannot be used with batches, where a later message can succeed beside a failed one", "handle single messages, or remove this rule"
 	case !rules.keyed():
 		f.Message, f.Fix = "needs a key", "add ByKey or ByKeyFunc"
 	case rules.holdKey && !rules.store:
 		f.Message, f.Fix = "only a stored dead letter can hold its key", "add StoreDeadLetters, or remove HoldOnDeadLetter"
-	case rules.holdKey && journaled && s.on.run.localStore() == nil:
+	case rules.holdKey && journaled && s.endpoint.run.localStore() == nil:
 		f.Message, f.Fix = "this journal cannot hold keys", "use journal.Open or another localretry.Store, or remove HoldOnDeadLetter"
 	default:
 		return nil
 	}
-	f.Option, f.Places = "KeepOrder", places(s.placeOf("KeepOrder"))
+	f.Option, f.Places = "KeepOrder", locationStrings(s.locationOf("KeepOrder"))
 	return []Finding{f}
 }

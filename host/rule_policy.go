@@ -13,7 +13,7 @@ import (
 // [Floor].
 func Backoff(s Schedule) Rule {
 	return Rule{"Backoff", caller(), func(set *ruleSet) *problem {
-		c := s.wrong()
+		c := s.validate()
 		if c == nil {
 			set.backoff = s
 		}
@@ -42,10 +42,10 @@ func MaxElapsed(d time.Duration) Rule {
 	}}
 }
 
-// Where the rule SnoozeLimit is not given.
+// The defaults of SnoozeLimit.
 const (
-	defaultSnoozes   = 100       // a wait of minutes for something that takes hours is still a wait
-	defaultSnoozedIn = time.Hour // longer than that, a copy that waits costs less than a delivery that is held
+	defaultSnoozes    = 100       // enough to poll every few minutes for hours
+	defaultSnoozeTime = time.Hour // beyond this, a delayed copy is cheaper than an unsettled delivery
 )
 
 // SnoozeLimit allows a delivery to be snoozed at most n times, and for at most
@@ -53,10 +53,10 @@ const (
 // [RetryAfter], as it always does if n is 0. The defaults are 100 and 1 h.
 func SnoozeLimit(n int, total time.Duration) Rule {
 	return Rule{"SnoozeLimit", caller(), func(s *ruleSet) *problem {
-		s.snoozes, s.snoozedIn = n, total
-		return allOf(
-			unless(n >= 0, fmt.Sprintf("invalid count %d", n), "use a positive count, or 0 to disable Snooze"),
-			unless(n == 0 || total > 0, fmt.Sprintf("invalid duration %v", total), "use a positive duration"),
+		s.maxSnoozes, s.maxSnoozeTime = n, total
+		return joinProblems(
+			require(n >= 0, fmt.Sprintf("invalid count %d", n), "use a positive count, or 0 to disable Snooze"),
+			require(n == 0 || total > 0, fmt.Sprintf("invalid duration %v", total), "use a positive duration"),
 		)
 	}}
 }

@@ -42,7 +42,7 @@ func (r Reaction) String() string {
 // negative d is treated as 0.
 func AsRetryAfter(d time.Duration) Reaction { return Reaction(max(d, 0)) }
 
-// outcome returns the outcome that r stands for, with its cause.
+// outcome returns the outcome that r selects, with the given cause.
 func (r Reaction) outcome(cause core.Cause) core.Outcome {
 	o := core.Outcome{Cause: cause}
 	switch {
@@ -62,12 +62,12 @@ func (r Reaction) outcome(cause core.Cause) core.Outcome {
 	return o
 }
 
-// said is what a failure with the cause err counts as.
-func (r Reaction) said(cause core.Cause, err error) settlement.HandlerResult {
+// handlerResult returns the result of applying r to a failure.
+func (r Reaction) handlerResult(cause core.Cause, err error) settlement.HandlerResult {
 	return settlement.HandlerResult{Outcome: r.outcome(cause), Err: err, Spent: r == NeverRetry}
 }
 
-// declared is the reaction as Explain tells it.
+// declared converts r for Explain and the startup checks.
 func (r Reaction) declared() core.Reaction {
 	return core.Reaction{Outcome: r.outcome(core.CauseReturned), Spent: r == NeverRetry}
 }

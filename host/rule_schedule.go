@@ -16,11 +16,11 @@ import (
 // Delays use full jitter unless changed with [Schedule.Jitter]. A Schedule is
 // immutable and safe for concurrent use.
 type Schedule struct {
-	kind    scheduleKind
-	first   time.Duration
-	longest time.Duration
-	listed  []time.Duration
-	steady  float64 // the share of a delay that jitter leaves alone
+	kind       scheduleKind
+	first      time.Duration
+	longest    time.Duration
+	listed     []time.Duration
+	fixedShare float64 // 1 minus the jitter, so that zero means full jitter
 }
 
 // scheduleKind is how delays grow.
@@ -69,12 +69,12 @@ func Delays(d ...time.Duration) Schedule {
 // together. share ranges from 0 (exact delays) to 1 (full jitter, the default).
 // With 0.2, a 10 s delay lasts 8 to 10 s.
 func (s Schedule) Jitter(share float64) Schedule {
-	s.steady = 1 - share
+	s.fixedShare = 1 - share
 	return s
 }
 
-// given reports whether s is one at all.
-func (s *Schedule) given() bool { return s.kind != scheduleNone }
+// isSet reports whether s is not the zero Schedule.
+func (s *Schedule) isSet() bool { return s.kind != scheduleNone }
 
 // delay returns the wait after an attempt, the first being 1, before jitter. An
 // unknown attempt (0) counts as the first.
@@ -95,18 +95,18 @@ func (s *Schedule) delay(attempt uint64) time.Duration {
 	}
 }
 
-// draw returns the wait after an attempt. It is above 0 where the delay is.
-func (s *Schedule) draw(attempt uint64) time.Duration {
-	return backoff.Jitter(s.delay(attempt), 1-s.steady)
+// jitteredDelay returns the wait after an attempt. Jitter never reduces a positive
+// delay to zero.
+func (s *Schedule) jitteredDelay(attempt uint64) time.Duration {
+	return backoff.Jitter(s.delay(attempt), 1-s.fixedShare)
 }
 
-// wrong reports a schedule that makes no sense.
-func (s *Schedule) wrong() *problem {
-	return allOf(s.wrongDelays(), unless(s.kind == scheduleNone || s.steady >= 0 && s.steady <= 1,
-		fmt.Sprintf("jitter %v is out of range", 1-s.steady), "use 0 for no jitter, up to 1 for the whole delay"))
+func (s *Schedule) validate() *problem {
+	return joinProblems(s.validateDelays(), require(s.kind == scheduleNone || s.fixedShare >= 0 && s.fixedShare <= 1,
+		fmt.Sprintf("jitter %v is out of range", 1-s.fixedShare), "use 0 for no jitter, up to 1 for the whole delay"))
 }
 
-func (s *Schedule) wrongDelays() *problem {
+func (s *Schedule) validateDelays() *problem {
 	switch {
 	case s.kind == scheduleNone:
 		return &problem{"has no delays", "use Constant, Linear, Exponential or Delays"}

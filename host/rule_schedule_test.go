@@ -26,7 +26,7 @@ func TestScheduleDelays(t *testing.T) {
 		"a list":                 {Delays(0, time.Minute, time.Second), []time.Duration{0, 0, time.Minute, time.Second, time.Second}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if wrong := c.s.wrong(); wrong != nil {
+			if wrong := c.s.validate(); wrong != nil {
 				t.Fatalf("refused: %v", *wrong)
 			}
 			var got []time.Duration
@@ -56,7 +56,7 @@ func TestJitterTakesItsShare(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			below, upper := false, false
 			for range 1000 {
-				got := c.s.draw(1)
+				got := c.s.jitteredDelay(1)
 				if got < c.least || got > time.Second {
 					t.Fatalf("got %v, want %v to 1s", got, c.least)
 				}
@@ -78,7 +78,7 @@ func TestScheduleStaysWithinItsLimits(t *testing.T) {
 		s := rapid.SampledFrom([]Schedule{
 			Constant(longest), Linear(first, longest), Exponential(first, longest), Delays(longest, 0, first),
 		}).Draw(t, "schedule").Jitter(rapid.Float64Range(0, 1).Draw(t, "jitter"))
-		if wrong := s.wrong(); wrong != nil {
+		if wrong := s.validate(); wrong != nil {
 			t.Fatal(*wrong)
 		}
 		n := rapid.OneOf(rapid.Uint64(), rapid.Uint64Range(0, 70)).Draw(t, "attempt")
@@ -86,7 +86,7 @@ func TestScheduleStaysWithinItsLimits(t *testing.T) {
 		if d < 0 || d > longest {
 			t.Fatalf("delay after %d is %v, longest %v", n, d, longest)
 		}
-		if w := s.draw(n); w > d || w <= 0 && d > 0 {
+		if w := s.jitteredDelay(n); w > d || w <= 0 && d > 0 {
 			t.Fatalf("wait after %d is %v of %v", n, w, d)
 		}
 		if s.kind != scheduleListed && n < math.MaxUint64 && s.delay(n+1) < d {

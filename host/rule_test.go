@@ -61,7 +61,7 @@ func TestRulesThatAreRefused(t *testing.T) {
 		"the zero rule is not a rule": {[]Rule{{}}, nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, found := resolve(c.rules, nil)
+			_, found := resolveRules(c.rules, nil)
 			var got []string
 			n := 0
 			for _, f := range found {
@@ -89,15 +89,15 @@ func TestRulesThatAreRefused(t *testing.T) {
 func TestRulesTwiceNameBothPlaces(t *testing.T) {
 	first := MaxAttempts(3)
 	second := MaxAttempts(4)
-	_, found := resolve([]Rule{first, second}, nil)
+	_, found := resolveRules([]Rule{first, second}, nil)
 	if len(found) != 1 {
 		t.Fatalf("got %d findings, want 1", len(found))
 	}
-	if diff := cmp.Diff([]string{string(first.place), string(second.place)}, found[0].Places); diff != "" {
+	if diff := cmp.Diff([]string{string(first.location), string(second.location)}, found[0].Places); diff != "" {
 		t.Errorf("places (-want +got):\n%s", diff)
 	}
-	if first.place == second.place {
-		t.Errorf("both rules stand at %s", first.place)
+	if first.location == second.location {
+		t.Errorf("both rules stand at %s", first.location)
 	}
 }
 

@@ -23,26 +23,27 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// run is one run of a host: what Run and Explain work on.
+// run holds the state of one call of Run or Explain.
 type run struct {
-	host      *Host
-	opts      *options
-	log       *slog.Logger
-	endpoints []*attached
-	byName    map[string]*attached
-	subs      []*subscribed
-	clock     *clock.Clock
-	retries   *retry.Scheduler
-	local     *local.Feeder // nil, like crashes, unless the journal keeps local retries
-	crashes   *crash.Guard
-	replays   *replay.Replayer
-	shared    shared.Store // nil, like relay, unless replicas share the journal
-	relay     *relay.Relay
-	joined    bool         // as a replica
-	stored    storedRoutes // destinations of journal rows
-	warnings  []Finding    // found at startup
+	host         *Host
+	opts         *options
+	log          *slog.Logger
+	endpoints    []*attachedEndpoint
+	byName       map[string]*attachedEndpoint
+	subs         []*servedSubscription
+	clock        *clock.Clock
+	retries      *retry.Scheduler
+	local        *local.Feeder // nil, like crashes, unless the journal keeps local retries
+	crashes      *crash.Guard
+	replays      *replay.Replayer
+	shared       shared.Store // nil, like relay, unless replicas share the journal
+	relay        *relay.Relay
+	joined       bool         // the host has registered as a replica
+	storedRoutes storedRoutes // destinations of journal rows
+	warnings     []Finding    // found at startup
 
-	// Since when nothing was in flight, and the deliveries until then. Only serve uses them.
+	// When the host last became idle, and the delivery count at that time. Only serve
+	// uses them.
 	idleSince    time.Time
 	idleReceived uint64
 
@@ -50,7 +51,7 @@ type run struct {
 	changed    chan struct{} // a consumer's state may have changed
 	failed     chan error    // the first failure that stops the host
 	goroutines sync.WaitGroup
-	ended      context.Context // ends when the run does
+	ended      context.Context // cancelled when the run finishes
 	end        context.CancelFunc
 }
 
@@ -61,23 +62,23 @@ const (
 	stateStopping
 )
 
-// discardLimit is how long the end of a plugin that was only started may take.
-// It is killed well before; the rest is for the kernel.
-const discardLimit = 10 * time.Second
+// discardTimeout bounds the wait for a plugin that was never connected to exit. The
+// plugin is killed much earlier, and the remaining time is for the kernel.
+const discardTimeout = 10 * time.Second
 
-// quietPoll is how often a host whose sources are done looks whether the last
-// copies and receipts are through: soon enough that a pipeline ends without a
-// pause that people see.
-const quietPoll = 20 * time.Millisecond
+// idlePoll is how often the host checks for in-flight work after all sources have
+// ended. It is short enough that a pipeline exits without a noticeable pause.
+const idlePoll = 20 * time.Millisecond
 
-// regainedWait is how long a caught-up source gets to deliver messages that arrived
-// while it had no credit, and retries. If none come, it does not report catching up again.
-const regainedWait = time.Second
+// caughtUpGrace is how long the host waits for a caught-up source to deliver retries,
+// or messages that arrived while it had no credit. It needs a timeout because a source
+// with nothing to deliver does not report catching up again.
+const caughtUpGrace = time.Second
 
 func newRun(h *Host) *run {
 	r := &run{
 		host: h, opts: &h.options, log: h.options.logger, shared: h.options.sharedStore(),
-		byName:  make(map[string]*attached),
+		byName:  make(map[string]*attachedEndpoint),
 		changed: make(chan struct{}, 1),
 		failed:  make(chan error, 1),
 	}
@@ -85,8 +86,7 @@ func newRun(h *Host) *run {
 	return r
 }
 
-// errRanBefore is what a second Run returns.
-var errRanBefore = errors.New("run host: Run was already called; create a new host")
+var errAlreadyRun = errors.New("run host: Run was already called; create a new host")
 
 // Run starts the host and handles messages until ctx is done, an endpoint fails
 // permanently, a handler fails under [FailFast], or all subscriptions have ended.
@@ -98,18 +98,18 @@ var errRanBefore = errors.New("run host: Run was already called; create a new ho
 //   - [*EndpointError] or [*HandlerError] if a failure stopped the host
 //   - [*AbandonedError] if shutdown left work unfinished
 func (h *Host) Run(ctx context.Context) error {
-	h.made("Run")
+	h.mustExist("Run")
 	h.mu.Lock()
 	ran := h.ran
 	h.ran = true
 	h.mu.Unlock()
 	if ran {
-		return errRanBefore
+		return errAlreadyRun
 	}
 	h.notifyTestKit(ctx)
-	h.enter(StateStarting, nil)
+	h.setState(StateStarting, nil)
 	r := newRun(h)
-	ctx, cancel := h.untilAbort(ctx)
+	ctx, cancel := h.cancelOnAbort(ctx)
 	defer cancel()
 	err := r.start(ctx)
 	if err == nil {
@@ -117,14 +117,14 @@ func (h *Host) Run(ctx context.Context) error {
 		defer r.unbindPublishers()
 		err = r.stop(r.serve(ctx))
 	}
-	h.enter(StateStopped, err)
+	h.setState(StateStopped, err)
 	return err
 }
 
 // notifyTestKit passes the in-process transports to hosttest, if it supplied ctx.
 func (h *Host) notifyTestKit(ctx context.Context) {
-	told := kit.Asked(ctx)
-	if told == nil {
+	notify := kit.Asked(ctx)
+	if notify == nil {
 		return
 	}
 	h.mu.Lock()
@@ -135,13 +135,13 @@ func (h *Host) notifyTestKit(ctx context.Context) {
 		}
 	}
 	h.mu.Unlock()
-	told(ts)
+	notify(ts)
 }
 
-// untilAbort returns a context that ends with ctx, and at an abort.
-func (h *Host) untilAbort(ctx context.Context) (context.Context, context.CancelFunc) {
+// cancelOnAbort returns a child of ctx that Abort cancels.
+func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(h.alive, cancel)
+	stop := context.AfterFunc(h.abortCtx, cancel)
 	return ctx, func() {
 		stop()
 		cancel()
@@ -159,7 +159,8 @@ func (r *run) outbox(name string) *outbox.Outbox {
 // stopping reports whether shutdown has begun.
 func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
-// ready reports whether everything serves.
+// ready reports whether the journal works, all endpoints are connected and all
+// subscriptions are open or have reached their end.
 func (r *run) ready() bool {
 	if r.state.Load() != stateServing || r.retries.Status().Err != nil || r.local.Status().Err != nil || r.relay.Err() != nil {
 		return false
@@ -178,7 +179,7 @@ func (r *run) ready() bool {
 	return true
 }
 
-// fail makes the host stop; the first error counts.
+// fail triggers shutdown. Only the first error is kept.
 func (r *run) fail(err error) {
 	select {
 	case r.failed <- err:
@@ -196,8 +197,8 @@ func (r *run) failure() error {
 	}
 }
 
-// nudge makes the main loop and WaitReady look at the consumers again.
-func (r *run) nudge() {
+// notifyChanged wakes serve and WaitReady, so that they check the state again.
+func (r *run) notifyChanged() {
 	r.host.changed.notify()
 	select {
 	case r.changed <- struct{}{}:
@@ -205,29 +206,30 @@ func (r *run) nudge() {
 	}
 }
 
-// serve waits for a reason to stop and returns it, nil for an orderly one.
+// serve blocks until the host should shut down. It returns the failure, or nil if ctx
+// is done or all sources have ended.
 func (r *run) serve(ctx context.Context) error {
 	var poll *time.Timer
-	var again <-chan time.Time
+	var recheck <-chan time.Time
 	for {
 		if ctx.Err() != nil {
 			return nil
 		}
-		r.lookAtEnds()
+		r.handleFailedSubscriptions()
 		switch r.progress(ctx) {
 		case sourcesDone:
 			r.log.Info("all sources have ended")
 			return r.failure()
-		case sourcesQuieting:
+		case sourcesDraining:
 			if poll == nil {
-				poll = time.NewTimer(quietPoll)
+				poll = time.NewTimer(idlePoll)
 				defer poll.Stop()
 			} else {
-				poll.Reset(quietPoll)
+				poll.Reset(idlePoll)
 			}
-			again = poll.C
+			recheck = poll.C
 		case sourcesOpen:
-			again = nil
+			recheck = nil
 		}
 		select {
 		case <-ctx.Done():
@@ -235,27 +237,27 @@ func (r *run) serve(ctx context.Context) error {
 		case err := <-r.failed:
 			return err
 		case <-r.changed:
-		case <-again:
+		case <-recheck:
 		}
 	}
 }
 
-// progress is how far a host's sources are.
+// progress describes whether the host still has work.
 type progress uint8
 
 const (
-	sourcesOpen     progress = iota // there is more to come
-	sourcesQuieting                 // all have ended or caught up, something is in flight
-	sourcesDone                     // and nothing is in flight
+	sourcesOpen     progress = iota // more messages may arrive
+	sourcesDraining                 // all have ended or caught up, but work is in flight
+	sourcesDone                     // all have ended or caught up, and nothing is in flight
 )
 
-// progress looks whether the host has nothing left to do.
+// progress determines whether the host has run out of work and can shut down.
 func (r *run) progress(ctx context.Context) progress {
 	if r.opts.stayUp || len(r.subs) == 0 {
 		return sourcesOpen
 	}
 	received := r.received()
-	if p := r.look(); p != sourcesDone {
+	if p := r.sampleProgress(); p != sourcesDone {
 		r.idleSince = time.Time{}
 		return p
 	}
@@ -263,17 +265,17 @@ func (r *run) progress(ctx context.Context) progress {
 		r.idleSince, r.idleReceived = time.Now(), received
 	}
 	if r.expectsRetries() {
-		return sourcesQuieting
+		return sourcesDraining
 	}
-	// A copy may be on its way back: what the plugins had sent by now is read
-	// before the host believes that nothing is left.
+	// A retry copy may be in transit from a plugin. Read everything that the plugins
+	// have sent so far, then check again.
 	for _, s := range r.subs {
 		if s.consumer.State().CaughtUp && s.consumer.Fence(ctx) != nil {
-			return sourcesQuieting
+			return sourcesDraining
 		}
 	}
-	if p := r.look(); p != sourcesDone || r.received() != received {
-		return min(p, sourcesQuieting)
+	if p := r.sampleProgress(); p != sourcesDone || r.received() != received {
+		return min(p, sourcesDraining)
 	}
 	return sourcesDone
 }
@@ -283,15 +285,15 @@ func (r *run) progress(ctx context.Context) progress {
 func (r *run) expectsRetries() bool {
 	for _, s := range r.subs {
 		if due := s.consumer.RetriesDue(); !due.IsZero() && s.consumer.State().CaughtUp &&
-			time.Now().Before(latest(due, r.idleSince.Add(regainedWait))) {
+			time.Now().Before(latest(due, r.idleSince.Add(caughtUpGrace))) {
 			return true
 		}
 	}
 	return false
 }
 
-// look takes one snapshot of the sources' progress.
-func (r *run) look() progress {
+// sampleProgress takes one snapshot of the sources' progress.
+func (r *run) sampleProgress() progress {
 	busy := r.retries.Busy() || r.local.Status().Busy || r.replays.Busy() || r.relay.Busy()
 	for _, s := range r.subs {
 		state := s.consumer.State()
@@ -299,13 +301,13 @@ func (r *run) look() progress {
 		if !ended && (!state.CaughtUp || state.Withheld()) {
 			return sourcesOpen
 		}
-		busy = busy || state.InWork > 0 || !ended && time.Since(state.Regained) < regainedWait
+		busy = busy || state.InWork > 0 || !ended && time.Since(state.Regained) < caughtUpGrace
 	}
 	for _, a := range r.endpoints {
 		busy = busy || a.outbox.Awaited() > 0
 	}
 	if busy {
-		return sourcesQuieting
+		return sourcesDraining
 	}
 	return sourcesDone
 }
@@ -319,21 +321,21 @@ func (r *run) received() uint64 {
 	return n
 }
 
-// lookAtEnds reopens subscriptions after transient errors and gives up after
+// handleFailedSubscriptions reopens subscriptions after transient errors and gives up after
 // permanent ones.
-func (r *run) lookAtEnds() {
+func (r *run) handleFailedSubscriptions() {
 	for _, s := range r.subs {
 		state := s.consumer.State()
-		if !state.Ended || state.Fault == nil || s.lostFor() != nil || s.reopening.Swap(true) {
+		if !state.Ended || state.Fault == nil || s.fatalError() != nil || s.reopening.Swap(true) {
 			continue
 		}
 		if state.Fault.Transient {
-			s.on.log.Warn("subscription failed; reopening it", "subscription", s.sub.name,
+			s.endpoint.log.Warn("subscription failed; reopening it", "subscription", s.config.name,
 				"code", core.LogStream.String(), "error", state.Fault)
 			r.goroutines.Go(s.keepReopening)
 			continue
 		}
-		s.lose(state.Fault)
+		s.failPermanently(state.Fault)
 		s.reopening.Store(false)
 	}
 }

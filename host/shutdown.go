@@ -16,20 +16,20 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// The limits of closing an endpoint: long enough to flush to a slow broker, and
-// next to nothing once the drain limit is over.
+// Timeouts for closing an endpoint. The maximum allows a flush to a slow broker. The
+// minimum applies after the drain limit.
 const (
-	closeLimit     = 5 * time.Second
-	closeLimitLate = 100 * time.Millisecond
-	// answerGrace is how much longer the host waits for the answer to Close.
-	answerGrace = 800 * time.Millisecond
+	maxCloseTimeout = 5 * time.Second
+	minCloseTimeout = 100 * time.Millisecond
+	// closeResponseGrace is how much longer the host waits for the answer to Close.
+	closeResponseGrace = 800 * time.Millisecond
 	// exitGrace is how long after the drain limit a plugin may exit by itself. That
 	// leaves time to kill it and return within 2 s.
 	exitGrace = 1500 * time.Millisecond
 )
 
-// shownLimit is the drain limit for people: 0 is none.
-func (r *run) shownLimit() any {
+// drainLimitAttr returns the drain limit as a log value.
+func (r *run) drainLimitAttr() any {
 	if r.opts.drainLimit > 0 {
 		return r.opts.drainLimit
 	}
@@ -39,51 +39,51 @@ func (r *run) shownLimit() any {
 // stop shuts down the run and returns cause joined with any AbandonedError.
 func (r *run) stop(cause error) error {
 	r.state.Store(stateStopping)
-	r.host.enter(StateStopping, cause)
-	attrs := []any{"limit", r.shownLimit()}
+	r.host.setState(StateStopping, cause)
+	attrs := []any{"limit", r.drainLimitAttr()}
 	if n := r.retryStatus().Waiting; n > 0 {
 		attrs = append(attrs, "waiting_retries", n)
 	}
 	r.log.Info("host is shutting down", attrs...)
 	ctx, cancel := r.drainContext()
 	defer cancel()
-	told := r.logShutdownProgress()
-	var lost abandoned
+	stopLogging := r.logShutdownProgress()
+	var unfinished unfinishedWork
 	r.replays.Stop()
 	r.local.Stop()
 	r.retries.Stop(ctx)
 	for _, s := range r.subs {
-		s.ended.Store(s.over())
+		s.ended.Store(s.reachedEnd())
 		s.consumer.StopIntake()
 	}
-	r.eachSubscription(func(s *subscribed) { lost.left(s.consumer.Drain(ctx)) })
+	r.eachSubscription(func(s *servedSubscription) { unfinished.addConsumer(s.consumer.Drain(ctx)) })
 	for _, w := range r.retries.Drain(ctx) {
-		lost.copies(w)
+		unfinished.addCopies(w)
 	}
 	r.relay.Stop(ctx)
-	r.eachSubscription(func(s *subscribed) { // what hooks publish needs the endpoints
+	r.eachSubscription(func(s *servedSubscription) { // hooks may publish, so they drain before the endpoints
 		if s.hooks != nil {
-			lost.hooks(s, s.hooks.drain(ctx))
+			unfinished.addHooks(s, s.hooks.drain(ctx))
 		}
 	})
-	r.each(func(a *attached) []Finding {
-		if n := a.requests.room.drain(ctx); n > 0 {
+	r.eachEndpoint(func(a *attachedEndpoint) []Finding {
+		if n := a.requests.capacity.drain(ctx); n > 0 {
 			a.log.Warn("shutdown abandoned unanswered requests", "count", n)
 		}
 		if n := a.outbox.Drain(ctx); n > 0 {
 			a.log.Warn("shutdown abandoned unconfirmed publishes", "count", n)
-			lost.publishes(a, a.outbox.Awaited())
+			unfinished.addPublishes(a, a.outbox.Awaited())
 		}
 		return nil
 	})
-	told()
-	r.close(ctx, &lost)
+	stopLogging()
+	r.close(ctx, &unfinished)
 	for _, s := range r.subs {
 		if s.hooks != nil {
-			lost.hooks(s, s.hooks.late())
+			unfinished.addHooks(s, s.hooks.missedCalls())
 		}
 	}
-	err := errors.Join(cause, lost.err())
+	err := errors.Join(cause, unfinished.err())
 	if failed, ok := errors.AsType[*HandlerError](r.failure()); ok && err == nil { // FailFast during the drain
 		err = failed
 	}
@@ -95,17 +95,16 @@ func (r *run) stop(cause error) error {
 	return err
 }
 
-// drainContext returns the context of shutdown's waits: the drain limit, cut by an
-// abort.
+// drainContext returns a context that ends at the drain limit or on Abort.
 func (r *run) drainContext() (context.Context, context.CancelFunc) {
 	if r.opts.drainLimit > 0 {
-		return context.WithTimeout(r.host.alive, r.opts.drainLimit)
+		return context.WithTimeout(r.host.abortCtx, r.opts.drainLimit)
 	}
-	return context.WithCancel(r.host.alive)
+	return context.WithCancel(r.host.abortCtx)
 }
 
-// eachSubscription calls f for all subscriptions at once and waits.
-func (r *run) eachSubscription(f func(s *subscribed)) {
+// eachSubscription calls f for all subscriptions concurrently and waits.
+func (r *run) eachSubscription(f func(s *servedSubscription)) {
 	var all sync.WaitGroup
 	for _, s := range r.subs {
 		all.Go(func() { f(s) })
@@ -113,24 +112,24 @@ func (r *run) eachSubscription(f func(s *subscribed)) {
 	all.Wait()
 }
 
-// close ends consumers, endpoints with their plugins, and what waits, in this order.
-// drain is the context of the waits before.
-func (r *run) close(drain context.Context, lost *abandoned) {
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, closeLimitLate))
+// close closes the consumers, then the endpoints and their plugins, then the retry
+// scheduler. Its timeouts derive from drain, the context from drainContext.
+func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout(drain, minCloseTimeout))
 	defer cancel()
 	r.relay.Close()
 	r.replays.Close(ctx)
 	r.local.Close(ctx)
 	r.crashes.Close(ctx)
-	r.eachSubscription(func(s *subscribed) {
-		s.sub.pausing.end()
+	r.eachSubscription(func(s *servedSubscription) {
+		s.config.pauseState.end()
 		if err := s.consumer.Close(ctx); err != nil {
-			s.on.log.Warn("handlers did not return and were abandoned", "subscription", s.sub.name, "error", err)
+			s.endpoint.log.Warn("handlers did not return and were abandoned", "subscription", s.config.name, "error", err)
 		}
 	})
-	r.each(func(a *attached) []Finding {
+	r.eachEndpoint(func(a *attachedEndpoint) []Finding {
 		if !a.close(drain) {
-			lost.unresponsive(a)
+			unfinished.addUnresponsive(a)
 		}
 		a.outbox.Close()
 		return nil
@@ -141,11 +140,11 @@ func (r *run) close(drain context.Context, lost *abandoned) {
 	r.finish()
 }
 
-// abandonStart takes back a start that was built but does not serve.
+// abandonStart closes a run whose startup failed after build.
 func (r *run) abandonStart() {
 	r.state.Store(stateStopping)
-	r.host.enter(StateStopping, nil)
-	r.close(context.Background(), new(abandoned))
+	r.host.setState(StateStopping, nil)
+	r.close(context.Background(), new(unfinishedWork))
 }
 
 // finish waits for the run's own goroutines.
@@ -161,34 +160,34 @@ func closeTimeout(drain context.Context, grace time.Duration) time.Duration {
 		return grace
 	}
 	if deadline, ok := drain.Deadline(); ok {
-		return max(min(time.Until(deadline), closeLimit-grace)+grace, closeLimitLate)
+		return max(min(time.Until(deadline), maxCloseTimeout-grace)+grace, minCloseTimeout)
 	}
-	return closeLimit
+	return maxCloseTimeout
 }
 
 // close asks the plugin to close its endpoint and ends its process. It returns false if
 // the plugin was unresponsive.
-func (a *attached) close(drain context.Context) (responsive bool) {
-	defer a.giveUp()
+func (a *attachedEndpoint) close(drain context.Context) (responsive bool) {
+	defer a.stopWaiting()
 	responsive = true
 	if g := a.current(); g != nil {
-		if a.run.host.alive.Err() != nil {
+		if a.run.host.abortCtx.Err() != nil {
 			g.Kill()
 		} else {
 			responsive = a.flush(drain, g)
 		}
 	}
-	a.release()
+	a.stopSupervisor()
 	timer := time.NewTimer(closeTimeout(drain, exitGrace))
 	defer timer.Stop()
 	select {
-	case <-a.supervised:
+	case <-a.supervisorDone:
 	case <-timer.C:
 		a.log.Warn("plugin did not exit in time; shutdown no longer waits for it")
-		a.giveUp()
-		<-a.supervised
+		a.stopWaiting()
+		<-a.supervisorDone
 		// A process is dead by now, but an in-process transport is still running.
-		responsive = responsive && a.endpoint.plugin.InProcess == nil
+		responsive = responsive && a.config.plugin.InProcess == nil
 	}
 	a.setState(EndpointStopped, nil)
 	return responsive
@@ -196,9 +195,9 @@ func (a *attached) close(drain context.Context) (responsive bool) {
 
 // flush calls the plugin's Close. It returns false if there is no answer, or if closing
 // outlasts the drain limit.
-func (a *attached) flush(drain context.Context, g *generation) bool {
-	limit := closeTimeout(drain, closeLimitLate)
-	ctx, cancel := context.WithTimeout(a.run.host.alive, limit+answerGrace)
+func (a *attachedEndpoint) flush(drain context.Context, g *generation) bool {
+	limit := closeTimeout(drain, minCloseTimeout)
+	ctx, cancel := context.WithTimeout(a.run.host.abortCtx, limit+closeResponseGrace)
 	defer cancel()
 	closed, err := g.Link().Close(ctx, &transportpb.CloseRequest{Limit: int64(limit)})
 	if err == nil {
@@ -212,32 +211,32 @@ func (a *attached) flush(drain context.Context, g *generation) bool {
 	return !errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
-// abandoned collects the work that shutdown left unfinished.
-type abandoned struct {
+// unfinishedWork collects the work that shutdown left unfinished.
+type unfinishedWork struct {
 	mu   sync.Mutex
 	list []Abandoned
 }
 
-// entry returns the entry of a subscription.
-func (l *abandoned) entry(endpoint, subscription string) *Abandoned {
-	i := slices.IndexFunc(l.list, func(a Abandoned) bool {
+// entry finds or creates a subscription's entry. w.mu must be held.
+func (w *unfinishedWork) entry(endpoint, subscription string) *Abandoned {
+	i := slices.IndexFunc(w.list, func(a Abandoned) bool {
 		return a.Endpoint == endpoint && a.Subscription == subscription
 	})
 	if i < 0 {
-		i = len(l.list)
-		l.list = append(l.list, Abandoned{Endpoint: endpoint, Subscription: subscription})
+		i = len(w.list)
+		w.list = append(w.list, Abandoned{Endpoint: endpoint, Subscription: subscription})
 	}
-	return &l.list[i]
+	return &w.list[i]
 }
 
-// left adds what a consumer left.
-func (l *abandoned) left(left settlement.Abandoned) {
+// addConsumer adds a consumer's unfinished deliveries.
+func (w *unfinishedWork) addConsumer(left settlement.Abandoned) {
 	if left.Empty() {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	e := l.entry(left.Endpoint, left.Subscription)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e := w.entry(left.Endpoint, left.Subscription)
 	e.Handlers += left.Handlers
 	e.Cancelled += left.Cancelled
 	e.Unhandled += left.Unhandled
@@ -246,47 +245,47 @@ func (l *abandoned) left(left settlement.Abandoned) {
 	e.Lost += left.Lost
 }
 
-// copies adds waiting copies that are lost.
-func (l *abandoned) copies(w retry.Count) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.entry(w.Endpoint, w.Subscription).Copies += w.Count
+// addCopies adds delayed retries that were lost.
+func (w *unfinishedWork) addCopies(waiting retry.Count) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.entry(waiting.Endpoint, waiting.Subscription).Copies += waiting.Count
 }
 
-// hooks adds calls that were not made.
-func (l *abandoned) hooks(s *subscribed, n int) {
+// addHooks adds unfinished hook calls.
+func (w *unfinishedWork) addHooks(s *servedSubscription, n int) {
 	if n == 0 {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.entry(s.on.endpoint.name, s.sub.name).Hooks += n
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.entry(s.endpoint.config.name, s.config.name).Hooks += n
 }
 
-// publishes adds the application's publishes whose receipts were cut off.
-func (l *abandoned) publishes(a *attached, n int) {
+// addPublishes adds the application's unconfirmed publishes.
+func (w *unfinishedWork) addPublishes(a *attachedEndpoint, n int) {
 	if n == 0 {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.entry(a.endpoint.name, "").Publishes += n
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.entry(a.config.name, "").Publishes += n
 }
 
-// unresponsive adds an endpoint that did not close in time.
-func (l *abandoned) unresponsive(a *attached) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.entry(a.endpoint.name, "").Unresponsive = true
+// addUnresponsive adds an endpoint that did not close in time.
+func (w *unfinishedWork) addUnresponsive(a *attachedEndpoint) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.entry(a.config.name, "").Unresponsive = true
 }
 
-// err returns what was cut off as an error, nil for nothing.
-func (l *abandoned) err() error {
-	if len(l.list) == 0 {
+// err returns an *AbandonedError, or nil if all work finished.
+func (w *unfinishedWork) err() error {
+	if len(w.list) == 0 {
 		return nil
 	}
-	slices.SortFunc(l.list, func(a, b Abandoned) int {
+	slices.SortFunc(w.list, func(a, b Abandoned) int {
 		return cmp.Or(cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Subscription, b.Subscription))
 	})
-	return &AbandonedError{Subscriptions: l.list}
+	return &AbandonedError{Subscriptions: w.list}
 }

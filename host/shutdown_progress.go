@@ -18,8 +18,8 @@ const progressInterval = 10 * time.Second
 // logShutdownProgress logs shutdown progress periodically until end is called.
 func (r *run) logShutdownProgress() (end func()) {
 	ended := make(chan struct{})
-	var told sync.WaitGroup
-	told.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		t := time.NewTicker(progressInterval)
 		defer t.Stop()
 		for {
@@ -33,11 +33,11 @@ func (r *run) logShutdownProgress() (end func()) {
 	})
 	return func() {
 		close(ended)
-		told.Wait()
+		wg.Wait()
 	}
 }
 
-// logRemainingWork logs what is left.
+// logRemainingWork logs the work that shutdown is waiting for.
 func (r *run) logRemainingWork() {
 	var left []string
 	add := func(n uint64, what, of string) {
@@ -47,19 +47,19 @@ func (r *run) logRemainingWork() {
 	}
 	for _, s := range r.subs {
 		c := s.consumer.Counters()
-		name := core.Destination{Endpoint: s.on.endpoint.name, Name: s.sub.name}
+		name := core.Destination{Endpoint: s.endpoint.config.name, Name: s.config.name}
 		add(c.InWork-min(c.InWork, c.Waiting), "in-flight deliveries", name.String())
 		if s.hooks != nil {
-			add(s.hooks.waiting(), "hook calls", name.String())
+			add(s.hooks.pending(), "hook calls", name.String())
 		}
 	}
 	for _, w := range r.retries.List() {
 		add(uint64(w.Count), "waiting copies", core.Destination{Endpoint: w.Endpoint, Name: w.Subscription}.String())
 	}
 	for _, a := range r.endpoints {
-		add(uint64(max(a.outbox.Missing(), 0)), "unconfirmed publishes", "endpoint "+a.endpoint.name)
+		add(uint64(max(a.outbox.Missing(), 0)), "unconfirmed publishes", "endpoint "+a.config.name)
 	}
 	if len(left) > 0 {
-		r.log.Info("shutdown is waiting", "for", strings.Join(left, ", "), "limit", r.shownLimit())
+		r.log.Info("shutdown is waiting", "for", strings.Join(left, ", "), "limit", r.drainLimitAttr())
 	}
 }

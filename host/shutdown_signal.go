@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// abortLimit bounds an abort. Plugins are told that their parent is gone and are
-// killed 1.5 s later.
-const abortLimit = 3 * time.Second
+// abortTimeout bounds the wait for Run after an abort. Plugins are signalled as if the
+// host had died, and are killed 1.5 s later.
+const abortTimeout = 3 * time.Second
 
 // duplicateSignalWindow is the period in which a repeated signal is ignored. timeout(1) signals both
 // its child and its process group.
@@ -33,7 +33,7 @@ const duplicateSignalWindow = 50 * time.Millisecond
 // RunUntilSignal does not work in a testing/synctest bubble. In tests, use
 // [Host.Run] or package hosttest.
 func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
-	h.made("RunUntilSignal") // in the caller's goroutine
+	h.mustExist("RunUntilSignal") // panic in the caller's goroutine, not in Run's
 	signals = slices.DeleteFunc(slices.Clone(signals), func(s os.Signal) bool { return s == nil })
 	if len(signals) == 0 {
 		signals = []os.Signal{os.Interrupt, syscall.SIGTERM}
@@ -41,7 +41,7 @@ func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
 			signals = append(signals, syscall.SIGHUP)
 		}
 	}
-	pipe := make(chan os.Signal, 1) // never read: delivery to it is what counts
+	pipe := make(chan os.Signal, 1) // never read; registering it keeps SIGPIPE from killing the process
 	signal.Notify(pipe, syscall.SIGPIPE)
 	defer signal.Stop(pipe)
 	caught := make(chan os.Signal, 2)
@@ -50,7 +50,7 @@ func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
 	return h.runUntil(ctx, caught)
 }
 
-// runUntil is RunUntilSignal with the signals that come.
+// runUntil implements RunUntilSignal, reading signals from caught.
 func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 	stopping, stop := context.WithCancel(ctx)
 	defer stop()
@@ -65,7 +65,7 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 	case first = <-caught:
 		log.Info("shutting down; send the signal again to abort", "signal", first.String())
 		stop()
-		since = time.Now() // behind the line, which may take its time
+		since = time.Now() // after logging, which may be slow
 	}
 	for {
 		select {
@@ -86,7 +86,7 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 // abortOnSignal aborts a host for a second signal.
 func (h *Host) abortOnSignal(s os.Signal, ran <-chan error) error {
 	h.Abort()
-	limit := time.NewTimer(abortLimit)
+	limit := time.NewTimer(abortTimeout)
 	defer limit.Stop()
 	select {
 	case err := <-ran:

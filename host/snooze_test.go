@@ -15,11 +15,11 @@ import (
 // A Snooze is told to the engine as one, with what holds where it cannot be: a
 // retry after the same time, which no Backoff, OnError or cap of the rules changes.
 func TestSnoozeIsTold(t *testing.T) {
-	rules, found := resolve([]Rule{
+	rules, found := resolveRules([]Rule{
 		Backoff(Constant(time.Hour)), OnError(When(func(error) bool { return true }), AsDrop), SnoozeLimit(3, time.Minute),
 	}, nil)
-	if len(found) > 0 || rules.snoozes != 3 || rules.snoozedIn != time.Minute {
-		t.Fatalf("found %v, bounds %d in %v", found, rules.snoozes, rules.snoozedIn)
+	if len(found) > 0 || rules.maxSnoozes != 3 || rules.maxSnoozeTime != time.Minute {
+		t.Fatalf("found %v, bounds %d in %v", found, rules.maxSnoozes, rules.maxSnoozeTime)
 	}
 	early := errors.New("too early")
 	for name, c := range map[string]struct {
@@ -45,7 +45,7 @@ func TestSnoozeIsTold(t *testing.T) {
 			}
 		})
 	}
-	if set, _ := resolve(nil, nil); set.snoozes != 100 || set.snoozedIn != time.Hour {
-		t.Errorf("by default %d in %v", set.snoozes, set.snoozedIn)
+	if set, _ := resolveRules(nil, nil); set.maxSnoozes != 100 || set.maxSnoozeTime != time.Hour {
+		t.Errorf("by default %d in %v", set.maxSnoozes, set.maxSnoozeTime)
 	}
 }

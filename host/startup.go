@@ -22,18 +22,18 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 )
 
-// start prepares, connects and subscribes everything, and grants the first
-// credit. Its error is a *StartError; nothing is left then.
+// start validates the configuration, connects the endpoints, opens the subscriptions
+// and starts deliveries. On failure it stops all plugins and returns a *StartError.
 func (r *run) start(ctx context.Context) error {
 	found := r.prepare(ctx)
-	refused := refusals(found)
+	refused := errorsOnly(found)
 	if ctx.Err() != nil || len(refused) > 0 {
-		r.discard()
+		r.discardInitial()
 		r.finish()
 		return startError(ctx, refused)
 	}
 	r.warnings = found
-	r.announce(found)
+	r.logStartup(found)
 	r.build()
 	for _, a := range r.endpoints {
 		a.startSupervisor()
@@ -50,9 +50,9 @@ func (r *run) start(ctx context.Context) error {
 		}})
 	}
 	r.host.run.Store(r)
-	r.bindPublishers() // before anybody may hold the host for ready, and before the first handler
+	r.bindPublishers() // before the host reports ready, and before any handler runs
 	r.state.Store(stateServing)
-	r.host.enter(StateServing, nil)
+	r.host.setState(StateServing, nil)
 	for _, s := range r.subs {
 		s.consumer.Grant()
 	}
@@ -63,28 +63,28 @@ func (r *run) start(ctx context.Context) error {
 	return nil
 }
 
-// startError is the error of a start that found something or was cut short.
+// startError returns the error for a startup that failed validation or was interrupted.
 func startError(ctx context.Context, refused []Finding) error {
 	if err := ctx.Err(); err != nil {
-		// What a cancelled call says is no finding.
+		// The findings are omitted, because they may only reflect the cancellation.
 		return &StartError{Err: fmt.Errorf("interrupted: %w", err)}
 	}
 	return &StartError{Findings: refused}
 }
 
-// announce logs startup warnings and retry policies.
-func (r *run) announce(found []Finding) {
+// logStartup logs startup warnings and retry policies.
+func (r *run) logStartup(found []Finding) {
 	for _, f := range found {
 		r.log.Warn("check: "+f.Message, "code", core.LogCheck.String(), "endpoint", f.Endpoint,
 			"subscription", f.Subscription, "option", f.Option, "fix", f.Fix,
 			"place", strings.Join(f.Places, " and "))
 	}
 	for _, s := range r.subs {
-		log := s.on.log.With("subscription", s.sub.name)
+		log := s.endpoint.log.With("subscription", s.config.name)
 		if !s.policy.Empty() {
 			attrs := []any{
 				"code", core.LogDeclared.String(),
-				"max_attempts", s.policy.MaxAttempts, "dead_letter", s.dead.To.String(), "applied_by", "host",
+				"max_attempts", s.policy.MaxAttempts, "dead_letter", s.deadLetterRoute.To.String(), "applied_by", "host",
 			}
 			if s.policy.Elapsed {
 				attrs = append(attrs, "max_elapsed", s.declared.MaxElapsed)
@@ -113,47 +113,47 @@ func (r *run) build() {
 	}
 	for _, a := range r.endpoints {
 		a.opened = make(chan error, 1)
-		a.requests.room.messages, a.requests.room.bytes = maxRequests, maxRequestBytes
+		a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
 		a.outbox = outbox.New(outbox.Options{
-			Endpoint: a.endpoint.name, Messages: o.windowCount, Bytes: o.windowBytes,
-			Broken: a.broken, Answered: a.published(), Delayer: a.newDelayer(),
+			Endpoint: a.config.name, Messages: o.windowCount, Bytes: o.windowBytes,
+			Broken: a.onStreamBroken, Answered: a.publishObserver(), Delayer: a.newDelayer(),
 		})
 	}
 	r.relay = r.newRelay()
 	for _, s := range r.subs {
 		s.hooks = newHooks(s)
-		s.sub.handled.runs.serve(s)
-		s.consumer = s.sub.pausing.begin(s.consumerOptions(), s.on.spec.GetSeeks())
+		s.config.handler.runner.bind(s)
+		s.consumer = s.config.pauseState.begin(s.consumerOptions(), s.endpoint.spec.GetSeeks())
 	}
-	r.host.show(r)
+	r.host.setBuiltRun(r)
 }
 
-// consumerOptions describe the subscription to the engine.
-func (s *subscribed) consumerOptions() engine.Options {
-	r, rules, at := s.on.run, s.rules(), s.on.endpoint.To(s.sub.name)
+// consumerOptions returns the engine's configuration for the subscription.
+func (s *servedSubscription) consumerOptions() engine.Options {
+	r, rules, at := s.endpoint.run, s.rules(), s.endpoint.config.To(s.config.name)
 	o := engine.Options{
-		Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Clock: r.clock,
-		Window: s.credit(), Broken: s.on.broken, Changed: r.nudge,
+		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
+		Window: s.credit(), Broken: s.endpoint.onStreamBroken, Changed: r.notifyChanged,
 	}
-	_, o.FixedWindow = s.on.endpoint.plugin.InProcess.(kit.Repeatable)
+	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(kit.Repeatable)
 	o.Config = dispatch.Config{
-		Handle: s.sub.handled.runs.handle, Exited: s.sub.handled.runs.exited, Batch: s.sub.handled.runs.batch(),
-		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pace(), Rate: float64(rules.limit),
-		SnoozeLimit: rules.snoozes, SnoozeTotal: rules.snoozedIn, KeepOrder: rules.keepOrder,
+		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
+		Workers: rules.workers, Key: rules.key, KeyHeader: rules.header, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.limit),
+		SnoozeLimit: rules.maxSnoozes, SnoozeTotal: rules.maxSnoozeTime, KeepOrder: rules.keepOrder,
 	}
 	o.Options = settlement.Options{
-		Policy: s.policy, RetryTo: s.retry, Dead: s.dead, Causes: s.causes, Collect: rules.collect,
-		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.placeOf("MaxElapsed")),
+		Policy: s.policy, RetryTo: s.retryRoute, Dead: s.deadLetterRoute, Causes: s.causeHeaders, Collect: rules.collect,
+		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
 		Local: r.local.Queue(at, rules.keepOrder, rules.holdKey), Crashes: r.crashes.Watch(at), HoldKey: rules.holdKey, Inbox: rules.inbox != nil,
 		Outboxes: r.outbox, Retries: r.retries, PublishTimeout: r.opts.publishLimit,
 		Failed: func(err error) {
-			r.fail(&HandlerError{Endpoint: s.on.endpoint.name, Subscription: s.sub.name, Err: err})
+			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
 		},
 	}
 	if s.hooks != nil {
-		o.Finished, o.Keep = s.hooks.finished, s.hooks.keep
+		o.Finished, o.Keep = s.hooks.finished, s.hooks.needsMessage
 	}
-	s.metered(&o)
+	s.attachMeter(&o)
 	if rules.retryFunc != nil {
 		o.RetryFunc = newRetryFuncRoutes(s).route
 	}
@@ -161,21 +161,21 @@ func (s *subscribed) consumerOptions() engine.Options {
 }
 
 // startSupervisor starts the endpoint's supervisor.
-func (a *attached) startSupervisor() {
+func (a *attachedEndpoint) startSupervisor() {
 	ctx, cancel := context.WithCancel(context.Background())
-	ending, giveUp := context.WithCancel(context.Background())
-	a.release, a.giveUp, a.gone = cancel, giveUp, false
-	a.supervised = make(chan struct{})
+	exitWait, stopWaiting := context.WithCancel(context.Background())
+	a.stopSupervisor, a.stopWaiting, a.gone = cancel, stopWaiting, false
+	a.supervisorDone = make(chan struct{})
 	go func() {
-		defer close(a.supervised)
-		a.supervise(ctx, ending)
+		defer close(a.supervisorDone)
+		a.supervise(ctx, exitWait)
 	}()
 }
 
-// awaitOpen waits until every endpoint has tried to open, and returns what
-// keeps the host from starting. An optional endpoint may heal later.
+// awaitOpen waits for each endpoint's first attempt to open, and returns the errors
+// that prevent startup. It ignores transient failures of optional endpoints.
 func (r *run) awaitOpen(ctx context.Context) []Finding {
-	return refusals(r.each(func(a *attached) []Finding {
+	return errorsOnly(r.eachEndpoint(func(a *attachedEndpoint) []Finding {
 		var err error
 		select {
 		case err = <-a.opened:
@@ -186,7 +186,7 @@ func (r *run) awaitOpen(ctx context.Context) []Finding {
 			return nil
 		}
 		found := a.openFindings(err)
-		if a.endpoint.plugin.Optional && !slices.ContainsFunc(found, permanent) {
+		if a.config.plugin.Optional && !slices.ContainsFunc(found, isPermanent) {
 			a.log.Warn("optional endpoint is not up yet", slog.Any("error", err))
 			return nil
 		}
@@ -194,16 +194,16 @@ func (r *run) awaitOpen(ctx context.Context) []Finding {
 	}))
 }
 
-// permanent reports whether a failure to open would recur on another attempt.
+// isPermanent reports whether a failure to open would recur on another attempt.
 // Findings without an error come from validation.
-func permanent(f Finding) bool {
+func isPermanent(f Finding) bool {
 	var fault *core.Fault
 	return f.Err == nil || errors.As(f.Err, &fault) && !fault.Transient
 }
 
 // openFindings converts a failure to open an endpoint into findings that cover
 // every subscription that failed.
-func (a *attached) openFindings(err error) []Finding {
+func (a *attachedEndpoint) openFindings(err error) []Finding {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		var found []Finding
 		for _, e := range joined.Unwrap() {
@@ -217,16 +217,16 @@ func (a *attached) openFindings(err error) []Finding {
 	}
 	var one *openError
 	if !errors.As(err, &one) {
-		return a.failed("Connect", err)
+		return a.errorFindings("Connect", err)
 	}
-	found := a.failed("Subscription", one.err)
+	found := a.errorFindings("Subscription", one.err)
 	for i := range found {
-		found[i].Subscription, found[i].Places = one.on.sub.name, places(one.on.sub.place)
+		found[i].Subscription, found[i].Places = one.sub.config.name, locationStrings(one.sub.config.location)
 	}
 	return found
 }
 
-// restore takes over what previous runs left in the journal.
+// restore loads the retries and crash marks that previous runs left in the journal.
 func (r *run) restore(ctx context.Context) error {
 	if err := r.join(ctx); err != nil {
 		return err

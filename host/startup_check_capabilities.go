@@ -10,7 +10,7 @@ import (
 
 // checkNarrower rejects capabilities wider than those reported by Inspect, on which
 // validation and Explain rely.
-func (s *subscribed) checkNarrower(started []core.Capabilities) []Finding {
+func (s *servedSubscription) checkNarrower(started []core.Capabilities) []Finding {
 	for i := range started {
 		field := ""
 		for j := range s.profiles {
@@ -24,7 +24,7 @@ func (s *subscribed) checkNarrower(started []core.Capabilities) []Finding {
 		if field == "" {
 			continue
 		}
-		f := s.at()
+		f := s.newFinding()
 		f.Message = fmt.Sprintf("the transport opened it with wider capabilities than it declared: %s of profile %d", field, i)
 		f.Fix = "this is a bug in the transport; report it to its author"
 		return []Finding{f}

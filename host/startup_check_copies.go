@@ -11,8 +11,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// mqttTransport is known by name, because capabilities say neither that a broker's queues are
-// bounded nor that a subscription shares its messages with other hosts.
+// mqttTransport needs special cases, because capabilities cannot express that a
+// broker's queues are bounded or that a subscription shares its messages with other
+// hosts.
 const mqttTransport = "mqtt"
 
 // classify sets Drops and Returns on a route. The plan and the scheduler both use it.
@@ -21,8 +22,8 @@ func (r *run) classify(route core.Route, purpose transportpb.Purpose) core.Route
 	if a == nil || route.State != core.RouteOpen || route.Local {
 		return route
 	}
-	// A pipe or a ZeroMQ queue retains nothing either, but it hands each message to a peer
-	// and waits if that is slow.
+	// Pipes and ZeroMQ queues also retain nothing, but they do not drop: they hand each
+	// message to a peer and block if it is slow.
 	broker := convert.ToPublishing(a.spec.GetPublishing()).Retains == core.RetainTransport
 	route.Drops = a.plugin() == mqttTransport ||
 		route.Caps.Retains == core.RetainNothing && (broker || route.Caps.Confirms < core.ConfirmHandedOver)
@@ -33,13 +34,13 @@ func (r *run) classify(route core.Route, purpose transportpb.Purpose) core.Route
 
 // soleReaders returns the subscriptions that are known to receive every copy sent to a broker's
 // destination. A member of a group does not, and waiting for its copies would duplicate them.
-func (r *run) soleReaders(to core.Destination) []*subscribed {
+func (r *run) soleReaders(to core.Destination) []*servedSubscription {
 	a := r.byName[to.Endpoint]
 	if a.plugin() != mqttTransport {
 		return nil
 	}
-	readers := a.ids(r.target(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo())
-	return slices.DeleteFunc(readers, func(s *subscribed) bool {
+	readers := a.subscriptionsByID(r.target(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo())
+	return slices.DeleteFunc(readers, func(s *servedSubscription) bool {
 		var o struct {
 			Group string `json:"group"`
 		}

@@ -11,10 +11,10 @@ import (
 	"github.com/longshore-go/longshore/host/internal/stream"
 )
 
-// holdFindings reports settings that hold deliveries past the ack deadline, which
+// ackDeadlineFindings reports settings that hold deliveries past the ack deadline, which
 // would get them redelivered repeatedly before they are handled.
-func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding) {
-	var hold time.Duration // the shortest that cannot be prolonged; 0 = none
+func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (found []Finding) {
+	var hold time.Duration // the shortest ack deadline that cannot be extended, or 0
 	for i := range profiles {
 		if c := &profiles[i]; c.MaxHold > 0 && !stream.Extends(c) && (hold == 0 || c.MaxHold < hold) {
 			hold = c.MaxHold
@@ -23,21 +23,21 @@ func (s *subscribed) holdFindings(profiles []core.Capabilities) (found []Finding
 	if hold == 0 {
 		return nil
 	}
-	back := fmt.Sprintf("but the transport's ack deadline is %v", hold)
-	if b := s.sub.handled.runs.batch(); b != nil && b.Wait >= hold {
-		f := s.at()
-		f.Option, f.Message = "HandleBatch", fmt.Sprintf("a partial batch is handled after %v, %s", b.Wait, back)
+	suffix := fmt.Sprintf("but the transport's ack deadline is %v", hold)
+	if b := s.config.handler.runner.batch(); b != nil && b.Wait >= hold {
+		f := s.newFinding()
+		f.Option, f.Message = "HandleBatch", fmt.Sprintf("a partial batch is handled after %v, %s", b.Wait, suffix)
 		f.Fix = "shorten the wait, or raise the ack deadline"
 		found = append(found, f)
 	}
 	if limit := float64(s.rules().limit); limit > 0 {
 		// Under a rate limit, an automatic window holds little more than the workers do.
-		window := cmp.Or(s.sub.window.messages, s.concurrency().Concurrency())
+		window := cmp.Or(s.config.window.messages, s.concurrency().Concurrency())
 		if wait := float64(window) / limit; wait >= hold.Seconds() {
-			f := s.at()
+			f := s.newFinding()
 			f.Option, f.Warning = "RateLimit", true
 			f.Message = fmt.Sprintf("at %v per second the last message in a full window of %d starts after %v, %s",
-				limit, window, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), back)
+				limit, window, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), suffix)
 			f.Fix = fmt.Sprintf("set Window to at most %d messages", max(1, int(limit*hold.Seconds()/2)))
 			found = append(found, f)
 		}

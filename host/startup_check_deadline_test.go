@@ -41,7 +41,7 @@ func TestHoldsThatAreTooShort(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
-			book := &logBook{}
+			book := &logBuffer{}
 			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(book, nil))))
 			var options []host.SubscriptionOption
 			if c.window > 0 {

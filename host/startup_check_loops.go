@@ -15,34 +15,34 @@ import (
 // another reads the destination.
 type edgeKind struct {
 	rule string
-	noun string // what goes that way
-	// to is the destination that a subscription declares; zero = none.
-	to      func(s *subscribed) core.Destination
-	purpose transportpb.Purpose
-	exactly bool // only those that read exactly the destination count
+	noun string // what the rule publishes, for messages
+	// to returns the destination that a subscription declares, or zero.
+	to        func(s *servedSubscription) core.Destination
+	purpose   transportpb.Purpose
+	exactOnly bool // ignore subscriptions that match only by a pattern
 }
 
-// deadLetters returns the edges created by DeadLetterTo.
-func deadLetters() edgeKind {
+// deadLetterEdges returns the edges created by DeadLetterTo.
+func deadLetterEdges() edgeKind {
 	return edgeKind{
 		rule: "DeadLetterTo", noun: "dead letters", purpose: transportpb.Purpose_PURPOSE_DEAD_LETTER,
-		to: func(s *subscribed) core.Destination { return s.resolve(s.rules().deadLetter) },
+		to: func(s *servedSubscription) core.Destination { return s.resolve(s.rules().deadLetter) },
 	}
 }
 
-func forwards(exactly bool) edgeKind {
+func forwardEdges(exactly bool) edgeKind {
 	return edgeKind{
-		rule: "Forward", noun: "forwarded messages", purpose: transportpb.Purpose_PURPOSE_APPLICATION, exactly: exactly,
-		to: (*subscribed).forwardTarget,
+		rule: "Forward", noun: "forwarded messages", purpose: transportpb.Purpose_PURPOSE_APPLICATION, exactOnly: exactly,
+		to: (*servedSubscription).forwardTarget,
 	}
 }
 
-// checkDeadLetters refuses dead letters that come back to their subscription, by
-// themselves or through the dead letters of others, and warns of those that
-// another subscription reads by a pattern.
+// checkDeadLetters rejects dead letters that return to their subscription, directly or
+// through other subscriptions' dead letters. It warns if another subscription's pattern
+// matches a dead-letter destination.
 func (r *run) checkDeadLetters() []Finding {
-	dead := deadLetters()
-	found, looping := r.loops(dead)
+	dead := deadLetterEdges()
+	found, looping := r.findCycles(dead)
 	for _, s := range r.subs {
 		if looping[s] {
 			continue
@@ -52,25 +52,25 @@ func (r *run) checkDeadLetters() []Finding {
 			if slices.Contains(exact, reader) {
 				continue
 			}
-			f := s.at()
+			f := s.newFinding()
 			f.Option, f.Warning = dead.rule, true
-			f.Message = fmt.Sprintf("subscription %s also matches the dead-letter destination %s", reader.sub.name, s.dead.To)
+			f.Message = fmt.Sprintf("subscription %s also matches the dead-letter destination %s", reader.config.name, s.deadLetterRoute.To)
 			f.Fix = "choose a destination outside its pattern, or handle dead letters there"
-			f.Places = places(s.placeOf(dead.rule))
+			f.Places = locationStrings(s.locationOf(dead.rule))
 			found = append(found, f)
 		}
 	}
 	return found
 }
 
-// checkForwards refuses what Forward would send round for ever, and warns where
-// only a pattern leads back: a handler may then tell the messages apart.
+// checkForwards rejects Forward rules that form a cycle. A cycle through a pattern is
+// only a warning, because a handler may filter the messages.
 func (r *run) checkForwards() []Finding {
-	found, looping := r.loops(forwards(true))
-	more, _ := r.loops(forwards(false))
+	found, looping := r.findCycles(forwardEdges(true))
+	more, _ := r.findCycles(forwardEdges(false))
 	for _, f := range more {
-		if !slices.ContainsFunc(r.subs, func(s *subscribed) bool {
-			return looping[s] && s.sub.name == f.Subscription && s.on.endpoint.name == f.Endpoint
+		if !slices.ContainsFunc(r.subs, func(s *servedSubscription) bool {
+			return looping[s] && s.config.name == f.Subscription && s.endpoint.config.name == f.Endpoint
 		}) {
 			f.Warning = true
 			found = append(found, f)
@@ -79,51 +79,51 @@ func (r *run) checkForwards() []Finding {
 	return found
 }
 
-// checkReplies warns of replies to copies of requests that would leave over another
-// endpoint than the requests came by, where nobody waits for them.
+// checkReplies warns if a retried request would be answered on a different endpoint
+// from the one where the requester is waiting.
 func (r *run) checkReplies() []Finding {
 	copies := edgeKind{
 		rule: "RetryTo", purpose: transportpb.Purpose_PURPOSE_RETRY,
-		to: func(s *subscribed) core.Destination { return s.resolve(s.rules().retryTo) },
+		to: func(s *servedSubscription) core.Destination { return s.resolve(s.rules().retryTo) },
 	}
 	var found []Finding
 	for _, s := range r.subs {
-		if s.sub.handled.as != "HandleReply" || copies.to(s).IsZero() {
+		if s.config.handler.funcName != "HandleReply" || copies.to(s).IsZero() {
 			continue
 		}
 		readers, _ := r.readers(s, copies)
 		for _, reader := range readers {
-			if reader.sub.handled.as != "HandleReply" || reader.repliesOn() == s.repliesOn() {
+			if reader.config.handler.funcName != "HandleReply" || reader.replyEndpoint() == s.replyEndpoint() {
 				continue
 			}
-			f := reader.at()
+			f := reader.newFinding()
 			f.Option, f.Warning = "ReplyOn", true
 			f.Message = fmt.Sprintf("retries of requests to %s of endpoint %s arrive here, but their replies would be published on endpoint %s",
-				s.sub.name, s.on.endpoint.name, reader.repliesOn())
-			f.Fix = "add ReplyOn with endpoint " + s.repliesOn()
-			f.Places = places(reader.sub.place)
+				s.config.name, s.endpoint.config.name, reader.replyEndpoint())
+			f.Fix = "add ReplyOn with endpoint " + s.replyEndpoint()
+			f.Places = locationStrings(reader.config.location)
 			found = append(found, f)
 		}
 	}
 	return found
 }
 
-// repliesOn is the endpoint that the subscription's reply-to headers are about.
-func (s *subscribed) repliesOn() string {
+// replyEndpoint returns the endpoint on which reply-to headers are resolved.
+func (s *servedSubscription) replyEndpoint() string {
 	if on := s.rules().replyOn; on != nil {
 		return on.name
 	}
-	return s.on.endpoint.name
+	return s.endpoint.config.name
 }
 
-// loops returns a finding for each cycle, and the subscriptions involved.
-func (r *run) loops(w edgeKind) ([]Finding, map[*subscribed]bool) {
+// findCycles returns a finding for each cycle, and the subscriptions involved.
+func (r *run) findCycles(edge edgeKind) ([]Finding, map[*servedSubscription]bool) {
 	var found []Finding
-	looping := make(map[*subscribed]bool)
+	looping := make(map[*servedSubscription]bool)
 	for _, s := range r.subs {
-		loop := r.loop(s, w)
+		loop := r.findCycle(s, edge)
 		if loop != nil && !looping[s] {
-			found = append(found, s.loops(w, loop))
+			found = append(found, s.cycleFinding(edge, loop))
 		}
 		for _, on := range loop {
 			looping[on] = true
@@ -132,25 +132,25 @@ func (r *run) loops(w edgeKind) ([]Finding, map[*subscribed]bool) {
 	return found, looping
 }
 
-// readers returns the subscriptions that would receive what s sends this way,
-// and those of them that read exactly its name.
-func (r *run) readers(s *subscribed, w edgeKind) (all, exact []*subscribed) {
-	to := w.to(s)
-	t := r.target(to, w.purpose)
+// readers returns the subscriptions that receive the messages s sends along edge. exact
+// lists those that match by name rather than by pattern.
+func (r *run) readers(s *servedSubscription, edge edgeKind) (all, exact []*servedSubscription) {
+	to := edge.to(s)
+	t := r.target(to, edge.purpose)
 	if t == nil {
 		return nil, nil
 	}
 	on := r.byName[to.Endpoint]
-	all, exact = on.ids(t.GetReturnsTo()), on.ids(t.GetExactly())
-	if w.exactly {
+	all, exact = on.subscriptionsByID(t.GetReturnsTo()), on.subscriptionsByID(t.GetExactly())
+	if edge.exactOnly {
 		all = exact
 	}
 	return all, exact
 }
 
-// ids returns the subscriptions with these ids, in order.
-func (a *attached) ids(ids []uint32) []*subscribed {
-	var out []*subscribed
+// subscriptionsByID returns the subscriptions with these ids, in order.
+func (a *attachedEndpoint) subscriptionsByID(ids []uint32) []*servedSubscription {
+	var out []*servedSubscription
 	for _, id := range ids {
 		if int(id) < len(a.subs) {
 			out = append(out, a.subs[id])
@@ -159,13 +159,12 @@ func (a *attached) ids(ids []uint32) []*subscribed {
 	return out
 }
 
-// loop returns the subscriptions through which what s sends comes back to it, s
-// first; nil if it does not.
-func (r *run) loop(s *subscribed, w edgeKind) []*subscribed {
-	seen := make(map[*subscribed]bool)
-	var follow func(at *subscribed, path []*subscribed) []*subscribed
-	follow = func(at *subscribed, path []*subscribed) []*subscribed {
-		readers, _ := r.readers(at, w)
+// findCycle returns the subscriptions on a cycle through s, starting with s, or nil.
+func (r *run) findCycle(s *servedSubscription, edge edgeKind) []*servedSubscription {
+	seen := make(map[*servedSubscription]bool)
+	var follow func(at *servedSubscription, path []*servedSubscription) []*servedSubscription
+	follow = func(at *servedSubscription, path []*servedSubscription) []*servedSubscription {
+		readers, _ := r.readers(at, edge)
 		for _, next := range readers {
 			if next == s {
 				return path
@@ -180,34 +179,34 @@ func (r *run) loop(s *subscribed, w edgeKind) []*subscribed {
 		}
 		return nil
 	}
-	return follow(s, []*subscribed{s})
+	return follow(s, []*servedSubscription{s})
 }
 
-// loops is the refusal of a loop.
-func (s *subscribed) loops(w edgeKind, loop []*subscribed) Finding {
-	f := s.at()
-	f.Option = w.rule
-	to := w.to(s)
+// cycleFinding returns the startup error for a cycle.
+func (s *servedSubscription) cycleFinding(edge edgeKind, loop []*servedSubscription) Finding {
+	f := s.newFinding()
+	f.Option = edge.rule
+	to := edge.to(s)
 	if len(loop) == 1 {
-		f.Message = fmt.Sprintf("%s to %s come back to this subscription", w.noun, to)
+		f.Message = fmt.Sprintf("%s to %s come back to this subscription", edge.noun, to)
 		f.Fix = "choose a destination that it does not read"
-		if s.rules().defaulted[w.rule] {
+		if s.rules().defaulted[edge.rule] {
 			f.Fix += ", or add NoDefaults to this handler"
 		}
-		f.Places = places(s.placeOf(w.rule))
+		f.Places = locationStrings(s.locationOf(edge.rule))
 		return f
 	}
 	names := make([]string, 0, len(loop))
-	ps := make([]place, 0, len(loop))
+	ps := make([]location, 0, len(loop))
 	for _, on := range loop {
-		names = append(names, on.sub.name)
-		ps = append(ps, on.placeOf(w.rule))
+		names = append(names, on.config.name)
+		ps = append(ps, on.locationOf(edge.rule))
 	}
-	f.Message = fmt.Sprintf("%s to %s come back through the %s of %s", w.noun, to, w.noun, strings.Join(names[1:], ", "))
+	f.Message = fmt.Sprintf("%s to %s come back through the %s of %s", edge.noun, to, edge.noun, strings.Join(names[1:], ", "))
 	f.Fix = "point one of them at a destination that none of them reads"
-	if slices.ContainsFunc(loop, func(on *subscribed) bool { return on.rules().defaulted[w.rule] }) {
+	if slices.ContainsFunc(loop, func(on *servedSubscription) bool { return on.rules().defaulted[edge.rule] }) {
 		f.Fix += ", or add NoDefaults to one of them"
 	}
-	f.Places = places(ps...)
+	f.Places = locationStrings(ps...)
 	return f
 }

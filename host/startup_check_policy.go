@@ -11,31 +11,31 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// addJournal is the advice for both Go programs and service files.
-const addJournal = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
+// addJournalHint is the advice for both Go programs and service files.
+const addJournalHint = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 
-// waitFindings warns when a configured delay moves messages from a durable transport
+// memoryWaitFindings warns when a configured delay moves messages from a durable transport
 // into memory.
-func (s *subscribed) waitFindings(profiles []core.Capabilities) []Finding {
+func (s *servedSubscription) memoryWaitFindings(profiles []core.Capabilities) []Finding {
 	option, longest := s.longestDelay()
 	if !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return s.waitsInMemory(c, longest) }) {
 		return nil
 	}
 	cause := "a crash"
-	switch limit, retains := s.on.run.opts.drainLimit, s.retry.Caps.Retains; {
+	switch limit, retains := s.endpoint.run.opts.drainLimit, s.retryRoute.Caps.Retains; {
 	case retains == core.RetainProcess:
 		cause += " or a shutdown"
 	case retains == core.RetainNothing && limit > 0 && limit <= longest:
 		cause += fmt.Sprintf(", or a shutdown that exceeds the drain limit of %v,", limit)
 	}
-	f := s.at()
-	f.Option, f.Warning, f.Fix = option, true, addJournal
+	f := s.newFinding()
+	f.Option, f.Warning, f.Fix = option, true, addJournalHint
 	f.Message = fmt.Sprintf("retried messages are acked and then wait up to %v in memory instead of in the transport: %s loses them", longest, cause)
 	return []Finding{f}
 }
 
 // longestDelay returns the longest configured retry delay and the rule that sets it.
-func (s *subscribed) longestDelay() (option string, longest time.Duration) {
+func (s *servedSubscription) longestDelay() (option string, longest time.Duration) {
 	consider := func(rule string, d time.Duration) {
 		if d > longest {
 			option, longest = rule, d
@@ -50,14 +50,14 @@ func (s *subscribed) longestDelay() (option string, longest time.Duration) {
 	return option, longest
 }
 
-// waitsInMemory reports whether a retry after delay is a copy that waits in
-// memory while its original is gone from a source that would have kept it.
-func (s *subscribed) waitsInMemory(source core.Capabilities, delay time.Duration) bool {
+// waitsInMemory reports whether a retry after delay acks a message on a durable source
+// and keeps its only copy in memory.
+func (s *servedSubscription) waitsInMemory(source core.Capabilities, delay time.Duration) bool {
 	if source.Ack == core.AckNone || source.Unsettled == core.UnsettledLost {
 		return false
 	}
 	c := core.Case{
-		Source: source, Retry: s.retry, Dead: s.dead, Attempt: core.Attempt{Native: 1}, Journal: s.declared.Journal,
+		Source: source, Retry: s.retryRoute, Dead: s.deadLetterRoute, Attempt: core.Attempt{Native: 1}, Journal: s.declared.Journal,
 		Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CauseError, After: delay},
 	}
 	var plan core.Plan
@@ -67,26 +67,26 @@ func (s *subscribed) waitsInMemory(source core.Capabilities, delay time.Duration
 
 // discardFindings lists, in one warning, the failures that discard a message because
 // neither the subscription nor the transport has a dead-letter destination.
-func (s *subscribed) discardFindings(profiles []core.Capabilities) []Finding {
+func (s *servedSubscription) discardFindings(profiles []core.Capabilities) []Finding {
 	if s.policy.DeadLetter || !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Reject != core.RejectDeadLetters }) {
 		return nil
 	}
-	f, rules := s.at(), s.rules()
+	f, rules := s.newFinding(), s.rules()
 	var failures []string
-	add := func(failure string, r Reaction, at place) {
+	add := func(failure string, r Reaction, at location) {
 		if r != AsDeadLetter && r != NeverRetry {
 			return
 		}
 		if failures = append(failures, failure); !slices.Contains(f.Places, string(at)) {
-			f.Places = append(f.Places, places(at)...)
+			f.Places = append(f.Places, locationStrings(at)...)
 		}
 	}
 	for i := range rules.errors {
 		c := &rules.errors[i]
-		add("error "+c.words, c.reaction, c.place)
+		add("error "+c.description, c.reaction, c.location)
 	}
-	add("a panic", rules.panics, s.placeOf("OnPanic"))
-	add("an undecodable message", rules.undecodable, s.placeOf("OnUndecodable"))
+	add("a panic", rules.panics, s.locationOf("OnPanic"))
+	add("an undecodable message", rules.undecodable, s.locationOf("OnUndecodable"))
 	// Without a limit, a dead-letter destination would end all retries.
 	f.Fix = "add DeadLetterTo and MaxAttempts, or give these failures the outcome AsDrop"
 	if s.policy.MaxAttempts > 0 || s.policy.Elapsed {
@@ -100,35 +100,36 @@ func (s *subscribed) discardFindings(profiles []core.Capabilities) []Finding {
 	return []Finding{f}
 }
 
-// checkCounts warns when dead letters arrive with an attempt count that already
+// checkAttemptCounts warns when dead letters arrive with an attempt count that already
 // exhausts their reader's limit. A limit of 1 is taken as deliberate.
-func (r *run) checkCounts() (found []Finding) {
-	dead := deadLetters()
-	dead.exactly = true
-	come := make(map[*subscribed]uint32) // the most attempts that dead letters come with
-	from := make(map[*subscribed][]string)
+func (r *run) checkAttemptCounts() (found []Finding) {
+	dead := deadLetterEdges()
+	dead.exactOnly = true
+	maxCount := make(map[*servedSubscription]uint32) // the highest attempt count of the dead letters that each subscription receives
+	from := make(map[*servedSubscription][]string)
 	for _, s := range r.subs {
-		if dead.to(s).IsZero() || s.dead.Caps.Headers == core.HeadersNone {
+		if dead.to(s).IsZero() || s.deadLetterRoute.Caps.Headers == core.HeadersNone {
 			continue
 		}
 		n := s.lastAttempt()
 		readers, _ := r.readers(s, dead)
 		for _, reader := range readers {
 			if n > 0 && reader != s {
-				come[reader] = max(come[reader], n)
-				from[reader] = append(from[reader], s.sub.name)
+				maxCount[reader] = max(maxCount[reader], n)
+				from[reader] = append(from[reader], s.config.name)
 			}
 		}
 	}
 	for _, s := range r.subs {
-		n, limit := come[s], s.rules().maxAttempts
+		n, limit := maxCount[s], s.rules().maxAttempts
 		native := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts == core.CountNative })
-		// Capabilities do not say that a file group continues from the count header.
-		if n == 0 || limit <= 1 || limit > n || native && (s.on.plugin() != "file" || s.rules().local) {
+		// The file transport needs a special case: its native count continues from the
+		// count header.
+		if n == 0 || limit <= 1 || limit > n || native && (s.endpoint.plugin() != "file" || s.rules().local) {
 			continue
 		}
-		f := s.at()
-		f.Option, f.Warning, f.Places = "MaxAttempts", true, places(s.placeOf("MaxAttempts"))
+		f := s.newFinding()
+		f.Option, f.Warning, f.Places = "MaxAttempts", true, locationStrings(s.locationOf("MaxAttempts"))
 		f.Message = fmt.Sprintf("dead letters from %s keep their attempt count of %d, so a limit of %d allows no retry",
 			strings.Join(from[s], ", "), n, limit)
 		f.Fix = fmt.Sprintf("use the sum, MaxAttempts(%d), or MaxElapsed", uint64(n)+uint64(limit))
@@ -138,7 +139,7 @@ func (r *run) checkCounts() (found []Finding) {
 }
 
 // lastAttempt returns the attempt count that dead letters carry, or 0 if unknown.
-func (s *subscribed) lastAttempt() uint32 {
+func (s *servedSubscription) lastAttempt() uint32 {
 	if s.policy.MaxAttempts == 0 && !s.policy.Elapsed {
 		return 1
 	}

@@ -48,19 +48,19 @@ func (f Finding) String() string {
 	return b.String()
 }
 
-// shownText limits text from a plugin to about one screen.
-const shownText = 2048
+// maxPluginText limits text from a plugin to about one screen.
+const maxPluginText = 2048
 
-// shorten cuts a plugin's text to what people can read.
+// shorten truncates a plugin's text to maxPluginText bytes.
 func shorten(s string) string {
-	if len(s) <= shownText {
+	if len(s) <= maxPluginText {
 		return s
 	}
-	return strings.ToValidUTF8(s[:shownText], "") + "..."
+	return strings.ToValidUTF8(s[:maxPluginText], "") + "..."
 }
 
-// refusals returns the findings that are errors.
-func refusals(fs []Finding) []Finding {
+// errorsOnly returns the findings that are not warnings.
+func errorsOnly(fs []Finding) []Finding {
 	var out []Finding
 	for _, f := range fs {
 		if !f.Warning {
@@ -70,8 +70,8 @@ func refusals(fs []Finding) []Finding {
 	return out
 }
 
-// places lists ps as text.
-func places(ps ...place) []string {
+// locationStrings converts the non-empty locations to strings.
+func locationStrings(ps ...location) []string {
 	out := make([]string, 0, len(ps))
 	for _, p := range ps {
 		if p != "" {

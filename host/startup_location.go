@@ -8,15 +8,15 @@ import (
 	"runtime"
 )
 
-// place is a source location, such as "dir/file.go:12".
-type place string
+// location is a source location, such as "dir/file.go:12".
+type location string
 
-// caller returns the place that called the function that calls it.
-func caller() place {
+// caller returns the location of the user's call, two frames up the stack.
+func caller() location {
 	_, file, line, ok := runtime.Caller(2)
 	if !ok {
 		return "unknown location"
 	}
 	folder := path.Base(path.Dir(file))
-	return place(fmt.Sprintf("%s/%s:%d", folder, path.Base(file), line))
+	return location(fmt.Sprintf("%s/%s:%d", folder, path.Base(file), line))
 }

@@ -19,19 +19,18 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// prepare starts, describes, configures and inspects all plugins and checks
-// everything that can be checked without a connection. It returns what it found,
-// warnings included. Started plugins are in the endpoints' first, whatever it
-// returns.
+// prepare starts, configures and inspects all plugins, and runs every check that needs
+// no connection. It returns errors and warnings. Even after errors, each plugin that
+// started is left running in its endpoint's initial field.
 func (r *run) prepare(ctx context.Context) []Finding {
-	found := append([]Finding(nil), r.host.found...)
+	found := append([]Finding(nil), r.host.findings...)
 	if len(r.host.endpoints) == 0 && len(found) == 0 {
 		return []Finding{{Option: "Endpoint", Message: "the host has no endpoints", Fix: "call Host.Endpoint before Run"}}
 	}
-	found = append(found, r.host.declare()...)
+	found = append(found, r.host.mergeDefaults()...)
 	found = append(found, r.assemble()...)
-	found = append(found, r.each(func(a *attached) []Finding { return a.begin(ctx) })...)
-	found = append(found, r.usages()...)
+	found = append(found, r.eachEndpoint(func(a *attachedEndpoint) []Finding { return a.startPlugin(ctx) })...)
+	found = append(found, r.collectUsage()...)
 	found = append(found, r.inspectAll(ctx)...)
 	return append(found, r.check(found)...)
 }
@@ -41,23 +40,23 @@ func (r *run) prepare(ctx context.Context) []Finding {
 // as retry destinations. That pass need not repeat the errors of the first, so
 // they are kept.
 func (r *run) inspectAll(ctx context.Context) []Finding {
-	examine := func(a *attached) []Finding { return a.examine(ctx) }
-	first := r.each(examine)
+	examine := func(a *attachedEndpoint) []Finding { return a.inspectInitial(ctx) }
+	first := r.eachEndpoint(examine)
 	if !r.addOwnAddresses() {
 		return first
 	}
-	errs := refusals(first)
+	errs := errorsOnly(first)
 	reported := make(map[string]bool, len(errs))
 	for _, f := range errs {
 		reported[f.String()] = true
 	}
-	second := slices.DeleteFunc(r.each(examine), func(f Finding) bool { return reported[f.String()] })
+	second := slices.DeleteFunc(r.eachEndpoint(examine), func(f Finding) bool { return reported[f.String()] })
 	return append(errs, second...)
 }
 
-// each calls f for all endpoints at once and returns what they found, in the
-// order of the endpoints.
-func (r *run) each(f func(a *attached) []Finding) []Finding {
+// eachEndpoint calls f for all endpoints concurrently and returns the findings in
+// endpoint order.
+func (r *run) eachEndpoint(f func(a *attachedEndpoint) []Finding) []Finding {
 	found := make([][]Finding, len(r.endpoints))
 	var all sync.WaitGroup
 	for i, a := range r.endpoints {
@@ -71,52 +70,52 @@ func (r *run) each(f func(a *attached) []Finding) []Finding {
 	return out
 }
 
-// assemble makes the endpoints and subscriptions of this run out of what was
-// registered.
+// assemble creates the runtime state for the registered endpoints and subscriptions.
 func (r *run) assemble() []Finding {
 	var found []Finding
 	files := make(map[*os.File]*Endpoint)
 	for _, e := range r.host.endpoints {
-		a := &attached{run: r, endpoint: e, log: r.log.With("endpoint", e.name)}
+		a := &attachedEndpoint{run: r, config: e, log: r.log.With("endpoint", e.name)}
 		a.status.set(EndpointStarting, "")
 		var err error
 		if a.settings, err = encodeSettings(e.settings); err != nil {
-			f := a.at()
-			f.Option, f.Message, f.Err, f.Places = "settings", err.Error(), err, places(e.place)
+			f := a.newFinding()
+			f.Option, f.Message, f.Err, f.Places = "settings", err.Error(), err, locationStrings(e.location)
 			f.Fix = "pass a struct from the transport's settings package, or a map"
 			found = append(found, f)
 			a.settings = nil
 		}
 		for _, s := range e.subs {
-			sub := &subscribed{sub: s, on: a}
+			sub := &servedSubscription{config: s, endpoint: a}
 			fs := sub.assemble()
 			found = append(found, fs...)
-			if s.handled != nil {
+			if s.handler != nil {
 				a.subs, r.subs = append(a.subs, sub), append(r.subs, sub)
 			}
 		}
-		found = append(found, takeStdio(a, files)...)
+		found = append(found, claimStdio(a, files)...)
 		r.endpoints = append(r.endpoints, a)
 		r.byName[e.name] = a
 	}
 	return found
 }
 
-// assemble encodes the subscription's options.
-func (s *subscribed) assemble() []Finding {
-	f := s.at()
-	f.Places = places(s.sub.place)
-	if s.sub.handled == nil {
+// assemble prepares the subscription's handler, checks its rules and encodes its
+// options.
+func (s *servedSubscription) assemble() []Finding {
+	f := s.newFinding()
+	f.Places = locationStrings(s.config.location)
+	if s.config.handler == nil {
 		f.Option, f.Message, f.Fix = "Handle", "has no handler", "call host.Handle for it"
 		return []Finding{f}
 	}
-	found := s.sub.handled.prepare()
+	found := s.config.handler.prepare()
 	for i := range found {
 		found[i].Endpoint, found[i].Subscription = f.Endpoint, f.Subscription
 	}
-	found = slices.Concat(found, s.idleKeys(), s.orderFindings(), s.inboxFindings())
+	found = slices.Concat(found, s.unusedKeyFindings(), s.orderFindings(), s.inboxFindings())
 	var err error
-	if s.options, err = encodeSettings(s.sub.options); err != nil {
+	if s.options, err = encodeSettings(s.config.options); err != nil {
 		f.Option, f.Message, f.Err = "options", err.Error(), err
 		f.Fix = "pass a struct from the transport's settings package, or a map"
 		s.options, s.refused = []byte(noSettings), true
@@ -125,96 +124,97 @@ func (s *subscribed) assemble() []Finding {
 	return found
 }
 
-// takeStdio makes sure that one endpoint alone has a file.
-func takeStdio(a *attached, files map[*os.File]*Endpoint) []Finding {
-	if a.endpoint.plugin.Stdio == nil {
+// claimStdio records the endpoint's standard input and output in files, and reports if
+// another endpoint already uses them.
+func claimStdio(a *attachedEndpoint, files map[*os.File]*Endpoint) []Finding {
+	if a.config.plugin.Stdio == nil {
 		return nil
 	}
-	in, out := a.endpoint.plugin.Stdio.files()
+	in, out := a.config.plugin.Stdio.files()
 	for _, file := range []*os.File{in, out} {
-		if other, taken := files[file]; taken && other != a.endpoint {
-			f := a.at()
-			f.Option, f.Places = "Plugin.Stdio", places(other.place, a.endpoint.place)
+		if other, taken := files[file]; taken && other != a.config {
+			f := a.newFinding()
+			f.Option, f.Places = "Plugin.Stdio", locationStrings(other.location, a.config.location)
 			f.Message = fmt.Sprintf("endpoint %s has the same standard input and output", other.name)
 			f.Fix = "set Stdio on only one endpoint"
 			return []Finding{f}
 		}
-		files[file] = a.endpoint
+		files[file] = a.config
 	}
 	return nil
 }
 
-// begin starts, describes and configures the first generation.
-func (a *attached) begin(ctx context.Context) []Finding {
+// startPlugin starts, describes and configures the first generation.
+func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 	if a.settings == nil {
 		return nil
 	}
 	g, err := a.spawn(ctx, 1)
 	if err != nil {
-		return a.failed("Plugin", err)
+		return a.errorFindings("Plugin", err)
 	}
-	a.started(1, g)
-	a.first, a.spec = g, g.Description()
+	a.recordStart(1, g)
+	a.initial, a.spec = g, g.Description()
 	a.log = a.log.With("plugin", a.plugin())
-	a.settings = converted(a.endpoint.settings, a.settings, a.spec.GetSettingsSchema())
+	a.settings = convertToSchema(a.config.settings, a.settings, a.spec.GetSettingsSchema())
 	found := a.checkStdio()
-	var said []Finding
-	// Without its files a transport can refuse its settings for that alone, which
-	// is found already.
+	var rejected []Finding
+	// Missing Stdio is already reported, and would only make Configure fail with a
+	// second error.
 	if !a.lacksStdio() {
-		if said, err = a.configure(ctx, g); err != nil {
-			return append(found, a.failed("settings", err)...)
+		if rejected, err = a.configure(ctx, g); err != nil {
+			return append(found, a.errorFindings("settings", err)...)
 		}
-		a.configured = len(said) == 0
+		a.configured = len(rejected) == 0
 	}
-	found = append(found, said...)
-	at := a.at()
-	at.Places = places(a.endpoint.place)
-	found = append(found, a.checkSettings(at, said)...)
+	found = append(found, rejected...)
+	at := a.newFinding()
+	at.Places = locationStrings(a.config.location)
+	found = append(found, a.checkSettings(at, rejected)...)
 	if a.publishSchema, err = schemacheck.Compile(a.spec.GetPublishSchema()); err != nil {
 		found = append(found, brokenSchema(at, "WithOptions", err))
 	}
 	return append(found, a.checkOptions()...)
 }
 
-// checkSettings checks the endpoint's settings under the transport's schema; said
-// is what the transport itself has found.
-func (a *attached) checkSettings(at Finding, said []Finding) []Finding {
+// checkSettings validates the endpoint's settings against the transport's schema. It
+// skips fields that have a finding in known.
+func (a *attachedEndpoint) checkSettings(at Finding, known []Finding) []Finding {
 	schema, err := schemacheck.Compile(a.spec.GetSettingsSchema())
 	if err != nil {
 		return []Finding{brokenSchema(at, "settings", err)}
 	}
-	return checkSettings(at, "settings", schema, a.settings, said)
+	return checkSettings(at, "settings", schema, a.settings, known)
 }
 
-// checkOptions checks the options of the subscriptions under the transport's
-// schema, which is read once: there may be thousands of them.
-func (a *attached) checkOptions() []Finding {
+// checkOptions validates all subscriptions' options against the transport's schema. It
+// compiles the schema once, because an endpoint may have thousands of subscriptions.
+func (a *attachedEndpoint) checkOptions() []Finding {
 	schema, err := schemacheck.Compile(a.spec.GetSubscriptionSchema())
 	var found []Finding
 	for _, s := range a.subs {
 		if s.refused {
-			continue // there are no options to check
+			continue // its options could not be encoded
 		}
-		at := s.at()
-		at.Places = places(s.sub.place)
-		var wrong []Finding
+		at := s.newFinding()
+		at.Places = locationStrings(s.config.location)
+		var invalid []Finding
 		if err != nil {
-			wrong = []Finding{brokenSchema(at, "options", err)}
+			invalid = []Finding{brokenSchema(at, "options", err)}
 		} else {
-			s.options = converted(s.sub.options, s.options, a.spec.GetSubscriptionSchema())
-			wrong = checkSettings(at, "options", schema, s.options, nil)
+			s.options = convertToSchema(s.config.options, s.options, a.spec.GetSubscriptionSchema())
+			invalid = checkSettings(at, "options", schema, s.options, nil)
 		}
-		s.refused = len(wrong) > 0
-		found = append(found, wrong...)
+		s.refused = len(invalid) > 0
+		found = append(found, invalid...)
 	}
 	return found
 }
 
-// failed converts a failed plugin start or call into findings.
-func (a *attached) failed(option string, err error) []Finding {
-	f := a.at()
-	f.Option, f.Message, f.Err, f.Places = option, shorten(err.Error()), err, places(a.endpoint.place)
+// errorFindings converts a failed plugin start or call into findings.
+func (a *attachedEndpoint) errorFindings(option string, err error) []Finding {
+	f := a.newFinding()
+	f.Option, f.Message, f.Err, f.Places = option, shorten(err.Error()), err, locationStrings(a.config.location)
 	var start *process.StartError
 	var fault *core.Fault
 	var breach *protocolError
@@ -241,14 +241,14 @@ func (a *attached) failed(option string, err error) []Finding {
 	return []Finding{f}
 }
 
-// checkStdio compares what the transport wants with what it is given.
-func (a *attached) checkStdio() []Finding {
-	f := a.at()
-	f.Option, f.Places = "Plugin.Stdio", places(a.endpoint.place)
+// checkStdio reports if Plugin.Stdio is missing or is set needlessly.
+func (a *attachedEndpoint) checkStdio() []Finding {
+	f := a.newFinding()
+	f.Option, f.Places = "Plugin.Stdio", locationStrings(a.config.location)
 	switch {
 	case a.lacksStdio():
 		f.Message, f.Fix = "the transport needs the host's standard input and output", "set Plugin.Stdio to &host.Stdio{}"
-	case a.endpoint.plugin.Stdio != nil && !a.spec.GetWantsStdio():
+	case a.config.plugin.Stdio != nil && !a.spec.GetWantsStdio():
 		f.Message, f.Fix = "the transport does not use standard input and output", "remove Plugin.Stdio"
 	default:
 		return nil
@@ -256,45 +256,46 @@ func (a *attached) checkStdio() []Finding {
 	return []Finding{f}
 }
 
-// lacksStdio reports whether the transport is not given the files that it needs.
-func (a *attached) lacksStdio() bool {
-	return a.spec.GetWantsStdio() && a.endpoint.plugin.Stdio == nil
+// lacksStdio reports whether the transport needs Plugin.Stdio and it is not set.
+func (a *attachedEndpoint) lacksStdio() bool {
+	return a.spec.GetWantsStdio() && a.config.plugin.Stdio == nil
 }
 
-// examine inspects the endpoint's usage. An endpoint whose settings were refused
-// says nothing more.
-func (a *attached) examine(ctx context.Context) []Finding {
-	if a.first == nil || !a.configured {
+// inspectInitial has the first generation inspect the endpoint's usage. It skips a
+// plugin that failed to start or rejected its settings.
+func (a *attachedEndpoint) inspectInitial(ctx context.Context) []Finding {
+	if a.initial == nil || !a.configured {
 		return nil
 	}
-	report, err := a.inspect(ctx, a.first.Link())
+	report, err := a.inspect(ctx, a.initial.Link())
 	if err != nil {
-		return a.failed("Inspect", err)
+		return a.errorFindings("Inspect", err)
 	}
-	return a.read(report)
+	return a.applyInspection(report)
 }
 
-// read keeps what the plugin said and returns its findings.
-func (a *attached) read(report *transportpb.InspectResponse) []Finding {
+// applyInspection stores the capabilities from an Inspect response and returns its
+// findings.
+func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) []Finding {
 	a.inspected = true
 	var found []Finding
 	for _, f := range report.GetFindings() {
-		found = append(found, pluginFinding(a.at(), f, places(a.endpoint.place)))
+		found = append(found, pluginFinding(a.newFinding(), f, locationStrings(a.config.location)))
 	}
 	for i, r := range report.GetRegistrations() {
 		s := a.subs[i]
 		s.profiles = convert.ToProfiles(r.GetProfiles())
 		if s.refused && len(s.profiles) == 0 {
-			continue // it was refused for what the host has found already, in words of its own
+			continue // the plugin's findings would repeat the host's error about the options
 		}
 		for _, f := range r.GetFindings() {
-			found = append(found, pluginFinding(s.at(), f, places(s.sub.place)))
+			found = append(found, pluginFinding(s.newFinding(), f, locationStrings(s.config.location)))
 			s.refused = s.refused || !f.GetWarning()
 		}
 	}
 	a.targets = report.GetDestinations()
 	for i, t := range a.targets {
-		to := core.Destination{Endpoint: a.endpoint.name, Name: a.usage.request.Destinations[i].GetName()}
+		to := core.Destination{Endpoint: a.config.name, Name: a.usage.request.Destinations[i].GetName()}
 		for _, f := range t.GetFindings() {
 			for _, u := range a.usage.users[i] {
 				found = append(found, u.finding(a, to, f))
@@ -304,7 +305,8 @@ func (a *attached) read(report *transportpb.InspectResponse) []Finding {
 	return found
 }
 
-// pluginFinding is a finding of a plugin.
+// pluginFinding converts a plugin's finding, taking the endpoint and subscription from
+// at.
 func pluginFinding(at Finding, f *transportpb.Finding, ps []string) Finding {
 	at.Option, at.Message, at.Fix = shorten(f.GetOption()), shorten(f.GetMessage()), shorten(f.GetFix())
 	at.Warning = f.GetWarning()
@@ -312,12 +314,12 @@ func pluginFinding(at Finding, f *transportpb.Finding, ps []string) Finding {
 	return at
 }
 
-// finding is what a plugin said against a destination that u uses.
-func (u destinationUser) finding(a *attached, to core.Destination, f *transportpb.Finding) Finding {
-	at := u.at(a)
+// finding converts a plugin's finding about a destination that u declared.
+func (u destinationUser) finding(a *attachedEndpoint, to core.Destination, f *transportpb.Finding) Finding {
+	at := u.newFinding(a)
 	at.Warning, at.Fix = f.GetWarning(), shorten(f.GetFix())
 	at.Message = to.String() + ": " + shorten(f.GetMessage())
-	if o := f.GetOption(); o != "" && o != "name" && o != u.option { // the name stands at the front
+	if o := f.GetOption(); o != "" && o != "name" && o != u.option { // the message already starts with the name
 		at.Message += " (" + shorten(f.GetOption()) + ")"
 	}
 	return at
@@ -326,38 +328,39 @@ func (u destinationUser) finding(a *attached, to core.Destination, f *transportp
 // addOwnAddresses adds each subscription's own address as a retry destination, where it
 // is used as one, and reports whether it added any.
 func (r *run) addOwnAddresses() bool {
-	any := false
+	added := false
 	for _, s := range r.subs {
-		if own := s.own(); !own.IsZero() && !s.rules().redirects() && !s.rules().local {
-			r.want(destinationUser{s, "RetryTo", s.sub.place}, own, transportpb.Purpose_PURPOSE_RETRY)
-			any = true
+		if own := s.ownAddress(); !own.IsZero() && !s.rules().redirectsRetries() && !s.rules().local {
+			r.addDestination(destinationUser{s, "RetryTo", s.config.location}, own, transportpb.Purpose_PURPOSE_RETRY)
+			added = true
 		}
 	}
-	return any
+	return added
 }
 
-// own returns the subscription's own address, zero where it has none.
-func (s *subscribed) own() core.Destination {
+// ownAddress returns the destination that delivers to this subscription, or zero if it
+// has none.
+func (s *servedSubscription) ownAddress() core.Destination {
 	for _, p := range s.profiles {
 		if p.Address != "" {
-			return core.Destination{Endpoint: s.on.endpoint.name, Name: p.Address}
+			return core.Destination{Endpoint: s.endpoint.config.name, Name: p.Address}
 		}
 	}
 	return core.Destination{}
 }
 
-// discard ends the first generations that were not handed over, all at once.
-func (r *run) discard() {
-	r.each(func(a *attached) []Finding {
-		if a.first == nil {
+// discardInitial stops the plugins that startup has not handed to a supervisor.
+func (r *run) discardInitial() {
+	r.eachEndpoint(func(a *attachedEndpoint) []Finding {
+		if a.initial == nil {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), discardLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), discardTimeout)
 		defer cancel()
-		if err := a.first.End(ctx); err != nil {
+		if err := a.initial.End(ctx); err != nil {
 			a.log.Warn("failed to stop plugin", slog.Any("error", err))
 		}
-		a.first = nil
+		a.initial = nil
 		return nil
 	})
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// noSettings is the JSON object of settings that were not given.
+// noSettings is the encoding of absent settings.
 const noSettings = "{}"
 
-// encodeSettings returns v as one JSON object with its secrets in clear, nil as
-// the empty one.
+// encodeSettings encodes v as a JSON object with secrets in clear text. A nil v gives
+// an empty object.
 func encodeSettings(v any) ([]byte, error) {
 	if v == nil {
 		return []byte(noSettings), nil
@@ -28,8 +28,9 @@ func encodeSettings(v any) ([]byte, error) {
 	return b, nil
 }
 
-// converted returns the encoding of v, with the schema's types if v is from a service file.
-func converted(v any, encoded, schema []byte) []byte {
+// convertToSchema re-encodes settings from a service file with the types that the
+// schema expects. For any other v it returns encoded.
+func convertToSchema(v any, encoded, schema []byte) []byte {
 	if o, ok := v.(settingvalue.Object); ok {
 		if b, err := encodeSettings(o.Convert(schema)); err == nil {
 			return b
@@ -38,8 +39,8 @@ func converted(v any, encoded, schema []byte) []byte {
 	return encoded
 }
 
-// settingFindings turns diagnostics about settings into findings. prefix is
-// what their paths start with, "settings" or "options".
+// settingFindings converts diagnostics about settings to findings. prefix, such as
+// "settings" or "options", is prepended to their paths.
 func settingFindings(at Finding, prefix string, ds []core.Diagnostic) []Finding {
 	out := make([]Finding, 0, len(ds))
 	for _, d := range ds {
@@ -50,7 +51,7 @@ func settingFindings(at Finding, prefix string, ds []core.Diagnostic) []Finding 
 	return out
 }
 
-// joinOption writes "settings" and "tls.ca_file" as "settings.tls.ca_file".
+// joinOption joins "settings" and "tls.ca_file" to "settings.tls.ca_file".
 func joinOption(prefix, path string) string {
 	if path == "" {
 		return prefix
@@ -58,28 +59,27 @@ func joinOption(prefix, path string) string {
 	return prefix + "." + path
 }
 
-// checkSettings returns what an object has wrong under a schema as findings,
-// but for the fields that known already speaks of: the transport's own words
-// are better.
+// checkSettings validates a JSON object against a schema. It skips fields that have a
+// finding in known, because the transport's own messages are more helpful.
 func checkSettings(at Finding, prefix string, schema *schemacheck.Schema, object []byte, known []Finding) []Finding {
 	ds, err := schema.Check(object)
 	if err != nil {
 		return []Finding{brokenSchema(at, prefix, err)}
 	}
-	spoken := make(map[string]bool, len(known))
+	reported := make(map[string]bool, len(known))
 	for _, f := range known {
-		spoken[f.Option] = true
+		reported[f.Option] = true
 	}
 	var out []Finding
 	for _, f := range settingFindings(at, prefix, ds) {
-		if !spoken[f.Option] {
+		if !reported[f.Option] {
 			out = append(out, f)
 		}
 	}
 	return out
 }
 
-// brokenSchema is the finding of a schema that is none.
+// brokenSchema returns the finding for a transport whose schema is invalid.
 func brokenSchema(at Finding, option string, err error) Finding {
 	at.Option, at.Message, at.Err = option, err.Error(), err
 	at.Fix = "this is a bug in the transport; report it to its author"

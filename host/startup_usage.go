@@ -15,30 +15,30 @@ import (
 // usage lists an endpoint's subscriptions and destinations.
 type usage struct {
 	request *transportpb.InspectRequest
-	users   [][]destinationUser // of the request's destinations
+	users   [][]destinationUser // one list for each of request.Destinations
 }
 
 // destinationUser is the subscription or publisher that declared a destination.
 type destinationUser struct {
-	sub    *subscribed // of any endpoint; nil = a publisher
-	option string      // the rule, or "To"
-	place  place
+	sub      *servedSubscription // may be on any endpoint; nil for a publisher
+	option   string              // the rule, or "To"
+	location location
 }
 
-// at returns a finding about the user with nothing but its places. a is the
+// newFinding returns a blank finding that names the user's rule and location. a is the
 // destination's endpoint.
-func (u destinationUser) at(a *attached) Finding {
-	f := a.at()
+func (u destinationUser) newFinding(a *attachedEndpoint) Finding {
+	f := a.newFinding()
 	if u.sub != nil {
-		f = u.sub.at()
+		f = u.sub.newFinding()
 	}
-	f.Option, f.Places = u.option, places(u.place)
+	f.Option, f.Places = u.option, locationStrings(u.location)
 	return f
 }
 
-// usages fills in what each endpoint is used for, and returns what cannot be
-// used at all.
-func (r *run) usages() []Finding {
+// collectUsage builds each endpoint's Inspect request, and reports destinations that
+// are incomplete or on an unknown endpoint.
+func (r *run) collectUsage() []Finding {
 	for _, a := range r.endpoints {
 		a.usage.request = &transportpb.InspectRequest{}
 		for i, s := range a.subs {
@@ -48,7 +48,7 @@ func (r *run) usages() []Finding {
 	}
 	var found []Finding
 	want := func(u destinationUser, to core.Destination, p transportpb.Purpose) {
-		f := r.want(u, to, p)
+		f := r.addDestination(u, to, p)
 		if f != nil && (u.sub == nil || !alreadyReported(found, *f, u.sub.rules().defaulted[u.option])) {
 			found = append(found, *f)
 		}
@@ -56,84 +56,84 @@ func (r *run) usages() []Finding {
 	for _, s := range r.subs {
 		rules := s.rules()
 		if on := rules.replyOn; on != nil && on.host != r.host {
-			f := s.at()
+			f := s.newFinding()
 			f.Option, f.Message, f.Fix = "ReplyOn", fmt.Sprintf("endpoint %s belongs to another host", on.name), "use an endpoint of this host"
 			found = append(found, f)
 		}
 		if d := s.resolve(rules.deadLetter); !d.IsZero() {
-			want(s.user("DeadLetterTo"), d, transportpb.Purpose_PURPOSE_DEAD_LETTER)
+			want(s.asUser("DeadLetterTo"), d, transportpb.Purpose_PURPOSE_DEAD_LETTER)
 		}
 		if d := s.resolve(rules.retryTo); !d.IsZero() {
-			want(s.user("RetryTo"), d, transportpb.Purpose_PURPOSE_RETRY)
+			want(s.asUser("RetryTo"), d, transportpb.Purpose_PURPOSE_RETRY)
 		}
 		for _, d := range rules.publishes {
-			want(s.user("Publishes"), s.resolve(d), transportpb.Purpose_PURPOSE_APPLICATION)
+			want(s.asUser("Publishes"), s.resolve(d), transportpb.Purpose_PURPOSE_APPLICATION)
 		}
 		if d := s.forwardTarget(); !d.IsZero() {
-			want(s.user("Forward"), d, transportpb.Purpose_PURPOSE_APPLICATION)
+			want(s.asUser("Forward"), d, transportpb.Purpose_PURPOSE_APPLICATION)
 			found = append(found, s.prepareForwardOptions(d)...)
 		}
-		if d := s.resolve(rules.replyTo); !d.IsZero() && s.sub.handled.as == "HandleReply" {
-			want(s.user("ReplyTo"), d, transportpb.Purpose_PURPOSE_REPLY)
+		if d := s.resolve(rules.replyTo); !d.IsZero() && s.config.handler.funcName == "HandleReply" {
+			want(s.asUser("ReplyTo"), d, transportpb.Purpose_PURPOSE_REPLY)
 		}
 	}
 	for _, p := range r.host.publishers {
-		want(destinationUser{option: "To", place: p.place}, p.to, transportpb.Purpose_PURPOSE_APPLICATION)
+		want(destinationUser{option: "To", location: p.location}, p.to, transportpb.Purpose_PURPOSE_APPLICATION)
 	}
 	return found
 }
 
-// resolve gives a destination without an endpoint the subscription's own.
-func (s *subscribed) resolve(d core.Destination) core.Destination {
+// resolve fills in the subscription's endpoint if d names none.
+func (s *servedSubscription) resolve(d core.Destination) core.Destination {
 	if d.Name != "" && d.Endpoint == "" {
-		d.Endpoint = s.on.endpoint.name
+		d.Endpoint = s.endpoint.config.name
 	}
 	return d
 }
 
 // registration is the subscription as its plugin sees it. Under local retries it has no policy,
 // because the transport takes no part in retrying.
-func (s *subscribed) registration() *transportpb.Registration {
+func (s *servedSubscription) registration() *transportpb.Registration {
 	r := &transportpb.Registration{
-		Id: s.id, Name: s.sub.name, Options: s.options, Batch: s.sub.handled.as == "HandleBatch", Decoded: s.sub.handled.decoded,
+		Id: s.id, Name: s.config.name, Options: s.options, Batch: s.config.handler.funcName == "HandleBatch", Decoded: s.config.handler.decoded,
 	}
 	if rules := s.rules(); !rules.local {
-		r.Attempts, r.DeadLetter, r.RetryTo = rules.maxAttempts, s.deadLetterName(), s.asSeen(rules.retryTo)
+		r.Attempts, r.DeadLetter, r.RetryTo = rules.maxAttempts, s.deadLetterName(), s.formatDestination(rules.retryTo)
 		r.Backoff, r.Elapsed = int64(rules.backoff.longest), int64(rules.maxElapsed)
 	}
 	return r
 }
 
-// asSeen writes a destination as "name", or "name@endpoint" on another
-// endpoint.
-func (s *subscribed) asSeen(d core.Destination) string {
-	if d.Endpoint == "" || d.Endpoint == s.on.endpoint.name {
+// formatDestination formats a destination for the plugin: "name", or "name@endpoint" if it is
+// on another endpoint.
+func (s *servedSubscription) formatDestination(d core.Destination) string {
+	if d.Endpoint == "" || d.Endpoint == s.endpoint.config.name {
 		return d.Name
 	}
 	return d.String()
 }
 
-// user is the subscription as the user of what a rule names.
-func (s *subscribed) user(rule string) destinationUser {
-	return destinationUser{sub: s, option: rule, place: s.placeOf(rule)}
+// asUser returns the destinationUser for one of the subscription's rules.
+func (s *servedSubscription) asUser(rule string) destinationUser {
+	return destinationUser{sub: s, option: rule, location: s.locationOf(rule)}
 }
 
-// want adds a destination to the usage of its endpoint.
-func (r *run) want(u destinationUser, to core.Destination, p transportpb.Purpose) *Finding {
+// addDestination adds a destination to the usage of its endpoint.
+func (r *run) addDestination(u destinationUser, to core.Destination, p transportpb.Purpose) *Finding {
 	if to.Name == "" {
 		if u.sub != nil {
-			return nil // found with the rule itself
+			return nil // already reported by the rule
 		}
 		return &Finding{
-			Option: u.option, Places: places(u.place),
+			Option: u.option, Places: locationStrings(u.location),
 			Message: "a publisher names no destination", Fix: "create one with endpoint.To(\"name\")",
 		}
 	}
 	a := r.byName[to.Endpoint]
 	if a == nil {
-		f := Finding{Option: u.option, Places: places(u.place)}
+		f := Finding{Option: u.option, Places: locationStrings(u.location)}
 		if u.sub != nil {
-			f.Endpoint, f.Subscription = u.sub.on.endpoint.name, u.sub.sub.name
+			f.Endpoint, f.Subscription = u.sub.endpoint.config.name, u.sub.config.name
 		}
 		f.Message = fmt.Sprintf("the endpoint of %v is not attached", to)
 		f.Fix = fmt.Sprintf("attach an endpoint named %q, or use another endpoint", to.Endpoint)
@@ -151,15 +151,16 @@ func (r *run) want(u destinationUser, to core.Destination, p transportpb.Purpose
 		a.usage.users = append(a.usage.users, nil)
 	}
 	a.usage.users[i] = append(a.usage.users[i], u)
-	if u.sub != nil && u.sub.on == a {
+	if u.sub != nil && u.sub.endpoint == a {
 		t := a.usage.request.Destinations[i]
 		t.For = append(t.For, u.sub.id)
 	}
 	return nil
 }
 
-// inspect asks the plugin about its whole usage.
-func (a *attached) inspect(ctx context.Context, l link.Link) (*transportpb.InspectResponse, error) {
+// inspect sends the endpoint's usage to the plugin and checks that the response matches
+// it.
+func (a *attachedEndpoint) inspect(ctx context.Context, l link.Link) (*transportpb.InspectResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.run.opts.startLimit)
 	defer cancel()
 	r, err := l.Inspect(ctx, a.usage.request)
@@ -182,8 +183,8 @@ func (a *attached) inspect(ctx context.Context, l link.Link) (*transportpb.Inspe
 	return r, nil
 }
 
-// target returns what the plugin said of a destination; nil if it was not
-// asked.
+// target returns the plugin's report on a destination, or nil if it was not inspected
+// at startup.
 func (r *run) target(to core.Destination, p transportpb.Purpose) *transportpb.TargetReport {
 	a := r.byName[to.Endpoint]
 	if a == nil {

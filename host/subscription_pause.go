@@ -10,12 +10,13 @@ import (
 	"github.com/longshore-go/longshore/host/internal/engine"
 )
 
-// pauseState is whether a subscription is paused, over all runs.
+// pauseState holds a subscription's pause flag, which can be set before Run, and its
+// current consumer.
 type pauseState struct {
 	mu       sync.Mutex
 	paused   bool
-	consumer *engine.Consumer // of the run that serves; nil = none does
-	seeks    bool             // its transport can move it
+	consumer *engine.Consumer // nil unless the host is running
+	seeks    bool             // the transport supports Seek
 }
 
 // Pause stops dispatching messages until [Subscription.Resume] is called. Running
@@ -27,14 +28,14 @@ type pauseState struct {
 // own because messages may be unread. Shutdown works as usual, and first handles
 // waiting messages that would otherwise be lost.
 func (s *Subscription) Pause() {
-	s.exists("Subscription.Pause")
+	s.mustExist("Subscription.Pause")
 	s.pause(true)
 }
 
 // Resume undoes [Subscription.Pause]. It has no effect if the subscription is not
 // paused.
 func (s *Subscription) Resume() {
-	s.exists("Subscription.Resume")
+	s.mustExist("Subscription.Resume")
 	s.pause(false)
 }
 
@@ -42,13 +43,13 @@ func (s *Subscription) Resume() {
 // follow within about a second, and replicas that start later start paused, until
 // [Subscription.ResumeAll]. After an error, this host is paused and the others may not be.
 func (s *Subscription) PauseAll(ctx context.Context) error {
-	s.exists("Subscription.PauseAll")
+	s.mustExist("Subscription.PauseAll")
 	return s.pauseAll(ctx, true)
 }
 
 // ResumeAll is like [Subscription.Resume] for all replicas; see [Subscription.PauseAll].
 func (s *Subscription) ResumeAll(ctx context.Context) error {
-	s.exists("Subscription.ResumeAll")
+	s.mustExist("Subscription.ResumeAll")
 	return s.pauseAll(ctx, false)
 }
 
@@ -67,14 +68,14 @@ func (s *Subscription) pauseAll(ctx context.Context, on bool) error {
 // Paused reports whether [Subscription.Pause] is in effect. It ignores the state of
 // any [CircuitBreaker].
 func (s *Subscription) Paused() bool {
-	s.exists("Subscription.Paused")
-	s.pausing.mu.Lock()
-	defer s.pausing.mu.Unlock()
-	return s.pausing.paused
+	s.mustExist("Subscription.Paused")
+	s.pauseState.mu.Lock()
+	defer s.pauseState.mu.Unlock()
+	return s.pauseState.paused
 }
 
 func (s *Subscription) pause(on bool) {
-	p := &s.pausing
+	p := &s.pauseState
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.paused = on
@@ -87,7 +88,7 @@ func (s *Subscription) pause(on bool) {
 	}
 }
 
-// begin makes the consumer of a run.
+// begin creates the run's consumer, paused if the subscription is.
 func (p *pauseState) begin(o engine.Options, seeks bool) *engine.Consumer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,7 +97,7 @@ func (p *pauseState) begin(o engine.Options, seeks bool) *engine.Consumer {
 	return p.consumer
 }
 
-// end forgets the consumer of a run.
+// end clears the consumer at shutdown.
 func (p *pauseState) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

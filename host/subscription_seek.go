@@ -23,8 +23,7 @@ var ErrNoSeek = errors.New("the transport does not support seeking; set the star
 // more messages. A subscription that has only caught up has not ended.
 var ErrSubscriptionEnded = errors.New("the subscription has ended; start a new host to read it again")
 
-// maxPosition is the most bytes of a position, as deliveries of the protocol have
-// them.
+// maxPosition is the protocol's limit for a position, in bytes.
 const maxPosition = 512 << 10
 
 // Position is a target for [Subscription.Seek]. The zero value is invalid.
@@ -69,35 +68,35 @@ func (p Position) String() string {
 	case transportpb.PositionKind_POSITION_KIND_TIME:
 		return "the first message published after " + p.time.Format(time.RFC3339Nano)
 	case transportpb.PositionKind_POSITION_KIND_EXACT:
-		return "position " + errtext.Printable(string(p.value[:min(len(p.value), shownPosition)]))
+		return "position " + errtext.Printable(string(p.value[:min(len(p.value), maxPrintedPosition)]))
 	default:
 		return "no position"
 	}
 }
 
-// shownPosition is how many bytes of a position people are shown.
-const shownPosition = 64
+// maxPrintedPosition is how many bytes of a position String prints.
+const maxPrintedPosition = 64
 
-// request checks p and returns it as it goes to the plugin.
+// request validates p and converts it to the protocol's type.
 func (p Position) request() (*transportpb.Seek, *core.Fault) {
 	to := &transportpb.Seek{Kind: p.kind, Value: p.value}
-	wrong := func(format string, args ...any) (*transportpb.Seek, *core.Fault) {
+	invalid := func(format string, args ...any) (*transportpb.Seek, *core.Fault) {
 		return nil, &core.Fault{Code: core.FaultInvalid, Message: fmt.Sprintf(format, args...)}
 	}
 	switch p.kind {
 	case transportpb.PositionKind_POSITION_KIND_UNSPECIFIED:
-		return wrong("the position is not set; use Earliest, Latest, PublishedAfter or AtPosition")
+		return invalid("the position is not set; use Earliest, Latest, PublishedAfter or AtPosition")
 	case transportpb.PositionKind_POSITION_KIND_TIME:
 		to.Time = p.time.UnixNano()
 		if p.time.Unix() < 0 || !time.Unix(0, to.Time).Equal(p.time) {
-			return wrong("%s is outside the years 1970 to 2262", p.time.Format(time.RFC3339Nano))
+			return invalid("%s is outside the years 1970 to 2262", p.time.Format(time.RFC3339Nano))
 		}
 	case transportpb.PositionKind_POSITION_KIND_EXACT:
 		switch n := len(p.value); {
 		case n == 0:
-			return wrong("the position is empty: the transport does not report message positions")
+			return invalid("the position is empty: the transport does not report message positions")
 		case n > maxPosition:
-			return wrong("the position has %d bytes: the limit is %d", n, maxPosition)
+			return invalid("the position has %d bytes: the limit is %d", n, maxPosition)
 		}
 	}
 	return to, nil
@@ -150,9 +149,9 @@ func (e *SeekError) Unwrap() error { return e.Err }
 //     MaybeMoved reports that some partitions may have moved
 //   - the context's error
 func (s *Subscription) Seek(ctx context.Context, to Position) error {
-	s.exists("Subscription.Seek")
-	failed := func(maybe bool, err error) error {
-		return &SeekError{Endpoint: s.endpoint.name, Subscription: s.name, To: to, MaybeMoved: maybe, Err: err}
+	s.mustExist("Subscription.Seek")
+	failed := func(maybeMoved bool, err error) error {
+		return &SeekError{Endpoint: s.endpoint.name, Subscription: s.name, To: to, MaybeMoved: maybeMoved, Err: err}
 	}
 	request, fault := to.request()
 	if fault != nil {
@@ -161,30 +160,30 @@ func (s *Subscription) Seek(ctx context.Context, to Position) error {
 	if err := ctx.Err(); err != nil {
 		return failed(false, err)
 	}
-	consumer, can := s.seekable()
+	consumer, canSeek := s.seekable()
 	switch {
 	case consumer == nil:
 		return failed(false, ErrEndpointDown)
-	case !can:
+	case !canSeek:
 		return failed(false, ErrNoSeek)
 	}
-	maybe, err := consumer.Seek(ctx, request)
+	maybeMoved, err := consumer.Seek(ctx, request)
 	switch {
 	case errors.Is(err, stream.ErrDetached):
-		return failed(maybe, ErrEndpointDown)
+		return failed(maybeMoved, ErrEndpointDown)
 	case errors.Is(err, stream.ErrEnded):
-		return failed(maybe, ErrSubscriptionEnded)
+		return failed(maybeMoved, ErrSubscriptionEnded)
 	case err != nil:
-		return failed(maybe, err)
+		return failed(maybeMoved, err)
 	}
 	s.endpoint.host.options.logger.Info("subscription was moved", "endpoint", s.endpoint.name, "subscription", s.name, "to", to.String())
 	return nil
 }
 
-// seekable returns the consumer of the run that serves, nil if none does, and
-// whether its transport can move it.
+// seekable returns the current consumer, or nil if the host is not running, and whether
+// the transport supports seeking.
 func (s *Subscription) seekable() (*engine.Consumer, bool) {
-	s.pausing.mu.Lock()
-	defer s.pausing.mu.Unlock()
-	return s.pausing.consumer, s.pausing.seeks
+	s.pauseState.mu.Lock()
+	defer s.pauseState.mu.Unlock()
+	return s.pauseState.consumer, s.pauseState.seeks
 }

@@ -23,22 +23,22 @@ func Window(messages int, bytes int64) SubscriptionOption {
 }
 
 // credit returns the declared window. Zero fields were not declared.
-func (s *subscribed) credit() frame.Credit {
-	return frame.Credit{Messages: uint64(s.sub.window.messages), Bytes: uint64(s.sub.window.bytes)}
+func (s *servedSubscription) credit() frame.Credit {
+	return frame.Credit{Messages: uint64(s.config.window.messages), Bytes: uint64(s.config.window.bytes)}
 }
 
 // concurrency returns the part of the dispatcher's configuration that bounds the window.
-func (s *subscribed) concurrency() *dispatch.Config {
-	return &dispatch.Config{Batch: s.sub.handled.runs.batch(), Workers: s.rules().workers}
+func (s *servedSubscription) concurrency() *dispatch.Config {
+	return &dispatch.Config{Batch: s.config.handler.runner.batch(), Workers: s.rules().workers}
 }
 
-func (s *subscribed) describeWindow() string {
+func (s *servedSubscription) describeWindow() string {
 	limit := engine.MaxWindow(s.credit(), s.concurrency())
 	size := fmt.Sprintf("%d bytes", limit.Bytes)
 	if limit.Bytes%(1<<20) == 0 {
 		size = fmt.Sprintf("%d MiB", limit.Bytes>>20)
 	}
-	if s.sub.window.messages > 0 {
+	if s.config.window.messages > 0 {
 		return fmt.Sprintf("fixed at %d in flight, at most %s", limit.Messages, size)
 	}
 	return fmt.Sprintf("%d to %d in flight, following the handler's pace; at most %s", s.concurrency().Concurrency(), limit.Messages, size)

@@ -25,17 +25,17 @@ type Tracer interface {
 	StartPublishing(ctx context.Context, o *Outgoing) (context.Context, func(error))
 }
 
-// What spans end with that no error of the user's stands for.
+// Errors that end a span when user code returned no result.
 var (
 	errPanicked = errors.New("the traced call panicked")
-	errLeftOut  = errors.New("the batch handler returned no result for this message")
+	errNoResult = errors.New("the batch handler returned no result for this message")
 )
 
 // WithTracer creates spans with t. Without a tracer there is no tracing overhead. A
 // panic in StartHandling or the function it returns is treated as a handler panic.
 // A panic in StartPublishing propagates to the publishing caller.
 func WithTracer(t Tracer) Option {
-	return Option{name: "WithTracer", place: caller(), set: func(o *options) *problem {
+	return Option{name: "WithTracer", location: caller(), set: func(o *options) *problem {
 		if t == nil {
 			return &problem{"is nil", "pass a tracer, or omit the option"}
 		}
@@ -47,19 +47,19 @@ func WithTracer(t Tracer) Option {
 	}}
 }
 
-// span is what a tracer gave for ctx, with what stands in the place of a nil.
-func span(ctx, within context.Context, end func(error)) (context.Context, func(error)) {
-	if within == nil {
-		within = ctx
+// spanOrDefault replaces a tracer's nil results with ctx and a no-op.
+func spanOrDefault(ctx, spanCtx context.Context, end func(error)) (context.Context, func(error)) {
+	if spanCtx == nil {
+		spanCtx = ctx
 	}
 	if end == nil {
 		end = func(error) {}
 	}
-	return within, end
+	return spanCtx, end
 }
 
-// traced returns next within the tracer's span; nil if there is neither
-// middleware nor tracer. last is what next is without middleware.
+// traced wraps next in the tracer's span. next is nil without middleware, and last is
+// then used instead. Without a tracer it returns next unchanged.
 func traced(t Tracer, next, last Next) Next {
 	if t == nil {
 		return next
@@ -68,8 +68,8 @@ func traced(t Tracer, next, last Next) Next {
 		next = last
 	}
 	return func(ctx context.Context, m Incoming) (err error) {
-		within, end := t.StartHandling(ctx, m)
-		ctx, end = span(ctx, within, end)
+		spanCtx, end := t.StartHandling(ctx, m)
+		ctx, end = spanOrDefault(ctx, spanCtx, end)
 		err = errPanicked
 		defer func() { end(err) }()
 		err = next(ctx, m)
@@ -91,20 +91,20 @@ func tracedBatch[T any](ctx context.Context, t Tracer, ms []*Message[T], f func(
 			case i < len(errs):
 				end(errs[i])
 			default:
-				end(errLeftOut)
+				end(errNoResult)
 			}
 		}
 	}()
-	within := ctx
+	spanCtx := ctx
 	for _, m := range ms {
 		one, end := t.StartHandling(ctx, m)
-		one, end = span(ctx, one, end)
+		one, end = spanOrDefault(ctx, one, end)
 		ends = append(ends, end)
 		if len(ms) == 1 {
-			within = one
+			spanCtx = one
 		}
 	}
-	errs = f(within)
+	errs = f(spanCtx)
 	returned = true
 	return errs
 }
@@ -119,8 +119,8 @@ func (o *options) tracedPublish(next PublishNext) PublishNext {
 		next = sendOutgoing
 	}
 	return func(ctx context.Context, m *Outgoing) (receipt Receipt, err error) {
-		within, end := t.StartPublishing(ctx, m)
-		ctx, end = span(ctx, within, end)
+		spanCtx, end := t.StartPublishing(ctx, m)
+		ctx, end = spanOrDefault(ctx, spanCtx, end)
 		err = errPanicked
 		defer func() { end(err) }()
 		receipt, err = next(ctx, m)

@@ -42,33 +42,33 @@ func TraceInfoOf(m Incoming) TraceInfo {
 	if t := e.delivery.Trace; t != nil && t.Failed != "" {
 		info.FailedSpan = t.Failed
 	}
-	if r := e.from.endpoint.host.run.Load(); r != nil {
-		info.Transport = r.byName[e.from.endpoint.name].plugin()
+	if r := e.subscription.endpoint.host.run.Load(); r != nil {
+		info.Transport = r.byName[e.subscription.endpoint.name].plugin()
 	}
 	return info
 }
 
-// propagator does the host's part for a PropagatingTracer.
+// propagator adapts a PropagatingTracer to Tracer, and writes the trace headers for it.
 type propagator struct{ tracer PropagatingTracer }
 
 func (p propagator) StartHandling(ctx context.Context, m Incoming) (context.Context, func(error)) {
-	within, end := p.tracer.StartHandling(ctx, m)
-	if within != nil {
+	spanCtx, end := p.tracer.StartHandling(ctx, m)
+	if spanCtx != nil {
 		d := m.envelope().delivery
 		if d.Trace == nil {
 			d.Trace = new(settlement.Trace)
 		}
-		d.Trace.Span = p.tracer.TraceHeaders(within).Value(headerTraceParent)
+		d.Trace.Span = p.tracer.TraceHeaders(spanCtx).Value(headerTraceParent)
 	}
-	return within, end
+	return spanCtx, end
 }
 
 func (p propagator) StartPublishing(ctx context.Context, o *Outgoing) (context.Context, func(error)) {
-	within, end := p.tracer.StartPublishing(ctx, o)
-	if within != nil {
-		addTrace(&o.Message, o.bound.caps, p.tracer.TraceHeaders(within)...)
+	spanCtx, end := p.tracer.StartPublishing(ctx, o)
+	if spanCtx != nil {
+		addTrace(&o.Message, o.bound.caps, p.tracer.TraceHeaders(spanCtx)...)
 	}
-	return within, end
+	return spanCtx, end
 }
 
 // addTrace adds trace headers to a message that has no traceparent.
@@ -78,9 +78,10 @@ func addTrace(m *core.Message, to core.Publishing, headers ...core.Header) {
 	}
 }
 
-// addOptional adds headers while the destination accepts them. Where headers need an
-// envelope, it leaves a bare payload bare, since other programs may read it. Those
-// transports do not write their own sequence header.
+// addOptional adds headers for as long as the destination accepts them. It adds none if
+// that would wrap a bare payload in an envelope, which other programs may be unable to
+// read. stream-sequence alone needs no envelope, because those transports do not write
+// it.
 func addOptional(m *core.Message, to core.Publishing, headers core.Headers) {
 	if len(headers) == 0 || to.Headers == core.HeadersEnveloped && len(m.Headers.Without("stream-sequence")) == 0 {
 		return
