@@ -54,13 +54,11 @@ func WithCodec(c Codec) Option {
 // codecs holds the codecs registered with WithCodec. A nil *codecs is empty.
 type codecs struct{ byType map[string]registeredCodec }
 
-// registeredCodec is a codec and the location of its WithCodec call.
 type registeredCodec struct {
 	codec    Codec
 	location location
 }
 
-// duplicateCodec records a content type that has two codecs.
 type duplicateCodec struct {
 	contentType string
 	first       location
@@ -96,7 +94,6 @@ func (cs *codecs) add(c Codec, at location) (invalid *problem, duplicates []dupl
 	return nil, duplicates
 }
 
-// find returns the registered codec for a content type, or nil.
 func (cs *codecs) find(contentType string) Codec {
 	if cs == nil || len(cs.byType) == 0 || contentType == "" {
 		return nil
@@ -104,7 +101,6 @@ func (cs *codecs) find(contentType string) Codec {
 	return cs.byType[baseType(contentType)].codec
 }
 
-// empty reports whether no custom codec is registered.
 func (cs *codecs) empty() bool { return cs == nil || len(cs.byType) == 0 }
 
 // baseType returns a content type in lower case, without its parameters.

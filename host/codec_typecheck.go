@@ -50,7 +50,6 @@ func checkDecodable[T any](cs *codecs) *problem {
 	}
 }
 
-// jsonInterfaces are the interfaces that customize a type's JSON encoding.
 var jsonInterfaces = [...]reflect.Type{
 	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.Unmarshaler](),
 	reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
@@ -90,7 +89,6 @@ func (seen jsonTypeWalker) findUnsupported(t reflect.Type, path string) (field s
 	return "", nil
 }
 
-// hasCustomJSON reports whether t customizes its JSON encoding.
 func hasCustomJSON(t reflect.Type) bool {
 	for _, c := range jsonInterfaces {
 		if t.Implements(c) || reflect.PointerTo(t).Implements(c) {
@@ -100,7 +98,6 @@ func hasCustomJSON(t reflect.Type) bool {
 	return false
 }
 
-// isJSONKey reports whether encoding/json supports t as a map key.
 func isJSONKey(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.String,

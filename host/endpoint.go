@@ -103,7 +103,6 @@ func (e *Endpoint) beginRegistration(method string) {
 	e.host.beginRegistration(method)
 }
 
-// mustExist panics if e was not created by Host.Endpoint.
 func (e *Endpoint) mustExist(method string) {
 	if e == nil || e.host == nil {
 		panic("longshore: " + method + " called on an uninitialized Endpoint; create it with Host.Endpoint")
@@ -211,7 +210,6 @@ func (s *Subscription) Name() string {
 	return s.name
 }
 
-// mustExist panics if s was not created by Endpoint.Subscription.
 func (s *Subscription) mustExist(method string) {
 	if s == nil || s.endpoint == nil {
 		panic("longshore: " + method + " called on an uninitialized Subscription; create it with Endpoint.Subscription")

@@ -29,7 +29,6 @@ func (e *refusedError) Unwrap() error {
 	return &core.Fault{Code: core.FaultInvalid, Message: "refused"}
 }
 
-// protocolError reports a plugin response that violates the protocol.
 type protocolError struct{ detail string }
 
 func (e *protocolError) Error() string { return "the plugin violated the protocol: " + e.detail }
@@ -66,7 +65,6 @@ func (a *attachedEndpoint) open(ctx context.Context, p process.Generation) error
 	return err
 }
 
-// openStreams opens the publish stream and the subscriptions.
 func (a *attachedEndpoint) openStreams(ctx context.Context, g *generation) error {
 	publish, cancel := context.WithCancel(g.ctx)
 	out, err := callCancelable(ctx, cancel, func() (link.PublishStream, error) { return g.Link().Publish(publish) })
@@ -83,7 +81,6 @@ func (a *attachedEndpoint) openStreams(ctx context.Context, g *generation) error
 	return nil
 }
 
-// reconfigure configures and inspects a restarted plugin.
 func (a *attachedEndpoint) reconfigure(ctx context.Context, p process.Generation) error {
 	found, err := a.configure(ctx, p)
 	if err != nil {
@@ -125,7 +122,6 @@ func (a *attachedEndpoint) connect(ctx context.Context, g *generation) error {
 	return nil
 }
 
-// setAddresses records and logs the addresses that a generation listens on.
 func (a *attachedEndpoint) setAddresses(g *generation, all []string) {
 	kept, ignored := convert.Addresses(all)
 	if ignored > 0 {
@@ -137,7 +133,6 @@ func (a *attachedEndpoint) setAddresses(g *generation, all []string) {
 	}
 }
 
-// setResume saves the resume state for the next generation.
 func (a *attachedEndpoint) setResume(resume []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -186,7 +181,6 @@ func (s *servedSubscription) reachedEnd() bool {
 	return state.Ended && state.Fault == nil
 }
 
-// openError reports that a subscription could not be opened.
 type openError struct {
 	sub *servedSubscription
 	err error
@@ -213,7 +207,6 @@ func (s *servedSubscription) open(ctx context.Context, g *generation) (*stream.A
 	return at, nil
 }
 
-// startStream sends the Start request and waits for the Started response.
 func (s *servedSubscription) startStream(ctx context.Context, g *generation) (*stream.Attachment, error) {
 	sub, err := g.Link().Subscribe(ctx)
 	if err != nil {

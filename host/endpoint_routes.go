@@ -27,7 +27,6 @@ type routeResolver struct {
 	cache   routeCache
 }
 
-// routeCache caches the results of inspecting destinations.
 type routeCache struct {
 	mu    sync.Mutex
 	known map[routeKey]cachedRoute
@@ -38,7 +37,6 @@ type routeKey struct {
 	purpose transportpb.Purpose
 }
 
-// cachedRoute is a route, or the reason that the destination was refused.
 type cachedRoute struct {
 	route core.Route
 	err   error

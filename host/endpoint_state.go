@@ -89,15 +89,12 @@ type servedSubscription struct {
 	staleBefore atomic.Uint64 // the Stale counter when the current generation came up
 }
 
-// rules returns the declared rules.
 func (s *servedSubscription) rules() *ruleSet { return &s.config.handler.rules }
 
-// newFinding returns a blank finding that names the subscription.
 func (s *servedSubscription) newFinding() Finding {
 	return Finding{Endpoint: s.endpoint.config.name, Subscription: s.config.name}
 }
 
-// newFinding returns a blank finding that names the endpoint.
 func (a *attachedEndpoint) newFinding() Finding { return Finding{Endpoint: a.config.name} }
 
 // restarts reports whether the plugin is started again after a crash.
@@ -105,7 +102,6 @@ func (a *attachedEndpoint) restarts() bool {
 	return a.spec.GetRestart() != transportpb.RestartMode_RESTART_MODE_NEVER
 }
 
-// plugin returns the transport's name.
 func (a *attachedEndpoint) plugin() string {
 	if name := a.spec.GetName(); name != "" {
 		return name
@@ -113,7 +109,6 @@ func (a *attachedEndpoint) plugin() string {
 	return a.config.plugin.Name
 }
 
-// spawn starts one generation of the endpoint's plugin.
 func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Generation, error) {
 	p := a.config.plugin
 	if p.InProcess != nil {
@@ -142,7 +137,6 @@ func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Ge
 	return g, nil
 }
 
-// spawnInProcess starts a generation without a process.
 func (a *attachedEndpoint) spawnInProcess(number uint64) (process.Generation, error) {
 	p := a.config.plugin
 	o := inproc.Options{Endpoint: a.config.name, Generation: number, Logger: a.log.With("generation", number)}
@@ -170,7 +164,6 @@ func (a *attachedEndpoint) spawnInProcess(number uint64) (process.Generation, er
 	return g, nil
 }
 
-// closeStdio closes the file descriptors of an in-process transport that has ended.
 func closeStdio(s *pluginapi.Stdio) {
 	if s != nil {
 		_ = s.Close() // nothing is buffered, so no data can be lost

@@ -198,7 +198,6 @@ func (a *attachedEndpoint) recordStaleCounts() {
 	}
 }
 
-// endpointError returns the error for an endpoint that has failed permanently.
 func (a *attachedEndpoint) endpointError(cause error) *EndpointError {
 	a.mu.Lock()
 	breach := a.killReason
@@ -213,14 +212,12 @@ func (a *attachedEndpoint) endpointError(cause error) *EndpointError {
 	return e
 }
 
-// subscriptionError returns the error for a subscription that has failed permanently.
 func (a *attachedEndpoint) subscriptionError(s *servedSubscription, cause error) *EndpointError {
 	e := &EndpointError{Endpoint: a.config.name, Subscription: s.config.name, Err: cause}
 	e.add(s)
 	return e
 }
 
-// add adds a subscription's delivery counts and last position to e.
 func (e *EndpointError) add(s *servedSubscription) {
 	c := s.consumer.Counters()
 	e.Received += c.Received

@@ -117,7 +117,6 @@ type Abandoned struct {
 	Unresponsive bool     // the plugin did not close in time; its last acks and publishes may not have arrived
 }
 
-// counts describes the nonzero counts.
 func (a *Abandoned) counts() string {
 	var parts []string
 	for _, c := range []struct {

@@ -57,7 +57,6 @@ type registration struct {
 	findings []Finding // cached result of prepare
 }
 
-// outcomeMapper returns a new outcomeMapper for the subscription's runner.
 func (reg *registration) outcomeMapper(s *Subscription) outcomeMapper {
 	o := &s.endpoint.host.options
 	return outcomeMapper{rules: &reg.rules, subscription: s, codecs: &o.codecs, tracer: o.tracer}
@@ -121,7 +120,6 @@ func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Fi
 	return found
 }
 
-// inapplicableRules reports rules that do not apply to this kind of handler.
 func (reg *registration) inapplicableRules() []Finding {
 	var found []Finding
 	for _, r := range reg.ownRules {
@@ -145,7 +143,6 @@ func (reg *registration) checkApplies(rule string) *problem {
 	return nil
 }
 
-// report records findings to report at startup.
 func (reg *registration) report(s *Subscription, found ...Finding) {
 	for _, f := range found {
 		f.Endpoint, f.Subscription = s.endpoint.name, s.name

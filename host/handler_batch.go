@@ -159,7 +159,6 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 	return true
 }
 
-// run calls the handler with its timeout and tracing spans.
 func (b *batcher[T]) run(ctx context.Context, ds []*settlement.Delivery, ms []*Message[T]) []error {
 	if b.rules.timeout > 0 {
 		limited, cancel := context.WithTimeout(ctx, b.rules.timeout)
@@ -204,7 +203,6 @@ func reordered[T any](ds []*settlement.Delivery, ms []*Message[T]) bool {
 	return false
 }
 
-// inBatch reports whether m belongs to one of the deliveries in ds.
 func (m *Message[T]) inBatch(ds []*settlement.Delivery) bool {
 	if m == nil || m.e.index >= len(ds) {
 		return false

@@ -16,7 +16,6 @@ import (
 // bursts while bounding the memory of copied messages.
 const maxQueuedHooks = 1024
 
-// hooksPoll is how often paused dispatch checks for room in the hook queue.
 const hooksPoll = 5 * time.Millisecond
 
 // hooks runs a subscription's AfterSettle and OnFinalFailure callbacks on a separate
@@ -39,7 +38,6 @@ type hooks struct {
 	missed  int           // calls that arrived after drain
 }
 
-// settledCall is a queued hook call.
 type settledCall struct {
 	settled Settled
 	lost    bool
@@ -171,7 +169,6 @@ func (h *hooks) work() {
 	returned = true
 }
 
-// call runs f and logs any panic.
 func (h *hooks) call(rule string, f func()) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -204,7 +201,6 @@ func (h *hooks) drain(ctx context.Context) int {
 	return unfinished
 }
 
-// missedCalls returns the number of calls that arrived after drain.
 func (h *hooks) missedCalls() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()

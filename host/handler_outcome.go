@@ -75,7 +75,6 @@ func (om *outcomeMapper) awaitsRestart(err error) bool {
 	return a != nil && !a.isGone()
 }
 
-// panicked returns the outcome of a panic in user code.
 func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {
 	result := om.rules.panics.handlerResult(core.CausePanic, printable(e))
 	result.Thrown, result.Stack = fmt.Sprint(e.Value), e.Stack
@@ -85,7 +84,6 @@ func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e
 	return om.applyBackoff(d, result)
 }
 
-// undecodable returns the outcome of a decoding failure.
 func (om *outcomeMapper) undecodable(d *settlement.Delivery, err error) settlement.HandlerResult {
 	return om.applyBackoff(d, om.rules.undecodable.handlerResult(core.CauseUndecodable, printable(err)))
 }

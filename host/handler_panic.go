@@ -18,7 +18,6 @@ type PanicError struct {
 	Stack string // the stack trace, if known
 }
 
-// newPanicError wraps a recovered panic value with the current stack.
 func newPanicError(value any) *PanicError {
 	return &PanicError{Value: value, Stack: string(debug.Stack())}
 }

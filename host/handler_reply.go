@@ -87,7 +87,6 @@ type replier struct {
 	routes   *routeResolver
 }
 
-// encodeReply encodes v, which has type T.
 func encodeReply[T any](cs *codecs, v any, contentType string) (core.Message, error) {
 	reply, _ := v.(T) // a nil interface gives the zero T
 	if isRaw[T]() {
@@ -167,5 +166,4 @@ func (r *replier) encode(om *outcomeMapper, v any) (m core.Message, err error) {
 	return r.encoder(om.codecs, v, om.rules.contentType)
 }
 
-// log returns the host's logger.
 func (om *outcomeMapper) log() *slog.Logger { return om.subscription.endpoint.host.options.logger }

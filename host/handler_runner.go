@@ -164,7 +164,6 @@ func (r *runner[T]) call(ctx context.Context, m *Message[T], result *settlement.
 	returned = true
 }
 
-// decodeAndRun decodes the message, runs the handler and fills result.
 func (r *runner[T]) decodeAndRun(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
 	if err := decode(r.codecs, r.rules.contentType, &m.e.delivery.Message, &m.Value); err != nil {
 		*result = r.undecodable(m.e.delivery, err)
@@ -181,7 +180,6 @@ func (r *runner[T]) decodeAndRun(ctx context.Context, m *Message[T], result *set
 	r.fillAck(&m.e, result)
 }
 
-// run calls the handler with its middleware.
 func (r *runner[T]) run(ctx context.Context, m *Message[T]) error {
 	if r.rules.timeout > 0 {
 		limited, cancel := context.WithTimeout(ctx, r.rules.timeout)

@@ -192,7 +192,6 @@ type Counters struct {
 	Reports uint64 `json:"reports"` // transport errors not tied to a delivery
 }
 
-// countersOf converts the engine's counters to the public type.
 func countersOf(c settlement.Counters) Counters {
 	return Counters{
 		Received: c.Received, Acked: c.Acked, Retried: c.Retried, Dropped: c.Dropped,

@@ -86,7 +86,6 @@ func (h *Host) setState(s State, cause error) {
 	h.changed.notify()
 }
 
-// shutdownTime returns when shutdown began.
 func (h *Host) shutdownTime() time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -100,7 +99,6 @@ func (h *Host) setBuiltRun(r *run) {
 	h.builtRun = r
 }
 
-// unopenedHealth returns the health of an endpoint that has not been opened.
 func (e *Endpoint) unopenedHealth(now Health) EndpointHealth {
 	out := EndpointHealth{
 		Name: e.name, Transport: e.plugin.Name, Optional: e.plugin.Optional, State: EndpointStarting, Since: now.Since,
@@ -116,7 +114,6 @@ func (e *Endpoint) unopenedHealth(now Health) EndpointHealth {
 	return out
 }
 
-// endpointStatus is the endpoint status that Health reports.
 type endpointStatus struct {
 	state        EndpointState
 	since        time.Time
@@ -165,7 +162,6 @@ func (a *attachedEndpoint) setState(s EndpointState, cause error) {
 	})
 }
 
-// markUp records that g is up.
 func (a *attachedEndpoint) markUp(g process.Generation) {
 	a.updateStatus(func() {
 		a.status.generation, a.status.earlierPanic = g.Generation(), ""
@@ -277,7 +273,6 @@ func (s *servedSubscription) health(endpoint *EndpointHealth, st *endpointStatus
 	return out
 }
 
-// latest returns the latest of times.
 func latest(ts ...time.Time) time.Time {
 	var last time.Time
 	for _, t := range ts {

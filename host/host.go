@@ -64,14 +64,12 @@ func (h *Host) beginRegistration(method string) {
 	h.registrations++
 }
 
-// mustExist panics if the host was not created by New.
 func (h *Host) mustExist(method string) {
 	if h == nil || h.byName == nil {
 		panic("longshore: " + method + " called on an uninitialized Host; create it with New")
 	}
 }
 
-// report records a finding to report at startup.
 func (h *Host) report(f Finding) { h.findings = append(h.findings, f) }
 
 // Abort stops the host immediately, without waiting for or settling in-flight

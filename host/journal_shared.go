@@ -90,7 +90,6 @@ func (r *run) leave(drain context.Context) {
 	}
 }
 
-// addReplicas adds the shared journal's replicas and outbox counts to h.
 func (r *run) addReplicas(h *Health) {
 	if r.shared == nil {
 		return

@@ -125,7 +125,6 @@ func (m *Message[T]) Clone() *Message[T] {
 
 func (m *Message[T]) envelope() *envelope { return &m.e }
 
-// cloneBytes returns a copy of b; nil stays nil.
 func cloneBytes(b []byte) []byte {
 	if b == nil {
 		return nil

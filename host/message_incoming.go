@@ -74,7 +74,6 @@ func (e *envelope) name() string          { return e.message.Name }
 func (e *envelope) headers() core.Headers { return e.message.Headers }
 func (e *envelope) payload() []byte       { return e.message.Payload }
 
-// runUndo runs the OnNotAcked callbacks.
 func (e *envelope) runUndo(why error) { runUndo(e.subscription, e.undo, why) }
 
 // runUndo runs OnNotAcked callbacks, shielding the engine's goroutine from panics
@@ -97,7 +96,6 @@ func runUndo(from *Subscription, undo []func(error), why error) {
 	}
 }
 
-// undoUnlessAcked runs the OnNotAcked callbacks unless the outcome is an ack.
 func (e *envelope) undoUnlessAcked(result *settlement.HandlerResult) {
 	if len(e.undo) > 0 && result.Outcome.Kind != core.OutcomeAck {
 		e.runUndo(result.Err)

@@ -124,7 +124,6 @@ func WithMeter(m Meter) Option {
 	}}
 }
 
-// bindMeter calls Bind if the meter is a PollingMeter.
 func (h *Host) bindMeter() {
 	if g := h.options.meter; g != nil {
 		if polling, ok := g.meter.(PollingMeter); ok {
@@ -133,7 +132,6 @@ func (h *Host) bindMeter() {
 	}
 }
 
-// settled reports the end of a settlement.
 func (g *guardedMeter) settled(o *engine.Options, f *settlement.Finished) {
 	g.Settled(SettledEvent{
 		Endpoint: o.Endpoint, Subscription: o.Subscription, Attempt: f.Delivery.Number,

@@ -19,7 +19,6 @@ type handlerMeter struct {
 	handled                func(HandledEvent)
 }
 
-// attachMeter connects a subscription to the meter, if there is one.
 func (s *servedSubscription) attachMeter(o *engine.Options) {
 	g := s.endpoint.run.opts.meter
 	if g == nil {

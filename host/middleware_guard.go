@@ -44,7 +44,6 @@ func (g *nextGuard) begin() error {
 	return nil
 }
 
-// end records that a call of next has returned.
 func (g *nextGuard) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -77,7 +76,6 @@ func (g *nextGuard) close() {
 	<-idle
 }
 
-// cancelOnClose returns a child of ctx that close cancels.
 func (g *nextGuard) cancelOnClose(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	g.mu.Lock()

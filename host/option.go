@@ -258,10 +258,8 @@ func (o *options) apply(opts []Option) []Finding {
 	return found
 }
 
-// defaultStartLimit is the default of WithStartLimit.
 const defaultStartLimit = 10 * time.Second
 
-// atLeast reports a value below least.
 func atLeast[N int | int64 | time.Duration](v, least N) *problem {
 	if v < least {
 		return &problem{fmt.Sprintf("%v is below %v", v, least), fmt.Sprintf("use %v or more, or omit the option", least)}
@@ -297,7 +295,6 @@ func joinProblems(cs ...*problem) *problem {
 	return all
 }
 
-// require returns a problem if ok is false.
 func require(ok bool, message, fix string) *problem {
 	if ok {
 		return nil

@@ -165,7 +165,6 @@ func (dest *boundDestination) validateHeaders(hs core.Headers) *core.Fault {
 	return nil
 }
 
-// validateOptions validates message options against the transport's schema.
 func (a *attachedEndpoint) validateOptions(options []byte) *core.Fault {
 	if a.validOptions.Has(options) {
 		return nil

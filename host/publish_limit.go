@@ -69,7 +69,6 @@ func (l *inFlight) acquire(ctx context.Context, size int64, timeout <-chan time.
 	return false
 }
 
-// release returns one message's capacity.
 func (l *inFlight) release(size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

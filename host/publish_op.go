@@ -109,7 +109,6 @@ func (op *publishOp) wait(ctx context.Context, timeout <-chan time.Time) (_ Rece
 	return Receipt{}, &PublishError{To: op.dest.to, MaybeSent: sent, Err: err}, false
 }
 
-// startTimer starts the timeout of an asynchronous publish.
 func (op *publishOp) startTimer(limit time.Duration) {
 	op.mu.Lock()
 	defer op.mu.Unlock()

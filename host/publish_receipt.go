@@ -55,7 +55,6 @@ func (e *PublishError) Is(target error) bool {
 // notSentError returns a PublishError for a message that was certainly not sent.
 func notSentError(to core.Destination, err error) error { return &PublishError{To: to, Err: err} }
 
-// timeoutError reports a publish or request timeout.
 type timeoutError struct{ timeout time.Duration }
 
 func (e *timeoutError) Error() string { return fmt.Sprintf("timed out after %v", e.timeout) }
@@ -72,7 +71,6 @@ func (notRunError) Error() string {
 
 func (notRunError) Unwrap() error { return ErrEndpointDown }
 
-// notServingError returns the error for a publish while the host is not serving.
 func (h *Host) notServingError() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -82,7 +80,6 @@ func (h *Host) notServingError() error {
 	return ErrEndpointDown
 }
 
-// receiptResult converts a plugin's receipt to the result of Publish.
 func (dest *boundDestination) receiptResult(r frame.Receipt) (Receipt, error) {
 	if r.Status == frame.ReceiptConfirmed {
 		return Receipt{Unrouted: r.Unrouted, Position: r.Position}, nil

@@ -48,7 +48,6 @@ type publishCall struct {
 	headers core.Headers
 }
 
-// maxPooledBytes is the largest buffer that a pooled publishCall keeps.
 const maxPooledBytes = 64 << 10
 
 // copyBytes copies the payload and headers into the call's buffer, which may be reused
@@ -68,7 +67,6 @@ func (c *publishCall) copyBytes() {
 	m.Payload, m.Headers, c.bytes = add(m.Payload), c.headers, b
 }
 
-// newCall returns a publishCall from the pool, or a new one.
 func (p *publisher) newCall() *publishCall {
 	if c, ok := p.calls.Get().(*publishCall); ok {
 		return c
@@ -152,7 +150,6 @@ func buildOutgoing[T any](out *frame.Outgoing, s *sendOptions, dest *boundDestin
 	return nil
 }
 
-// withHeaders returns a new list of base, added and any content type.
 func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	hs := make(core.Headers, 0, len(base)+len(added)+1)
 	hs = append(append(hs, base...), added...)
@@ -202,7 +199,6 @@ func (p *publisher) publishSync(ctx context.Context, dest *boundDestination, out
 	return op.wait(ctx, expired)
 }
 
-// publishAsync submits out without waiting for its receipt.
 func (p *publisher) publishAsync(ctx context.Context, dest *boundDestination, out *frame.Outgoing, limit time.Duration) (*Pending, error) {
 	pending := new(Pending)
 	op := &pending.op
@@ -243,7 +239,6 @@ func (o *Outgoing) frame() frame.Outgoing {
 	return out
 }
 
-// publishSyncChained publishes synchronously through the middleware.
 func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, dest *boundDestination) (Receipt, error) {
 	m, limit := dest.outgoing(&c.out), c.timeout
 	c.bytes, c.headers = nil, nil // m now owns these buffers
@@ -262,7 +257,6 @@ func (p *publisher) publishSyncChained(ctx context.Context, c *publishCall, dest
 	return receipt, nil
 }
 
-// publishAsyncChained publishes asynchronously through the middleware.
 func (p *publisher) publishAsyncChained(ctx context.Context, c *publishCall, dest *boundDestination) (*Pending, error) {
 	m, limit := dest.outgoing(&c.out), c.timeout
 	end := &chainEnd{to: dest.to}

@@ -42,7 +42,6 @@ func WithName(name string) SendOption {
 	}
 }
 
-// destination applies WithName to d.
 func (s *sendOptions) destination(d core.Destination) core.Destination {
 	if s.named {
 		d.Name = s.name

@@ -183,7 +183,6 @@ func (b *publishBuffer) add(ctx context.Context, dest *boundDestination, out *fr
 	return nil
 }
 
-// bufferedCount returns the number of messages that PublishWith has buffered.
 func (e *envelope) bufferedCount() int {
 	buf := e.buffer.Load()
 	if buf == nil {

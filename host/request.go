@@ -100,14 +100,12 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 	return out, nil
 }
 
-// request is one request in flight.
 type request struct {
 	host  *Host
 	to    core.Destination
 	bound *boundDestination
 }
 
-// wrapError converts err to a *RequestError.
 func (req *request) wrapError(err error, maybeSent bool) error {
 	if e, ok := err.(*RequestError); ok { //nolint:errorlint // errors.As would drop the text that middleware wrapped around it
 		return e
@@ -257,5 +255,4 @@ func contextError(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// requestLimiter limits an endpoint's in-flight requests.
 type requestLimiter struct{ capacity inFlight }

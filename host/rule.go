@@ -170,7 +170,6 @@ func OnUndecodable(r Reaction) Rule {
 	}}
 }
 
-// checkHasName returns a problem if d has no name.
 func checkHasName(d core.Destination) *problem {
 	if d.Name == "" {
 		return &problem{"names no destination", "pass the name to publish to, as in endpoint.To(\"name\")"}
@@ -178,7 +177,6 @@ func checkHasName(d core.Destination) *problem {
 	return nil
 }
 
-// checkReaction returns a problem if r is not a valid Reaction.
 func checkReaction(r Reaction) *problem {
 	if !r.valid() {
 		return &problem{fmt.Sprintf("unknown reaction %d", int64(r)), "use FailFast, AsAck, AsRetry, AsRetryAfter, AsDrop, AsDeadLetter or NeverRetry"}

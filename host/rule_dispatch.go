@@ -16,7 +16,6 @@ import (
 // maxWorkers bounds Workers. A larger value is almost certainly a mistake.
 const maxWorkers = 10_000
 
-// headerPartitionKey is the header that ByKey reads.
 const headerPartitionKey = "partition-key"
 
 // dispatchRules holds the rules that control concurrency and flow.
@@ -30,7 +29,6 @@ type dispatchRules struct {
 	reuse   bool // ReuseBuffers
 }
 
-// keyed reports whether ByKey or ByKeyFunc is set.
 func (d *dispatchRules) keyed() bool { return d.key != nil || d.header != "" }
 
 // Workers handles up to n deliveries or batches concurrently. Without [ByKey] they
@@ -153,7 +151,6 @@ func CircuitBreaker(c Circuit) Rule {
 // maxOutcomes is the maximum of Circuit.Of, which bounds a circuit breaker's memory.
 const maxOutcomes = 10_000
 
-// unusedKeyFindings warns if ByKey or ByKeyFunc has no effect.
 func (s *servedSubscription) unusedKeyFindings() []Finding {
 	rules := s.rules()
 	if !rules.keyed() || rules.workers > 1 || rules.keepOrder {

@@ -149,7 +149,6 @@ func (s *ruleSet) matchError(err error) (result settlement.HandlerResult, ok boo
 	return result, false, nil
 }
 
-// errorClasses returns the OnError rules for Explain.
 func (s *ruleSet) errorClasses() []core.ErrorClass {
 	out := make([]core.ErrorClass, 0, len(s.errors))
 	for i := range s.errors {

@@ -11,7 +11,6 @@ import (
 
 const defaultInboxRetention = 7 * 24 * time.Hour
 
-// inboxRules holds the options of the Inbox rule.
 type inboxRules struct {
 	id        func(core.Message) string // nil for the default
 	retention time.Duration

@@ -8,7 +8,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// localRules holds the settings of LocalRetries and KeepOrder.
 type localRules struct {
 	local     bool
 	keepOrder bool

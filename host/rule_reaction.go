@@ -62,7 +62,6 @@ func (r Reaction) outcome(cause core.Cause) core.Outcome {
 	return o
 }
 
-// handlerResult returns the result of applying r to a failure.
 func (r Reaction) handlerResult(cause core.Cause, err error) settlement.HandlerResult {
 	return settlement.HandlerResult{Outcome: r.outcome(cause), Err: err, Spent: r == NeverRetry}
 }
@@ -72,5 +71,4 @@ func (r Reaction) declared() core.Reaction {
 	return core.Reaction{Outcome: r.outcome(core.CauseReturned), Spent: r == NeverRetry}
 }
 
-// valid reports whether r is one of the reactions.
 func (r Reaction) valid() bool { return r >= NeverRetry }

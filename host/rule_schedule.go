@@ -73,7 +73,6 @@ func (s Schedule) Jitter(share float64) Schedule {
 	return s
 }
 
-// isSet reports whether s is not the zero Schedule.
 func (s *Schedule) isSet() bool { return s.kind != scheduleNone }
 
 // delay returns the wait after an attempt, the first being 1, before jitter. An

@@ -138,7 +138,6 @@ func (h *Host) notifyTestKit(ctx context.Context) {
 	notify(ts)
 }
 
-// cancelOnAbort returns a child of ctx that Abort cancels.
 func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(h.abortCtx, cancel)
@@ -148,7 +147,6 @@ func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.Canc
 	}
 }
 
-// outbox returns the outbox of an endpoint, nil if there is none.
 func (r *run) outbox(name string) *outbox.Outbox {
 	if a := r.byName[name]; a != nil {
 		return a.outbox
@@ -156,7 +154,6 @@ func (r *run) outbox(name string) *outbox.Outbox {
 	return nil
 }
 
-// stopping reports whether shutdown has begun.
 func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
 // ready reports whether the journal works, all endpoints are connected and all

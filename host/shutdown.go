@@ -28,7 +28,6 @@ const (
 	exitGrace = 1500 * time.Millisecond
 )
 
-// drainLimitAttr returns the drain limit as a log value.
 func (r *run) drainLimitAttr() any {
 	if r.opts.drainLimit > 0 {
 		return r.opts.drainLimit
@@ -211,7 +210,6 @@ func (a *attachedEndpoint) flush(drain context.Context, g *generation) bool {
 	return !errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
-// unfinishedWork collects the work that shutdown left unfinished.
 type unfinishedWork struct {
 	mu   sync.Mutex
 	list []Abandoned
@@ -229,7 +227,6 @@ func (w *unfinishedWork) entry(endpoint, subscription string) *Abandoned {
 	return &w.list[i]
 }
 
-// addConsumer adds a consumer's unfinished deliveries.
 func (w *unfinishedWork) addConsumer(left settlement.Abandoned) {
 	if left.Empty() {
 		return
@@ -252,7 +249,6 @@ func (w *unfinishedWork) addCopies(waiting retry.Count) {
 	w.entry(waiting.Endpoint, waiting.Subscription).Copies += waiting.Count
 }
 
-// addHooks adds unfinished hook calls.
 func (w *unfinishedWork) addHooks(s *servedSubscription, n int) {
 	if n == 0 {
 		return
@@ -272,7 +268,6 @@ func (w *unfinishedWork) addPublishes(a *attachedEndpoint, n int) {
 	w.entry(a.config.name, "").Publishes += n
 }
 
-// addUnresponsive adds an endpoint that did not close in time.
 func (w *unfinishedWork) addUnresponsive(a *attachedEndpoint) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

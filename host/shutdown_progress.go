@@ -37,7 +37,6 @@ func (r *run) logShutdownProgress() (end func()) {
 	}
 }
 
-// logRemainingWork logs the work that shutdown is waiting for.
 func (r *run) logRemainingWork() {
 	var left []string
 	add := func(n uint64, what, of string) {

@@ -83,7 +83,6 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 	}
 }
 
-// abortOnSignal aborts a host for a second signal.
 func (h *Host) abortOnSignal(s os.Signal, ran <-chan error) error {
 	h.Abort()
 	limit := time.NewTimer(abortTimeout)

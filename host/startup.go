@@ -72,7 +72,6 @@ func startError(ctx context.Context, refused []Finding) error {
 	return &StartError{Findings: refused}
 }
 
-// logStartup logs startup warnings and retry policies.
 func (r *run) logStartup(found []Finding) {
 	for _, f := range found {
 		r.log.Warn("check: "+f.Message, "code", core.LogCheck.String(), "endpoint", f.Endpoint,
@@ -128,7 +127,6 @@ func (r *run) build() {
 	r.host.setBuiltRun(r)
 }
 
-// consumerOptions returns the engine's configuration for the subscription.
 func (s *servedSubscription) consumerOptions() engine.Options {
 	r, rules, at := s.endpoint.run, s.rules(), s.endpoint.config.To(s.config.name)
 	o := engine.Options{
@@ -160,7 +158,6 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	return o
 }
 
-// startSupervisor starts the endpoint's supervisor.
 func (a *attachedEndpoint) startSupervisor() {
 	ctx, cancel := context.WithCancel(context.Background())
 	exitWait, stopWaiting := context.WithCancel(context.Background())

@@ -15,10 +15,8 @@ import (
 // retryFuncPlaceholder is printed in plans as the destination of a RetryToFunc.
 const retryFuncPlaceholder = "fn"
 
-// defaultFloor is the default of the Floor rule.
 const defaultFloor = time.Second
 
-// redirectsRetries reports whether RetryTo or RetryToFunc is set.
 func (s *ruleSet) redirectsRetries() bool { return !s.retryTo.IsZero() || s.retryFunc != nil }
 
 // check resolves and validates every subscription's policy and routes. It does not
@@ -173,7 +171,6 @@ func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []F
 	return found
 }
 
-// policyFindings returns the findings of core.Check.
 func (s *servedSubscription) policyFindings(profiles []core.Capabilities, retry core.Route) (found []Finding) {
 	for _, c := range core.Check(s.policy, profiles, retry, s.deadLetterRoute, s.declared) {
 		f := s.newFinding()

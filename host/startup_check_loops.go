@@ -22,7 +22,6 @@ type edgeKind struct {
 	exactOnly bool // ignore subscriptions that match only by a pattern
 }
 
-// deadLetterEdges returns the edges created by DeadLetterTo.
 func deadLetterEdges() edgeKind {
 	return edgeKind{
 		rule: "DeadLetterTo", noun: "dead letters", purpose: transportpb.Purpose_PURPOSE_DEAD_LETTER,
@@ -148,7 +147,6 @@ func (r *run) readers(s *servedSubscription, edge edgeKind) (all, exact []*serve
 	return all, exact
 }
 
-// subscriptionsByID returns the subscriptions with these ids, in order.
 func (a *attachedEndpoint) subscriptionsByID(ids []uint32) []*servedSubscription {
 	var out []*servedSubscription
 	for _, id := range ids {
@@ -182,7 +180,6 @@ func (r *run) findCycle(s *servedSubscription, edge edgeKind) []*servedSubscript
 	return follow(s, []*servedSubscription{s})
 }
 
-// cycleFinding returns the startup error for a cycle.
 func (s *servedSubscription) cycleFinding(edge edgeKind, loop []*servedSubscription) Finding {
 	f := s.newFinding()
 	f.Option = edge.rule

@@ -51,7 +51,6 @@ func (f Finding) String() string {
 // maxPluginText limits text from a plugin to about one screen.
 const maxPluginText = 2048
 
-// shorten truncates a plugin's text to maxPluginText bytes.
 func shorten(s string) string {
 	if len(s) <= maxPluginText {
 		return s
@@ -59,7 +58,6 @@ func shorten(s string) string {
 	return strings.ToValidUTF8(s[:maxPluginText], "") + "..."
 }
 
-// errorsOnly returns the findings that are not warnings.
 func errorsOnly(fs []Finding) []Finding {
 	var out []Finding
 	for _, f := range fs {
@@ -70,7 +68,6 @@ func errorsOnly(fs []Finding) []Finding {
 	return out
 }
 
-// locationStrings converts the non-empty locations to strings.
 func locationStrings(ps ...location) []string {
 	out := make([]string, 0, len(ps))
 	for _, p := range ps {

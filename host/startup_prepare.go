@@ -256,7 +256,6 @@ func (a *attachedEndpoint) checkStdio() []Finding {
 	return []Finding{f}
 }
 
-// lacksStdio reports whether the transport needs Plugin.Stdio and it is not set.
 func (a *attachedEndpoint) lacksStdio() bool {
 	return a.spec.GetWantsStdio() && a.config.plugin.Stdio == nil
 }

@@ -51,7 +51,6 @@ func settingFindings(at Finding, prefix string, ds []core.Diagnostic) []Finding 
 	return out
 }
 
-// joinOption joins "settings" and "tls.ca_file" to "settings.tls.ca_file".
 func joinOption(prefix, path string) string {
 	if path == "" {
 		return prefix
@@ -79,7 +78,6 @@ func checkSettings(at Finding, prefix string, schema *schemacheck.Schema, object
 	return out
 }
 
-// brokenSchema returns the finding for a transport whose schema is invalid.
 func brokenSchema(at Finding, option string, err error) Finding {
 	at.Option, at.Message, at.Err = option, err.Error(), err
 	at.Fix = "this is a bug in the transport; report it to its author"

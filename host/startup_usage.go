@@ -118,7 +118,6 @@ func (s *servedSubscription) asUser(rule string) destinationUser {
 	return destinationUser{sub: s, option: rule, location: s.locationOf(rule)}
 }
 
-// addDestination adds a destination to the usage of its endpoint.
 func (r *run) addDestination(u destinationUser, to core.Destination, p transportpb.Purpose) *Finding {
 	if to.Name == "" {
 		if u.sub != nil {

@@ -74,7 +74,6 @@ func (p Position) String() string {
 	}
 }
 
-// maxPrintedPosition is how many bytes of a position String prints.
 const maxPrintedPosition = 64
 
 // request validates p and converts it to the protocol's type.

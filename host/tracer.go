@@ -109,7 +109,6 @@ func tracedBatch[T any](ctx context.Context, t Tracer, ms []*Message[T], f func(
 	return errs
 }
 
-// tracedPublish wraps a publish chain in the tracer's span.
 func (o *options) tracedPublish(next PublishNext) PublishNext {
 	t := o.tracer
 	if t == nil {

@@ -61,7 +61,6 @@ func (b *Broker) Disconnect(tb testing.TB, endpoint string) {
 	c.Disconnect()
 }
 
-// formatList returns label followed by the names, or by "none".
 func formatList(label string, names []string) string {
 	if len(names) == 0 {
 		return label + " none"

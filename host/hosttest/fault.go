@@ -152,7 +152,6 @@ func (b *Broker) Break(subscription string, cause *core.Fault) {
 	b.queues.End(subscription, cause)
 }
 
-// checkCount returns n, and panics if it is not positive.
 func checkCount(method string, n int) int {
 	if n < 1 {
 		panic(fmt.Sprintf("hosttest: %s: %d is not a valid count; use 1 or more", method, n))

@@ -66,7 +66,6 @@ func writeQueue(text *strings.Builder, v memory.View, name string) {
 	}
 }
 
-// describeState describes a message's state for a report.
 func describeState(s *memory.Settlement, subscribed bool) string {
 	text := s.State.String()
 	switch {

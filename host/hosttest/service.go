@@ -120,7 +120,6 @@ func (s *Service) limit() time.Duration {
 	return limitOrDefault(limit)
 }
 
-// ended reports whether Run has returned.
 func (s *Service) ended() bool { return s.running.Err() != nil }
 
 // awaitCrashNoticed waits until the host no longer reports the given generation as up.
@@ -280,7 +279,6 @@ func reasonSuffix(reason string) string {
 	return " (" + reason + ")"
 }
 
-// reports returns the brokers' reports, each preceded by a newline.
 func (s *Service) reports() string {
 	text := ""
 	for _, b := range s.brokers {

@@ -10,7 +10,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// transportName is the transport's name in logs.
 const transportName = "hosttest"
 
 // fakeTransport wraps the memory transport so that it can replace any other. It accepts

@@ -23,10 +23,8 @@ const (
 // does not reach it, while a real clock is past it.
 var bubbleEnd = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC) //nolint:gochecknoglobals // a constant
 
-// inBubble reports whether the caller runs in a synctest bubble.
 func inBubble() bool { return time.Now().Before(bubbleEnd) }
 
-// waitLimit returns how long a wait may take.
 func (b *Broker) waitLimit() time.Duration { return limitOrDefault(b.limit) }
 
 func limitOrDefault(d time.Duration) time.Duration {
@@ -117,7 +115,6 @@ func (b *Broker) flooded() bool {
 	return flooded
 }
 
-// describeLimit explains whether MessageLimit or ReturnLimit was reached.
 func (b *Broker) describeLimit() string {
 	text := fmt.Sprintf("the broker has made %d deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop", b.messageLimit)
 	b.view(func(v memory.View) {

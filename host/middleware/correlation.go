@@ -12,7 +12,6 @@ import (
 // headerCorrelationID links related messages.
 const headerCorrelationID = "correlation-id"
 
-// correlationKey is the context key for the correlation ID.
 type correlationKey struct{}
 
 // CorrelationID stores the message's correlation-id header in the handler's

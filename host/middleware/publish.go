@@ -11,7 +11,6 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// failPublishSetup is like failSetup for publish middleware.
 func failPublishSetup(format string, args ...any) func(host.PublishNext) host.PublishNext {
 	return func(host.PublishNext) host.PublishNext { panic(fmt.Sprintf(format, args...)) }
 }
