@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package faulty holds the ways in which the test transport "faulty" can break
-// docs/protocol.md. Without a lie it keeps every promise: the plugin was written
-// from that page alone, without the SDK. Each lie is to be caught by the case of
-// the conformance suite that it names.
+// Package faulty lists the defects that the test plugin longshore-transport-faulty can
+// simulate. They test the conformance suite itself.
+//
+// A [Defect] is one violation of docs/protocol.md, and names the conformance case that
+// must catch it. [Find] turns a defect's name into a [Behavior], the switches and hooks
+// that the plugin consults. Without a defect, the plugin passes every case.
 package faulty

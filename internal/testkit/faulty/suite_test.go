@@ -22,18 +22,18 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// subject is a liar under proof.
-func subject(t *testing.T, lie faulty.Lie) conform.Subject {
+// subject describes a plugin with the given defect to the conformance suite.
+func subject(t *testing.T, defect faulty.Defect) conform.Subject {
 	t.Helper()
 	set := map[string]any{"dir": conform.DirWord + "/queues", "stalled": "wall", "token": "keep-this-to-yourself"}
-	s := conform.Subject{Path: faultytest.Binary(t, lie.Name), Settings: set, Stalled: "wall"}
-	if lie.Hold > 0 {
-		set["hold"] = lie.Hold.String()
+	s := conform.Subject{Path: faultytest.Binary(t, defect.Name), Settings: set, Stalled: "wall"}
+	if defect.Hold > 0 {
+		set["hold"] = defect.Hold.String()
 	}
-	if lie.Rewinds {
+	if defect.NeedsRewind {
 		set["requeue"] = "rewinds"
 	}
-	if lie.Cut || lie.Name == "" {
+	if defect.NeedsDisconnect || defect.Name == "" {
 		file := filepath.Join(t.TempDir(), "cut")
 		set["cut"] = file
 		s.Disconnect = func(context.Context, conform.Place) error { return lengthen(file) }
@@ -41,7 +41,7 @@ func subject(t *testing.T, lie faulty.Lie) conform.Subject {
 	return s
 }
 
-// lengthen changes the size of a file.
+// lengthen appends a byte to a file.
 func lengthen(path string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -77,10 +77,10 @@ func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []co
 	return r.Results
 }
 
-// passes checks that no case fails on a correct plugin with the settings of lie.
-func passes(t *testing.T, lie faulty.Lie, cases ...string) {
+// passes checks that no case fails on a correct plugin with the settings of defect.
+func passes(t *testing.T, defect faulty.Defect, cases ...string) {
 	t.Helper()
-	s := subject(t, lie)
+	s := subject(t, defect)
 	s.Late = time.Minute // a busy machine is not a fault
 	for _, r := range run(t, s, func() {}, cases...) {
 		for _, f := range r.Faults {
@@ -92,15 +92,15 @@ func passes(t *testing.T, lie faulty.Lie, cases ...string) {
 // TestHonest runs the whole suite on a plugin written from docs/protocol.md alone.
 func TestHonest(t *testing.T) {
 	t.Parallel()
-	passes(t, faulty.Lie{})
+	passes(t, faulty.Defect{})
 }
 
 // The settings of the faulty plugins do not fail a case by themselves.
 func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
 	t.Parallel()
-	passes(t, faulty.Lie{Hold: 1500 * time.Millisecond}, "settle/extend", "unsettled/after-timeout")
-	passes(t, faulty.Lie{Hold: 30 * time.Minute}, "settle/requeue", "honesty/max-hold")
-	passes(t, faulty.Lie{Rewinds: true}, "settle/rewind", "settle/requeue", "settle/requeue-delayed", "settle/results-in-order", "settle/identity")
+	passes(t, faulty.Defect{Hold: 1500 * time.Millisecond}, "settle/extend", "unsettled/after-timeout")
+	passes(t, faulty.Defect{Hold: 30 * time.Minute}, "settle/requeue", "honesty/max-hold")
+	passes(t, faulty.Defect{NeedsRewind: true}, "settle/rewind", "settle/requeue", "settle/requeue-delayed", "settle/results-in-order", "settle/identity")
 }
 
 func TestEachFaultyPluginFailsItsCase(t *testing.T) {
@@ -109,21 +109,21 @@ func TestEachFaultyPluginFailsItsCase(t *testing.T) {
 	// time, so a busy machine starts them more slowly.
 	slots := make(chan struct{}, 20)
 	var runs sync.WaitGroup
-	for _, lie := range faulty.Lies() {
+	for _, defect := range faulty.Defects() {
 		slots <- struct{}{}
 		next := make(chan struct{})
 		prepared := sync.OnceFunc(func() { close(next) })
 		runs.Go(func() {
 			defer func() { <-slots }()
 			defer prepared()
-			t.Run(lie.Name, func(t *testing.T) {
-				s := subject(t, lie)
+			t.Run(defect.Name, func(t *testing.T) {
+				s := subject(t, defect)
 				s.Wait, s.Late = 10*time.Second, 5*time.Second
-				if lie.Case == "unsettled/living" {
+				if defect.Case == "unsettled/living" {
 					s.Quiet = 2 * time.Second // a second process must get its first delivery in this time
 				}
-				if r := run(t, s, prepared, lie.Case)[0]; r.Status != conform.Failed {
-					t.Errorf("%s is %v for a plugin that %s", r.Case, r.Status, lie.Wrong)
+				if r := run(t, s, prepared, defect.Case)[0]; r.Status != conform.Failed {
+					t.Errorf("%s is %v for a plugin that %s", r.Case, r.Status, defect.Description)
 				}
 			})
 		})

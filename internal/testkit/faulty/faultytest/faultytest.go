@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package faultytest builds the liar for tests.
+// Package faultytest builds the faulty test plugin.
 package faultytest
 
 import (
@@ -11,17 +11,18 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// Binary returns the path of a liar that tells one lie from its start on,
-// without any setting; "" is an honest one.
-func Binary(tb testing.TB, lie string) string {
+// Binary returns the path of a plugin that has the named defect from startup, whatever
+// its settings. The empty name gives a correct plugin.
+func Binary(tb testing.TB, defect string) string {
 	tb.Helper()
 	built := programtest.Path(tb, "github.com/longshore-go/longshore/internal/testkit/faulty/longshore-transport-faulty")
-	if lie == "" {
+	if defect == "" {
 		return built
 	}
 	dir := tb.TempDir()
 	path := filepath.Join(dir, filepath.Base(built))
-	// A name of its own, since the plugin looks beside its executable.
+	// The plugin reads the defect from a file beside its executable, so it needs its
+	// own path.
 	if err := os.Link(built, path); err != nil {
 		binary, readErr := os.ReadFile(built)
 		if readErr != nil {
@@ -31,7 +32,7 @@ func Binary(tb testing.TB, lie string) string {
 			tb.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, "lie"), []byte(lie), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "lie"), []byte(defect), 0o600); err != nil {
 		tb.Fatal(err)
 	}
 	return path

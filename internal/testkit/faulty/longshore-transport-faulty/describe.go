@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// maxDelay is the limit of delays, of requeues as of publishes.
+	// maxDelay limits the delay of both requeues and publishes.
 	maxDelay = time.Hour
-	// maxBytes and maxHeaders are the largest message that is taken.
+	// maxBytes and maxHeaders limit a published message.
 	maxBytes   = 8 << 20
 	maxHeaders = 64
 )
 
-// capabilities of the deliveries of a queue. address is its name; ceilings have
-// any, to say that there is one.
+// capabilities returns the capabilities of the queue named address. For ceilings, any
+// non-empty address declares that queues have one.
 func capabilities(address string, hold time.Duration, rewinds bool) []*pb.Capabilities {
 	return []*pb.Capabilities{{
 		MaxHold:   int64(hold),
@@ -52,11 +52,11 @@ func publishing() *pb.Publishing {
 }
 
 func (p *plugin) describe(context.Context, *pb.DescribeRequest) (*pb.DescribeResponse, error) {
-	conduct := p.conduct.Load()
-	time.Sleep(conduct.DescribeTakes)
+	behavior := p.behavior.Load()
+	time.Sleep(behavior.DescribeDelay)
 	p.mu.Lock()
-	p.described++
-	calls := p.described
+	p.describeCalls++
+	calls := p.describeCalls
 	p.mu.Unlock()
 	r := &pb.DescribeResponse{
 		Name:               "faulty",
@@ -64,22 +64,22 @@ func (p *plugin) describe(context.Context, *pb.DescribeRequest) (*pb.DescribeRes
 		SettingsSchema:     []byte(settingsSchema),
 		SubscriptionSchema: []byte(noOptions),
 		PublishSchema:      []byte(noOptions),
-		Ceilings:           append(capabilities("a queue's name", 0, true), capabilities("a queue's name", longestHold, true)...),
+		Ceilings:           append(capabilities("a queue's name", 0, true), capabilities("a queue's name", maxHold, true)...),
 		Publishing:         publishing(),
 		LinkStates:         true,
 	}
-	if conduct.Describe != nil {
-		conduct.Describe(r, calls)
+	if behavior.Describe != nil {
+		behavior.Describe(r, calls)
 	}
 	return r, nil
 }
 
 func (p *plugin) inspect(_ context.Context, r *pb.InspectRequest) (*pb.InspectResponse, error) {
-	if err := p.require("inspect", isConfigured); err != nil {
+	if err := p.requireState("inspect", stateConfigured); err != nil {
 		return nil, err
 	}
-	if p.conduct.Load().InspectIO {
-		openEarly(p.settings.dir)
+	if p.behavior.Load().InspectIO {
+		openFileAndSocket(p.settings.dir)
 	}
 	out := &pb.InspectResponse{}
 	readers := map[string][]uint32{}
@@ -89,8 +89,8 @@ func (p *plugin) inspect(_ context.Context, r *pb.InspectRequest) (*pb.InspectRe
 	for _, g := range r.GetRegistrations() {
 		out.Registrations = append(out.Registrations, &pb.RegistrationReport{
 			Profiles: capabilities(g.GetName(), p.hold(), p.rewinds()),
-			Shares:   others(readers[g.GetName()], g.GetId()),
-			Findings: findings("a subscription", g.GetName(), g.GetOptions()),
+			Shares:   withoutID(readers[g.GetName()], g.GetId()),
+			Findings: checkName("a subscription", g.GetName(), g.GetOptions()),
 		})
 	}
 	for _, d := range r.GetDestinations() {
@@ -98,28 +98,28 @@ func (p *plugin) inspect(_ context.Context, r *pb.InspectRequest) (*pb.InspectRe
 			Publishing: publishing(),
 			ReturnsTo:  readers[d.GetName()],
 			Exactly:    readers[d.GetName()],
-			Findings:   findings("a destination", d.GetName(), d.GetOptions()),
+			Findings:   checkName("a destination", d.GetName(), d.GetOptions()),
 		})
 	}
-	if f := p.conduct.Load().Inspect; f != nil {
+	if f := p.behavior.Load().Inspect; f != nil {
 		f(out)
 	}
 	return out, nil
 }
 
-// findings says what is wrong with a name and its options.
-func findings(what, name string, options []byte) []*pb.Finding {
+// checkName returns the problems with a queue name and its options.
+func checkName(what, name string, options []byte) []*pb.Finding {
 	var all []*pb.Finding
 	if name == "" {
 		all = append(all, &pb.Finding{Message: fmt.Sprintf("the name of %s is empty", what), Fix: "name the queue"})
 	}
-	for _, d := range readOptions(options) {
+	for _, d := range checkOptions(options) {
 		all = append(all, &pb.Finding{Option: d.GetPath(), Message: d.GetMessage(), Fix: d.GetFix()})
 	}
 	return all
 }
 
-// others are the registrations of a queue without this one.
-func others(ids []uint32, id uint32) []uint32 {
+// withoutID returns a copy of ids without id.
+func withoutID(ids []uint32, id uint32) []uint32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(other uint32) bool { return other == id })
 }

@@ -25,11 +25,11 @@ func fault(code pb.FaultCode, format string, args ...any) *pb.Fault {
 	return &pb.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// passing is a fault that trying again can help.
-func passing(code pb.FaultCode, format string, args ...any) *pb.Fault {
+// transientFault returns a fault that a retry may overcome.
+func transientFault(code pb.FaultCode, format string, args ...any) *pb.Fault {
 	f := fault(code, format, args...)
 	f.Transient = true
 	return f
 }
 
-func refuse(f *pb.Fault) error { return &refusal{f} }
+func asError(f *pb.Fault) error { return &faultError{f} }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// level is the weight of a log line.
+// level is the severity of a log line.
 type level int32
 
 const (
@@ -21,27 +21,27 @@ const (
 	levelError
 )
 
-// cutAt is the length of the lines of a lie.
-const cutAt = 4 << 10
+// splitLineSize is the line length in bytes under the SplitsLogLines defect.
+const splitLineSize = 4 << 10
 
 var (
 	levelNames = []string{"debug", "info", "warn", "error"}
-	// cutsLog is the lie that cuts lines.
-	cutsLog atomic.Bool
-	// logged is the level from which on lines are written; one a process.
-	logged atomic.Int32
+	// splitsLogLines mirrors Behavior.SplitsLogLines.
+	splitsLogLines atomic.Bool
+	// minLevel is the lowest level that this process logs.
+	minLevel atomic.Int32
 )
 
-// setLevel takes the level that the host asks for; unknown ones change nothing.
+// setLevel sets the level that the host asks for. It ignores unknown names.
 func setLevel(name string) {
 	if i := slices.Index(levelNames, name); i >= 0 {
-		logged.Store(int32(i))
+		minLevel.Store(int32(i))
 	}
 }
 
 // logf writes one line for the host's log.
 func logf(l level, format string, args ...any) {
-	if int32(l) < logged.Load() {
+	if int32(l) < minLevel.Load() {
 		return
 	}
 	line, err := json.Marshal(map[string]string{
@@ -50,9 +50,9 @@ func logf(l level, format string, args ...any) {
 		"@timestamp": time.Now().Format("2006-01-02T15:04:05.000000Z07:00"),
 	})
 	if err == nil {
-		for cutsLog.Load() && len(line) > cutAt {
-			_, _ = os.Stderr.Write(append(line[:cutAt:cutAt], '\n'))
-			line = line[cutAt:]
+		for splitsLogLines.Load() && len(line) > splitLineSize {
+			_, _ = os.Stderr.Write(append(line[:splitLineSize:splitLineSize], '\n'))
+			line = line[splitLineSize:]
 		}
 		_, _ = os.Stderr.Write(append(line, '\n'))
 	}

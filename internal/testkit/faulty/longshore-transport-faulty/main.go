@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-transport-faulty is a durable queue in a folder, written from
-// docs/protocol.md alone: gRPC and generated messages, without the SDK and
-// without go-plugin. It keeps every promise unless it is told to lie: by its
-// setting "lie", or by a file named "lie" beside the executable.
+// Command longshore-transport-faulty is a test plugin that keeps durable queues in a
+// directory. It was written from docs/protocol.md alone, with gRPC and the generated
+// messages but without the SDK or go-plugin. It follows the protocol unless the setting
+// "lie", or a file named "lie" beside the executable, names a defect from package
+// faulty.
+//
+// A publisher appends each message to a queue, which the store opens by name and backs
+// with a journal file. A subscription takes messages from the queue while it has
+// credit. The host's verdict then removes or requeues each one.
 package main
 
 import (
@@ -25,25 +30,25 @@ import (
 const (
 	cookie  = "6c6f6e6773686f7265"
 	version = "1" // of the protocol
-	// wireLimit is the limit of gRPC messages in both directions.
-	wireLimit = 65 << 20
+	// maxMessageSize limits gRPC messages in both directions.
+	maxMessageSize = 65 << 20
 )
 
 func main() {
 	p := newPlugin()
-	conduct, err := conductBeside()
+	behavior, err := loadBehavior()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	p.conduct.Store(conduct)
-	cutsLog.Store(conduct.CutsLog)
-	if os.Getenv("LONGSHORE_PLUGIN") != cookie && !conduct.AnyCookie {
+	p.behavior.Store(behavior)
+	splitsLogLines.Store(behavior.SplitsLogLines)
+	if os.Getenv("LONGSHORE_PLUGIN") != cookie && !behavior.IgnoresCookie {
 		fmt.Fprintln(os.Stderr, "longshore-transport-faulty is a plugin: a longshore host starts it")
 		os.Exit(1)
 	}
-	go p.leash()
-	if !conduct.TakesSignals {
+	go p.exitWithHost()
+	if !behavior.DiesOnSignal {
 		signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	}
 	if err := p.serve(); err != nil {
@@ -52,8 +57,8 @@ func main() {
 	}
 }
 
-// conductBeside is what the file beside the executable asks for.
-func conductBeside() (*faulty.Conduct, error) {
+// loadBehavior returns the behavior that the file "lie" beside the executable selects.
+func loadBehavior() (*faulty.Behavior, error) {
 	name := ""
 	if exe, err := os.Executable(); err == nil {
 		if text, err := os.ReadFile(filepath.Join(filepath.Dir(exe), "lie")); err == nil {
@@ -62,26 +67,26 @@ func conductBeside() (*faulty.Conduct, error) {
 	}
 	c, ok := faulty.Find(name)
 	if !ok {
-		return nil, fmt.Errorf("the file lie beside the plugin: there is no lie %q", name)
+		return nil, fmt.Errorf("read the file \"lie\" beside the plugin: unknown defect %q", name)
 	}
 	return c, nil
 }
 
 func (p *plugin) serve() error {
-	speaks := os.Getenv("PLUGIN_PROTOCOL_VERSIONS")
-	if !slices.Contains(strings.Split(speaks, ","), version) && !p.conduct.Load().AnyVersion {
-		return fmt.Errorf("the host speaks versions %q of the protocol, this plugin speaks version %s", speaks, version)
+	hostVersions := os.Getenv("PLUGIN_PROTOCOL_VERSIONS")
+	if !slices.Contains(strings.Split(hostVersions, ","), version) && !p.behavior.Load().IgnoresVersion {
+		return fmt.Errorf("the host speaks versions %q of the protocol, this plugin speaks version %s", hostVersions, version)
 	}
 	socket := filepath.Join(os.Getenv("PLUGIN_UNIX_SOCKET_DIR"), "faulty")
 	l, err := (&net.ListenConfig{}).Listen(context.Background(), "unix", socket)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	g := grpc.NewServer(grpc.MaxRecvMsgSize(wireLimit), grpc.MaxSendMsgSize(wireLimit))
-	g.RegisterService(service(), p)
+	g := grpc.NewServer(grpc.MaxRecvMsgSize(maxMessageSize), grpc.MaxSendMsgSize(maxMessageSize))
+	g.RegisterService(serviceDesc(), p)
 	announced := version
-	if p.conduct.Load().Newest {
-		announced = slices.Max(strings.Split(speaks, ","))
+	if p.behavior.Load().AnnouncesNewest {
+		announced = slices.Max(strings.Split(hostVersions, ","))
 	}
 	if _, err := fmt.Fprintf(os.Stdout, "1|%s|unix|%s|grpc|\n", announced, socket); err != nil {
 		return fmt.Errorf("introduce the plugin: %w", err)

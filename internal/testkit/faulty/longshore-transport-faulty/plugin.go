@@ -15,57 +15,57 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// state is how far the conversation has come.
+// state is the endpoint's lifecycle phase.
 type state int
 
 const (
-	isNew state = iota
-	isConfigured
-	isConnected
-	isClosed
+	stateNew state = iota
+	stateConfigured
+	stateConnected
+	stateClosed
 )
 
-// missing says which call a state lacks.
-var missing = map[state]string{isConfigured: "Configure", isConnected: "Connect"}
+// requiredCall names the RPC that leads to each state.
+var requiredCall = map[state]string{stateConfigured: "Configure", stateConnected: "Connect"}
 
-// plugin is one process: one endpoint.
+// plugin serves the one endpoint of this process.
 type plugin struct {
-	conduct atomic.Pointer[faulty.Conduct]
-	store   *store
-	link    *link
-	waiting atomic.Int32 // subscriptions that wait for messages
+	behavior atomic.Pointer[faulty.Behavior]
+	store    *store
+	link     *link
+	idleSubs atomic.Int32 // subscriptions that wait for messages
 
-	mu         sync.Mutex
-	described  int // calls
-	state      state
-	connecting bool
-	settings   settings
-	subs       map[uint32]*subscription // by registration
-	publishing *publisher
-	supervised bool
-	kept       [][]byte // what the leaking lie keeps
-	spent      sync.Map // ids of registrations that a lie does not open again
-	former     sync.Map // queue's name -> map[uint64]*entry, of a cancelled stream
+	mu            sync.Mutex
+	describeCalls int
+	state         state
+	connecting    bool
+	settings      settings
+	subs          map[uint32]*subscription // by registration id
+	publishing    *publisher
+	supervised    bool
+	leakedMemory  [][]byte // see leak
+	retired       sync.Map // ids of registrations that a defect refuses to reopen
+	cancelled     sync.Map // queue name -> unsettled entries of its last cancelled stream, by id
 }
 
 func newPlugin() *plugin {
 	return &plugin{store: newStore(), link: newLink(), subs: map[uint32]*subscription{}}
 }
 
-// require refuses a call that comes before another one or behind Close.
-func (p *plugin) require(call string, least state) error {
+// requireState fails if the endpoint is closed or has not reached the state want.
+func (p *plugin) requireState(call string, want state) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.check(call, least)
+	return p.requireStateLocked(call, want)
 }
 
-// check is require with the lock held.
-func (p *plugin) check(call string, least state) error {
+// requireStateLocked is requireState for callers that hold p.mu.
+func (p *plugin) requireStateLocked(call string, want state) error {
 	switch {
-	case p.state == isClosed:
-		return refuse(fault(closed, "%s: the endpoint is closed", call))
-	case p.state < least:
-		return refuse(fault(conflict, "%s: %s has to be called before", call, missing[p.state+1]))
+	case p.state == stateClosed:
+		return asError(fault(closed, "%s: the endpoint is closed", call))
+	case p.state < want:
+		return asError(fault(conflict, "%s: %s has to be called before", call, requiredCall[p.state+1]))
 	}
 	return nil
 }
@@ -73,67 +73,68 @@ func (p *plugin) check(call string, least state) error {
 func (p *plugin) configure(_ context.Context, r *pb.ConfigureRequest) (*pb.ConfigureResponse, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.check("configure", isNew); err != nil {
+	if err := p.requireStateLocked("configure", stateNew); err != nil {
 		return nil, err
 	}
-	conduct := p.conduct.Load()
-	if p.described == 0 {
-		return nil, refuse(fault(conflict, "configure: Describe has to be called before"))
+	behavior := p.behavior.Load()
+	if p.describeCalls == 0 {
+		return nil, asError(fault(conflict, "configure: Describe has to be called before"))
 	}
-	if p.state != isNew && !conduct.Repeatable {
-		return nil, refuse(fault(conflict, "configure: the endpoint has settings already"))
+	if p.state != stateNew && !behavior.AllowsRepeatedCalls {
+		return nil, asError(fault(conflict, "configure: the endpoint has settings already"))
 	}
-	s, wrong := readSettings(r.GetSettings())
-	if c, ok := faulty.Find(s.lie); ok && s.lie != "" {
-		conduct = c
+	s, problems := parseSettings(r.GetSettings())
+	if c, ok := faulty.Find(s.defect); ok && s.defect != "" {
+		behavior = c
 	}
-	if conduct.TakesUnknown && s.dir != "" {
-		wrong = nil
+	if behavior.AcceptsUnknownFields && s.dir != "" {
+		problems = nil
 	}
-	if len(wrong) > 0 {
-		if conduct.Diagnostics != nil {
-			wrong = conduct.Diagnostics(wrong)
+	if len(problems) > 0 {
+		if behavior.Diagnostics != nil {
+			problems = behavior.Diagnostics(problems)
 		}
-		for _, d := range wrong {
+		for _, d := range problems {
 			logf(levelWarn, "configure: %s %s; %s", d.GetPath(), d.GetMessage(), d.GetFix())
 		}
 		f := fault(invalid, "the settings of %s are wrong", r.GetEndpoint())
-		f.Diagnostics = wrong
+		f.Diagnostics = problems
 		return &pb.ConfigureResponse{Fault: f}, nil
 	}
-	p.conduct.Store(conduct)
-	p.settings, p.state = s, max(p.state, isConfigured)
-	if conduct.LogsSecrets {
+	p.behavior.Store(behavior)
+	p.settings, p.state = s, max(p.state, stateConfigured)
+	if behavior.LogsSecrets {
 		logf(levelInfo, "configured with %s", r.GetSettings())
 	}
-	if conduct.ConfigureIO {
-		openEarly(s.dir)
+	if behavior.ConfigureIO {
+		openFileAndSocket(s.dir)
 	}
 	return &pb.ConfigureResponse{}, nil
 }
 
-// openEarly is the I/O that Configure must not do; both stay open.
-func openEarly(dir string) {
+// openFileAndSocket does I/O that is forbidden before Connect. It leaves both open.
+func openFileAndSocket(dir string) {
 	_ = os.MkdirAll(dir, 0o700)
 	if f, err := os.Create(filepath.Join(dir, "early")); err == nil {
-		early = append(early, f)
+		leakedFiles = append(leakedFiles, f)
 	}
 	if l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0"); err == nil {
-		early = append(early, l)
+		leakedFiles = append(leakedFiles, l)
 	}
 }
 
-// early keeps what openEarly has opened from being collected.
-var early []any
+// leakedFiles keeps leaked files and sockets from being closed by the garbage
+// collector.
+var leakedFiles []any
 
 func (p *plugin) connect(ctx context.Context, _ *pb.ConnectRequest) (*pb.ConnectResponse, error) {
 	p.mu.Lock()
-	err := p.check("connect", isConfigured)
-	conduct := p.conduct.Load()
-	if err == nil && (p.connecting || p.state == isConnected && !conduct.Repeatable) {
-		err = refuse(fault(conflict, "connect: the endpoint is connected already"))
+	err := p.requireStateLocked("connect", stateConfigured)
+	behavior := p.behavior.Load()
+	if err == nil && (p.connecting || p.state == stateConnected && !behavior.AllowsRepeatedCalls) {
+		err = asError(fault(conflict, "connect: the endpoint is connected already"))
 	}
-	if err != nil || p.state == isConnected {
+	if err != nil || p.state == stateConnected {
 		p.mu.Unlock()
 		return &pb.ConnectResponse{}, err
 	}
@@ -141,24 +142,24 @@ func (p *plugin) connect(ctx context.Context, _ *pb.ConnectRequest) (*pb.Connect
 	s := p.settings
 	p.mu.Unlock()
 
-	f := p.store.open(ctx, s.dir, &conduct.Keeping)
+	f := p.store.open(ctx, s.dir, &behavior.Persistence)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.connecting = false
 	if f != nil {
-		return nil, refuse(f)
+		return nil, asError(f)
 	}
-	if p.state == isClosed || ctx.Err() != nil {
+	if p.state == stateClosed || ctx.Err() != nil {
 		p.store.close()
-		return nil, refuse(fault(canceled, "connect: the call was cut short"))
+		return nil, asError(fault(canceled, "connect: the call was cut short"))
 	}
-	p.state = isConnected
-	if conduct.LeavesChild {
+	p.state = stateConnected
+	if behavior.LeavesChild {
 		leaveChild()
 	}
-	if s.cut != "" {
-		p.watchCut(s.cut)
+	if s.disconnectFile != "" {
+		p.watchDisconnectFile(s.disconnectFile)
 	}
 	p.link.set(&pb.LinkState{Up: true})
 	logf(levelInfo, "connected to %s", s.dir)
@@ -166,32 +167,32 @@ func (p *plugin) connect(ctx context.Context, _ *pb.ConnectRequest) (*pb.Connect
 }
 
 func (p *plugin) request(context.Context, *pb.RequestRequest) (*pb.RequestResponse, error) {
-	if p.conduct.Load().AnswersAll {
+	if p.behavior.Load().AnswersUnsupported {
 		return &pb.RequestResponse{Reply: &pb.Message{Name: "reply"}}, nil
 	}
-	if err := p.require("request", isConnected); err != nil {
+	if err := p.requireState("request", stateConnected); err != nil {
 		return nil, err
 	}
-	return nil, refuse(fault(unsupported, "request: a queue has no replies"))
+	return nil, asError(fault(unsupported, "request: a queue has no replies"))
 }
 
-// defaultClose is the limit of a Close that names none.
-const defaultClose = 5 * time.Second
+// defaultCloseTimeout applies if the Close request has no limit.
+const defaultCloseTimeout = 5 * time.Second
 
 func (p *plugin) close(_ context.Context, r *pb.CloseRequest) (*pb.CloseResponse, error) {
-	limit := time.Duration(r.GetLimit())
-	if limit <= 0 {
-		limit = defaultClose
+	timeout := time.Duration(r.GetLimit())
+	if timeout <= 0 {
+		timeout = defaultCloseTimeout
 	}
-	// The answer has to be there at the limit.
-	end := time.Now().Add(limit - min(limit/4, 200*time.Millisecond))
+	// Finish early, so that the response arrives before the timeout.
+	deadline := time.Now().Add(timeout - min(timeout/4, 200*time.Millisecond))
 
 	p.mu.Lock()
-	if p.state == isClosed {
+	if p.state == stateClosed {
 		p.mu.Unlock()
-		return nil, refuse(fault(closed, "close: the endpoint is closed"))
+		return nil, asError(fault(closed, "close: the endpoint is closed"))
 	}
-	p.state = isClosed
+	p.state = stateClosed
 	subs := make([]*subscription, 0, len(p.subs))
 	for _, s := range p.subs {
 		subs = append(subs, s)
@@ -203,13 +204,13 @@ func (p *plugin) close(_ context.Context, r *pb.CloseRequest) (*pb.CloseResponse
 		s.stop()
 	}
 	for _, s := range subs {
-		s.shut(end)
+		s.drain(deadline)
 	}
 	if pub != nil {
-		pub.close(end)
+		pub.close(deadline)
 	}
 	p.store.close()
-	if p.conduct.Load().ExitsOnClose {
+	if p.behavior.Load().ExitsOnClose {
 		time.AfterFunc(100*time.Millisecond, func() { os.Exit(0) })
 	}
 	return &pb.CloseResponse{}, nil

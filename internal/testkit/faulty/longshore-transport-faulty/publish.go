@@ -15,40 +15,40 @@ import (
 )
 
 const (
-	// maxItems and maxFrameHeaders are limits of a frame that is received.
+	// maxItems and maxFrameHeaders limit a received frame.
 	maxItems        = 256
 	maxFrameHeaders = 1 << 16
 	// maxStalled bounds the messages that are never answered.
 	maxStalled = 1024
 )
 
-// publisher is the publish stream: a goroutine reads and stores, the stream's
-// own one sends receipts.
+// publisher serves the publish stream. readLoop stores messages in its own goroutine,
+// while the RPC's goroutine sends receipts.
 type publisher struct {
-	p       *plugin
-	stream  grpc.ServerStream
-	conduct *faulty.Conduct
-	queues  map[string]*queue // that it uses; the reader's alone
+	p        *plugin
+	stream   grpc.ServerStream
+	behavior *faulty.Behavior
+	queues   map[string]*queue // acquired queues; only readLoop uses the map
 
-	mu      sync.Mutex
-	changed *sync.Cond
-	outbox  []*pb.Receipt
-	sending bool
-	stalled []uint64 // ids without an answer
-	pending []late   // of the lies that store later
-	closed  bool
-	read    bool // the host says no more
-	broken  error
-	active  time.Time
+	mu         sync.Mutex
+	changed    *sync.Cond
+	outbox     []*pb.Receipt
+	sending    bool
+	stalled    []uint64       // ids of messages without a receipt
+	pending    []pendingWrite // see storeLater
+	closed     bool
+	halfClosed bool // the host has closed its side of the stream
+	err        error
+	lastRead   time.Time
 }
 
 func (p *plugin) publish(stream grpc.ServerStream) error {
-	s := &publisher{p: p, stream: stream, conduct: p.conduct.Load(), queues: map[string]*queue{}, active: time.Now()}
+	s := &publisher{p: p, stream: stream, behavior: p.behavior.Load(), queues: map[string]*queue{}, lastRead: time.Now()}
 	s.changed = sync.NewCond(&s.mu)
 	p.mu.Lock()
-	err := p.check("publish", isConnected)
-	if err == nil && p.publishing != nil && !s.conduct.Repeatable {
-		err = refuse(fault(conflict, "publish: there is a stream already"))
+	err := p.requireStateLocked("publish", stateConnected)
+	if err == nil && p.publishing != nil && !s.behavior.AllowsRepeatedCalls {
+		err = asError(fault(conflict, "publish: there is a stream already"))
 	}
 	if err == nil {
 		p.publishing = s
@@ -57,8 +57,8 @@ func (p *plugin) publish(stream grpc.ServerStream) error {
 	if err != nil {
 		return err
 	}
-	go s.listen()
-	err = s.send()
+	go s.readLoop()
+	err = s.sendLoop()
 	p.mu.Lock()
 	if p.publishing == s {
 		p.publishing = nil
@@ -67,126 +67,128 @@ func (p *plugin) publish(stream grpc.ServerStream) error {
 	return err
 }
 
-// listen takes messages until the host has no more.
-func (s *publisher) listen() {
+// readLoop stores incoming messages until the stream ends.
+func (pub *publisher) readLoop() {
 	defer func() {
-		s.flush() // what was accepted is stored whatever becomes of the stream
-		for _, q := range s.queues {
-			s.p.store.release(q)
+		pub.flush() // store accepted messages even if the stream broke
+		for _, q := range pub.queues {
+			pub.p.store.release(q)
 		}
 	}()
 	for {
 		r := &pb.PublishRequest{}
-		err := s.stream.RecvMsg(r)
+		err := pub.stream.RecvMsg(r)
 		if err == nil {
-			err = s.check(r)
+			err = pub.checkFrame(r)
 		}
 		var receipts []*pb.Receipt
 		if err == nil {
-			receipts = s.frame(r.GetItems())
+			receipts = pub.storeFrame(r.GetItems())
 		}
-		s.mu.Lock()
-		s.active = time.Now()
-		s.outbox = append(s.outbox, receipts...)
+		pub.mu.Lock()
+		pub.lastRead = time.Now()
+		pub.outbox = append(pub.outbox, receipts...)
 		if errors.Is(err, io.EOF) {
-			s.read = true
+			pub.halfClosed = true
 		} else {
-			s.broken = err
+			pub.err = err
 		}
-		s.changed.Broadcast()
-		s.mu.Unlock()
+		pub.changed.Broadcast()
+		pub.mu.Unlock()
 		if err != nil {
 			return
 		}
 	}
 }
 
-// check refuses frames that are over the protocol's limits.
-func (s *publisher) check(r *pb.PublishRequest) error {
+// checkFrame rejects a frame that exceeds the protocol's limits.
+func (pub *publisher) checkFrame(r *pb.PublishRequest) error {
 	if n := len(r.GetItems()); n > maxItems {
-		return refuse(fault(invalid, "publish: %d messages in a frame, the limit is %d", n, maxItems))
+		return asError(fault(invalid, "publish: %d messages in a frame, the limit is %d", n, maxItems))
 	}
 	headers := 0
 	for _, o := range r.GetItems() {
 		headers += len(o.GetHeaders())
 	}
 	if headers > maxFrameHeaders {
-		return refuse(fault(invalid, "publish: %d headers in a frame, the limit is %d", headers, maxFrameHeaders))
+		return asError(fault(invalid, "publish: %d headers in a frame, the limit is %d", headers, maxFrameHeaders))
 	}
 	return nil
 }
 
-// send sends receipts until there are no more to come.
-func (s *publisher) send() error {
+// sendLoop sends receipts until the stream fails, or the host has half-closed and every
+// message is answered.
+func (pub *publisher) sendLoop() error {
 	for {
-		s.mu.Lock()
-		s.sending = false
-		s.changed.Broadcast()
-		for s.broken == nil && len(s.outbox) == 0 && (!s.read || len(s.stalled) > 0 || s.conduct.HangsHalf) {
-			s.changed.Wait()
+		pub.mu.Lock()
+		pub.sending = false
+		pub.changed.Broadcast()
+		for pub.err == nil && len(pub.outbox) == 0 && (!pub.halfClosed || len(pub.stalled) > 0 || pub.behavior.IgnoresHalfClose) {
+			pub.changed.Wait()
 		}
-		out, err := s.outbox, s.broken
+		out, err := pub.outbox, pub.err
 		if len(out) > maxEntries {
 			out = out[:maxEntries]
 		}
-		s.outbox = s.outbox[len(out):]
-		s.sending = len(out) > 0
-		s.mu.Unlock()
+		pub.outbox = pub.outbox[len(out):]
+		pub.sending = len(out) > 0
+		pub.mu.Unlock()
 		if err != nil || len(out) == 0 {
 			return err
 		}
-		if err := s.stream.SendMsg(&pb.PublishResponse{Receipts: out}); err != nil {
-			s.mu.Lock()
-			s.sending, s.broken = false, err
-			s.mu.Unlock()
+		if err := pub.stream.SendMsg(&pb.PublishResponse{Receipts: out}); err != nil {
+			pub.mu.Lock()
+			pub.sending, pub.err = false, err
+			pub.mu.Unlock()
 			return err
 		}
 	}
 }
 
-// close answers all that is accepted until end; what is then without an answer
-// is unknown.
-func (s *publisher) close(end time.Time) {
-	s.still(end)
-	s.flush()
-	s.mu.Lock()
-	s.closed = true
-	waits := len(s.stalled) > 0 && s.broken == nil
-	s.mu.Unlock()
-	if waits {
+// close sends receipts for all accepted messages. Messages that are still stalled at
+// end get the status UNKNOWN.
+func (pub *publisher) close(end time.Time) {
+	pub.waitIdle(end)
+	pub.flush()
+	pub.mu.Lock()
+	pub.closed = true
+	hasStalled := len(pub.stalled) > 0 && pub.err == nil
+	pub.mu.Unlock()
+	if hasStalled {
 		select {
-		case <-s.stream.Context().Done():
-		case <-deadline(end):
+		case <-pub.stream.Context().Done():
+		case <-timerUntil(end):
 		}
 	}
-	s.mu.Lock()
-	for _, id := range s.stalled {
-		s.outbox = append(s.outbox, &pb.Receipt{Id: id, Status: pb.ReceiptStatus_RECEIPT_STATUS_UNKNOWN,
-			Fault: passing(timedOut, "publish: the destination does not answer")})
+	pub.mu.Lock()
+	for _, id := range pub.stalled {
+		pub.outbox = append(pub.outbox, &pb.Receipt{Id: id, Status: pb.ReceiptStatus_RECEIPT_STATUS_UNKNOWN,
+			Fault: transientFault(timedOut, "publish: the destination does not answer")})
 	}
-	s.stalled = nil
-	s.changed.Broadcast()
-	s.mu.Unlock()
-	quiet(end.Add(stillness), func() time.Time {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.broken != nil || len(s.outbox) == 0 && !s.sending {
+	pub.stalled = nil
+	pub.changed.Broadcast()
+	pub.mu.Unlock()
+	waitQuiet(end.Add(quietPeriod), func() time.Time {
+		pub.mu.Lock()
+		defer pub.mu.Unlock()
+		if pub.err != nil || len(pub.outbox) == 0 && !pub.sending {
 			return time.Time{}
 		}
 		return time.Now()
 	})
 }
 
-// still waits until what was sent before has been read.
-func (s *publisher) still(end time.Time) {
-	quiet(end, func() time.Time {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.read || s.broken != nil {
+// waitIdle waits until the frames that the host has already sent are read, or until
+// end.
+func (pub *publisher) waitIdle(end time.Time) {
+	waitQuiet(end, func() time.Time {
+		pub.mu.Lock()
+		defer pub.mu.Unlock()
+		if pub.halfClosed || pub.err != nil {
 			return time.Time{}
 		}
-		return s.active
+		return pub.lastRead
 	})
 }
 
-func deadline(end time.Time) <-chan time.Time { return time.NewTimer(time.Until(end)).C }
+func timerUntil(end time.Time) <-chan time.Time { return time.NewTimer(time.Until(end)).C }

@@ -21,43 +21,42 @@ const dedupLimit = 1 << 16
 
 var errClosed = errors.New("the endpoint is closed")
 
-// entry is one message of a queue, until it is done.
+// entry is a message in a queue.
 type entry struct {
 	seq      uint64
 	message  *pb.Outgoing
 	identity []byte
-	size     uint64    // payload and headers
-	stored   int64     // nanoseconds since 1970
-	due      int64     // not before; 0 = now
-	count    uint32    // deliveries
-	until    time.Time // end of its hold
+	size     uint64 // payload and headers
+	storedAt int64  // Unix nanoseconds
+	due      int64  // earliest delivery in Unix nanoseconds; 0 means now
+	count    uint32 // deliveries so far
+	leaseEnd time.Time
 }
 
-// queue is one name. What is handed back goes to its old place, so that order
-// is that of publishing; what was delayed comes as soon as it is due, before all
-// that is newer. The lock is held over writes to the journal, since its order is
-// that of the queue.
+// queue holds the messages published to one name, in publish order. A requeued message
+// returns to its original position. A delayed message does so once it is due. mu is
+// held during journal writes, so that the journal has the queue's order.
 type queue struct {
-	name  string
-	users int // the store's
+	name string
+	refs int // guarded by store.mu
 
-	mu      sync.Mutex
-	changed *sync.Cond // whatever a subscription waits for
-	journal *journal   // nil = closed
-	keeping *faulty.Keeping
-	tag     []byte // tells its messages from those of other queues
-	last    uint64 // newest seq
-	ready   entries
-	delayed entries
-	alarm   *time.Timer
-	dedup   map[string]bool
-	dedups  []string  // in order of age
-	taken   int       // messages, for the lie that swaps them
-	placed  time.Time // when a message became ready last
+	mu          sync.Mutex
+	changed     *sync.Cond // signals any change that a subscription waits for
+	journal     *journal   // nil after close
+	persistence *faulty.Persistence
+	tag         []byte // random prefix that makes identities unique across queues
+	lastSeq     uint64
+	ready       entryHeap
+	delayed     entryHeap
+	timer       *time.Timer
+	dedup       map[string]bool
+	dedupOrder  []string  // oldest first
+	taken       int       // messages popped so far, for the Reorders defect
+	lastReadyAt time.Time // when enqueue last added a ready message
 }
 
-func openQueue(path, name string, keeping *faulty.Keeping) (*queue, error) {
-	q := &queue{name: name, keeping: keeping, dedup: map[string]bool{}, ready: entries{less: bySeq}, delayed: entries{less: byDue}}
+func openQueue(path, name string, persistence *faulty.Persistence) (*queue, error) {
+	q := &queue{name: name, persistence: persistence, dedup: map[string]bool{}, ready: entryHeap{less: bySeq}, delayed: entryHeap{less: byDue}}
 	q.changed = sync.NewCond(&q.mu)
 	live := map[uint64]*entry{}
 	j, err := openJournal(path, func(op byte, body []byte) error { return q.replay(live, op, body) })
@@ -68,18 +67,18 @@ func openQueue(path, name string, keeping *faulty.Keeping) (*queue, error) {
 	if j.size == 0 {
 		q.tag = make([]byte, 8)
 		_, _ = rand.Read(q.tag) // it never fails
-		if err := j.write(record(nil, opQueue, nil, append(q.tag, name...))); err != nil {
+		if err := j.write(appendRecord(nil, opQueue, nil, append(q.tag, name...))); err != nil {
 			return nil, err
 		}
 	}
 	for _, e := range live {
 		e.identity = q.identity(e.seq)
-		q.place(e)
+		q.enqueue(e)
 	}
 	return q, nil
 }
 
-// replay takes one record of the journal.
+// replay applies one journal record to live.
 func (q *queue) replay(live map[uint64]*entry, op byte, body []byte) error {
 	if len(body) < 8 {
 		return errors.New("a record is too short")
@@ -96,22 +95,22 @@ func (q *queue) replay(live map[uint64]*entry, op byte, body []byte) error {
 		if err := proto.Unmarshal(body[24:], o); err != nil {
 			return err
 		}
-		live[seq] = &entry{seq: seq, message: o, size: weight(o), stored: int64(binary.BigEndian.Uint64(body[8:])),
+		live[seq] = &entry{seq: seq, message: o, size: messageSize(o), storedAt: int64(binary.BigEndian.Uint64(body[8:])),
 			due: int64(binary.BigEndian.Uint64(body[16:]))}
-		q.last = max(q.last, seq)
-		q.remember(o.GetDedupId())
-	case op == opTake && e != nil:
+		q.lastSeq = max(q.lastSeq, seq)
+		q.rememberDedupID(o.GetDedupId())
+	case op == opDeliver && e != nil:
 		e.count++
 		e.due = 0
-		if q.keeping.Recounts {
+		if q.persistence.ResetsCounts {
 			e.count = 0
 		}
-		if q.keeping.LosesUnsettled {
+		if q.persistence.LosesUnsettled {
 			delete(live, seq)
 		}
-	case op == opBack && e != nil && len(body) >= 16:
+	case op == opRequeue && e != nil && len(body) >= 16:
 		e.due = int64(binary.BigEndian.Uint64(body[8:]))
-	case op == opDone && !q.keeping.ForgetsAcks:
+	case op == opDone && !q.persistence.ForgetsAcks:
 		delete(live, seq)
 	}
 	return nil
@@ -121,44 +120,44 @@ func (q *queue) identity(seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte(nil), q.tag...), seq)
 }
 
-// place puts a message where it is taken from. The lock is held, or there is
-// nobody else yet.
-func (q *queue) place(e *entry) {
+// enqueue adds e to the ready or the delayed heap. The caller holds q.mu, unless the
+// queue is still being opened.
+func (q *queue) enqueue(e *entry) {
 	if e.due > time.Now().UnixNano() {
 		heap.Push(&q.delayed, e)
-		q.wake()
+		q.resetTimer()
 		return
 	}
 	heap.Push(&q.ready, e)
-	q.placed = time.Now()
+	q.lastReadyAt = time.Now()
 	q.changed.Broadcast()
 }
 
-// wake sets the alarm for the first delayed message; the lock is held.
-func (q *queue) wake() {
+// resetTimer sets the timer for the earliest delayed message. The caller holds q.mu.
+func (q *queue) resetTimer() {
 	if len(q.delayed.all) == 0 || q.journal == nil {
 		return
 	}
 	wait := time.Until(time.Unix(0, q.delayed.all[0].due))
-	if q.alarm == nil {
-		q.alarm = time.AfterFunc(wait, q.due)
+	if q.timer == nil {
+		q.timer = time.AfterFunc(wait, q.promoteDue)
 		return
 	}
-	q.alarm.Reset(wait)
+	q.timer.Reset(wait)
 }
 
-// due makes delayed messages ready.
-func (q *queue) due() {
+// promoteDue moves due messages to the ready heap.
+func (q *queue) promoteDue() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for now := time.Now().UnixNano(); len(q.delayed.all) > 0 && q.delayed.all[0].due <= now; {
 		heap.Push(&q.ready, heap.Pop(&q.delayed))
 	}
-	q.wake()
+	q.resetTimer()
 	q.changed.Broadcast()
 }
 
-// put stores a message, unless it is there already under its dedup id.
+// put stores a message. If dedup is set, it skips a message whose dedup id is known.
 func (q *queue) put(o *pb.Outgoing, delay time.Duration, dedup bool) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -173,32 +172,32 @@ func (q *queue) put(o *pb.Outgoing, delay time.Duration, dedup bool) error {
 		return err
 	}
 	now := time.Now()
-	e := &entry{seq: q.last + 1, message: o, identity: q.identity(q.last + 1), size: weight(o), stored: now.UnixNano()}
+	e := &entry{seq: q.lastSeq + 1, message: o, identity: q.identity(q.lastSeq + 1), size: messageSize(o), storedAt: now.UnixNano()}
 	if delay > 0 {
 		e.due = now.Add(delay).UnixNano()
 	}
-	if err := q.journal.write(record(nil, opPut, []uint64{e.seq, uint64(e.stored), uint64(e.due)}, body)); err != nil {
+	if err := q.journal.write(appendRecord(nil, opPut, []uint64{e.seq, uint64(e.storedAt), uint64(e.due)}, body)); err != nil {
 		return err
 	}
-	q.last = e.seq
-	q.remember(o.GetDedupId())
-	q.place(e)
+	q.lastSeq = e.seq
+	q.rememberDedupID(o.GetDedupId())
+	q.enqueue(e)
 	return nil
 }
 
-func (q *queue) remember(id string) {
+func (q *queue) rememberDedupID(id string) {
 	if id == "" || q.dedup[id] {
 		return
 	}
-	if len(q.dedups) == dedupLimit {
-		delete(q.dedup, q.dedups[0])
-		q.dedups = q.dedups[1:]
+	if len(q.dedupOrder) == dedupLimit {
+		delete(q.dedup, q.dedupOrder[0])
+		q.dedupOrder = q.dedupOrder[1:]
 	}
 	q.dedup[id] = true
-	q.dedups = append(q.dedups, id)
+	q.dedupOrder = append(q.dedupOrder, id)
 }
 
-// close ends all writing.
+// close closes the journal and wakes all waiters.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -206,14 +205,15 @@ func (q *queue) close() {
 		_ = q.journal.f.Close()
 		q.journal = nil
 	}
-	if q.alarm != nil {
-		q.alarm.Stop()
+	if q.timer != nil {
+		q.timer.Stop()
 	}
 	q.changed.Broadcast()
 }
 
-// weight is what limits and credit count of a message.
-func weight(o *pb.Outgoing) uint64 {
+// messageSize returns the bytes of payload and headers, as limits and credit count
+// them.
+func messageSize(o *pb.Outgoing) uint64 {
 	n := len(o.GetPayload())
 	for _, h := range o.GetHeaders() {
 		n += len(h.GetName()) + len(h.GetValue())

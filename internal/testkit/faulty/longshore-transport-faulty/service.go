@@ -14,15 +14,15 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// service is what generated stubs would be.
-func service() *grpc.ServiceDesc {
+// serviceDesc describes the gRPC service by hand, in place of generated stubs.
+func serviceDesc() *grpc.ServiceDesc {
 	d := &grpc.ServiceDesc{ServiceName: "longshore.transport.v1.TransportService", HandlerType: (*any)(nil)}
-	unary(d, "Describe", (*plugin).describe)
-	unary(d, "Configure", (*plugin).configure)
-	unary(d, "Inspect", (*plugin).inspect)
-	unary(d, "Connect", (*plugin).connect)
-	unary(d, "Request", (*plugin).request)
-	unary(d, "Close", (*plugin).close)
+	addUnary(d, "Describe", (*plugin).describe)
+	addUnary(d, "Configure", (*plugin).configure)
+	addUnary(d, "Inspect", (*plugin).inspect)
+	addUnary(d, "Connect", (*plugin).connect)
+	addUnary(d, "Request", (*plugin).request)
+	addUnary(d, "Close", (*plugin).close)
 	for name, serve := range map[string]func(*plugin, grpc.ServerStream) error{
 		"Subscribe": (*plugin).subscribe, "Publish": (*plugin).publish, "Supervise": (*plugin).supervise,
 	} {
@@ -34,7 +34,7 @@ func service() *grpc.ServiceDesc {
 	return d
 }
 
-func unary[In, Out any](d *grpc.ServiceDesc, name string, call func(*plugin, context.Context, *In) (*Out, error)) {
+func addUnary[In, Out any](d *grpc.ServiceDesc, name string, call func(*plugin, context.Context, *In) (*Out, error)) {
 	d.Methods = append(d.Methods, grpc.MethodDesc{
 		MethodName: name,
 		Handler: func(p any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
@@ -51,13 +51,13 @@ func unary[In, Out any](d *grpc.ServiceDesc, name string, call func(*plugin, con
 	})
 }
 
-// refusal is a fault as a Go error.
-type refusal struct{ *pb.Fault }
+// faultError wraps a Fault as a Go error.
+type faultError struct{ *pb.Fault }
 
-func (r *refusal) Error() string { return r.GetMessage() }
+func (r *faultError) Error() string { return r.GetMessage() }
 
-// codesOf are the gRPC codes of faults; others are internal.
-var codesOf = map[pb.FaultCode]codes.Code{
+// grpcCodes maps fault codes to gRPC codes. Unlisted ones become Internal.
+var grpcCodes = map[pb.FaultCode]codes.Code{
 	pb.FaultCode_FAULT_CODE_INVALID:     codes.InvalidArgument,
 	pb.FaultCode_FAULT_CODE_UNSUPPORTED: codes.Unimplemented,
 	pb.FaultCode_FAULT_CODE_NOT_FOUND:   codes.NotFound,
@@ -71,13 +71,13 @@ var codesOf = map[pb.FaultCode]codes.Code{
 	pb.FaultCode_FAULT_CODE_CLOSED:      codes.Aborted,
 }
 
-// asStatus puts the fault into the details of a status.
+// asStatus converts a faultError to a gRPC status with the fault in its details.
 func asStatus(err error) error {
-	var r *refusal
+	var r *faultError
 	if !errors.As(err, &r) {
 		return err
 	}
-	code, ok := codesOf[r.GetCode()]
+	code, ok := grpcCodes[r.GetCode()]
 	if !ok {
 		code = codes.Internal
 	}
@@ -88,8 +88,8 @@ func asStatus(err error) error {
 	return st.Err()
 }
 
-// orderly is nil for the host's half-close.
-func orderly(err error) error {
+// ignoreEOF returns nil for io.EOF, which is the host's half-close.
+func ignoreEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}

@@ -14,15 +14,15 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// settings of an endpoint.
+// settings configure an endpoint.
 type settings struct {
-	dir     string // where the queues are kept
-	lie     string // "" = honest, but for a file beside the executable
-	stalled string // destination that never answers
-	hold    string // how long a delivery may stay unsettled; "" = for ever
-	requeue string // "rewinds" = it makes void what was delivered from behind it
-	cut     string // file whose every change of size cuts the connection
-	token   string // a secret that opens nothing
+	dir            string // directory of the queues
+	defect         string // if empty, the file beside the executable decides
+	stalled        string // destination that never answers
+	hold           string // lease duration; empty means unlimited
+	requeue        string // "rewinds" makes a requeue void all later deliveries
+	disconnectFile string // each change of this file's size simulates a disconnect
+	token          string // an unused secret, for testing redaction
 }
 
 const settingsSchema = `{
@@ -32,7 +32,7 @@ const settingsSchema = `{
   "required": ["dir"],
   "properties": {
     "dir": {"type": "string", "minLength": 1, "description": "folder that the queues are kept in; made where it is missing"},
-    "lie": {"type": "string", "default": "", "description": "name of a way to break the protocol"},
+    "lie": {"type": "string", "default": "", "description": "name of the defect to simulate"},
     "stalled": {"type": "string", "default": "", "description": "destination that never answers"},
     "hold": {"type": "string", "default": "", "description": "how long a delivery may stay unsettled, as 1500ms; for ever without it"},
     "requeue": {"type": "string", "enum": ["", "rewinds"], "default": "", "description": "rewinds: what was delivered from behind it is void and comes again"},
@@ -41,7 +41,7 @@ const settingsSchema = `{
   }
 }`
 
-// noOptions is the schema of options where there are none.
+// noOptions is the schema of an empty options object.
 const noOptions = `{
   "$schema": "https://json-schema.org/draft/2020-12/schema",
   "type": "object",
@@ -49,61 +49,61 @@ const noOptions = `{
   "properties": {}
 }`
 
-// readSettings returns the settings and all that is wrong with them.
-func readSettings(text []byte) (settings, []*pb.Diagnostic) {
+// parseSettings returns the settings and all their problems.
+func parseSettings(text []byte) (settings, []*pb.Diagnostic) {
 	var s settings
-	fields := map[string]*string{"dir": &s.dir, "lie": &s.lie, "stalled": &s.stalled, "hold": &s.hold, "requeue": &s.requeue, "cut": &s.cut, "token": &s.token}
-	given, wrong := object(text)
-	if wrong != nil {
-		return s, []*pb.Diagnostic{wrong}
+	fields := map[string]*string{"dir": &s.dir, "lie": &s.defect, "stalled": &s.stalled, "hold": &s.hold, "requeue": &s.requeue, "cut": &s.disconnectFile, "token": &s.token}
+	given, problem := parseObject(text)
+	if problem != nil {
+		return s, []*pb.Diagnostic{problem}
 	}
-	var all []*pb.Diagnostic
+	var problems []*pb.Diagnostic
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		field, ok := fields[name]
 		if !ok {
-			all = append(all, unknownField(name, slices.Sorted(maps.Keys(fields))))
+			problems = append(problems, unknownField(name, slices.Sorted(maps.Keys(fields))))
 			continue
 		}
 		var value any
-		_ = json.Unmarshal(given[name], &value) // it is part of valid JSON
+		_ = json.Unmarshal(given[name], &value) // parseObject has validated the JSON
 		if text, ok := value.(string); ok {
 			*field = text
 			continue
 		}
-		all = append(all, &pb.Diagnostic{Path: name, Message: "is no string", Fix: "write it in quotes"})
+		problems = append(problems, &pb.Diagnostic{Path: name, Message: "is no string", Fix: "write it in quotes"})
 	}
 	if _, ok := given["dir"]; !ok {
-		all = append(all, &pb.Diagnostic{Path: "dir", Message: "is missing", Fix: "name the folder that the queues are kept in"})
-	} else if s.dir == "" && !slices.ContainsFunc(all, func(d *pb.Diagnostic) bool { return d.GetPath() == "dir" }) {
-		all = append(all, &pb.Diagnostic{Path: "dir", Message: "is empty", Fix: "name the folder that the queues are kept in"})
+		problems = append(problems, &pb.Diagnostic{Path: "dir", Message: "is missing", Fix: "name the folder that the queues are kept in"})
+	} else if s.dir == "" && !slices.ContainsFunc(problems, func(d *pb.Diagnostic) bool { return d.GetPath() == "dir" }) {
+		problems = append(problems, &pb.Diagnostic{Path: "dir", Message: "is empty", Fix: "name the folder that the queues are kept in"})
 	}
-	if d, err := time.ParseDuration(s.hold); s.hold != "" && (err != nil || d <= 0 || d >= longestHold) {
-		all = append(all, &pb.Diagnostic{Path: "hold", Message: "is no time between 0 and " + longestHold.String(), Fix: "write it as 1500ms"})
+	if d, err := time.ParseDuration(s.hold); s.hold != "" && (err != nil || d <= 0 || d >= maxHold) {
+		problems = append(problems, &pb.Diagnostic{Path: "hold", Message: "is no time between 0 and " + maxHold.String(), Fix: "write it as 1500ms"})
 	}
 	if s.requeue != "" && s.requeue != requeueRewinds {
-		all = append(all, &pb.Diagnostic{Path: "requeue", Message: fmt.Sprintf("there is no %q", s.requeue), Fix: "write " + requeueRewinds + ", or leave it out"})
+		problems = append(problems, &pb.Diagnostic{Path: "requeue", Message: fmt.Sprintf("there is no %q", s.requeue), Fix: "write " + requeueRewinds + ", or leave it out"})
 	}
-	if _, ok := faulty.Find(s.lie); !ok {
-		all = append(all, &pb.Diagnostic{Path: "lie", Message: fmt.Sprintf("there is no lie %q", s.lie), Fix: "leave it out to be honest"})
+	if _, ok := faulty.Find(s.defect); !ok {
+		problems = append(problems, &pb.Diagnostic{Path: "lie", Message: fmt.Sprintf("unknown defect %q", s.defect), Fix: "leave it out for a correct plugin"})
 	}
-	return s, all
+	return s, problems
 }
 
-// readOptions returns what is wrong with options where there are none to give.
-func readOptions(text []byte) []*pb.Diagnostic {
-	given, wrong := object(text)
-	if wrong != nil {
-		return []*pb.Diagnostic{wrong}
+// checkOptions reports every option as unknown, because the plugin has none.
+func checkOptions(text []byte) []*pb.Diagnostic {
+	given, problem := parseObject(text)
+	if problem != nil {
+		return []*pb.Diagnostic{problem}
 	}
-	var all []*pb.Diagnostic
+	var problems []*pb.Diagnostic
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		all = append(all, unknownField(name, nil))
+		problems = append(problems, unknownField(name, nil))
 	}
-	return all
+	return problems
 }
 
-// object reads one JSON object; nothing at all is an empty one.
-func object(text []byte) (map[string]json.RawMessage, *pb.Diagnostic) {
+// parseObject parses a JSON object. Empty input counts as an empty object.
+func parseObject(text []byte) (map[string]json.RawMessage, *pb.Diagnostic) {
 	if len(text) == 0 {
 		return nil, nil
 	}

@@ -18,33 +18,34 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// store is a folder of queues. One process has it at a time.
+// store is a directory of queues. Only one process can open it at a time.
 type store struct {
-	frozen atomic.Bool // nothing is settled any more
+	frozen atomic.Bool // the host is gone, so verdicts are ignored
 
-	mu      sync.Mutex
-	dir     string
-	lock    *os.File // nil = not open
-	keeping *faulty.Keeping
-	queues  map[string]*queue // those in use
+	mu          sync.Mutex
+	dir         string
+	lock        *os.File // nil unless the store is open
+	persistence *faulty.Persistence
+	queues      map[string]*queue // open queues, by name
 }
 
 func newStore() *store { return &store{queues: map[string]*queue{}} }
 
-// lockEvery is how often a folder that somebody else has is tried again.
-const lockEvery = 5 * time.Millisecond
+// lockRetryInterval is how often to retry locking a directory that another process
+// holds.
+const lockRetryInterval = 5 * time.Millisecond
 
-// open takes the folder. A former process may still be ending, so open waits
-// for it as long as the call may take.
-func (s *store) open(ctx context.Context, dir string, keeping *faulty.Keeping) *pb.Fault {
+// open locks the directory. It waits for the lock, because the previous process may
+// still be exiting.
+func (s *store) open(ctx context.Context, dir string, persistence *faulty.Persistence) *pb.Fault {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return passing(unavailable, "connect: make the folder of the queues: %v", err)
+		return transientFault(unavailable, "connect: make the folder of the queues: %v", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return passing(unavailable, "connect: open the lock of %s: %v", dir, err)
+		return transientFault(unavailable, "connect: open the lock of %s: %v", dir, err)
 	}
-	if !keeping.Shares {
+	if !persistence.NoLock {
 		if fault := flock(ctx, f, dir); fault != nil {
 			_ = f.Close()
 			return fault
@@ -52,19 +53,19 @@ func (s *store) open(ctx context.Context, dir string, keeping *faulty.Keeping) *
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dir, s.lock, s.keeping = dir, f, keeping
+	s.dir, s.lock, s.persistence = dir, f, persistence
 	return nil
 }
 
-// flock waits for the lock until shortly before the call's deadline, so that the
-// answer still arrives.
+// flock waits up to 10 seconds for the lock. It gives up shortly before the RPC's
+// deadline, so that the response still arrives.
 func flock(ctx context.Context, f *os.File, dir string) *pb.Fault {
-	const spare, most = 100 * time.Millisecond, 10 * time.Second
-	end := time.Now().Add(most)
-	if deadline, ok := ctx.Deadline(); ok && deadline.Before(end.Add(spare)) {
-		end = deadline.Add(-spare)
+	const margin, timeout = 100 * time.Millisecond, 10 * time.Second
+	end := time.Now().Add(timeout)
+	if deadline, ok := ctx.Deadline(); ok && deadline.Before(end.Add(margin)) {
+		end = deadline.Add(-margin)
 	}
-	retry := time.NewTicker(lockEvery)
+	retry := time.NewTicker(lockRetryInterval)
 	defer retry.Stop()
 	for {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
@@ -74,7 +75,7 @@ func flock(ctx context.Context, f *os.File, dir string) *pb.Fault {
 		case !errors.Is(err, syscall.EWOULDBLOCK) && !errors.Is(err, syscall.EINTR):
 			return fault(unavailable, "connect: lock %s: %v", dir, err)
 		case time.Now().After(end):
-			return passing(timedOut, "connect: another process has the queues in %s; end it, or give another dir", dir)
+			return transientFault(timedOut, "connect: another process has the queues in %s; end it, or give another dir", dir)
 		}
 		select {
 		case <-retry.C:
@@ -84,8 +85,9 @@ func flock(ctx context.Context, f *os.File, dir string) *pb.Fault {
 	}
 }
 
-// get returns a queue, to be given back with release. Unused ones are closed.
-func (s *store) get(name string) (*queue, *pb.Fault) {
+// acquire opens the named queue. The caller must call release, which closes the queue
+// after its last user.
+func (s *store) acquire(name string) (*queue, *pb.Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lock == nil {
@@ -95,25 +97,25 @@ func (s *store) get(name string) (*queue, *pb.Fault) {
 	if !ok {
 		file := fmt.Sprintf("%x.queue", sha256.Sum256([]byte(name)))
 		var err error
-		if q, err = openQueue(filepath.Join(s.dir, file), name, s.keeping); err != nil {
-			return nil, passing(unavailable, "open the queue %q: %v", name, err)
+		if q, err = openQueue(filepath.Join(s.dir, file), name, s.persistence); err != nil {
+			return nil, transientFault(unavailable, "open the queue %q: %v", name, err)
 		}
 		s.queues[name] = q
 	}
-	q.users++
+	q.refs++
 	return q, nil
 }
 
 func (s *store) release(q *queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if q.users--; q.users == 0 {
+	if q.refs--; q.refs == 0 {
 		q.close()
 		delete(s.queues, q.name)
 	}
 }
 
-// close ends all writing and lets the next process have the folder.
+// close closes all queues and unlocks the directory.
 func (s *store) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,47 +15,46 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxEntries is the limit of runs and results a frame.
+// maxEntries limits the verdict runs, results or receipts in one frame.
 const maxEntries = 4096
 
-// subscription is one stream. A goroutine reads what the host says and carries
-// it out; the stream's own goroutine sends, since a stream takes one message at
-// a time. The queue's lock guards all of it below the line.
+// subscription serves one Subscribe stream. readLoop handles the host's requests in its
+// own goroutine. Only the RPC's goroutine sends, because gRPC forbids concurrent sends.
 type subscription struct {
-	p       *plugin
-	stream  grpc.ServerStream
-	q       *queue
-	conduct *faulty.Conduct
-	done    chan struct{} // closed when nothing of it is left
+	p        *plugin
+	stream   grpc.ServerStream
+	q        *queue
+	behavior *faulty.Behavior
+	done     chan struct{} // closed when finish has run
 
-	// ---
-	window    *pb.Credit // nil = none yet
-	unsettled map[uint64]*entry
-	released  []*entry // they come back at the end
-	messages  uint64   // that count against the window
-	bytes     uint64
-	next      uint64 // id
-	outbox    []*pb.SubscribeResponse
-	held      []*pb.VerdictRun // of the lie that lets verdicts wait
-	stopped   bool             // no more intake
-	ended     bool             // and the host knows
-	read      bool             // the host says no more
-	broken    error            // the stream ends with it
-	over      bool
-	hold      time.Duration // 0 = for ever
-	active    time.Time     // when the host said something last
+	// The remaining fields are guarded by q.mu.
+	window     *pb.Credit // nil before the first credit
+	unsettled  map[uint64]*entry
+	released   []*entry // redelivered when the connection ends
+	messages   uint64   // with bytes, the credit in use
+	bytes      uint64
+	nextID     uint64
+	outbox     []*pb.SubscribeResponse
+	deferred   []*pb.VerdictRun // see Behavior.DefersVerdicts
+	stopped    bool             // no more deliveries will be sent
+	ended      bool             // Ended has been queued
+	halfClosed bool             // the host has closed its side of the stream
+	err        error            // ends the stream
+	finished   bool
+	hold       time.Duration // lease duration; 0 means unlimited
+	lastRead   time.Time     // when the host's last request arrived
 }
 
 func (p *plugin) subscribe(stream grpc.ServerStream) error {
-	if err := p.require("subscribe", isConnected); err != nil {
+	if err := p.requireState("subscribe", stateConnected); err != nil {
 		return err
 	}
 	first := &pb.SubscribeRequest{}
 	if err := stream.RecvMsg(first); err != nil {
-		return orderly(err)
+		return ignoreEOF(err)
 	}
 	if first.GetStart() == nil {
-		return refuse(fault(conflict, "subscribe: the first message has to be start"))
+		return asError(fault(conflict, "subscribe: the first message has to be start"))
 	}
 	s, err := p.open(stream, first.GetStart().GetRegistration())
 	if err != nil {
@@ -63,100 +62,100 @@ func (p *plugin) subscribe(stream grpc.ServerStream) error {
 	}
 	defer s.finish()
 	started := &pb.Started{Profiles: capabilities(s.q.name, p.hold(), p.rewinds())}
-	if s.conduct.Started != nil {
-		s.conduct.Started(started)
+	if s.behavior.Started != nil {
+		s.behavior.Started(started)
 	}
 	if err := stream.SendMsg(&pb.SubscribeResponse{Part: &pb.SubscribeResponse_Started{Started: started}}); err != nil {
 		return err
 	}
-	if s.conduct.Noisy {
+	if s.behavior.WritesStdout {
 		_, _ = os.Stdout.WriteString("subscribed to " + s.q.name + "\n")
 	}
-	go s.listen()
-	return s.send()
+	go s.readLoop()
+	return s.sendLoop()
 }
 
-// open checks a registration and takes its place.
+// open validates a registration and creates its subscription.
 func (p *plugin) open(stream grpc.ServerStream, r *pb.Registration) (*subscription, error) {
-	if found := findings("a subscription", r.GetName(), r.GetOptions()); len(found) > 0 {
+	if found := checkName("a subscription", r.GetName(), r.GetOptions()); len(found) > 0 {
 		f := fault(invalid, "subscribe: the registration is wrong")
-		for _, x := range found {
-			f.Diagnostics = append(f.Diagnostics, &pb.Diagnostic{Path: x.GetOption(), Message: x.GetMessage(), Fix: x.GetFix()})
+		for _, finding := range found {
+			f.Diagnostics = append(f.Diagnostics, &pb.Diagnostic{Path: finding.GetOption(), Message: finding.GetMessage(), Fix: finding.GetFix()})
 		}
-		return nil, refuse(f)
+		return nil, asError(f)
 	}
-	q, wrong := p.store.get(r.GetName())
-	if wrong != nil {
-		return nil, refuse(wrong)
+	q, openFault := p.store.acquire(r.GetName())
+	if openFault != nil {
+		return nil, asError(openFault)
 	}
-	s := &subscription{p: p, stream: stream, q: q, conduct: p.conduct.Load(), done: make(chan struct{}),
-		unsettled: map[uint64]*entry{}, next: 1, hold: p.hold(), active: time.Now()}
-	if err := p.enter(stream.Context(), r.GetId(), s); err != nil {
+	s := &subscription{p: p, stream: stream, q: q, behavior: p.behavior.Load(), done: make(chan struct{}),
+		unsettled: map[uint64]*entry{}, nextID: 1, hold: p.hold(), lastRead: time.Now()}
+	if err := p.register(stream.Context(), r.GetId(), s); err != nil {
 		p.store.release(q)
 		return nil, err
 	}
-	if s.conduct.Leaks {
+	if s.behavior.Leaks {
 		p.leak()
 	}
 	return s, nil
 }
 
-// enter makes s the one stream of its registration. A former one that was
-// cancelled is waited for.
-func (p *plugin) enter(ctx context.Context, id uint32, s *subscription) error {
+// register makes s the only stream of its registration. If the previous stream was
+// cancelled, it waits for that stream to finish.
+func (p *plugin) register(ctx context.Context, id uint32, s *subscription) error {
 	for {
 		p.mu.Lock()
-		if err := p.check("subscribe", isConnected); err != nil {
+		if err := p.requireStateLocked("subscribe", stateConnected); err != nil {
 			p.mu.Unlock()
 			return err
 		}
-		if s.conduct.OpensOnce || s.conduct.SpendsCut {
-			if _, spent := p.spent.Load(id); spent {
+		if s.behavior.OpensOnce || s.behavior.NoReopenAfterCancel {
+			if _, retired := p.retired.Load(id); retired {
 				p.mu.Unlock()
-				return refuse(fault(closed, "subscribe: registration %d is spent", id))
+				return asError(fault(closed, "subscribe: registration %d is spent", id))
 			}
-			if s.conduct.OpensOnce {
-				p.spent.Store(id, true)
+			if s.behavior.OpensOnce {
+				p.retired.Store(id, true)
 			}
 		}
-		former := p.subs[id]
-		if former == nil || s.conduct.Repeatable {
+		previous := p.subs[id]
+		if previous == nil || s.behavior.AllowsRepeatedCalls {
 			p.subs[id] = s
 			p.mu.Unlock()
 			return nil
 		}
 		p.mu.Unlock()
-		if former.stream.Context().Err() == nil {
-			return refuse(fault(conflict, "subscribe: registration %d has a stream already", id))
+		if previous.stream.Context().Err() == nil {
+			return asError(fault(conflict, "subscribe: registration %d has a stream already", id))
 		}
 		select {
-		case <-former.done:
+		case <-previous.done:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// finish gives back what is unsettled: the end of the stream is the end of this
-// consumer's connection.
+// finish requeues the unsettled messages and unregisters the subscription. The end of
+// the stream counts as this consumer's disconnect.
 func (s *subscription) finish() {
 	s.q.mu.Lock()
-	s.over = true
-	if s.read && s.broken == nil {
-		s.settleAtEnd()
+	s.finished = true
+	if s.halfClosed && s.err == nil {
+		s.settleOnClose()
 	}
-	s.giveBack(s.conduct.LosesUnsettled)
+	s.requeueUnsettled(s.behavior.LosesUnsettled)
 	s.q.mu.Unlock()
-	if s.conduct.LeaksCut && s.stream.Context().Err() != nil {
+	if s.behavior.LeaksOnCancel && s.stream.Context().Err() != nil {
 		s.p.leak()
 	}
 
 	s.p.store.release(s.q)
 	s.p.mu.Lock()
-	for id, x := range s.p.subs {
-		if x == s {
-			if s.conduct.SpendsCut && s.stream.Context().Err() != nil {
-				s.p.spent.Store(id, true)
+	for id, sub := range s.p.subs {
+		if sub == s {
+			if s.behavior.NoReopenAfterCancel && s.stream.Context().Err() != nil {
+				s.p.retired.Store(id, true)
 			}
 			delete(s.p.subs, id)
 		}
@@ -165,36 +164,38 @@ func (s *subscription) finish() {
 	close(s.done)
 }
 
-// giveBack ends all deliveries without a verdict; the lock is held.
-func (s *subscription) giveBack(lost bool) {
-	cut := s.stream.Context().Err() != nil
-	if cut && s.conduct.Former {
-		s.p.former.Store(s.q.name, maps.Clone(s.unsettled))
+// requeueUnsettled returns all unsettled and released messages to the queue, or deletes
+// them if lost is set. The caller holds the queue's lock.
+func (s *subscription) requeueUnsettled(lost bool) {
+	cancelled := s.stream.Context().Err() != nil
+	if cancelled && s.behavior.AcksCancelledStream {
+		s.p.cancelled.Store(s.q.name, maps.Clone(s.unsettled))
 	}
-	for _, id := range s.ids() {
+	for _, id := range s.unsettledIDs() {
 		s.released = append(s.released, s.unsettled[id])
 	}
 	for _, e := range s.released {
 		if !lost {
 			e.due = 0
-			s.q.place(e)
-			if cut && s.conduct.DoublesCut {
-				twin := *e
-				twin.identity = append(slices.Clone(e.identity), '2')
-				s.q.place(&twin)
+			s.q.enqueue(e)
+			if cancelled && s.behavior.DuplicatesOnCancel {
+				duplicate := *e
+				duplicate.identity = append(slices.Clone(e.identity), '2')
+				s.q.enqueue(&duplicate)
 			}
 		} else if s.q.journal != nil {
-			_ = s.q.done(e)
+			_ = s.q.remove(e)
 		}
 	}
 	clear(s.unsettled)
-	if s.released = nil; !s.conduct.VoidKeeps {
+	if s.released = nil; !s.behavior.VoidKeepsCredit {
 		s.messages, s.bytes = 0, 0
 	}
 }
 
-// ids of unsettled deliveries, in order; the lock is held.
-func (s *subscription) ids() []uint64 {
+// unsettledIDs returns the sorted ids of unsettled deliveries. The caller holds the
+// queue's lock.
+func (s *subscription) unsettledIDs() []uint64 {
 	ids := make([]uint64, 0, len(s.unsettled))
 	for id := range s.unsettled {
 		ids = append(ids, id)
@@ -203,17 +204,17 @@ func (s *subscription) ids() []uint64 {
 	return ids
 }
 
-// settleAtEnd is the verdict that nobody gave; the lock is held.
-func (s *subscription) settleAtEnd() {
-	if s.conduct.AtEnd == pb.VerdictKind_VERDICT_KIND_UNSPECIFIED {
+// settleOnClose applies the VerdictOnClose defect. The caller holds the queue's lock.
+func (s *subscription) settleOnClose() {
+	if s.behavior.VerdictOnClose == pb.VerdictKind_VERDICT_KIND_UNSPECIFIED {
 		return
 	}
-	for _, id := range s.ids() {
-		s.verdict(id, &pb.VerdictRun{Kind: s.conduct.AtEnd, Delay: int64(maxDelay) - 1})
+	for _, id := range s.unsettledIDs() {
+		s.applyVerdict(id, &pb.VerdictRun{Kind: s.behavior.VerdictOnClose, Delay: int64(maxDelay) - 1})
 	}
 }
 
-// stopAll is the lie of a stop that ends every subscription.
+// stopAll stops every subscription, for the StopsAll defect.
 func (p *plugin) stopAll() {
 	p.mu.Lock()
 	subs := slices.Collect(maps.Values(p.subs))
@@ -223,7 +224,7 @@ func (p *plugin) stopAll() {
 	}
 }
 
-// stop ends intake.
+// stop stops further deliveries.
 func (s *subscription) stop() {
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()
@@ -231,28 +232,28 @@ func (s *subscription) stop() {
 	s.q.changed.Broadcast()
 }
 
-// shut waits until the verdicts that were given before Close have been read,
-// then takes the lie's own.
-func (s *subscription) shut(end time.Time) {
-	quiet(end, func() time.Time {
+// drain waits until the verdicts that the host sent before Close are read, then calls
+// settleOnClose.
+func (s *subscription) drain(end time.Time) {
+	waitQuiet(end, func() time.Time {
 		s.q.mu.Lock()
 		defer s.q.mu.Unlock()
-		return s.active
+		return s.lastRead
 	})
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()
-	s.settleAtEnd()
+	s.settleOnClose()
 }
 
-// stillness is how long a stream says nothing before it is taken to have said
-// everything: gRPC hands over what came before Close without telling how much
-// there is.
-const stillness = 20 * time.Millisecond
+// quietPeriod is how long a stream must be silent to count as fully read. gRPC does not
+// report how many messages from before Close are still buffered.
+const quietPeriod = 20 * time.Millisecond
 
-// quiet waits until nothing has come for a while, or until end.
-func quiet(end time.Time, last func() time.Time) {
+// waitQuiet waits until quietPeriod has passed since the time that last returns, or
+// until end.
+func waitQuiet(end time.Time, last func() time.Time) {
 	for time.Now().Before(end) {
-		wait := time.Until(last().Add(stillness))
+		wait := time.Until(last().Add(quietPeriod))
 		if wait <= 0 {
 			return
 		}
@@ -260,13 +261,13 @@ func quiet(end time.Time, last func() time.Time) {
 	}
 }
 
-// leak keeps something of each subscription.
+// leak leaks a file descriptor and 64 KiB.
 func (p *plugin) leak() {
 	f, err := os.Open(os.DevNull)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil {
-		early = append(early, f)
+		leakedFiles = append(leakedFiles, f)
 	}
-	p.kept = append(p.kept, make([]byte, 64<<10))
+	p.leakedMemory = append(p.leakedMemory, make([]byte, 64<<10))
 }

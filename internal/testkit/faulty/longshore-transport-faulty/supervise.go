@@ -10,11 +10,11 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// link is the state of the connection and everything else that Supervise sends.
+// link records the connection's state changes for the Supervise stream.
 type link struct {
 	mu      sync.Mutex
 	changed *sync.Cond
-	states  []*pb.LinkState // all so far
+	states  []*pb.LinkState // oldest first
 }
 
 func newLink() *link {
@@ -30,22 +30,22 @@ func (l *link) set(s *pb.LinkState) {
 	l.changed.Broadcast()
 }
 
-// supervision is one stream; the link's lock guards it.
+// supervision is the state of one Supervise stream. It is guarded by link.mu.
 type supervision struct {
-	beat     uint64 // newest that is to be answered
-	due      bool
-	told     int // states that the host knows
-	finished bool
-	err      error
+	beat        uint64 // latest heartbeat from the host
+	beatPending bool
+	statesSent  int // index of the next link state to send
+	finished    bool
+	err         error
 }
 
 func (p *plugin) supervise(stream grpc.ServerStream) error {
 	p.mu.Lock()
-	again := p.supervised && !p.conduct.Load().Repeatable
+	duplicate := p.supervised && !p.behavior.Load().AllowsRepeatedCalls
 	p.supervised = true
 	p.mu.Unlock()
-	if again {
-		return refuse(fault(conflict, "supervise: there is a stream already"))
+	if duplicate {
+		return asError(fault(conflict, "supervise: there is a stream already"))
 	}
 	defer func() {
 		p.mu.Lock()
@@ -55,11 +55,11 @@ func (p *plugin) supervise(stream grpc.ServerStream) error {
 	l := p.link
 	v := &supervision{}
 	l.mu.Lock()
-	v.told = max(0, len(l.states)-1)
+	v.statesSent = max(0, len(l.states)-1)
 	l.mu.Unlock()
-	go p.hearHost(stream, v)
+	go p.readSupervise(stream, v)
 	for {
-		out, err := p.news(v)
+		out, err := p.nextSuperviseResponse(v)
 		if err != nil || out == nil {
 			return err
 		}
@@ -69,20 +69,20 @@ func (p *plugin) supervise(stream grpc.ServerStream) error {
 	}
 }
 
-// hearHost takes beats and the log level.
-func (p *plugin) hearHost(stream grpc.ServerStream, v *supervision) {
+// readSupervise receives heartbeats and log levels until the stream ends.
+func (p *plugin) readSupervise(stream grpc.ServerStream, v *supervision) {
 	for {
 		r := &pb.SuperviseRequest{}
 		err := stream.RecvMsg(r)
 		p.link.mu.Lock()
 		switch part := r.GetPart().(type) {
 		case *pb.SuperviseRequest_Beat:
-			v.beat, v.due = part.Beat, true
+			v.beat, v.beatPending = part.Beat, true
 		case *pb.SuperviseRequest_LogLevel:
 			setLevel(part.LogLevel)
 		}
 		if err != nil {
-			v.finished, v.err = true, orderly(err)
+			v.finished, v.err = true, ignoreEOF(err)
 		}
 		p.link.changed.Broadcast()
 		p.link.mu.Unlock()
@@ -92,24 +92,25 @@ func (p *plugin) hearHost(stream grpc.ServerStream, v *supervision) {
 	}
 }
 
-// news waits for something to tell; nil is the end.
-func (p *plugin) news(v *supervision) (*pb.SuperviseResponse, error) {
+// nextSuperviseResponse waits for a heartbeat to answer or a link state to report. It
+// returns nil when the stream has ended.
+func (p *plugin) nextSuperviseResponse(v *supervision) (*pb.SuperviseResponse, error) {
 	l := p.link
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		conduct := p.conduct.Load()
-		if waits := conduct.MissesBeats && p.waiting.Load() > 0; v.due && !waits {
-			v.due = false
+		behavior := p.behavior.Load()
+		if blocked := behavior.MissesBeats && p.idleSubs.Load() > 0; v.beatPending && !blocked {
+			v.beatPending = false
 			beat := v.beat
-			if conduct.Beat != nil {
-				beat = conduct.Beat(beat)
+			if behavior.Beat != nil {
+				beat = behavior.Beat(beat)
 			}
 			return &pb.SuperviseResponse{Part: &pb.SuperviseResponse_Beat{Beat: beat}}, nil
 		}
-		if v.told < len(l.states) && !conduct.NoLink {
-			v.told++
-			return &pb.SuperviseResponse{Part: &pb.SuperviseResponse_Link{Link: l.states[v.told-1]}}, nil
+		if v.statesSent < len(l.states) && !behavior.NoLinkState {
+			v.statesSent++
+			return &pb.SuperviseResponse{Part: &pb.SuperviseResponse_Link{Link: l.states[v.statesSent-1]}}, nil
 		}
 		if v.finished {
 			return nil, v.err

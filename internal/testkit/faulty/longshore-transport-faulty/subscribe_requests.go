@@ -11,26 +11,27 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxOutbox bounds the answers that the host does not read, in parts of the
-// stream: it is beyond any window.
+// maxOutbox limits the responses queued for a host that does not read them. It is
+// larger than any window.
 const maxOutbox = 1 << 18
 
-// listen takes what the host says. It never waits for what is sent.
-func (s *subscription) listen() {
+// readLoop handles the host's requests until the stream ends. It never blocks on
+// sending.
+func (s *subscription) readLoop() {
 	for {
 		r := &pb.SubscribeRequest{}
 		err := s.stream.RecvMsg(r)
 		s.q.mu.Lock()
-		s.active = time.Now()
+		s.lastRead = time.Now()
 		switch {
 		case errors.Is(err, io.EOF):
-			s.stopped, s.read = true, true
+			s.stopped, s.halfClosed = true, true
 		case err != nil:
-			s.broken = err
+			s.err = err
 		default:
-			s.broken = s.hear(r)
+			s.err = s.handleRequest(r)
 		}
-		stop := err != nil || s.broken != nil || s.over
+		stop := err != nil || s.err != nil || s.finished
 		s.q.changed.Broadcast()
 		s.q.mu.Unlock()
 		if stop {
@@ -39,45 +40,46 @@ func (s *subscription) listen() {
 	}
 }
 
-// hear carries out one message; the lock is held. An error ends the stream.
-func (s *subscription) hear(r *pb.SubscribeRequest) error {
+// handleRequest handles one request. An error ends the stream. The caller holds the
+// queue's lock.
+func (s *subscription) handleRequest(r *pb.SubscribeRequest) error {
 	if len(s.outbox) > maxOutbox {
-		return refuse(fault(exhausted, "subscribe: the host does not read its results"))
+		return asError(fault(exhausted, "subscribe: the host does not read its results"))
 	}
 	switch part := r.GetPart().(type) {
 	case *pb.SubscribeRequest_Start:
-		return refuse(fault(invalid, "subscribe: start came twice"))
+		return asError(fault(invalid, "subscribe: start came twice"))
 	case *pb.SubscribeRequest_Credit:
 		s.window = part.Credit
-		if s.conduct.Window != nil {
-			s.window = s.conduct.Window(part.Credit)
+		if s.behavior.Window != nil {
+			s.window = s.behavior.Window(part.Credit)
 		}
 	case *pb.SubscribeRequest_Settle:
 		runs := part.Settle.GetRuns()
 		if len(runs) > maxEntries {
-			return refuse(fault(invalid, "subscribe: %d runs in a frame, the limit is %d", len(runs), maxEntries))
+			return asError(fault(invalid, "subscribe: %d runs in a frame, the limit is %d", len(runs), maxEntries))
 		}
-		if s.conduct.Waits {
-			s.held = append(s.held, runs...)
+		if s.behavior.DefersVerdicts {
+			s.deferred = append(s.deferred, runs...)
 			return nil
 		}
 		s.settle(runs)
 	case *pb.SubscribeRequest_Seek:
-		sought := &pb.Sought{Next: s.next}
-		if !s.conduct.AnswersAll {
+		sought := &pb.Sought{Next: s.nextID}
+		if !s.behavior.AnswersUnsupported {
 			sought.Fault = fault(unsupported, "seek: a queue has no positions")
 		}
 		s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Sought{Sought: sought}})
 	case *pb.SubscribeRequest_Stop:
 		s.stopped = true
-		if s.conduct.StopsAll {
+		if s.behavior.StopsAll {
 			go s.p.stopAll()
 		}
 	}
 	return nil
 }
 
-// settle carries out verdicts in order; the lock is held.
+// settle applies verdicts in order. The caller holds the queue's lock.
 func (s *subscription) settle(runs []*pb.VerdictRun) {
 	if s.p.store.frozen.Load() {
 		return // the host is gone
@@ -85,21 +87,21 @@ func (s *subscription) settle(runs []*pb.VerdictRun) {
 	var rs results
 	for _, run := range runs {
 		first, count := run.GetFirst(), max(run.GetCount(), 1)
-		if first+count < first { // beyond the last number
+		if first+count < first { // the range overflows uint64
 			count = -first
 		}
 		for ; first == 0 && count > 0; first, count = first+1, count-1 {
-			s.answer(&rs, run, 0, 1, pb.SettleStatus_SETTLE_STATUS_STALE, nil)
+			s.addResult(&rs, run, 0, 1, pb.SettleStatus_SETTLE_STATUS_STALE, nil)
 		}
-		for ; first < s.next && count > 0; first, count = first+1, count-1 {
-			status, f := s.verdict(first, run)
-			s.answer(&rs, run, first, 1, status, f)
+		for ; first < s.nextID && count > 0; first, count = first+1, count-1 {
+			status, f := s.applyVerdict(first, run)
+			s.addResult(&rs, run, first, 1, status, f)
 		}
 		if count > 0 { // never sent
-			s.answer(&rs, run, first, count, pb.SettleStatus_SETTLE_STATUS_STALE, nil)
+			s.addResult(&rs, run, first, count, pb.SettleStatus_SETTLE_STATUS_STALE, nil)
 		}
 	}
-	if s.conduct.Reversed {
+	if s.behavior.ReversesResults {
 		slices.Reverse(rs)
 	}
 	for part := range slices.Chunk(rs, maxEntries) {
@@ -108,22 +110,22 @@ func (s *subscription) settle(runs []*pb.VerdictRun) {
 	}
 }
 
-// answer adds a result that the host must hear of.
-func (s *subscription) answer(rs *results, run *pb.VerdictRun, first, count uint64, status pb.SettleStatus, f *pb.Fault) {
-	if s.conduct.Status != nil {
-		switch status = s.conduct.Status(run, status); status {
+// addResult adds a result to rs. It omits DONE unless the host asked for it.
+func (s *subscription) addResult(rs *results, run *pb.VerdictRun, first, count uint64, status pb.SettleStatus, f *pb.Fault) {
+	if s.behavior.Status != nil {
+		switch status = s.behavior.Status(run, status); status {
 		case pb.SettleStatus_SETTLE_STATUS_UNSPECIFIED:
 			return
 		case pb.SettleStatus_SETTLE_STATUS_DONE:
 			f = nil
 		}
 	}
-	if status != pb.SettleStatus_SETTLE_STATUS_DONE || run.GetWantResult() || s.conduct.Unasked {
+	if status != pb.SettleStatus_SETTLE_STATUS_DONE || run.GetWantResult() || s.behavior.AlwaysSendsDone {
 		rs.add(first, count, status, f)
 	}
 }
 
-// results in order; those that are alike are joined.
+// results is an ordered list in which adjacent results with the same status are merged.
 type results []*pb.SettleResult
 
 func (rs *results) add(first, count uint64, status pb.SettleStatus, f *pb.Fault) {

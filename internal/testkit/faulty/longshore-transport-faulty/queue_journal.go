@@ -12,28 +12,28 @@ import (
 	"os"
 )
 
-// The records of a queue's journal.
+// Record types of a queue's journal, with their fields.
 const (
-	opQueue = 'q' // the first: tag and name
-	opPut   = 'p' // a message: seq, time, due, then the Outgoing
-	opTake  = 't' // delivered: seq
-	opBack  = 'b' // handed back: seq, due
-	opDone  = 'd' // gone: seq
+	opQueue   = 'q' // first record: tag, name
+	opPut     = 'p' // published: seq, time, due, Outgoing
+	opDeliver = 't' // delivered: seq
+	opRequeue = 'b' // requeued with a delay: seq, due
+	opDone    = 'd' // removed: seq
 )
 
-// recordLimit is beyond what any message makes; a longer one is a broken file.
-const recordLimit = wireLimit
+// maxRecordSize exceeds the size of any message. A longer record means a corrupt file.
+const maxRecordSize = maxMessageSize
 
-// journal is the file of one queue: each record has its length and checksum. A
-// record is written with one call, so that a killed process leaves at most one
-// that is cut short. The machine's own end is not provided for.
+// journal is the append-only file of one queue. Each record starts with its length and
+// checksum, and is written in one call, so a killed process leaves at most one torn
+// record. The file is not synced and may not survive a machine crash.
 type journal struct {
 	f    *os.File
-	size int64 // of what is whole
+	size int64 // bytes of complete records
 }
 
-// openJournal opens or makes a file and shows its records to visit. What is cut
-// short at the end is cut off.
+// openJournal opens or creates the file and calls visit for each record. It truncates a
+// torn record at the end.
 func openJournal(path string, visit func(op byte, body []byte) error) (j *journal, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -65,7 +65,7 @@ func readRecord(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(head[:4])
-	if n == 0 || n > recordLimit {
+	if n == 0 || n > maxRecordSize {
 		return nil, errors.New("a record without a length")
 	}
 	record := make([]byte, n)
@@ -78,21 +78,21 @@ func readRecord(r io.Reader) ([]byte, error) {
 	return record, nil
 }
 
-// record appends one record to what is to be written.
-func record(to []byte, op byte, numbers []uint64, rest []byte) []byte {
-	at := len(to)
-	to = append(to, 0, 0, 0, 0, 0, 0, 0, 0, op)
+// appendRecord encodes a record and appends it to dst.
+func appendRecord(dst []byte, op byte, numbers []uint64, rest []byte) []byte {
+	start := len(dst)
+	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0, op)
 	for _, n := range numbers {
-		to = binary.BigEndian.AppendUint64(to, n)
+		dst = binary.BigEndian.AppendUint64(dst, n)
 	}
-	to = append(to, rest...)
-	body := to[at+8:]
-	binary.BigEndian.PutUint32(to[at:], uint32(len(body)))
-	binary.BigEndian.PutUint32(to[at+4:], crc32.ChecksumIEEE(body))
-	return to
+	dst = append(dst, rest...)
+	body := dst[start+8:]
+	binary.BigEndian.PutUint32(dst[start:], uint32(len(body)))
+	binary.BigEndian.PutUint32(dst[start+4:], crc32.ChecksumIEEE(body))
+	return dst
 }
 
-// write appends records. After an error the file is as before.
+// write appends records to the file. On error it truncates the partial write.
 func (j *journal) write(records []byte) error {
 	if _, err := j.f.WriteAt(records, j.size); err != nil {
 		return errors.Join(err, j.f.Truncate(j.size))

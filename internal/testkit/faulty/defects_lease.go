@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faulty
+
+import (
+	"time"
+
+	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// leaseDefects choose lease durations so that a slow machine cannot hide the defect. A
+// lease that ends early is declared long, and one that ends late is declared short.
+func leaseDefects() []Defect {
+	return []Defect{
+		{Name: "extend-ignored", Description: "answers DONE to EXTEND but does not extend the lease", Case: "settle/extend", Hold: 30 * time.Second,
+			apply: func(c *Behavior) { c.IgnoresExtend, c.ActualHold = true, time.Second }},
+		{Name: "any-hold", Description: "accepts a hold beyond max_hold", Case: "honesty/max-hold", Hold: time.Minute,
+			apply: func(c *Behavior) { c.AcceptsAnyHold = true }},
+		{Name: "short-hold", Description: "ends a lease long before max_hold", Case: "unsettled/after-timeout", Hold: time.Minute,
+			apply: func(c *Behavior) { c.ActualHold = 700 * time.Millisecond }},
+		{Name: "endless-hold", Description: "never ends a lease", Case: "unsettled/after-timeout", Hold: time.Second,
+			apply: func(c *Behavior) { c.ActualHold = -1 }},
+		{Name: "silent-timeout", Description: "sends no Void when a lease expires", Case: "unsettled/after-timeout", Hold: time.Second,
+			apply: func(c *Behavior) { c.Void = func(*pb.Void) *pb.Void { return nil } }},
+		{Name: "lazy-requeue", Description: "delays a requeue by a full lease", Case: "settle/requeue", Hold: 4 * time.Second,
+			apply: func(c *Behavior) { c.LazyRequeue = true }},
+	}
+}

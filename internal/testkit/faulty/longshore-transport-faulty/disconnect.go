@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"time"
+
+	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+const disconnectPollInterval = 10 * time.Millisecond
+
+// watchDisconnectFile simulates a broker disconnect whenever the file's size changes.
+func (p *plugin) watchDisconnectFile(path string) {
+	size := func() int64 {
+		if info, err := os.Stat(path); err == nil {
+			return info.Size()
+		}
+		return 0
+	}
+	last := size() // before returning, so that no later change is missed
+	go func() {
+		ticker := time.NewTicker(disconnectPollInterval)
+		defer ticker.Stop()
+		for range ticker.C {
+			if now := size(); now != last {
+				last = now
+				p.disconnect()
+			}
+		}
+	}()
+}
+
+// disconnect simulates losing and restoring the connection. All unsettled messages are
+// redelivered.
+func (p *plugin) disconnect() {
+	p.link.set(&pb.LinkState{Reason: "the connection was cut"})
+	p.mu.Lock()
+	subs := make([]*subscription, 0, len(p.subs))
+	for _, s := range p.subs {
+		subs = append(subs, s)
+	}
+	p.mu.Unlock()
+	for _, s := range subs {
+		s.disconnect()
+	}
+	p.link.set(&pb.LinkState{Up: true})
+}
+
+func (s *subscription) disconnect() {
+	s.q.mu.Lock()
+	defer s.q.mu.Unlock()
+	if s.finished {
+		return
+	}
+	void := &pb.Void{All: true, Returns: true}
+	if s.behavior.Void != nil {
+		void = s.behavior.Void(void)
+	}
+	s.requeueUnsettled(s.behavior.LosesVoid)
+	if void != nil && s.behavior.VoidDelay == 0 {
+		s.queueVoid(void)
+	}
+	if s.behavior.VoidDelay > 0 {
+		time.AfterFunc(s.behavior.VoidDelay, func() {
+			s.q.mu.Lock()
+			defer s.q.mu.Unlock()
+			s.queueVoid(void)
+		})
+	}
+}
+
+// queueVoid queues v for sending. It follows the deliveries that it voids, because they
+// were taken earlier. The caller holds the queue's lock.
+func (s *subscription) queueVoid(v *pb.Void) {
+	s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Void{Void: v}})
+	s.q.changed.Broadcast()
+}

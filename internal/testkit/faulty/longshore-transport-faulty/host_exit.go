@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/faulty"
+)
+
+// flushTimeout is how long the plugin may spend storing accepted publishes after the
+// host is gone.
+const flushTimeout = time.Second
+
+// exitWithHost exits the process once standard input closes, which means that the host
+// is gone.
+func (p *plugin) exitWithHost() {
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	if p.behavior.Load().OutlivesHost {
+		time.Sleep(faulty.OrphanLifetime)
+	}
+	p.abandon(flushTimeout)
+	if dir := os.Getenv("LONGSHORE_RUN_DIR"); dir != "" && !p.behavior.Load().KeepsRunDir {
+		_ = os.RemoveAll(dir)
+	}
+	os.Exit(0)
+}
+
+// leaveChild starts a process that outlives the plugin, and exits after OrphanLifetime.
+func leaveChild() {
+	c := exec.Command("sleep", fmt.Sprint(faulty.OrphanLifetime.Seconds()))
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := c.Start(); err != nil {
+		logf(levelError, "start a child: %v", err)
+		return
+	}
+	go func() { _ = c.Wait() }()
+}
+
+// abandon closes the endpoint after the host is gone. It stops deliveries, ignores
+// further verdicts, and stores accepted publishes within timeout.
+func (p *plugin) abandon(timeout time.Duration) {
+	p.store.frozen.Store(true)
+	p.mu.Lock()
+	pub := p.publishing
+	subs := make([]*subscription, 0, len(p.subs))
+	for _, s := range p.subs {
+		subs = append(subs, s)
+	}
+	p.mu.Unlock()
+	for _, s := range subs {
+		s.stop()
+	}
+	if pub != nil {
+		pub.waitIdle(time.Now().Add(timeout))
+		pub.flush()
+	}
+	p.store.close()
+}

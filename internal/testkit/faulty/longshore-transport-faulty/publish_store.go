@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// storeFrame stores messages in order and returns their receipts. Stalled messages get
+// no receipt.
+func (pub *publisher) storeFrame(items []*pb.Outgoing) []*pb.Receipt {
+	var receipts []*pb.Receipt
+	for i, o := range items {
+		if i > 0 && pub.behavior.StoresFirstOnly {
+			receipts = append(receipts, &pb.Receipt{Id: o.GetId(), Status: pb.ReceiptStatus_RECEIPT_STATUS_CONFIRMED})
+			continue
+		}
+		if r := pub.accept(o); r != nil {
+			receipts = append(receipts, r)
+		}
+	}
+	if pub.behavior.Receipts != nil {
+		receipts = pub.behavior.Receipts(receipts)
+	}
+	return receipts
+}
+
+// accept stores one message and returns its receipt, or nil if the message is stalled.
+func (pub *publisher) accept(o *pb.Outgoing) *pb.Receipt {
+	if f := pub.validate(o); f != nil {
+		return refusedReceipt(o, f)
+	}
+	if stalls, f := pub.tryStall(o); f != nil {
+		return refusedReceipt(o, f)
+	} else if stalls {
+		return nil
+	}
+	confirmed := &pb.Receipt{Id: o.GetId(), Status: pb.ReceiptStatus_RECEIPT_STATUS_CONFIRMED}
+	if pub.checkLimits(o) != nil {
+		return confirmed // the NoLimits defect
+	}
+	if pub.behavior.Store != nil {
+		if o = pub.behavior.Store(o); o == nil {
+			return confirmed
+		}
+	}
+	q, ok := pub.queues[o.GetName()]
+	if !ok {
+		var f *pb.Fault
+		if q, f = pub.p.store.acquire(o.GetName()); f != nil {
+			return refusedReceipt(o, f)
+		}
+		pub.queues[o.GetName()] = q
+	}
+	if pub.behavior.StoreDelay > 0 {
+		pub.storeLater(q, o)
+		return confirmed
+	}
+	if err := pub.put(q, o); errors.Is(err, errClosed) {
+		return refusedReceipt(o, fault(closed, "publish: the endpoint is closed"))
+	} else if err != nil {
+		return refusedReceipt(o, transientFault(unavailable, "publish: write the journal: %v", err))
+	}
+	return confirmed
+}
+
+// put stores a message, and any duplicates that the behavior asks for.
+func (pub *publisher) put(q *queue, o *pb.Outgoing) error {
+	delay := time.Duration(o.GetDeliverAfter())
+	if pub.behavior.NoDelays {
+		delay = 0
+	}
+	if pub.behavior.BlocksWhenUnread {
+		q.waitForReaders(pub.stream.Context())
+	}
+	err := q.put(o, delay, !pub.behavior.NoDedup)
+	for range pub.behavior.Duplicates {
+		err = errors.Join(err, q.put(o, delay, false))
+	}
+	return err
+}
+
+// waitForReaders blocks while the queue is full, for the BlocksWhenUnread defect.
+func (q *queue) waitForReaders(ctx context.Context) {
+	const full = 500
+	defer context.AfterFunc(ctx, q.changed.Broadcast)()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.ready.all) >= full && q.journal != nil && ctx.Err() == nil {
+		q.changed.Wait()
+	}
+}
+
+// validate returns the reason to refuse a message, or nil.
+func (pub *publisher) validate(o *pb.Outgoing) *pb.Fault {
+	pub.mu.Lock()
+	isClosed := pub.closed
+	pub.mu.Unlock()
+	if isClosed {
+		return fault(closed, "publish: the endpoint is closed")
+	}
+	if o.GetName() == "" {
+		return fault(invalid, "publish: the name is empty; name the queue")
+	}
+	if problems := checkOptions(o.GetOptions()); len(problems) > 0 {
+		f := fault(invalid, "publish: the options are wrong")
+		f.Diagnostics = problems
+		return f
+	}
+	if o.GetDeliverAfter() >= int64(maxDelay) {
+		return fault(unsupported, "publish: deliver_after is %v, it has to be below %v", time.Duration(o.GetDeliverAfter()), maxDelay)
+	}
+	if pub.behavior.NoLimits {
+		return nil
+	}
+	return pub.checkLimits(o)
+}
+
+// checkLimits returns a fault if the message is too large or has too many headers.
+func (pub *publisher) checkLimits(o *pb.Outgoing) *pb.Fault {
+	if n := messageSize(o); n > maxBytes {
+		return fault(tooLarge, "publish: payload and headers have %d bytes, the limit is %d", n, maxBytes)
+	}
+	if n := len(o.GetHeaders()); n > maxHeaders {
+		return fault(tooLarge, "publish: the message has %d headers, the limit is %d", n, maxHeaders)
+	}
+	return nil
+}
+
+func refusedReceipt(o *pb.Outgoing, f *pb.Fault) *pb.Receipt {
+	return &pb.Receipt{Id: o.GetId(), Status: pb.ReceiptStatus_RECEIPT_STATUS_REFUSED, Fault: f}
+}
+
+// tryStall reports whether the message goes to the destination that never answers. If
+// so, it records the id, or returns a fault when too many are stalled.
+func (pub *publisher) tryStall(o *pb.Outgoing) (bool, *pb.Fault) {
+	name := pub.p.settings.stalled // set before Connect
+	pub.mu.Lock()
+	defer pub.mu.Unlock()
+	if blocked := pub.behavior.StallsAll && len(pub.stalled) > 0; !blocked && (name == "" || o.GetName() != name) {
+		return false, nil
+	}
+	if len(pub.stalled) == maxStalled {
+		return true, transientFault(exhausted, "publish: %d messages wait for %s, which does not answer", maxStalled, name)
+	}
+	pub.stalled = append(pub.stalled, o.GetId())
+	return true, nil
+}
+
+// pendingWrite is a message that is confirmed but not yet stored.
+type pendingWrite struct {
+	q  *queue
+	o  *pb.Outgoing
+	at time.Time
+}
+
+// storeLater stores a message after StoreDelay.
+func (pub *publisher) storeLater(q *queue, o *pb.Outgoing) {
+	pub.mu.Lock()
+	defer pub.mu.Unlock()
+	pub.pending = append(pub.pending, pendingWrite{q, o, time.Now().Add(pub.behavior.StoreDelay)})
+	time.AfterFunc(pub.behavior.StoreDelay, func() { pub.storePending(time.Now()) })
+}
+
+// storePending stores the pending writes that are due at now, in order.
+func (pub *publisher) storePending(now time.Time) {
+	pub.mu.Lock()
+	defer pub.mu.Unlock()
+	for len(pub.pending) > 0 && !pub.pending[0].at.After(now) {
+		if err := pub.put(pub.pending[0].q, pub.pending[0].o); err != nil {
+			logf(levelError, "store late: %v", err)
+		}
+		pub.pending = pub.pending[1:]
+	}
+}
+
+// flush stores all pending writes. The LosesPending defect drops them instead.
+func (pub *publisher) flush() {
+	if pub.behavior.LosesPending {
+		pub.mu.Lock()
+		pub.pending = nil
+		pub.mu.Unlock()
+	}
+	pub.storePending(time.Now().Add(pub.behavior.StoreDelay))
+}

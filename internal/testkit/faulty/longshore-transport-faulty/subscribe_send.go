@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"math"
+	"time"
+
+	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+const (
+	frameMessages = 256
+	frameBytes    = 128 << 10
+)
+
+// sendLoop sends results, deliveries and Ended. It returns when the stream fails, or
+// the host has half-closed and nothing is left to send.
+func (s *subscription) sendLoop() error {
+	for {
+		out, err := s.nextResponses()
+		if err != nil || out == nil {
+			return err
+		}
+		for _, m := range out {
+			if err := s.stream.SendMsg(m); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// nextResponses waits for responses to send. Queued responses go before new deliveries,
+// which keeps events in order. It returns nil, nil when the stream is done.
+func (s *subscription) nextResponses() ([]*pb.SubscribeResponse, error) {
+	s.q.mu.Lock()
+	defer s.q.mu.Unlock()
+	for {
+		receiving := s.canDeliver()
+		if !s.stopped {
+			s.rewind()
+		}
+		if len(s.deferred) > 0 && (!receiving || s.halfClosed) {
+			runs := s.deferred
+			s.deferred = nil
+			s.settle(runs)
+		}
+		if s.err != nil {
+			return nil, s.err
+		}
+		if len(s.outbox) > 0 {
+			out := s.outbox
+			s.outbox = nil
+			return out, nil
+		}
+		if receiving {
+			if frame := s.nextFrame(); frame != nil {
+				if runs := s.deferred; runs != nil { // no longer waiting for messages
+					s.deferred = nil
+					s.settle(runs)
+				}
+				if s.behavior.AlwaysCaughtUp {
+					return []*pb.SubscribeResponse{frame, {Part: &pb.SubscribeResponse_CaughtUp{CaughtUp: &pb.CaughtUp{}}}}, nil
+				}
+				return []*pb.SubscribeResponse{frame}, nil
+			}
+		}
+		if s.stopped && !s.ended {
+			var f *pb.Fault
+			if s.behavior.EndedFault {
+				f = fault(unavailable, "receive: it was stopped")
+			}
+			s.endIntake(f)
+			continue
+		}
+		if s.halfClosed {
+			return nil, nil
+		}
+		if receiving {
+			s.p.idleSubs.Add(1)
+		}
+		s.q.changed.Wait()
+		if receiving {
+			s.p.idleSubs.Add(-1)
+		}
+	}
+}
+
+// endIntake stops deliveries and queues Ended. The caller holds the queue's lock.
+func (s *subscription) endIntake(f *pb.Fault) {
+	s.stopped, s.ended = true, true
+	if !s.behavior.NoEnded {
+		s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Ended{Ended: &pb.Ended{Fault: f}}})
+	}
+}
+
+// canDeliver reports whether another delivery may be sent.
+func (s *subscription) canDeliver() bool {
+	ignoresStop := s.behavior.SendsAfterStop && s.ended && !s.halfClosed
+	return (!s.stopped || ignoresStop) && s.hasCredit(0, 0)
+}
+
+// hasCredit reports whether credit would remain after sending this many more messages
+// and bytes.
+func (s *subscription) hasCredit(messages int, bytes uint64) bool {
+	w := s.window
+	if w == nil {
+		if !s.behavior.SendsBeforeCredit || s.nextID > 1 {
+			return false
+		}
+		w = &pb.Credit{Messages: 1, Bytes: math.MaxInt64}
+	}
+	if s.behavior.StrictByteCredit {
+		if size, ok := s.q.peek(); ok && s.bytes+bytes+size > w.GetBytes() {
+			return false
+		}
+	}
+	return s.messages+uint64(messages) < w.GetMessages() && s.bytes+bytes < w.GetBytes()
+}
+
+// nextFrame takes as many ready messages as fit into a frame and the window. It returns
+// nil if none do. The caller holds the queue's lock.
+func (s *subscription) nextFrame() *pb.SubscribeResponse {
+	limit := frameMessages
+	if s.behavior.FrameSize > 0 {
+		if limit = s.behavior.FrameSize; s.waitingForBatch(limit) {
+			return nil
+		}
+	}
+	var taken []*entry
+	bytes := uint64(0)
+	for len(taken) < limit && s.hasCredit(len(taken), bytes) {
+		size, ok := s.q.peek()
+		if !ok || len(taken) > 0 && bytes+size > frameBytes {
+			break
+		}
+		e := s.q.pop(s.behavior.Reorders)
+		taken = append(taken, e)
+		bytes += e.size
+	}
+	if len(taken) == 0 {
+		return nil
+	}
+	if err := s.q.recordDeliveries(taken); err != nil {
+		s.endIntake(transientFault(unavailable, "receive: write the journal: %v", err))
+		return nil
+	}
+	ds := &pb.Deliveries{}
+	for _, e := range taken {
+		ds.Items = append(ds.Items, s.deliver(e))
+	}
+	return &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Deliveries{Deliveries: ds}}
+}
+
+// deliver assigns e a delivery id, tracks it as unsettled and returns the delivery.
+func (s *subscription) deliver(e *entry) *pb.Delivery {
+	id := s.nextID
+	if s.behavior.ID != nil {
+		id = s.behavior.ID(id, len(s.unsettled))
+	}
+	s.nextID = id + 1
+	s.unsettled[id] = e
+	s.messages++
+	s.bytes += e.size
+	s.startLease(id, e)
+	d := &pb.Delivery{
+		Id: id, Name: s.q.name, Headers: e.message.GetHeaders(), Payload: e.message.GetPayload(),
+		Attempt: e.count, Identity: e.identity, PublishedAt: e.storedAt,
+	}
+	if s.behavior.Attempt != nil {
+		d.Attempt = s.behavior.Attempt(d.GetAttempt())
+	}
+	if s.behavior.Deliver != nil {
+		s.behavior.Deliver(d)
+	}
+	return d
+}
+
+// waitingForBatch reports whether to wait for n ready messages, so that the FrameSize
+// defect can fill an oversized frame.
+func (s *subscription) waitingForBatch(n int) bool {
+	const linger = 100 * time.Millisecond
+	if len(s.q.ready.all) >= n || time.Since(s.q.lastReadyAt) >= linger {
+		return false
+	}
+	time.AfterFunc(linger, s.q.changed.Broadcast)
+	return true
+}
