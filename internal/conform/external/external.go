@@ -1,32 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package external reaches what is behind a transport by commands, so that an
-// injector and a collector can be written in any language.
+// Package external lets the conformance suite reach a transport's broker through
+// commands, which can be written in any language. An injector publishes test messages.
+// A collector reports the messages that the plugin published.
 //
-// A command is run without a shell, in a process group of its own, with the
-// environment of this process and
+// Each command runs without a shell, in its own process group. It inherits this
+// process's environment, plus:
 //
 //	LONGSHORE_CONFORM_NAME      the subscription or destination
-//	LONGSHORE_CONFORM_DIR       the folder of the case
+//	LONGSHORE_CONFORM_DIR       the case's directory
 //	LONGSHORE_CONFORM_SETTINGS  the plugin's settings, as JSON
 //
-// Of a plugin that uses the standard input and output of its host, descriptor 3
-// is the other end: of its input for an injector, of its output for a collector.
+// If the plugin uses the host's standard input and output, descriptor 3 is the other
+// end of the pipe. An injector writes the plugin's input to it, and a collector reads
+// the plugin's output.
 //
-// Messages are lines of JSON, headers in order, values and payload in base64:
+// Each message is a JSON line with ordered headers. Values and payload are base64:
 //
 //	{"name":"orders","headers":[["trace","AAE="],["trace",""]],"payload":"aGVsbG8="}
 //
-// An injector reads them from standard input, without the name, and exits with
-// status 0 once the transport has them all. A collector prints {"ready":true}
-// as soon as it misses nothing more, then a line for each message, until SIGTERM
-// ends it; without a name it is that of the destination.
+// An injector reads messages without a name from standard input, and exits with status
+// 0 once the broker has them all. A collector prints {"ready":true} once it is
+// subscribed, then a line per message until SIGTERM. A missing name means the
+// destination.
 //
 // # Caveats
 //
-//   - Whatever a command leaves running in its process group is killed.
-//   - A command that ends by itself has failed unless it is an injector that
-//     exits with status 0; the last line of its standard error is the reason.
+//   - Processes that a command leaves in its process group are killed.
+//   - A collector that exits by itself has failed, as has any command with a nonzero
+//     status. The error includes the last line of its standard error.
 package external
 
 import (
@@ -38,7 +40,7 @@ import (
 	"github.com/longshore-go/longshore/internal/conform"
 )
 
-// The variables that a command gets.
+// Environment variables passed to each command.
 const (
 	EnvName     = "LONGSHORE_CONFORM_NAME"
 	EnvDir      = "LONGSHORE_CONFORM_DIR"
@@ -47,65 +49,65 @@ const (
 
 // Inject returns a function for conform.Subject that runs a command for each
 // call. It may be called from any goroutine.
-func Inject(command []string) func(ctx context.Context, at conform.Place, messages []core.Message) error {
-	return func(ctx context.Context, at conform.Place, messages []core.Message) error {
-		in := &encoder{left: messages}
-		p := &program{role: "injector", command: command, env: environment(at), end: at.Stdin, stdin: in}
+func Inject(command []string) func(ctx context.Context, place conform.Place, messages []core.Message) error {
+	return func(ctx context.Context, place conform.Place, messages []core.Message) error {
+		in := &encoder{remaining: messages}
+		p := &program{role: "injector", command: command, env: environment(place), fd3: place.Stdin, stdin: in}
 		if err := p.run(ctx); err != nil {
 			return err
 		}
 		if !in.done {
-			return p.failed("it exited with status 0 before it had read all messages", nil)
+			return p.newError("it exited with status 0 before it had read all messages", nil)
 		}
 		return nil
 	}
 }
 
-// Collect returns a function for conform.Subject that runs a command until its
-// context ends, and returns nil then. It may be called from any goroutine.
-func Collect(command []string) func(ctx context.Context, at conform.Place, ready func(), got func(core.Message)) error {
-	return func(ctx context.Context, at conform.Place, ready func(), got func(core.Message)) error {
+// Collect returns a function for conform.Subject that runs a command until the context
+// ends, and then returns nil. It may be called from any goroutine.
+func Collect(command []string) func(ctx context.Context, place conform.Place, ready func(), onMessage func(core.Message)) error {
+	return func(ctx context.Context, place conform.Place, ready func(), onMessage func(core.Message)) error {
 		running, stop := context.WithCancelCause(ctx)
 		defer stop(nil)
-		d := &decoder{name: at.Name, ready: ready, got: got}
-		out := &lines{max: maxLine, each: d.line, failed: stop}
-		p := &program{role: "collector", command: command, env: environment(at), end: at.Stdout, stdout: out}
+		d := &decoder{name: place.Name, onReady: ready, onMessage: onMessage}
+		out := &lineWriter{max: maxLine, onLine: d.decodeLine, onError: stop}
+		p := &program{role: "collector", command: command, env: environment(place), fd3: place.Stdout, stdout: out}
 		err := p.run(running)
-		var wrong *LineError
+		var lineErr *LineError
 		switch {
-		case errors.As(context.Cause(running), &wrong):
-			return p.failed("", wrong)
+		case errors.As(context.Cause(running), &lineErr):
+			return p.newError("", lineErr)
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
 			return err
 		}
-		return p.failed("it exited with status 0 before it was ended", nil)
+		return p.newError("it exited with status 0 before it was ended", nil)
 	}
 }
 
-// Disconnect returns a function for conform.Subject that runs a command, which
-// exits with status 0 once the connection is cut.
-func Disconnect(command []string) func(ctx context.Context, at conform.Place) error {
-	return once("disconnect command", command)
+// Disconnect returns a function for conform.Subject that runs a command. The command
+// must exit with status 0 once it has cut the plugin's connection.
+func Disconnect(command []string) func(ctx context.Context, place conform.Place) error {
+	return runOnce("disconnect command", command)
 }
 
-// Restart returns a function for conform.Subject that runs a command, which
-// exits with status 0 once the transport takes connections again.
-func Restart(command []string) func(ctx context.Context, at conform.Place) error {
-	return once("restart command", command)
+// Restart returns a function for conform.Subject that runs a command. The command must
+// exit with status 0 once the broker accepts connections again.
+func Restart(command []string) func(ctx context.Context, place conform.Place) error {
+	return runOnce("restart command", command)
 }
 
-// once runs a command that knows when it is done.
-func once(role string, command []string) func(ctx context.Context, at conform.Place) error {
-	return func(ctx context.Context, at conform.Place) error {
-		p := &program{role: role, command: command, env: environment(at)}
+// runOnce returns a function that runs a command to completion.
+func runOnce(role string, command []string) func(ctx context.Context, place conform.Place) error {
+	return func(ctx context.Context, place conform.Place) error {
+		p := &program{role: role, command: command, env: environment(place)}
 		return p.run(ctx)
 	}
 }
 
-// environment is that of a command for a place.
-func environment(at conform.Place) []string {
-	// Of a name that is there twice the last value counts.
-	return append(os.Environ(), EnvName+"="+at.Name, EnvDir+"="+at.Dir, EnvSettings+"="+string(at.Settings))
+// environment returns the environment for a command.
+func environment(place conform.Place) []string {
+	// If a variable is set twice, the last value wins.
+	return append(os.Environ(), EnvName+"="+place.Name, EnvDir+"="+place.Dir, EnvSettings+"="+string(place.Settings))
 }

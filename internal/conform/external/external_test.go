@@ -25,18 +25,18 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// sh is a command of the shell.
+// sh returns a command that runs text in a shell.
 func sh(text string) []string { return []string{"/bin/sh", "-c", text} }
 
-// limited is a context for one command.
-func limited(t *testing.T) context.Context {
+// timeoutContext returns a context that limits one command.
+func timeoutContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// messages of every kind.
+// messages returns a variety of test messages.
 func messages() []core.Message {
 	return []core.Message{
 		{Name: "q", Payload: []byte("plain")},
@@ -52,7 +52,7 @@ func TestCollectorReadsWhatTheInjectorIsGiven(t *testing.T) {
 	inject := Inject(sh(`cat >>"$LONGSHORE_CONFORM_DIR/$LONGSHORE_CONFORM_NAME"; printf %s "$LONGSHORE_CONFORM_SETTINGS" >"$LONGSHORE_CONFORM_DIR/settings"`))
 	want := messages()
 	for _, part := range [][]core.Message{want[:1], nil, want[1:]} {
-		if err := inject(limited(t), at, part); err != nil {
+		if err := inject(timeoutContext(t), at, part); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -60,16 +60,16 @@ func TestCollectorReadsWhatTheInjectorIsGiven(t *testing.T) {
 		t.Errorf("got settings %q, %v", got, err)
 	}
 	collect := Collect(sh(`echo '{"ready":true}'; cat "$LONGSHORE_CONFORM_DIR/q"; exec sleep 1000`))
-	got := collected(t, collect, at, len(want))
+	got := collectN(t, collect, at, len(want))
 	if diff := cmp.Diff(want, got, cmp.Comparer(bytes.Equal)); diff != "" {
 		t.Errorf("messages (-want +got):\n%s", diff)
 	}
 }
 
-// collected collects n messages and ends the collector then.
-func collected(t *testing.T, collect func(context.Context, conform.Place, func(), func(core.Message)) error, at conform.Place, n int) (got []core.Message) {
+// collectN collects n messages and then stops the collector.
+func collectN(t *testing.T, collect func(context.Context, conform.Place, func(), func(core.Message)) error, at conform.Place, n int) (got []core.Message) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(limited(t))
+	ctx, cancel := context.WithCancel(timeoutContext(t))
 	ready := 0
 	err := collect(ctx, at, func() { ready++ }, func(m core.Message) {
 		if got = append(got, m); len(got) == n {
@@ -95,7 +95,7 @@ func TestStdio(t *testing.T) {
 		}
 	})
 	for range 2 { // the end stays open for the next one
-		if err := inject(limited(t), conform.Place{Name: "q", Stdin: stdin.w}, []core.Message{{Payload: []byte("x")}}); err != nil {
+		if err := inject(timeoutContext(t), conform.Place{Name: "q", Stdin: stdin.w}, []core.Message{{Payload: []byte("x")}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -110,15 +110,15 @@ func TestStdio(t *testing.T) {
 	if _, err := stdout.w.WriteString("eA==\neQ==\n"); err != nil {
 		t.Fatal(err)
 	}
-	got := collected(t, collect, conform.Place{Name: "q", Stdout: stdout.r}, 2)
+	got := collectN(t, collect, conform.Place{Name: "q", Stdout: stdout.r}, 2)
 	if diff := cmp.Diff([]core.Message{{Name: "q", Payload: []byte("x")}, {Name: "q", Payload: []byte("y")}}, got); diff != "" {
 		t.Errorf("messages (-want +got):\n%s", diff)
 	}
 }
 
-type ends struct{ r, w *os.File }
+type pipeEnds struct{ r, w *os.File }
 
-func pipe(t *testing.T) ends {
+func pipe(t *testing.T) pipeEnds {
 	t.Helper()
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -128,7 +128,7 @@ func pipe(t *testing.T) ends {
 		_ = r.Close()
 		_ = w.Close()
 	})
-	return ends{r, w}
+	return pipeEnds{r, w}
 }
 
 func TestInjectFails(t *testing.T) {
@@ -145,7 +145,7 @@ func TestInjectFails(t *testing.T) {
 		"long line":  {sh("head -c 100000 /dev/zero | tr '\\0' x >&2; exit 1"), "it exited with status 1: " + strings.Repeat("x", maxTail)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := Inject(tt.command)(limited(t), conform.Place{}, large)
+			err := Inject(tt.command)(timeoutContext(t), conform.Place{}, large)
 			var as *Error
 			if !errors.As(err, &as) || !strings.HasSuffix(err.Error(), tt.want) {
 				t.Errorf("got %v, want an *Error that says %q", err, tt.want)
@@ -169,7 +169,7 @@ func TestCollectFails(t *testing.T) {
 		"ready within": {`echo '{"ready":true,"payload":""}'; exec sleep 1000`, "a message includes ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx := limited(t)
+			ctx := timeoutContext(t)
 			err := Collect(sh(tt.text))(ctx, conform.Place{}, func() {}, func(core.Message) {})
 			var as *Error
 			if !errors.As(err, &as) || !strings.Contains(err.Error(), tt.want) {
@@ -192,7 +192,7 @@ func TestNoProcessOutlivesItsCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			at := conform.Place{Dir: t.TempDir()}
-			ctx, cancel := context.WithCancel(limited(t))
+			ctx, cancel := context.WithCancel(timeoutContext(t))
 			pid := `echo $$ >"$LONGSHORE_CONFORM_DIR/pid"; `
 			err := Collect(sh(pid+text))(ctx, at, cancel, func(core.Message) {})
 			if err != nil {
@@ -200,13 +200,13 @@ func TestNoProcessOutlivesItsCommand(t *testing.T) {
 			}
 			for _, name := range []string{"pid", "child"} {
 				if b, err := os.ReadFile(filepath.Join(at.Dir, name)); err == nil {
-					gone(t, name, strings.TrimSpace(string(b)))
+					expectGone(t, name, strings.TrimSpace(string(b)))
 				}
 			}
 		})
 	}
 	t.Run("injector", func(t *testing.T) {
-		ctx, cancel := context.WithCancelCause(limited(t))
+		ctx, cancel := context.WithCancelCause(timeoutContext(t))
 		r, w, err := os.Pipe()
 		if err != nil {
 			t.Fatal(err)
@@ -224,8 +224,8 @@ func TestNoProcessOutlivesItsCommand(t *testing.T) {
 	})
 }
 
-// gone checks that a process is gone, or dead and waited for by somebody else.
-func gone(t *testing.T, name, pid string) {
+// expectGone checks that a process has exited. A zombie counts as exited.
+func expectGone(t *testing.T, name, pid string) {
 	t.Helper()
 	n := 0
 	_, _ = fmt.Sscan(pid, &n)
@@ -237,10 +237,10 @@ func gone(t *testing.T, name, pid string) {
 
 func TestDisconnect(t *testing.T) {
 	at := conform.Place{Name: "q", Dir: "/case", Settings: []byte(`{"a":1}`)}
-	if err := Disconnect(sh(`[ "$LONGSHORE_CONFORM_NAME $LONGSHORE_CONFORM_DIR $LONGSHORE_CONFORM_SETTINGS" = 'q /case {"a":1}' ]`))(limited(t), at); err != nil {
+	if err := Disconnect(sh(`[ "$LONGSHORE_CONFORM_NAME $LONGSHORE_CONFORM_DIR $LONGSHORE_CONFORM_SETTINGS" = 'q /case {"a":1}' ]`))(timeoutContext(t), at); err != nil {
 		t.Error(err)
 	}
-	err := Disconnect(sh("echo 'nobody is connected' >&2; exit 1"))(limited(t), at)
+	err := Disconnect(sh("echo 'nobody is connected' >&2; exit 1"))(timeoutContext(t), at)
 	if err == nil || !strings.Contains(err.Error(), "disconnect command /bin/sh -c") || !strings.HasSuffix(err.Error(), "status 1: nobody is connected") {
 		t.Errorf("got %v", err)
 	}

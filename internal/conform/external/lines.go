@@ -7,19 +7,19 @@ import (
 	"fmt"
 )
 
-// maxLine is the longest line of a collector: the largest message of the
-// protocol, 64 MiB, takes 86 MiB in base64.
+// maxLine limits a line of collector output. The protocol's largest message, 64 MiB,
+// takes 86 MiB in base64.
 const maxLine = 96 << 20
 
-// LineError says what is wrong with a line of a collector.
+// LineError describes an invalid line of collector output.
 type LineError struct {
 	Line int    // from 1
-	Text string // its beginning
+	Text string // the start of the line
 	Err  error
 }
 
-// shownText is how much of a wrong line an error shows.
-const shownText = 80
+// maxExcerpt is how many bytes of an invalid line an error shows.
+const maxExcerpt = 80
 
 // Error names the line, shows its beginning, and says what to do.
 func (e *LineError) Error() string {
@@ -29,35 +29,35 @@ func (e *LineError) Error() string {
 // Unwrap returns the cause.
 func (e *LineError) Unwrap() error { return e.Err }
 
-// lines cuts what is written to it into lines. The first one that each refuses
-// is the last: failed gets a *LineError, and so does whoever writes.
-type lines struct {
-	max    int
-	each   func(line []byte) error
-	failed func(error)
+// lineWriter splits its input into lines and passes each to onLine. It stops at the
+// first error, which it passes to onError and returns from Write as a *LineError.
+type lineWriter struct {
+	max     int
+	onLine  func(finishLine []byte) error
+	onError func(error)
 
-	n     int
-	begun []byte // of a line whose end is to come
-	err   error
+	count   int
+	partial []byte // the start of an unfinished line
+	err     error
 }
 
 // Write implements io.Writer.
-func (l *lines) Write(p []byte) (int, error) {
+func (l *lineWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0 && l.err == nil; {
 		i := bytes.IndexByte(rest, '\n')
 		end := i
 		if i < 0 {
 			end = len(rest)
 		}
-		if len(l.begun)+end > l.max {
-			l.fail(append(l.begun, rest[:min(end, shownText)]...), fmt.Errorf("it is longer than %d bytes; is it a collector?", l.max))
+		if len(l.partial)+end > l.max {
+			l.fail(append(l.partial, rest[:min(end, maxExcerpt)]...), fmt.Errorf("it is longer than %d bytes; is it a collector?", l.max))
 			break
 		}
 		if i < 0 {
-			l.begun = append(l.begun, rest...)
+			l.partial = append(l.partial, rest...)
 			break
 		}
-		l.line(rest[:end])
+		l.finishLine(rest[:end])
 		rest = rest[end+1:]
 	}
 	if l.err != nil {
@@ -66,25 +66,25 @@ func (l *lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// line takes the end of a line. Lines without anything are passed over.
-func (l *lines) line(end []byte) {
+// finishLine handles the line that ends with end. It skips blank lines.
+func (l *lineWriter) finishLine(end []byte) {
 	text := end
-	if len(l.begun) > 0 {
-		text = append(l.begun, end...)
-		l.begun = nil // a large line is not kept for small ones
+	if len(l.partial) > 0 {
+		text = append(l.partial, end...)
+		l.partial = nil // release the buffer, which may be large
 	}
-	l.n++
+	l.count++
 	if text = bytes.TrimSpace(text); len(text) == 0 {
 		return
 	}
-	if err := l.each(text); err != nil {
-		l.n--
+	if err := l.onLine(text); err != nil {
+		l.count--
 		l.fail(text, err)
 	}
 }
 
-func (l *lines) fail(text []byte, err error) {
-	l.err = &LineError{Line: l.n + 1, Text: string(bytes.ToValidUTF8(text[:min(len(text), shownText)], nil)), Err: err}
-	l.begun = nil
-	l.failed(l.err)
+func (l *lineWriter) fail(text []byte, err error) {
+	l.err = &LineError{Line: l.count + 1, Text: string(bytes.ToValidUTF8(text[:min(len(text), maxExcerpt)], nil)), Err: err}
+	l.partial = nil
+	l.onError(l.err)
 }

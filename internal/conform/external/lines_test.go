@@ -34,7 +34,7 @@ func TestLines(t *testing.T) {
 			for chunk := 1; chunk <= len(tt.text); chunk++ {
 				var got []string
 				var failed error
-				l := &lines{max: max, failed: func(err error) { failed = err }, each: func(line []byte) error {
+				l := &lineWriter{max: max, onError: func(err error) { failed = err }, onLine: func(line []byte) error {
 					if bytes.HasPrefix(line, []byte("no")) {
 						return errors.New("not that")
 					}
@@ -66,8 +66,8 @@ func FuzzCollector(f *testing.F) {
 		Err   string
 	}
 	collect := func(text []byte, chunk int) (o outcome) {
-		d := &decoder{name: "n", ready: func() { o.Ready++ }, got: func(m core.Message) { o.Got = append(o.Got, m) }}
-		l := &lines{max: 256, each: d.line, failed: func(err error) { o.Err = err.Error() }}
+		d := &decoder{name: "n", onReady: func() { o.Ready++ }, onMessage: func(m core.Message) { o.Got = append(o.Got, m) }}
+		l := &lineWriter{max: 256, onLine: d.decodeLine, onError: func(err error) { o.Err = err.Error() }}
 		for len(text) > 0 && l.err == nil {
 			n := min(chunk, len(text))
 			_, _ = l.Write(text[:n])

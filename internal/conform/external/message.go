@@ -13,40 +13,41 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// sent is a message as an injector reads it. Values of type []byte are base64.
-type sent struct {
+// injectorLine is the JSON form of a message for an injector. Payload is encoded as
+// base64.
+type injectorLine struct {
 	Headers [][2]any `json:"headers"`
 	Payload []byte   `json:"payload"`
 }
 
-// encoder reads as the lines of messages.
+// encoder is an io.Reader that yields a JSON line for each message.
 type encoder struct {
-	left []core.Message
-	line []byte // what is left of the current one
-	done bool   // all was read
+	remaining []core.Message
+	line      []byte // unread part of the current line
+	done      bool   // Read has returned io.EOF
 }
 
 // Read implements io.Reader.
 func (e *encoder) Read(p []byte) (int, error) {
 	if len(e.line) == 0 {
-		if len(e.left) == 0 {
+		if len(e.remaining) == 0 {
 			e.done = true
 			return 0, io.EOF
 		}
-		line, err := encode(e.left[0])
+		line, err := encode(e.remaining[0])
 		if err != nil {
 			return 0, err
 		}
-		e.line, e.left = line, e.left[1:]
+		e.line, e.remaining = line, e.remaining[1:]
 	}
 	n := copy(p, e.line)
 	e.line = e.line[n:]
 	return n, nil
 }
 
-// encode returns the line of a message.
+// encode returns a message as a JSON line.
 func encode(m core.Message) ([]byte, error) {
-	s := sent{Headers: make([][2]any, len(m.Headers)), Payload: m.Payload}
+	s := injectorLine{Headers: make([][2]any, len(m.Headers)), Payload: m.Payload}
 	if s.Payload == nil {
 		s.Payload = []byte{} // nil would be null
 	}
@@ -57,26 +58,26 @@ func encode(m core.Message) ([]byte, error) {
 	return append(line, '\n'), err
 }
 
-// received is a line of a collector.
-type received struct {
+// collectorLine is one line of collector output.
+type collectorLine struct {
 	Ready   bool       `json:"ready"`
 	Name    *string    `json:"name"`
 	Headers [][]string `json:"headers"`
 	Payload *string    `json:"payload"`
 }
 
-// decoder hands over what a collector says.
+// decoder parses collector output and calls its callbacks.
 type decoder struct {
-	name  string // of messages without one
-	ready func()
-	got   func(core.Message)
+	name      string // default message name
+	onReady   func()
+	onMessage func(core.Message)
 
-	begun bool
+	isReady bool
 }
 
-// line reads one line.
-func (d *decoder) line(text []byte) error {
-	var r received
+// decodeLine handles either the ready line or a message.
+func (d *decoder) decodeLine(text []byte) error {
+	var r collectorLine
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&r); err != nil {
@@ -89,12 +90,12 @@ func (d *decoder) line(text []byte) error {
 	case r.Ready && (r.Name != nil || r.Headers != nil || r.Payload != nil):
 		return errors.New("a message includes ready; write {\"ready\":true} on a line of its own")
 	case r.Ready:
-		if !d.begun {
-			d.ready()
+		if !d.isReady {
+			d.onReady()
 		}
-		d.begun = true
+		d.isReady = true
 		return nil
-	case !d.begun:
+	case !d.isReady:
 		return errors.New("got a message before ready; write {\"ready\":true} first")
 	case r.Payload == nil:
 		return errors.New("payload is missing; write it in base64, \"\" for none")
@@ -106,12 +107,12 @@ func (d *decoder) line(text []byte) error {
 	if r.Name == nil {
 		m.Name = d.name
 	}
-	d.got(m)
+	d.onMessage(m)
 	return nil
 }
 
-// message decodes what is in base64.
-func (r *received) message() (m core.Message, err error) {
+// message decodes the payload and header values from base64.
+func (r *collectorLine) message() (m core.Message, err error) {
 	if r.Name != nil {
 		m.Name = *r.Name
 	}

@@ -17,17 +17,17 @@ import (
 	"github.com/longshore-go/longshore/internal/childproc"
 )
 
-// endGrace is what a command gets between SIGTERM and SIGKILL, and what a process
-// that it left behind gets to close its output.
-const endGrace = 2 * time.Second
+// killGrace is the time between SIGTERM and SIGKILL. It also limits the wait for a
+// command's children to close its output.
+const killGrace = 2 * time.Second
 
-// Error says how a command failed.
+// Error describes a failed command.
 type Error struct {
 	Role    string // "injector", "collector", "disconnect command"
 	Command string // as it was given
-	Reason  string // what is wrong; "" = Err says it
+	Reason  string // may be empty if Err is set
 	Stderr  string // the last line of its standard error
-	Err     error  // the cause; nil = the reason says it all
+	Err     error  // may be nil if Reason is set
 }
 
 // Error names the command, how it failed, and the last line that it wrote to
@@ -54,76 +54,76 @@ type program struct {
 	role    string
 	command []string
 	env     []string
-	end     *os.File // its descriptor 3; nil = none
+	fd3     *os.File // passed as descriptor 3, unless nil
 	stdin   io.Reader
 	stdout  io.Writer
 
-	stderr tail
+	stderr tailWriter
 }
 
-// run runs the command to its end, or to ctx's. Nothing of it is left then.
+// run runs the command until it exits or ctx ends, and then kills its process group.
 func (p *program) run(ctx context.Context) error {
 	if len(p.command) == 0 {
-		return p.failed("no command is given", nil)
+		return p.newError("no command is given", nil)
 	}
 	unpin := childproc.Pin()
 	defer unpin()
 	cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = p.env, p.stdin, p.stdout, &p.stderr
-	if p.end != nil {
-		cmd.ExtraFiles = []*os.File{p.end}
+	if p.fd3 != nil {
+		cmd.ExtraFiles = []*os.File{p.fd3}
 	}
 	cmd.SysProcAttr = childproc.Attributes()
-	cmd.WaitDelay = endGrace
+	cmd.WaitDelay = killGrace
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	if err := cmd.Start(); err != nil {
-		return p.failed("it cannot be started", err)
+		return p.newError("it cannot be started", err)
 	}
 	err := cmd.Wait()
-	// What it left running. That there is nothing is the common case.
+	// Kill any leftover children. Usually there are none, so ignore the error.
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	if ctx.Err() != nil {
-		return p.failed("it was ended", context.Cause(ctx))
+		return p.newError("it was ended", context.Cause(ctx))
 	}
 	var status *exec.ExitError
 	switch {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay): // the latter: status 0, and something held its output
+	case err == nil, errors.Is(err, exec.ErrWaitDelay): // ErrWaitDelay: status 0, but a child kept the output open
 		return nil
 	case errors.As(err, &status):
-		return p.failed(ending(status.ProcessState), nil)
+		return p.newError(describeExit(status.ProcessState), nil)
 	}
-	return p.failed("", err)
+	return p.newError("", err)
 }
 
-// failed makes the error of a run.
-func (p *program) failed(reason string, err error) error {
-	return &Error{Role: p.role, Command: strings.Join(p.command, " "), Reason: reason, Stderr: p.stderr.line(), Err: err}
+// newError returns an *Error for this run.
+func (p *program) newError(reason string, err error) error {
+	return &Error{Role: p.role, Command: strings.Join(p.command, " "), Reason: reason, Stderr: p.stderr.lastLine(), Err: err}
 }
 
-// ending says how a process ended.
-func ending(s *os.ProcessState) string {
+// describeExit describes the exit status or signal that ended a process.
+func describeExit(s *os.ProcessState) string {
 	if ws, ok := s.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
 		return "it was ended by signal: " + ws.Signal().String()
 	}
 	return fmt.Sprintf("it exited with status %d", s.ExitCode())
 }
 
-// tail keeps the end of what is written to it.
-type tail struct{ kept []byte }
+// tailWriter keeps the last bytes written to it.
+type tailWriter struct{ buf []byte }
 
-// maxTail is how much of the last line is kept: what fits a line of a report.
+// maxTail limits the last line, so that it fits on one line of a report.
 const maxTail = 256
 
 // Write keeps the end of p. It never fails.
-func (t *tail) Write(p []byte) (int, error) {
-	t.kept = append(t.kept, p[max(0, len(p)-2*maxTail):]...)
-	t.kept = append(t.kept[:0], t.kept[max(0, len(t.kept)-2*maxTail):]...)
+func (t *tailWriter) Write(p []byte) (int, error) {
+	t.buf = append(t.buf, p[max(0, len(p)-2*maxTail):]...)
+	t.buf = append(t.buf[:0], t.buf[max(0, len(t.buf)-2*maxTail):]...)
 	return len(p), nil
 }
 
-// line returns the last line that holds anything, cut to maxTail bytes.
-func (t *tail) line() string {
-	end := bytes.TrimSpace(t.kept)
+// lastLine returns the last non-blank line, truncated to its final maxTail bytes.
+func (t *tailWriter) lastLine() string {
+	end := bytes.TrimSpace(t.buf)
 	if i := bytes.LastIndexByte(end, '\n'); i >= 0 {
 		end = end[i+1:]
 	}

@@ -7,14 +7,14 @@ import (
 	"unicode"
 )
 
-// plain returns a text that Markdown shows as it is, within a table too. What a
-// plugin says must not write headings or links into a card, nor colours to a
+// escapeText escapes text so that Markdown shows it literally, also in a table. This
+// keeps a plugin's output from adding headings or links to a report, or colors to a
 // terminal.
-func plain(text string) string {
+func escapeText(text string) string {
 	var b strings.Builder
 	runes := []rune(OneLine(text))
 	for i, r := range runes {
-		if special(runes, i) {
+		if needsEscape(runes, i) {
 			b.WriteByte('\\')
 		}
 		b.WriteRune(r)
@@ -22,17 +22,17 @@ func plain(text string) string {
 	return b.String()
 }
 
-// special reports whether Markdown would take runes[i] for more than itself. A
-// sign that begins no list or heading, an underscore within a word and an
-// ampersand alone are left as they are: most texts then read well on a terminal.
-func special(runes []rune, i int) bool {
+// needsEscape reports whether Markdown would treat runes[i] as markup. To keep the
+// source readable, it does not escape an underscore inside a word, a lone ampersand, or
+// punctuation that starts no list or heading.
+func needsEscape(runes []rune, i int) bool {
 	switch r := runes[i]; r {
 	case '\\', '`', '*', '[', '<', '|', '~', '$':
 		return true
 	case '_':
-		return i == 0 || i == len(runes)-1 || !letter(runes[i-1]) || !letter(runes[i+1])
+		return i == 0 || i == len(runes)-1 || !isAlphanumeric(runes[i-1]) || !isAlphanumeric(runes[i+1])
 	case '&':
-		return i+1 < len(runes) && (letter(runes[i+1]) || runes[i+1] == '#')
+		return i+1 < len(runes) && (isAlphanumeric(runes[i+1]) || runes[i+1] == '#')
 	case '#', '-', '+', '>', '=':
 		return i == 0
 	case '.', ')': // "1. " begins a list
@@ -41,11 +41,11 @@ func special(runes []rune, i int) bool {
 	return false
 }
 
-func letter(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
+func isAlphanumeric(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// code returns a text as code within a line, "" for none. A table ends a cell at
-// a bar even there, unless a backslash stands before it.
-func code(text string) string {
+// inlineCode formats text as a code span, or returns "" if it is empty. It escapes "|",
+// which ends a table cell even inside a code span.
+func inlineCode(text string) string {
 	text = OneLine(text)
 	if text == "" {
 		return ""
@@ -61,7 +61,8 @@ func code(text string) string {
 	return fence + text + fence
 }
 
-// OneLine replaces what would break a line, or command a terminal.
+// OneLine makes text safe to print on one line. It replaces whitespace with spaces, and
+// unprintable characters with U+FFFD.
 func OneLine(text string) string {
 	text = strings.Map(func(r rune) rune {
 		switch {

@@ -23,7 +23,7 @@ func TestPlain(t *testing.T) {
 		"\u202eturned":            "\ufffdturned",
 		"grün ✓":                  "grün ✓",
 	} {
-		if got := plain(in); got != want {
+		if got := escapeText(in); got != want {
 			t.Errorf("plain(%q) = %q, want %q", in, got, want)
 		}
 	}
@@ -39,7 +39,7 @@ func TestCode(t *testing.T) {
 		"a\nb":   "`a b`",
 		"{dir}_": "`{dir}_`",
 	} {
-		if got := code(in); got != want {
+		if got := inlineCode(in); got != want {
 			t.Errorf("code(%q) = %q, want %q", in, got, want)
 		}
 	}

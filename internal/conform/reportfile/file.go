@@ -12,23 +12,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Check says why no card can be written to path, before anything was run for
-// it. It leaves nothing behind.
+// Check returns an error if a report cannot be written to path, so that callers can
+// fail before a long run. It creates no files.
 func Check(path string) error {
 	if ext := filepath.Ext(path); ext != ".json" && ext != ".md" {
 		return fmt.Errorf("write report %s: unknown format; end it with .json or .md", path)
 	}
-	if i, err := os.Stat(path); err == nil && !i.Mode().IsRegular() {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("write report %s: not a regular file; choose another path", path)
 	}
 	dir := filepath.Dir(path)
-	i, err := os.Stat(dir)
+	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("write report %s: directory %s does not exist; create it or choose another", path, dir)
 	case err != nil:
 		return fmt.Errorf("write report %s: %w; choose another directory", path, err)
-	case !i.IsDir():
+	case !info.IsDir():
 		return fmt.Errorf("write report %s: %s is not a directory; choose another", path, dir)
 	}
 	if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
@@ -37,39 +37,38 @@ func Check(path string) error {
 	return nil
 }
 
-// Write writes the card to path, as JSON or Markdown by its ending. Whoever
-// reads path sees the whole card or what was there before.
-func (c *Card) Write(path string) error {
+// Write atomically writes the report to path. The extension selects JSON or Markdown.
+func (r *Card) Write(path string) error {
 	if err := Check(path); err != nil {
 		return err
 	}
 	if filepath.Ext(path) == ".md" {
-		return put(path, c.Markdown())
+		return writeAtomically(path, r.Markdown())
 	}
-	text, err := c.JSON()
+	text, err := r.JSON()
 	if err != nil {
 		return err
 	}
-	return put(path, text)
+	return writeAtomically(path, text)
 }
 
-// put puts a file of its own in the place of path.
-func put(path string, text []byte) (err error) {
+// writeAtomically writes a temporary file and renames it to path.
+func writeAtomically(path string, text []byte) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}
 	defer func() {
 		if err != nil {
-			_ = f.Close()           // closed already, but where writing failed
-			_ = os.Remove(f.Name()) // the first error tells more
+			_ = f.Close()           // may be closed already
+			_ = os.Remove(f.Name()) // the first error is the useful one
 			err = fmt.Errorf("write report %s: %w", path, err)
 		}
 	}()
 	if _, err = f.Write(text); err != nil {
 		return err
 	}
-	if err = f.Chmod(0o644); err != nil { // CreateTemp lets nobody else read it
+	if err = f.Chmod(0o644); err != nil { // CreateTemp uses mode 0600
 		return err
 	}
 	if err = f.Close(); err != nil {

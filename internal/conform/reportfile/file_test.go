@@ -13,7 +13,7 @@ import (
 
 func TestWrite(t *testing.T) {
 	dir := t.TempDir()
-	c := From(everything())
+	c := From(fullReport())
 	text, err := c.JSON()
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func TestWrite(t *testing.T) {
 			t.Errorf("%s has mode %v, %v; want 0644", name, i.Mode(), err)
 		}
 	}
-	only(t, dir, "card.json", "card.md")
+	expectFiles(t, dir, "card.json", "card.md")
 }
 
 // A card that cannot be moved into its place leaves nothing behind.
@@ -44,14 +44,14 @@ func TestWriteFails(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(path, "x"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := put(path, []byte("text")); err == nil {
+	if err := writeAtomically(path, []byte("text")); err == nil {
 		t.Error("a folder was overwritten")
 	}
-	only(t, dir, "card.md")
+	expectFiles(t, dir, "card.md")
 }
 
-// only checks that a folder holds what it should.
-func only(t *testing.T, dir string, want ...string) {
+// expectFiles checks that dir holds exactly the given files.
+func expectFiles(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -98,5 +98,5 @@ func TestCheck(t *testing.T) {
 			}
 		})
 	}
-	only(t, dir, "fifo.md", "file.md")
+	expectFiles(t, dir, "fifo.md", "file.md")
 }

@@ -12,61 +12,61 @@ import (
 	"github.com/longshore-go/longshore/internal/conform"
 )
 
-// maxCard is the most that a card in JSON may hold: far above any suite.
-const maxCard = 16 << 20
+// maxJSONSize limits the input of Read. Real reports are far smaller.
+const maxJSONSize = 16 << 20
 
-// JSON returns the card, indented, ended by a newline. The same card is always
-// the same bytes.
-func (c *Card) JSON() ([]byte, error) {
+// JSON returns the report as indented JSON with a final newline. The output is
+// deterministic.
+func (r *Card) JSON() ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
-	if err := enc.Encode(c); err != nil {
+	if err := enc.Encode(r); err != nil {
 		return nil, fmt.Errorf("write report: %w", err)
 	}
 	return b.Bytes(), nil
 }
 
-// Read reads a card in JSON and checks that it is whole: that its statuses are
-// known, its cases are there once each, and its counts are those of its cases.
+// Read parses a JSON report. It checks that every status is known, that case ids are
+// unique, and that the totals match the cases.
 func Read(r io.Reader) (*Card, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxCard+1))
+	text, err := io.ReadAll(io.LimitReader(r, maxJSONSize+1))
 	if err != nil {
 		return nil, fmt.Errorf("read report: %w", err)
 	}
-	if len(text) > maxCard {
-		return nil, fmt.Errorf("read report: larger than %d bytes; is it a conformance report?", maxCard)
+	if len(text) > maxJSONSize {
+		return nil, fmt.Errorf("read report: larger than %d bytes; is it a conformance report?", maxJSONSize)
 	}
-	c := &Card{}
-	if err := json.Unmarshal(text, c); err != nil {
+	report := &Card{}
+	if err := json.Unmarshal(text, report); err != nil {
 		return nil, fmt.Errorf("read report: %w; is it a JSON conformance report?", err)
 	}
-	if err := c.check(); err != nil {
+	if err := report.validate(); err != nil {
 		return nil, fmt.Errorf("read report: %w", err)
 	}
-	return c, nil
+	return report, nil
 }
 
-// check says what a card that was read lacks.
-func (c *Card) check() error {
+// validate returns the first inconsistency in a parsed report.
+func (r *Card) validate() error {
 	switch {
-	case c.Format == 0:
+	case r.Format == 0:
 		return errors.New("format is missing; is it a JSON conformance report?")
-	case c.Format != Format:
-		return fmt.Errorf("format is %d, want %d; use the longshore version that wrote it", c.Format, Format)
-	case c.Plugin.Name == "":
+	case r.Format != Format:
+		return fmt.Errorf("format is %d, want %d; use the longshore version that wrote it", r.Format, Format)
+	case r.Plugin.Name == "":
 		return errors.New("plugin.name is missing")
 	}
-	seen := make(map[string]bool, len(c.Cases))
+	seen := make(map[string]bool, len(r.Cases))
 	var got Run
-	for i := range c.Cases {
-		one := &c.Cases[i]
-		if one.ID == "" || seen[one.ID] {
-			return fmt.Errorf("cases[%d].id: %q is a duplicate or empty", i, one.ID)
+	for i := range r.Cases {
+		tc := &r.Cases[i]
+		if tc.ID == "" || seen[tc.ID] {
+			return fmt.Errorf("cases[%d].id: %q is a duplicate or empty", i, tc.ID)
 		}
-		seen[one.ID] = true
-		switch one.Status {
+		seen[tc.ID] = true
+		switch tc.Status {
 		case conform.Passed:
 			got.Passed++
 		case conform.Failed:
@@ -76,12 +76,12 @@ func (c *Card) check() error {
 		case conform.NotRun:
 			got.NotRun++
 		default:
-			return fmt.Errorf("cases[%d].status: %q is not a status", i, one.Status)
+			return fmt.Errorf("cases[%d].status: %q is not a status", i, tc.Status)
 		}
 	}
-	r := c.Run
-	if got.Passed != r.Passed || got.Failed != r.Failed || got.NotApplicable != r.NotApplicable || got.NotRun != r.NotRun {
-		return fmt.Errorf("run totals are %s, but the cases add up to %s", r, got)
+	totals := r.Run
+	if got.Passed != totals.Passed || got.Failed != totals.Failed || got.NotApplicable != totals.NotApplicable || got.NotRun != totals.NotRun {
+		return fmt.Errorf("run totals are %s, but the cases add up to %s", totals, got)
 	}
 	return nil
 }

@@ -12,95 +12,95 @@ import (
 	"github.com/longshore-go/longshore/internal/conform"
 )
 
-// Markdown returns the card as a page: what was proved, what failed, what
-// the plugin promises, and all cases by area.
-func (c *Card) Markdown() []byte {
+// Markdown returns the report as a page: the tested plugin, its failures, its
+// capabilities, and all cases by area.
+func (r *Card) Markdown() []byte {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Conformance report for %s\n\n%s\n", plain(strings.TrimSpace(c.Plugin.Name+" "+c.Plugin.Version)), c.verdict())
-	c.identity(&b)
-	c.failures(&b)
-	c.promises(&b)
-	c.areas(&b)
-	c.notes(&b)
+	fmt.Fprintf(&b, "# Conformance report for %s\n\n%s\n", escapeText(strings.TrimSpace(r.Plugin.Name+" "+r.Plugin.Version)), r.summary())
+	r.writeOverview(&b)
+	r.writeFailures(&b)
+	r.writeCapabilities(&b)
+	r.writeCases(&b)
+	r.writeNotes(&b)
 	return []byte(b.String())
 }
 
-// verdict is the line that most people want.
-func (c *Card) verdict() string {
-	text := "**" + c.Run.String() + "**"
-	if c.Run.Selected {
+// summary returns the totals, with a warning if only some cases were run.
+func (r *Card) summary() string {
+	text := "**" + r.Run.String() + "**"
+	if r.Run.Selected {
 		text += "\n\nOnly selected cases were run, so this report is incomplete."
 	}
 	return text
 }
 
-// identity writes what was proved.
-func (c *Card) identity(b *strings.Builder) {
+// writeOverview writes a table of the plugin, its settings and the run.
+func (r *Card) writeOverview(b *strings.Builder) {
 	lines := [][]string{
-		{"plugin", plain(c.Plugin.Name)},
-		{"version", plain(c.Plugin.Version)},
-		{"checksum", code(c.Plugin.Checksum)},
-		{"protocol", strconv.Itoa(c.Plugin.Protocol)},
-		{"capabilities", code(c.Capabilities.Digest)},
-		{"settings", object(c.Subject.Settings)},
-		{"subscription", code(c.Subject.Subscription)},
-		{"subscription options", object(c.Subject.Options)},
-		{"destination", code(c.Subject.Destination)},
+		{"plugin", escapeText(r.Plugin.Name)},
+		{"version", escapeText(r.Plugin.Version)},
+		{"checksum", inlineCode(r.Plugin.Checksum)},
+		{"protocol", strconv.Itoa(r.Plugin.Protocol)},
+		{"capabilities", inlineCode(r.Capabilities.Digest)},
+		{"settings", inlineJSON(r.Subject.Settings)},
+		{"subscription", inlineCode(r.Subject.Subscription)},
+		{"subscription options", inlineJSON(r.Subject.Options)},
+		{"destination", inlineCode(r.Subject.Destination)},
 		{"started", ""},
-		{"took", limit(c.Run.Time)},
+		{"took", formatDuration(r.Run.Time)},
 	}
-	if !c.Run.Started.IsZero() {
-		lines[9][1] = c.Run.Started.Format("2006-01-02 15:04:05 MST")
+	if !r.Run.Started.IsZero() {
+		lines[9][1] = r.Run.Started.Format("2006-01-02 15:04:05 MST")
 	}
 	b.WriteByte('\n')
-	row(b, "", "")
-	rule(b, 2)
+	writeRow(b, "", "")
+	writeSeparator(b, 2)
 	for _, l := range lines {
 		if l[1] != "" {
-			row(b, l...)
+			writeRow(b, l...)
 		}
 	}
 }
 
-// promises writes the capabilities, in the words of core.
-func (c *Card) promises(b *strings.Builder) {
+// writeCapabilities writes the declared capabilities, as package core names them.
+func (r *Card) writeCapabilities(b *strings.Builder) {
 	b.WriteString("\n## Capabilities\n")
-	if len(c.Capabilities.Profiles) == 0 {
+	if len(r.Capabilities.Profiles) == 0 {
 		b.WriteString("\nSubscribing is not supported.\n")
 	} else {
-		c.profiles(b)
+		r.writeProfiles(b)
 	}
-	p := c.Capabilities.Publishing
+	p := r.Capabilities.Publishing
 	if p == nil {
 		b.WriteString("\nPublishing is not supported.\n")
 		return
 	}
 	b.WriteByte('\n')
-	row(b, "publishing", "")
-	rule(b, 2)
-	row(b, "a receipt means", p.Confirms.String())
-	row(b, "retained by", p.Retains.String())
-	row(b, "headers", p.Headers.String())
-	row(b, "repeated headers", yes(p.Repeats))
-	row(b, "delayed delivery", below(p.MaxDelay, "no"))
-	row(b, "deduplication", yes(p.Dedups))
-	row(b, "max bytes", most(p.MaxBytes))
-	row(b, "max headers", most(int64(p.MaxHeaders)))
+	writeRow(b, "publishing", "")
+	writeSeparator(b, 2)
+	writeRow(b, "a receipt means", p.Confirms.String())
+	writeRow(b, "retained by", p.Retains.String())
+	writeRow(b, "headers", p.Headers.String())
+	writeRow(b, "repeated headers", yesNo(p.Repeats))
+	writeRow(b, "delayed delivery", formatDelayLimit(p.MaxDelay, "no"))
+	writeRow(b, "deduplication", yesNo(p.Dedups))
+	writeRow(b, "max bytes", formatMax(p.MaxBytes))
+	writeRow(b, "max headers", formatMax(int64(p.MaxHeaders)))
 }
 
-// profiles writes a column for each profile.
-func (c *Card) profiles(b *strings.Builder) {
+// writeProfiles writes a table with a column for each profile.
+func (r *Card) writeProfiles(b *strings.Builder) {
 	lines := [][]string{
 		{"deliveries"}, {"ack"}, {"requeue"}, {"reject"}, {"counts"}, {"lease"}, {"own address"}, {"unsettled"}, {"survives a broker restart"}, {"order"},
 	}
-	for i, p := range c.Capabilities.Profiles {
+	for i, p := range r.Capabilities.Profiles {
 		head := ""
-		if len(c.Capabilities.Profiles) > 1 {
+		if len(r.Capabilities.Profiles) > 1 {
 			head = "profile " + strconv.Itoa(i)
 		}
-		requeue, hold := p.Requeue.String(), below(p.MaxHold, "no limit")
+		requeue, hold := p.Requeue.String(), formatDelayLimit(p.MaxHold, "no limit")
 		if p.MaxDelay > 0 {
-			requeue += ", " + below(p.MaxDelay, "")
+			requeue += ", " + formatDelayLimit(p.MaxDelay, "")
 		}
 		if p.Rewinds {
 			requeue += ", rewinds its scope"
@@ -113,95 +113,95 @@ func (c *Card) profiles(b *strings.Builder) {
 			counts += ", in memory"
 		}
 		for j, text := range []string{
-			head, p.Ack.String(), requeue, p.Reject.String(), counts, hold, yes(p.Address), p.Unsettled.String(), yes(p.Durable), p.Order.String(),
+			head, p.Ack.String(), requeue, p.Reject.String(), counts, hold, yesNo(p.Address), p.Unsettled.String(), yesNo(p.Durable), p.Order.String(),
 		} {
 			lines[j] = append(lines[j], text)
 		}
 	}
 	b.WriteByte('\n')
-	row(b, lines[0]...)
-	rule(b, len(lines[0]))
+	writeRow(b, lines[0]...)
+	writeSeparator(b, len(lines[0]))
 	for _, l := range lines[1:] {
-		row(b, l...)
+		writeRow(b, l...)
 	}
 }
 
-// failures writes what went wrong, with all that is known of it.
-func (c *Card) failures(b *strings.Builder) {
-	if c.Run.Failed == 0 {
+// writeFailures writes a section for each failed case.
+func (r *Card) writeFailures(b *strings.Builder) {
+	if r.Run.Failed == 0 {
 		return
 	}
 	b.WriteString("\n## Failures\n")
-	for i := range c.Cases {
-		one := &c.Cases[i]
-		if one.Status != conform.Failed {
+	for i := range r.Cases {
+		tc := &r.Cases[i]
+		if tc.Status != conform.Failed {
 			continue
 		}
-		fmt.Fprintf(b, "\n### %s\n\n%s", plain(one.ID), plain(one.Claim))
-		if one.Section != "" {
-			fmt.Fprintf(b, " (docs/protocol.md, %s)", plain(one.Section))
+		fmt.Fprintf(b, "\n### %s\n\n%s", escapeText(tc.ID), escapeText(tc.Claim))
+		if tc.Section != "" {
+			fmt.Fprintf(b, " (docs/protocol.md, %s)", escapeText(tc.Section))
 		}
 		b.WriteString("\n\n")
-		for _, f := range one.Faults {
-			fmt.Fprintf(b, " - %s\n", plain(f))
+		for _, f := range tc.Faults {
+			fmt.Fprintf(b, " - %s\n", escapeText(f))
 		}
 	}
 }
 
-// areas writes all cases, those of an area in one table.
-func (c *Card) areas(b *strings.Builder) {
+// writeCases writes one table of cases per area.
+func (r *Card) writeCases(b *strings.Builder) {
 	b.WriteString("\n## Cases\n")
 	timed := false
-	for i := range c.Cases {
-		timed = timed || c.Cases[i].Time != 0
+	for i := range r.Cases {
+		timed = timed || r.Cases[i].Time != 0
 	}
 	last := ""
-	for i := range c.Cases {
-		one := &c.Cases[i]
-		area, _, _ := strings.Cut(one.ID, "/")
+	for i := range r.Cases {
+		tc := &r.Cases[i]
+		area, _, _ := strings.Cut(tc.ID, "/")
 		if i == 0 || area != last {
-			fmt.Fprintf(b, "\n### %s\n\n", plain(area))
+			fmt.Fprintf(b, "\n### %s\n\n", escapeText(area))
 			head := []string{"case", "claim", "result", "time"}
 			if !timed {
 				head = head[:3]
 			}
-			row(b, head...)
-			rule(b, len(head))
+			writeRow(b, head...)
+			writeSeparator(b, len(head))
 		}
 		last = area
-		cells := []string{plain(one.ID), plain(one.Claim), one.result()}
+		cells := []string{escapeText(tc.ID), escapeText(tc.Claim), tc.statusCell()}
 		if timed {
-			cells = append(cells, limit(one.Time))
+			cells = append(cells, formatDuration(tc.Time))
 		}
-		row(b, cells...)
+		writeRow(b, cells...)
 	}
 }
 
-// result is the status of a case, with the reason where there is one.
-func (c *Case) result() string {
+// statusCell returns the case's status, followed by its reason if it has one.
+func (c *Case) statusCell() string {
 	text := string(c.Status)
 	if c.Status == conform.Failed {
 		text = "**" + text + "**"
 	}
 	if c.Reason != "" {
-		text += ": " + plain(c.Reason)
+		text += ": " + escapeText(c.Reason)
 	}
 	return text
 }
 
-// notes writes what is worth knowing of the cases.
-func (c *Card) notes(b *strings.Builder) {
+// writeNotes lists the notes of all cases.
+func (r *Card) writeNotes(b *strings.Builder) {
 	heading := "\n## Notes\n\n"
-	for i := range c.Cases {
-		for _, n := range c.Cases[i].Notes {
-			fmt.Fprintf(b, "%s - %s: %s\n", heading, plain(c.Cases[i].ID), plain(n))
+	for i := range r.Cases {
+		for _, n := range r.Cases[i].Notes {
+			fmt.Fprintf(b, "%s - %s: %s\n", heading, escapeText(r.Cases[i].ID), escapeText(n))
 			heading = ""
 		}
 	}
 }
 
-// row writes one line of a table.
-func row(b *strings.Builder, cells ...string) {
+// writeRow writes one table row.
+func writeRow(b *strings.Builder, cells ...string) {
 	b.WriteString("|")
 	for _, c := range cells {
 		if c != "" {
@@ -212,13 +212,14 @@ func row(b *strings.Builder, cells ...string) {
 	b.WriteByte('\n')
 }
 
-// rule writes the line below the head of a table.
-func rule(b *strings.Builder, columns int) {
+// writeSeparator writes the line below a table's header.
+func writeSeparator(b *strings.Builder, columns int) {
 	b.WriteString("|" + strings.Repeat("---|", columns) + "\n")
 }
 
-// object is settings or options on one line, "" for none.
-func object(v map[string]any) string {
+// inlineJSON formats settings or options as a code span, or returns "" if there are
+// none.
+func inlineJSON(v map[string]any) string {
 	if len(v) == 0 {
 		return ""
 	}
@@ -228,11 +229,11 @@ func object(v map[string]any) string {
 	if err := enc.Encode(v); err != nil {
 		return "cannot be shown"
 	}
-	return code(strings.TrimSpace(b.String()))
+	return inlineCode(strings.TrimSpace(b.String()))
 }
 
-// limit is a duration, "" for none.
-func limit(d core.Duration) string {
+// formatDuration formats d without trailing zero units, or returns "" for 0.
+func formatDuration(d core.Duration) string {
 	if d == 0 {
 		return ""
 	}
@@ -245,22 +246,22 @@ func limit(d core.Duration) string {
 	return text
 }
 
-// below is an exclusive limit in words.
-func below(d core.Duration, none string) string {
+// formatDelayLimit formats an exclusive limit as "below d". For 0 it returns none.
+func formatDelayLimit(d core.Duration, none string) string {
 	if d == 0 {
 		return none
 	}
-	return "below " + limit(d)
+	return "below " + formatDuration(d)
 }
 
-func most(n int64) string {
+func formatMax(n int64) string {
 	if n == 0 {
 		return "no limit"
 	}
 	return strconv.FormatInt(n, 10)
 }
 
-func yes(b bool) string {
+func yesNo(b bool) string {
 	if b {
 		return "yes"
 	}

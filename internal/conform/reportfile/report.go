@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reportfile writes what a conformance run has found: as JSON for programs
-// and as Markdown for people.
+// Package reportfile writes the results of a conformance run as JSON or Markdown.
+//
+// [From] converts a [conform.Report] to a [Report], the stored form. [Report.Write]
+// saves it, and [Read] loads the JSON again.
 package reportfile
 
 import (
@@ -11,13 +13,12 @@ import (
 	"github.com/longshore-go/longshore/internal/conform"
 )
 
-// Format is the version of the JSON form. A reader refuses a higher one; fields
-// may be added within one.
+// Format is the version of the JSON format. Read refuses other versions. Adding a field
+// does not change the version.
 const Format = 1
 
-// Card is what a run has found of one plugin with one set of settings.
-// Durations are texts such as "1.5s", "" and 0 are left out where they say
-// nothing.
+// Report holds the results for one plugin with one set of settings. In JSON, durations
+// are strings such as "1.5s", and empty optional fields are omitted.
 type Card struct {
 	Format       int          `json:"format"`
 	Plugin       Plugin       `json:"plugin"`
@@ -27,16 +28,16 @@ type Card struct {
 	Cases        []Case       `json:"cases"` // in the order of the suite
 }
 
-// Plugin says which file was proved.
+// Plugin identifies the tested executable.
 type Plugin struct {
 	Name     string `json:"name"`
 	Version  string `json:"version,omitempty"`
 	Checksum string `json:"checksum,omitempty"` // of the file: "sha256:" and hex
-	Protocol int    `json:"protocol"`           // version that plugin and suite spoke
+	Protocol int    `json:"protocol"`           // negotiated protocol version
 }
 
-// Subject says what the plugin was given. Secrets are left out, {case} and {dir}
-// stand for a word and a folder of each case.
+// Subject is the plugin's configuration, without secrets. The placeholders {case} and
+// {dir} represent each case's unique name and directory.
 type Subject struct {
 	Settings     map[string]any `json:"settings,omitempty"`
 	Subscription string         `json:"subscription"`
@@ -44,16 +45,16 @@ type Subject struct {
 	Destination  string         `json:"destination,omitempty"`
 }
 
-// Capabilities are what the plugin promises of that subscription and that
+// Capabilities are what the plugin declares for the tested subscription and
 // destination.
 type Capabilities struct {
 	Digest     string      `json:"digest"`               // see conform.Digest
-	Profiles   []Profile   `json:"profiles"`             // none: nothing can be read there
-	Publishing *Publishing `json:"publishing,omitempty"` // none: nothing can be published there
+	Profiles   []Profile   `json:"profiles"`             // empty if the plugin cannot subscribe
+	Publishing *Publishing `json:"publishing,omitempty"` // nil if the plugin cannot publish
 }
 
-// Profile is one set of capabilities of deliveries. Limits are exclusive, none
-// where they are left out.
+// Profile is one set of delivery capabilities. Limits are exclusive, and 0 means
+// unlimited.
 type Profile struct {
 	Ack       core.AckMode     `json:"ack"`
 	Requeue   core.RequeueMode `json:"requeue"`
@@ -62,19 +63,19 @@ type Profile struct {
 	Extend    bool             `json:"extend"`
 	Reject    core.RejectMode  `json:"reject"`
 	Counts    core.CountMode   `json:"counts"`
-	Recounts  bool             `json:"recounts,omitempty"` // in the source's memory
-	Address   bool             `json:"address"`            // it has one of its own
+	Recounts  bool             `json:"recounts,omitempty"` // the source keeps counts only in memory
+	Address   bool             `json:"address"`            // the subscription has its own address
 	Unsettled core.Unsettled   `json:"unsettled"`
 	Durable   bool             `json:"durable"`
 	Order     core.OrderMode   `json:"order"`
-	Rewinds   bool             `json:"rewinds,omitempty"` // a requeue takes the scope back to it
+	Rewinds   bool             `json:"rewinds,omitempty"` // a requeue also redelivers later messages of the scope
 }
 
-// Publishing is what the destination can do.
+// Publishing holds the destination's capabilities.
 type Publishing struct {
 	Confirms   core.Confirm    `json:"confirms"`
 	Retains    core.Retention  `json:"retains"`
-	MaxDelay   core.Duration   `json:"max_delay,omitzero"` // none: it cannot deliver later
+	MaxDelay   core.Duration   `json:"max_delay,omitzero"` // 0 if delayed delivery is unsupported
 	Dedups     bool            `json:"dedups"`
 	Headers    core.HeaderMode `json:"headers"`
 	Repeats    bool            `json:"repeats"`
@@ -82,7 +83,7 @@ type Publishing struct {
 	MaxHeaders int             `json:"max_headers,omitempty"`
 }
 
-// Run sums up.
+// Run holds the timing and totals of a run.
 type Run struct {
 	Started       time.Time     `json:"started,omitzero"` // UTC, whole seconds
 	Time          core.Duration `json:"time,omitzero"`
@@ -93,7 +94,7 @@ type Run struct {
 	NotRun        int           `json:"not_run"`
 }
 
-// Case is what became of one case.
+// Case is the result of one conformance case.
 type Case struct {
 	ID      string         `json:"id"` // "area/what"
 	Claim   string         `json:"claim"`
@@ -102,37 +103,37 @@ type Case struct {
 	Reason  string         `json:"reason,omitempty"` // why it does not apply or was not run
 	Faults  []string       `json:"faults,omitempty"`
 	Notes   []string       `json:"notes,omitempty"`
-	Log     []string       `json:"log,omitempty"` // last lines of the plugin's log, of a failed case
-	Time    core.Duration  `json:"time,omitzero"` // none where it was not run
+	Log     []string       `json:"log,omitempty"` // for a failed case, the end of the plugin's log
+	Time    core.Duration  `json:"time,omitzero"` // 0 if the case did not run
 }
 
-// From returns the card of a report.
+// From converts the suite's results to their stored form.
 func From(r *conform.Report) *Card {
 	p := &r.Plugin
-	c := &Card{
+	report := &Card{
 		Format:  Format,
 		Plugin:  Plugin{Name: p.Name, Version: p.Version, Checksum: p.Checksum, Protocol: p.Protocol},
 		Subject: Subject{Settings: p.Settings, Subscription: p.Subscription, Options: p.Options, Destination: p.Destination},
 		Capabilities: Capabilities{
-			Digest: p.Digest, Profiles: make([]Profile, len(p.Profiles)), Publishing: publishing(p.Publishing),
+			Digest: p.Digest, Profiles: make([]Profile, len(p.Profiles)), Publishing: newPublishing(p.Publishing),
 		},
 		Run: Run{
-			Started: r.Started.UTC().Truncate(time.Second), Time: shown(r.Time), Selected: r.Selected,
+			Started: r.Started.UTC().Truncate(time.Second), Time: roundDuration(r.Time), Selected: r.Selected,
 			Passed: r.Count(conform.Passed), Failed: r.Count(conform.Failed),
 			NotApplicable: r.Count(conform.NotApplicable), NotRun: r.Count(conform.NotRun),
 		},
 		Cases: make([]Case, len(r.Results)),
 	}
 	for i := range p.Profiles {
-		c.Capabilities.Profiles[i] = profile(&p.Profiles[i])
+		report.Capabilities.Profiles[i] = newProfile(&p.Profiles[i])
 	}
 	for i := range r.Results {
-		c.Cases[i] = result(&r.Results[i])
+		report.Cases[i] = newCase(&r.Results[i])
 	}
-	return c
+	return report
 }
 
-func profile(c *core.Capabilities) Profile {
+func newProfile(c *core.Capabilities) Profile {
 	return Profile{
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: core.Duration(c.MaxDelay), MaxHold: core.Duration(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, Address: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable, Order: c.Order,
@@ -140,7 +141,7 @@ func profile(c *core.Capabilities) Profile {
 	}
 }
 
-func publishing(p *core.Publishing) *Publishing {
+func newPublishing(p *core.Publishing) *Publishing {
 	if p == nil {
 		return nil
 	}
@@ -150,33 +151,33 @@ func publishing(p *core.Publishing) *Publishing {
 	}
 }
 
-func result(r *conform.Result) Case {
+func newCase(r *conform.Result) Case {
 	c := Case{
 		ID: r.Case, Claim: r.Claim, Section: r.Section, Status: r.Status, Reason: r.Reason,
 		Faults: r.Faults, Notes: r.Notes, Log: r.Log,
 	}
 	if r.Status == conform.Passed || r.Status == conform.Failed {
-		c.Time = shown(r.Time)
+		c.Time = roundDuration(r.Time)
 	}
 	return c
 }
 
-// shown rounds a time to what is worth showing: milliseconds, at least one.
-func shown(d time.Duration) core.Duration {
+// roundDuration rounds d to milliseconds, with a minimum of one.
+func roundDuration(d time.Duration) core.Duration {
 	return core.Duration(max(d.Round(time.Millisecond), time.Millisecond))
 }
 
-// Stable returns the card without what differs between two runs that found the
-// same: times, notes, logs, and the version and checksum of the file. Two cards
-// can then be compared, and one can be kept beside the code that it was made of.
-func (c *Card) Stable() *Card {
-	s := *c
+// Stable returns a copy without the fields that vary between runs with equal results:
+// times, notes, logs, and the plugin's version and checksum. Stable reports can be
+// compared, and committed with the plugin's source.
+func (r *Card) Stable() *Card {
+	s := *r
 	s.Plugin.Version, s.Plugin.Checksum = "", ""
 	s.Run.Started, s.Run.Time = time.Time{}, 0
-	s.Cases = make([]Case, len(c.Cases))
-	for i, one := range c.Cases {
-		one.Time, one.Notes, one.Log = 0, nil, nil
-		s.Cases[i] = one
+	s.Cases = make([]Case, len(r.Cases))
+	for i, tc := range r.Cases {
+		tc.Time, tc.Notes, tc.Log = 0, nil, nil
+		s.Cases[i] = tc
 	}
 	return &s
 }

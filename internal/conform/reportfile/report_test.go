@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-// everything is a report that has all there is.
-func everything() *conform.Report {
+// fullReport returns a report with every field set.
+func fullReport() *conform.Report {
 	profiles := []core.Capabilities{
 		{
 			Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: time.Hour, MaxHold: 30 * time.Second, Extend: true,
@@ -53,8 +53,8 @@ func everything() *conform.Report {
 	}
 }
 
-// least is a report of a plugin that can do nothing.
-func least() *conform.Report {
+// minimalReport returns the report of a plugin without capabilities.
+func minimalReport() *conform.Report {
 	return &conform.Report{
 		Plugin:   conform.Plugin{Name: "test", Protocol: 1, Digest: conform.Digest(nil, nil), Subscription: "x"},
 		Selected: true,
@@ -64,9 +64,9 @@ func least() *conform.Report {
 
 func TestGolden(t *testing.T) {
 	for name, c := range map[string]*Card{
-		"everything": From(everything()),
-		"stable":     From(everything()).Stable(),
-		"least":      From(least()),
+		"everything": From(fullReport()),
+		"stable":     From(fullReport()).Stable(),
+		"least":      From(minimalReport()),
 	} {
 		t.Run(name, func(t *testing.T) {
 			text, err := c.JSON()
@@ -81,7 +81,7 @@ func TestGolden(t *testing.T) {
 
 // What a run did not share with the next one does not make a stable card differ.
 func TestStable(t *testing.T) {
-	first, again := everything(), everything()
+	first, again := fullReport(), fullReport()
 	again.Started, again.Time = time.Now(), time.Second
 	again.Plugin.Version, again.Plugin.Checksum, again.Plugin.Path = "1.2.4", "sha256:00", "/elsewhere"
 	for i := range again.Results {
@@ -102,7 +102,7 @@ func TestStable(t *testing.T) {
 }
 
 func TestReadBack(t *testing.T) {
-	for name, r := range map[string]*conform.Report{"everything": everything(), "least": least()} {
+	for name, r := range map[string]*conform.Report{"everything": fullReport(), "least": minimalReport()} {
 		t.Run(name, func(t *testing.T) {
 			want := From(r)
 			text, err := want.JSON()
@@ -132,7 +132,7 @@ func TestReadRefuses(t *testing.T) {
 		"unknown status":   {head + `"cases":[{"id":"a/b","status":"fine"}]}`, `cases[0].status: "fine" is not a status`},
 		"failure left out": {head + `"run":{"passed":1},"cases":[{"id":"a/b","status":"failed"}]}`, "run totals are 1 passed, 0 failed"},
 		"unknown word":     {head + `"capabilities":{"profiles":[{"ack":"maybe"}]}}`, "read ack mode"},
-		"too large":        {head + strings.Repeat(" ", maxCard), "larger than"},
+		"too large":        {head + strings.Repeat(" ", maxJSONSize), "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Read(strings.NewReader(tt.text)); err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -145,7 +145,7 @@ func TestReadRefuses(t *testing.T) {
 // What is read writes, and reads again as the same card; a page of it never
 // breaks a line of the plugin's into a line of its own.
 func FuzzRead(f *testing.F) {
-	for _, r := range []*conform.Report{everything(), least()} {
+	for _, r := range []*conform.Report{fullReport(), minimalReport()} {
 		text, err := From(r).JSON()
 		if err != nil {
 			f.Fatal(err)
