@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package freeport finds ports for tests whose servers are started later than
-// their port has to be known, or are away for a while.
+// Package freeport reserves TCP ports for test servers that restart, or whose port must
+// be known before they start.
 package freeport
 
 import (
@@ -12,10 +12,9 @@ import (
 	"testing"
 )
 
-// Hold returns a TCP port of 127.0.0.1 that is the test's until its end: the
-// system gives it to nobody, neither to who listens anywhere nor to who dials. A
-// server that lets addresses be used again, which is the default of Go, Java and
-// libzmq, may listen on it.
+// Hold reserves a TCP port on 127.0.0.1 until the test ends. The kernel will not assign
+// it as an ephemeral port to any listener or dialer. A server can listen on it with
+// SO_REUSEADDR, which Go, Java and libzmq set by default.
 func Hold(tb testing.TB) int {
 	tb.Helper()
 	port, release, err := Reserve()
@@ -26,10 +25,11 @@ func Hold(tb testing.TB) int {
 	return port
 }
 
-// Reserve is Hold until release is called.
+// Reserve is like Hold, but keeps the port until release is called.
 func Reserve() (port int, release func() error, err error) {
-	// A socket that is bound and does not listen has its port for itself. That others
-	// may use it is said when it is bound: else it could be bound to one of theirs.
+	// A socket that is bound but not listening reserves its port. SO_REUSEADDR is set
+	// only after binding, or the kernel could pick a port that is already reserved this
+	// way.
 	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return 0, nil, fmt.Errorf("hold a port: %w", os.NewSyscallError("socket", err))
@@ -42,7 +42,7 @@ func Reserve() (port int, release func() error, err error) {
 	return port, release, nil
 }
 
-// bind binds a socket to a port that nobody has.
+// bind binds a socket to a free port and then allows reuse.
 func bind(s int) (port int, err error) {
 	if err := syscall.Bind(s, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
 		return 0, os.NewSyscallError("bind", err)

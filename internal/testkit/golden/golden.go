@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package golden compares what people read with files that hold it.
+// Package golden compares test output with golden files.
 package golden
 
 import (

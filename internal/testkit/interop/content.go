@@ -11,7 +11,7 @@ import (
 	"encoding/hex"
 )
 
-// Record is a record as the client takes and shows it.
+// Record is a stream file record, as the client reads and prints it.
 type Record struct {
 	Key      string `json:"key"`
 	Shard    uint64 `json:"shard"`
@@ -20,17 +20,17 @@ type Record struct {
 	Payload  Bytes  `json:"payload"`
 }
 
-// Bytes travel as hex digits.
+// Bytes is a byte slice that the client prints in hex.
 type Bytes []byte
 
-// UnmarshalText takes hex digits.
+// UnmarshalText decodes hex digits.
 func (b *Bytes) UnmarshalText(text []byte) error {
 	*b = make([]byte, hex.DecodedLen(len(text)))
 	_, err := hex.Decode(*b, text)
 	return err
 }
 
-// Equal is for comparisons: no bytes are no bytes.
+// Equal lets cmp treat nil and empty as equal.
 func (b Bytes) Equal(other Bytes) bool { return bytes.Equal(b, other) }
 
 // Header is the header of a file.
@@ -40,9 +40,9 @@ type Header struct {
 	Interval uint32 `json:"interval"`
 }
 
-// Beacon is a beacon of a file.
+// Beacon is an index block that a file has at every multiple of Header.Interval.
 type Beacon struct {
-	Number    uint32   `json:"beacon"` // it stands at Number × Interval
+	Number    uint32   `json:"beacon"` // its offset is Number × Interval
 	Remaining uint32   `json:"remaining"`
 	Markers   []Marker `json:"markers"`
 }
@@ -56,16 +56,16 @@ type Marker struct {
 	Checksum uint16 `json:"checksum"`
 }
 
-// Content is a file as the client's parser sees it.
+// Content is a whole file, as the client parses it.
 type Content struct {
 	Header  Header
-	Records []Record // end marks and what stands behind them too
+	Records []Record // includes end marks and any records after them
 	Beacons []Beacon
 	End     End
 }
 
-// End is why a reader of the client ended.
+// End is the reason why the client stopped reading.
 type End struct {
 	Why   string `json:"end"`   // eos, eof, seek (refused), error
-	Error string `json:"error"` // the client's words
+	Error string `json:"error"` // the client's error message
 }

@@ -21,22 +21,22 @@ import (
 	"testing"
 )
 
-// longestLine holds a record of 64 MiB in hex digits and its head.
-const longestLine = 256 << 20
+// maxLineSize fits a 64 MiB record in hex, and its header.
+const maxLineSize = 256 << 20
 
-// Program returns the path of the built client, and fails the test when it is
-// not there.
+// Program returns the path of the client. It fails the test if the client is not built.
 func Program(tb testing.TB) string {
 	tb.Helper()
-	path, err := program()
+	path, err := programPath()
 	if err != nil {
 		tb.Fatal(err)
 	}
 	return path
 }
 
-// program is where tools/seastreamer.sh puts what it builds of these sources.
-func program() (string, error) {
+// programPath returns where tools/seastreamer.sh caches the build of the current
+// sources.
+func programPath() (string, error) {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok {
 		return "", errors.New("find the client's sources: no caller")
@@ -70,7 +70,7 @@ func program() (string, error) {
 	return path, nil
 }
 
-// line is what the program prints: one of these.
+// line is one line of the client's output. Each line sets only one of the fields.
 type line struct {
 	Record
 	End
@@ -86,19 +86,19 @@ func parse(text []byte) (l line, err error) {
 	return l, nil
 }
 
-// legal fails the test where the client would read its path, which it takes out
-// of a URL with a list of nodes, as another one.
-func legal(tb testing.TB, path string) {
+// checkPath fails the test if the client would misread path, which it parses as a URL
+// with a list of nodes.
+func checkPath(tb testing.TB, path string) {
 	tb.Helper()
 	if strings.ContainsAny(path, ",?#% ") {
 		tb.Fatalf("the SeaStreamer client does not take the path %s", path)
 	}
 }
 
-// run runs the program to its end and returns its lines.
+// run runs the client to completion and returns its output lines.
 func run(tb testing.TB, stdin []byte, args ...string) []line {
 	tb.Helper()
-	legal(tb, args[1])
+	checkPath(tb, args[1])
 	var out, log bytes.Buffer
 	cmd := exec.CommandContext(tb.Context(), Program(tb), args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &out, &log
@@ -107,7 +107,7 @@ func run(tb testing.TB, stdin []byte, args ...string) []line {
 	}
 	var lines []line
 	scan := bufio.NewScanner(&out)
-	scan.Buffer(nil, longestLine)
+	scan.Buffer(nil, maxLineSize)
 	for scan.Scan() {
 		l, err := parse(scan.Bytes())
 		if err != nil {

@@ -13,15 +13,15 @@ import (
 	"testing"
 )
 
-// WriteOptions tune the client's writer.
+// WriteOptions configure the client's writer.
 type WriteOptions struct {
-	Interval uint32 // of a new file, the client's own when 0
+	Interval uint32 // beacon interval of a new file; 0 uses the client's default
 	EndMark  bool
-	Limit    uint64 // of the file's bytes, the client's own when 0
+	Limit    uint64 // file size limit in bytes; 0 uses the client's default
 }
 
-// Write appends records, of which keys and payloads count, by the client's
-// producer and returns them with the heads that it gave them.
+// Write appends records with the client's producer, using only their keys and payloads.
+// It returns them with the header fields that the client assigned.
 func Write(tb testing.TB, path string, o WriteOptions, records ...Record) []Record {
 	tb.Helper()
 	args := []string{"write", path}
@@ -50,8 +50,8 @@ func Write(tb testing.TB, path string, o WriteOptions, records ...Record) []Reco
 	return out
 }
 
-// Replay reads by the client's consumer from the beginning to where that ends.
-// Further arguments are --key, and --sequence or --time to seek to.
+// Replay reads a file from the beginning with the client's consumer. args may hold
+// --key, and --sequence or --time to seek.
 func Replay(tb testing.TB, path string, args ...string) ([]Record, End) {
 	tb.Helper()
 	lines := run(tb, nil, append([]string{"replay", path}, args...)...)
@@ -62,7 +62,7 @@ func Replay(tb testing.TB, path string, args ...string) ([]Record, End) {
 	return records, lines[len(lines)-1].End
 }
 
-// Dump takes a whole file apart by the client's parser.
+// Dump parses a whole file with the client.
 func Dump(tb testing.TB, path string) Content {
 	tb.Helper()
 	lines := run(tb, nil, "dump", path)
@@ -77,18 +77,17 @@ func Dump(tb testing.TB, path string) Content {
 	return c
 }
 
-// Follower is the client's live consumer in a process of its own.
+// Follower is a client process that follows a file as it grows.
 type Follower struct {
 	tb    testing.TB
 	lines *bufio.Scanner
 }
 
-// Follow starts the client's live consumer, which ends with the test. Its place
-// in the file, the end unless there is an argument --beginning, is fixed when
-// Follow returns.
+// Follow starts a follower that stops with the test, and waits until it has its start
+// position. That is the end of the file, unless args has --beginning.
 func Follow(tb testing.TB, path string, args ...string) *Follower {
 	tb.Helper()
-	legal(tb, path)
+	checkPath(tb, path)
 	cmd := exec.Command(Program(tb), append([]string{"tail", path}, args...)...)
 	var log bytes.Buffer
 	cmd.Stderr = &log
@@ -107,7 +106,7 @@ func Follow(tb testing.TB, path string, args ...string) *Follower {
 		}
 	})
 	f := &Follower{tb: tb, lines: bufio.NewScanner(out)}
-	f.lines.Buffer(nil, longestLine)
+	f.lines.Buffer(nil, maxLineSize)
 	if l := f.next(); !l.Ready {
 		tb.Fatalf("the SeaStreamer client does not follow %s: %s", path, l.Error)
 	}
@@ -126,7 +125,8 @@ func (f *Follower) next() line {
 	return l
 }
 
-// Next waits for the next record, or for the end.
+// Next waits for the next record. It returns a non-nil End if the client stopped
+// reading.
 func (f *Follower) Next() (Record, *End) {
 	f.tb.Helper()
 	l := f.next()

@@ -29,7 +29,7 @@ func TestFind(t *testing.T) {
 		_ = goleak.Find(others) // as long as the first look takes
 		close(end)
 	}()
-	if err := find(patience, others); err != nil {
+	if err := find(exitTimeout, others); err != nil {
 		t.Errorf("it has ended in time: %v", err)
 	}
 	<-ended

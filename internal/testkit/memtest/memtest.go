@@ -16,16 +16,16 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Bench is a broker with what a test needs to attach its plugin.
+// Fixture is a broker, with the path and settings needed to attach its plugin.
 type Bench struct {
 	*memory.Broker
-	Path     string            // of the plugin's binary
-	Address  string            // of the broker's socket
-	Settings settings.Settings // of an endpoint; With and WithDestination give it capabilities
+	Path     string            // the plugin's binary
+	Address  string            // the broker's socket
+	Settings settings.Settings // endpoint settings; add capabilities with With and WithDestination
 }
 
-// Start returns a broker that listens on a socket and is closed at the end of
-// the test, which fails when the broker's account does not add up.
+// Start returns a broker that listens on a socket and closes with the test. The test
+// fails if the broker's message counts do not add up at that point.
 func Start(tb testing.TB) *Bench {
 	tb.Helper()
 	b := Broker(tb)

@@ -11,7 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 )
 
-// certificates names the files of an authority and of the certificates that it signed.
+// certificates holds the paths of a CA certificate and of the certificates that it
+// signed.
 type certificates struct {
 	ca, server, serverKey, client, clientKey string
 }
@@ -20,7 +21,7 @@ type certificates struct {
 // broker reads them when it starts.
 func (b *Broker) RenewCertificates() {
 	b.tb.Helper()
-	path := func(name string) string { return filepath.Join(b.folder, name+".pem") }
+	path := func(name string) string { return filepath.Join(b.dir, name+".pem") }
 	c := &certificates{
 		ca: path("ca"), server: path("server"), serverKey: path("server-key"), client: path("client"), clientKey: path("client-key"),
 	}
@@ -32,8 +33,8 @@ func (b *Broker) RenewCertificates() {
 	b.tls = c
 }
 
-// lines are those of the listener.
-func (c *certificates) lines(askClients bool) []string {
+// configLines returns the listener's TLS configuration.
+func (c *certificates) configLines(askClients bool) []string {
 	lines := []string{"certfile " + c.server, "keyfile " + c.serverKey, "cafile " + c.ca}
 	if askClients {
 		lines = append(lines, "require_certificate true")

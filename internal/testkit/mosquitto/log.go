@@ -16,25 +16,26 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// log is what one life of a broker has logged.
+// log collects the output of one broker process.
 type log struct {
-	tb    testing.TB
-	mu    sync.Mutex
-	lines []string
-	more  chan struct{} // closed and replaced when something was added
-	over  bool
+	tb      testing.TB
+	mu      sync.Mutex
+	lines   []string
+	changed chan struct{} // closed and replaced on every change
+	ended   bool
 }
 
-func newLog(tb testing.TB) *log { return &log{tb: tb, more: make(chan struct{})} }
+func newLog(tb testing.TB) *log { return &log{tb: tb, changed: make(chan struct{})} }
 
-// take adds the lines of from, except those that divert takes. divert may be nil.
-func (l *log) take(from io.Reader, divert func(line string) bool) {
+// readFrom adds the lines of from, except those for which divert returns true. divert
+// may be nil.
+func (l *log) readFrom(from io.Reader, divert func(line string) bool) {
 	for lines := bufio.NewScanner(from); lines.Scan(); {
 		if line := lines.Text(); divert == nil || !divert(line) {
 			l.add(line)
 		}
 	}
-	_, _ = io.Copy(io.Discard, from) // behind a line too long: it may not block
+	_, _ = io.Copy(io.Discard, from) // keep draining after an overlong line, or the broker would block
 }
 
 func (l *log) add(line string) {
@@ -47,31 +48,30 @@ func (l *log) add(line string) {
 func (l *log) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.over = true
+	l.ended = true
 	l.wake()
 }
 
 func (l *log) wake() {
-	close(l.more)
-	l.more = make(chan struct{})
+	close(l.changed)
+	l.changed = make(chan struct{})
 }
 
-// String returns the log of the broker since it was started last.
+// String returns the broker's log since its last start.
 func (l *log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Join(l.lines, "\n")
 }
 
-// Lines returns the lines since the broker was started last that have all of
-// words, in order.
+// Lines returns the lines since the broker's last start that contain all of words.
 func (l *log) Lines(words ...string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return with(l.lines, words)
+	return linesContaining(l.lines, words)
 }
 
-func with(lines, words []string) []string {
+func linesContaining(lines, words []string) []string {
 	var out []string
 	for _, line := range lines {
 		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
@@ -81,10 +81,9 @@ func with(lines, words []string) []string {
 	return out
 }
 
-// Await waits for n lines since the broker was started last that have all of
-// words, and returns those that there are. Packets are logged as "Received PUBACK
-// from ID (Mid: 1, RC:0)" and "Sending PUBLISH to ID (d0, q1, r0, m1, 'topic', ...
-// (5 bytes))", those of subscriptions as "ID qos filter".
+// Await waits until Lines returns at least n lines, and returns them. Packets are
+// logged as "Received PUBACK from ID (Mid: 1, RC:0)" or "Sending PUBLISH to ID (d0, q1,
+// r0, m1, 'topic', ... (5 bytes))". Subscriptions are logged as "ID qos filter".
 func (l *log) Await(n int, words ...string) []string {
 	l.tb.Helper()
 	if !l.wait(n, words...) {
@@ -93,16 +92,16 @@ func (l *log) Await(n int, words ...string) []string {
 	return l.Lines(words...)
 }
 
-// wait says whether the lines came.
+// wait is like Await, but returns false on a timeout or if the broker exits.
 func (l *log) wait(n int, words ...string) bool {
 	timer := time.NewTimer(waittest.Timeout)
 	defer timer.Stop()
 	for seen, got := 0, 0; ; {
 		l.mu.Lock()
-		added, more, over := l.lines[seen:], l.more, l.over
+		added, more, over := l.lines[seen:], l.changed, l.ended
 		l.mu.Unlock()
 		seen += len(added)
-		if got += len(with(added, words)); got >= n {
+		if got += len(linesContaining(added, words)); got >= n {
 			return true
 		}
 		if over {

@@ -27,62 +27,61 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// install is what a test says that finds a program missing.
-const install = "run apt-get install mosquitto mosquitto-clients"
+// installHint ends the failure message for a missing program.
+const installHint = "run apt-get install mosquitto mosquitto-clients"
 
-// The kit's own user, where a broker has users or an access list.
+// This package's clients log in as kitUser if the broker has users or an ACL.
 const (
 	kitUser     = "kit"
 	kitPassword = "kit"
 )
 
-// Config is what a broker is started with. Without anything it lets everybody
-// in, keeps nothing on disk, and neither its queues nor what is on its way have
-// a limit.
+// Config configures a broker. The zero value admits every client, persists nothing, and
+// does not limit queued or in-flight messages.
 type Config struct {
-	// Lines are added to its configuration file, those of its one listener too;
-	// a number that is there already is replaced.
+	// Lines are appended to the configuration file, where they also apply to the only
+	// listener. They override earlier numeric settings.
 	Lines []string
-	// Persistent keeps sessions and messages over Stop and Start.
+	// Persistent keeps sessions and messages across Stop and Start.
 	Persistent bool
-	// Users are names and passwords; nobody else is let in.
+	// Users maps names to passwords. If it is set, other clients are refused.
 	Users map[string]string
-	// ACL are the lines of its access list. What it does not allow is refused.
+	// ACL holds the lines of the access list. Anything it does not allow is refused.
 	ACL []string
-	// TLS has it listen with a certificate for localhost and 127.0.0.1.
+	// TLS enables TLS, with a certificate for localhost and 127.0.0.1.
 	TLS bool
-	// ClientCertificates asks every client for one of Broker.Certificate, with TLS.
+	// ClientCertificates requires clients to present Broker.Certificate. It needs TLS.
 	ClientCertificates bool
-	// Quiet leaves the packets out of its log, for load.
+	// Quiet turns off packet logging, for load tests.
 	Quiet bool
 	// DefaultLimits keeps Mosquitto's own limits on queued and in-flight messages.
 	// Tests of message loss set it, because users run with those limits.
 	DefaultLimits bool
 }
 
-// Broker is a broker, which ends with the test. Its methods are called by the
-// test's goroutine; they fail the test where something goes wrong.
+// Broker is a Mosquitto process that stops with the test. Its methods fail the test on
+// error, so call them only from the test's goroutine.
 type Broker struct {
 	*log
 
-	tb     testing.TB
-	c      Config
-	folder string
-	port   int
-	ended  chan struct{} // closed when the process is gone
-	cmd    *exec.Cmd
-	tls    *certificates
-	names  atomic.Int64 // of clients and markers so far
+	tb        testing.TB
+	config    Config
+	dir       string
+	port      int
+	exited    chan struct{}
+	cmd       *exec.Cmd
+	tls       *certificates
+	nameCount atomic.Int64 // see uniqueName
 
-	prefix string                 // the namespace of a view of a shared broker
+	prefix string                 // this test's namespace on a shared broker
 	divert func(line string) bool // takes lines out of a shared broker's log
 }
 
-// Start starts a broker that serves when it returns. Where Mosquitto is missing,
-// it fails the test and names what to install.
+// Start starts a broker and waits until it is ready. It fails the test if Mosquitto is
+// not installed.
 func Start(tb testing.TB, c Config) *Broker {
 	tb.Helper()
-	b := &Broker{tb: tb, folder: tb.TempDir(), port: freeport.Hold(tb)}
+	b := &Broker{tb: tb, dir: tb.TempDir(), port: freeport.Hold(tb)}
 	b.Configure(c)
 	b.Start()
 	tb.Cleanup(func() {
@@ -92,79 +91,79 @@ func Start(tb testing.TB, c Config) *Broker {
 	return b
 }
 
-// Configure sets what Start starts the broker with.
+// Configure sets the configuration for the next [Broker.Start].
 func (b *Broker) Configure(c Config) {
 	b.tb.Helper()
-	b.c = c
+	b.config = c
 	if c.TLS && b.tls == nil {
 		b.RenewCertificates()
 	}
-	b.write("mosquitto.conf", b.configuration()...)
+	b.writeFile("mosquitto.conf", b.configLines()...)
 }
 
-// program returns the path of one of Mosquitto's programs. Debian has the broker
-// where only root's PATH leads.
-func program(tb testing.TB, name string) string {
+// findProgram returns the path of a Mosquitto program. Debian installs the broker in
+// /usr/sbin, which is only on root's PATH.
+func findProgram(tb testing.TB, name string) string {
 	tb.Helper()
 	for _, path := range []string{name, filepath.Join("/usr/sbin", name)} {
 		if path, err := exec.LookPath(path); err == nil {
 			return path
 		}
 	}
-	tb.Fatalf("%s is missing: %s", name, install)
+	tb.Fatalf("%s is missing: %s", name, installHint)
 	return ""
 }
 
-// configuration are the lines of the file that it reads.
-func (b *Broker) configuration() []string {
+// configLines returns the lines of mosquitto.conf.
+func (b *Broker) configLines() []string {
 	lines := []string{
 		fmt.Sprintf("listener %d 127.0.0.1", b.port),
-		"user root", // else root's broker could not read its folder
+		"user root", // otherwise a broker started by root drops privileges and cannot read dir
 		"log_dest stderr", "log_timestamp false",
-		fmt.Sprintf("persistence %t", b.c.Persistent),
+		fmt.Sprintf("persistence %t", b.config.Persistent),
 	}
-	if !b.c.DefaultLimits {
+	if !b.config.DefaultLimits {
 		lines = append(lines, "max_inflight_messages 0", "max_queued_messages 0")
 	}
-	if b.c.Persistent {
-		lines = append(lines, "persistence_location "+b.folder+"/")
+	if b.config.Persistent {
+		lines = append(lines, "persistence_location "+b.dir+"/")
 	}
-	for _, kind := range b.kinds() {
+	for _, kind := range b.logTypes() {
 		lines = append(lines, "log_type "+kind)
 	}
-	if len(b.c.ACL) > 0 {
-		lines = append(lines, "acl_file "+b.write("acl", append([]string{"user " + kitUser, "topic readwrite #"}, b.c.ACL...)...))
+	if len(b.config.ACL) > 0 {
+		lines = append(lines, "acl_file "+b.writeFile("acl", append([]string{"user " + kitUser, "topic readwrite #"}, b.config.ACL...)...))
 	}
-	if b.private() {
-		lines = append(lines, "allow_anonymous false", "password_file "+b.passwords())
+	if b.requiresLogin() {
+		lines = append(lines, "allow_anonymous false", "password_file "+b.writePasswords())
 	} else {
 		lines = append(lines, "allow_anonymous true")
 	}
 	if b.tls != nil {
-		lines = append(lines, b.tls.lines(b.c.ClientCertificates)...)
+		lines = append(lines, b.tls.configLines(b.config.ClientCertificates)...)
 	}
-	return append(lines, b.c.Lines...)
+	return append(lines, b.config.Lines...)
 }
 
-// private says whether the kit has to say who it is.
-func (b *Broker) private() bool { return len(b.c.Users) > 0 || len(b.c.ACL) > 0 }
+// requiresLogin reports whether clients need a user name and password.
+func (b *Broker) requiresLogin() bool { return len(b.config.Users) > 0 || len(b.config.ACL) > 0 }
 
-// kinds are the kinds of log lines.
-func (b *Broker) kinds() []string {
-	if b.c.Quiet {
+// logTypes returns the values of log_type.
+func (b *Broker) logTypes() []string {
+	if b.config.Quiet {
 		return []string{"error", "warning", "notice", "information", "subscribe", "unsubscribe"}
 	}
 	return []string{"all"}
 }
 
-// passwords writes the password file.
-func (b *Broker) passwords() string {
+// writePasswords writes the password file and returns its path.
+func (b *Broker) writePasswords() string {
 	users := map[string]string{kitUser: kitPassword}
-	maps.Copy(users, b.c.Users)
-	path := filepath.Join(b.folder, "passwords")
+	maps.Copy(users, b.config.Users)
+	path := filepath.Join(b.dir, "passwords")
 	args := []string{"-c", "-b", path}
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		if out, err := exec.Command(program(b.tb, "mosquitto_passwd"), append(args, name, users[name])...).CombinedOutput(); err != nil {
+		if out, err := exec.Command(findProgram(b.tb, "mosquitto_passwd"), append(args, name, users[name])...).CombinedOutput(); err != nil {
 			b.tb.Fatalf("write the passwords: %v: %s", err, out)
 		}
 		args = []string{"-b", path}
@@ -172,46 +171,45 @@ func (b *Broker) passwords() string {
 	return path
 }
 
-// write writes a file of lines into the folder.
-func (b *Broker) write(name string, lines ...string) (path string) {
+// writeFile writes lines to a file in the broker's directory.
+func (b *Broker) writeFile(name string, lines ...string) (path string) {
 	b.tb.Helper()
-	path = filepath.Join(b.folder, name)
+	path = filepath.Join(b.dir, name)
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
 		b.tb.Fatal(err)
 	}
 	return path
 }
 
-// Start starts a broker again that was stopped, on the same port and in
-// the same folder.
+// Start restarts a stopped broker with the same port and directory.
 func (b *Broker) Start() {
 	b.tb.Helper()
 	b.log = newLog(b.tb)
-	cmd := exec.Command(program(b.tb, "mosquitto"), "-c", filepath.Join(b.folder, "mosquitto.conf"))
+	cmd := exec.Command(findProgram(b.tb, "mosquitto"), "-c", filepath.Join(b.dir, "mosquitto.conf"))
 	cmd.SysProcAttr = childproc.Attributes()
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		b.tb.Fatal(err)
 	}
 	started, ended := make(chan error, 1), make(chan struct{})
-	read := b.log
+	brokerLog := b.log
 	go func() {
 		defer close(ended)
 		defer childproc.Pin()()
 		err := cmd.Start()
 		started <- err
 		if err == nil {
-			read.take(stderr, b.divert)
-			_ = cmd.Wait() // it is told to end
+			brokerLog.readFrom(stderr, b.divert)
+			_ = cmd.Wait() // a signal ends it, so the status does not matter
 		}
-		read.end()
+		brokerLog.end()
 	}()
 	if err := <-started; err != nil {
 		b.tb.Fatalf("start the broker: %v", err)
 	}
-	b.cmd, b.ended = cmd, ended
+	b.cmd, b.exited = cmd, ended
 	if !b.wait(1, "mosquitto version", "running") {
-		b.tb.Fatalf("the broker does not serve:\n%s", b.log)
+		b.tb.Fatalf("the broker did not start:\n%s", b.log)
 	}
 }
 
@@ -219,27 +217,27 @@ func (b *Broker) Start() {
 // because Mosquitto logs that it is running before it handles signals.
 func (b *Broker) Stop() {
 	b.tb.Helper()
-	timer, again := time.NewTimer(waittest.Timeout), time.NewTicker(100*time.Millisecond)
+	timer, retry := time.NewTimer(waittest.Timeout), time.NewTicker(100*time.Millisecond)
 	defer timer.Stop()
-	defer again.Stop()
+	defer retry.Stop()
 	for {
 		if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			b.tb.Fatalf("signal the broker: %v", err)
 		}
 		select {
-		case <-b.ended:
+		case <-b.exited:
 			return
-		case <-again.C:
+		case <-retry.C:
 		case <-timer.C:
 			_ = b.cmd.Process.Kill()
-			b.tb.Fatalf("the broker does not end:\n%s", b.log)
+			b.tb.Fatalf("the broker did not exit:\n%s", b.log)
 		}
 	}
 }
 
 func (b *Broker) kill() {
 	_ = b.cmd.Process.Kill() // it may have ended
-	<-b.ended
+	<-b.exited
 }
 
 func (b *Broker) logIfFailed() {
@@ -248,7 +246,7 @@ func (b *Broker) logIfFailed() {
 	}
 }
 
-// Port returns the port that it listens on.
+// Port returns the broker's port.
 func (b *Broker) Port() int { return b.port }
 
 // Address returns host and port.
@@ -262,25 +260,27 @@ func (b *Broker) URL() string {
 	return "mqtt://" + b.Address()
 }
 
-// CA returns the file with the authority that its certificate is of, with TLS.
+// CA returns the path of the CA certificate. It needs Config.TLS.
 func (b *Broker) CA() string { return b.tls.ca }
 
-// Certificate returns files with a certificate for a client and its key, with
-// TLS.
+// Certificate returns the paths of a client certificate and its key. It needs
+// Config.TLS.
 func (b *Broker) Certificate() (cert, key string) { return b.tls.client, b.tls.clientKey }
 
-// name returns a name that was not used yet.
-func (b *Broker) name(kind string) string { return fmt.Sprintf("kit-%s-%d", kind, b.names.Add(1)) }
+// uniqueName returns a new name for a client or a marker topic.
+func (b *Broker) uniqueName(kind string) string {
+	return fmt.Sprintf("kit-%s-%d", kind, b.nameCount.Add(1))
+}
 
-// client returns what a client's command begins with.
-func (b *Broker) client(id string) []string {
+// clientArgs returns the connection arguments for mosquitto_pub and mosquitto_sub.
+func (b *Broker) clientArgs(id string) []string {
 	args := []string{"-V", "mqttv5", "-h", "127.0.0.1", "-p", fmt.Sprint(b.port), "-i", b.Name(id)}
-	if b.private() {
+	if b.requiresLogin() {
 		args = append(args, "-u", kitUser, "-P", kitPassword)
 	}
 	if b.tls != nil {
 		args = append(args, "--cafile", b.tls.ca)
-		if b.c.ClientCertificates {
+		if b.config.ClientCertificates {
 			args = append(args, "--cert", b.tls.client, "--key", b.tls.clientKey)
 		}
 	}

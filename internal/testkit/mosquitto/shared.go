@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
-// namespace begins the topics and client ids of each test on a shared broker.
+// namespace is the prefix of each test's topics and client ids on a shared broker.
 const namespace = "test-"
 
 // Shared is one broker with Mosquitto's default limits for all tests of a package.
@@ -56,10 +56,10 @@ func (s *Shared) launch(tb testing.TB) {
 	if b.port, s.release, err = freeport.Reserve(); err != nil {
 		tb.Fatal(err)
 	}
-	if b.folder, err = os.MkdirTemp("", "mosquitto"); err != nil {
+	if b.dir, err = os.MkdirTemp("", "mosquitto"); err != nil {
 		tb.Fatal(err)
 	}
-	defer func() { _ = os.RemoveAll(b.folder) }() // it holds only the configuration, which is read once
+	defer func() { _ = os.RemoveAll(b.dir) }() // it holds only the configuration, which is read once
 	// Nagle's algorithm would add 40 ms to many round trips.
 	b.Configure(Config{DefaultLimits: true, Lines: []string{"set_tcp_nodelay true"}})
 	b.Start()

@@ -22,30 +22,30 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// markers is the topic under which Rest publishes.
-const markers = "kit/marker/"
+// markerPrefix starts the topics on which Drain publishes its markers.
+const markerPrefix = "kit/marker/"
 
-// longestLine holds a message of 64 MiB in hex digits and as text of JSON.
-const longestLine = 512 << 20
+// maxLineSize fits a 64 MiB message, printed both in hex and as a JSON string.
+const maxLineSize = 512 << 20
 
-// Subscriber is a mosquitto_sub, which ends with the test. Its methods are called
-// by the test's goroutine; they fail the test where something goes wrong.
+// Subscriber is a mosquitto_sub process that stops with the test. Its methods fail the
+// test on error, so call them only from the test's goroutine.
 type Subscriber struct {
 	b      *Broker
 	marker string
 	cmd    *exec.Cmd
-	ended  chan struct{}
+	exited chan struct{}
 
-	mu   sync.Mutex
-	came []Message
-	more chan struct{} // something came
+	mu       sync.Mutex
+	received []Message
+	arrived  chan struct{} // signals that received has grown
 }
 
-// Subscribe subscribes to filters at a QoS, and is subscribed when it returns.
-// Further arguments are those of mosquitto_sub; -i names the client.
+// Subscribe subscribes to filters and waits until the broker has the subscriptions.
+// args are passed to mosquitto_sub, and -i sets the client id.
 func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscriber {
 	b.tb.Helper()
-	id := b.name("sub")
+	id := b.uniqueName("sub")
 	for i, arg := range args {
 		if arg == "-i" {
 			id = args[i+1]
@@ -53,14 +53,14 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 			break
 		}
 	}
-	s := &Subscriber{b: b, marker: markers + b.name("rest"), ended: make(chan struct{}), more: make(chan struct{}, 1)}
-	// The broker sends more than a receive maximum allows once it has a backlog, and
-	// the client ends at that: this one takes all that there may be.
-	all := append(b.client(id), "-D", "connect", "receive-maximum", "65535", "-q", fmt.Sprint(qos), "-F", `%x\t%j`, "-t", b.Name(s.marker))
+	s := &Subscriber{b: b, marker: markerPrefix + b.uniqueName("rest"), exited: make(chan struct{}), arrived: make(chan struct{}, 1)}
+	// With a backlog, the broker exceeds the client's receive maximum, which makes
+	// mosquitto_sub exit. So ask for the largest one.
+	all := append(b.clientArgs(id), "-D", "connect", "receive-maximum", "65535", "-q", fmt.Sprint(qos), "-F", `%x\t%j`, "-t", b.Name(s.marker))
 	for _, f := range filters {
 		all = append(all, "-t", b.Name(f))
 	}
-	s.cmd = exec.Command(program(b.tb, "mosquitto_sub"), append(all, args...)...)
+	s.cmd = exec.Command(findProgram(b.tb, "mosquitto_sub"), append(all, args...)...)
 	s.cmd.SysProcAttr = childproc.Attributes()
 	s.cmd.Stderr = b.tb.Output()
 	out, err := s.cmd.StdoutPipe()
@@ -69,12 +69,12 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 	}
 	started := make(chan error, 1)
 	go func() {
-		defer close(s.ended)
+		defer close(s.exited)
 		defer childproc.Pin()()
 		err := s.cmd.Start()
 		started <- err
 		if err == nil {
-			s.take(b.tb, out)
+			s.readLoop(b.tb, out)
 			_ = s.cmd.Wait() // it is killed
 		}
 	}()
@@ -88,16 +88,16 @@ func (b *Broker) Subscribe(qos int, filters []string, args ...string) *Subscribe
 	return s
 }
 
-// Close ends the client without a DISCONNECT.
+// Close kills the client, so it sends no DISCONNECT.
 func (s *Subscriber) Close() {
 	_ = s.cmd.Process.Kill() // it may have ended
-	<-s.ended
+	<-s.exited
 }
 
-// take reads messages until the end.
-func (s *Subscriber) take(tb testing.TB, out io.Reader) {
+// readLoop collects messages until mosquitto_sub exits.
+func (s *Subscriber) readLoop(tb testing.TB, out io.Reader) {
 	lines := bufio.NewScanner(out)
-	lines.Buffer(nil, longestLine)
+	lines.Buffer(nil, maxLineSize)
 	for lines.Scan() {
 		m, err := parse(lines.Text())
 		if err != nil {
@@ -106,17 +106,17 @@ func (s *Subscriber) take(tb testing.TB, out io.Reader) {
 		}
 		m.Topic = strings.TrimPrefix(m.Topic, s.b.prefix)
 		s.mu.Lock()
-		s.came = append(s.came, m)
+		s.received = append(s.received, m)
 		s.mu.Unlock()
 		select {
-		case s.more <- struct{}{}:
+		case s.arrived <- struct{}{}:
 		default:
 		}
 	}
 	_, _ = io.Copy(io.Discard, out)
 }
 
-// parse reads a line: the payload in hex digits, and the message in JSON.
+// parse parses an output line: the payload in hex, a tab, and the message as JSON.
 func parse(line string) (Message, error) {
 	payload, text, ok := strings.Cut(line, "\t")
 	var l struct {
@@ -146,10 +146,10 @@ func parse(line string) (Message, error) {
 	}, nil
 }
 
-// properties is an object of JSON whose order is kept, and names that come twice.
+// properties decodes a JSON object, keeping its order and duplicate names.
 type properties []Property
 
-// UnmarshalJSON reads the object.
+// UnmarshalJSON implements json.Unmarshaler.
 func (ps *properties) UnmarshalJSON(text []byte) error {
 	d := json.NewDecoder(strings.NewReader(string(text)))
 	if _, err := d.Token(); err != nil { // the brace
@@ -169,43 +169,43 @@ func (ps *properties) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// Messages waits for n further messages. Those of QoS 2 come when they are
-// released, so others may come before them.
+// Messages waits for the next n messages. A QoS 2 message arrives only after its
+// PUBREL, so later messages can overtake it.
 func (s *Subscriber) Messages(n int) []Message {
 	s.b.tb.Helper()
 	var got []Message
-	s.until(func(m Message) bool {
+	s.readUntil(func(m Message) bool {
 		got = append(got, m)
 		return len(got) == n
 	}, n == 0)
 	return got
 }
 
-// Got is Messages, each as its String shows it.
+// Strings is like Messages, but formats each with [Message.String].
 func (s *Subscriber) Got(n int) []string {
 	s.b.tb.Helper()
-	return texts(s.Messages(n))
+	return toStrings(s.Messages(n))
 }
 
-// Rest returns what the broker has for it by now: it publishes something more and
-// reads until that.
+// Drain returns all remaining messages that the broker has for this client. It
+// publishes a marker and reads up to it.
 func (s *Subscriber) Rest() []string {
 	s.b.tb.Helper()
 	s.b.Publish(Message{Topic: s.marker, QoS: 2})
 	var got []Message
-	s.until(func(m Message) bool {
+	s.readUntil(func(m Message) bool {
 		if m.Topic == s.marker {
 			return true
 		}
-		if !strings.HasPrefix(m.Topic, markers) { // another one's, which # reads
+		if !strings.HasPrefix(m.Topic, markerPrefix) { // a # filter also matches other subscribers' markers
 			got = append(got, m)
 		}
 		return false
 	}, false)
-	return texts(got)
+	return toStrings(got)
 }
 
-func texts(ms []Message) []string {
+func toStrings(ms []Message) []string {
 	var out []string
 	for _, m := range ms {
 		out = append(out, m.String())
@@ -213,17 +213,18 @@ func texts(ms []Message) []string {
 	return out
 }
 
-// until passes messages on until enough says that it is.
-func (s *Subscriber) until(enough func(Message) bool, done bool) {
+// readUntil passes messages to enough until it returns true. If done is set, it returns
+// at once.
+func (s *Subscriber) readUntil(enough func(Message) bool, done bool) {
 	s.b.tb.Helper()
 	timer := time.NewTimer(waittest.Timeout)
 	defer timer.Stop()
-	ended := s.ended
+	ended := s.exited
 	for !done {
 		s.mu.Lock()
-		for len(s.came) > 0 && !done {
-			m := s.came[0]
-			s.came = s.came[1:]
+		for len(s.received) > 0 && !done {
+			m := s.received[0]
+			s.received = s.received[1:]
 			done = enough(m)
 		}
 		s.mu.Unlock()
@@ -231,14 +232,14 @@ func (s *Subscriber) until(enough func(Message) bool, done bool) {
 		case done:
 			return
 		case ended == nil:
-			s.b.tb.Fatal("mosquitto_sub has ended before what was waited for came")
+			s.b.tb.Fatal("mosquitto_sub exited before the expected messages arrived")
 		}
 		select {
-		case <-s.more:
+		case <-s.arrived:
 		case <-ended:
 			ended = nil // look once more
 		case <-timer.C:
-			s.b.tb.Fatalf("what was waited for does not come to mosquitto_sub\n%s", s.b.log)
+			s.b.tb.Fatalf("timed out waiting for messages from mosquitto_sub\n%s", s.b.log)
 		}
 	}
 }

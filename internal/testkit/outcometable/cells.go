@@ -11,12 +11,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Stored returns what a destination can do where a row says nothing else.
+// DefaultPublishing returns the capabilities of a destination, unless a row overrides
+// them.
 func Stored() core.Publishing {
 	return core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, Repeats: true}
 }
 
-// Kinds returns the kinds of the transport-neutral table.
+// Kinds returns the capabilities of each source kind, by its letter in table 2.1.
 func Kinds() map[string]core.Capabilities {
 	return map[string]core.Capabilities{
 		"A": {Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops, Address: "own", Unsettled: core.UnsettledOnDisconnect},
@@ -30,10 +31,10 @@ func Kinds() map[string]core.Capabilities {
 	}
 }
 
-// source is one source that a row speaks of, as the case of a decision.
+// source is a parsed entry of a row's source cell.
 type source struct {
 	name    string
-	address string // what the own address is called in the row
+	address string // the row's name for the source's own address
 	c       core.Case
 }
 
@@ -42,11 +43,11 @@ func (r Row) sources(label string) ([]source, error) {
 	case "2.1":
 		return r.kindSources(label)
 	case "2.2":
-		return r.bareSources(strings.Contains(r.Source, "bound"))
+		return r.acklessSources(strings.Contains(r.Source, "bound"))
 	case "2.3":
-		return r.bareSources(true)
+		return r.acklessSources(true)
 	case "2.4":
-		return r.bareSources(strings.Contains(r.Source, "loopback"))
+		return r.acklessSources(strings.Contains(r.Source, "loopback"))
 	case "2.5":
 		return r.mqttSources(label)
 	case "2.6":
@@ -56,8 +57,7 @@ func (r Row) sources(label string) ([]source, error) {
 	}
 }
 
-// kindSources reads the first cell of table 2.1: kinds, then conditions from a
-// closed list.
+// kindSources parses a source cell of table 2.1: kind letters, then conditions.
 func (r Row) kindSources(label string) ([]source, error) {
 	words := strings.Split(r.Source, ", ")
 	names := []string{words[0]}
@@ -77,7 +77,7 @@ func (r Row) kindSources(label string) ([]source, error) {
 		}
 		s := source{name: n, address: "own", c: core.Case{Source: caps, Retry: core.Route{State: core.RouteOpen, Caps: Stored()}}}
 		for _, w := range rest {
-			if err := s.condition(w, label); err != nil {
+			if err := s.applyCondition(w, label); err != nil {
 				return nil, err
 			}
 		}
@@ -89,7 +89,7 @@ func (r Row) kindSources(label string) ([]source, error) {
 	return out, nil
 }
 
-func (s *source) condition(w, label string) error {
+func (s *source) applyCondition(w, label string) error {
 	key, value, _ := strings.Cut(w, " ")
 	switch {
 	case w == "no address":
@@ -124,18 +124,18 @@ func (s *source) condition(w, label string) error {
 			return fmt.Errorf("label %q says nothing of the delivery", label)
 		}
 	case strings.HasPrefix(w, "batch of "), strings.HasSuffix(w, " undecodable"):
-		// The outcome cell and the label say what each element is.
-	case outcomeOfSteps[w]:
-		// The expected cell marks the steps that it is about.
+		// The outcome cell and the label describe each batch element.
+	case stepConditions[w]:
+		// The expected cell marks the affected steps.
 	default:
 		return fmt.Errorf("unknown condition %q", w)
 	}
 	return nil
 }
 
-// outcomeOfSteps are the conditions about what becomes of a step; the steps of
-// the expected cell carry the same as results.
-var outcomeOfSteps = map[string]bool{
+// stepConditions describe the result of a step. They need no parsing, because the
+// expected cell repeats them as suffixes such as =FAILED.
+var stepConditions = map[string]bool{
 	"publish fails beyond the bound":           true,
 	"publish refused for good":                 true,
 	"receipt unknown":                          true,
@@ -146,8 +146,9 @@ var outcomeOfSteps = map[string]bool{
 	"the ack is stale after the copy":          true,
 }
 
-// bareSources are the sources of ZeroMQ, file and stdio: kind U.
-func (r Row) bareSources(address bool) ([]source, error) {
+// acklessSources returns the source for ZeroMQ, file and stdio rows, which is of kind
+// U.
+func (r Row) acklessSources(address bool) ([]source, error) {
 	s := source{name: "U", address: "own", c: core.Case{Source: Kinds()["U"], Retry: core.Route{State: core.RouteOpen, Caps: Stored()}}}
 	if !address {
 		s.c.Source.Address = ""
@@ -166,7 +167,7 @@ var (
 	plainTopicRE  = regexp.MustCompile("topic `([a-z/]+)`")
 )
 
-// mqttSources reads the first cell of table 2.5.
+// mqttSources parses a source cell of table 2.5.
 func (r Row) mqttSources(label string) ([]source, error) {
 	if strings.Contains(r.Source, "any QoS") {
 		one, zero := r, r
@@ -207,7 +208,7 @@ func (r Row) mqttSources(label string) ([]source, error) {
 
 var ackTimeoutRE = regexp.MustCompile(`ack_timeout (\d+s)`)
 
-// pulsarSources reads the first cell of table 2.6.
+// pulsarSources parses a source cell of table 2.6.
 func (r Row) pulsarSources() ([]source, error) {
 	caps := Kinds()["B"]
 	if m := ackTimeoutRE.FindStringSubmatch(r.Source); m != nil {
@@ -230,17 +231,17 @@ func (r Row) pulsarSources() ([]source, error) {
 	}
 }
 
-// said is one outcome that a row speaks of.
-type said struct {
-	name    string
-	outcome core.Outcome
-	under   time.Duration
+// rowOutcome is a parsed entry of a row's outcome cell.
+type rowOutcome struct {
+	name     string
+	outcome  core.Outcome
+	minDelay time.Duration
 }
 
 var timesRE = regexp.MustCompile(` ×\w+$`)
 
-// outcomes reads the outcome cell for one label.
-func (r Row) outcomes(label string) ([]said, error) {
+// outcomes parses the outcome cell for one label.
+func (r Row) outcomes(label string) ([]rowOutcome, error) {
 	cell := timesRE.ReplaceAllString(r.Outcome, "")
 	cell, _, _ = strings.Cut(cell, ", then ")
 	if strings.HasPrefix(cell, "none") {
@@ -252,7 +253,7 @@ func (r Row) outcomes(label string) ([]said, error) {
 		cell = strings.TrimSuffix(cell, s)
 	}
 	if i := strings.IndexByte(cell, '['); i >= 0 {
-		return r.element(strings.Split(strings.Trim(cell[i:], "[]"), ", "), label)
+		return r.elementOutcome(strings.Split(strings.Trim(cell[i:], "[]"), ", "), label)
 	}
 	if strings.HasPrefix(label, "e") && label != "each" && label != "else" && strings.Contains(r.Source, label+" undecodable") {
 		return parseOutcome("undecodable, default")
@@ -275,7 +276,7 @@ func (r Row) outcomes(label string) ([]said, error) {
 	case "no run":
 		return parseOutcome("undecodable, default")
 	case "SIGTERM", "SIGTERM, or end of stdin", "SIGTERM, kill -9, or its plugin ends":
-		return parseOutcome("retry_after d") // what was pending
+		return parseOutcome("retry_after d") // the delayed retry that was pending
 	}
 	if before, ok := strings.CutSuffix(cell, " or more"); ok {
 		return parseOutcome(before)
@@ -283,9 +284,9 @@ func (r Row) outcomes(label string) ([]said, error) {
 	return parseOutcome(cell)
 }
 
-// element returns the outcome of one element of a batch; what a list leaves
-// out is a retry.
-func (r Row) element(list []string, label string) ([]said, error) {
+// elementOutcome returns the outcome of the batch element that label names. Elements
+// beyond the list are retried.
+func (r Row) elementOutcome(list []string, label string) ([]rowOutcome, error) {
 	var n int
 	if _, err := fmt.Sscanf(label, "e%d", &n); err != nil {
 		return nil, fmt.Errorf("label %q of a batch: %w", label, err)
@@ -296,8 +297,8 @@ func (r Row) element(list []string, label string) ([]said, error) {
 	return parseOutcome(list[n-1])
 }
 
-func parseOutcomes(cells ...string) ([]said, error) {
-	var out []said
+func parseOutcomes(cells ...string) ([]rowOutcome, error) {
+	var out []rowOutcome
 	for _, c := range cells {
 		o, err := parseOutcome(c)
 		if err != nil {
@@ -308,9 +309,9 @@ func parseOutcomes(cells ...string) ([]said, error) {
 	return out, nil
 }
 
-// parseOutcome reads one outcome.
-func parseOutcome(cell string) ([]said, error) {
-	o := said{name: cell}
+// parseOutcome parses a single outcome.
+func parseOutcome(cell string) ([]rowOutcome, error) {
+	o := rowOutcome{name: cell}
 	cause, rule, _ := strings.Cut(cell, ", ")
 	switch {
 	case cause == "undecodable":
@@ -358,5 +359,5 @@ func parseOutcome(cell string) ([]said, error) {
 	default:
 		return nil, fmt.Errorf("unknown outcome %q", cell)
 	}
-	return []said{o}, nil
+	return []rowOutcome{o}, nil
 }

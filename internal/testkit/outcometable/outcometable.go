@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package outcometable reads the settlement rows: the table of what each outcome does
-// on each kind of source, in the language that it is written in. Tests run its
-// rows against decisions and against the executor.
+// Package outcometable parses core/testdata/rows.tsv, which specifies what each handler
+// outcome does on each kind of source.
+//
+// [Read] returns the rows, and [Row.Trials] expands a row into test cases. Tests run
+// them against both the planner in core and the host's executor.
 package outcometable
 
 import (
@@ -14,7 +16,7 @@ import (
 // Row is one line of rows.tsv.
 type Row struct {
 	ID          string
-	Table       string // number of the table it stands in
+	Table       string // "2.1" is transport-neutral; "2.2" to "2.6" each cover one transport
 	Source      string
 	Declaration string
 	Outcome     string
@@ -22,7 +24,7 @@ type Row struct {
 	Expected    string
 }
 
-// columns is the number of cells of a line; the last is a remark.
+// columns is the number of cells per line. The last one is a note, and is ignored.
 const columns = 8
 
 // Read returns the rows of the file at path.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package paralleltest says how many tests of a package run side by side.
+// Package paralleltest sets how many tests of a package run in parallel.
 package paralleltest
 
 import (
@@ -8,14 +8,14 @@ import (
 	"strconv"
 )
 
-// AtMost lets so many tests run side by side, whatever processors there are: where
-// most of what they do is wait. It is for TestMain; -test.parallel stands where it
-// is given, and so does an earlier call.
+// AtMost sets the parallel test limit regardless of the CPU count, for tests that
+// mostly wait. Call it from TestMain. An explicit -test.parallel flag or an earlier
+// call takes precedence.
 func AtMost(tests int) {
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		_ = flag.Set("test.parallel", strconv.Itoa(tests)) // a number
+		_ = flag.Set("test.parallel", strconv.Itoa(tests)) // any integer parses
 	}
 }

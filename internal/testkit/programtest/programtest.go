@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package programtest builds programs of this module for tests, each once for all
-// packages and runs.
+// Package programtest builds this module's programs for tests. The binaries are cached
+// across packages and test runs.
 package programtest
 
 import (
@@ -17,12 +17,12 @@ import (
 	"testing"
 )
 
-// built holds what Path has built in this test binary.
+// built caches the results of Path within this test binary.
 var built sync.Map // import path -> func() (string, error)
 
-// Path builds a program of this module and returns its path, whose base name is
-// the last element of the import path. Beside it are programs of other tests;
-// Folder makes a folder of chosen ones.
+// Path builds a program of this module and returns its path, whose base name is the
+// last element of the import path. The directory also holds other tests' programs. Use
+// BuildInto for a directory with only chosen ones.
 func Path(tb testing.TB, importPath string) string {
 	tb.Helper()
 	f, _ := built.LoadOrStore(importPath, sync.OnceValues(func() (string, error) {
@@ -36,8 +36,8 @@ func Path(tb testing.TB, importPath string) string {
 	return path
 }
 
-// Folder builds programs of this module into a folder, as a user has them. An
-// import path may begin with "./", which is the module's folder.
+// BuildInto builds programs of this module into dir, like a user's installation. An
+// import path that starts with "./" is relative to the module root.
 func Folder(dir string, importPaths ...string) error {
 	from, err := build(importPaths...)
 	if err != nil {
@@ -45,16 +45,15 @@ func Folder(dir string, importPaths ...string) error {
 	}
 	for _, p := range importPaths {
 		name := filepath.Base(p)
-		if err := put(filepath.Join(from, name), filepath.Join(dir, name)); err != nil {
+		if err := linkOrCopy(filepath.Join(from, name), filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("put %s into %s: %w", p, dir, err)
 		}
 	}
 	return nil
 }
 
-// put makes a file another name of a program, or a copy where there cannot be
-// one.
-func put(program, path string) error {
+// linkOrCopy hard-links program to path, or copies it if that fails.
+func linkOrCopy(program, path string) error {
 	if os.Link(program, path) == nil {
 		return nil
 	}
@@ -65,18 +64,18 @@ func put(program, path string) error {
 	return os.WriteFile(path, content, 0o700) //nolint:gosec // it is executed
 }
 
-// build builds programs and returns the folder that they are in.
+// build builds programs and returns their directory.
 func build(importPaths ...string) (dir string, err error) {
 	root, err := moduleRoot()
 	if err != nil {
 		return "", err
 	}
-	dir, err = cacheFolder(root)
+	dir, err = cacheDir(root)
 	if err != nil {
 		return "", err
 	}
-	// What go build finds up to date it does not link again. As it need not replace
-	// a file in one step, tests run another name of it.
+	// go build skips linking if its output is up to date, but may not replace the file
+	// atomically. So it writes to a subdirectory, and tests run a hard link.
 	linked := filepath.Join(dir, "linked")
 	if err := os.MkdirAll(linked, 0o700); err != nil {
 		return "", err
@@ -93,40 +92,40 @@ func build(importPaths ...string) (dir string, err error) {
 	// Some helper programs have the integration tag. No product code depends on it.
 	cmd := exec.Command("go", append([]string{"build", "-tags=integration", "-ldflags=-s -w", "-o", linked + string(filepath.Separator)}, importPaths...)...)
 	cmd.Dir = root
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as make builds them, so that they are compiled once
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // the same as make, to share its build cache
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %v: %w\n%s", importPaths, err, out)
 	}
 	for _, p := range importPaths {
 		name := filepath.Base(p)
-		if err := publish(filepath.Join(linked, name), filepath.Join(dir, name)); err != nil {
+		if err := replaceAtomically(filepath.Join(linked, name), filepath.Join(dir, name)); err != nil {
 			return "", fmt.Errorf("build %s: %w", p, err)
 		}
 	}
 	return dir, nil
 }
 
-// publish makes path a name of what was linked, in one step: a program of another
-// test that runs keeps the old file.
-func publish(linked, path string) error {
-	is, err := os.Stat(linked)
+// replaceAtomically makes path refer to the file linked. Programs that other tests are
+// running keep the old file.
+func replaceAtomically(linked, path string) error {
+	newInfo, err := os.Stat(linked)
 	if err != nil {
 		return err
 	}
-	if was, err := os.Stat(path); err == nil && os.SameFile(is, was) {
+	if oldInfo, err := os.Stat(path); err == nil && os.SameFile(newInfo, oldInfo) {
 		return nil
 	}
 	next := path + ".new"
 	if err := os.Remove(next); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err := put(linked, next); err != nil {
+	if err := linkOrCopy(linked, next); err != nil {
 		return err
 	}
 	return os.Rename(next, path)
 }
 
-// moduleRoot is the folder of this module.
+// moduleRoot returns this module's root directory.
 func moduleRoot() (string, error) {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok {
@@ -135,8 +134,8 @@ func moduleRoot() (string, error) {
 	return filepath.Abs(filepath.Join(filepath.Dir(file), "..", "..", ".."))
 }
 
-// cacheFolder is a folder of this user and checkout.
-func cacheFolder(root string) (string, error) {
+// cacheDir returns a cache directory specific to this user and checkout.
+func cacheDir(root string) (string, error) {
 	base, err := os.UserCacheDir()
 	if err != nil {
 		base = os.TempDir()

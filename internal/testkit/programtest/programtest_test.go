@@ -45,7 +45,7 @@ func TestPath(t *testing.T) {
 	if err := os.Remove(linked); err != nil {
 		t.Fatal(err)
 	}
-	if err := put(old, linked); err != nil {
+	if err := linkOrCopy(old, linked); err != nil {
 		t.Fatal(err)
 	}
 	stale := stat(t, linked)

@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// admin does a request of the administration under /admin/v2/: body is sent as
-// JSON, and the answer read into out, where they are not nil.
+// admin sends a request to the admin API under /admin/v2/. It encodes body and decodes
+// the response into out as JSON. Either may be nil.
 func (s *server) admin(ctx context.Context, method, path string, body, out any) error {
 	var sent io.Reader
 	if body != nil {
@@ -24,7 +24,7 @@ func (s *server) admin(ctx context.Context, method, path string, body, out any) 
 		}
 		sent = bytes.NewReader(text)
 	}
-	request, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://127.0.0.1:%d/admin/v2/%s", s.web, path), sent)
+	request, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://127.0.0.1:%d/admin/v2/%s", s.webPort, path), sent)
 	if err != nil {
 		return err
 	}
@@ -50,8 +50,8 @@ func (s *server) admin(ctx context.Context, method, path string, body, out any) 
 	return json.Unmarshal(text, out)
 }
 
-// Admin does a request of the administration, as "PUT", "namespaces/public/a":
-// body is sent as JSON, and the answer read into out, where they are not nil.
+// Admin sends a request to the admin API, such as "PUT", "namespaces/public/a". It
+// encodes body and decodes the response into out as JSON. Either may be nil.
 func (b *Broker) Admin(method, path string, body, out any) {
 	b.tb.Helper()
 	if err := b.TryAdmin(method, path, body, out); err != nil {
@@ -59,13 +59,13 @@ func (b *Broker) Admin(method, path string, body, out any) {
 	}
 }
 
-// TryAdmin is Admin for a request that may be refused.
+// TryAdmin is like Admin, but returns the error.
 func (b *Broker) TryAdmin(method, path string, body, out any) error {
 	return b.s.admin(context.Background(), method, path, body, out)
 }
 
-// path returns a topic as paths of the administration have it.
-func path(topic string) string {
+// topicPath returns a topic's path in the admin API.
+func topicPath(topic string) string {
 	rest := strings.TrimPrefix(topic, "persistent://")
 	if !strings.Contains(rest, "/") {
 		rest = "public/default/" + rest
@@ -77,7 +77,7 @@ func path(topic string) string {
 	return "persistent/" + strings.Join(parts, "/")
 }
 
-// CreateNamespace creates a namespace, as "public/a".
+// CreateNamespace creates a namespace, such as "public/a".
 func (b *Broker) CreateNamespace(namespace string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPut, "namespaces/"+namespace, nil, nil)
@@ -86,46 +86,46 @@ func (b *Broker) CreateNamespace(namespace string) {
 // CreateTopic creates a topic without partitions.
 func (b *Broker) CreateTopic(topic string) {
 	b.tb.Helper()
-	b.Admin(http.MethodPut, path(topic), nil, nil)
+	b.Admin(http.MethodPut, topicPath(topic), nil, nil)
 }
 
 // CreatePartitioned creates a topic of n partitions.
 func (b *Broker) CreatePartitioned(topic string, n int) {
 	b.tb.Helper()
-	b.Admin(http.MethodPut, path(topic)+"/partitions", n, nil)
+	b.Admin(http.MethodPut, topicPath(topic)+"/partitions", n, nil)
 }
 
-// UpdatePartitions gives a topic n partitions, which are more than it has.
+// UpdatePartitions raises a topic's partition count to n. It ignores an error if the
+// count is n afterwards. The broker can report one when a consumer subscribes to a new
+// partition before the broker has created the subscription there.
 func (b *Broker) UpdatePartitions(topic string, n int) {
 	b.tb.Helper()
-	err := b.TryAdmin(http.MethodPost, path(topic)+"/partitions", n, nil)
+	err := b.TryAdmin(http.MethodPost, topicPath(topic)+"/partitions", n, nil)
 	if err != nil && b.Partitions(topic) != n {
 		b.tb.Fatal(err)
 	}
 }
 
-// Partitions is how many partitions a topic has. A broker that is asked for more of them
-// may answer with an error although it has made them: where a consumer that has found
-// one has made its subscription there first.
+// Partitions returns a topic's partition count.
 func (b *Broker) Partitions(topic string) int {
 	b.tb.Helper()
 	var meta struct {
 		Partitions int `json:"partitions"`
 	}
-	b.Admin(http.MethodGet, path(topic)+"/partitions", nil, &meta)
+	b.Admin(http.MethodGet, topicPath(topic)+"/partitions", nil, &meta)
 	return meta.Partitions
 }
 
-// Delete deletes a topic without partitions, whoever uses it.
+// Delete deletes a non-partitioned topic, even if it is in use.
 func (b *Broker) Delete(topic string) {
 	b.tb.Helper()
-	b.Admin(http.MethodDelete, path(topic)+"?force=true", nil, nil)
+	b.Admin(http.MethodDelete, topicPath(topic)+"?force=true", nil, nil)
 }
 
-// Unload has the broker close a topic, whose clients are sent away and come again.
+// Unload makes the broker close a topic, so its clients must reconnect.
 func (b *Broker) Unload(topic string) {
 	b.tb.Helper()
-	b.Admin(http.MethodPut, path(topic)+"/unload", nil, nil)
+	b.Admin(http.MethodPut, topicPath(topic)+"/unload", nil, nil)
 }
 
 // CreateSubscription creates a durable subscription that starts at the earliest
@@ -133,36 +133,36 @@ func (b *Broker) Unload(topic string) {
 func (b *Broker) CreateSubscription(topic, subscription string) {
 	b.tb.Helper()
 	earliest := map[string]any{"ledgerId": -1, "entryId": -1, "partitionIndex": -1}
-	b.Admin(http.MethodPut, path(topic)+"/subscription/"+url.PathEscape(subscription), earliest, nil)
+	b.Admin(http.MethodPut, topicPath(topic)+"/subscription/"+url.PathEscape(subscription), earliest, nil)
 }
 
-// Grant lets a role do actions in a namespace: "produce", "consume".
+// Grant permits a role actions in a namespace, such as "produce" or "consume".
 func (b *Broker) Grant(namespace, role string, actions ...string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPost, "namespaces/"+namespace+"/permissions/"+role, actions, nil)
 }
 
-// GrantTopic lets a role do actions on a topic.
+// GrantTopic permits a role actions on a topic.
 func (b *Broker) GrantTopic(topic, role string, actions ...string) {
 	b.tb.Helper()
-	b.Admin(http.MethodPost, path(topic)+"/permissions/"+role, actions, nil)
+	b.Admin(http.MethodPost, topicPath(topic)+"/permissions/"+role, actions, nil)
 }
 
-// Revoke takes from a role what Grant gave.
+// Revoke removes a role's permissions in a namespace.
 func (b *Broker) Revoke(namespace, role string) {
 	b.tb.Helper()
 	b.Admin(http.MethodDelete, "namespaces/"+namespace+"/permissions/"+role, nil, nil)
 }
 
-// Deduplicate has the topics of a namespace drop what a producer sends twice.
+// EnableDeduplication turns on message deduplication in a namespace.
 func (b *Broker) Deduplicate(namespace string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPost, "namespaces/"+namespace+"/deduplication", true, nil)
 }
 
-// Quota limits what unread messages of a topic of a namespace may take, in bytes,
-// and says what happens beyond: "producer_request_hold", "producer_exception" or
-// "consumer_backlog_eviction". The broker looks once a second.
+// SetBacklogQuota limits the backlog of each topic in a namespace. policy is
+// "producer_request_hold", "producer_exception" or "consumer_backlog_eviction". The
+// broker checks quotas once a second.
 func (b *Broker) Quota(namespace string, bytes int64, policy string) {
 	b.tb.Helper()
 	b.Admin(http.MethodPost, "namespaces/"+namespace+"/backlogQuota", map[string]any{"limitSize": bytes, "policy": policy}, nil)

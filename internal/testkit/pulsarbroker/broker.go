@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pulsarbroker runs Pulsar, one process of a standalone broker, for tests:
-// on ports of its own of this machine and in a folder of its own. tools/pulsar.sh
-// fetches it. The version is 4.0.7 because 4.0.8 and 4.1 do not resolve from Maven
-// Central alone.
+// Package pulsarbroker runs standalone Pulsar brokers for tests, each with its own
+// loopback ports and directory. Most tests use a [Shared] broker. A test that restarts
+// or configures the broker calls [Start].
+//
+// tools/pulsar.sh fetches Pulsar. The version is 4.0.7 because 4.0.8 and 4.1 do not
+// resolve from Maven Central alone.
 package pulsarbroker
 
 import (
@@ -16,17 +18,16 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 )
 
-// Broker is a broker as one test has it. Its methods may be called by any
-// goroutine, except those that start or end it; they fail the test where something
-// goes wrong, and then belong to the test's own goroutine.
+// Broker is one test's handle on a broker. Its methods are safe for concurrent use,
+// except those that start or stop it. Most call tb.Fatal on error, which is valid only
+// in the test's goroutine.
 type Broker struct {
 	tb testing.TB
 	s  *server
 }
 
-// Start starts a broker of the test's own, which serves when it returns and ends
-// with the test. Where Java or the jars are missing, it fails the test and names
-// what to run.
+// Start starts a broker that stops with the test, and waits until it is ready. It fails
+// the test if Java or the jars are missing.
 func Start(tb testing.TB, c Config) *Broker {
 	tb.Helper()
 	s := testServer(tb, c)
@@ -44,7 +45,7 @@ func testServer(tb testing.TB, c Config) *server {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() {
-		if err := s.end(); err != nil {
+		if err := s.close(); err != nil {
 			tb.Error(err)
 		}
 		if tb.Failed() {
@@ -54,46 +55,46 @@ func testServer(tb testing.TB, c Config) *server {
 	return s
 }
 
-// Shared is one broker for the tests of a package, started when the first of them
-// asks for it. The zero value is one with Config's defaults.
+// Shared is one broker for all tests of a package, started on first use. The zero value
+// is ready to use.
 type Shared struct {
 	Config Config
 
-	once   sync.Once
-	s      *server
-	folder string
-	err    error
+	once sync.Once
+	s    *server
+	dir  string
+	err  error
 }
 
-// Main runs the tests in TestMain, ends the broker, and exits: with an error also
-// where goroutines are left.
+// Main runs the tests from TestMain, stops the broker, checks for leaked goroutines and
+// exits.
 func (s *Shared) Main(m *testing.M) { os.Exit(s.Run(m)) }
 
-// Run is Main with the code returned to exit with. It lets more tests run side by side
-// than there are processors: most of what they do is wait.
+// Run is like Main, but returns the exit code. It runs up to 8 tests in parallel,
+// because they mostly wait.
 func (s *Shared) Run(m *testing.M) int {
 	paralleltest.AtMost(8)
-	return leaktest.Run(m, s.end)
+	return leaktest.Run(m, s.close)
 }
 
-// end ends the broker.
-func (s *Shared) end() {
+// close kills the broker and removes its directory.
+func (s *Shared) close() {
 	if s.s != nil {
-		_ = s.s.end() // what is left ends with this process
+		_ = s.s.close() // process exit frees the ports anyway
 	}
-	if s.folder != "" {
-		_ = os.RemoveAll(s.folder) // it is one of the system's for temporary files
+	if s.dir != "" {
+		_ = os.RemoveAll(s.dir) // best effort: it is a temporary directory
 	}
 }
 
-// Broker returns the broker, for a test that uses topics of its own.
+// Broker returns the shared broker. Each test must use its own topics.
 func (s *Shared) Broker(tb testing.TB) *Broker {
 	tb.Helper()
 	s.once.Do(func() {
-		if s.folder, s.err = newFolder(); s.err != nil {
+		if s.dir, s.err = newTempDir(); s.err != nil {
 			return
 		}
-		if s.s, s.err = newServer(s.Config, s.folder); s.err == nil {
+		if s.s, s.err = newServer(s.Config, s.dir); s.err == nil {
 			s.err = s.s.start()
 		}
 	})
@@ -112,44 +113,41 @@ func (b *Broker) Stop() {
 	}
 }
 
-// Kill kills the broker and waits for its end.
+// Kill kills the broker and waits for it to exit.
 func (b *Broker) Kill() { b.s.kill() }
 
-// Start starts a broker again that was stopped or killed, on the same ports and in
-// the same folder.
+// Start restarts a stopped or killed broker with the same ports and directory.
 func (b *Broker) Start() {
 	b.tb.Helper()
-	if err := b.s.again(); err != nil {
+	if err := b.s.boot(); err != nil {
 		b.tb.Fatal(err)
 	}
 }
 
-// Address returns host and port of the protocol, without TLS even where there is
-// TLS too.
-func (b *Broker) Address() string { return fmt.Sprintf("127.0.0.1:%d", b.s.service) }
+// Address returns the host and port of the plaintext service, even if TLS is on.
+func (b *Broker) Address() string { return fmt.Sprintf("127.0.0.1:%d", b.s.servicePort) }
 
-// URL returns the address as a URL, of TLS where the broker has it.
+// URL returns the service URL, which uses TLS if Config.TLS is set.
 func (b *Broker) URL() string {
-	if b.s.c.TLS {
+	if b.s.config.TLS {
 		return fmt.Sprintf("pulsar+ssl://127.0.0.1:%d", b.s.tlsPort)
 	}
 	return "pulsar://" + b.Address()
 }
 
-// PlainURL returns the address without TLS as a URL, of which a broker with TLS has
-// one too.
+// PlainURL returns the plaintext service URL, which works even if TLS is on.
 func (b *Broker) PlainURL() string { return "pulsar://" + b.Address() }
 
-// WebURL returns where the administration listens.
-func (b *Broker) WebURL() string { return fmt.Sprintf("http://127.0.0.1:%d", b.s.web) }
+// WebURL returns the URL of the admin API.
+func (b *Broker) WebURL() string { return fmt.Sprintf("http://127.0.0.1:%d", b.s.webPort) }
 
 // Token returns a token for a role.
 func (b *Broker) Token(role string) string { return b.s.secrets.token(role) }
 
-// CA returns the file with the authority that the broker's certificate is of.
+// CA returns the path of the CA certificate.
 func (b *Broker) CA() string { return b.s.secrets.path("ca.pem") }
 
-// Certificate returns files with a certificate for a client and its key.
+// Certificate returns the paths of a client certificate and its key.
 func (b *Broker) Certificate() (cert, key string) {
 	return b.s.secrets.path("client.pem"), b.s.secrets.path("client-key.pem")
 }

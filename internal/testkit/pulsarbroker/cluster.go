@@ -23,10 +23,10 @@ func StartCluster(tb testing.TB) (first, second *Broker) {
 	}
 	zk := testServer(tb, Config{})
 	check(zk.reservePorts())
-	port := zk.service
+	port := zk.servicePort
 	config := fmt.Appendf(nil, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\nadmin.enableServer=false\nforceSync=no\n", zk.path("data"), port)
 	check(os.WriteFile(zk.path("zoo.cfg"), config, 0o600))
-	cmd, err := java(Config{}, zk.folder)
+	cmd, err := javaCommand(Config{}, zk.dir)
 	check(err)
 	cmd.Args = append(cmd.Args, "org.apache.zookeeper.server.ZooKeeperServerMain", zk.path("zoo.cfg"))
 	check(zk.launch(cmd))
@@ -40,7 +40,7 @@ func StartCluster(tb testing.TB) (first, second *Broker) {
 	cmd.Args = append(cmd.Args, "--no-broker", "--metadata-url", metadata)
 	check(bookie.launch(cmd))
 	waittest.Until(tb, "the bookie listens", func() bool {
-		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", bookie.bookie))
+		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", bookie.bookiePort))
 		return err == nil && conn.Close() == nil
 	})
 	start := func() *Broker {
@@ -55,10 +55,10 @@ func StartCluster(tb testing.TB) (first, second *Broker) {
 // createDefaults creates what a standalone broker creates by itself. It ignores errors,
 // because the caller repeats it until the namespace exists.
 func (s *server) createDefaults(ctx context.Context) {
-	_ = s.admin(ctx, http.MethodPut, "clusters/standalone", map[string]any{"serviceUrl": fmt.Sprintf("http://127.0.0.1:%d", s.web), "brokerServiceUrl": fmt.Sprintf("pulsar://127.0.0.1:%d", s.service)}, nil)
+	_ = s.admin(ctx, http.MethodPut, "clusters/standalone", map[string]any{"serviceUrl": fmt.Sprintf("http://127.0.0.1:%d", s.webPort), "brokerServiceUrl": fmt.Sprintf("pulsar://127.0.0.1:%d", s.servicePort)}, nil)
 	_ = s.admin(ctx, http.MethodPut, "tenants/public", map[string]any{"allowedClusters": []string{"standalone"}}, nil)
 	_ = s.admin(ctx, http.MethodPut, "namespaces/public/default", nil, nil)
 }
 
 // ID returns the broker's name in [Stats].Owner.
-func (b *Broker) ID() string { return fmt.Sprintf("127.0.0.1:%d", b.s.web) }
+func (b *Broker) ID() string { return fmt.Sprintf("127.0.0.1:%d", b.s.webPort) }

@@ -18,13 +18,12 @@ import (
 //go:embed pom.xml
 var pom []byte
 
-// install is what a test says that finds no broker.
-const install = "run make needs"
+// installHint ends the failure message when Java or Pulsar is missing.
+const installHint = "run make needs"
 
-// cache returns the folder in which tools/pulsar.sh has put the jars that pom.xml
-// names: jars/, and classes.jsa, an archive of the classes that a broker loads,
-// which starts it in a third of the time.
-func cache() (string, error) {
+// cacheDir returns the directory that tools/pulsar.sh fills. It holds the jars of
+// pom.xml in jars/, and classes.jsa, a class archive that cuts startup time to a third.
+func cacheDir() (string, error) {
 	root := os.Getenv("XDG_CACHE_HOME")
 	if root == "" {
 		home, err := os.UserHomeDir()
@@ -34,45 +33,45 @@ func cache() (string, error) {
 		root = filepath.Join(home, ".cache")
 	}
 	sum := sha256.Sum256(pom)
-	folder := filepath.Join(root, "longshore", "pulsar", hex.EncodeToString(sum[:8]))
-	if _, err := os.Stat(filepath.Join(folder, "jars")); err != nil {
-		return "", fmt.Errorf("Pulsar's jars are missing: %w: %s", err, install) //nolint:staticcheck // a name
+	dir := filepath.Join(root, "longshore", "pulsar", hex.EncodeToString(sum[:8]))
+	if _, err := os.Stat(filepath.Join(dir, "jars")); err != nil {
+		return "", fmt.Errorf("Pulsar's jars are missing: %w: %s", err, installHint) //nolint:staticcheck // Pulsar is a proper noun
 	}
-	return folder, nil
+	return dir, nil
 }
 
-// java returns the command that runs a broker, up to its own arguments, and
-// whether there is an archive of classes beside the jars.
-func java(c Config, folder string) (*exec.Cmd, error) {
+// javaCommand returns a java command with Pulsar's class path and JVM flags. The caller
+// appends the main class and its arguments.
+func javaCommand(c Config, dir string) (*exec.Cmd, error) {
 	program, err := exec.LookPath("java")
 	if err != nil {
-		return nil, errors.New("java is missing: " + install)
+		return nil, errors.New("java is missing: " + installHint)
 	}
-	at, err := cache()
+	cache, err := cacheDir()
 	if err != nil {
 		return nil, err
 	}
-	jars, err := filepath.Glob(filepath.Join(at, "jars", "*.jar"))
+	jars, err := filepath.Glob(filepath.Join(cache, "jars", "*.jar"))
 	if err != nil {
 		return nil, fmt.Errorf("list the jars: %w", err)
 	}
-	args := []string{"-XX:SharedArchiveFile=" + filepath.Join(at, "classes.jsa")}
+	args := []string{"-XX:SharedArchiveFile=" + filepath.Join(cache, "classes.jsa")}
 	if c.Archive != "" {
 		args = []string{"-XX:ArchiveClassesAtExit=" + c.Archive}
 	}
-	args = append(args, flags...)
+	args = append(args, jvmFlags...)
 	if !c.Load {
-		args = append(args, light...)
+		args = append(args, lightJVMFlags...)
 	}
-	// What it unpacks stays behind where it is killed: it goes with the folder.
-	args = append(args, "-Djava.io.tmpdir="+folder)
-	args = append(args, "-Dlog4j.configurationFile="+filepath.Join(folder, "log4j2.xml"), "-cp", strings.Join(jars, ":"))
+	// A killed JVM leaves unpacked files behind, so put them in dir, which is removed.
+	args = append(args, "-Djava.io.tmpdir="+dir)
+	args = append(args, "-Dlog4j.configurationFile="+filepath.Join(dir, "log4j2.xml"), "-cp", strings.Join(jars, ":"))
 	return exec.Command(program, args...), nil
 }
 
-// flags are those of every broker. Pulsar and its libraries look into these
-// packages of Java.
-var flags = []string{
+// jvmFlags apply to every broker. Pulsar and its libraries need reflective access to
+// these Java packages.
+var jvmFlags = []string{
 	"--add-opens=java.base/sun.net=ALL-UNNAMED", "--add-opens=java.base/java.nio=ALL-UNNAMED", "--add-opens=java.base/java.lang=ALL-UNNAMED",
 	"--add-opens=java.base/java.util=ALL-UNNAMED", "--add-opens=java.base/jdk.internal.misc=ALL-UNNAMED",
 	"--add-opens=java.base/jdk.internal.platform=ALL-UNNAMED", "--add-opens=java.management/sun.management=ALL-UNNAMED",
@@ -80,13 +79,13 @@ var flags = []string{
 	"-XX:+ExitOnOutOfMemoryError",
 }
 
-// light are those of a broker that starts fast and whose load is small.
-var light = []string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:ActiveProcessorCount=2"}
+// lightJVMFlags favor fast startup over throughput.
+var lightJVMFlags = []string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:ActiveProcessorCount=2"}
 
 // RunJava runs a Java source file with Pulsar's jars on the class path.
 func RunJava(tb testing.TB, source string, args ...string) {
 	tb.Helper()
-	cmd, err := java(Config{}, testServer(tb, Config{}).folder)
+	cmd, err := javaCommand(Config{}, testServer(tb, Config{}).dir)
 	if err != nil {
 		tb.Fatal(err)
 	}

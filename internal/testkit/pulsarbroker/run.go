@@ -11,25 +11,25 @@ import (
 	"os"
 )
 
-// Run runs a broker until ctx ends, for commands, and prints its URL to out when
-// it serves, and in a second line the one of its own API.
+// Run runs a broker outside a test, until ctx ends. Once the broker is ready, Run
+// prints its service URL and admin URL to out, one per line.
 func Run(ctx context.Context, c Config, out io.Writer) (err error) {
-	folder, err := newFolder()
+	dir, err := newTempDir()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	s, err := newServer(c, folder)
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	s, err := newServer(c, dir)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.end()) }()
+	defer func() { err = errors.Join(err, s.close()) }()
 	if err := s.start(); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
 	if c.Archive != "" {
-		return s.exercise(ctx)
+		return s.warmUp(ctx)
 	}
 	b := &Broker{s: s}
 	if _, err := fmt.Fprintf(out, "%s\n%s\n", b.URL(), b.WebURL()); err != nil {
@@ -38,25 +38,26 @@ func Run(ctx context.Context, c Config, out io.Writer) (err error) {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-s.ended:
+	case <-s.exited:
 		return fmt.Errorf("the broker has ended:\n%s", s.log())
 	}
 }
 
-// exercise has it load the classes of what tests do.
-func (s *server) exercise(ctx context.Context) error {
+// warmUp makes typical requests, so that the class archive includes the classes that
+// tests need.
+func (s *server) warmUp(ctx context.Context) error {
 	for _, r := range []struct {
 		method, path string
 		body         any
 	}{
 		{http.MethodGet, "brokers/health", nil}, // produces and consumes
 		{http.MethodPut, "namespaces/public/a", nil},
-		{http.MethodPut, path("public/a/b") + "/partitions", 2},
-		{http.MethodPut, path("public/a/c"), nil},
-		{http.MethodPut, path("public/a/c") + "/subscription/s", map[string]any{"ledgerId": -1, "entryId": -1, "partitionIndex": -1}},
-		{http.MethodGet, path("public/a/c") + "/stats?getPreciseBacklog=true", nil},
-		{http.MethodPut, path("public/a/c") + "/unload", nil},
-		{http.MethodDelete, path("public/a/c") + "?force=true", nil},
+		{http.MethodPut, topicPath("public/a/b") + "/partitions", 2},
+		{http.MethodPut, topicPath("public/a/c"), nil},
+		{http.MethodPut, topicPath("public/a/c") + "/subscription/s", map[string]any{"ledgerId": -1, "entryId": -1, "partitionIndex": -1}},
+		{http.MethodGet, topicPath("public/a/c") + "/stats?getPreciseBacklog=true", nil},
+		{http.MethodPut, topicPath("public/a/c") + "/unload", nil},
+		{http.MethodDelete, topicPath("public/a/c") + "?force=true", nil},
 	} {
 		if err := s.admin(ctx, r.method, r.path, r.body, nil); err != nil {
 			return err

@@ -16,29 +16,29 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 )
 
-// administrator is the role of the kit and of the broker's own clients.
+// administrator is the superuser role, used by this package and by the broker's
+// internal clients.
 const administrator = "admin"
 
-// secrets are what brokers and clients prove themselves with: a key for tokens,
-// an authority, and what it has signed.
+// secrets holds a broker's credentials: a token signing key, a CA and certificates.
 type secrets struct {
-	folder string
-	key    []byte
+	dir string
+	key []byte
 }
 
-func (s *secrets) path(name string) string { return filepath.Join(s.folder, name) }
+func (s *secrets) path(name string) string { return filepath.Join(s.dir, name) }
 
-// newSecrets makes all of them in a folder.
-func newSecrets(folder string) (*secrets, error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+// newSecrets generates credentials in dir.
+func newSecrets(dir string) (*secrets, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	s := &secrets{folder: folder, key: make([]byte, 32)}
+	s := &secrets{dir: dir, key: make([]byte, 32)}
 	_, _ = rand.Read(s.key) // it does not fail
 	if err := os.WriteFile(s.path("token-key"), s.key, 0o600); err != nil {
 		return nil, err
 	}
-	return s, s.certificates()
+	return s, s.writeCertificates()
 }
 
 // token returns a JWT for a role, signed with HS256.
@@ -51,8 +51,8 @@ func (s *secrets) token(role string) string {
 	return signed + "." + part(mac.Sum(nil))
 }
 
-// lines are those of the broker's configuration.
-func (s *secrets) lines(c Config, tlsPort int) []string {
+// configLines returns the broker's authentication and TLS settings.
+func (s *secrets) configLines(c Config, tlsPort int) []string {
 	var lines []string
 	const providers = "org.apache.pulsar.broker.authentication."
 	if c.Tokens {
@@ -72,8 +72,8 @@ func (s *secrets) lines(c Config, tlsPort int) []string {
 	return lines
 }
 
-// certificates makes the authority and its certificates.
-func (s *secrets) certificates() error {
+// writeCertificates writes a new CA, and a server and a client certificate.
+func (s *secrets) writeCertificates() error {
 	authority := certtest.NewAuthority()
 	return errors.Join(
 		authority.Write(s.path("ca.pem"), ""),

@@ -26,94 +26,93 @@ import (
 const startTimeout = 2 * waittest.Timeout
 
 //go:embed standalone.conf
-var standalone string
+var baseConfig string
 
 //go:embed log4j2.xml
-var logging []byte
+var logConfig []byte
 
-// Config is what a broker is started with. Without anything it lets everybody in.
+// Config configures a broker. The zero value admits every client.
 type Config struct {
-	// Lines are added to its configuration file, as "name=value"; a name that is
-	// there already is replaced.
+	// Lines are appended to the configuration file as "name=value", and override
+	// earlier values.
 	Lines []string
-	// Tokens has it let in only who has one of Broker.Token.
+	// Tokens turns on authentication. Clients get a token from Broker.Token.
 	Tokens bool
-	// Authorize lets roles do only what Broker.Grant has granted. It needs Tokens.
-	// The role "admin" may do everything.
+	// Authorize restricts roles to what Broker.Grant permits. It needs Tokens. The role
+	// "admin" may do everything.
 	Authorize bool
-	// TLS has URL be one of TLS, with a certificate for localhost and 127.0.0.1.
+	// TLS enables TLS for Broker.URL, with a certificate for localhost and 127.0.0.1.
 	TLS bool
-	// Load is for measurements: a broker that takes longer to start and more memory,
-	// and is as fast as the machine allows.
+	// Load tunes the JVM for benchmarks, at the cost of startup time and memory.
 	Load bool
-	// Archive is a file into which the classes that it has loaded are archived when it
-	// is stopped.
+	// Archive is the file to which the JVM writes a class archive when the broker
+	// stops.
 	Archive string
 }
 
-// server is a broker's process, and what it keeps over its lives.
+// server is a broker's process, and the ports and directory that it keeps across
+// restarts.
 type server struct {
-	c       Config
-	folder  string
-	service int // its ports
-	tlsPort int
-	web     int
-	bookie  int
-	held    []func() error // give the ports back
-	secrets *secrets
-	cmd     *exec.Cmd
-	ended   chan struct{} // closed when the process is gone
-	client  *http.Client
+	config       Config
+	dir          string
+	servicePort  int
+	tlsPort      int
+	webPort      int
+	bookiePort   int
+	releasePorts []func() error
+	secrets      *secrets
+	cmd          *exec.Cmd
+	exited       chan struct{}
+	client       *http.Client
 
 	brokerOnly bool // it uses another server's bookie
 }
 
-// newServer makes a broker in a folder that there is; it is not started.
-func newServer(c Config, folder string) (*server, error) {
-	s := &server{c: c, folder: folder, client: &http.Client{Timeout: waittest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}}
+// newServer prepares a broker in an existing directory, without starting it.
+func newServer(c Config, dir string) (*server, error) {
+	s := &server{config: c, dir: dir, client: &http.Client{Timeout: waittest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}}
 	var err error
-	if s.secrets, err = newSecrets(filepath.Join(folder, "secrets")); err != nil {
+	if s.secrets, err = newSecrets(filepath.Join(dir, "secrets")); err != nil {
 		return nil, err
 	}
-	return s, os.WriteFile(filepath.Join(folder, "log4j2.xml"), logging, 0o600)
+	return s, os.WriteFile(filepath.Join(dir, "log4j2.xml"), logConfig, 0o600)
 }
 
-// start starts it for the first time, on ports that are its own until end.
+// start reserves ports and starts the broker for the first time.
 func (s *server) start() error {
 	if err := s.reservePorts(); err != nil {
 		return err
 	}
-	return s.again()
+	return s.boot()
 }
 
 func (s *server) reservePorts() error {
-	for _, port := range []*int{&s.service, &s.tlsPort, &s.web, &s.bookie} {
-		held, release, err := freeport.Reserve()
+	for _, port := range []*int{&s.servicePort, &s.tlsPort, &s.webPort, &s.bookiePort} {
+		reserved, release, err := freeport.Reserve()
 		if err != nil {
 			return err
 		}
-		*port, s.held = held, append(s.held, release)
+		*port, s.releasePorts = reserved, append(s.releasePorts, release)
 	}
 	return nil
 }
 
-// end kills it for good, and gives its ports back.
-func (s *server) end() error {
+// close kills the broker and releases its ports.
+func (s *server) close() error {
 	s.kill()
 	var errs []error
-	for _, release := range s.held {
+	for _, release := range s.releasePorts {
 		errs = append(errs, release())
 	}
-	s.held = nil
+	s.releasePorts = nil
 	return errors.Join(errs...)
 }
 
-// path is one of its files or folders.
-func (s *server) path(name string) string { return filepath.Join(s.folder, name) }
+// path returns the path of a file in the broker's directory.
+func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
 
-// again starts it, on the ports and in the folder that it has, and waits until it
-// serves.
-func (s *server) again() error {
+// boot starts the broker on its reserved ports and waits until it is ready.
+func (s *server) boot() error {
 	cmd, err := s.command()
 	if err != nil {
 		return err
@@ -121,7 +120,7 @@ func (s *server) again() error {
 	if err := s.launch(cmd); err != nil {
 		return err
 	}
-	if err := s.serves(); err != nil {
+	if err := s.waitReady(); err != nil {
 		s.kill()
 		return err
 	}
@@ -140,59 +139,59 @@ func (s *server) launch(cmd *exec.Cmd) error {
 		defer close(ended)
 		defer childproc.Pin()()
 		err := cmd.Start()
-		_ = out.Close() // the process has its own
+		_ = out.Close() // the child has its own descriptor
 		started <- err
 		if err == nil {
-			_ = cmd.Wait() // it is told to end
+			_ = cmd.Wait() // a signal ends it, so the status does not matter
 		}
 	}()
 	if err := <-started; err != nil {
 		return fmt.Errorf("start the broker: %w", err)
 	}
-	s.cmd, s.ended = cmd, ended
+	s.cmd, s.exited = cmd, ended
 	return nil
 }
 
-// command returns the command of a broker, whose configuration it writes.
+// command writes the configuration file and returns the command that runs the broker.
 func (s *server) command() (*exec.Cmd, error) {
 	path := s.path("standalone.conf")
 	if err := os.WriteFile(path, []byte(s.configuration()), 0o600); err != nil {
 		return nil, err
 	}
-	cmd, err := java(s.c, s.folder)
+	cmd, err := javaCommand(s.config, s.dir)
 	if err != nil {
 		return nil, err
 	}
-	cmd.Dir = s.folder
+	cmd.Dir = s.dir
 	if s.brokerOnly {
 		cmd.Args = append(cmd.Args, "org.apache.pulsar.PulsarBrokerStarter", "--broker-conf", path)
 		return cmd, nil
 	}
 	cmd.Args = append(cmd.Args, "org.apache.pulsar.PulsarStandaloneStarter", "--config", path, "--no-functions-worker", "--no-stream-storage",
-		"--metadata-dir", s.path("metadata"), "--bookkeeper-dir", s.path("bookkeeper"), "--bookkeeper-port", strconv.Itoa(s.bookie))
+		"--metadata-dir", s.path("metadata"), "--bookkeeper-dir", s.path("bookkeeper"), "--bookkeeper-port", strconv.Itoa(s.bookiePort))
 	return cmd, nil
 }
 
-// configuration is the file that it reads.
+// configuration returns the content of the configuration file.
 func (s *server) configuration() string {
-	lines := strings.Split(standalone, "\n")
-	lines = append(lines, fmt.Sprintf("brokerServicePort=%d", s.service), fmt.Sprintf("webServicePort=%d", s.web))
-	lines = append(lines, s.secrets.lines(s.c, s.tlsPort)...)
-	lines = append(lines, s.c.Lines...) // the last of a name counts
+	lines := strings.Split(baseConfig, "\n")
+	lines = append(lines, fmt.Sprintf("brokerServicePort=%d", s.servicePort), fmt.Sprintf("webServicePort=%d", s.webPort))
+	lines = append(lines, s.secrets.configLines(s.config, s.tlsPort)...)
+	lines = append(lines, s.config.Lines...) // the last value of a setting wins
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// serves waits until it does.
-func (s *server) serves() error {
+// waitReady waits until the broker can store messages.
+func (s *server) waitReady() error {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	again := time.NewTicker(25 * time.Millisecond)
-	defer again.Stop()
+	retry := time.NewTicker(25 * time.Millisecond)
+	defer retry.Stop()
 	for {
-		// The last thing that it makes when it starts.
+		// The broker creates this namespace as the last step of startup.
 		err := s.admin(ctx, http.MethodGet, "namespaces/public/default", nil, nil)
 		if err == nil {
-			err = s.stores(ctx)
+			err = s.checkStorage(ctx)
 		} else if s.brokerOnly {
 			s.createDefaults(ctx)
 		}
@@ -200,59 +199,59 @@ func (s *server) serves() error {
 			return nil
 		}
 		select {
-		case <-again.C:
-		case <-s.ended:
-			return errors.New("the broker has ended:\n" + s.log())
+		case <-retry.C:
+		case <-s.exited:
+			return errors.New("the broker exited:\n" + s.log())
 		case <-ctx.Done():
-			return fmt.Errorf("the broker does not serve: %w:\n%s", err, s.log())
+			return fmt.Errorf("the broker did not start: %w:\n%s", err, s.log())
 		}
 	}
 }
 
-// stores has it make and delete a topic. A topic needs a ledger, and a ledger a
-// bookie: a broker may answer although it has none.
-func (s *server) stores(ctx context.Context) error {
-	topic := path("public/default/longshore-kit")
-	// One that is there is from a life that ended here; without it the next try succeeds.
+// checkStorage creates and deletes a topic. That needs a ledger and so a bookie, which
+// a broker can lack even though it answers requests.
+func (s *server) checkStorage(ctx context.Context) error {
+	topic := topicPath("public/default/longshore-kit")
+	// A killed broker may have left the topic behind. Deleting it lets the next try
+	// succeed.
 	err := s.admin(ctx, http.MethodPut, topic, nil, nil)
 	return errors.Join(err, s.admin(ctx, http.MethodDelete, topic+"?force=true", nil, nil))
 }
 
-// log returns the end of what it has logged since it was started last: warnings
-// and errors.
+// log returns the last 16 KiB of warnings and errors since the broker's last start.
 func (s *server) log() string {
-	const most = 16 << 10
+	const maxBytes = 16 << 10
 	f, err := os.Open(s.path("log"))
 	if err != nil {
 		return err.Error()
 	}
 	defer func() { _ = f.Close() }()
 	if end, err := f.Seek(0, io.SeekEnd); err == nil {
-		_, _ = f.Seek(max(0, end-most), io.SeekStart)
+		_, _ = f.Seek(max(0, end-maxBytes), io.SeekStart)
 	}
-	text, _ := io.ReadAll(f) // what there is
+	text, _ := io.ReadAll(f) // best effort
 	return string(text)
 }
 
-// stop has it end as a service manager does, and waits for its end.
+// stop sends SIGTERM and waits for the broker to exit.
 func (s *server) stop() error {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
 	timer := time.NewTimer(startTimeout)
 	defer timer.Stop()
 	select {
-	case <-s.ended:
+	case <-s.exited:
 		return nil
 	case <-timer.C:
 		s.kill()
-		return errors.New("the broker does not end:\n" + s.log())
+		return errors.New("the broker did not exit:\n" + s.log())
 	}
 }
 
-// kill kills it and waits for its end.
+// kill kills the broker and waits for it to exit.
 func (s *server) kill() {
 	if s.cmd == nil {
 		return
 	}
 	_ = s.cmd.Process.Kill() // it may have ended
-	<-s.ended
+	<-s.exited
 }

@@ -13,7 +13,7 @@ import (
 // statsInterval slows down polling, because a request costs the broker milliseconds of CPU.
 const statsInterval = 50 * time.Millisecond
 
-// Stats are those of a topic.
+// Stats holds a topic's statistics from the admin API.
 type Stats struct {
 	Owner         string                  `json:"ownerBroker"`
 	MsgInCounter  int64                   `json:"msgInCounter"`
@@ -29,7 +29,7 @@ type Publisher struct {
 	Address string `json:"address"`
 }
 
-// Subscription is one of a topic.
+// Subscription holds a subscription's statistics.
 type Subscription struct {
 	Type      string     `json:"type"` // "Shared", "Exclusive", "Failover", "Key_Shared"
 	Backlog   int64      `json:"msgBacklog"`
@@ -41,7 +41,7 @@ type Subscription struct {
 	Redeliver float64    `json:"msgRateRedeliver"`
 }
 
-// Consumer is one of a subscription.
+// Consumer holds a consumer's statistics.
 type Consumer struct {
 	Name    string `json:"consumerName"`
 	Address string `json:"address"`
@@ -51,7 +51,7 @@ type Consumer struct {
 	Acked   int64  `json:"messageAckCounter"`
 }
 
-// Stats returns those of a topic without partitions, or of a partition.
+// Stats returns the statistics of a non-partitioned topic or of one partition.
 func (b *Broker) Stats(topic string) Stats {
 	b.tb.Helper()
 	stats, err := b.TryStats(topic)
@@ -61,10 +61,11 @@ func (b *Broker) Stats(topic string) Stats {
 	return stats
 }
 
-// TryStats is Stats for a topic that may not be there.
+// TryStats is like Stats, but returns an error, for example if the topic does not
+// exist.
 func (b *Broker) TryStats(topic string) (Stats, error) {
 	var s Stats
-	err := b.TryAdmin(http.MethodGet, path(topic)+"/stats?getPreciseBacklog=true", nil, &s)
+	err := b.TryAdmin(http.MethodGet, topicPath(topic)+"/stats?getPreciseBacklog=true", nil, &s)
 	return s, err
 }
 
@@ -78,8 +79,8 @@ func (b *Broker) Backlog(topic, subscription string) int64 {
 	return s.Backlog
 }
 
-// Await waits until ok says so of a topic's stats, and returns them. The topic may
-// come while it waits.
+// Await polls a topic's statistics until ok accepts them, and returns them. The topic
+// need not exist yet.
 func (b *Broker) Await(topic, what string, ok func(Stats) bool) Stats {
 	b.tb.Helper()
 	var s Stats

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Configure configures an endpoint "in" of a transport that is called directly.
-// It has stdio, nil = none, and logs all to log, nil = nowhere.
+// Configure calls a transport directly to configure an endpoint named "in". The
+// endpoint logs all levels to log. Both stdio and log may be nil.
 func Configure(t testing.TB, transport pluginapi.Transport, set any, stdio *pluginapi.Stdio, log io.Writer) pluginapi.Endpoint {
 	t.Helper()
 	raw, err := pluginapi.EncodeSettings(set)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Log collects a log. Its zero value is empty.
+// Log collects log output. The zero value is ready to use.
 type Log struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -22,19 +22,19 @@ func (l *Log) Write(p []byte) (int, error) {
 	return l.b.Write(p)
 }
 
-// String returns all of it.
+// String returns the whole log.
 func (l *Log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
 }
 
-// Logger returns a logger of all levels that writes here, as text.
+// Logger returns a logger that writes all levels to l as text.
 func (l *Log) Logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// Lines returns the lines that have all of words.
+// Lines returns the lines that contain all of words.
 func (l *Log) Lines(words ...string) []string {
 	var out []string
 lines:
@@ -49,7 +49,7 @@ lines:
 	return out
 }
 
-// Coded counts the lines with this code.
+// CountCode counts the lines with the given log code.
 func (l *Log) Coded(code string) int {
 	n := 0
 	for _, line := range l.Lines("code=" + code) {
@@ -60,8 +60,8 @@ func (l *Log) Coded(code string) int {
 	return n
 }
 
-// Silent checks that nothing was logged as a warning or an error but findings of
-// the start.
+// ExpectNoWarnings fails the test if a warning or error was logged. It ignores warnings
+// from the startup check.
 func (l *Log) Silent(t testing.TB) {
 	t.Helper()
 	for line := range strings.Lines(l.String()) {

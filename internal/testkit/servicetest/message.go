@@ -12,10 +12,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Plenty is a window that no test uses up.
+// AmpleRoom is a window that no test fills.
 var Plenty = pluginapi.Room{Messages: 1000, Bytes: 1 << 30}
 
-// Message returns an application's message; headers are names and values.
+// Message returns an application message. headers alternates names and values.
 func Message(name, payload string, headers ...string) pluginapi.Outgoing {
 	return pluginapi.Outgoing{
 		Message: core.Message{Name: name, Payload: []byte(payload), Headers: Headers(headers...)},
@@ -23,7 +23,7 @@ func Message(name, payload string, headers ...string) pluginapi.Outgoing {
 	}
 }
 
-// Headers returns headers of names and values.
+// Headers builds headers from alternating names and values.
 func Headers(pairs ...string) core.Headers {
 	var hs core.Headers
 	for i := 0; i < len(pairs); i += 2 {
@@ -32,7 +32,7 @@ func Headers(pairs ...string) core.Headers {
 	return hs
 }
 
-// Text shows a message as "name payload header=value ...".
+// Text formats a message as "name payload header=value ...".
 func Text(name string, payload []byte, headers core.Headers) string {
 	text := name + " " + string(payload)
 	for _, h := range headers {
@@ -41,7 +41,7 @@ func Text(name string, payload []byte, headers core.Headers) string {
 	return text
 }
 
-// Texts shows deliveries.
+// Texts formats each delivery with Text.
 func Texts(ds []pluginapi.Delivery) []string {
 	var out []string
 	for _, d := range ds {
@@ -71,7 +71,7 @@ func Publish(ctx context.Context, tb testing.TB, c pluginapi.Conn, msgs ...plugi
 	return rs
 }
 
-// Expect compares texts, "what" names them.
+// Expect fails the test if got differs from want. what labels the diff.
 func Expect(t testing.TB, what string, got []string, want ...string) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {

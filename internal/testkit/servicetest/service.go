@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package servicetest has what the tests of our transports share: a service
-// whose handlers' runs and settlements are noted, its log, and messages written
-// in short.
+// Package servicetest holds helpers for the transports' tests. A [Service] is a host
+// that records its handler runs, settlements and [Log]. [Message] and [Text] build and
+// format messages.
 package servicetest
 
 import (
@@ -19,41 +19,41 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Limit bounds a test on a busy machine, with the race detector on.
+// Timeout limits a test. It allows for a busy machine and the race detector.
 const Limit = 6 * time.Minute
 
-// Service is a host under test. It is made by New, given endpoints and handlers,
-// run by Launch or Start, and waited for.
+// Service is a host under test. Create it with New, add endpoints and handlers, run it
+// with Launch or Start, and end it with Stop or Wait.
 type Service struct {
 	*host.Host
 	Log    *Log
 	Began  time.Time          // when Launch was called
-	Cancel context.CancelFunc // asks for the stop, once launched
+	Cancel context.CancelFunc // starts shutdown; set by Launch
 
 	t       *testing.T
-	runs    notes[string]
-	settled notes[host.Settled]
-	closes  []io.Closer
+	runs    eventList[string]
+	settled eventList[host.Settled]
+	closers []io.Closer
 	done    chan struct{} // closed when Run has returned
-	err     error         // of Run, after done
+	err     error         // Run's result; valid once done is closed
 }
 
-// New returns a service that logs into its Log. Its limits are those of a busy
-// machine, on which processes start late and stand still.
+// New returns a service that logs to its Log. Its timeouts are long, because processes
+// start late and pause on a busy machine.
 func New(t *testing.T, opts ...host.Option) *Service {
 	t.Helper()
 	log := &Log{}
-	ours := []host.Option{
+	defaults := []host.Option{
 		host.WithLogger(log.Logger()), host.WithStartLimit(Limit / 3), host.WithConnectLimit(Limit / 3), host.WithHeartbeat(time.Second, int(Limit/3/time.Second)),
 	}
 	return &Service{
-		Host: host.New(append(ours, opts...)...),
+		Host: host.New(append(defaults, opts...)...),
 		Log:  log, t: t, done: make(chan struct{}),
 	}
 }
 
-// Closes takes what is closed when the host has ended.
-func (s *Service) Closes(cs ...io.Closer) { s.closes = append(s.closes, cs...) }
+// CloseAtExit registers cs to be closed after the host has stopped.
+func (s *Service) Closes(cs ...io.Closer) { s.closers = append(s.closers, cs...) }
 
 // Handle sets the handler of a subscription. Each run is recorded as "name attempt
 // payload" before f is called. It adds no rule, so a success takes the fast ack path.
@@ -70,12 +70,12 @@ func (s *Service) RecordSettlements() host.Rule {
 	return host.AfterSettle(func(_ context.Context, d host.Settled) { s.settled.add(d) })
 }
 
-// Always returns a handler that says the same each time.
+// Always returns a handler that always returns err.
 func Always(err error) func(*host.Message[[]byte]) error {
 	return func(*host.Message[[]byte]) error { return err }
 }
 
-// Launch runs the host, within the test's limit.
+// Launch runs the host in the background, for at most Timeout.
 func (s *Service) Launch() {
 	ctx, cancel := context.WithTimeout(context.Background(), Limit)
 	s.Cancel, s.Began = cancel, time.Now()
@@ -83,13 +83,13 @@ func (s *Service) Launch() {
 		defer close(s.done)
 		s.err = s.Run(ctx)
 		cancel()
-		for _, c := range s.closes {
+		for _, c := range s.closers {
 			_ = c.Close() // some are closed by the test
 		}
 	}()
 }
 
-// Start runs the host until it serves.
+// Start launches the host and waits until it is ready.
 func (s *Service) Start() {
 	s.t.Helper()
 	s.Launch()
@@ -105,18 +105,18 @@ func (s *Service) Eventually(what string, ok func() bool) {
 
 func (s *Service) await(ok func() bool, what func() string) {
 	s.t.Helper()
-	var ended, holds bool
+	var ended, satisfied bool
 	waittest.Within(waittest.Timeout, func() bool {
 		select {
 		case <-s.done: // checked first, so that ok sees the final state
 			ended = true
 		default:
 		}
-		holds = ok()
-		return holds || ended
+		satisfied = ok()
+		return satisfied || ended
 	})
 	switch {
-	case holds:
+	case satisfied:
 	case ended:
 		s.t.Fatalf("the host ended with %v before: %s\n%s", s.err, what(), s.Log)
 	default:
@@ -124,15 +124,15 @@ func (s *Service) await(ok func() bool, what func() string) {
 	}
 }
 
-// Started waits until n more runs have begun, and returns them. Use it only for a
-// handler or a settlement that the test holds up.
+// AwaitStarted waits until n more runs have begun, and returns them. Use it only if the
+// test blocks the handler or the settlement.
 func (s *Service) Started(n int) []string {
 	s.t.Helper()
-	return take(s, &s.runs, n, "runs")
+	return awaitEvents(s, &s.runs, n, "runs")
 }
 
-// Ran waits until n more runs have ended and the host has settled them, and returns
-// them. The last verdicts can still be on their way to the broker.
+// AwaitRuns waits until n more runs have ended and the host has settled them, and
+// returns them. The last verdicts can still be on their way to the broker.
 func (s *Service) Ran(n int) []string {
 	s.t.Helper()
 	runs := s.Started(n)
@@ -153,14 +153,14 @@ func (s *Service) Ran(n int) []string {
 // Settlement returns the next settlement of a handler with [Service.RecordSettlements].
 func (s *Service) Settlement() host.Settled {
 	s.t.Helper()
-	return take(s, &s.settled, 1, "settlements")[0]
+	return awaitEvents(s, &s.settled, 1, "settlements")[0]
 }
 
-// take waits for n more notes.
-func take[T any](s *Service, of *notes[T], n int, what string) (got []T) {
+// awaitEvents waits for the next n events and returns them.
+func awaitEvents[T any](s *Service, events *eventList[T], n int, what string) (got []T) {
 	s.t.Helper()
 	s.await(func() bool {
-		got = append(got, of.next(n-len(got))...)
+		got = append(got, events.next(n-len(got))...)
 		return len(got) == n
 	}, func() string { return fmt.Sprintf("%d %s; got %v", n, what, got) })
 	return got
@@ -169,13 +169,14 @@ func take[T any](s *Service, of *notes[T], n int, what string) (got []T) {
 // Runs returns all runs so far.
 func (s *Service) Runs() []string { return s.runs.all() }
 
-// Wait waits for the end of the host and returns what Run did.
+// Wait waits for the host to stop and returns Run's error.
 func (s *Service) Wait() error {
 	<-s.done
 	return s.err
 }
 
-// Ended waits for the end of the host, which has to be without an error.
+// ExpectCleanExit waits for the host to stop, and fails the test if Run returned an
+// error.
 func (s *Service) Ended() {
 	s.t.Helper()
 	if err := s.Wait(); err != nil {
@@ -183,8 +184,7 @@ func (s *Service) Ended() {
 	}
 }
 
-// Stop stops the host, which has to end without an error and without a run that
-// was not waited for.
+// Stop shuts the host down, then calls ExpectCleanExit and NoMoreRuns.
 func (s *Service) Stop() {
 	s.t.Helper()
 	s.Cancel()
@@ -192,10 +192,10 @@ func (s *Service) Stop() {
 	s.NoMoreRuns()
 }
 
-// Rest returns the runs so far that were not waited for.
+// RemainingRuns returns the runs that the test has not waited for yet.
 func (s *Service) Rest() []string { return s.runs.next(math.MaxInt) }
 
-// NoMoreRuns checks that all runs so far were waited for.
+// NoMoreRuns fails the test if there are runs that it has not waited for.
 func (s *Service) NoMoreRuns() {
 	s.t.Helper()
 	if left := s.Rest(); len(left) > 0 {
@@ -203,8 +203,8 @@ func (s *Service) NoMoreRuns() {
 	}
 }
 
-// Refused runs a host whose start is refused with one finding, about this
-// subscription and option, whose text has all of texts.
+// ExpectRefused runs the host and checks that startup fails with exactly one finding.
+// The finding must name subscription and option, and contain all of texts.
 func (s *Service) Refused(subscription, option string, texts ...string) {
 	s.t.Helper()
 	s.Launch()

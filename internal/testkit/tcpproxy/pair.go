@@ -8,24 +8,24 @@ import (
 	"sync"
 )
 
-// pair is a connection of a client, and the one to the broker for it.
+// pair is a client connection and its matching broker connection.
 type pair struct {
-	p    *Proxy
-	ends [2]net.Conn // by the direction of what is written to them
-	gone chan struct{}
-	once sync.Once
+	p      *Proxy
+	ends   [2]net.Conn // indexed by the Direction of the packets written to them
+	closed chan struct{}
+	once   sync.Once
 }
 
 // close closes both ends.
 func (c *pair) close() {
-	c.once.Do(func() { close(c.gone) })
+	c.once.Do(func() { close(c.closed) })
 	for _, end := range c.ends {
-		_ = end.Close() // closed twice at most
+		_ = end.Close() // may be closed already
 	}
 }
 
-// pass forwards packets in one direction until the connection is closed or cut.
-func (c *pair) pass(d Direction) {
+// forward copies packets in one direction until the connection is closed or cut.
+func (c *pair) forward(d Direction) {
 	defer c.close()
 	from := bufio.NewReader(c.ends[1-d])
 	for {
@@ -33,20 +33,20 @@ func (c *pair) pass(d Direction) {
 		if err != nil {
 			return
 		}
-		if !c.p.waits(d, c.gone) {
+		if !c.p.waitWhileStalled(d, c.closed) {
 			return
 		}
-		at, ends := c.p.passing(d, kind)
+		at, matched := c.p.matchCut(d, kind)
 		switch {
-		case ends && at == nowhere:
+		case matched && at == dropPacket:
 			continue
-		case ends && at == Before:
+		case matched && at == Before:
 			return
-		case ends && at == Inside:
-			_, _ = c.ends[d].Write(packet[:(len(packet)+1)/2]) // it is cut in any case
+		case matched && at == Inside:
+			_, _ = c.ends[d].Write(packet[:(len(packet)+1)/2]) // the connection is cut anyway
 			return
 		}
-		if err := c.p.write(c.ends[d], d, kind, packet); err != nil || ends {
+		if err := c.p.write(c.ends[d], d, kind, packet); err != nil || matched {
 			return
 		}
 	}

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tcpproxy stands between a client and its broker in tests: it counts
-// the packets that pass, and disturbs the connection where a test says so. What a
-// packet is says a protocol's own package.
+// Package tcpproxy injects network faults between a client and its broker in tests. A
+// [Proxy] splits each connection into packets with a [Protocol]. It counts and forwards
+// them, and can stall or drop them, or cut the connection at a chosen one.
 package tcpproxy
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Direction is where a packet goes.
+// Direction is the direction in which a packet travels.
 type Direction int
 
 // The directions.
@@ -26,23 +26,23 @@ const (
 	ToClient
 )
 
-// Protocol reads one packet, and says of what type it is. It may change it; own is
-// the proxy's host and port.
-type Protocol func(from *bufio.Reader, own string) (packet []byte, kind int, err error)
+// Protocol reads one packet and returns it with its type. It may rewrite the packet.
+// proxyAddr is the proxy's host and port.
+type Protocol func(from *bufio.Reader, proxyAddr string) (packet []byte, kind int, err error)
 
-// Place says where in the packet that a cut waits for the connection is cut.
+// CutPoint says how much of a packet is forwarded before the connection is cut.
 type Place int
 
-// The places.
+// The cut points.
 const (
-	Behind  Place = iota // the packet has passed
-	Before               // nothing of it has passed
-	Inside               // half of it has passed
-	nowhere              // it does not pass, and the connection stays
+	Behind     Place = iota // the whole packet
+	Before                  // none of it
+	Inside                  // half of it
+	dropPacket              // none of it, and the connection stays open
 )
 
-// Proxy is a proxy, which ends with the test. All methods may be called by any
-// goroutine; Await fails the test, by the test's own.
+// Proxy is a TCP proxy that stops with the test. It is safe for concurrent use, but
+// Await and AwaitThat must be called from the test's goroutine.
 type Proxy struct {
 	tb     testing.TB
 	l      net.Listener
@@ -50,35 +50,35 @@ type Proxy struct {
 	read   Protocol
 	done   sync.WaitGroup
 
-	mu       sync.Mutex
-	changed  chan struct{}  // closed and replaced when anything below was changed
-	counts   [2]map[int]int // packets written or being written
-	written  [2]map[int]int
-	accepted int
-	pairs    map[*pair]bool
-	cuts     []*cut
-	stalled  [2]bool
-	refusing bool
-	closed   bool
-	recorded map[int]bool // types that are noted; nil = none
-	record   []Passed
+	mu          sync.Mutex
+	changed     chan struct{}  // closed and replaced by update
+	counts      [2]map[int]int // packets written or being written
+	written     [2]map[int]int
+	accepted    int
+	pairs       map[*pair]bool
+	cuts        []*cut
+	stalled     [2]bool
+	refusing    bool
+	closed      bool
+	recordKinds map[int]bool // packet types to record
+	recorded    []Passed
 }
 
-// Passed is a packet that has passed, or was cut.
+// Packet describes a packet that the proxy forwarded, dropped or cut.
 type Passed struct {
 	Direction Direction
 	Kind      int
 }
 
-// cut is one that waits for packets.
+// cut is a scheduled cut or drop.
 type cut struct {
 	direction Direction
 	kind      int
-	left      int // packets that are to come yet
-	place     Place
+	remaining int // matching packets until it triggers
+	point     Place
 }
 
-// Start starts a proxy for a broker at a host and port.
+// Start starts a proxy for the broker at target, a host and port.
 func Start(tb testing.TB, target string, read Protocol) *Proxy {
 	tb.Helper()
 	l, err := new(net.ListenConfig).Listen(tb.Context(), "tcp4", "127.0.0.1:0")
@@ -88,23 +88,23 @@ func Start(tb testing.TB, target string, read Protocol) *Proxy {
 	p := &Proxy{tb: tb, l: l, target: target, read: read, changed: make(chan struct{}), pairs: make(map[*pair]bool)}
 	p.counts, p.written = [2]map[int]int{{}, {}}, [2]map[int]int{{}, {}}
 	p.done.Go(p.accept)
-	tb.Cleanup(p.end)
+	tb.Cleanup(p.close)
 	return p
 }
 
-// Address returns host and port where it listens.
+// Address returns the proxy's host and port.
 func (p *Proxy) Address() string { return p.l.Addr().String() }
 
-// end ends the proxy.
-func (p *Proxy) end() {
-	p.change(func() { p.closed = true })
+// close closes the listener and all connections, and waits for the goroutines.
+func (p *Proxy) close() {
+	p.update(func() { p.closed = true })
 	_ = p.l.Close()
 	p.Cut()
 	p.done.Wait()
 }
 
-// change changes the state, which wakes all who wait for it.
-func (p *Proxy) change(f func()) {
+// update runs f under the lock and wakes all waiters.
+func (p *Proxy) update(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f()
@@ -112,7 +112,7 @@ func (p *Proxy) change(f func()) {
 	p.changed = make(chan struct{})
 }
 
-// accept takes connections until the end.
+// accept accepts connections until the listener is closed.
 func (p *Proxy) accept() {
 	for {
 		client, err := p.l.Accept()
@@ -123,11 +123,11 @@ func (p *Proxy) accept() {
 	}
 }
 
-// serve passes on what one connection brings.
+// serve connects one client to the broker and forwards in both directions.
 func (p *Proxy) serve(client net.Conn) {
 	defer func() { _ = client.Close() }()
 	var refusing bool
-	p.change(func() {
+	p.update(func() {
 		p.accepted++
 		refusing = p.refusing || p.closed
 	})
@@ -138,20 +138,20 @@ func (p *Proxy) serve(client net.Conn) {
 	server, err := new(net.Dialer).DialContext(ctx, "tcp4", p.target)
 	cancel()
 	if err != nil {
-		return // the client sees that the broker is away
+		return // the client sees a closed connection
 	}
-	c := &pair{p: p, ends: [2]net.Conn{server, client}, gone: make(chan struct{})}
-	p.change(func() {
+	c := &pair{p: p, ends: [2]net.Conn{server, client}, closed: make(chan struct{})}
+	p.update(func() {
 		p.pairs[c] = true
 		if p.closed {
 			c.close()
 		}
 	})
 	var both sync.WaitGroup
-	both.Go(func() { c.pass(ToServer) })
-	both.Go(func() { c.pass(ToClient) })
+	both.Go(func() { c.forward(ToServer) })
+	both.Go(func() { c.forward(ToClient) })
 	both.Wait()
-	p.change(func() { delete(p.pairs, c) })
+	p.update(func() { delete(p.pairs, c) })
 }
 
 // Count returns how many packets of a type have passed in a direction, over all
@@ -162,31 +162,31 @@ func (p *Proxy) Count(d Direction, kind int) int {
 	return p.counts[d][kind]
 }
 
-// Record notes packets of these types from now on, as they come.
+// Record starts a new recording of packets of these types.
 func (p *Proxy) Record(kinds ...int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.recorded, p.record = make(map[int]bool), nil
+	p.recordKinds, p.recorded = make(map[int]bool), nil
 	for _, k := range kinds {
-		p.recorded[k] = true
+		p.recordKinds[k] = true
 	}
 }
 
-// Recorded returns what Record has noted so far, in order.
+// Recorded returns the packets recorded so far, in order.
 func (p *Proxy) Recorded() []Passed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Clone(p.record)
+	return slices.Clone(p.recorded)
 }
 
-// Accepted returns how many connections were made, those that were refused too.
+// Accepted returns the number of connections so far, including refused ones.
 func (p *Proxy) Accepted() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.accepted
 }
 
-// Open returns how many connections there are.
+// Open returns the number of open connections.
 func (p *Proxy) Open() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -211,35 +211,35 @@ func (p *Proxy) AwaitThat(what string, ok func() bool) {
 
 // Cut closes all connections. New ones are served.
 func (p *Proxy) Cut() {
-	p.change(func() {
+	p.update(func() {
 		for c := range p.pairs {
 			c.close()
 		}
 	})
 }
 
-// CutAt cuts the connection that brings the n-th packet of a type in a direction,
-// counted from now, at that place of the packet.
+// CutAt cuts the connection that carries the n-th packet of a type in a direction,
+// counted from now.
 func (p *Proxy) CutAt(d Direction, kind, n int, at Place) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cuts = append(p.cuts, &cut{d, kind, n, at})
 }
 
-// Drop has the n-th packet of a type in a direction, counted from now, not pass. The
-// connection stays.
-func (p *Proxy) Drop(d Direction, kind, n int) { p.CutAt(d, kind, n, nowhere) }
+// Drop discards the n-th packet of a type in a direction, counted from now. The
+// connection stays open.
+func (p *Proxy) Drop(d Direction, kind, n int) { p.CutAt(d, kind, n, dropPacket) }
 
-// Refuse has new connections closed at once; those that there are stay.
-func (p *Proxy) Refuse() { p.change(func() { p.refusing = true }) }
+// Refuse makes the proxy close new connections at once. Existing ones stay open.
+func (p *Proxy) Refuse() { p.update(func() { p.refusing = true }) }
 
-// Stall has no packets pass in the given directions, both where none are given.
-// What is written waits, until Resume.
+// Stall holds back packets in the given directions until Resume. Without arguments it
+// stalls both.
 func (p *Proxy) Stall(ds ...Direction) {
 	if len(ds) == 0 {
 		ds = []Direction{ToServer, ToClient}
 	}
-	p.change(func() {
+	p.update(func() {
 		for _, d := range ds {
 			p.stalled[d] = true
 		}
@@ -248,34 +248,34 @@ func (p *Proxy) Stall(ds ...Direction) {
 
 // Resume ends Stall and Refuse.
 func (p *Proxy) Resume() {
-	p.change(func() { p.stalled, p.refusing = [2]bool{}, false })
+	p.update(func() { p.stalled, p.refusing = [2]bool{}, false })
 }
 
-// passing counts a packet that is about to pass, and says where it is cut.
-func (p *Proxy) passing(d Direction, kind int) (at Place, ends bool) {
-	p.change(func() {
-		if p.recorded[kind] {
-			p.record = append(p.record, Passed{d, kind})
+// matchCut records a packet and reports whether it triggers a scheduled cut.
+func (p *Proxy) matchCut(d Direction, kind int) (at Place, matched bool) {
+	p.update(func() {
+		if p.recordKinds[kind] {
+			p.recorded = append(p.recorded, Passed{d, kind})
 		}
 		for i, c := range p.cuts {
 			if c.direction != d || c.kind != kind {
 				continue
 			}
-			if c.left--; c.left == 0 {
-				at, ends = c.place, true
+			if c.remaining--; c.remaining == 0 {
+				at, matched = c.point, true
 				p.cuts = append(p.cuts[:i:i], p.cuts[i+1:]...)
 				break
 			}
 		}
 	})
-	return at, ends
+	return at, matched
 }
 
 // write forwards and counts a packet.
 func (p *Proxy) write(to net.Conn, d Direction, kind int, packet []byte) error {
-	p.change(func() { p.counts[d][kind]++ })
+	p.update(func() { p.counts[d][kind]++ })
 	_, err := to.Write(packet)
-	p.change(func() {
+	p.update(func() {
 		if err != nil {
 			p.counts[d][kind]--
 		} else {
@@ -285,9 +285,9 @@ func (p *Proxy) write(to net.Conn, d Direction, kind int, packet []byte) error {
 	return err
 }
 
-// waits blocks while a direction is stalled. It returns false if the connection ends
-// first, in which case the stalled packet must not pass.
-func (p *Proxy) waits(d Direction, gone <-chan struct{}) bool {
+// waitWhileStalled blocks while a direction is stalled. It returns false if the
+// connection closes first, in which case the packet must not be forwarded.
+func (p *Proxy) waitWhileStalled(d Direction, closed <-chan struct{}) bool {
 	for {
 		p.mu.Lock()
 		stalled, changed := p.stalled[d], p.changed
@@ -297,7 +297,7 @@ func (p *Proxy) waits(d Direction, gone <-chan struct{}) bool {
 		}
 		select {
 		case <-changed:
-		case <-gone:
+		case <-closed:
 			return false
 		}
 	}

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package tempdir makes temporary directories for tests that cannot use
-// testing.TB.TempDir, because $TMPDIR may be long and behind a symbolic link, as on macOS.
+// testing.TB.TempDir, because $TMPDIR may be long and contain a symbolic link, as on
+// macOS.
 package tempdir
 
 import (

@@ -45,7 +45,7 @@ func leaveChild() {
 // abandon closes the endpoint after the host is gone. It stops deliveries, ignores
 // further verdicts, and stores accepted publishes within timeout.
 func (p *plugin) abandon(timeout time.Duration) {
-	p.store.frozen.Store(true)
+	p.store.hostGone.Store(true)
 	p.mu.Lock()
 	pub := p.publishing
 	subs := make([]*subscription, 0, len(p.subs))

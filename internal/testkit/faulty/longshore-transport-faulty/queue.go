@@ -51,7 +51,7 @@ type queue struct {
 	timer       *time.Timer
 	dedup       map[string]bool
 	dedupOrder  []string  // oldest first
-	taken       int       // messages popped so far, for the Reorders defect
+	popped      int       // messages popped so far, for the Reorders defect
 	lastReadyAt time.Time // when enqueue last added a ready message
 }
 
@@ -110,7 +110,7 @@ func (q *queue) replay(live map[uint64]*entry, op byte, body []byte) error {
 		}
 	case op == opRequeue && e != nil && len(body) >= 16:
 		e.due = int64(binary.BigEndian.Uint64(body[8:]))
-	case op == opDone && !q.persistence.ForgetsAcks:
+	case op == opRemove && !q.persistence.ForgetsAcks:
 		delete(live, seq)
 	}
 	return nil

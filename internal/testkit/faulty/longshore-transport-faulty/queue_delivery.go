@@ -19,7 +19,7 @@ func (q *queue) peek() (size uint64, ok bool) {
 // pop removes the next ready message. The caller must pass it to recordDeliveries.
 func (q *queue) pop(reorder bool) *entry {
 	e := heap.Pop(&q.ready).(*entry)
-	if q.taken++; reorder && q.taken%4 == 1 && len(q.ready.all) > 0 {
+	if q.popped++; reorder && q.popped%4 == 1 && len(q.ready.all) > 0 {
 		other := heap.Pop(&q.ready).(*entry)
 		heap.Push(&q.ready, e)
 		e = other
@@ -52,7 +52,7 @@ func (q *queue) remove(e *entry) error {
 	if q.journal == nil {
 		return errClosed
 	}
-	return q.journal.write(appendRecord(nil, opDone, []uint64{e.seq}, nil))
+	return q.journal.write(appendRecord(nil, opRemove, []uint64{e.seq}, nil))
 }
 
 // requeue makes a message ready again after delay.

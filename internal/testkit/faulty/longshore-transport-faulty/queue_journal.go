@@ -18,7 +18,7 @@ const (
 	opPut     = 'p' // published: seq, time, due, Outgoing
 	opDeliver = 't' // delivered: seq
 	opRequeue = 'b' // requeued with a delay: seq, due
-	opDone    = 'd' // removed: seq
+	opRemove  = 'd' // removed: seq
 )
 
 // maxRecordSize exceeds the size of any message. A longer record means a corrupt file.

@@ -20,7 +20,7 @@ import (
 
 // store is a directory of queues. Only one process can open it at a time.
 type store struct {
-	frozen atomic.Bool // the host is gone, so verdicts are ignored
+	hostGone atomic.Bool // the host is gone, so verdicts are ignored
 
 	mu          sync.Mutex
 	dir         string

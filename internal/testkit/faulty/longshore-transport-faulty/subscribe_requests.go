@@ -81,7 +81,7 @@ func (s *subscription) handleRequest(r *pb.SubscribeRequest) error {
 
 // settle applies verdicts in order. The caller holds the queue's lock.
 func (s *subscription) settle(runs []*pb.VerdictRun) {
-	if s.p.store.frozen.Load() {
+	if s.p.store.hostGone.Load() {
 		return // the host is gone
 	}
 	var rs results

@@ -2,14 +2,14 @@
 
 //go:build integration
 
-// Package libzmq drives sockets of libzmq, the implementation of ZeroMQ that
-// most programs use, for tests of interoperability. They live in processes of
-// Python, whose binding of it, pyzmq, is packaged everywhere.
+// Package libzmq drives real libzmq sockets for interoperability tests. A [Peer] is a
+// Python process that runs peer.py with pyzmq. Each [Socket] method sends it a JSON
+// command, and it reports messages and monitor events as JSON lines.
 package libzmq
 
 import (
 	"bufio"
-	_ "embed" // the program
+	_ "embed" // for peer.py
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,30 +20,29 @@ import (
 )
 
 //go:embed peer.py
-var program string
+var script string
 
-// limit is how long a test waits for anything, on a busy machine.
-const limit = 2 * time.Minute
+// timeout limits every wait. It allows for a busy machine.
+const timeout = 2 * time.Minute
 
-// longestLine holds a message of 64 MiB in base64.
-const longestLine = 128 << 20
+// maxLineSize fits a 64 MiB message in base64.
+const maxLineSize = 128 << 20
 
-// Peer is a process with sockets of libzmq. Its methods, and those of its
-// sockets, are called by the test's goroutine; they fail the test where something
-// goes wrong.
+// Peer is a process with libzmq sockets. Its methods and those of its sockets fail the
+// test on error, so call them only from the test's goroutine.
 type Peer struct {
 	tb      testing.TB
 	cmd     *exec.Cmd
 	in      io.WriteCloser
 	answers chan line
-	ended   chan struct{} // closed when the process is gone
+	exited  chan struct{}
 
 	mu      sync.Mutex
 	sockets map[string]*Socket
 	opened  int
 }
 
-// line is one line of the program.
+// line is one line of the script's output.
 type line struct {
 	Answer  bool     `json:"answer"`
 	Error   string   `json:"error"`
@@ -53,7 +52,7 @@ type line struct {
 	Event   string   `json:"event"`
 }
 
-// command is one line for the program.
+// command is one line of the script's input.
 type command struct {
 	Do     string `json:"do"`
 	Socket string `json:"socket,omitempty"`
@@ -67,9 +66,8 @@ type command struct {
 	Prefix string   `json:"prefix,omitempty"` // "" = everything
 }
 
-// Python returns an interpreter that has pyzmq. Debian's own has it where the
-// package is installed, another one on PATH may not. Where there is none it fails
-// the test and names what to install.
+// Python returns the path of an interpreter that has pyzmq, or fails the test. It
+// prefers Debian's, because another one on PATH may not see the system package.
 func Python(tb testing.TB) string {
 	tb.Helper()
 	path := python()
@@ -79,7 +77,7 @@ func Python(tb testing.TB) string {
 	return path
 }
 
-// python tries them once, and returns "" where none will do.
+// python finds the interpreter once. It returns "" if none has pyzmq.
 var python = sync.OnceValue(func() string {
 	for _, path := range []string{"/usr/bin/python3", "python3"} {
 		if exec.Command(path, "-c", "import zmq").Run() == nil {
@@ -89,12 +87,12 @@ var python = sync.OnceValue(func() string {
 	return ""
 })
 
-// Start returns a peer, which ends with the test.
+// Start starts a peer that is killed when the test ends.
 func Start(tb testing.TB) *Peer {
 	tb.Helper()
 	p := &Peer{
-		tb: tb, cmd: exec.Command(Python(tb), "-c", program),
-		answers: make(chan line, 1), ended: make(chan struct{}), sockets: make(map[string]*Socket),
+		tb: tb, cmd: exec.Command(Python(tb), "-c", script),
+		answers: make(chan line, 1), exited: make(chan struct{}), sockets: make(map[string]*Socket),
 	}
 	var err error
 	if p.in, err = p.cmd.StdinPipe(); err != nil {
@@ -113,11 +111,11 @@ func Start(tb testing.TB) *Peer {
 	return p
 }
 
-// read takes what the program says until it ends.
+// read dispatches the script's output until it exits.
 func (p *Peer) read(out io.Reader) {
-	defer close(p.ended)
+	defer close(p.exited)
 	lines := bufio.NewScanner(out)
-	lines.Buffer(nil, longestLine)
+	lines.Buffer(nil, maxLineSize)
 	for lines.Scan() {
 		var l line
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
@@ -127,7 +125,7 @@ func (p *Peer) read(out io.Reader) {
 		switch s := p.socket(l.Socket); {
 		case l.Answer:
 			p.answers <- l
-		case s == nil: // closed since
+		case s == nil: // the socket is unknown
 		case l.Event != "":
 			s.events.add(l.Event)
 		default:
@@ -153,7 +151,7 @@ func (p *Peer) do(c command) (line, error) {
 	if _, err := p.in.Write(append(text, '\n')); err != nil {
 		p.tb.Fatalf("%s: the peer is gone: %v", c.Do, err)
 	}
-	timer := time.NewTimer(2 * limit)
+	timer := time.NewTimer(2 * timeout)
 	defer timer.Stop()
 	select {
 	case l := <-p.answers:
@@ -161,7 +159,7 @@ func (p *Peer) do(c command) (line, error) {
 			return l, fmt.Errorf("%s %s: %s", c.Do, c.Kind, l.Error)
 		}
 		return l, nil
-	case <-p.ended:
+	case <-p.exited:
 		p.tb.Fatalf("%s: the peer has ended", c.Do)
 	case <-timer.C:
 		p.tb.Fatalf("%s: the peer does not answer", c.Do)
@@ -169,8 +167,8 @@ func (p *Peer) do(c command) (line, error) {
 	return line{}, nil
 }
 
-// must is do where nothing may go wrong.
-func (p *Peer) must(c command) line {
+// mustDo is like do, but fails the test on error.
+func (p *Peer) mustDo(c command) line {
 	p.tb.Helper()
 	l, err := p.do(c)
 	if err != nil {
@@ -179,9 +177,8 @@ func (p *Peer) must(c command) line {
 	return l
 }
 
-// Kill kills the process and waits for its end: its connections are closed by
-// the kernel.
+// Kill kills the process and waits for it to exit. The kernel closes its connections.
 func (p *Peer) Kill() {
 	_ = p.cmd.Process.Kill() // it may have ended
-	<-p.ended
+	<-p.exited
 }

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sockets of libzmq, driven by lines of JSON.
+"""libzmq sockets, driven by JSON lines.
 
 Each line of standard input is a command, {"do": ..., "socket": ...}. Each is
-answered by one line {"answer": true, ...}, with "error" where it failed. What a
-socket receives, or its monitor sees, is a line in between. Frames are base64.
+answered by one line {"answer": true, ...}, with "error" if it failed. Received
+messages and monitor events are printed between answers. Frames are base64.
 """
 import base64
 import errno
@@ -16,16 +16,16 @@ import zmq
 from zmq.utils.monitor import recv_monitor_message
 
 READS = {"PULL", "SUB", "XSUB", "XPUB", "ROUTER", "DEALER", "REQ", "REP", "PAIR"}
-BIND_LIMIT = 60  # seconds in which the address of a former socket becomes free
-MOST = 1000  # messages of one socket in a turn
+BIND_LIMIT = 60  # seconds to wait for an address that is still in use
+MAX_BATCH = 1000  # messages read from one socket per poll
 
 context = zmq.Context()
 poller = zmq.Poller()
 sockets = {}  # by name
-monitors = {}  # the socket's name by the monitor
+monitors = {}  # monitor -> socket name
 
 
-def say(**line):
+def emit(**line):
     sys.stdout.write(json.dumps(line) + "\n")
 
 
@@ -83,8 +83,8 @@ def close(c):
 
 
 def rest(c):
-    """Answers when nothing has come for a while."""
-    while turn(c["quiet"], sys.stdin.fileno()):
+    """Returns once no socket has had input for c["quiet"] ms."""
+    while poll(c["quiet"], sys.stdin.fileno()):
         pass
     return {}
 
@@ -98,26 +98,25 @@ DO = {"open": open_socket, "send": send, "close": close, "rest": rest, "subscrib
 
 
 def drain(s):
-    """Tells what a socket has received, or a monitor seen."""
-    for _ in range(MOST):
+    """Prints a socket's pending messages or a monitor's pending events."""
+    for _ in range(MAX_BATCH):
         try:
             if s in monitors:
                 e = recv_monitor_message(s, zmq.NOBLOCK)
-                say(socket=monitors[s], event=zmq.Event(e["event"]).name)
+                emit(socket=monitors[s], event=zmq.Event(e["event"]).name)
             else:
                 frames = s.recv_multipart(zmq.NOBLOCK)
                 name = next(n for n, other in sockets.items() if other is s)
-                say(socket=name, frames=[base64.b64encode(f).decode() for f in frames])
+                emit(socket=name, frames=[base64.b64encode(f).decode() for f in frames])
                 if s.type in (zmq.REQ, zmq.REP):
                     return  # it must send before it can receive again
         except zmq.Again:
             return
 
 
-def turn(limit, but=None):
-    """Waits for sockets and drains them; returns what else is ready, or whether
-    anything was."""
-    ready = [s for s, _ in poller.poll(limit) if s != but]
+def poll(timeout, ignore=None):
+    """Polls once, drains the ready sockets, and returns everything that was ready."""
+    ready = [s for s, _ in poller.poll(timeout) if s != ignore]
     for s in ready:
         if isinstance(s, zmq.Socket) and not s.closed:
             drain(s)
@@ -130,7 +129,7 @@ def main():
     poller.register(stdin, zmq.POLLIN)
     left = b""
     while True:
-        if stdin not in turn(None):
+        if stdin not in poll(None):
             continue
         data = os.read(stdin, 1 << 20)
         if not data:
@@ -143,7 +142,7 @@ def main():
                 answer = DO[c["do"]](c)
             except Exception as e:  # the test shows it
                 answer = {"error": f"{type(e).__name__}: {e}"}
-            say(answer=True, **answer)
+            emit(answer=True, **answer)
             sys.stdout.flush()
 
 

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// quiet is how long nothing must come until a test takes it that nothing does.
-const quiet = 150 * time.Millisecond
+// quietPeriod is how long Drain waits for another message.
+const quietPeriod = 150 * time.Millisecond
 
-// Options say how a socket is opened.
+// Options configure a socket.
 type Options struct {
-	Bind      []string       `json:"bind,omitempty"` // tcp://127.0.0.1:* for a port that is free
+	Bind      []string       `json:"bind,omitempty"` // tcp://127.0.0.1:* picks a free port
 	Connect   []string       `json:"connect,omitempty"`
-	Subscribe []string       `json:"subscribe,omitempty"` // prefixes, of SUB
+	Subscribe []string       `json:"subscribe,omitempty"` // prefixes for a SUB socket
 	Identity  []byte         `json:"identity,omitempty"`
-	Set       map[string]int `json:"set,omitempty"` // of zmq_setsockopt, as in SNDHWM
+	Set       map[string]int `json:"set,omitempty"` // zmq_setsockopt options, such as SNDHWM
 }
 
 // Socket is one socket of a peer.
@@ -27,100 +27,99 @@ type Socket struct {
 	p        *Peer
 	name     string
 	address  string
-	received list[[][]byte]
-	events   list[string]
+	received queue[[][]byte]
+	events   queue[string]
 }
 
-// list is what has come so far, of which a test takes one part after the other.
-type list[T any] struct {
+// queue is an append-only list that a test reads incrementally.
+type queue[T any] struct {
 	mu    sync.Mutex
 	all   []T
 	taken int
-	more  chan struct{}
+	added chan struct{}
 }
 
-func (l *list[T]) add(v T) {
+func (l *queue[T]) add(v T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, v)
 	select {
-	case l.more <- struct{}{}:
+	case l.added <- struct{}{}:
 	default:
 	}
 }
 
-// take returns at most most of what was not taken yet.
-func (l *list[T]) take(most int) []T {
+// take returns up to limit items that it has not returned before.
+func (l *queue[T]) take(limit int) []T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	from := l.taken
-	l.taken += min(most, len(l.all)-from)
+	l.taken += min(limit, len(l.all)-from)
 	return l.all[from:l.taken:l.taken]
 }
 
-// Open opens a socket of a kind, as in PULL.
+// Open opens a socket of the given type, such as PULL.
 func (p *Peer) Open(kind string, o Options) *Socket {
 	p.tb.Helper()
 	p.mu.Lock()
 	p.opened++
 	s := &Socket{
 		p: p, name: kind + strconv.Itoa(p.opened),
-		received: list[[][]byte]{more: make(chan struct{}, 1)}, events: list[string]{more: make(chan struct{}, 1)},
+		received: queue[[][]byte]{added: make(chan struct{}, 1)}, events: queue[string]{added: make(chan struct{}, 1)},
 	}
 	p.sockets[s.name] = s
 	p.mu.Unlock()
-	s.address = p.must(command{Do: "open", Socket: s.name, Kind: kind, Options: &o}).Address
+	s.address = p.mustDo(command{Do: "open", Socket: s.name, Kind: kind, Options: &o}).Address
 	return s
 }
 
-// Address returns the address that the socket bound or dialed last, with the port
-// that was chosen.
+// Address returns the socket's last bound or connected address, with the actual port.
 func (s *Socket) Address() string { return s.address }
 
-// Send sends a message, for which the socket has to have room at last.
+// Send sends a message. It fails the test if the socket stays full until the timeout.
 func (s *Socket) Send(frames ...string) {
 	s.p.tb.Helper()
-	if err := s.TrySend(1, limit, frames...); err != nil {
+	if err := s.TrySend(1, timeout, frames...); err != nil {
 		s.p.tb.Fatal(err)
 	}
 }
 
-// TrySend sends a message a number of times, each within a limit, and returns
-// what libzmq says: Again where it found no room.
-func (s *Socket) TrySend(times int, within time.Duration, frames ...string) error {
+// TrySend sends a message repeatedly, with a timeout for each send. It returns libzmq's
+// error, which is Again if the socket stayed full.
+func (s *Socket) TrySend(times int, sendTimeout time.Duration, frames ...string) error {
 	s.p.tb.Helper()
 	bs := make([][]byte, len(frames))
 	for i, f := range frames {
 		bs[i] = []byte(f)
 	}
-	_, err := s.p.do(command{Do: "send", Socket: s.name, Frames: bs, Times: times, Limit: within.Milliseconds()})
+	_, err := s.p.do(command{Do: "send", Socket: s.name, Frames: bs, Times: times, Limit: sendTimeout.Milliseconds()})
 	return err
 }
 
 // Subscribe adds a prefix to a SUB socket.
 func (s *Socket) Subscribe(prefix string) {
 	s.p.tb.Helper()
-	s.p.must(command{Do: "subscribe", Socket: s.name, Prefix: prefix})
+	s.p.mustDo(command{Do: "subscribe", Socket: s.name, Prefix: prefix})
 }
 
-// Receive waits for n further messages, each a list of frames.
+// Receive waits for the next n messages, each a list of frames.
 func (s *Socket) Receive(n int) [][][]byte {
 	s.p.tb.Helper()
 	return await(s, &s.received, n, "messages")
 }
 
-// Sees waits for a further event of the socket's monitor, as in
-// HANDSHAKE_SUCCEEDED, and passes those before it.
+// AwaitEvent waits for a monitor event, such as HANDSHAKE_SUCCEEDED, and discards the
+// events before it.
 func (s *Socket) Sees(event string) {
 	s.p.tb.Helper()
 	for await(s, &s.events, 1, "events, waiting for "+event)[0] != event {
 	}
 }
 
-// await waits for n further entries.
-func await[T any](s *Socket, l *list[T], n int, what string) []T {
+// await waits for the next n items of l.
+func await[T any](s *Socket, l *queue[T], n int, what string) []T {
 	s.p.tb.Helper()
-	timer := time.NewTimer(limit)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	var got []T
 	for {
@@ -128,8 +127,8 @@ func await[T any](s *Socket, l *list[T], n int, what string) []T {
 			return got
 		}
 		select {
-		case <-l.more:
-		case <-s.p.ended:
+		case <-l.added:
+		case <-s.p.exited:
 			s.p.tb.Fatalf("the peer ended after %d of %d %s", len(got), n, what)
 		case <-timer.C:
 			s.p.tb.Fatalf("%s has %d of %d %s: %v", s.name, len(got), n, what, got)
@@ -137,16 +136,16 @@ func await[T any](s *Socket, l *list[T], n int, what string) []T {
 	}
 }
 
-// Rest waits until nothing comes any more and returns the messages that were not
-// waited for.
+// Drain waits until the peer has been idle for quietPeriod, and returns the unread
+// messages.
 func (s *Socket) Rest() [][][]byte {
 	s.p.tb.Helper()
-	s.p.must(command{Do: "rest", Quiet: quiet.Milliseconds()})
+	s.p.mustDo(command{Do: "rest", Quiet: quietPeriod.Milliseconds()})
 	return s.received.take(1 << 30)
 }
 
-// Close closes the socket; what it has not sent within a second is lost.
+// Close closes the socket. Messages that it cannot send within a second are lost.
 func (s *Socket) Close() {
 	s.p.tb.Helper()
-	s.p.must(command{Do: "close", Socket: s.name, Linger: time.Second.Milliseconds()})
+	s.p.mustDo(command{Do: "close", Socket: s.name, Linger: time.Second.Milliseconds()})
 }

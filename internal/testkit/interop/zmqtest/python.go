@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// prelude stands before every script.
+// prelude is prepended to every script.
 const prelude = `
 import os, sys, time, threading, zmq
 ctx = zmq.Context()
@@ -33,26 +33,26 @@ def hear():
     return line.rstrip("\n")
 `
 
-// Peer is a running script. Its methods are for the test's own goroutine.
+// Peer is a running script. Call its methods only from the test's goroutine.
 type Peer struct {
-	t     testing.TB
-	cmd   *exec.Cmd
-	in    io.WriteCloser
-	lines chan string
-	ended chan struct{}
+	t      testing.TB
+	cmd    *exec.Cmd
+	in     io.WriteCloser
+	lines  chan string
+	exited chan struct{}
 
-	mu  sync.Mutex
-	err bytes.Buffer
+	mu     sync.Mutex
+	stderr bytes.Buffer
 }
 
-// Python starts a script and ends it with the test. In it zmq is imported, ctx
-// is a context, arg are the arguments, say prints a line for Line, and hear
-// returns the next one of Say, and ends the script where there is none.
+// Python starts a script that is killed when the test ends. The script can use zmq, the
+// context ctx and the argument list arg. Its say() prints a line for [Peer.Line]. Its
+// hear() returns the next line from [Peer.Say], and exits at the end of input.
 func Python(t testing.TB, script string, args ...string) *Peer {
 	t.Helper()
 	p := &Peer{
 		t: t, cmd: exec.Command(libzmq.Python(t), append([]string{"-c", prelude + script}, args...)...),
-		lines: make(chan string, 4096), ended: make(chan struct{}),
+		lines: make(chan string, 4096), exited: make(chan struct{}),
 	}
 	p.cmd.Stderr = p
 	var err error
@@ -67,13 +67,13 @@ func Python(t testing.TB, script string, args ...string) *Peer {
 		t.Fatalf("start pyzmq: %v", err)
 	}
 	go p.read(out)
-	t.Cleanup(p.end)
+	t.Cleanup(p.cleanup)
 	return p
 }
 
 // read reads the script's lines until it ends.
 func (p *Peer) read(out io.Reader) {
-	defer close(p.ended)
+	defer close(p.exited)
 	s := bufio.NewScanner(out)
 	s.Buffer(nil, 16<<20)
 	for s.Scan() {
@@ -83,27 +83,27 @@ func (p *Peer) read(out io.Reader) {
 	_ = p.cmd.Wait()
 }
 
-// Write takes the script's standard error.
+// Write collects the script's standard error.
 func (p *Peer) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.err.Write(b)
+	return p.stderr.Write(b)
 }
 
-// end ends the script, and shows what it has said of a failure.
-func (p *Peer) end() {
+// cleanup kills the script, and logs its standard error if the test failed.
+func (p *Peer) cleanup() {
 	p.Kill()
-	if p.t.Failed() && p.err.Len() > 0 {
-		p.t.Logf("pyzmq: %s", &p.err)
+	if p.t.Failed() && p.stderr.Len() > 0 {
+		p.t.Logf("pyzmq: %s", &p.stderr)
 	}
 }
 
-// Kill ends the script at once, as kill -9 does.
+// Kill sends the script SIGKILL and waits for it to exit.
 func (p *Peer) Kill() {
 	_ = p.cmd.Process.Kill()
 	for range p.lines {
 	}
-	<-p.ended
+	<-p.exited
 }
 
 // Say sends a line to the script.
@@ -114,7 +114,7 @@ func (p *Peer) Say(line string) {
 	}
 }
 
-// Line returns the next line that the script says.
+// Line waits for the script's next output line.
 func (p *Peer) Line() string {
 	p.t.Helper()
 	timer := time.NewTimer(waittest.Timeout)
@@ -124,17 +124,17 @@ func (p *Peer) Line() string {
 		if ok {
 			return line
 		}
-		<-p.ended
+		<-p.exited
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.t.Fatalf("the script has ended: %s", &p.err)
+		p.t.Fatalf("the script has ended: %s", &p.stderr)
 	case <-timer.C:
 		p.t.Fatalf("the script says nothing for %v", waittest.Timeout)
 	}
 	return ""
 }
 
-// Heard returns the next line where the script has said it already.
+// TryLine returns the next output line if one is available, without waiting.
 func (p *Peer) Heard() (string, bool) {
 	select {
 	case line, ok := <-p.lines:
@@ -154,8 +154,8 @@ func (p *Peer) Expect(lines ...string) {
 	}
 }
 
-// Silent fails where the script has said something that begins with prefix and
-// was not asked for; other such lines are left out.
+// ExpectNoLine discards the unread output, and fails the test if a line of it starts
+// with prefix.
 func (p *Peer) Silent(prefix string) {
 	p.t.Helper()
 	for line, ok := p.Heard(); ok; line, ok = p.Heard() {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-mqtt-outside is the far end of `longshore conform` over MQTT:
-// "collect" prints what is published to LONGSHORE_CONFORM_NAME, as a collector of
-// the suite does. It is a client of eclipse/paho.golang, so that nothing of ours
-// reads what ours has written.
+// Command longshore-mqtt-outside is the MQTT collector for `longshore conform`. Its
+// "collect" command prints the messages published to LONGSHORE_CONFORM_NAME. It uses
+// eclipse/paho.golang, so that an independent client checks the plugin's output.
 package main
 
 import (
@@ -51,13 +50,13 @@ func run(ctx context.Context, args []string) error {
 	return collect(ctx, nc, os.Getenv("LONGSHORE_CONFORM_NAME"), os.Stdout)
 }
 
-// received is the line of a message; []byte is base64.
-type received struct {
+// messageLine is the JSON form of a message. A []byte is encoded as base64.
+type messageLine struct {
 	Headers [][2]any `json:"headers"`
 	Payload []byte   `json:"payload"`
 }
 
-// collect prints what is published to a topic until ctx ends.
+// collect prints the messages on a topic until ctx ends.
 func collect(ctx context.Context, nc net.Conn, topic string, to io.Writer) error {
 	out := bufio.NewWriter(to)
 	failed := make(chan error, 1)
@@ -67,7 +66,7 @@ func collect(ctx context.Context, nc net.Conn, topic string, to io.Writer) error
 		default:
 		}
 	}
-	print := func(line any) { // by one goroutine at a time: the client's router, once it is ready
+	print := func(line any) { // never concurrent: the client's router waits for ready
 		text, err := json.Marshal(line)
 		if err == nil {
 			_, err = out.Write(append(text, '\n'))
@@ -82,7 +81,7 @@ func collect(ctx context.Context, nc net.Conn, topic string, to io.Writer) error
 		OnServerDisconnect: func(d *paho.Disconnect) { fail(fmt.Errorf("disconnected: reason 0x%02X", d.ReasonCode)) },
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){func(p paho.PublishReceived) (bool, error) {
 			<-ready
-			print(received{Headers: headersOf(p.Packet.Properties), Payload: append([]byte{}, p.Packet.Payload...)})
+			print(messageLine{Headers: headersOf(p.Packet.Properties), Payload: append([]byte{}, p.Packet.Payload...)})
 			return true, nil
 		}},
 	})
@@ -102,7 +101,7 @@ func collect(ctx context.Context, nc net.Conn, topic string, to io.Writer) error
 	}
 }
 
-// headersOf are the properties that carry headers, those of the protocol first.
+// headersOf converts MQTT properties to headers, with the user properties last.
 func headersOf(p *paho.PublishProperties) [][2]any {
 	headers := [][2]any{}
 	if p == nil {

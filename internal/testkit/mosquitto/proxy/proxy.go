@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package proxy stands between an MQTT client and its broker in tests: see
-// tcpproxy.
+// Package proxy is a [tcpproxy.Proxy] that understands MQTT packets.
 package proxy
 
 import (
@@ -13,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 )
 
-// The types of packets [MQTT 5.0, 2.1.2].
+// MQTT packet types [MQTT 5.0, 2.1.2].
 const (
 	Connect    = 1
 	Connack    = 2
@@ -29,13 +28,13 @@ const (
 	Disconnect = 14
 )
 
-// Direction is where a packet goes.
+// Direction is the direction in which a packet travels.
 type Direction = tcpproxy.Direction
 
-// Place says where in the packet that a cut waits for the connection is cut.
+// CutPoint says how much of a packet is forwarded before the connection is cut.
 type Place = tcpproxy.Place
 
-// The directions and places.
+// Directions and cut points.
 const (
 	ToServer = tcpproxy.ToServer
 	ToClient = tcpproxy.ToClient
@@ -44,21 +43,21 @@ const (
 	Inside   = tcpproxy.Inside
 )
 
-// Proxy is a proxy, which ends with the test.
+// Proxy is an MQTT proxy that stops with the test.
 type Proxy struct{ *tcpproxy.Proxy }
 
-// Start starts a proxy for a broker at a host and port.
+// Start starts a proxy for the broker at target, a host and port.
 func Start(tb testing.TB, target string) *Proxy {
 	tb.Helper()
-	return &Proxy{tcpproxy.Start(tb, target, read)}
+	return &Proxy{tcpproxy.Start(tb, target, readPacket)}
 }
 
-// URL returns its address as a URL, without a user.
+// URL returns the proxy's URL, without a user.
 func (p *Proxy) URL() string { return "mqtt://" + p.Address() }
 
-// read reads one packet, whose fixed header is a byte and a length of up to four
-// bytes of seven bits each, the lowest first [MQTT 5.0, 2.1].
-func read(from *bufio.Reader, _ string) (packet []byte, kind int, err error) {
+// readPacket reads one packet. Its fixed header is a type byte, then the remaining
+// length as a varint of up to four bytes [MQTT 5.0, 2.1].
+func readPacket(from *bufio.Reader, _ string) (packet []byte, kind int, err error) {
 	first, err := from.ReadByte()
 	if err != nil {
 		return nil, 0, err

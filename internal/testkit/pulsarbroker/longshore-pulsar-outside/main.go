@@ -2,10 +2,10 @@
 
 //go:build integration
 
-// Command longshore-pulsar-outside is the far end of `longshore conform` over
-// Pulsar: "collect" prints what is published to LONGSHORE_CONFORM_NAME, as a
-// collector of the suite does. It uses apache/pulsar-client-go by itself, so that
-// nothing of ours reads what ours has written.
+// Command longshore-pulsar-outside is the Pulsar collector for `longshore conform`. Its
+// "collect" command prints the messages published to LONGSHORE_CONFORM_NAME. It uses
+// apache/pulsar-client-go directly, so that no longshore code checks the plugin's
+// output.
 package main
 
 import (
@@ -51,16 +51,16 @@ func run(ctx context.Context, args []string) error {
 	return collect(ctx, client, os.Getenv("LONGSHORE_CONFORM_NAME"), os.Stdout)
 }
 
-// received is the line of a message; []byte is base64.
-type received struct {
+// messageLine is the JSON form of a message. A []byte is encoded as base64.
+type messageLine struct {
 	Headers [][2]any `json:"headers"`
 	Payload []byte   `json:"payload"`
 }
 
-// collect prints what is published to a topic until ctx ends.
+// collect prints the messages on a topic until ctx ends.
 func collect(ctx context.Context, client pulsar.Client, topic string, to io.Writer) error {
 	consumer, err := client.Subscribe(pulsar.ConsumerOptions{
-		Topic: topic, SubscriptionName: "collector-" + strconv.Itoa(os.Getpid()), Type: pulsar.Shared, // which waits for delays
+		Topic: topic, SubscriptionName: "collector-" + strconv.Itoa(os.Getpid()), Type: pulsar.Shared, // Shared honors delivery delays
 	})
 	if err != nil {
 		return fmt.Errorf("subscribe to %q: %w", topic, err)
@@ -89,7 +89,7 @@ func collect(ctx context.Context, client pulsar.Client, topic string, to io.Writ
 			}
 			return fmt.Errorf("receive: %w", err)
 		}
-		if err := print(received{Headers: headersOf(m), Payload: append([]byte{}, m.Payload()...)}); err != nil {
+		if err := print(messageLine{Headers: headersOf(m), Payload: append([]byte{}, m.Payload()...)}); err != nil {
 			return err
 		}
 		if err := consumer.Ack(m); err != nil {
@@ -98,8 +98,8 @@ func collect(ctx context.Context, client pulsar.Client, topic string, to io.Writ
 	}
 }
 
-// headersOf are the properties of a message in the order of their names, behind
-// what else carries a header.
+// headersOf returns a message's keys as headers, followed by its properties sorted by
+// name.
 func headersOf(m pulsar.Message) [][2]any {
 	headers := [][2]any{}
 	add := func(name, value string) { headers = append(headers, [2]any{name, []byte(value)}) }

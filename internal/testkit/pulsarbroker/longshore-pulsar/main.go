@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-pulsar runs a Pulsar broker of the tests' kit until it is
-// told to end, and prints its URL and the one of its own API. With -archive FILE it ends by itself, and
-// leaves an archive of the classes that a broker loads.
+// Command longshore-pulsar runs a test broker until SIGINT or SIGTERM, and prints its
+// service URL and admin URL. With -archive FILE, it writes a JVM class archive and
+// exits.
 package main
 
 import (
@@ -18,8 +18,8 @@ import (
 
 func main() {
 	var c pulsarbroker.Config
-	flag.StringVar(&c.Archive, "archive", "", "write an archive of classes and end")
-	flag.BoolVar(&c.Load, "load", false, "as fast as the machine allows")
+	flag.StringVar(&c.Archive, "archive", "", "write a JVM class archive to this file and exit")
+	flag.BoolVar(&c.Load, "load", false, "tune the JVM for throughput")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()

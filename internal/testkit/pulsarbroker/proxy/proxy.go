@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package proxy stands between a Pulsar client and its broker in tests: see
-// tcpproxy. Lookups through it lead to it again, so that all connections of a
-// client go through it.
+// Package proxy is a [tcpproxy.Proxy] that understands Pulsar frames. It rewrites
+// lookup responses to point to itself, so that all of a client's connections go through
+// it.
 package proxy
 
 import (
@@ -42,13 +42,13 @@ const (
 	AckResponse   = 38
 )
 
-// Direction is where a command goes.
+// Direction is the direction in which a command travels.
 type Direction = tcpproxy.Direction
 
-// Place says where in the command that a cut waits for the connection is cut.
+// CutPoint says how much of a command is forwarded before the connection is cut.
 type Place = tcpproxy.Place
 
-// The directions and places.
+// Directions and cut points.
 const (
 	ToServer = tcpproxy.ToServer
 	ToClient = tcpproxy.ToClient
@@ -57,21 +57,21 @@ const (
 	Inside   = tcpproxy.Inside
 )
 
-// Proxy is a proxy, which ends with the test.
+// Proxy is a Pulsar proxy that stops with the test.
 type Proxy struct{ *tcpproxy.Proxy }
 
-// Start starts a proxy for a broker at a host and port, without TLS.
+// Start starts a proxy for the broker at target, a host and port without TLS.
 func Start(tb testing.TB, target string) *Proxy {
 	tb.Helper()
-	return &Proxy{tcpproxy.Start(tb, target, read)}
+	return &Proxy{tcpproxy.Start(tb, target, readFrame)}
 }
 
-// StartChanging is Start with frames that change may change, but for their sizes. It is
-// called by several goroutines.
+// StartChanging is like Start, but lets change edit each frame in place. change is
+// called concurrently.
 func StartChanging(tb testing.TB, target string, change func(kind int, frame []byte)) *Proxy {
 	tb.Helper()
-	return &Proxy{tcpproxy.Start(tb, target, func(from *bufio.Reader, own string) ([]byte, int, error) {
-		frame, kind, err := read(from, own)
+	return &Proxy{tcpproxy.Start(tb, target, func(from *bufio.Reader, proxyAddr string) ([]byte, int, error) {
+		frame, kind, err := readFrame(from, proxyAddr)
 		if err == nil {
 			change(kind, frame)
 		}
@@ -79,29 +79,28 @@ func StartChanging(tb testing.TB, target string, change func(kind int, frame []b
 	})}
 }
 
-// URL returns its address as a URL.
+// URL returns the proxy's URL.
 func (p *Proxy) URL() string { return "pulsar://" + p.Address() }
 
-// Fields of commands.
+// Protobuf field numbers.
 const (
 	baseType         = 1 // BaseCommand.type
 	baseLookupResult = 24
 	brokerServiceURL = 1 // CommandLookupTopicResponse.brokerServiceUrl
 )
 
-// most is more than any frame of a broker with its default limits has.
-const most = 64 << 20
+// maxFrameSize exceeds any frame of a broker with default limits.
+const maxFrameSize = 64 << 20
 
-// read reads one frame: the size of all that follows, the size of the command, the
-// command, and perhaps a message, which has a checksum of its own [Pulsar binary
-// protocol, framing].
-func read(from *bufio.Reader, own string) (frame []byte, kind int, err error) {
+// readFrame reads one frame: the total size, the command size, the command, and an
+// optional message with its own checksum [Pulsar binary protocol, framing].
+func readFrame(from *bufio.Reader, proxyAddr string) (frame []byte, kind int, err error) {
 	var head [8]byte
 	if _, err := io.ReadFull(from, head[:]); err != nil {
 		return nil, 0, err
 	}
 	total, size := binary.BigEndian.Uint32(head[:]), binary.BigEndian.Uint32(head[4:])
-	if total > most || total < 4 || size > total-4 {
+	if total > maxFrameSize || total < 4 || size > total-4 {
 		return nil, 0, errors.New("a frame of an impossible size")
 	}
 	frame = append(head[:], make([]byte, total-4)...)
@@ -111,12 +110,12 @@ func read(from *bufio.Reader, own string) (frame []byte, kind int, err error) {
 	command := frame[8 : 8+size]
 	kind = typeOf(command)
 	if kind == LookupResult {
-		frame = redirected(command, own)
+		frame = redirectLookup(command, proxyAddr)
 	}
 	return frame, kind, nil
 }
 
-// typeOf returns the type of a command, 0 where it has none.
+// typeOf returns the type of a command, or 0 if it has none.
 func typeOf(command []byte) int {
 	for len(command) > 0 {
 		field, wire, n := protowire.ConsumeTag(command)
@@ -135,15 +134,16 @@ func typeOf(command []byte) int {
 	return 0
 }
 
-// redirected returns a frame of a lookup's result that leads to own: of a field
-// that is there twice, and of a message, the last counts or is merged.
-func redirected(command []byte, own string) []byte {
+// redirectLookup returns a frame with the lookup response changed to point to
+// proxyAddr. It only appends the new URL, because protobuf merges repeated messages and
+// keeps the last value of a field.
+func redirectLookup(command []byte, proxyAddr string) []byte {
 	inner := protowire.AppendTag(nil, brokerServiceURL, protowire.BytesType)
-	inner = protowire.AppendString(inner, "pulsar://"+own)
+	inner = protowire.AppendString(inner, "pulsar://"+proxyAddr)
 	command = protowire.AppendTag(command[:len(command):len(command)], baseLookupResult, protowire.BytesType)
 	command = protowire.AppendBytes(command, inner)
 	frame := make([]byte, 8, 8+len(command))
-	binary.BigEndian.PutUint32(frame, uint32(4+len(command)))   //nolint:gosec // of a frame that was read
-	binary.BigEndian.PutUint32(frame[4:], uint32(len(command))) //nolint:gosec // of a frame that was read
+	binary.BigEndian.PutUint32(frame, uint32(4+len(command)))   //nolint:gosec // bounded by maxFrameSize
+	binary.BigEndian.PutUint32(frame[4:], uint32(len(command))) //nolint:gosec // bounded by maxFrameSize
 	return append(frame, command...)
 }

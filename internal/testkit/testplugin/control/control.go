@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package control lets a test stop a plugin at a chosen point, and learn that
-// it is there.
+// Package control lets a test pause a plugin process at a named step. The plugin calls
+// [At], which connects to the test's [Server]. The test receives a [Breakpoint] from
+// [Server.Next] and resumes it when it is ready.
 package control
 
 import (
@@ -16,19 +17,18 @@ import (
 	"sync"
 )
 
-// The environment variables that a plugin under test is told by.
+// Environment variables that configure the test plugin.
 const (
-	EnvMode    = "LONGSHORE_TEST_MODE"    // what is odd about it
+	EnvMode    = "LONGSHORE_TEST_MODE"    // selects the misbehavior
 	EnvControl = "LONGSHORE_TEST_CONTROL" // socket of the Server
-	EnvArg     = "LONGSHORE_TEST_ARG"     // for the mode
+	EnvArg     = "LONGSHORE_TEST_ARG"     // the mode's argument
 )
 
-// Env returns the names of all of them, and of the race detector's options, to
-// be passed on to plugins.
+// Env returns the variables to pass on to plugins: those above, and GORACE.
 func Env() []string { return []string{EnvMode, EnvControl, EnvArg, "GORACE"} }
 
-// At tells the server that the plugin has come to step, and waits until it may
-// go on. Without a server it returns at once.
+// At reports a step to the server and blocks until the test resumes the plugin. Without
+// a server it returns at once.
 func At(step string) {
 	path := os.Getenv(EnvControl)
 	if path == "" {
@@ -42,24 +42,24 @@ func At(step string) {
 	if _, err := fmt.Fprintf(conn, "%s %d\n", step, os.Getpid()); err != nil {
 		return
 	}
-	_, _ = conn.Read(make([]byte, 1)) // the end is the permission
+	_, _ = conn.Read(make([]byte, 1)) // the server closes the connection to resume
 }
 
-// Visit is a plugin at a step.
+// Breakpoint is a plugin that is paused at a step.
 type Visit struct {
 	Step string
 	PID  int
 	conn net.Conn
 }
 
-// Go lets the plugin go on.
+// Resume lets the plugin continue.
 func (v *Visit) Go() { _ = v.conn.Close() }
 
-// Server is the test's side.
+// Server receives the steps of plugins, in the test's process.
 type Server struct {
 	Path   string
 	lis    net.Listener
-	visits chan *Visit
+	paused chan *Visit
 	tasks  sync.WaitGroup
 
 	mu   sync.Mutex
@@ -67,14 +67,14 @@ type Server struct {
 	pids map[int]bool
 }
 
-// Listen starts a server on a socket. hold says which steps are reported to
-// Next; at others the plugin goes on at once.
+// Listen starts a server on a Unix socket. Plugins pause only at the steps for which
+// hold returns true.
 func Listen(path string, hold func(step string) bool) (*Server, error) {
 	lis, err := (&net.ListenConfig{}).Listen(context.Background(), "unix", path)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{Path: path, lis: lis, visits: make(chan *Visit, 64), hold: hold, pids: map[int]bool{}}
+	s := &Server{Path: path, lis: lis, paused: make(chan *Visit, 64), hold: hold, pids: map[int]bool{}}
 	s.tasks.Go(s.accept)
 	return s, nil
 }
@@ -85,15 +85,15 @@ func (s *Server) accept() {
 		if err != nil {
 			return
 		}
-		s.tasks.Go(func() { s.visit(conn) })
+		s.tasks.Go(func() { s.handle(conn) })
 	}
 }
 
-func (s *Server) visit(conn net.Conn) {
+func (s *Server) handle(conn net.Conn) {
 	line, err := bufio.NewReader(conn).ReadString('\n')
 	step, number, ok := strings.Cut(strings.TrimSpace(line), " ")
-	pid, bad := strconv.Atoi(number)
-	if err != nil || bad != nil || !ok {
+	pid, parseErr := strconv.Atoi(number)
+	if err != nil || parseErr != nil || !ok {
 		_ = conn.Close()
 		return
 	}
@@ -106,23 +106,23 @@ func (s *Server) visit(conn net.Conn) {
 		return
 	}
 	select {
-	case s.visits <- &Visit{Step: step, PID: pid, conn: conn}:
+	case s.paused <- &Visit{Step: step, PID: pid, conn: conn}:
 	default:
 		_ = conn.Close()
 	}
 }
 
-// Next waits for a plugin at a step that is held.
+// Next waits for a plugin to pause.
 func (s *Server) Next(ctx context.Context) (*Visit, error) {
 	select {
-	case v := <-s.visits:
+	case v := <-s.paused:
 		return v, nil
 	case <-ctx.Done():
 		return nil, errors.Join(errors.New("no plugin came to a step"), ctx.Err())
 	}
 }
 
-// PIDs returns every plugin that has come to any step.
+// PIDs returns the process ids of all plugins that have reported a step.
 func (s *Server) PIDs() []int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +133,7 @@ func (s *Server) PIDs() []int {
 	return pids
 }
 
-// Close ends the server and lets every plugin go on.
+// Close stops the server and resumes the plugins that Next has not returned.
 func (s *Server) Close() {
 	_ = s.lis.Close()
 	s.mu.Lock()
@@ -141,7 +141,7 @@ func (s *Server) Close() {
 	s.mu.Unlock()
 	for {
 		select {
-		case v := <-s.visits:
+		case v := <-s.paused:
 			v.Go()
 		default:
 			s.tasks.Wait()

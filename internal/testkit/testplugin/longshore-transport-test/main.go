@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-transport-test is a plugin that does what plugins must not,
-// for the tests of package process. Its mode comes from the environment.
+// Command longshore-transport-test is a misbehaving plugin for the tests of package
+// process. The variable LONGSHORE_TEST_MODE selects the misbehavior.
 package main
 
 import (
@@ -20,52 +20,52 @@ func main() {
 	mode := os.Getenv(control.EnvMode)
 	control.At("exec")
 	switch mode {
-	case "exit": // before anything
+	case "exit": // before the handshake
 		fmt.Fprintln(os.Stderr, "no license file")
 		os.Exit(3)
 	case "silent":
 		hang()
 	case "noise": // a line, as a library's init would print it
-		say("Welcome to the banner library\n")
-	case "flood": // without an end of line the handshake is part of it
-		say(strings.Repeat("x", 100<<10) + "1|1|unix|/nowhere|grpc\n")
+		writeStdout("Welcome to the banner library\n")
+	case "flood": // no newline, so the handshake becomes part of a long line
+		writeStdout(strings.Repeat("x", 100<<10) + "1|1|unix|/nowhere|grpc\n")
 		hang()
 	case "garbage":
-		say(strings.Repeat("no handshake ", 40) + "\n")
+		writeStdout(strings.Repeat("no handshake ", 40) + "\n")
 		hang()
 	case "version":
-		say("1|99|unix|/nowhere|grpc\n")
+		writeStdout("1|99|unix|/nowhere|grpc\n")
 		hang()
 	case "core":
-		say("7|1|unix|/nowhere|grpc\n")
+		writeStdout("7|1|unix|/nowhere|grpc\n")
 		hang()
 	case "netrpc":
-		say("1|1|unix|/nowhere|netrpc\n")
+		writeStdout("1|1|unix|/nowhere|netrpc\n")
 		hang()
 	case "tcp":
-		say("1|1|tcp|127.0.0.1:0|grpc\n")
+		writeStdout("1|1|tcp|127.0.0.1:0|grpc\n")
 		hang()
 	case "closes-stdout":
 		_ = syscall.Close(1)
 		hang()
 	case "outside", "mute", "bare", "raw", "gone":
-		raw(mode)
+		serveRaw(mode)
 	case "chatty":
-		chatty()
+		serveChatty()
 	case "grandchild":
-		grandchild(false)
+		startGrandchild(false)
 	case "runaway":
-		grandchild(true)
+		startGrandchild(true)
 	}
 	pluginapi.Serve(&transport{mode: mode})
 }
 
-// say prints to standard output, which plugins must not.
-func say(text string) { _, _ = os.Stdout.WriteString(text) }
+// writeStdout prints to standard output, which plugins must use only for the handshake.
+func writeStdout(text string) { _, _ = os.Stdout.WriteString(text) }
 
-// grandchild starts a child that inherits stdout and stderr and outlives its
-// parent; one that ran away leads a session of its own.
-func grandchild(session bool) {
+// startGrandchild starts a process that inherits stdout and stderr and outlives the
+// plugin. If session is set, it gets its own session.
+func startGrandchild(session bool) {
 	c := exec.Command("sleep", "600")
 	c.Stdout, c.Stderr = os.Stdout, os.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: session}
@@ -76,16 +76,16 @@ func grandchild(session bool) {
 	_ = os.WriteFile(os.Getenv(control.EnvArg), fmt.Appendf(nil, "%d", c.Process.Pid), 0o600)
 }
 
-// noise prints where nothing may be printed, once the plugin serves.
-func noise() {
-	say("printed by fmt\n")
+// printNoise writes stray output after the handshake.
+func printNoise() {
+	writeStdout("printed by fmt\n")
 	fmt.Fprintln(os.Stderr, "printed to stderr")
 	_, _ = syscall.Write(1, []byte("written to descriptor 1\n"))
-	say(strings.Repeat("y", 200<<10) + "\n")
+	writeStdout(strings.Repeat("y", 200<<10) + "\n")
 }
 
-// later exits after a while, as a plugin that crashes does.
-func later(status int) {
+// exitSoon simulates a crash shortly after it returns.
+func exitSoon(status int) {
 	time.AfterFunc(50*time.Millisecond, func() {
 		fmt.Fprintln(os.Stderr, "cannot reach the licence server")
 		os.Exit(status)

@@ -23,9 +23,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// raw is a plugin as another language would write it: the handshake by hand, a
-// leash of its own, and the Transport service only.
-func raw(mode string) {
+// serveRaw acts like a plugin written in another language. It does its own handshake
+// and parent-death detection, and serves only the Transport service.
+func serveRaw(mode string) {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -43,7 +43,7 @@ func raw(mode string) {
 		os.Exit(1)
 	}
 	control.At("handshake")
-	say(fmt.Sprintf("1|1|unix|%s|grpc\n", path))
+	writeStdout(fmt.Sprintf("1|1|unix|%s|grpc\n", path))
 	switch mode {
 	case "gone":
 		os.Exit(4)
@@ -55,23 +55,23 @@ func raw(mode string) {
 		}
 		hang()
 	case "raw":
-		conn, err := lis.Accept() // and say nothing before it may go on
+		conn, err := lis.Accept() // stay silent until the test resumes the plugin
 		if err != nil {
 			os.Exit(1)
 		}
 		control.At("connect")
-		serve(&first{Listener: lis, conn: conn})
+		serve(&acceptedListener{Listener: lis, conn: conn})
 	}
 	serve(lis)
 }
 
-// first is a listener whose first connection was accepted already.
-type first struct {
+// acceptedListener first returns a connection that was already accepted.
+type acceptedListener struct {
 	net.Listener
 	conn net.Conn
 }
 
-func (f *first) Accept() (net.Conn, error) {
+func (f *acceptedListener) Accept() (net.Conn, error) {
 	if c := f.conn; c != nil {
 		f.conn = nil
 		return c, nil
@@ -86,9 +86,9 @@ func serve(lis net.Listener) {
 	hang()
 }
 
-// chatty is a plugin made with go-plugin alone: its os.Stdout is a pipe that
-// stops it when nobody reads the stdio service.
-func chatty() {
+// serveChatty serves with plain go-plugin. That replaces os.Stdout with a pipe, which
+// blocks the plugin unless the host reads the stdio service.
+func serveChatty() {
 	plugin.Serve(&plugin.ServeConfig{
 		HandshakeConfig: plugin.HandshakeConfig{
 			ProtocolVersion: handshake.Version, MagicCookieKey: handshake.CookieKey, MagicCookieValue: handshake.CookieValue,
@@ -115,7 +115,7 @@ type chattyServer struct{ link.Server }
 // Configure prints more than a pipe holds.
 func (s chattyServer) Configure(ctx context.Context, r *transportpb.ConfigureRequest) (*transportpb.ConfigureResponse, error) {
 	for range 100 {
-		say(strings.Repeat("z", 4<<10) + "\n")
+		writeStdout(strings.Repeat("z", 4<<10) + "\n")
 	}
 	return s.Server.Configure(ctx, r)
 }

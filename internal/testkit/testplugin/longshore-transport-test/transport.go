@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// transport is a source that never ends and a destination that takes all. It
-// visits the test at every step of its life.
+// transport delivers an endless stream and confirms every publish. It reports each
+// lifecycle step with control.At.
 type transport struct {
 	mode  string
 	stdio *pluginapi.Stdio
@@ -53,7 +53,7 @@ func (t *transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 			Diagnostics: []core.Diagnostic{{Path: "url", Message: "bad address", Fix: "use host:port"}},
 		}
 	case "noise-after":
-		noise()
+		printNoise()
 	case "logs":
 		s.Logger.Warn("long record", "text", strings.Repeat("l", 100<<10), "number", 7)
 	case "goroutine-panics":
@@ -62,7 +62,7 @@ func (t *transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	case "environment":
 		_ = os.WriteFile(os.Getenv(control.EnvArg), []byte(strings.Join(os.Environ(), "\n")), 0o600)
 	case "exits":
-		later(3)
+		exitSoon(3)
 	}
 	return t, nil
 }
@@ -108,12 +108,12 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	}
 }
 
-// Request answers with the request.
-func (c *conn) Request(_ context.Context, m pluginapi.Outgoing) (core.Message, error) { //nolint:unparam // pluginapi.Requester has it
+// Request echoes the request's payload.
+func (c *conn) Request(_ context.Context, m pluginapi.Outgoing) (core.Message, error) { //nolint:unparam // required by pluginapi.Requester
 	return core.Message{Name: "reply", Payload: m.Message.Payload}, nil
 }
 
-// Close visits the test, and is deaf to its context in one mode.
+// Close reports its step. In mode "deaf" it then ignores ctx and blocks forever.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	control.At("Close")
 	if c.t.mode == "deaf" {
@@ -123,7 +123,7 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	return []byte("from the end"), ctx.Err()
 }
 
-// subscription delivers numbered messages without an end.
+// subscription delivers numbered messages forever.
 type subscription struct{ n int }
 
 func (s *subscription) Profiles() []core.Capabilities { return []core.Capabilities{capabilities()} }
@@ -152,8 +152,8 @@ func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []plugi
 
 func (s *subscription) Close(context.Context) error { return nil }
 
-// echo delivers what comes on the host's standard input and prints what is
-// acked to its standard output.
+// echo delivers the host's standard input, and prints settled messages to the host's
+// standard output.
 type echo struct {
 	subscription
 	stdio *pluginapi.Stdio

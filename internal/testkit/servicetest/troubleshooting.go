@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// GuideTexts checks that each message quoted in the Troubleshooting table of a
-// page occurs in the sources under roots, or is listed in elsewhere.
+// CheckTroubleshooting checks that each message quoted in the Troubleshooting table of
+// a page occurs in the sources under roots, or is listed in elsewhere.
 func GuideTexts(t testing.TB, page string, elsewhere []string, roots ...string) {
 	t.Helper()
 	guide, err := os.ReadFile(page)
@@ -40,7 +40,7 @@ func GuideTexts(t testing.TB, page string, elsewhere []string, roots ...string) 
 		first, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " | ")
 		for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(first, -1) {
 			if text := m[1]; !strings.Contains(sources.String(), text) && !slices.Contains(elsewhere, text) {
-				t.Errorf("nothing says %q", text)
+				t.Errorf("%s quotes %q, which is not in the sources", page, text)
 			}
 		}
 	}

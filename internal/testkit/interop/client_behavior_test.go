@@ -15,8 +15,8 @@ import (
 	"testing"
 )
 
-// The file transport relies on these facts about the client. A later client may differ; then
-// longshore's tests with it, and that page, are looked at again.
+// The file transport relies on these facts about the client. Review the transport if a
+// newer client fails these tests.
 
 // names shows records as key, sequence and length.
 func names(records []Record) string {
@@ -27,8 +27,8 @@ func names(records []Record) string {
 	return strings.Join(out, " ")
 }
 
-// fails runs the client's writer, which must fail.
-func fails(t *testing.T, path string) {
+// expectWriteFails runs the client's writer, which must fail.
+func expectWriteFails(t *testing.T, path string) {
 	t.Helper()
 	cmd := exec.Command(Program(t), "write", path)
 	cmd.Stdin = strings.NewReader("k 00\n")
@@ -37,13 +37,13 @@ func fails(t *testing.T, path string) {
 	}
 }
 
-func of(key string, n int) Record { return Record{Key: key, Payload: make(Bytes, n)} }
+func recordOf(key string, n int) Record { return Record{Key: key, Payload: make(Bytes, n)} }
 
 func TestClientForgetsKeysInBeacons(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "keys.ss")
-	Write(t, path, WriteOptions{Interval: 4096}, of("a", 100), of("b", 100))
-	Write(t, path, WriteOptions{}, of("b", 5000))
+	Write(t, path, WriteOptions{Interval: 4096}, recordOf("a", 100), recordOf("b", 100))
+	Write(t, path, WriteOptions{}, recordOf("b", 5000))
 	b := Dump(t, path).Beacons
 	if len(b) != 1 || len(b[0].Markers) != 1 || b[0].Markers[0].Key != "b" {
 		t.Errorf("beacons %+v, want b alone", b)
@@ -53,8 +53,8 @@ func TestClientForgetsKeysInBeacons(t *testing.T) {
 func TestClientBehindItsEndMark(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "mark.ss")
-	Write(t, path, WriteOptions{Interval: 1024, EndMark: true}, of("k", 50))
-	Write(t, path, WriteOptions{}, of("k", 600), of("k", 400))
+	Write(t, path, WriteOptions{Interval: 1024, EndMark: true}, recordOf("k", 50))
+	Write(t, path, WriteOptions{}, recordOf("k", 600), recordOf("k", 400))
 	if got, end := Replay(t, path); names(got) != "k-1(50)" || end.Why != "eos" {
 		t.Errorf("it replays %s and ends by %+v", names(got), end)
 	}
@@ -62,7 +62,7 @@ func TestClientBehindItsEndMark(t *testing.T) {
 		t.Errorf("the file holds %s", got)
 	}
 	// The file has a beacon now: what is behind the mark is written over.
-	Write(t, path, WriteOptions{}, of("k", 10))
+	Write(t, path, WriteOptions{}, recordOf("k", 10))
 	if got := names(Dump(t, path).Records); got != "k-1(50) k-2(10)" {
 		t.Errorf("after a restart the file holds %s", got)
 	}
@@ -71,8 +71,8 @@ func TestClientBehindItsEndMark(t *testing.T) {
 func TestClientLeavesTheRestOfItsEndMark(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "rest.ss")
-	Write(t, path, WriteOptions{Interval: 1024, EndMark: true}, of("k", 1200))
-	Write(t, path, WriteOptions{}, of("k", 0))
+	Write(t, path, WriteOptions{Interval: 1024, EndMark: true}, recordOf("k", 1200))
+	Write(t, path, WriteOptions{}, recordOf("k", 0))
 	b, err := os.ReadFile(path)
 	if whole := Whole(b); err != nil || len(whole) != 3 || !bytes.HasSuffix(b[whole[2]:], []byte("EOS\xed\x7c\x0d")) {
 		t.Errorf("the file ends with %x behind offsets %v (%v)", b[len(b)-20:], whole, err)
@@ -82,15 +82,15 @@ func TestClientLeavesTheRestOfItsEndMark(t *testing.T) {
 func TestClientAtAnEndItCannotOpen(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "beacon.ss")
-	Write(t, path, WriteOptions{Interval: 1024}, of("k", 1024-headerLen-headLen-1-bodyLen))
-	fails(t, path) // it ends with a beacon
+	Write(t, path, WriteOptions{Interval: 1024}, recordOf("k", 1024-headerLen-headLen-1-bodyLen))
+	expectWriteFails(t, path) // it ends with a beacon
 
 	torn := filepath.Join(t.TempDir(), "torn.ss")
-	Write(t, torn, WriteOptions{Interval: 1024}, of("k", 1200))
+	Write(t, torn, WriteOptions{Interval: 1024}, recordOf("k", 1200))
 	if err := os.Truncate(torn, 1100); err != nil {
 		t.Fatal(err)
 	}
-	fails(t, torn) // the record cut by its last beacon is not whole
+	expectWriteFails(t, torn) // the record cut by its last beacon is not whole
 	Write(t, torn, WriteOptions{EndMark: true})
 	if b, err := os.ReadFile(torn); err != nil || bytes.HasPrefix(b, []byte("Ss")) {
 		t.Errorf("the file begins with %q (%v), want the end mark", b[:min(30, len(b))], err)
@@ -100,7 +100,7 @@ func TestClientAtAnEndItCannotOpen(t *testing.T) {
 func TestClientSeeksByAnyKey(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "seek.ss")
-	Write(t, path, WriteOptions{}, slices.Concat(slices.Repeat([]Record{of("a", 1)}, 5), slices.Repeat([]Record{of("b", 1)}, 3))...)
+	Write(t, path, WriteOptions{}, slices.Concat(slices.Repeat([]Record{recordOf("a", 1)}, 5), slices.Repeat([]Record{recordOf("b", 1)}, 3))...)
 	if got, _ := Replay(t, path, "--key", "b", "--sequence", "3"); names(got) != "b-1(1) b-2(1) b-3(1)" {
 		t.Errorf("from sequence 3 of b it reads %s", names(got))
 	}

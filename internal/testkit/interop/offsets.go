@@ -4,50 +4,51 @@ package interop
 
 import "encoding/binary"
 
-// Whole returns the offsets of the whole records that a file begins with, and
-// last the offset behind them. It looks at lengths alone.
+// RecordOffsets returns the offsets of the complete records at the start of a file,
+// followed by the offset after the last one. It checks only lengths, not checksums.
 func Whole(b []byte) []int64 {
-	s := &scan{b: b, off: headerLen}
+	s := &scanner{b: b, off: headerLen}
 	if len(b) < headerLen {
 		return nil
 	}
 	s.interval = int64(binary.BigEndian.Uint32(b[4+int(b[3])+8:]))
 	offsets := []int64{headerLen}
-	for s.record() {
+	for s.skipRecord() {
 		offsets = append(offsets, s.off)
 	}
 	return offsets
 }
 
-type scan struct {
+type scanner struct {
 	b        []byte
 	off      int64
 	interval int64
 }
 
-// record passes a record, and a beacon where it ends, if they are whole.
-func (s *scan) record() bool {
-	was := s.off
-	key, ok := s.take(1)
+// skipRecord advances past the next record and a beacon directly after it. It returns
+// false if the record is incomplete.
+func (s *scanner) skipRecord() bool {
+	start := s.off
+	key, ok := s.read(1)
 	if ok {
 		var body []byte
-		body, ok = s.take(int64(key[0]) + 3*8 + 4)
+		body, ok = s.read(int64(key[0]) + 3*8 + 4)
 		if ok {
-			_, ok = s.take(int64(binary.BigEndian.Uint32(body[len(body)-4:])) + 2 + 1)
+			_, ok = s.read(int64(binary.BigEndian.Uint32(body[len(body)-4:])) + 2 + 1)
 		}
 	}
 	if !ok {
-		s.off = was
+		s.off = start
 		return false
 	}
-	s.beacon() // it may be due and not written yet
+	s.skipBeacon() // it may be due and not written yet
 	return true
 }
 
-// take passes n bytes of a record and the beacons in them.
-func (s *scan) take(n int64) (got []byte, ok bool) {
+// read returns the next n record bytes, skipping any beacons among them.
+func (s *scanner) read(n int64) (got []byte, ok bool) {
 	for n > 0 {
-		if !s.beacon() {
+		if !s.skipBeacon() {
 			return nil, false
 		}
 		room := min(n, s.interval-s.off%s.interval)
@@ -61,8 +62,9 @@ func (s *scan) take(n int64) (got []byte, ok bool) {
 	return got, true
 }
 
-// beacon passes the beacon that is due, if it is whole. Elsewhere there is none.
-func (s *scan) beacon() bool {
+// skipBeacon advances past the beacon at the current offset, if one is due. It returns
+// false if that beacon is incomplete.
+func (s *scanner) skipBeacon() bool {
 	if s.off%s.interval != 0 {
 		return true
 	}

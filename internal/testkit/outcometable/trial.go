@@ -12,20 +12,21 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Delay stands for the d of a row.
+// Delay is the value of the placeholder d in a row.
 const Delay = 7 * time.Second
 
-// Trial is one plan that a row asks for.
+// Trial is one test case derived from a row: the planner's inputs and the expected
+// plan.
 type Trial struct {
 	Name    string // label, source, declaration, outcome and attempt, joined
 	Policy  core.Policy
 	Case    core.Case
-	Names   core.Names   // what the row calls the destinations
-	Headers core.Headers // the count header where the row says how it was received
-	Want    string       // what the row expects, the host's part taken off
+	Names   core.Names   // the row's names for the destinations
+	Headers core.Headers // the received retry count header, if the row gives one
+	Want    string       // the expected steps, without hostSteps
 }
 
-// part is one part of an expected cell.
+// part is one alternative of an expected cell, such as "label: STEP; STEP".
 type part struct {
 	label string
 	steps []string
@@ -34,15 +35,14 @@ type part struct {
 var (
 	wireRE  = regexp.MustCompile(` \[[^\]]*\]`)
 	labelRE = regexp.MustCompile(`^([^:(]*): `)
-	// hostSteps are carried out by the host beside the plan.
+	// hostSteps are actions of the host that are not part of a plan.
 	hostSteps = map[string]bool{
 		"INFO(L-DECL)": true, "ERROR(L-LEN)": true, "ERROR(L-STREAM)": true,
 		"STOP(EndpointError)": true, "STOP(AbandonedError)": true,
 	}
 )
 
-// parts splits an expected cell. What stands after =CUT and the host's own
-// steps are left out.
+// parts splits the expected cell at " / ". It omits hostSteps and all steps after =CUT.
 func (r Row) parts() []part {
 	var out []part
 	for _, text := range strings.Split(r.Expected, " / ") {
@@ -66,7 +66,7 @@ func (r Row) parts() []part {
 	return out
 }
 
-// splitSteps splits at the semicolons outside of brackets.
+// splitSteps splits text at semicolons outside parentheses.
 func splitSteps(text string) []string {
 	var out []string
 	depth, from := 0, 0
@@ -86,39 +86,40 @@ func splitSteps(text string) []string {
 	return append(out, strings.TrimSpace(text[from:]))
 }
 
-// Results are what the row says became of each step.
-func (x *Trial) Results() []core.Result {
+// Results returns the result of each expected step, as its suffix gives it.
+func (t *Trial) Results() []core.Result {
 	words := map[string]core.Result{
 		"": core.ResultDone, "FAILED": core.ResultFailed, "TRANSIENT": core.ResultTransient,
 		"REFUSED": core.ResultRefused, "UNKNOWN": core.ResultUnknown, "CUT": core.ResultCut,
 		"STALE": core.ResultStaleGone,
 	}
-	if strings.HasPrefix(x.Name, "returns") {
+	if strings.HasPrefix(t.Name, "returns") {
 		words["STALE"] = core.ResultStaleReturns
 	}
 	var out []core.Result
-	for _, s := range strings.Split(x.Want, "; ") {
+	for _, s := range strings.Split(t.Want, "; ") {
 		_, word, _ := strings.Cut(s, "=")
 		out = append(out, words[word])
 	}
 	return out
 }
 
-// Trials reads the row's cells and returns the plans that it asks for.
+// Trials returns a trial for each combination of the row's sources, declarations,
+// outcomes and attempts.
 func (r Row) Trials() ([]Trial, error) {
 	var out []Trial
 	batch := ""
 	for _, p := range r.parts() {
 		if p.label == "all" {
-			// Said once for the batch, left out of its elements' plans.
+			// These steps apply to the whole batch, not to each element's plan.
 			batch = strings.Join(p.steps, "; ")
 			continue
 		}
 		if p.label == "crash" {
-			continue // the host ended while the handler ran: there is no plan
+			continue // the host died during the handler, so there is no plan
 		}
 		if len(p.steps) == 1 && strings.HasPrefix(p.steps[0], "REFUSE(") {
-			continue // the other half of a row, which is about the start
+			continue // a startup refusal has no plan
 		}
 		sources, err := r.sources(p.label)
 		if err != nil {
@@ -128,7 +129,7 @@ func (r Row) Trials() ([]Trial, error) {
 		if err != nil {
 			return nil, err
 		}
-		said, err := r.outcomes(p.label)
+		outcomes, err := r.outcomes(p.label)
 		if err != nil {
 			return nil, err
 		}
@@ -138,12 +139,12 @@ func (r Row) Trials() ([]Trial, error) {
 		}
 		for _, s := range sources {
 			for _, d := range decls {
-				for _, o := range said {
+				for _, o := range outcomes {
 					for _, a := range attempts {
 						if batch != "" {
 							o.outcome.Cause = core.CauseReturned
 						}
-						out = append(out, compose(p, s, d, o, a))
+						out = append(out, newTrial(p, s, d, o, a))
 					}
 				}
 			}
@@ -152,13 +153,13 @@ func (r Row) Trials() ([]Trial, error) {
 	return out, nil
 }
 
-// compose makes one trial of what the cells said.
-func compose(p part, s source, d declaration, o said, a attempt) Trial {
+// newTrial builds a trial from one parsed entry of each cell.
+func newTrial(p part, s source, d declaration, o rowOutcome, a attempt) Trial {
 	c := s.c
-	x := Trial{Policy: d.policy, Headers: d.headers, Names: core.Names{Retry: s.address, Dead: d.dead}}
-	if d.to != "" {
+	t := Trial{Policy: d.policy, Headers: d.headers, Names: core.Names{Retry: s.address, Dead: d.deadLetter}}
+	if d.retryTo != "" {
 		c.Retry.State = core.RouteOpen
-		x.Names.Retry = d.to
+		t.Names.Retry = d.retryTo
 	} else if c.Source.Address != "" {
 		c.Retry.State = core.RouteOpen
 	} else {
@@ -175,9 +176,9 @@ func compose(p part, s source, d declaration, o said, a attempt) Trial {
 	if d.backoff > 0 && c.Outcome.Kind == core.OutcomeRetry {
 		c.Outcome.Kind, c.Outcome.After = core.OutcomeRetryAfter, d.backoff
 	}
-	if o.under > 0 {
-		// "d or more" and its like are tried with d itself.
-		c.Outcome.After = o.under
+	if o.minDelay > 0 {
+		// Test a delay such as "d or more" with its lower bound.
+		c.Outcome.After = o.minDelay
 	}
 	copies, _ := d.headers.Count()
 	switch {
@@ -188,37 +189,37 @@ func compose(p part, s source, d declaration, o said, a attempt) Trial {
 	case a.number > 0:
 		c.Attempt.Copies = a.number - 1
 	}
-	c.Floor = a.floor
-	x.Case = c
-	x.Want = strings.Join(p.steps, "; ")
-	if x.Want == "" {
-		x.Want = "NONE"
+	c.Floor = a.minDelay
+	t.Case = c
+	t.Want = strings.Join(p.steps, "; ")
+	if t.Want == "" {
+		t.Want = "NONE"
 	}
-	for old, with := range map[string]time.Duration{"+d(": Delay, "(d)": Delay, "(f)": a.floor} {
-		x.Want = strings.ReplaceAll(x.Want, old, strings.NewReplacer("d", short(with), "f", short(with)).Replace(old))
+	for old, with := range map[string]time.Duration{"+d(": Delay, "(d)": Delay, "(f)": a.minDelay} {
+		t.Want = strings.ReplaceAll(t.Want, old, strings.NewReplacer("d", formatDelay(with), "f", formatDelay(with)).Replace(old))
 	}
-	x.Name = strings.Join([]string{p.label, s.name, d.name, o.name, a.name}, ",")
-	return x
+	t.Name = strings.Join([]string{p.label, s.name, d.name, o.name, a.name}, ",")
+	return t
 }
 
-func short(d time.Duration) string {
+func formatDelay(d time.Duration) string {
 	s := core.Step{Do: core.ActHold, Delay: d}.Text(core.Names{})
 	return strings.TrimSuffix(strings.TrimPrefix(s, "HOLD("), ")")
 }
 
-// declaration is one declaration cell.
+// declaration is a parsed declaration cell, which gives the subscription's policy.
 type declaration struct {
-	name    string
-	policy  core.Policy
-	to      string // RetryTo, or "fn"
-	dead    string
-	backoff time.Duration
-	refused bool // the computed destination is refused
-	headers core.Headers
+	name       string
+	policy     core.Policy
+	retryTo    string // RetryTo, or "fn"
+	deadLetter string
+	backoff    time.Duration
+	refused    bool // the computed destination is refused
+	headers    core.Headers
 }
 
-// scopeRE finds the declaration of the registration that the row is about,
-// where there are two.
+// scopeRE extracts the relevant declaration from a cell that describes two
+// registrations.
 var scopeRE = regexp.MustCompile(`^(a|a/b): (.*?); q: -$`)
 
 func (r Row) declarations(label string) ([]declaration, error) {
@@ -235,7 +236,7 @@ func (r Row) declarations(label string) ([]declaration, error) {
 		return []declaration{
 			{name: "-"},
 			{name: "cap 5", policy: core.Policy{MaxAttempts: 5}},
-			{name: "cap 5, dl q", policy: core.Policy{MaxAttempts: 5, DeadLetter: true}, dead: "q"},
+			{name: "cap 5, dl q", policy: core.Policy{MaxAttempts: 5, DeadLetter: true}, deadLetter: "q"},
 		}[:n], nil
 	}
 	d := declaration{name: main}
@@ -252,15 +253,15 @@ func (r Row) declarations(label string) ([]declaration, error) {
 			}
 			d.policy.MaxAttempts = uint32(n)
 		case w == "dl q on a ZeroMQ queue":
-			d.policy.DeadLetter, d.dead = true, "q@other"
+			d.policy.DeadLetter, d.deadLetter = true, "q@other"
 		case key == "dl":
-			d.policy.DeadLetter, d.dead = true, value
+			d.policy.DeadLetter, d.deadLetter = true, value
 		case key == "to":
-			d.policy.RetryTo, d.to = true, value
+			d.policy.RetryTo, d.retryTo = true, value
 		case key == "fn":
-			d.policy.RetryTo, d.to = true, "fn"
+			d.policy.RetryTo, d.retryTo = true, "fn"
 			d.refused = strings.HasPrefix(value, "gives ")
-		case w == "wildcard or control-character topic": // of "fn gives an empty, ..."
+		case w == "wildcard or control-character topic": // the rest of "fn gives an empty, ..."
 		case key == "backoff":
 			b, err := time.ParseDuration(value)
 			if err != nil {
@@ -275,40 +276,40 @@ func (r Row) declarations(label string) ([]declaration, error) {
 	for _, c := range strings.Split(conditions, ", ") {
 		switch {
 		case strings.HasPrefix(c, "header with a blank before "):
-			d.count(" " + strings.TrimPrefix(c, "header with a blank before "))
+			d.setCountHeader(" " + strings.TrimPrefix(c, "header with a blank before "))
 		case c == "header 2 from the peer":
-			d.count("2")
+			d.setCountHeader("2")
 		case strings.HasPrefix(c, "header "):
-			d.count(strings.TrimPrefix(c, "header "))
+			d.setCountHeader(strings.TrimPrefix(c, "header "))
 		case strings.HasPrefix(c, "or to "):
-			d.policy.RetryTo, d.to = true, strings.TrimPrefix(c, "or to ")
+			d.policy.RetryTo, d.retryTo = true, strings.TrimPrefix(c, "or to ")
 		}
 	}
 	out := []declaration{d}
 	switch {
 	case strings.HasSuffix(conditions, "or byte FF"):
-		out = append(out, d.with("\xff"))
+		out = append(out, d.withCountHeader("\xff"))
 	case strings.HasSuffix(conditions, "or 01"):
-		out = append(out, d.with("01"))
+		out = append(out, d.withCountHeader("01"))
 	}
 	return out, nil
 }
 
-func (d *declaration) count(v string) {
+func (d *declaration) setCountHeader(v string) {
 	d.headers = core.Headers{{Name: "X-Ruststream-Retry-Count", Value: []byte(v)}}
 }
 
-func (d declaration) with(v string) declaration {
+func (d declaration) withCountHeader(v string) declaration {
 	d.name += " " + strconv.Quote(v)
-	d.count(v)
+	d.setCountHeader(v)
 	return d
 }
 
-// attempt is one attempt that a row speaks of.
+// attempt is a parsed entry of a row's attempt cell.
 type attempt struct {
-	name   string
-	number uint64
-	floor  time.Duration
+	name     string
+	number   uint64
+	minDelay time.Duration
 }
 
 func (r Row) attempts(label string) ([]attempt, error) {
@@ -317,13 +318,13 @@ func (r Row) attempts(label string) ([]attempt, error) {
 		if err != nil {
 			return nil, err
 		}
-		return returns(r, from), nil
+		return redeliveries(r, from), nil
 	}
 	switch label {
 	case "no identity":
-		return []attempt{{name: label, number: 1, floor: core.Floor(2)}}, nil
+		return []attempt{{name: label, number: 1, minDelay: core.Floor(2)}}, nil
 	case "again":
-		return returns(r, 2), nil
+		return redeliveries(r, 2), nil
 	}
 	if n, err := strconv.ParseUint(label, 10, 64); err == nil {
 		return []attempt{{name: label, number: n}}, nil
@@ -333,7 +334,7 @@ func (r Row) attempts(label string) ([]attempt, error) {
 	case "any":
 		return []attempt{{name: "1", number: 1}, {name: "2", number: 2}, {name: "5", number: 5}}, nil
 	case "max":
-		return []attempt{{name: cell}}, nil // the header says it
+		return []attempt{{name: cell}}, nil // the count comes from the header
 	}
 	n, err := strconv.ParseUint(cell, 10, 64)
 	if err != nil {
@@ -342,11 +343,12 @@ func (r Row) attempts(label string) ([]attempt, error) {
 	return []attempt{{name: cell, number: n}}, nil
 }
 
-// returns are the returns from k on until the floor grows no more.
-func returns(r Row, k int) []attempt {
+// redeliveries returns the attempts from delivery k until the minimum retry delay stops
+// growing.
+func redeliveries(r Row, k int) []attempt {
 	var out []attempt
 	for ; k <= 9; k++ {
-		a := attempt{name: fmt.Sprint("return ", k), number: uint64(k), floor: core.Floor(uint32(k))}
+		a := attempt{name: fmt.Sprint("return ", k), number: uint64(k), minDelay: core.Floor(uint32(k))}
 		if r.Table == "2.1" || r.Attempt == "0" {
 			a.number = 1 // not counted
 		}

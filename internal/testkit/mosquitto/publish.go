@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Message is a message as the far ends see it.
+// Message is a message for mosquitto_pub or from mosquitto_sub.
 type Message struct {
 	Topic         string
 	Payload       []byte
@@ -25,7 +25,7 @@ type Message struct {
 	Correlation   string
 	Properties    []Property // the user properties, in order
 	Expiry        uint32     // seconds, 0 = none
-	Text          bool       // the payload format indicator is 1; not published
+	Text          bool       // the payload format indicator is 1; Publish ignores it
 }
 
 // Property is a user property.
@@ -45,8 +45,8 @@ func (m Message) String() string {
 	return text
 }
 
-// args are the arguments of mosquitto_pub.
-func (b *Broker) args(m Message) []string {
+// publishArgs returns the mosquitto_pub arguments for m.
+func (b *Broker) publishArgs(m Message) []string {
 	args := []string{"-t", b.Name(m.Topic), "-q", fmt.Sprint(m.QoS)}
 	if m.Retain {
 		args = append(args, "-r")
@@ -66,31 +66,31 @@ func (b *Broker) args(m Message) []string {
 	return args
 }
 
-// Publish publishes messages with mosquitto_pub, one process each, which has its
-// PUBACK or PUBCOMP when it returns.
+// Publish publishes each message with its own mosquitto_pub process, which waits for
+// the PUBACK or PUBCOMP.
 func (b *Broker) Publish(ms ...Message) {
 	b.tb.Helper()
 	for _, m := range ms {
-		how := "-s"
+		payloadFlag := "-s"
 		if len(m.Payload) == 0 {
-			how = "-n"
+			payloadFlag = "-n"
 		}
-		b.pub(m.Payload, append(b.args(m), how)...)
+		b.pub(m.Payload, append(b.publishArgs(m), payloadFlag)...)
 	}
 }
 
-// PublishAll publishes payloads without line ends with one mosquitto_pub, in
-// order; the last of them is on the broker when it returns.
+// PublishAll publishes payloads in order with one mosquitto_pub process, and waits
+// until the broker has them. The payloads must not contain newlines.
 func (b *Broker) PublishAll(m Message, payloads ...string) {
 	b.tb.Helper()
-	b.pub([]byte(strings.Join(payloads, "\n")), append(b.args(m), "-l")...)
+	b.pub([]byte(strings.Join(payloads, "\n")), append(b.publishArgs(m), "-l")...)
 }
 
 func (b *Broker) pub(stdin []byte, args ...string) {
 	b.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program(b.tb, "mosquitto_pub"), append(b.client(b.name("pub")), args...)...)
+	cmd := exec.CommandContext(ctx, findProgram(b.tb, "mosquitto_pub"), append(b.clientArgs(b.uniqueName("pub")), args...)...)
 	cmd.Stdin = bytes.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		b.tb.Fatalf("mosquitto_pub %s: %v: %s\n%s", strings.Join(args, " "), err, out, b.log)

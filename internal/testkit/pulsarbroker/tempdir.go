@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pulsarbroker
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// newTempDir creates a broker directory whose name includes this process's id. It also
+// removes directories that killed processes left behind.
+func newTempDir() (string, error) {
+	old, _ := filepath.Glob(filepath.Join(os.TempDir(), "longshore-pulsar-*-*")) // the pattern is valid
+	for _, dir := range old {
+		if ownerPID(dir).hasExited() {
+			_ = os.RemoveAll(dir) // fails for another user's directory
+		}
+	}
+	return os.MkdirTemp("", fmt.Sprintf("longshore-pulsar-%d-", os.Getpid()))
+}
+
+// pid is a process id, or 0 if unknown.
+type pid int
+
+// ownerPID returns the process id in a directory's name.
+func ownerPID(dir string) (p pid) {
+	_, _ = fmt.Sscanf(strings.TrimPrefix(filepath.Base(dir), "longshore-pulsar-"), "%d-", &p) // p stays 0 on error
+	return p
+}
+
+// hasExited reports whether the process is known and no longer exists.
+func (p pid) hasExited() bool { return p > 0 && errors.Is(syscall.Kill(int(p), 0), syscall.ESRCH) }
