@@ -17,7 +17,7 @@ import (
 // interrupted attempt under the same number.
 func TestAttemptCountSurvivesARestart(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newMemoryBroker(t)
 	c := childConfig{
 		Endpoints:     []childEndpoint{{Name: "mem", Plugin: "memory", Path: b.Path, Settings: asMap(t, b.Settings.With("orders", settings.KindA()))}},
 		Subscriptions: []childSubscription{{From: "mem", Name: "orders", Cap: 4, Dead: "graves", HangsAt: 3}},

@@ -28,14 +28,14 @@ func TestBridgeOverMQTTAndPulsar(t *testing.T) {
 	middle := s.Endpoint("middle", host.Plugin{Name: "pulsar", Path: pulsarPlugin(t)}, map[string]any{"url": land.URL(), "default_subscription": pulsarSub})
 	far := s.mqtt("far", mqtt.Settings{URL: mqtt.URL(sea.URL()), ClientID: "far"})
 	carry := func(from *host.Subscription, to *host.Publisher[core.Message], dead core.Destination) *tally {
-		return s.notes(from, func(m *host.Message[[]byte]) error {
+		return s.record(from, func(m *host.Message[[]byte]) error {
 			_, err := to.Publish(t.Context(), core.Message{Headers: m.Headers().Clone(), Payload: m.Value})
 			return err
 		}, host.MaxAttempts(3), host.DeadLetterTo(dead))
 	}
 	there := carry(near.Subscription("near"), host.To[core.Message](s.Host, middle.To(topic)), near.To("lost"))
 	back := carry(middle.Subscription(topic), host.To[core.Message](s.Host, far.To("far")), middle.To(topic+"-lost"))
-	last := s.notes(far.Subscription("far"), func(m *host.Message[[]byte]) error {
+	last := s.record(far.Subscription("far"), func(m *host.Message[[]byte]) error {
 		if n := len(m.Headers()) - len(m.Headers().Without(core.CountHeader)); n != 1 {
 			t.Errorf("attempt %d has %d count headers, want 1", m.Attempt(), n)
 		}
@@ -46,7 +46,7 @@ func TestBridgeOverMQTTAndPulsar(t *testing.T) {
 	sea.Publish(mosquitto.Message{Topic: "near", Payload: []byte("x"), QoS: 1, Properties: []mosquitto.Property{tenant, {Name: core.CountHeader, Value: "1"}}})
 	dead := graves.Messages(1)[0]
 	land.AwaitBacklog(topic, pulsarSub, 0)
-	s.stops()
+	s.shutdown()
 	got := [][]uint64{there.attempts("x"), back.attempts("x"), last.attempts("x")}
 	if diff := cmp.Diff([][]uint64{{2}, {1}, {2, 3}}, got); diff != "" {
 		t.Errorf("attempts at each hop (-want +got):\n%s", diff)

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// envChild holds the configuration of a host in a process of its own.
+// envChild holds the configuration of a child, which is this test binary run as a host.
 const envChild = "LONGSHORE_CASES_CHILD"
 
 // scriptHeader tells the child's handler what to do with a message: a step for
@@ -25,12 +25,12 @@ const envChild = "LONGSHORE_CASES_CHILD"
 // the payload is the script.
 const scriptHeader = "x-script"
 
-// childConfig is what a child runs.
+// childConfig configures a child's host.
 type childConfig struct {
 	Endpoints     []childEndpoint
 	Subscriptions []childSubscription
 	Publish       *childPublish
-	Crashes       int // of a plugin within a minute that end the host; 0 = the default
+	Crashes       int // plugin crashes per minute that stop the host; 0 uses the default
 }
 
 type childEndpoint struct {
@@ -46,16 +46,16 @@ type childSubscription struct {
 	RetryTo    string // likewise
 	Forward    string // likewise
 	PanicDrops bool
-	Tells      bool   // all are acked, whatever they say
+	Tells      bool   // report and ack every message, ignoring its script
 	HangsAt    uint64 // the attempt whose handler never returns; 0 = none
 	Options    any
-	Bodies     bool // payloads are made by body; they are acked and told by their names
+	Bodies     bool // payloads come from checkedPayload; report their names and ack them
 	Workers    int  // 0 = the default
 	ByKey      bool
-	Takes      time.Duration // what a run that follows a script takes
+	Takes      time.Duration // duration of each scripted handler run
 }
 
-// event is what a child tells on descriptor 3.
+// event is a child's report to the test, written to descriptor 3.
 type event struct {
 	Kind         string // ready, run, stored
 	Subscription string
@@ -64,16 +64,16 @@ type event struct {
 	Error        string
 }
 
-// childMain runs a host until a signal, as a service's own main does.
+// childMain runs a host until a signal arrives, like a real service.
 func childMain(text string) int {
 	var c childConfig
 	if err := json.Unmarshal([]byte(text), &c); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
 	}
-	events := &teller{enc: json.NewEncoder(os.NewFile(3, "events"))}
+	events := &eventWriter{enc: json.NewEncoder(os.NewFile(3, "events"))}
 	syscall.CloseOnExec(3)
-	options := append(patient(),
+	options := append(longTimeouts(),
 		host.WithLogger(slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))),
 		host.WithDrainLimit(0),
 	)
@@ -115,13 +115,13 @@ func childMain(text string) int {
 		}
 		if s.Bodies {
 			host.Handle(byName[s.From].Subscription(s.Name, host.Options(s.Options)), func(_ context.Context, m *host.Message[[]byte]) error {
-				events.tell(event{Kind: "run", Subscription: s.Name, Payload: nameOf(m.Value), Attempt: m.Attempt()})
+				events.write(event{Kind: "run", Subscription: s.Name, Payload: payloadName(m.Value), Attempt: m.Attempt()})
 				return nil
 			}, rules...)
 			continue
 		}
 		host.Handle(byName[s.From].Subscription(s.Name, host.Options(s.Options)), func(ctx context.Context, m *host.Message[[]byte]) error {
-			events.tell(event{Kind: "run", Subscription: s.Name, Payload: string(m.Value), Attempt: m.Attempt()})
+			events.write(event{Kind: "run", Subscription: s.Name, Payload: string(m.Value), Attempt: m.Attempt()})
 			if s.Tells {
 				return nil
 			}
@@ -129,7 +129,7 @@ func childMain(text string) int {
 				<-ctx.Done()
 			}
 			time.Sleep(s.Takes)
-			return followed(m)
+			return runScript(m)
 		}, rules...)
 	}
 	publish := c.Publish.prepare(h, byName)
@@ -137,7 +137,7 @@ func childMain(text string) int {
 	defer cancel()
 	go func() {
 		if h.WaitReady(ctx) == nil {
-			events.tell(event{Kind: "ready"})
+			events.write(event{Kind: "ready"})
 			publish(ctx, events)
 		}
 	}()
@@ -148,13 +148,13 @@ func childMain(text string) int {
 	return 0
 }
 
-// followed does what the message's script says for this attempt.
-func followed(m *host.Message[[]byte]) error {
+// runScript performs the message's scripted step for this attempt.
+func runScript(m *host.Message[[]byte]) error {
 	script := m.Header(scriptHeader)
 	if script == "" {
 		script = string(m.Value)
 	}
-	step := stepOf(script, m.Attempt())
+	step := scriptStep(script, m.Attempt())
 	words := strings.Fields(step)
 	if len(words) == 0 {
 		return nil
@@ -185,19 +185,19 @@ func followed(m *host.Message[[]byte]) error {
 	}
 }
 
-// stepOf is the step of a script for an attempt.
-func stepOf(script string, attempt uint64) string {
+// scriptStep returns the step of a script for an attempt.
+func scriptStep(script string, attempt uint64) string {
 	steps := strings.Split(script, ";")
 	return steps[min(int(max(attempt, 1)), len(steps))-1]
 }
 
-// teller writes events.
-type teller struct {
+// eventWriter writes events as JSON lines. It is safe for concurrent use.
+type eventWriter struct {
 	mu  sync.Mutex
 	enc *json.Encoder
 }
 
-func (t *teller) tell(e event) {
+func (t *eventWriter) write(e event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_ = t.enc.Encode(e)

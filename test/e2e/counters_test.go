@@ -19,44 +19,44 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Samples are taken in bursts; the pause leaves the machine to what is looked at.
+// Samples are taken in bursts. The pause leaves CPU time for the host.
 const (
 	sampleBurst = 16
 	samplePause = 5 * time.Millisecond
 )
 
-// workload is a service whose messages end in all ways, and what its handler
-// knows of them.
+// workload is a service whose messages have every kind of outcome. It also counts
+// handler runs, for comparison with the host's counters.
 type workload struct {
 	*service
-	b      *bench
-	door   *door // before the plugin
-	caps   core.Capabilities
-	began  atomic.Uint64 // handler runs
-	inside atomic.Bool   // a handler runs
-	fed    int           // messages published so far
+	b         *memoryBroker
+	gate      *gate // delays the plugin's start
+	caps      core.Capabilities
+	runs      atomic.Uint64 // handler runs
+	inHandler atomic.Bool   // a handler is running
+	fed       int           // messages published so far
 }
 
-// newWorkload makes a service that reads orders, three attempts each, of a
-// source with these capabilities.
+// newWorkload returns a service that reads "orders" from a source with caps, with up to
+// three attempts per message.
 func newWorkload(t *testing.T, caps core.Capabilities) *workload {
 	t.Helper()
-	w := &workload{b: newBench(t), caps: caps}
+	w := &workload{b: newMemoryBroker(t), caps: caps}
 	w.service = newService(t, host.WithRestartBackoff(20*time.Millisecond, 20*time.Millisecond), host.WithBreaker(1000, time.Minute))
 	set := w.b.Settings.With("orders", caps)
 	set.Session = "kept"
-	w.door = newDoor(t)
-	in := w.Endpoint("mem", host.Plugin{Name: "memory", Path: w.door.before(w.b.Path)}, set)
+	w.gate = newGate(t)
+	in := w.Endpoint("mem", host.Plugin{Name: "memory", Path: w.gate.wrap(w.b.Path)}, set)
 	host.Handle(in.Subscription("orders"), w.handle,
-		append(backTo(in, "orders", caps), host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))...)
+		append(retryToSelf(in, "orders", caps), host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))...)
 	return w
 }
 
-// handle does what the last digit of the payload says.
+// handle chooses the outcome by the payload's last digit.
 func (w *workload) handle(_ context.Context, m *host.Message[[]byte]) error {
-	w.began.Add(1)
-	w.inside.Store(true)
-	defer w.inside.Store(false)
+	w.runs.Add(1)
+	w.inHandler.Store(true)
+	defer w.inHandler.Store(false)
 	switch digit, first := m.Value[len(m.Value)-1], m.Attempt() < 2; {
 	case digit == '0': // until the attempt limit
 		return errors.New("no stock")
@@ -82,27 +82,27 @@ func (w *workload) feed(n int) {
 	w.b.Publish("orders", ms...)
 }
 
-// counters are those of orders.
+// counters returns the counters of "orders".
 func (w *workload) counters() host.Counters { return w.endpoint().Subscriptions[0].Counters }
 
-// endpoint is what Health says of the endpoint.
+// endpoint returns the endpoint's health.
 func (w *workload) endpoint() host.EndpointHealth { return w.Health().Endpoints[0] }
 
-// ended is what a delivery can end in, and what has not ended.
-func ended(c host.Counters) uint64 {
+// accountedFor returns the number of deliveries that are finished or in flight.
+func accountedFor(c host.Counters) uint64 {
 	return c.Acked + c.Retried + c.Dropped + c.DeadLettered + c.Parked + c.Released + c.Stale + c.InWork
 }
 
-// grown reports whether no count has fallen but for the gauges.
-func grown(now, former host.Counters) bool {
+// isMonotonic reports whether no counter has decreased. It ignores gauges.
+func isMonotonic(now, former host.Counters) bool {
 	return now.Received >= former.Received && now.Acked >= former.Acked && now.Retried >= former.Retried &&
 		now.Dropped >= former.Dropped && now.DeadLettered >= former.DeadLettered && now.Parked >= former.Parked &&
 		now.Released >= former.Released && now.Stale >= former.Stale && now.Lost >= former.Lost &&
 		now.Failed >= former.Failed && now.Reports >= former.Reports
 }
 
-// sample takes samples until over is closed, and checks each of them, also
-// against what the handler has seen before and after it was taken.
+// sample checks the counters repeatedly until over is closed. It also compares each
+// sample with the handler runs just before and after it.
 func (w *workload) sample(over <-chan struct{}) {
 	var former host.Counters
 	n := 0
@@ -115,15 +115,15 @@ func (w *workload) sample(over <-chan struct{}) {
 		if n%sampleBurst == 0 {
 			time.Sleep(samplePause)
 		}
-		before, inside := w.began.Load(), w.inside.Load()
+		before, inside := w.runs.Load(), w.inHandler.Load()
 		c := w.counters()
-		still := w.inside.Load()
-		after := w.began.Load()
+		still := w.inHandler.Load()
+		after := w.runs.Load()
 		n++
 		switch settled := c.Acked + c.Retried + c.Dropped + c.DeadLettered + c.Parked; {
-		case ended(c) != c.Received, c.Waiting > c.InWork, c.InWork > c.Received:
+		case accountedFor(c) != c.Received, c.Waiting > c.InWork, c.InWork > c.Received:
 			w.t.Errorf("does not add up: %+v", c)
-		case !grown(c, former):
+		case !isMonotonic(c, former):
 			w.t.Errorf("counts fell: from %+v to %+v", former, c)
 		case c.Received < before:
 			w.t.Errorf("%d handler runs, and received only %+v", before, c)
@@ -159,7 +159,7 @@ func TestCountersMatchOutcomes(t *testing.T) {
 			if got, want := w.endpoint().Published, (host.Published{Confirmed: retries + deadLetters}); got != want {
 				t.Errorf("published %+v, want %+v", got, want)
 			}
-			w.stops()
+			w.shutdown()
 		})
 	}
 }
@@ -186,9 +186,9 @@ func TestCountersAddUpUnderFaults(t *testing.T) {
 			sampler.Go(func() { w.sample(ctx.Done()) })
 
 			w.feed(batch)
-			w.cut()
+			w.reconnect()
 			w.feed(batch)
-			w.killed()
+			w.restartPlugin()
 			if caps.MaxHold > 0 {
 				w.b.Void("orders", true, nil)
 			}
@@ -206,13 +206,13 @@ func TestCountersAddUpUnderFaults(t *testing.T) {
 			if caps.Unsettled != core.UnsettledLost && account.Settled() != account.Published {
 				t.Errorf("not every message is settled: %v", account)
 			}
-			w.stops()
+			w.shutdown()
 		})
 	}
 }
 
-// cut cuts the connection and brings it back.
-func (w *workload) cut() {
+// reconnect cuts the connection, restores it, and checks the health in both states.
+func (w *workload) reconnect() {
 	w.t.Helper()
 	began := time.Now()
 	w.b.Down()
@@ -233,12 +233,12 @@ func (w *workload) cut() {
 	}
 }
 
-// killed kills the plugin and waits for the next one, which does not come before
-// it was looked at what is told of the death.
-func (w *workload) killed() {
+// restartPlugin kills the plugin. It delays the next one until it has checked the
+// reported health, and then waits for it.
+func (w *workload) restartPlugin() {
 	w.t.Helper()
 	c, former := w.b.client("mem"), w.endpoint()
-	w.door.shut()
+	w.gate.shut()
 	w.b.must(c.Kill())
 	var now host.EndpointHealth
 	waittest.Until(w.t, "the endpoint is restarting", func() bool {
@@ -248,7 +248,7 @@ func (w *workload) killed() {
 	if !strings.Contains(now.Reason, "killed") || now.Subscriptions[0].State != host.SubscriptionDown || w.Ready() {
 		w.t.Errorf("without its plugin it is %+v", now)
 	}
-	w.door.open()
+	w.gate.open()
 	waittest.Until(w.t, "the host is ready again", w.Ready)
 	if up := w.endpoint(); up.Generation <= former.Generation {
 		w.t.Errorf("the next plugin is %+v, and was %+v", up, former)

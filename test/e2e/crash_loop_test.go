@@ -17,18 +17,18 @@ import (
 // quotes the plugin's last output.
 func TestCrashLoopEndsTheHost(t *testing.T) {
 	t.Parallel()
-	b, dir := newBench(t), t.TempDir()
+	b, dir := newMemoryBroker(t), t.TempDir()
 	path, starts := filepath.Join(dir, "longshore-transport-memory"), filepath.Join(dir, "starts")
 	writeScript(t, path, fmt.Sprintf(`echo x >> %[1]s
 [ $(wc -l < %[1]s) -gt 1 ] || exec %[2]s
 echo cannot reach the licence server >&2
 exit 3`, starts, b.Path))
 	s := newService(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(5, time.Hour))
-	s.notes(s.Endpoint("mem", host.Plugin{Name: "memory", Path: path}, b.Settings).Subscription("orders"), acks)
+	s.record(s.Endpoint("mem", host.Plugin{Name: "memory", Path: path}, b.Settings).Subscription("orders"), alwaysAck)
 	s.serve()
 	b.must(b.client("mem").Kill())
 	var lost *host.EndpointError
-	if err := s.ends(); !errors.As(err, &lost) {
+	if err := s.wait(); !errors.As(err, &lost) {
 		t.Fatalf("got %v, want an *EndpointError", err)
 	}
 	if n := lineCount(starts); n != 5 {

@@ -15,11 +15,11 @@ import (
 
 func TestDeadLetterWaitsForARestartingPlugin(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newMemoryBroker(t)
 	s := newService(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithPublishLimit(waittest.Timeout))
 	in := b.attach(s, "mem", b.Settings.With("orders", settings.KindA()))
-	restart := newDoor(t)
-	far := s.Endpoint("far", host.Plugin{Name: "memory", Path: restart.before(b.Path)}, b.Settings)
+	restart := newGate(t)
+	far := s.Endpoint("far", host.Plugin{Name: "memory", Path: restart.wrap(b.Path)}, b.Settings)
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		if string(m.Value) == "bad" {
 			return host.Retry(nil)
@@ -39,7 +39,7 @@ func TestDeadLetterWaitsForARestartingPlugin(t *testing.T) {
 	})
 	restart.open()
 	b.WaitIdle(t, s.Host)
-	s.stops()
+	s.shutdown()
 	if a := b.Account("orders"); a.Acked != 21 || len(b.Published("graves")) != 1 {
 		t.Errorf("got %v and dead letters %v, want 21 acks and one dead letter", a, b.Published("graves"))
 	}

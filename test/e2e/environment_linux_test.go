@@ -18,7 +18,7 @@ import (
 // setting.
 func TestHostEnvironment(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newMemoryBroker(t)
 	b.Publish("orders", memory.Text("one"))
 	own, other := b.Settings, b.Settings
 	own.Password, other.Password = core.NewSecret("setting-of-a"), core.NewSecret("setting-of-b")
@@ -33,7 +33,7 @@ subscriptions:
 		c.Env = append(os.Environ(), "all_proxy=socks5://127.0.0.1:1", "HTTPS_PROXY=http://127.0.0.1:1",
 			"SECRET=x-secret", "LANG=broken", "TOKEN_A=token-of-a", "TOKEN_B=token-of-b")
 	})
-	p.serves()
+	p.awaitReady()
 	b.must(b.WaitPublished(b.ctx, "done", 1))
 	for endpoint, pid := range p.plugins() {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))

@@ -65,27 +65,27 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 			t.Fatal(err)
 		}
 		writer.kill()
-		if tear(t, path, round%2 == 0) {
+		if ensureTornTail(t, path, round%2 == 0) {
 			torn++
 		}
 		s := newService(t)
 		var names []string
 		in := s.Endpoint("file", host.Plugin{Name: "file", Path: plugin}, endpoint.Settings)
 		host.Handle(in.Subscription("orders", host.Options(map[string]any{"replay": true})), func(_ context.Context, m *host.Message[[]byte]) error {
-			names = append(names, nameOf(m.Value))
+			names = append(names, payloadName(m.Value))
 			if got := m.Header("stream-sequence"); got != strconv.Itoa(len(names)) {
 				t.Errorf("round %d: record %d has the sequence %s", round, len(names), got)
 			}
 			return nil
 		})
 		s.start()
-		if err := s.ends(); err != nil {
+		if err := s.wait(); err != nil {
 			t.Fatalf("round %d: the replay ended with %v", round, err)
 		}
 		if n := len(want); len(names) < n+len(stored) || !slices.Equal(names[:n], want) || !slices.Equal(names[n:n+len(stored)], stored) {
 			t.Fatalf("round %d: a replay has %d records, before %d, and %d were stored: %q", round, len(names), n, len(stored), names[min(n, len(names)):])
 		}
-		if n := len(s.log.of("L-STREAM", "")); n > 1 {
+		if n := len(s.log.withCode("L-STREAM", "")); n > 1 {
 			t.Errorf("round %d: half a record is reported %d times", round, n)
 		}
 		want = names
@@ -105,13 +105,13 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the live reader (-want +got):\n%s", diff)
 	}
-	if reports := live.log.of("L-STREAM", ""); len(reports) > 0 {
+	if reports := live.log.withCode("L-STREAM", ""); len(reports) > 0 {
 		t.Errorf("the live reader reports %v", reports)
 	}
 	records, end := interop.Replay(t, path, "--key", "orders")
 	var others []string
 	for _, r := range records {
-		others = append(others, nameOf(r.Payload))
+		others = append(others, payloadName(r.Payload))
 	}
 	if diff := cmp.Diff(want, others); diff != "" || end.Why != "eof" {
 		t.Errorf("the SeaStreamer client ends by %+v (-want +got):\n%s", end, diff)
@@ -121,10 +121,9 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 	live.terminate()
 }
 
-// tear reports whether a file ends with half a record. Where it does not and
-// must, a part of its last record is appended, as a writer killed in mid-record
-// leaves it.
-func tear(t *testing.T, path string, must bool) bool {
+// ensureTornTail reports whether a file ends with a partial record. If it does not and
+// must is set, it appends part of the last record, as a killed writer would.
+func ensureTornTail(t *testing.T, path string, must bool) bool {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -22,11 +22,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// most is the largest payload with headers.
-const most = 64 << 20
+// maxMessageSize is the limit on payload plus headers.
+const maxMessageSize = 64 << 20
 
-// large is a message of a size.
-func large(payload, headers, value int) core.Message {
+// largeMessage returns a message with the given payload size, header count and header
+// value size.
+func largeMessage(payload, headers, value int) core.Message {
 	m := core.Message{Payload: make([]byte, payload)}
 	for i := range min(payload, 1<<16) {
 		m.Payload[i] = byte(i >> 8)
@@ -40,8 +41,8 @@ func large(payload, headers, value int) core.Message {
 	return m
 }
 
-// sum tells messages apart by all they hold.
-func sum(m core.Message) string {
+// digest returns a hash of a message's content.
+func digest(m core.Message) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d ", len(m.Payload))
 	h.Write(m.Payload)
@@ -57,17 +58,17 @@ func sum(m core.Message) string {
 func TestLargeMessages(t *testing.T) {
 	t.Parallel()
 	fits := []core.Message{
-		large(5<<20, 0, 0), large(10, 3000, 350-5), large(most-10*(5+95), 10, 95),
+		largeMessage(5<<20, 0, 0), largeMessage(10, 3000, 350-5), largeMessage(maxMessageSize-10*(5+95), 10, 95),
 	}
-	tooLarge := []core.Message{large(most-10*100+1, 10, 95), large(0, frame.MaxHeaders+1, 0)}
-	b := newBench(t)
+	tooLarge := []core.Message{largeMessage(maxMessageSize-10*100+1, 10, 95), largeMessage(0, frame.MaxHeaders+1, 0)}
+	b := newMemoryBroker(t)
 	s := newService(t)
 	in := b.attach(s, "mem", b.Settings.With("orders", settings.KindA()))
 	var received []string
 	var failed []error
 	publisher := host.To[core.Message](s.Host, in.To("out"))
 	host.Handle(in.Subscription("orders"), func(ctx context.Context, m *host.Message[core.Message]) error {
-		received = append(received, sum(m.Value))
+		received = append(received, digest(m.Value))
 		_, err := publisher.Publish(ctx, m.Value)
 		if err != nil {
 			failed = append(failed, err)
@@ -79,7 +80,7 @@ func TestLargeMessages(t *testing.T) {
 	var want []string
 	for _, m := range fits {
 		b.Publish("orders", memory.Message{Payload: m.Payload, Headers: m.Headers})
-		want = append(want, sum(m))
+		want = append(want, digest(m))
 		b.WaitIdle(t, s.Host)
 	}
 	if diff := cmp.Diff(want, received); diff != "" || len(failed) > 0 {
@@ -87,7 +88,7 @@ func TestLargeMessages(t *testing.T) {
 	}
 	var got []string
 	for _, m := range b.Published("out") {
-		got = append(got, sum(core.Message{Payload: m.Payload, Headers: m.Headers}))
+		got = append(got, digest(core.Message{Payload: m.Payload, Headers: m.Headers}))
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("from host to plugin (-want +got):\n%s", diff)
@@ -98,12 +99,12 @@ func TestLargeMessages(t *testing.T) {
 		var refused *host.PublishError
 		var fault *core.Fault
 		if !errors.As(err, &refused) || refused.MaybeSent || !errors.As(err, &fault) || fault.Code != core.FaultTooLarge {
-			t.Errorf("publishing %s: got %v", sum(m)[:20], err)
+			t.Errorf("publishing %s: got %v", digest(m)[:20], err)
 			continue
 		}
 		if size := len(m.Payload) + m.Headers.Size(); len(m.Headers) <= frame.MaxHeaders &&
-			(!strings.Contains(err.Error(), fmt.Sprint(size)) || !strings.Contains(err.Error(), fmt.Sprint(most))) {
-			t.Errorf("%v does not name %d and %d", err, size, most)
+			(!strings.Contains(err.Error(), fmt.Sprint(size)) || !strings.Contains(err.Error(), fmt.Sprint(maxMessageSize))) {
+			t.Errorf("%v does not name %d and %d", err, size, maxMessageSize)
 		}
 	}
 	// The memory broker itself cannot carry that many headers.
@@ -113,12 +114,12 @@ func TestLargeMessages(t *testing.T) {
 	}
 	b.Publish("orders", memory.Text("next"))
 	b.WaitIdle(t, s.Host)
-	lines := s.log.of("L-DEC", "orders")
+	lines := s.log.withCode("L-DEC", "orders")
 	if len(lines) != len(tooLarge) {
 		t.Errorf("%d messages were refused to the host, want %d: %v", len(lines), len(tooLarge), lines)
 	}
 	for _, l := range lines {
-		if !strings.Contains(l.text("error"), fmt.Sprint(most)) {
+		if !strings.Contains(l.text("error"), fmt.Sprint(maxMessageSize)) {
 			t.Errorf("%v does not name the limit", l)
 		}
 	}
@@ -128,5 +129,5 @@ func TestLargeMessages(t *testing.T) {
 	if c := b.client("mem"); c.PID() != plugin || c.Generation() != 1 {
 		t.Errorf("the plugin is process %d, generation %d", c.PID(), c.Generation())
 	}
-	s.stops()
+	s.shutdown()
 }

@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// filesIn lists what is in a folder and in the folders right below it.
+// filesIn lists the entries of dir and of its direct subdirectories.
 func filesIn(dir string) []string {
 	var out []string
 	entries, _ := os.ReadDir(dir)
@@ -52,5 +52,5 @@ func filesIn(dir string) []string {
 	return out
 }
 
-// pulsarShared is the broker of the tests that do not end it.
+// pulsarShared is the broker that the Pulsar tests share.
 var pulsarShared pulsarbroker.Shared

@@ -19,22 +19,21 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// tryHeader numbers the publishes of one message, from 1: what the broker has had
-// without an answer that came through is published again, and is another message
-// to whoever counts.
+// tryHeader numbers the publishes of one message, from 1. The feeder publishes again if
+// it gets no answer, and the storm counts each publish as a separate message.
 const tryHeader = "x-try"
 
-// feeder publishes with a client that is not ours until the broker has all of it,
-// however often that restarts.
+// feeder publishes with an independent client. It retries until the broker has every
+// message, even across restarts.
 type feeder struct {
-	ids     chan int64 // of messages to publish
-	allowed int64
-	cm      *autopaho.ConnectionManager
-	more    atomic.Int64 // publishes beyond the first of a message
-	done    sync.WaitGroup
+	ids         chan int64 // of messages to publish
+	allowed     int64
+	cm          *autopaho.ConnectionManager
+	republished atomic.Int64 // publishes beyond the first of a message
+	done        sync.WaitGroup
 }
 
-// feeders is how many publishes wait for their answers at a time.
+// feeders is the number of concurrent publishes.
 const feeders = 64
 
 // newFeeder returns a feeder of up to n messages to the topic "t". Their payloads are
@@ -93,6 +92,6 @@ func (f *feeder) publish(ctx context.Context, qos byte, payload string) {
 		if err == nil {
 			return
 		}
-		f.more.Add(1)
+		f.republished.Add(1)
 	}
 }

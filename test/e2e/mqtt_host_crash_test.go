@@ -39,18 +39,18 @@ subscriptions:
 	}
 	var before *process
 	for round := range kills + 1 {
-		p := startProgram(t, file, nil, inFolder(dir))
-		p.serves()
+		p := startProgram(t, file, nil, withRuntimeDir(dir))
+		p.awaitReady()
 		if before == nil {
 			newFeeder(t, b.URL(), 1, messages).allow(messages)
 		} else {
 			<-before.ended
-			before.pluginsGo()
+			before.expectPluginsExit()
 		}
 		if round == kills {
 			take(messages)
 			p.terminate()
-			if lost := p.log.having("WARN", "no connection"); len(lost) > 0 {
+			if lost := p.log.containing("WARN", "no connection"); len(lost) > 0 {
 				t.Errorf("the last one has lost its connection: %v", lost)
 			}
 			break

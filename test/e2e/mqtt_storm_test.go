@@ -25,55 +25,55 @@ import (
 
 var soak = flag.Bool("soak", false, "storms as long as make soak-mqtt and make soak-pulsar have them")
 
-// weather is what a storm is made of.
-type weather struct {
+// mqttStormSize sets the number of messages and of each kind of disruption.
+type mqttStormSize struct {
 	messages, cuts, stops, kills int
 }
 
-// The storms of a test run, and those of make soak-mqtt.
+// The sizes for a normal test run and for make soak-mqtt.
 var (
-	gust = weather{1_200, 3, 1, 1}
-	gale = weather{100_000, 50, 20, 20}
+	mqttShortStorm = mqttStormSize{1_200, 3, 1, 1}
+	mqttSoakStorm  = mqttStormSize{100_000, 50, 20, 20}
 )
 
-// receiveMaximum is the setting of that name, by default.
+// receiveMaximum is the plugin's default receive maximum.
 const receiveMaximum = 1000
 
-// mqttStorm is a service whose connection is cut, whose broker is stopped and
-// started, and whose plugin is killed while messages come.
+// mqttStorm is a stress test. While messages flow, it cuts a service's connection,
+// restarts its broker and kills its plugin.
 type mqttStorm struct {
-	t    *testing.T
-	w    weather
-	rand *rand.Rand
-	b    *mosquitto.Broker
-	p    *proxy.Proxy
-	s    *service
-	in   *host.Endpoint
-	sink *mosquitto.Subscriber // of what is forwarded
-	qos  int                   // of the subscription
-	out  int                   // of what is forwarded, -1 = nothing is
-	calm bool                  // what was disturbed has come again before the next event
+	t          *testing.T
+	w          mqttStormSize
+	rand       *rand.Rand
+	b          *mosquitto.Broker
+	p          *proxy.Proxy
+	s          *service
+	in         *host.Endpoint
+	sink       *mosquitto.Subscriber // receives forwarded messages
+	qos        int                   // of the subscription
+	forwardQoS int                   // QoS for forwarding; -1 disables it
+	paced      bool                  // finish pending messages before the next disruption
 
-	feeder   *feeder
-	progress chan struct{} // signalled when handled grows
-	handled  atomic.Int64  // messages whose handler has acked
-	event    atomic.Int64  // how many there were
-	marks    atomic.Int64  // markers that were handled
-	mu       sync.Mutex
-	runs     map[mqttRun]int
-	again    []int // runs too many, by the event before them
-	unmarked int   // first attempts of those that do not say that they come again
-	acked    []bool
+	feeder      *feeder
+	progress    chan struct{} // signalled when handled grows
+	handled     atomic.Int64  // messages whose handler has acked
+	disruptions atomic.Int64  // disruptions so far
+	marks       atomic.Int64  // markers that were handled
+	mu          sync.Mutex
+	runs        map[mqttRun]int
+	duplicates  []int // duplicate runs, indexed by the number of disruptions before them
+	unflagged   int   // duplicate first attempts without the redelivered flag
+	acked       []bool
 }
 
-// mqttRun is what has one handler run where nothing is disturbed.
+// mqttRun identifies a handler run. Without disruptions, each occurs once.
 type mqttRun struct {
 	message, try int
 	attempt      uint64
 }
 
-// newMQTTStorm returns a storm over a broker of its own; rest sets the handler.
-func newMQTTStorm(t *testing.T, w weather, qos, out int) *mqttStorm {
+// newMQTTStorm returns a storm with its own broker. Call serve next.
+func newMQTTStorm(t *testing.T, w mqttStormSize, qos, out int) *mqttStorm {
 	t.Helper()
 	seed := uint64(1)
 	if *soak {
@@ -81,9 +81,9 @@ func newMQTTStorm(t *testing.T, w weather, qos, out int) *mqttStorm {
 	}
 	t.Logf("%+v, seed %d", w, seed)
 	x := &mqttStorm{
-		t: t, w: w, qos: qos, out: out, rand: rand.New(rand.NewPCG(seed, 0)), progress: make(chan struct{}, 1),
+		t: t, w: w, qos: qos, forwardQoS: out, rand: rand.New(rand.NewPCG(seed, 0)), progress: make(chan struct{}, 1),
 		b:    mosquitto.Start(t, mosquitto.Config{Persistent: true, Quiet: true}),
-		runs: map[mqttRun]int{}, again: make([]int, 1+w.cuts+w.stops+w.kills), acked: make([]bool, w.messages),
+		runs: map[mqttRun]int{}, duplicates: make([]int, 1+w.cuts+w.stops+w.kills), acked: make([]bool, w.messages),
 	}
 	x.p = proxy.Start(t, x.b.Address())
 	if out >= 0 {
@@ -94,35 +94,35 @@ func newMQTTStorm(t *testing.T, w weather, qos, out int) *mqttStorm {
 	return x
 }
 
-// serve runs the service: each message fails in its first attempts, then it is
-// forwarded where the storm has it so, and acked.
+// serve starts the service. Its handler fails the first fails attempts of each message,
+// then forwards it if configured, and acks it.
 func (x *mqttStorm) serve(fails uint64, rules ...host.Rule) {
 	x.t.Helper()
 	x.s = newService(x.t, host.WithRestartBackoff(20*time.Millisecond, 100*time.Millisecond), host.WithBreaker(1000, time.Minute))
-	x.in = x.s.mqtt("in", keptAt(x.p.URL()))
+	x.in = x.s.mqtt("in", persistentSession(x.p.URL()))
 	out := x.s.to(x.in, "out")
-	host.Handle(x.in.Subscription("t", quality(x.qos)), func(ctx context.Context, m *host.Message[[]byte]) error {
+	host.Handle(x.in.Subscription("t", withQoS(x.qos)), func(ctx context.Context, m *host.Message[[]byte]) error {
 		if string(m.Value) == stormMark {
 			x.marks.Add(1)
 			return nil
 		}
-		message := x.ran(m)
+		message := x.recordRun(m)
 		if m.Attempt() <= fails {
 			return host.Retry(nil)
 		}
-		if x.out >= 0 {
-			if _, err := out.Publish(ctx, m.Value, host.WithOptions(settings.PublishOptions{QoS: &x.out})); err != nil {
+		if x.forwardQoS >= 0 {
+			if _, err := out.Publish(ctx, m.Value, host.WithOptions(settings.PublishOptions{QoS: &x.forwardQoS})); err != nil {
 				return host.Retry(err)
 			}
 		}
-		x.acks(message)
+		x.recordAck(message)
 		return nil
 	}, append(rules, host.Workers(32))...)
 	x.s.serve()
 }
 
-// ran notes a run.
-func (x *mqttStorm) ran(m *host.Message[[]byte]) (message int) {
+// recordRun counts a handler run and returns the message's number.
+func (x *mqttStorm) recordRun(m *host.Message[[]byte]) (message int) {
 	message, err := strconv.Atoi(string(m.Value))
 	if err != nil {
 		x.t.Errorf("a message is %q", m.Value)
@@ -132,16 +132,16 @@ func (x *mqttStorm) ran(m *host.Message[[]byte]) (message int) {
 	defer x.mu.Unlock()
 	r := mqttRun{message, try, m.Attempt()}
 	if x.runs[r]++; x.runs[r] > 1 {
-		x.again[x.event.Load()]++
+		x.duplicates[x.disruptions.Load()]++
 		if m.Attempt() == 1 && m.Header("mqtt-redelivered") != "true" {
-			x.unmarked++
+			x.unflagged++
 		}
 	}
 	return message
 }
 
-// acks notes that a message is done.
-func (x *mqttStorm) acks(message int) {
+// recordAck marks a message as handled.
+func (x *mqttStorm) recordAck(message int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !x.acked[message] {
@@ -154,70 +154,70 @@ func (x *mqttStorm) acks(message int) {
 	}
 }
 
-// storms feeds all messages, and disturbs on the way.
-func (x *mqttStorm) storms() {
+// run publishes all messages, with the disruptions in random order between them.
+func (x *mqttStorm) run() {
 	x.t.Helper()
 	began := time.Now()
 	x.feeder = newFeeder(x.t, x.b.URL(), byte(x.qos), x.w.messages)
-	events := slices.Concat(slices.Repeat([]func(){x.cut}, x.w.cuts), slices.Repeat([]func(){x.stop}, x.w.stops), slices.Repeat([]func(){x.kill}, x.w.kills))
+	events := slices.Concat(slices.Repeat([]func(){x.cut}, x.w.cuts), slices.Repeat([]func(){x.restartBroker}, x.w.stops), slices.Repeat([]func(){x.killPlugin}, x.w.kills))
 	x.rand.Shuffle(len(events), func(i, j int) { events[i], events[j] = events[j], events[i] })
-	step := int64(x.w.messages / len(x.again))
+	step := int64(x.w.messages / len(x.duplicates))
 	reserve := step - step*3/4
 	for i, e := range events {
 		done := int64(i) * step
-		if x.calm {
+		if x.paced {
 			x.feeder.allow(done + step*3/4)
 		} else {
 			// Keep messages in reserve, because a cut may wait for further packets.
 			x.feeder.allow(min(done+2*step, int64(x.w.messages)-reserve))
 		}
-		x.moves(done + step/2)
-		x.disturbs(e, reserve)
-		if x.calm {
-			x.moves(done + step)
+		x.awaitHandled(done + step/2)
+		x.disrupt(e, reserve)
+		if x.paced {
+			x.awaitHandled(done + step)
 		}
 	}
 	x.feeder.allow(int64(x.w.messages))
-	x.moves(int64(x.w.messages))
-	x.t.Logf("%d messages, %d of them published more than once, %v", x.w.messages, x.feeder.more.Load(), time.Since(began).Round(100*time.Millisecond))
+	x.awaitHandled(int64(x.w.messages))
+	x.t.Logf("%d messages, %d of them published more than once, %v", x.w.messages, x.feeder.republished.Load(), time.Since(began).Round(100*time.Millisecond))
 }
 
-// moves waits until n messages are handled.
-func (x *mqttStorm) moves(n int64) {
+// awaitHandled waits until n messages are handled.
+func (x *mqttStorm) awaitHandled(n int64) {
 	x.t.Helper()
 	for x.handled.Load() < n {
 		waittest.Receive(x.t, x.progress)
 	}
 }
 
-// spot is a packet at which a connection is cut.
-type spot struct {
+// cutTarget is a packet type and direction at which to cut the connection.
+type cutTarget struct {
 	direction proxy.Direction
 	kind      int
 }
 
-// spots are those that the storm brings again and again.
-func (x *mqttStorm) spots() []spot {
-	all := []spot{{proxy.ToClient, proxy.Publish}}
+// cutTargets returns the packets that recur at this storm's QoS levels.
+func (x *mqttStorm) cutTargets() []cutTarget {
+	all := []cutTarget{{proxy.ToClient, proxy.Publish}}
 	switch x.qos {
 	case 1:
-		all = append(all, spot{proxy.ToServer, proxy.Puback})
+		all = append(all, cutTarget{proxy.ToServer, proxy.Puback})
 	case 2:
-		all = append(all, spot{proxy.ToServer, proxy.Pubrec}, spot{proxy.ToClient, proxy.Pubrel}, spot{proxy.ToServer, proxy.Pubcomp})
+		all = append(all, cutTarget{proxy.ToServer, proxy.Pubrec}, cutTarget{proxy.ToClient, proxy.Pubrel}, cutTarget{proxy.ToServer, proxy.Pubcomp})
 	}
-	switch x.out {
+	switch x.forwardQoS {
 	case 1:
-		all = append(all, spot{proxy.ToServer, proxy.Publish}, spot{proxy.ToClient, proxy.Puback})
+		all = append(all, cutTarget{proxy.ToServer, proxy.Publish}, cutTarget{proxy.ToClient, proxy.Puback})
 	case 2:
-		all = append(all, spot{proxy.ToServer, proxy.Publish}, spot{proxy.ToClient, proxy.Pubrec},
-			spot{proxy.ToServer, proxy.Pubrel}, spot{proxy.ToClient, proxy.Pubcomp})
+		all = append(all, cutTarget{proxy.ToServer, proxy.Publish}, cutTarget{proxy.ToClient, proxy.Pubrec},
+			cutTarget{proxy.ToServer, proxy.Pubrel}, cutTarget{proxy.ToClient, proxy.Pubcomp})
 	}
 	return all
 }
 
-// cut cuts the connection, now or at a packet that is to come.
+// cut cuts the connection, either now or at a later packet.
 func (x *mqttStorm) cut() {
-	if all := x.spots(); x.rand.IntN(4) > 0 {
+	if all := x.cutTargets(); x.rand.IntN(4) > 0 {
 		at := all[x.rand.IntN(len(all))]
 		x.p.CutAt(at.direction, at.kind, 1+x.rand.IntN(50), proxy.Place(x.rand.IntN(3)))
 	} else {
@@ -225,8 +225,8 @@ func (x *mqttStorm) cut() {
 	}
 }
 
-// stop stops the broker and starts it when the service has missed it.
-func (x *mqttStorm) stop() {
+// restartBroker stops the broker, and starts it once the service tries to reconnect.
+func (x *mqttStorm) restartBroker() {
 	x.t.Helper()
 	before := x.p.Accepted()
 	x.b.Stop()
@@ -234,29 +234,29 @@ func (x *mqttStorm) stop() {
 	x.b.Start()
 }
 
-// kill kills the plugin.
-func (x *mqttStorm) kill() {
+// killPlugin kills the plugin.
+func (x *mqttStorm) killPlugin() {
 	x.t.Helper()
 	x.s.killPlugin("in")
 }
 
-// disturbs does one of these, and waits until the service is connected again. There
-// are at least so many messages more behind it.
-func (x *mqttStorm) disturbs(how func(), more int64) {
+// disrupt calls how, publishes more further messages, and waits until the service has
+// reconnected.
+func (x *mqttStorm) disrupt(how func(), more int64) {
 	x.t.Helper()
-	x.event.Add(1)
+	x.disruptions.Add(1)
 	before := x.p.Count(proxy.ToClient, proxy.Connack)
 	how()
 	x.feeder.allow(x.feeder.allowed + more)
 	x.p.AwaitThat("the service is back", func() bool { return x.p.Count(proxy.ToClient, proxy.Connack) > before })
 }
 
-// stormMark is the payload of a message behind those of a storm.
+// stormMark is the payload of a marker, which follows a storm's messages.
 const stormMark = "mark"
 
-// passed waits until all that the broker has is handled: what stood before a marker,
-// and then the copies that this has come to.
-func (x *mqttStorm) passed() {
+// drain waits until the service has handled everything on the broker. The first marker
+// follows the messages, and the second follows their retry copies.
+func (x *mqttStorm) drain() {
 	x.t.Helper()
 	for n := range int64(2) {
 		x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte(stormMark), QoS: x.qos})
@@ -266,40 +266,40 @@ func (x *mqttStorm) passed() {
 	}
 }
 
-// settled stops the service, and checks that the broker has nothing left for the
-// next one, which handles what is new alone.
-func (x *mqttStorm) settled() {
+// expectSettled stops the service, and checks that the next one receives no old
+// messages.
+func (x *mqttStorm) expectSettled() {
 	x.t.Helper()
-	x.passed()
-	x.s.stops()
+	x.drain()
+	x.s.shutdown()
 	next := newService(x.t)
-	runs := next.notes(next.mqtt("in", keptAt(x.p.URL())).Subscription("t", quality(x.qos)), acks)
+	runs := next.record(next.mqtt("in", persistentSession(x.p.URL())).Subscription("t", withQoS(x.qos)), alwaysAck)
 	next.serve()
 	x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte("new"), QoS: 1})
 	waittest.Until(x.t, "what is new is handled", func() bool { return runs.runs("new") == 1 })
 	if _, n := runs.total(); n != 1 {
 		x.t.Errorf("after the stop %d messages came again", n-1)
 	}
-	next.stops()
+	next.shutdown()
 }
 
-// account checks that no message is lost, and says how many runs there were too
-// many: behind each event at most so many.
-func (x *mqttStorm) account(most int) {
+// checkDuplicates checks that no disruption caused more than most duplicate runs, and
+// logs the totals.
+func (x *mqttStorm) checkDuplicates(most int) {
 	x.t.Helper()
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	doubles, worst := 0, 0
-	for _, n := range x.again {
+	for _, n := range x.duplicates {
 		doubles, worst = doubles+n, max(worst, n)
 	}
 	x.t.Logf("%d cuts, %d broker stops, %d kills: %d of %d handled, %d runs too many, at most %d behind one event",
 		x.w.cuts, x.w.stops, x.w.kills, x.handled.Load(), x.w.messages, doubles, worst)
-	if worst > most || x.again[0] > 0 {
-		x.t.Errorf("runs too many, by event: %v, want at most %d", x.again, most)
+	if worst > most || x.duplicates[0] > 0 {
+		x.t.Errorf("runs too many, by event: %v, want at most %d", x.duplicates, most)
 	}
-	if x.unmarked > 0 {
-		x.t.Errorf("%d of them do not say that they were delivered before", x.unmarked)
+	if x.unflagged > 0 {
+		x.t.Errorf("%d of them do not say that they were delivered before", x.unflagged)
 	}
 }
 
@@ -356,7 +356,7 @@ func TestStormOverMQTT(t *testing.T) {
 	}{
 		{"QoS 1", 1, -1, 0, true, receiveMaximum},
 		// Mosquitto 2.0.11 has more in flight than it may where messages wait.
-		{"QoS 1 without a pause", 1, -1, 0, false, gale.messages},
+		{"QoS 1 without a pause", 1, -1, 0, false, mqttSoakStorm.messages},
 		{"QoS 1 forwarded at QoS 1", 1, 1, 0, true, receiveMaximum},
 		{"QoS 1 forwarded at QoS 2", 1, 2, 0, true, receiveMaximum},
 		{"QoS 2 forwarded at QoS 2", 2, 2, 0, true, receiveMaximum},
@@ -368,23 +368,23 @@ func TestStormOverMQTT(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			w := gust
+			w := mqttShortStorm
 			if *soak {
-				w = gale
+				w = mqttSoakStorm
 			}
 			if tt.most == 0 {
 				w.stops, w.kills = 0, 0
 			}
 			x := newMQTTStorm(t, w, tt.qos, tt.out)
-			x.calm = tt.calm
+			x.paced = tt.calm
 			var rules []host.Rule
 			if tt.fails > 0 {
 				rules = append(rules, host.MaxAttempts(3))
 			}
 			x.serve(tt.fails, rules...)
-			x.storms()
-			x.settled()
-			x.account(tt.most)
+			x.run()
+			x.expectSettled()
+			x.checkDuplicates(tt.most)
 			if tt.out >= 0 {
 				if doubles := x.arrived(); doubles > 0 && tt.most == 0 {
 					t.Errorf("%d arrived more often than once", doubles)

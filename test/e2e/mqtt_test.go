@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// mqttClient is the name of the services' sessions.
+// mqttClient is the services' client id.
 const mqttClient = "svc"
 
 func mqttPlugin(t *testing.T) string {
@@ -22,8 +22,8 @@ func mqttPlugin(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt")
 }
 
-// keptAt are settings with a session that the server keeps.
-func keptAt(url string) settings.Settings {
+// persistentSession returns settings with a persistent session.
+func persistentSession(url string) settings.Settings {
 	return settings.Settings{
 		URL: settings.URL(url), ClientID: mqttClient,
 		CleanStart: new(false), SessionExpiry: core.Duration(time.Hour),
@@ -36,7 +36,7 @@ func (s *service) mqtt(name string, set settings.Settings) *host.Endpoint {
 	return s.Endpoint(name, host.Plugin{Name: "mqtt", Path: mqttPlugin(s.t)}, set)
 }
 
-// quality are the options of a subscription of a QoS.
-func quality(qos int) host.SubscriptionOption {
+// withQoS returns the option that sets a subscription's QoS.
+func withQoS(qos int) host.SubscriptionOption {
 	return host.Options(settings.SubscribeOptions{QoS: new(qos)})
 }

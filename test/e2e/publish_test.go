@@ -16,23 +16,23 @@ import (
 // inFlight is how many publishes of a child wait for their receipts.
 const inFlight = 16
 
-// childPublish is what a child publishes in order once it is ready. It tells
-// each as "stored" when it has the receipt.
+// childPublish configures the messages that a child publishes once it is ready. It
+// reports a "stored" event for each receipt.
 type childPublish struct {
 	To, Name string
-	Prefix   string // of the names of the bodies
+	Prefix   string // prefix of the payload names
 	Count    int
 	Size     int
-	Routed   bool // the first one is published until somebody gets it
+	Routed   bool // repeat the first publish until it reaches a subscriber
 }
 
-// prepare makes the publisher before the host runs.
-func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint) func(context.Context, *teller) {
+// prepare creates the publisher, which must happen before the host runs.
+func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint) func(context.Context, *eventWriter) {
 	if p == nil {
-		return func(context.Context, *teller) {}
+		return func(context.Context, *eventWriter) {}
 	}
 	to := host.To[[]byte](h, endpoints[p.To].To(p.Name))
-	return func(ctx context.Context, events *teller) {
+	return func(ctx context.Context, events *eventWriter) {
 		sent := make(chan func(), inFlight)
 		go func() {
 			defer close(sent)
@@ -41,7 +41,7 @@ func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint
 				var pending *host.Pending
 				var err error
 				waittest.Within(waittest.Timeout, func() bool {
-					pending, err = to.PublishAsync(ctx, body(name, p.Size))
+					pending, err = to.PublishAsync(ctx, checkedPayload(name, p.Size))
 					return !p.Routed || i > 0 || err != nil || !unrouted(ctx, pending)
 				})
 				sent <- func() {
@@ -52,7 +52,7 @@ func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint
 					if err != nil {
 						told.Error = err.Error()
 					}
-					events.tell(told)
+					events.write(told)
 				}
 			}
 		}()
@@ -68,9 +68,9 @@ func unrouted(ctx context.Context, pending *host.Pending) bool {
 	return err == nil && r.Unrouted
 }
 
-// body is a payload of a size that can be told whole from spoiled: its name, and
-// bytes that follow from it.
-func body(name string, size int) []byte {
+// checkedPayload returns a payload in which corruption is detectable: its name, then
+// pseudo-random bytes seeded by the name.
+func checkedPayload(name string, size int) []byte {
 	sum := fnv.New64a()
 	_, _ = sum.Write([]byte(name))
 	bytes := rand.NewChaCha8([32]byte(fmt.Appendf(nil, "%032x", sum.Sum64())))
@@ -80,10 +80,10 @@ func body(name string, size int) []byte {
 	return out[:size]
 }
 
-// nameOf returns the name of a body, or that it is none.
-func nameOf(payload []byte) string {
+// payloadName returns the name of a checkedPayload, or a description if it is corrupt.
+func payloadName(payload []byte) string {
 	name, _, ok := bytes.Cut(payload, []byte("\n"))
-	if !ok || !bytes.Equal(payload, body(string(name), len(payload))) {
+	if !ok || !bytes.Equal(payload, checkedPayload(string(name), len(payload))) {
 		return fmt.Sprintf("spoiled %.50q of %d bytes", payload, len(payload))
 	}
 	return string(name)

@@ -26,21 +26,21 @@ func TestPulsarClusterFailover(t *testing.T) {
 		survivor.Admin(http.MethodPut, "namespaces/public/default/0x00000000_0xffffffff/unload?destinationBroker="+owner.ID(), nil, nil)
 	}
 	x := &pulsarStorm{
-		t: t, w: pulsarWeather{messages: messages, deaths: 1}, script: mixed, b: survivor, peer: newPulsarPeer(t, survivor),
+		t: t, size: pulsarStormSize{messages: messages, brokerKills: 1}, script: mixedScript, b: survivor, peer: newPulsarPeer(t, survivor),
 		url:  owner.URL() + "," + survivor.Address(),
-		runs: map[pulsarRun]int{}, done: make([]bool, messages), again: make([]int, 2),
+		runs: map[pulsarRun]int{}, done: make([]bool, messages), duplicates: make([]int, 2),
 	}
 	for range stormHosts {
-		x.host(settings.TypeShared)
+		x.startHost(settings.TypeShared)
 	}
 	x.feed(0, messages/4, false)
 	x.feed(messages/4, messages*3/4, true)
 	survivor.Await(partition(0), "the second broker serves the hosts", func(s pulsarbroker.Stats) bool {
-		return s.Owner == owner.ID() && x.through.Load() > messages/4
+		return s.Owner == owner.ID() && x.finished.Load() > messages/4
 	})
-	x.event.Add(1)
+	x.disruptions.Add(1)
 	owner.Kill()
-	if n := x.through.Load(); n == messages*3/4 {
+	if n := x.finished.Load(); n == messages*3/4 {
 		t.Fatal("no messages were in flight at the kill")
 	}
 	survivor.Await(partition(0), "the first broker takes over", func(s pulsarbroker.Stats) bool { return s.Owner == survivor.ID() })
@@ -48,5 +48,5 @@ func TestPulsarClusterFailover(t *testing.T) {
 	for i := range partitions {
 		survivor.AwaitBacklog(partition(i), pulsarSub, 0)
 	}
-	x.account()
+	x.checkResults()
 }

@@ -25,57 +25,57 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// pulsarWeather is what a storm over Pulsar is made of.
-type pulsarWeather struct {
-	messages int
-	stops    int // of the broker, as a service manager does
-	deaths   int // of the broker, by kill -9
-	kills    int // of a plugin
+// pulsarStormSize sets the number of messages and of each kind of disruption.
+type pulsarStormSize struct {
+	messages    int
+	brokerStops int // by SIGTERM
+	brokerKills int // by SIGKILL
+	pluginKills int
 }
 
-// The storm of a test run, and those of make soak-pulsar.
+// The sizes for a normal test run and for make soak-pulsar.
 var (
-	pulsarGust = pulsarWeather{800, 1, 1, 2}
-	pulsarGale = pulsarWeather{100_000, 2, 3, 20}
+	pulsarShortStorm = pulsarStormSize{800, 1, 1, 2}
+	pulsarSoakStorm  = pulsarStormSize{100_000, 2, 3, 20}
 )
 
 const (
-	stormTopic = "public/default/t"
-	stormDead  = "public/default/q"
-	stormCap   = 3
-	stormHosts = 3
+	stormTopic       = "public/default/t"
+	stormDead        = "public/default/q"
+	stormMaxAttempts = 3
+	stormHosts       = 3
 )
 
-// pulsarStorm is three hosts in processes of their own, with a plugin each, on one
-// subscription; plugins are killed and the broker is restarted while messages come.
+// pulsarStorm is a stress test in which three host processes share one subscription.
+// While messages flow, it kills their plugins and restarts the broker.
 type pulsarStorm struct {
 	t      *testing.T
-	w      pulsarWeather
+	size   pulsarStormSize
 	rand   *rand.Rand
 	b      *pulsarbroker.Broker
 	url    string // for the hosts; b's if empty
 	peer   *pulsarPeer
 	hosts  []*process
-	script func(i int) string // of a message
+	script func(i int) string // returns the script of message i
 
-	through atomic.Int64 // messages that were acked, or have had their last attempt
-	event   atomic.Int64 // how many there were
-	readers sync.WaitGroup
-	mu      sync.Mutex
-	runs    map[pulsarRun]int
-	done    []bool
-	again   []int // runs too many, by the event before them
-	beyond  int   // runs beyond the cap
-	sizes   []int // of the first host's plugin, from the first event on
+	finished    atomic.Int64 // messages that were acked, or have had their last attempt
+	disruptions atomic.Int64 // disruptions so far
+	readers     sync.WaitGroup
+	mu          sync.Mutex
+	runs        map[pulsarRun]int
+	done        []bool
+	duplicates  []int // duplicate runs, indexed by the number of disruptions before them
+	overLimit   int   // runs beyond the attempt limit
+	memoryMiB   []int // samples of pluginMemory
 }
 
-// pulsarRun is what has one run where nothing is disturbed.
+// pulsarRun identifies a handler run. Without disruptions, each occurs once.
 type pulsarRun struct {
 	message int
 	attempt uint64
 }
 
-func newPulsarStorm(t *testing.T, w pulsarWeather, kind string, script func(i int) string) *pulsarStorm {
+func newPulsarStorm(t *testing.T, w pulsarStormSize, kind string, script func(i int) string) *pulsarStorm {
 	t.Helper()
 	seed, b := uint64(1), pulsarShared.Broker(t)
 	if *soak {
@@ -87,25 +87,25 @@ func newPulsarStorm(t *testing.T, w pulsarWeather, kind string, script func(i in
 	})
 	t.Logf("%+v, seed %d", w, seed)
 	x := &pulsarStorm{
-		t: t, w: w, rand: rand.New(rand.NewPCG(seed, 0)), script: script, b: b,
-		runs: map[pulsarRun]int{}, done: make([]bool, w.messages), again: make([]int, 1+w.stops+w.deaths+w.kills),
+		t: t, size: w, rand: rand.New(rand.NewPCG(seed, 0)), script: script, b: b,
+		runs: map[pulsarRun]int{}, done: make([]bool, w.messages), duplicates: make([]int, 1+w.brokerStops+w.brokerKills+w.pluginKills),
 	}
 	x.peer = newPulsarPeer(t, x.b)
 	for range stormHosts {
-		x.host(kind)
+		x.startHost(kind)
 	}
 	return x
 }
 
-// host starts one more host and notes what it runs.
-func (x *pulsarStorm) host(kind string) {
+// startHost starts another host and records its handler runs.
+func (x *pulsarStorm) startHost(kind string) {
 	x.t.Helper()
 	endpoint := pulsarEndpoint(x.t, x.b)
 	endpoint.Settings = map[string]any{"url": cmp.Or(x.url, x.b.URL()), "default_subscription": pulsarSub}
 	p := startChild(x.t, childConfig{
 		Endpoints: []childEndpoint{endpoint}, Crashes: 1000,
 		Subscriptions: []childSubscription{{
-			From: "in", Name: stormTopic, Cap: stormCap, Dead: stormDead, Options: fromEarliest(kind),
+			From: "in", Name: stormTopic, Cap: stormMaxAttempts, Dead: stormDead, Options: fromEarliest(kind),
 			Workers: 16, ByKey: kind == settings.TypeKeyShared, Takes: 10 * time.Millisecond,
 		}},
 	}, nil)
@@ -114,14 +114,14 @@ func (x *pulsarStorm) host(kind string) {
 	x.readers.Go(func() {
 		for e := range p.events {
 			if e.Kind == "run" {
-				x.ran(e)
+				x.recordRun(e)
 			}
 		}
 	})
 }
 
-// ran notes a run.
-func (x *pulsarStorm) ran(e event) {
+// recordRun counts a handler run.
+func (x *pulsarStorm) recordRun(e event) {
 	i, err := strconv.Atoi(e.Payload)
 	if err != nil {
 		x.t.Errorf("a message is %q", e.Payload)
@@ -131,45 +131,45 @@ func (x *pulsarStorm) ran(e event) {
 	defer x.mu.Unlock()
 	r := pulsarRun{i, e.Attempt}
 	if x.runs[r]++; x.runs[r] > 1 {
-		event := x.event.Load()
-		if x.again[event]++; event == 0 {
+		event := x.disruptions.Load()
+		if x.duplicates[event]++; event == 0 {
 			x.t.Logf("message %d (%s) repeated attempt %d before any disturbance", i, x.script(i), e.Attempt)
 		}
 	}
-	if e.Attempt > stormCap {
-		x.beyond++
+	if e.Attempt > stormMaxAttempts {
+		x.overLimit++
 	}
-	if !x.done[i] && (e.Attempt >= stormCap || stepOf(x.script(i), e.Attempt) == "ack") {
+	if !x.done[i] && (e.Attempt >= stormMaxAttempts || scriptStep(x.script(i), e.Attempt) == "ack") {
 		x.done[i] = true
-		x.through.Add(1)
+		x.finished.Add(1)
 	}
 }
 
-// storms feeds all messages, and disturbs on the way.
-func (x *pulsarStorm) storms() {
+// run publishes all messages, with the disruptions in random order between them.
+func (x *pulsarStorm) run() {
 	x.t.Helper()
 	began := time.Now()
-	events := slices.Concat(slices.Repeat([]func(){x.stop}, x.w.stops), slices.Repeat([]func(){x.die}, x.w.deaths), slices.Repeat([]func(){x.kill}, x.w.kills))
+	events := slices.Concat(slices.Repeat([]func(){x.restartBroker}, x.size.brokerStops), slices.Repeat([]func(){x.crashBroker}, x.size.brokerKills), slices.Repeat([]func(){x.killPlugin}, x.size.pluginKills))
 	x.rand.Shuffle(len(events), func(i, j int) { events[i], events[j] = events[j], events[i] })
-	step := x.w.messages / len(x.again)
+	step := x.size.messages / len(x.duplicates)
 	for i, e := range events {
 		x.feed(i*step, (i+1)*step, i%2 == 0)
-		x.moves(i*step + step/4)
+		x.awaitFinished(i*step + step/4)
 		if i%5 == 0 {
-			x.sizes = append(x.sizes, x.memory())
+			x.memoryMiB = append(x.memoryMiB, x.pluginMemory())
 		}
-		x.event.Add(1)
+		x.disruptions.Add(1)
 		e()
 	}
-	x.feed(len(events)*step, x.w.messages, false)
-	x.settles()
-	x.sizes = append(x.sizes, x.memory())
-	x.t.Logf("%d messages, %v; a plugin that was never killed has %v MiB", x.w.messages, time.Since(began).Round(100*time.Millisecond), x.sizes)
+	x.feed(len(events)*step, x.size.messages, false)
+	x.awaitEmptyBacklog()
+	x.memoryMiB = append(x.memoryMiB, x.pluginMemory())
+	x.t.Logf("%d messages, %v; a plugin that was never killed has %v MiB", x.size.messages, time.Since(began).Round(100*time.Millisecond), x.memoryMiB)
 }
 
-// memory is what the plugin of the first host has in memory, in MiB, 0 where the
-// system does not say so.
-func (x *pulsarStorm) memory() int {
+// pluginMemory returns the resident memory of the first host's plugin in MiB, or 0 if
+// it is unknown.
+func (x *pulsarStorm) pluginMemory() int {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", x.hosts[0].plugins()["in"]))
 	if err != nil {
 		return 0
@@ -181,7 +181,7 @@ func (x *pulsarStorm) memory() int {
 	return kib >> 10
 }
 
-// feed publishes messages, one by one or in batches of those of a key.
+// feed publishes the messages in a range, singly or batched by key.
 func (x *pulsarStorm) feed(from, to int, batches bool) {
 	x.t.Helper()
 	var ms []*lib.ProducerMessage
@@ -193,21 +193,21 @@ func (x *pulsarStorm) feed(from, to int, batches bool) {
 	x.peer.put(lib.ProducerOptions{Topic: stormTopic, DisableBatching: !batches, BatcherBuilderType: lib.KeyBasedBatchBuilder}, ms...)
 }
 
-// moves waits until so many messages are through, or all that there are, as long as
-// there are more and more.
-func (x *pulsarStorm) moves(n int) {
+// awaitFinished waits until n messages are finished or the backlog is empty.
+func (x *pulsarStorm) awaitFinished(n int) {
 	x.t.Helper()
-	x.less(func() bool { return x.through.Load() >= int64(n) })
+	x.awaitProgress(func() bool { return x.finished.Load() >= int64(n) })
 }
 
-// settles waits until the broker has nothing left, as long as it has less and less.
-func (x *pulsarStorm) settles() {
+// awaitEmptyBacklog waits until the backlog is empty.
+func (x *pulsarStorm) awaitEmptyBacklog() {
 	x.t.Helper()
-	x.less(func() bool { return false })
+	x.awaitProgress(func() bool { return false })
 }
 
-// less waits until ok says so, or the broker has nothing left.
-func (x *pulsarStorm) less(ok func() bool) {
+// awaitProgress waits until ok returns true or the backlog is empty. It times out only
+// if the backlog stops changing.
+func (x *pulsarStorm) awaitProgress(ok func() bool) {
 	x.t.Helper()
 	for last := int64(-1); last != 0 && !ok(); {
 		before := last
@@ -218,22 +218,23 @@ func (x *pulsarStorm) less(ok func() bool) {
 	}
 }
 
-// stop stops the broker as a service manager does, and starts it.
-func (x *pulsarStorm) stop() {
+// restartBroker stops the broker with SIGTERM and starts it again.
+func (x *pulsarStorm) restartBroker() {
 	x.t.Helper()
 	x.b.Stop()
 	x.b.Start()
 }
 
-// die kills the broker, and starts it.
-func (x *pulsarStorm) die() {
+// crashBroker kills the broker and starts it again.
+func (x *pulsarStorm) crashBroker() {
 	x.t.Helper()
 	x.b.Kill()
 	x.b.Start()
 }
 
-// kill kills a plugin, but that of the first host: its memory is looked at.
-func (x *pulsarStorm) kill() {
+// killPlugin kills a random plugin. It spares the first host's, whose memory is
+// measured.
+func (x *pulsarStorm) killPlugin() {
 	x.t.Helper()
 	pid := x.hosts[1+x.rand.IntN(len(x.hosts)-1)].plugins()["in"]
 	if pid == 0 {
@@ -244,9 +245,9 @@ func (x *pulsarStorm) kill() {
 	}
 }
 
-// account stops the hosts, and checks that each message was acked or is a dead
-// letter. It says how many runs and dead letters there were too many.
-func (x *pulsarStorm) account() {
+// checkResults stops the hosts, and checks that each message was acked or
+// dead-lettered. It logs the duplicate runs and dead letters.
+func (x *pulsarStorm) checkResults() {
 	x.t.Helper()
 	for _, p := range x.hosts {
 		p.signal(syscall.SIGTERM)
@@ -278,18 +279,19 @@ func (x *pulsarStorm) account() {
 		}
 	}
 	doubles, worst := 0, 0
-	for _, n := range x.again {
+	for _, n := range x.duplicates {
 		doubles, worst = doubles+n, max(worst, n)
 	}
 	x.t.Logf("%d stops and %d deaths of the broker, %d kills: %d lost; %d runs too many, at most %d behind one event %v, %d beyond the cap; %d dead letters, %d too many, and %d by the count of their batch",
-		x.w.stops, x.w.deaths, x.w.kills, lost, doubles, worst, x.again, x.beyond, letters, twice, wrong)
-	if lost > 0 || x.again[0] > 0 {
-		x.t.Errorf("%d messages are lost, %d runs too many before the first event", lost, x.again[0])
+		x.size.brokerStops, x.size.brokerKills, x.size.pluginKills, lost, doubles, worst, x.duplicates, x.overLimit, letters, twice, wrong)
+	if lost > 0 || x.duplicates[0] > 0 {
+		x.t.Errorf("%d messages are lost, %d runs too many before the first event", lost, x.duplicates[0])
 	}
 }
 
-// mixed has some messages fail once, some ask for a wait, and some fail for good.
-func mixed(i int) string {
+// mixedScript makes some messages fail once, some retry after a delay, and some always
+// fail.
+func mixedScript(i int) string {
 	switch {
 	case i%50 == 7:
 		return "retry"
@@ -306,9 +308,9 @@ func mixed(i int) string {
 // plugins: each message is acked by a handler that took it, or is a dead letter.
 // It restarts the shared broker, so it must not be parallel.
 func TestStormOverPulsar(t *testing.T) {
-	w := pulsarGust
+	w := pulsarShortStorm
 	if *soak {
-		w = pulsarGale
+		w = pulsarSoakStorm
 	}
 	for _, tt := range []struct {
 		name   string
@@ -316,22 +318,22 @@ func TestStormOverPulsar(t *testing.T) {
 		long   bool // not in every test run
 		script func(i int) string
 	}{
-		{"shared", settings.TypeShared, false, mixed},
+		{"shared", settings.TypeShared, false, mixedScript},
 		{"a tail of dead letters", settings.TypeShared, true, func(i int) string {
 			if i >= w.messages*4/5 {
 				return "retry"
 			}
-			return mixed(i)
+			return mixedScript(i)
 		}},
-		{"key_shared", settings.TypeKeyShared, true, mixed},
+		{"key_shared", settings.TypeKeyShared, true, mixedScript},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.long && !*soak {
 				t.Skip("one of make soak-pulsar")
 			}
 			x := newPulsarStorm(t, w, tt.kind, tt.script)
-			x.storms()
-			x.account()
+			x.run()
+			x.checkResults()
 			x.b.AwaitBacklog(stormTopic, pulsarSub, 0)
 		})
 	}

@@ -25,7 +25,7 @@ func pulsarPlugin(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/pulsar/longshore-transport-pulsar")
 }
 
-// pulsarPeer is a client of Pulsar's own library at a broker.
+// pulsarPeer is an independent client that uses pulsar-client-go.
 type pulsarPeer struct {
 	t *testing.T
 	lib.Client
@@ -41,7 +41,7 @@ func newPulsarPeer(t *testing.T, b *pulsarbroker.Broker) *pulsarPeer {
 	return &pulsarPeer{t, c}
 }
 
-// put publishes messages to a topic; the broker has them when it returns.
+// put publishes messages and waits until the broker has them.
 func (p *pulsarPeer) put(o lib.ProducerOptions, ms ...*lib.ProducerMessage) {
 	p.t.Helper()
 	o.SendTimeout = -1 // the library would leave a goroutine for as long
@@ -67,7 +67,7 @@ func (p *pulsarPeer) put(o lib.ProducerOptions, ms ...*lib.ProducerMessage) {
 	}
 }
 
-// read returns how often each payload is in a topic.
+// read returns how many times each payload occurs in a topic.
 func (p *pulsarPeer) read(topic string) map[string]int {
 	p.t.Helper()
 	r, err := p.CreateReader(lib.ReaderOptions{Topic: topic, StartMessageID: lib.EarliestMessageID()})
@@ -88,7 +88,7 @@ func (p *pulsarPeer) read(topic string) map[string]int {
 	return seen
 }
 
-// pulsarEndpoint is an endpoint of a child.
+// pulsarEndpoint returns a child's endpoint for the broker.
 func pulsarEndpoint(t *testing.T, b *pulsarbroker.Broker) childEndpoint {
 	t.Helper()
 	return childEndpoint{
@@ -97,7 +97,8 @@ func pulsarEndpoint(t *testing.T, b *pulsarbroker.Broker) childEndpoint {
 	}
 }
 
-// fromEarliest are options of a type whose subscription has all that there is.
+// fromEarliest returns options for a subscription of the given type that starts at the
+// earliest message.
 func fromEarliest(kind string) settings.SubscribeOptions {
 	return settings.SubscribeOptions{Type: kind, InitialPosition: settings.PositionEarliest}
 }

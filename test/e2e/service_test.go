@@ -23,7 +23,7 @@ import (
 // line is one line of a log.
 type line map[string]any
 
-// text returns an attribute, "" where there is none.
+// text returns an attribute, or "" if it is missing.
 func (l line) text(key string) string {
 	v, ok := l[key]
 	if !ok {
@@ -32,46 +32,46 @@ func (l line) text(key string) string {
 	return fmt.Sprint(v)
 }
 
-// book collects a log of JSON lines. They are parsed when somebody asks for them:
-// most are not asked for.
-type book struct {
+// logBuffer collects JSON log lines. It parses them lazily, because tests read few of
+// them.
+type logBuffer struct {
 	mu      sync.Mutex
 	text    bytes.Buffer
 	entries []entry
-	cut     int // how much of text the entries are of
+	indexed int // bytes of text that entries cover
 }
 
-// entry is a line of a book, which begins and ends there in its text.
+// entry locates one line in logBuffer.text.
 type entry struct {
 	from, to int
 	parsed   bool
-	line     line // nil where it is none
+	line     line // nil if the line is not JSON
 }
 
-func (b *book) Write(p []byte) (int, error) {
+func (b *logBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.text.Write(p)
 	for {
-		n := bytes.IndexByte(b.text.Bytes()[b.cut:], '\n')
+		n := bytes.IndexByte(b.text.Bytes()[b.indexed:], '\n')
 		if n < 0 {
 			return len(p), nil
 		}
-		b.entries = append(b.entries, entry{from: b.cut, to: b.cut + n})
-		b.cut += n + 1
+		b.entries = append(b.entries, entry{from: b.indexed, to: b.indexed + n})
+		b.indexed += n + 1
 	}
 }
 
-// of returns the lines with a log code, on one subscription
-// unless that is "".
-func (b *book) of(code, subscription string) []line {
-	return b.with(strconv.Quote(code), func(l line) bool {
+// withCode returns the lines with a log code. A non-empty subscription restricts them
+// to it.
+func (b *logBuffer) withCode(code, subscription string) []line {
+	return b.filter(strconv.Quote(code), func(l line) bool {
 		return l.text("code") == code && (subscription == "" || l.text("subscription") == subscription)
 	})
 }
 
-// with returns those of the lines with a word that ok says.
-func (b *book) with(word string, ok func(line) bool) []line {
+// filter returns the lines that contain word and satisfy ok.
+func (b *logBuffer) filter(word string, ok func(line) bool) []line {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var out []line
@@ -92,9 +92,10 @@ func (b *book) with(word string, ok func(line) bool) []line {
 	return out
 }
 
-// having returns the lines of a level, "" = any, that have all of words in them.
-func (b *book) having(level string, words ...string) []line {
-	return b.with(level, func(l line) bool {
+// containing returns the lines of a level that contain all of words. An empty level
+// matches any.
+func (b *logBuffer) containing(level string, words ...string) []line {
+	return b.filter(level, func(l line) bool {
 		if level != "" && l.text("level") != level {
 			return false
 		}
@@ -109,9 +110,9 @@ func (b *book) having(level string, words ...string) []line {
 }
 
 // plugins returns the latest logged process ID of each endpoint's plugin.
-func (b *book) plugins() map[string]int {
+func (b *logBuffer) plugins() map[string]int {
 	pids := map[string]int{}
-	for _, l := range b.with(pluginStarted, func(l line) bool { return l.text("msg") == pluginStarted }) {
+	for _, l := range b.filter(pluginStarted, func(l line) bool { return l.text("msg") == pluginStarted }) {
 		if pid, ok := l["pid"].(float64); ok {
 			pids[l.text("endpoint")] = int(pid)
 		}
@@ -119,7 +120,7 @@ func (b *book) plugins() map[string]int {
 	return pids
 }
 
-func (b *book) String() string {
+func (b *logBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
@@ -129,7 +130,7 @@ func (b *book) String() string {
 type service struct {
 	*host.Host
 	t    *testing.T
-	log  *book
+	log  *logBuffer
 	stop context.CancelFunc
 	done chan struct{}
 	err  error // valid once done
@@ -137,14 +138,14 @@ type service struct {
 
 func newService(t *testing.T, opts ...host.Option) *service {
 	t.Helper()
-	s := &service{t: t, log: &book{}, done: make(chan struct{})}
+	s := &service{t: t, log: &logBuffer{}, done: make(chan struct{})}
 	logger := slog.New(slog.NewJSONHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s.Host = host.New(slices.Concat([]host.Option{host.WithLogger(logger)}, patient(), opts)...)
+	s.Host = host.New(slices.Concat([]host.Option{host.WithLogger(logger)}, longTimeouts(), opts)...)
 	return s
 }
 
-// patient are limits of a host that a plugin keeps on a busy machine.
-func patient() []host.Option {
+// longTimeouts returns host options that tolerate a slow plugin on a busy machine.
+func longTimeouts() []host.Option {
 	return []host.Option{
 		host.WithStartLimit(waittest.Timeout), host.WithConnectLimit(waittest.Timeout),
 		host.WithHeartbeat(time.Second, int(waittest.Timeout/time.Second)),
@@ -170,7 +171,7 @@ func (s *service) start() {
 	})
 }
 
-// tail cuts a log to what somebody reads.
+// tail shortens a log to its end.
 func tail(text string) string {
 	const most = 20_000
 	if len(text) > most {
@@ -205,18 +206,18 @@ func (s *service) startUntil(what string, done func() bool) {
 	})
 }
 
-// ends waits for the end of Run and returns what it returned.
-func (s *service) ends() error {
+// wait waits for Run to return, and returns its error.
+func (s *service) wait() error {
 	s.t.Helper()
 	waittest.Receive(s.t, s.done)
 	return s.err
 }
 
-// stops stops the host, which must end in order.
-func (s *service) stops() {
+// shutdown stops the host and expects no error.
+func (s *service) shutdown() {
 	s.t.Helper()
 	s.stop()
-	if err := s.ends(); err != nil {
+	if err := s.wait(); err != nil {
 		s.t.Errorf("the host ended with %v", err)
 	}
 }
@@ -233,7 +234,7 @@ func (s *service) killPlugin(endpoint string) {
 	}
 }
 
-// counters returns those of a subscription.
+// counters returns a subscription's counters.
 func (s *service) counters(subscription string) host.Counters {
 	s.t.Helper()
 	for _, e := range s.Health().Endpoints {
@@ -247,22 +248,22 @@ func (s *service) counters(subscription string) host.Counters {
 	return host.Counters{}
 }
 
-// to publishes to a name of an endpoint.
+// to returns a publisher for a destination on e.
 func (s *service) to(e *host.Endpoint, name string) *host.Publisher[[]byte] {
 	return host.To[[]byte](s.Host, e.To(name))
 }
 
-// notes handles a subscription with f, and records each run.
-func (s *service) notes(sub *host.Subscription, f func(m *host.Message[[]byte]) error, rules ...host.Rule) *tally {
+// record handles a subscription with f, and records each run.
+func (s *service) record(sub *host.Subscription, f func(m *host.Message[[]byte]) error, rules ...host.Rule) *tally {
 	runs := &tally{}
 	host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
-		runs.ran(m)
+		runs.add(m)
 		return f(m)
 	}, rules...)
 	return runs
 }
 
-func acks(*host.Message[[]byte]) error { return nil }
+func alwaysAck(*host.Message[[]byte]) error { return nil }
 
 // tally records the attempt number of each handler run, by payload.
 type tally struct {
@@ -270,7 +271,7 @@ type tally struct {
 	byPayload map[string][]uint64
 }
 
-func (r *tally) ran(m *host.Message[[]byte]) {
+func (r *tally) add(m *host.Message[[]byte]) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byPayload == nil {

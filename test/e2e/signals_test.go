@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// inFolder makes a process put its sockets there.
-func inFolder(dir string) func(*exec.Cmd) {
+// withRuntimeDir makes a process put its sockets in dir.
+func withRuntimeDir(dir string) func(*exec.Cmd) {
 	return func(c *exec.Cmd) { c.Env = append(environment(c), "XDG_RUNTIME_DIR="+dir) }
 }
 
@@ -36,7 +36,7 @@ func TestPluginsExitWhenTheHostIsKilled(t *testing.T) {
 	t.Parallel()
 	const kills, batch = 2, 500
 	const messages = kills * batch
-	b := newBench(t)
+	b := newMemoryBroker(t)
 	set := b.Settings.With("outgoing", settings.KindM()).With("orders", settings.KindA())
 	set.Session = "kept"
 	file := serviceFile(t, fmt.Sprintf(`
@@ -53,7 +53,7 @@ subscriptions:
 		input, feed, err := os.Pipe()
 		b.must(err)
 		p := startProgram(t, file, nil, func(c *exec.Cmd) {
-			inFolder(dir)(c)
+			withRuntimeDir(dir)(c)
 			c.Stdin = input
 		})
 		_ = input.Close()
@@ -62,7 +62,7 @@ subscriptions:
 	}
 	for round := range kills {
 		p, _ := start()
-		p.serves()
+		p.awaitReady()
 		for i := round * batch; i < (round+1)*batch; i++ {
 			b.Publish("outgoing", memory.Text(fmt.Sprintf("m %d", i)))
 			b.Publish("orders", memory.Text(fmt.Sprintf("a %d", i)))
@@ -74,7 +74,7 @@ subscriptions:
 		}
 	}
 	p, feed := start()
-	p.serves()
+	p.awaitReady()
 	_, err := feed.WriteString("[orders] line\n")
 	b.must(err)
 	b.must(b.WaitPublished(b.ctx, "received", 1))
@@ -109,14 +109,14 @@ func TestSignalToTheGroup(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const each = 3
-			b := newBench(t)
+			b := newMemoryBroker(t)
 			set := b.Settings
 			set.Session = "kept"
-			gate, began := newDoor(t), filepath.Join(t.TempDir(), "began")
+			gate, began := newGate(t), filepath.Join(t.TempDir(), "began")
 			var file strings.Builder
 			fmt.Fprintf(&file, "endpoints:\n  pipe: {transport: pipe, stdio: true}\n")
 			var subs strings.Builder
-			script := fmt.Sprintf(`echo x >> %s; %s; cat`, began, gate.wait())
+			script := fmt.Sprintf(`echo x >> %s; %s; cat`, began, gate.waitCommand())
 			for endpoint, caps := range map[string]core.Capabilities{"mqtt": settings.KindM(), "pulsar": settings.KindC()} {
 				set := set
 				for i := range each {
@@ -131,12 +131,12 @@ func TestSignalToTheGroup(t *testing.T) {
 			fmt.Fprintf(&subs, "  - {from: pipe, name: orders, exec: {command: [sh, -c, %q]}, forward: {to: pipe, name: out}, retry_to: {to: pipe, name: orders}}\n", script)
 			path := serviceFile(t, file.String()+"subscriptions:\n"+subs.String())
 			sockets := tempdir.Short(t)
-			out := &book{}
+			out := &logBuffer{}
 			input, feed, err := os.Pipe()
 			b.must(err)
 			defer feed.Close()
 			p := startProgram(t, path, []string{"--drain-limit", "1h"}, func(c *exec.Cmd) {
-				inFolder(sockets)(c)
+				withRuntimeDir(sockets)(c)
 				c.Stdin, c.Stdout = input, out
 			})
 			_ = input.Close()
@@ -144,7 +144,7 @@ func TestSignalToTheGroup(t *testing.T) {
 			b.must(err)
 			waittest.Until(t, "all commands run", func() bool { return lineCount(began) == 2*each+1 })
 			p.signalGroup(tt.signal)
-			p.says("msg", "shutting down; send the signal again to abort")
+			p.awaitLog("msg", "shutting down; send the signal again to abort")
 			if tt.twice {
 				p.signalGroup(syscall.SIGTERM)
 				if status := p.status(); status != 128+int(syscall.SIGTERM) {
@@ -154,7 +154,7 @@ func TestSignalToTheGroup(t *testing.T) {
 					a := v.Account()
 					return a.Queued+a.Outstanding == 2*each && a.Acked == 0 && a.Lost == 0
 				})
-				if n := strings.Count(p.says("msg", "host stopped").text("error"), ": 1 handlers "); n != 2*each+1 {
+				if n := strings.Count(p.awaitLog("msg", "host stopped").text("error"), ": 1 handlers "); n != 2*each+1 {
 					t.Errorf("it says of %d subscriptions what was in work, want %d", n, 2*each+1)
 				}
 				return

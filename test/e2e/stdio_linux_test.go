@@ -12,27 +12,27 @@ import (
 
 func TestOtherPluginsHoldNoDescriptorOfThePipes(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newMemoryBroker(t)
 	input, feed, err := os.Pipe()
 	b.must(err)
 	defer feed.Close()
 	drain, output, err := os.Pipe()
 	b.must(err)
 	defer drain.Close()
-	p := startProgram(t, between(t, b), nil, func(c *exec.Cmd) { c.Stdin, c.Stdout = input, output })
+	p := startProgram(t, relayServiceFile(t, b), nil, func(c *exec.Cmd) { c.Stdin, c.Stdout = input, output })
 	_ = input.Close()
 	_ = output.Close()
-	p.serves()
+	p.awaitReady()
 	for endpoint, want := range map[string]bool{"pipe": true, "mem": false} {
-		if held := descriptors(t, p.plugins()[endpoint]); held[link(t, feed)] != want || held[link(t, drain)] != want {
+		if held := fdTargets(t, p.plugins()[endpoint]); held[fdTarget(t, feed)] != want || held[fdTarget(t, drain)] != want {
 			t.Errorf("plugin %s holds %v, want standard input and output: %v", endpoint, held, want)
 		}
 	}
 	p.terminate()
 }
 
-// link is what a descriptor of this process leads to, as /proc shows it.
-func link(t *testing.T, f *os.File) string {
+// fdTarget returns the target of f's link in /proc.
+func fdTarget(t *testing.T, f *os.File) string {
 	t.Helper()
 	text, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", f.Fd()))
 	if err != nil {
@@ -41,8 +41,8 @@ func link(t *testing.T, f *os.File) string {
 	return text
 }
 
-// descriptors is what the descriptors of a process lead to.
-func descriptors(t *testing.T, pid int) map[string]bool {
+// fdTargets returns the targets of a process's descriptor links in /proc.
+func fdTargets(t *testing.T, pid int) map[string]bool {
 	t.Helper()
 	dir := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(dir)

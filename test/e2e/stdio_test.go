@@ -19,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// betweenText is a service that passes on what comes by standard input to a
-// queue, and what comes by another queue to standard output.
-const betweenText = `
+// relayService is a service file that forwards standard input to one queue, and another
+// queue to standard output.
+const relayService = `
 endpoints:
   pipe: {transport: pipe, stdio: true}
   mem: {transport: memory, settings: %s}
@@ -30,9 +30,9 @@ subscriptions:
   - {from: mem, name: outgoing, forward: {to: pipe, name: out}}
 `
 
-func between(t *testing.T, b *bench) string {
+func relayServiceFile(t *testing.T, b *memoryBroker) string {
 	t.Helper()
-	return serviceFile(t, fmt.Sprintf(betweenText, inYAML(t, b.Settings)))
+	return serviceFile(t, fmt.Sprintf(relayService, inYAML(t, b.Settings)))
 }
 
 // lineForm is the documented form of a line.
@@ -42,7 +42,7 @@ var lineForm = regexp.MustCompile(`^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| ([A-Za-z
 // writes to its own standard output, standard output has message lines alone.
 func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newMemoryBroker(t)
 	var out bytes.Buffer
 	input, feed, err := os.Pipe()
 	b.must(err)
@@ -69,10 +69,10 @@ func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 	for range 3 {
 		p.next("run")
 	}
-	p.says("code", "L-END", "subscription", "orders")
+	p.awaitLog("code", "L-END", "subscription", "orders")
 	p.terminate()
 	for _, code := range []string{"L-PAN", "L-STREAM"} {
-		if len(p.log.of(code, "")) == 0 {
+		if len(p.log.withCode(code, "")) == 0 {
 			t.Errorf("the log has no %s", code)
 		}
 	}
@@ -95,13 +95,13 @@ func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 func TestOnlyTheStdioPluginHoldsThePipes(t *testing.T) {
 	t.Parallel()
 	const lines = 1000
-	b := newBench(t)
+	b := newMemoryBroker(t)
 	input, feed, err := os.Pipe()
 	b.must(err)
 	drain, output, err := os.Pipe()
 	b.must(err)
 	defer drain.Close()
-	p := startProgram(t, between(t, b), nil, func(c *exec.Cmd) { c.Stdin, c.Stdout = input, output })
+	p := startProgram(t, relayServiceFile(t, b), nil, func(c *exec.Cmd) { c.Stdin, c.Stdout = input, output })
 	_ = input.Close()
 	_ = output.Close()
 	for i := range lines {

@@ -36,16 +36,16 @@ func TestUnusualTempDirectories(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBench(t)
+			b := newMemoryBroker(t)
 			b.Publish("orders", memory.Text("one"))
 			file := serviceFile(t, fmt.Sprintf(
 				"endpoints:\n  mem: {transport: memory, settings: %s}\nsubscriptions:\n  - {from: mem, name: orders, forward: {to: mem, name: done}}\n",
 				inYAML(t, b.Settings)))
 			cmd := exec.Command(program(t), "run", file, "--log-format", "json")
 			if tt.mounts != "" {
-				cmd = mounted(t, tt.mounts, cmd.Args)
+				cmd = inMountNamespace(t, tt.mounts, cmd.Args)
 			}
-			p := started(t, cmd, func(c *exec.Cmd) {
+			p := startProcess(t, cmd, func(c *exec.Cmd) {
 				for _, v := range os.Environ() {
 					if !strings.HasPrefix(v, "XDG_RUNTIME_DIR=") {
 						c.Env = append(c.Env, v)
@@ -70,9 +70,9 @@ func TestUnusualTempDirectories(t *testing.T) {
 	}
 }
 
-// mounted returns a command within mount points of its own, which needs a
-// privilege that not everybody has.
-func mounted(t *testing.T, mounts string, args []string) *exec.Cmd {
+// inMountNamespace returns a command that runs with its own mounts. That needs a
+// privilege which some users lack.
+func inMountNamespace(t *testing.T, mounts string, args []string) *exec.Cmd {
 	t.Helper()
 	const within = `mount --make-rprivate / && mount --bind /tmp /tmp && `
 	unshare, err := exec.LookPath("unshare")

@@ -25,18 +25,18 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// wire is a PUSH peer whose every byte is known: what it has sent lies in its
-// peer's process, or in its peer's operating system.
-type wire struct {
+// rawPeer is a PUSH peer on a plain TCP connection, so the test knows exactly which
+// bytes have reached the plugin's process or socket buffer.
+type rawPeer struct {
 	t       *testing.T
 	conn    *net.TCPConn
 	drained chan struct{}
 }
 
-// wirePeer makes one of a connection.
-func wirePeer(t *testing.T, c net.Conn) *wire {
+// newRawPeer sends the PUSH greeting on c.
+func newRawPeer(t *testing.T, c net.Conn) *rawPeer {
 	t.Helper()
-	w := &wire{t: t, drained: make(chan struct{})}
+	w := &rawPeer{t: t, drained: make(chan struct{})}
 	w.conn, _ = c.(*net.TCPConn)
 	go func() {
 		defer close(w.drained)
@@ -52,16 +52,16 @@ func wirePeer(t *testing.T, c net.Conn) *wire {
 	return w
 }
 
-// wireMessage is a message on the wire, and the sizes of its frames and of it.
+// wireMessage encodes a message as ZMTP frames.
 func wireMessage(payload string) []byte {
 	m := append([]byte{1, 4}, "jobs"...)
 	m = append(m, 1, 0)
 	return append(append(m, 0, byte(len(payload))), payload...)
 }
 
-// sends sends n messages of one size and waits until all of their bytes are at
-// the peer's side.
-func (w *wire) sends(n int) {
+// send sends n equally sized messages, and waits until the other side has acknowledged
+// every byte.
+func (w *rawPeer) send(n int) {
 	w.t.Helper()
 	var b bytes.Buffer
 	for i := range n {
@@ -81,18 +81,18 @@ func (w *wire) sends(n int) {
 	})
 }
 
-// The sizes of a message in a flood: its payload, its frames, and its bytes.
+// Sizes of a flood message: its payload, its frame bodies, and its bytes on the wire.
 const (
 	floodPayload = 90
 	floodFrames  = 4 + floodPayload
 	floodBytes   = floodFrames + 6
 )
 
-// toldLost is how many messages of a flood the plugin says were lost at the stop: of
-// peers, and of its own queue.
-func toldLost(t *testing.T, b *book) (peers, own int) {
+// reportedLost returns how many messages the plugin logged as lost at shutdown, from
+// peers and from its own queue.
+func reportedLost(t *testing.T, b *logBuffer) (peers, own int) {
 	t.Helper()
-	for _, l := range b.having("WARN", "messages are lost") {
+	for _, l := range b.containing("WARN", "messages are lost") {
 		number := func(key string) int {
 			n, err := strconv.Atoi(l.text(key))
 			if err != nil {
@@ -120,7 +120,7 @@ func TestShutdownInAFloodAccountsForEveryMessage(t *testing.T) {
 			held, release := context.WithCancel(t.Context())
 			defer release()
 			var started atomic.Int64
-			runs := s.notes(in.Subscription("jobs", host.Window(64, 0)), func(m *host.Message[[]byte]) error {
+			runs := s.record(in.Subscription("jobs", host.Window(64, 0)), func(m *host.Message[[]byte]) error {
 				if started.Add(1) > handled {
 					<-held.Done()
 				}
@@ -130,23 +130,23 @@ func TestShutdownInAFloodAccountsForEveryMessage(t *testing.T) {
 				return nil
 			}, host.Workers(workers), host.MaxAttempts(2))
 			s.serve()
-			c, err := net.Dial("tcp", strings.TrimPrefix(s.at(in), "tcp://"))
+			c, err := net.Dial("tcp", strings.TrimPrefix(s.listenAddress(in), "tcp://"))
 			if err != nil {
 				t.Fatal(err)
 			}
-			wirePeer(t, c).sends(n)
+			newRawPeer(t, c).send(n)
 			waittest.Until(t, "the workers are busy", func() bool { return started.Load() == handled+workers })
 			s.stop()
 			waittest.Until(t, "shutdown has begun", func() bool { return s.Health().State != host.StateServing })
 			if drainLimit == 0 {
 				release()
 			}
-			checkFlood(t, s, runs, n, s.ends())
+			checkFlood(t, s, runs, n, s.wait())
 		})
 	}
 }
 
-// checkFlood adds up what became of n messages.
+// checkFlood checks that all n messages are accounted for.
 func checkFlood(t *testing.T, s *service, runs *tally, n int, err error) {
 	t.Helper()
 	var cut host.Abandoned
@@ -155,7 +155,7 @@ func checkFlood(t *testing.T, s *service, runs *tally, n int, err error) {
 	} else if err != nil {
 		t.Fatalf("the host ended with %v", err)
 	}
-	peers, own := toldLost(t, s.log)
+	peers, own := reportedLost(t, s.log)
 	all, first := runs.total()
 	c := s.counters("jobs")
 	t.Logf("%d runs of %d messages; told: %d at the plugin, %d own; cut off %+v; counters %+v", all, first, peers, own, cut, c)
@@ -167,7 +167,7 @@ func checkFlood(t *testing.T, s *service, runs *tally, n int, err error) {
 	}
 }
 
-// greeting is what a peer of a socket type says first, and its READY (RFC 23).
+// greeting returns the ZMTP greeting and READY command of a socket type (RFC 23).
 func greeting(kind string) []byte {
 	b := make([]byte, 64)
 	b[0], b[9], b[10] = 0xff, 0x7f, 3

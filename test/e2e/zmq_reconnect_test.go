@@ -20,14 +20,14 @@ func TestDialingSideReconnects(t *testing.T) {
 	address := "ipc://" + filepath.Join(tempdir.Short(t), "s.sock")
 	s := newService(t)
 	in := s.zmq("in", dialing(settings.PatternFanOut, address))
-	runs := s.notes(in.Subscription("events"), acks, s.elsewhere())
+	runs := s.record(in.Subscription("events"), alwaysAck, s.retryToUnreadQueue())
 	s.serveWithoutPeers()
-	waittest.Until(t, "the first dial has failed", func() bool { return len(s.log.having("WARN", "no connection")) == 1 })
+	waittest.Until(t, "the first dial has failed", func() bool { return len(s.log.containing("WARN", "no connection")) == 1 })
 	for r := range rounds {
 		p := startChild(t, childConfig{
 			Endpoints: []childEndpoint{{Name: "out", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternFanOut, address)}},
 			Publish:   &childPublish{To: "out", Name: "events", Prefix: fmt.Sprintf("r%d", r), Count: each, Size: 100, Routed: true},
-		}, inFolder(tempdir.Short(t)))
+		}, withRuntimeDir(tempdir.Short(t)))
 		for range each {
 			if e := p.next("stored"); e.Error != "" {
 				t.Errorf("round %d: %s", r, e.Error)
@@ -39,21 +39,21 @@ func TestDialingSideReconnects(t *testing.T) {
 		} else {
 			p.kill()
 		}
-		waittest.Until(t, "the disconnect is logged", func() bool { return len(s.log.having("WARN", "no connection")) == r+2 })
+		waittest.Until(t, "the disconnect is logged", func() bool { return len(s.log.containing("WARN", "no connection")) == r+2 })
 	}
-	if ended := s.log.of("L-END", ""); len(ended) > 0 {
+	if ended := s.log.withCode("L-END", ""); len(ended) > 0 {
 		t.Errorf("the subscription ended: %v", ended)
 	}
-	s.stops()
+	s.shutdown()
 	if n, distinct := runs.total(); n != rounds*each || distinct != rounds*each {
 		t.Errorf("%d runs of %d messages", n, distinct)
 	}
 	// The service comes first, so that the first publisher is missing already.
-	lost, back := len(s.log.having("WARN", "no connection")), len(s.log.having("INFO", "connection is up"))
+	lost, back := len(s.log.containing("WARN", "no connection")), len(s.log.containing("INFO", "connection is up"))
 	if lost != rounds+1 || back != rounds {
 		t.Errorf("%d losses and %d returns are told", lost, back)
 	}
-	if warned := s.log.having("WARN"); len(warned) > rounds+5 {
+	if warned := s.log.containing("WARN"); len(warned) > rounds+5 {
 		t.Errorf("%d warnings: %v", len(warned), warned)
 	}
 }

@@ -30,7 +30,7 @@ func TestRequestsAreRetried(t *testing.T) {
 	dead := s.zmq("dead", dialing(settings.PatternQueue, graves.Address()))
 	runs := &tally{}
 	answer := func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
-		runs.ran(m)
+		runs.add(m)
 		if string(m.Value) == "bad" || m.Attempt() < 3 {
 			return nil, host.Retry(errors.New("not yet"))
 		}
@@ -40,7 +40,7 @@ func TestRequestsAreRetried(t *testing.T) {
 	host.HandleReply(rpc.Subscription("ask"), answer, rules...)
 	host.HandleReply(again.Subscription("again"), answer, append(rules, host.ReplyOn(rpc))...)
 	s.serve()
-	dealer := far.Open("DEALER", libzmq.Options{Connect: []string{s.at(rpc)}})
+	dealer := far.Open("DEALER", libzmq.Options{Connect: []string{s.listenAddress(rpc)}})
 	dealer.Send("ask", "correlation-id: c1\nreply-to: elsewhere", "good")
 	dealer.Send("ask", "correlation-id: c2", "bad")
 	got := frames(graves.Receive(1))[0]
@@ -63,10 +63,10 @@ func TestRequestsAreRetried(t *testing.T) {
 			t.Errorf("%s: attempts (-want +got):\n%s", m, diff)
 		}
 	}
-	s.stops()
+	s.shutdown()
 }
 
-// frames shows messages of libzmq's sockets as text.
+// frames converts the frames of libzmq messages to strings.
 func frames(messages [][][]byte) [][]string {
 	var out [][]string
 	for _, m := range messages {

@@ -32,8 +32,8 @@ func TestRetriedRequestsWithoutReplyOnAreWarnedAbout(t *testing.T) {
 		}
 		host.HandleReply(again.Subscription("again"), answer, rules...)
 		s.serve()
-		s.stops()
-		lines := s.log.with("L-CHECK", func(l line) bool { return l.text("code") == "L-CHECK" && l.text("option") == "ReplyOn" })
+		s.shutdown()
+		lines := s.log.filter("L-CHECK", func(l line) bool { return l.text("code") == "L-CHECK" && l.text("option") == "ReplyOn" })
 		if right == (len(lines) > 0) || !right && !strings.Contains(fmt.Sprint(lines), "ask of endpoint rpc") {
 			t.Errorf("with the rule %v: %v", right, lines)
 		}
@@ -50,14 +50,14 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 		rpc := s.zmq("rpc", bound(settings.PatternRPC, anyPort))
 		host.HandleReply(rpc.Subscription("ask"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 			return append([]byte("re "), m.Value...), nil
-		}, s.elsewhere())
+		}, s.retryToUnreadQueue())
 		s.serve()
 		return s, rpc
 	}
 	one, first := responder()
 	two, second := responder()
 	s := newService(t)
-	set := dialing(settings.PatternRPC, one.at(first), two.at(second))
+	set := dialing(settings.PatternRPC, one.listenAddress(first), two.listenAddress(second))
 	set.PeerWait = core.Duration(5 * time.Second)
 	out := s.zmq("out", set)
 	s.serve()
@@ -95,7 +95,7 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 	if n := failed["false, maybe sent true"]; n > workers {
 		t.Errorf("%d requests failed at the kill, of %d under way", n, workers)
 	}
-	s.stops()
-	one.stops()
-	two.stops()
+	s.shutdown()
+	one.shutdown()
+	two.shutdown()
 }

@@ -29,7 +29,7 @@ func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 		Subscriptions: []childSubscription{{From: "in", Name: "jobs", Tells: true}},
 	}
 	push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{"ipc://" + path}})
-	p := startChild(t, c, inFolder(tempdir.Short(t)))
+	p := startChild(t, c, withRuntimeDir(tempdir.Short(t)))
 	p.next("ready")
 	push.Sees("HANDSHAKE_SUCCEEDED")
 	push.Send("jobs", "", "x")
@@ -40,7 +40,7 @@ func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 	}
 	push.Sees("DISCONNECTED") // else it would send to who is gone
 	push.Sees("HANDSHAKE_SUCCEEDED")
-	waittest.Until(t, "its plugin is started again", func() bool { return len(p.log.having("INFO", "endpoint is up")) == 2 })
+	waittest.Until(t, "its plugin is started again", func() bool { return len(p.log.containing("INFO", "endpoint is up")) == 2 })
 	push.Send("jobs", "", "y")
 	p.next("run")
 	p.kill()

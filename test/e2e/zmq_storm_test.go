@@ -45,7 +45,7 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 			reader.serve()
 
 			s := newService(t, host.WithPublishLimit(waittest.Timeout))
-			in, dead := s.zmq("in", bound(settings.PatternQueue, anyPort)), s.zmq("dead", dialing(settings.PatternQueue, reader.at(graves)))
+			in, dead := s.zmq("in", bound(settings.PatternQueue, anyPort)), s.zmq("dead", dialing(settings.PatternQueue, reader.listenAddress(graves)))
 			rules := append([]host.Rule{host.MaxAttempts(2), host.DeadLetterTo(dead.To("graves"))}, tt.rules...)
 			if sub := in.Subscription("jobs", host.Window(64, 0)); tt.batch > 0 {
 				host.HandleBatch(sub, tt.batch, 10*time.Millisecond, func(_ context.Context, ms []*host.Message[[]byte]) []error {
@@ -58,7 +58,7 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 
 			var sending sync.WaitGroup
 			for i := range producers {
-				push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.at(in)}})
+				push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{s.listenAddress(in)}})
 				sending.Go(func() {
 					if err := push.TrySend(tt.n/producers, waittest.Timeout, "jobs", fmt.Sprint("partition-key: ", i), "0123456789abcdef"); err != nil {
 						t.Errorf("producer %d: %v", i, err)
@@ -67,8 +67,8 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 			}
 			sending.Wait()
 			waittest.Until(t, "all dead letters have arrived", func() bool { return deadLetters.Load() >= int64(tt.n) })
-			s.stops()
-			reader.stops()
+			s.shutdown()
+			reader.shutdown()
 			n := uint64(tt.n)
 			if c := s.counters("jobs"); c.Received != 2*n || c.Retried != n || c.DeadLettered != n || c.Lost > 0 || deadLetters.Load() != int64(n) {
 				t.Errorf("got %+v and %d dead letters for %d messages", c, deadLetters.Load(), n)

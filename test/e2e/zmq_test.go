@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// anyPort is an address of a free port.
+// anyPort binds to a free port.
 const anyPort = "tcp://127.0.0.1:0"
 
 func zmqPlugin(t *testing.T) string {
@@ -33,8 +33,8 @@ func dialing(pattern string, addresses ...string) settings.Settings {
 	return settings.Settings{Pattern: pattern, Connect: addresses}
 }
 
-// at returns where an endpoint listens.
-func (s *service) at(e *host.Endpoint) string {
+// listenAddress returns the address on which an endpoint listens.
+func (s *service) listenAddress(e *host.Endpoint) string {
 	s.t.Helper()
 	as := e.Addresses()
 	if len(as) != 1 || strings.HasSuffix(as[0], ":0") {
@@ -43,9 +43,9 @@ func (s *service) at(e *host.Endpoint) string {
 	return as[0]
 }
 
-// elsewhere is a rule that what dials, or answers, needs for copies: a queue that
-// nobody reads.
-func (s *service) elsewhere() host.Rule {
+// retryToUnreadQueue returns a rule that sends copies to a queue without readers.
+// Dialing and replying endpoints need one, because they have no address of their own.
+func (s *service) retryToUnreadQueue() host.Rule {
 	s.t.Helper()
 	return host.RetryTo(s.zmq("copies", bound(settings.PatternQueue, anyPort)).To("copies"))
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// pluginStarted is what a host says of each plugin.
+// pluginStarted is the host's log message for each plugin start.
 const pluginStarted = "plugin process started"
 
 // process is a host in a process of its own: a child of the test binary, or the
@@ -28,15 +28,15 @@ const pluginStarted = "plugin process started"
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	log    *book
+	log    *logBuffer
 	events chan event // of a child
 	ended  chan struct{}
 }
 
-// started starts a command in a process group of its own.
-func started(t *testing.T, cmd *exec.Cmd, change func(*exec.Cmd)) *process {
+// startProcess starts a command in its own process group.
+func startProcess(t *testing.T, cmd *exec.Cmd, change func(*exec.Cmd)) *process {
 	t.Helper()
-	p := &process{t: t, cmd: cmd, log: &book{}, events: make(chan event, 10_000), ended: make(chan struct{})}
+	p := &process{t: t, cmd: cmd, log: &logBuffer{}, events: make(chan event, 10_000), ended: make(chan struct{})}
 	cmd.Stderr = p.log
 	cmd.WaitDelay = waittest.Timeout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -56,7 +56,7 @@ func started(t *testing.T, cmd *exec.Cmd, change func(*exec.Cmd)) *process {
 		if t.Failed() {
 			t.Logf("the log of process %d:\n%s", cmd.Process.Pid, tail(p.log.String()))
 		}
-		p.pluginsGo()
+		p.expectPluginsExit()
 	})
 	return p
 }
@@ -79,7 +79,7 @@ func startChild(t *testing.T, c childConfig, change func(*exec.Cmd)) *process {
 	cmd := exec.Command(self)
 	cmd.Env = append(os.Environ(), envChild+"="+string(text))
 	cmd.ExtraFiles = []*os.File{w}
-	p := started(t, cmd, change)
+	p := startProcess(t, cmd, change)
 	_ = w.Close()
 	done := make(chan struct{})
 	go func() {
@@ -104,10 +104,10 @@ func startChild(t *testing.T, c childConfig, change func(*exec.Cmd)) *process {
 func startProgram(t *testing.T, file string, args []string, change func(*exec.Cmd)) *process {
 	t.Helper()
 	cmd := exec.Command(program(t), append([]string{"run", file, "--log-format", "json"}, args...)...)
-	return started(t, cmd, change)
+	return startProcess(t, cmd, change)
 }
 
-// program returns the path of the command, beside its plugins.
+// program returns the path of the longshore command, in a directory with its plugins.
 func program(t *testing.T) string {
 	t.Helper()
 	memtest.Plugin(t)
@@ -130,7 +130,7 @@ func serviceFile(t *testing.T, text string) string {
 	return path
 }
 
-// inYAML writes settings as they stand in a service file, which takes JSON.
+// inYAML formats settings for a service file. It uses JSON, which is valid YAML.
 func inYAML(t *testing.T, set settings.Settings) string {
 	t.Helper()
 	text, err := pluginapi.EncodeSettings(set)
@@ -140,7 +140,7 @@ func inYAML(t *testing.T, set settings.Settings) string {
 	return string(text)
 }
 
-// asMap is what a child gets for settings.
+// asMap converts settings for a childEndpoint.
 func asMap(t *testing.T, set settings.Settings) map[string]any {
 	t.Helper()
 	var m map[string]any
@@ -163,12 +163,12 @@ func (p *process) next(kind string) event {
 	}
 }
 
-// says waits for a line of the log with these attributes, "msg" among them.
-func (p *process) says(attrs ...string) line {
+// awaitLog waits for a log line with the given attributes, which may include "msg".
+func (p *process) awaitLog(attrs ...string) line {
 	p.t.Helper()
 	var found []line
 	waittest.Until(p.t, fmt.Sprintf("the log says %q", attrs), func() bool {
-		found = p.log.with(attrs[1], func(l line) bool {
+		found = p.log.filter(attrs[1], func(l line) bool {
 			for i := 0; i < len(attrs); i += 2 {
 				if l.text(attrs[i]) != attrs[i+1] {
 					return false
@@ -181,8 +181,8 @@ func (p *process) says(attrs ...string) line {
 	return found[0]
 }
 
-// serves waits until the host of a program serves.
-func (p *process) serves() { p.t.Helper(); p.says("msg", "host is ready") }
+// awaitReady waits until the host logs that it is ready.
+func (p *process) awaitReady() { p.t.Helper(); p.awaitLog("msg", "host is ready") }
 
 // signal sends a signal to the host alone.
 func (p *process) signal(s syscall.Signal) {
@@ -200,19 +200,19 @@ func (p *process) signalGroup(s syscall.Signal) {
 	}
 }
 
-// kill ends the host as kill -9 does and waits for the end of its plugins.
+// kill sends the host SIGKILL and waits for its plugins to exit.
 func (p *process) kill() {
 	p.t.Helper()
 	p.signal(syscall.SIGKILL)
 	<-p.ended
-	p.pluginsGo()
+	p.expectPluginsExit()
 }
 
-// status waits for the end and returns the exit status, -1 after a signal.
+// status waits for the process to exit and returns its status, or -1 after a signal.
 func (p *process) status() int {
 	p.t.Helper()
 	waittest.Receive(p.t, p.ended)
-	p.pluginsGo()
+	p.expectPluginsExit()
 	return p.cmd.ProcessState.ExitCode()
 }
 
@@ -227,8 +227,8 @@ func (p *process) terminate() {
 
 func (p *process) plugins() map[string]int { return p.log.plugins() }
 
-// pluginsGo checks that no plugin outlives its host.
-func (p *process) pluginsGo() {
+// expectPluginsExit checks that no plugin outlives its host.
+func (p *process) expectPluginsExit() {
 	p.t.Helper()
 	for endpoint, pid := range p.plugins() {
 		if !waittest.Within(waittest.Timeout, func() bool { return !alive(pid) }) {
@@ -237,13 +237,13 @@ func (p *process) pluginsGo() {
 	}
 }
 
-// lineCount counts the lines of a file, 0 without one.
+// lineCount returns the number of lines in a file, or 0 if it is missing.
 func lineCount(path string) int {
 	text, _ := os.ReadFile(path)
 	return strings.Count(string(text), "\n")
 }
 
-// alive reports whether a process runs; one that nobody has waited for does not.
+// alive reports whether a process is running. A zombie is not.
 func alive(pid int) bool {
 	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil {
 		_, rest, _ := strings.Cut(string(stat), ") ")
