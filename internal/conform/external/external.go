@@ -98,7 +98,6 @@ func Restart(command []string) func(ctx context.Context, place conform.Place) er
 	return runOnce("restart command", command)
 }
 
-// runOnce returns a function that runs a command to completion.
 func runOnce(role string, command []string) func(ctx context.Context, place conform.Place) error {
 	return func(ctx context.Context, place conform.Place) error {
 		p := &program{role: role, command: command, env: environment(place)}
@@ -106,7 +105,6 @@ func runOnce(role string, command []string) func(ctx context.Context, place conf
 	}
 }
 
-// environment returns the environment for a command.
 func environment(place conform.Place) []string {
 	// If a variable is set twice, the last value wins.
 	return append(os.Environ(), EnvName+"="+place.Name, EnvDir+"="+place.Dir, EnvSettings+"="+string(place.Settings))

@@ -25,10 +25,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// sh returns a command that runs text in a shell.
 func sh(text string) []string { return []string{"/bin/sh", "-c", text} }
 
-// timeoutContext returns a context that limits one command.
 func timeoutContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
@@ -36,7 +34,6 @@ func timeoutContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// messages returns a variety of test messages.
 func messages() []core.Message {
 	return []core.Message{
 		{Name: "q", Payload: []byte("plain")},

@@ -45,7 +45,6 @@ func (e *encoder) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// encode returns a message as a JSON line.
 func encode(m core.Message) ([]byte, error) {
 	s := injectorLine{Headers: make([][2]any, len(m.Headers)), Payload: m.Payload}
 	if s.Payload == nil {
@@ -58,7 +57,6 @@ func encode(m core.Message) ([]byte, error) {
 	return append(line, '\n'), err
 }
 
-// collectorLine is one line of collector output.
 type collectorLine struct {
 	Ready   bool       `json:"ready"`
 	Name    *string    `json:"name"`
@@ -75,7 +73,6 @@ type decoder struct {
 	isReady bool
 }
 
-// decodeLine handles either the ready line or a message.
 func (d *decoder) decodeLine(text []byte) error {
 	var r collectorLine
 	dec := json.NewDecoder(bytes.NewReader(text))
@@ -111,7 +108,6 @@ func (d *decoder) decodeLine(text []byte) error {
 	return nil
 }
 
-// message decodes the payload and header values from base64.
 func (r *collectorLine) message() (m core.Message, err error) {
 	if r.Name != nil {
 		m.Name = *r.Name

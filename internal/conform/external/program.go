@@ -95,12 +95,10 @@ func (p *program) run(ctx context.Context) error {
 	return p.newError("", err)
 }
 
-// newError returns an *Error for this run.
 func (p *program) newError(reason string, err error) error {
 	return &Error{Role: p.role, Command: strings.Join(p.command, " "), Reason: reason, Stderr: p.stderr.lastLine(), Err: err}
 }
 
-// describeExit describes the exit status or signal that ended a process.
 func describeExit(s *os.ProcessState) string {
 	if ws, ok := s.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
 		return "it was ended by signal: " + ws.Signal().String()

@@ -52,7 +52,6 @@ func (r *Card) Write(path string) error {
 	return writeAtomically(path, text)
 }
 
-// writeAtomically writes a temporary file and renames it to path.
 func writeAtomically(path string, text []byte) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {

@@ -48,7 +48,6 @@ func Read(r io.Reader) (*Card, error) {
 	return report, nil
 }
 
-// validate returns the first inconsistency in a parsed report.
 func (r *Card) validate() error {
 	switch {
 	case r.Format == 0:

@@ -25,7 +25,6 @@ func (r *Card) Markdown() []byte {
 	return []byte(b.String())
 }
 
-// summary returns the totals, with a warning if only some cases were run.
 func (r *Card) summary() string {
 	text := "**" + r.Run.String() + "**"
 	if r.Run.Selected {
@@ -34,7 +33,6 @@ func (r *Card) summary() string {
 	return text
 }
 
-// writeOverview writes a table of the plugin, its settings and the run.
 func (r *Card) writeOverview(b *strings.Builder) {
 	lines := [][]string{
 		{"plugin", escapeText(r.Plugin.Name)},
@@ -62,7 +60,6 @@ func (r *Card) writeOverview(b *strings.Builder) {
 	}
 }
 
-// writeCapabilities writes the declared capabilities, as package core names them.
 func (r *Card) writeCapabilities(b *strings.Builder) {
 	b.WriteString("\n## Capabilities\n")
 	if len(r.Capabilities.Profiles) == 0 {
@@ -88,7 +85,6 @@ func (r *Card) writeCapabilities(b *strings.Builder) {
 	writeRow(b, "max headers", formatMax(int64(p.MaxHeaders)))
 }
 
-// writeProfiles writes a table with a column for each profile.
 func (r *Card) writeProfiles(b *strings.Builder) {
 	lines := [][]string{
 		{"deliveries"}, {"ack"}, {"requeue"}, {"reject"}, {"counts"}, {"lease"}, {"own address"}, {"unsettled"}, {"survives a broker restart"}, {"order"},
@@ -126,7 +122,6 @@ func (r *Card) writeProfiles(b *strings.Builder) {
 	}
 }
 
-// writeFailures writes a section for each failed case.
 func (r *Card) writeFailures(b *strings.Builder) {
 	if r.Run.Failed == 0 {
 		return
@@ -148,7 +143,6 @@ func (r *Card) writeFailures(b *strings.Builder) {
 	}
 }
 
-// writeCases writes one table of cases per area.
 func (r *Card) writeCases(b *strings.Builder) {
 	b.WriteString("\n## Cases\n")
 	timed := false
@@ -177,7 +171,6 @@ func (r *Card) writeCases(b *strings.Builder) {
 	}
 }
 
-// statusCell returns the case's status, followed by its reason if it has one.
 func (c *Case) statusCell() string {
 	text := string(c.Status)
 	if c.Status == conform.Failed {
@@ -189,7 +182,6 @@ func (c *Case) statusCell() string {
 	return text
 }
 
-// writeNotes lists the notes of all cases.
 func (r *Card) writeNotes(b *strings.Builder) {
 	heading := "\n## Notes\n\n"
 	for i := range r.Cases {
@@ -200,7 +192,6 @@ func (r *Card) writeNotes(b *strings.Builder) {
 	}
 }
 
-// writeRow writes one table row.
 func writeRow(b *strings.Builder, cells ...string) {
 	b.WriteString("|")
 	for _, c := range cells {
@@ -238,7 +229,7 @@ func formatDuration(d core.Duration) string {
 		return ""
 	}
 	text := d.String()
-	for _, zero := range []string{"0s", "0m"} { // 1h0m0s
+	for _, zero := range []string{"0s", "0m"} { // 1h0m0s becomes 1h
 		if t := strings.TrimSuffix(text, zero); strings.HasSuffix(t, "m") || strings.HasSuffix(t, "h") {
 			text = t
 		}

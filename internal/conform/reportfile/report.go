@@ -98,7 +98,7 @@ type Run struct {
 type Case struct {
 	ID      string         `json:"id"` // "area/what"
 	Claim   string         `json:"claim"`
-	Section string         `json:"section,omitempty"` // of docs/protocol.md
+	Section string         `json:"section,omitempty"` // heading in docs/protocol.md
 	Status  conform.Status `json:"status"`
 	Reason  string         `json:"reason,omitempty"` // why it does not apply or was not run
 	Faults  []string       `json:"faults,omitempty"`
@@ -162,7 +162,6 @@ func newCase(r *conform.Result) Case {
 	return c
 }
 
-// roundDuration rounds d to milliseconds, with a minimum of one.
 func roundDuration(d time.Duration) core.Duration {
 	return core.Duration(max(d.Round(time.Millisecond), time.Millisecond))
 }

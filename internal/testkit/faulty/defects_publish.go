@@ -13,7 +13,6 @@ import (
 // pauses of a busy machine.
 const storeDelay = 3 * time.Second
 
-// editStored returns a behavior change that edits each message before it is stored.
 func editStored(change func(o *pb.Outgoing)) func(c *Behavior) {
 	return func(c *Behavior) {
 		c.Store = func(o *pb.Outgoing) *pb.Outgoing {
@@ -145,7 +144,6 @@ func publishDefects() []Defect {
 	}
 }
 
-// filterReceipts returns a hook that keeps only the receipts that f accepts.
 func filterReceipts(f func(r *pb.Receipt) bool) func(rs []*pb.Receipt) []*pb.Receipt {
 	return func(rs []*pb.Receipt) []*pb.Receipt {
 		var out []*pb.Receipt

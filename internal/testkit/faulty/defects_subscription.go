@@ -95,7 +95,6 @@ func deliveryDefects() []Defect {
 	}
 }
 
-// replaceVerdict returns a behavior change that applies replacement in place of kind.
 func replaceVerdict(kind, replacement pb.VerdictKind) func(c *Behavior) {
 	return func(c *Behavior) {
 		c.Effect = func(k pb.VerdictKind) pb.VerdictKind {

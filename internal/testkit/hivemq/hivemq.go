@@ -70,7 +70,6 @@ func Start(tb testing.TB) Broker {
 	return Broker{fmt.Sprintf("127.0.0.1:%d", tcp), fmt.Sprintf("ws://127.0.0.1:%d/mqtt", ws)}
 }
 
-// run starts the launcher and waits until it is ready.
 func run(tb testing.TB, cmd *exec.Cmd) {
 	tb.Helper()
 	_, inErr := cmd.StdinPipe() // the launcher exits when this closes

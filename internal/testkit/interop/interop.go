@@ -95,7 +95,6 @@ func checkPath(tb testing.TB, path string) {
 	}
 }
 
-// run runs the client to completion and returns its output lines.
 func run(tb testing.TB, stdin []byte, args ...string) []line {
 	tb.Helper()
 	checkPath(tb, args[1])

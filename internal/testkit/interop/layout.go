@@ -33,7 +33,6 @@ func (c Content) Layout() ([]int64, error) {
 	return offsets, nil
 }
 
-// layout tracks the file position while Layout runs.
 type layout struct {
 	c      Content
 	latest map[string]Record

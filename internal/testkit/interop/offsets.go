@@ -68,7 +68,7 @@ func (s *scanner) skipBeacon() bool {
 	if s.off%s.interval != 0 {
 		return true
 	}
-	at := s.off + beaconLen - 1 // of the first marker
+	at := s.off + beaconLen - 1 // offset of the first marker
 	if at >= int64(len(s.b)) {
 		return false
 	}

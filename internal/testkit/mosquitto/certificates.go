@@ -33,7 +33,6 @@ func (b *Broker) RenewCertificates() {
 	b.tls = c
 }
 
-// configLines returns the listener's TLS configuration.
 func (c *certificates) configLines(askClients bool) []string {
 	lines := []string{"certfile " + c.server, "keyfile " + c.serverKey, "cafile " + c.ca}
 	if askClients {

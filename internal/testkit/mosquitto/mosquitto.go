@@ -27,7 +27,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// installHint ends the failure message for a missing program.
 const installHint = "run apt-get install mosquitto mosquitto-clients"
 
 // This package's clients log in as kitUser if the broker has users or an ACL.
@@ -114,7 +113,6 @@ func findProgram(tb testing.TB, name string) string {
 	return ""
 }
 
-// configLines returns the lines of mosquitto.conf.
 func (b *Broker) configLines() []string {
 	lines := []string{
 		fmt.Sprintf("listener %d 127.0.0.1", b.port),
@@ -145,10 +143,8 @@ func (b *Broker) configLines() []string {
 	return append(lines, b.config.Lines...)
 }
 
-// requiresLogin reports whether clients need a user name and password.
 func (b *Broker) requiresLogin() bool { return len(b.config.Users) > 0 || len(b.config.ACL) > 0 }
 
-// logTypes returns the values of log_type.
 func (b *Broker) logTypes() []string {
 	if b.config.Quiet {
 		return []string{"error", "warning", "notice", "information", "subscribe", "unsubscribe"}
@@ -156,7 +152,6 @@ func (b *Broker) logTypes() []string {
 	return []string{"all"}
 }
 
-// writePasswords writes the password file and returns its path.
 func (b *Broker) writePasswords() string {
 	users := map[string]string{kitUser: kitPassword}
 	maps.Copy(users, b.config.Users)
@@ -171,7 +166,6 @@ func (b *Broker) writePasswords() string {
 	return path
 }
 
-// writeFile writes lines to a file in the broker's directory.
 func (b *Broker) writeFile(name string, lines ...string) (path string) {
 	b.tb.Helper()
 	path = filepath.Join(b.dir, name)
@@ -267,12 +261,10 @@ func (b *Broker) CA() string { return b.tls.ca }
 // Config.TLS.
 func (b *Broker) Certificate() (cert, key string) { return b.tls.client, b.tls.clientKey }
 
-// uniqueName returns a new name for a client or a marker topic.
 func (b *Broker) uniqueName(kind string) string {
 	return fmt.Sprintf("kit-%s-%d", kind, b.nameCount.Add(1))
 }
 
-// clientArgs returns the connection arguments for mosquitto_pub and mosquitto_sub.
 func (b *Broker) clientArgs(id string) []string {
 	args := []string{"-V", "mqttv5", "-h", "127.0.0.1", "-p", fmt.Sprint(b.port), "-i", b.Name(id)}
 	if b.requiresLogin() {

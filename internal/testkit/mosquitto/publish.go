@@ -45,7 +45,6 @@ func (m Message) String() string {
 	return text
 }
 
-// publishArgs returns the mosquitto_pub arguments for m.
 func (b *Broker) publishArgs(m Message) []string {
 	args := []string{"-t", b.Name(m.Topic), "-q", fmt.Sprint(m.QoS)}
 	if m.Retain {

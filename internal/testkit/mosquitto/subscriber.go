@@ -94,7 +94,6 @@ func (s *Subscriber) Close() {
 	<-s.exited
 }
 
-// readLoop collects messages until mosquitto_sub exits.
 func (s *Subscriber) readLoop(tb testing.TB, out io.Reader) {
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, maxLineSize)
@@ -152,7 +151,7 @@ type properties []Property
 // UnmarshalJSON implements json.Unmarshaler.
 func (ps *properties) UnmarshalJSON(text []byte) error {
 	d := json.NewDecoder(strings.NewReader(string(text)))
-	if _, err := d.Token(); err != nil { // the brace
+	if _, err := d.Token(); err != nil { // the opening brace
 		return fmt.Errorf("parse user properties: %w", err)
 	}
 	for d.More() {
@@ -237,7 +236,7 @@ func (s *Subscriber) readUntil(enough func(Message) bool, done bool) {
 		select {
 		case <-s.arrived:
 		case <-ended:
-			ended = nil // look once more
+			ended = nil // check received one last time
 		case <-timer.C:
 			s.b.tb.Fatalf("timed out waiting for messages from mosquitto_sub\n%s", s.b.log)
 		}

@@ -240,7 +240,6 @@ type rowOutcome struct {
 
 var timesRE = regexp.MustCompile(` ×\w+$`)
 
-// outcomes parses the outcome cell for one label.
 func (r Row) outcomes(label string) ([]rowOutcome, error) {
 	cell := timesRE.ReplaceAllString(r.Outcome, "")
 	cell, _, _ = strings.Cut(cell, ", then ")
@@ -309,7 +308,6 @@ func parseOutcomes(cells ...string) ([]rowOutcome, error) {
 	return out, nil
 }
 
-// parseOutcome parses a single outcome.
 func parseOutcome(cell string) ([]rowOutcome, error) {
 	o := rowOutcome{name: cell}
 	cause, rule, _ := strings.Cut(cell, ", ")

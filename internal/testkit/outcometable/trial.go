@@ -153,7 +153,6 @@ func (r Row) Trials() ([]Trial, error) {
 	return out, nil
 }
 
-// newTrial builds a trial from one parsed entry of each cell.
 func newTrial(p part, s source, d declaration, o rowOutcome, a attempt) Trial {
 	c := s.c
 	t := Trial{Policy: d.policy, Headers: d.headers, Names: core.Names{Retry: s.address, Dead: d.deadLetter}}
@@ -350,7 +349,7 @@ func redeliveries(r Row, k int) []attempt {
 	for ; k <= 9; k++ {
 		a := attempt{name: fmt.Sprint("return ", k), number: uint64(k), minDelay: core.Floor(uint32(k))}
 		if r.Table == "2.1" || r.Attempt == "0" {
-			a.number = 1 // not counted
+			a.number = 1 // the source does not count redeliveries
 		}
 		out = append(out, a)
 	}

@@ -52,7 +52,6 @@ func Folder(dir string, importPaths ...string) error {
 	return nil
 }
 
-// linkOrCopy hard-links program to path, or copies it if that fails.
 func linkOrCopy(program, path string) error {
 	if os.Link(program, path) == nil {
 		return nil
@@ -64,7 +63,6 @@ func linkOrCopy(program, path string) error {
 	return os.WriteFile(path, content, 0o700) //nolint:gosec // it is executed
 }
 
-// build builds programs and returns their directory.
 func build(importPaths ...string) (dir string, err error) {
 	root, err := moduleRoot()
 	if err != nil {
@@ -125,7 +123,6 @@ func replaceAtomically(linked, path string) error {
 	return os.Rename(next, path)
 }
 
-// moduleRoot returns this module's root directory.
 func moduleRoot() (string, error) {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// small is a program with little in it.
+// small is a program that builds quickly.
 const small = "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"
 
 // What is up to date is not linked again; what is not of these sources, as after

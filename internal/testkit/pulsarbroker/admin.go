@@ -64,7 +64,6 @@ func (b *Broker) TryAdmin(method, path string, body, out any) error {
 	return b.s.admin(context.Background(), method, path, body, out)
 }
 
-// topicPath returns a topic's path in the admin API.
 func topicPath(topic string) string {
 	rest := strings.TrimPrefix(topic, "persistent://")
 	if !strings.Contains(rest, "/") {

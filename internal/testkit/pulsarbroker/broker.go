@@ -77,7 +77,6 @@ func (s *Shared) Run(m *testing.M) int {
 	return leaktest.Run(m, s.close)
 }
 
-// close kills the broker and removes its directory.
 func (s *Shared) close() {
 	if s.s != nil {
 		_ = s.s.close() // process exit frees the ports anyway

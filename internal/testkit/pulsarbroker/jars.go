@@ -18,7 +18,6 @@ import (
 //go:embed pom.xml
 var pom []byte
 
-// installHint ends the failure message when Java or Pulsar is missing.
 const installHint = "run make needs"
 
 // cacheDir returns the directory that tools/pulsar.sh fills. It holds the jars of

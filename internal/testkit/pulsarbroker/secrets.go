@@ -28,7 +28,6 @@ type secrets struct {
 
 func (s *secrets) path(name string) string { return filepath.Join(s.dir, name) }
 
-// newSecrets generates credentials in dir.
 func newSecrets(dir string) (*secrets, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -51,7 +50,6 @@ func (s *secrets) token(role string) string {
 	return signed + "." + part(mac.Sum(nil))
 }
 
-// configLines returns the broker's authentication and TLS settings.
 func (s *secrets) configLines(c Config, tlsPort int) []string {
 	var lines []string
 	const providers = "org.apache.pulsar.broker.authentication."
@@ -72,7 +70,6 @@ func (s *secrets) configLines(c Config, tlsPort int) []string {
 	return lines
 }
 
-// writeCertificates writes a new CA, and a server and a client certificate.
 func (s *secrets) writeCertificates() error {
 	authority := certtest.NewAuthority()
 	return errors.Join(

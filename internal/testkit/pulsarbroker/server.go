@@ -97,7 +97,6 @@ func (s *server) reservePorts() error {
 	return nil
 }
 
-// close kills the broker and releases its ports.
 func (s *server) close() error {
 	s.kill()
 	var errs []error
@@ -108,7 +107,6 @@ func (s *server) close() error {
 	return errors.Join(errs...)
 }
 
-// path returns the path of a file in the broker's directory.
 func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
 
 // boot starts the broker on its reserved ports and waits until it is ready.
@@ -127,7 +125,6 @@ func (s *server) boot() error {
 	return nil
 }
 
-// launch starts cmd as the server's process.
 func (s *server) launch(cmd *exec.Cmd) error {
 	out, err := os.Create(s.path("log"))
 	if err != nil {
@@ -172,7 +169,6 @@ func (s *server) command() (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// configuration returns the content of the configuration file.
 func (s *server) configuration() string {
 	lines := strings.Split(baseConfig, "\n")
 	lines = append(lines, fmt.Sprintf("brokerServicePort=%d", s.servicePort), fmt.Sprintf("webServicePort=%d", s.webPort))
@@ -181,7 +177,6 @@ func (s *server) configuration() string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// waitReady waits until the broker can store messages.
 func (s *server) waitReady() error {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
@@ -247,7 +242,6 @@ func (s *server) stop() error {
 	}
 }
 
-// kill kills the broker and waits for it to exit.
 func (s *server) kill() {
 	if s.cmd == nil {
 		return

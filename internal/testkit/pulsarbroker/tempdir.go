@@ -26,7 +26,6 @@ func newTempDir() (string, error) {
 // pid is a process id, or 0 if unknown.
 type pid int
 
-// ownerPID returns the process id in a directory's name.
 func ownerPID(dir string) (p pid) {
 	_, _ = fmt.Sscanf(strings.TrimPrefix(filepath.Base(dir), "longshore-pulsar-"), "%d-", &p) // p stays 0 on error
 	return p

@@ -29,7 +29,6 @@ func (l *eventList[T]) next(limit int) []T {
 	return slices.Clone(l.list[from:l.taken])
 }
 
-// all returns every event so far.
 func (l *eventList[T]) all() []T {
 	l.mu.Lock()
 	defer l.mu.Unlock()

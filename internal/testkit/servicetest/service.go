@@ -156,7 +156,6 @@ func (s *Service) Settlement() host.Settled {
 	return awaitEvents(s, &s.settled, 1, "settlements")[0]
 }
 
-// awaitEvents waits for the next n events and returns them.
 func awaitEvents[T any](s *Service, events *eventList[T], n int, what string) (got []T) {
 	s.t.Helper()
 	s.await(func() bool {

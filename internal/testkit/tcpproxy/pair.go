@@ -16,7 +16,6 @@ type pair struct {
 	once   sync.Once
 }
 
-// close closes both ends.
 func (c *pair) close() {
 	c.once.Do(func() { close(c.closed) })
 	for _, end := range c.ends {
@@ -24,7 +23,6 @@ func (c *pair) close() {
 	}
 }
 
-// forward copies packets in one direction until the connection is closed or cut.
 func (c *pair) forward(d Direction) {
 	defer c.close()
 	from := bufio.NewReader(c.ends[1-d])

@@ -95,7 +95,6 @@ func Start(tb testing.TB, target string, read Protocol) *Proxy {
 // Address returns the proxy's host and port.
 func (p *Proxy) Address() string { return p.l.Addr().String() }
 
-// close closes the listener and all connections, and waits for the goroutines.
 func (p *Proxy) close() {
 	p.update(func() { p.closed = true })
 	_ = p.l.Close()
@@ -112,7 +111,6 @@ func (p *Proxy) update(f func()) {
 	p.changed = make(chan struct{})
 }
 
-// accept accepts connections until the listener is closed.
 func (p *Proxy) accept() {
 	for {
 		client, err := p.l.Accept()
@@ -271,7 +269,6 @@ func (p *Proxy) matchCut(d Direction, kind int) (at Place, matched bool) {
 	return at, matched
 }
 
-// write forwards and counts a packet.
 func (p *Proxy) write(to net.Conn, d Direction, kind int, packet []byte) error {
 	p.update(func() { p.counts[d][kind]++ })
 	_, err := to.Write(packet)

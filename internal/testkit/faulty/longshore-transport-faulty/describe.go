@@ -107,7 +107,6 @@ func (p *plugin) inspect(_ context.Context, r *pb.InspectRequest) (*pb.InspectRe
 	return out, nil
 }
 
-// checkName returns the problems with a queue name and its options.
 func checkName(what, name string, options []byte) []*pb.Finding {
 	var all []*pb.Finding
 	if name == "" {
@@ -119,7 +118,6 @@ func checkName(what, name string, options []byte) []*pb.Finding {
 	return all
 }
 
-// withoutID returns a copy of ids without id.
 func withoutID(ids []uint32, id uint32) []uint32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(other uint32) bool { return other == id })
 }

@@ -25,7 +25,6 @@ func fault(code pb.FaultCode, format string, args ...any) *pb.Fault {
 	return &pb.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// transientFault returns a fault that a retry may overcome.
 func transientFault(code pb.FaultCode, format string, args ...any) *pb.Fault {
 	f := fault(code, format, args...)
 	f.Transient = true

@@ -31,7 +31,6 @@ func (p *plugin) exitWithHost() {
 	os.Exit(0)
 }
 
-// leaveChild starts a process that outlives the plugin, and exits after OrphanLifetime.
 func leaveChild() {
 	c := exec.Command("sleep", fmt.Sprint(faulty.OrphanLifetime.Seconds()))
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

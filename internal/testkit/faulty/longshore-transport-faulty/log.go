@@ -11,7 +11,6 @@ import (
 	"time"
 )
 
-// level is the severity of a log line.
 type level int32
 
 const (

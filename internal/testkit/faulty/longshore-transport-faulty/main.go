@@ -29,7 +29,7 @@ import (
 
 const (
 	cookie  = "6c6f6e6773686f7265"
-	version = "1" // of the protocol
+	version = "1" // protocol version
 	// maxMessageSize limits gRPC messages in both directions.
 	maxMessageSize = 65 << 20
 )

@@ -15,7 +15,6 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// state is the endpoint's lifecycle phase.
 type state int
 
 const (
@@ -52,7 +51,6 @@ func newPlugin() *plugin {
 	return &plugin{store: newStore(), link: newLink(), subs: map[uint32]*subscription{}}
 }
 
-// requireState fails if the endpoint is closed or has not reached the state want.
 func (p *plugin) requireState(call string, want state) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,7 +174,6 @@ func (p *plugin) request(context.Context, *pb.RequestRequest) (*pb.RequestRespon
 	return nil, asError(fault(unsupported, "request: a queue has no replies"))
 }
 
-// defaultCloseTimeout applies if the Close request has no limit.
 const defaultCloseTimeout = 5 * time.Second
 
 func (p *plugin) close(_ context.Context, r *pb.CloseRequest) (*pb.CloseResponse, error) {

@@ -67,7 +67,6 @@ func (p *plugin) publish(stream grpc.ServerStream) error {
 	return err
 }
 
-// readLoop stores incoming messages until the stream ends.
 func (pub *publisher) readLoop() {
 	defer func() {
 		pub.flush() // store accepted messages even if the stream broke
@@ -101,7 +100,6 @@ func (pub *publisher) readLoop() {
 	}
 }
 
-// checkFrame rejects a frame that exceeds the protocol's limits.
 func (pub *publisher) checkFrame(r *pb.PublishRequest) error {
 	if n := len(r.GetItems()); n > maxItems {
 		return asError(fault(invalid, "publish: %d messages in a frame, the limit is %d", n, maxItems))

@@ -95,7 +95,6 @@ func (q *queue) waitForReaders(ctx context.Context) {
 	}
 }
 
-// validate returns the reason to refuse a message, or nil.
 func (pub *publisher) validate(o *pb.Outgoing) *pb.Fault {
 	pub.mu.Lock()
 	isClosed := pub.closed
@@ -120,7 +119,6 @@ func (pub *publisher) validate(o *pb.Outgoing) *pb.Fault {
 	return pub.checkLimits(o)
 }
 
-// checkLimits returns a fault if the message is too large or has too many headers.
 func (pub *publisher) checkLimits(o *pb.Outgoing) *pb.Fault {
 	if n := messageSize(o); n > maxBytes {
 		return fault(tooLarge, "publish: payload and headers have %d bytes, the limit is %d", n, maxBytes)
@@ -158,7 +156,6 @@ type pendingWrite struct {
 	at time.Time
 }
 
-// storeLater stores a message after StoreDelay.
 func (pub *publisher) storeLater(q *queue, o *pb.Outgoing) {
 	pub.mu.Lock()
 	defer pub.mu.Unlock()
@@ -166,7 +163,6 @@ func (pub *publisher) storeLater(q *queue, o *pb.Outgoing) {
 	time.AfterFunc(pub.behavior.StoreDelay, func() { pub.storePending(time.Now()) })
 }
 
-// storePending stores the pending writes that are due at now, in order.
 func (pub *publisher) storePending(now time.Time) {
 	pub.mu.Lock()
 	defer pub.mu.Unlock()

@@ -21,7 +21,6 @@ const dedupLimit = 1 << 16
 
 var errClosed = errors.New("the endpoint is closed")
 
-// entry is a message in a queue.
 type entry struct {
 	seq      uint64
 	message  *pb.Outgoing
@@ -146,7 +145,6 @@ func (q *queue) resetTimer() {
 	q.timer.Reset(wait)
 }
 
-// promoteDue moves due messages to the ready heap.
 func (q *queue) promoteDue() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -197,7 +195,6 @@ func (q *queue) rememberDedupID(id string) {
 	q.dedupOrder = append(q.dedupOrder, id)
 }
 
-// close closes the journal and wakes all waiters.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -47,7 +47,6 @@ func (q *queue) recordDeliveries(es []*entry) error {
 	return nil
 }
 
-// remove deletes a delivered message permanently.
 func (q *queue) remove(e *entry) error {
 	if q.journal == nil {
 		return errClosed
@@ -55,7 +54,6 @@ func (q *queue) remove(e *entry) error {
 	return q.journal.write(appendRecord(nil, opRemove, []uint64{e.seq}, nil))
 }
 
-// requeue makes a message ready again after delay.
 func (q *queue) requeue(e *entry, delay time.Duration) error {
 	if q.journal == nil {
 		return errClosed
@@ -72,7 +70,6 @@ func (q *queue) requeue(e *entry, delay time.Duration) error {
 	return nil
 }
 
-// entryHeap implements heap.Interface.
 type entryHeap struct {
 	all  []*entry
 	less func(a, b *entry) bool

@@ -78,7 +78,6 @@ func readRecord(r io.Reader) ([]byte, error) {
 	return record, nil
 }
 
-// appendRecord encodes a record and appends it to dst.
 func appendRecord(dst []byte, op byte, numbers []uint64, rest []byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0, op)

@@ -51,7 +51,6 @@ func addUnary[In, Out any](d *grpc.ServiceDesc, name string, call func(*plugin, 
 	})
 }
 
-// faultError wraps a Fault as a Go error.
 type faultError struct{ *pb.Fault }
 
 func (r *faultError) Error() string { return r.GetMessage() }
@@ -71,7 +70,6 @@ var grpcCodes = map[pb.FaultCode]codes.Code{
 	pb.FaultCode_FAULT_CODE_CLOSED:      codes.Aborted,
 }
 
-// asStatus converts a faultError to a gRPC status with the fault in its details.
 func asStatus(err error) error {
 	var r *faultError
 	if !errors.As(err, &r) {

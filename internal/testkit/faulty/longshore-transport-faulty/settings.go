@@ -14,7 +14,6 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// settings configure an endpoint.
 type settings struct {
 	dir            string // directory of the queues
 	defect         string // if empty, the file beside the executable decides
@@ -41,7 +40,6 @@ const settingsSchema = `{
   }
 }`
 
-// noOptions is the schema of an empty options object.
 const noOptions = `{
   "$schema": "https://json-schema.org/draft/2020-12/schema",
   "type": "object",
@@ -49,7 +47,6 @@ const noOptions = `{
   "properties": {}
 }`
 
-// parseSettings returns the settings and all their problems.
 func parseSettings(text []byte) (settings, []*pb.Diagnostic) {
 	var s settings
 	fields := map[string]*string{"dir": &s.dir, "lie": &s.defect, "stalled": &s.stalled, "hold": &s.hold, "requeue": &s.requeue, "cut": &s.disconnectFile, "token": &s.token}

@@ -115,7 +115,6 @@ func (s *store) release(q *queue) {
 	}
 }
 
-// close closes all queues and unlocks the directory.
 func (s *store) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -75,7 +75,6 @@ func (p *plugin) subscribe(stream grpc.ServerStream) error {
 	return s.sendLoop()
 }
 
-// open validates a registration and creates its subscription.
 func (p *plugin) open(stream grpc.ServerStream, r *pb.Registration) (*subscription, error) {
 	if found := checkName("a subscription", r.GetName(), r.GetOptions()); len(found) > 0 {
 		f := fault(invalid, "subscribe: the registration is wrong")
@@ -214,7 +213,6 @@ func (s *subscription) settleOnClose() {
 	}
 }
 
-// stopAll stops every subscription, for the StopsAll defect.
 func (p *plugin) stopAll() {
 	p.mu.Lock()
 	subs := slices.Collect(maps.Values(p.subs))
@@ -224,7 +222,6 @@ func (p *plugin) stopAll() {
 	}
 }
 
-// stop stops further deliveries.
 func (s *subscription) stop() {
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()
@@ -261,7 +258,6 @@ func waitQuiet(end time.Time, last func() time.Time) {
 	}
 }
 
-// leak leaks a file descriptor and 64 KiB.
 func (p *plugin) leak() {
 	f, err := os.Open(os.DevNull)
 	p.mu.Lock()

@@ -44,7 +44,6 @@ func (s *subscription) extend(e *entry, hold time.Duration) (pb.SettleStatus, *p
 	return pb.SettleStatus_SETTLE_STATUS_DONE, nil
 }
 
-// expire voids and requeues a delivery whose lease has ended.
 func (s *subscription) expire(id uint64, e *entry) {
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()

@@ -4,7 +4,6 @@ package main
 
 import pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 
-// requeueRewinds is the value of the setting "requeue" that turns on rewinding.
 const requeueRewinds = "rewinds"
 
 // rewinds reports whether a requeue also redelivers all later messages.

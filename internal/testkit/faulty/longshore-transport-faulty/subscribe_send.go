@@ -94,7 +94,6 @@ func (s *subscription) endIntake(f *pb.Fault) {
 	}
 }
 
-// canDeliver reports whether another delivery may be sent.
 func (s *subscription) canDeliver() bool {
 	ignoresStop := s.behavior.SendsAfterStop && s.ended && !s.halfClosed
 	return (!s.stopped || ignoresStop) && s.hasCredit(0, 0)
@@ -152,7 +151,6 @@ func (s *subscription) nextFrame() *pb.SubscribeResponse {
 	return &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Deliveries{Deliveries: ds}}
 }
 
-// deliver assigns e a delivery id, tracks it as unsettled and returns the delivery.
 func (s *subscription) deliver(e *entry) *pb.Delivery {
 	id := s.nextID
 	if s.behavior.ID != nil {

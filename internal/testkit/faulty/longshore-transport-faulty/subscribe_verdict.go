@@ -103,7 +103,6 @@ func (s *subscription) untrack(id uint64, e *entry, kind pb.VerdictKind) {
 	s.bytes -= e.size
 }
 
-// ackNext also acks the next unsettled delivery, under the AcksNext defect.
 func (s *subscription) ackNext(id uint64) {
 	if !s.behavior.AcksNext {
 		return

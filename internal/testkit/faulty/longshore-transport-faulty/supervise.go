@@ -69,7 +69,6 @@ func (p *plugin) supervise(stream grpc.ServerStream) error {
 	}
 }
 
-// readSupervise receives heartbeats and log levels until the stream ends.
 func (p *plugin) readSupervise(stream grpc.ServerStream, v *supervision) {
 	for {
 		r := &pb.SuperviseRequest{}

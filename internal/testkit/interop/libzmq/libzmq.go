@@ -111,7 +111,6 @@ func Start(tb testing.TB) *Peer {
 	return p
 }
 
-// read dispatches the script's output until it exits.
 func (p *Peer) read(out io.Reader) {
 	defer close(p.exited)
 	lines := bufio.NewScanner(out)
@@ -141,7 +140,6 @@ func (p *Peer) socket(name string) *Socket {
 	return p.sockets[name]
 }
 
-// do sends a command and waits for its answer.
 func (p *Peer) do(c command) (line, error) {
 	p.tb.Helper()
 	text, err := json.Marshal(c)
@@ -167,7 +165,6 @@ func (p *Peer) do(c command) (line, error) {
 	return line{}, nil
 }
 
-// mustDo is like do, but fails the test on error.
 func (p *Peer) mustDo(c command) line {
 	p.tb.Helper()
 	l, err := p.do(c)

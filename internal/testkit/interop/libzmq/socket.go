@@ -116,7 +116,6 @@ func (s *Socket) Sees(event string) {
 	}
 }
 
-// await waits for the next n items of l.
 func await[T any](s *Socket, l *queue[T], n int, what string) []T {
 	s.p.tb.Helper()
 	timer := time.NewTimer(timeout)

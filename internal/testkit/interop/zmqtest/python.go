@@ -71,7 +71,6 @@ func Python(t testing.TB, script string, args ...string) *Peer {
 	return p
 }
 
-// read reads the script's lines until it ends.
 func (p *Peer) read(out io.Reader) {
 	defer close(p.exited)
 	s := bufio.NewScanner(out)
@@ -90,7 +89,6 @@ func (p *Peer) Write(b []byte) (int, error) {
 	return p.stderr.Write(b)
 }
 
-// cleanup kills the script, and logs its standard error if the test failed.
 func (p *Peer) cleanup() {
 	p.Kill()
 	if p.t.Failed() && p.stderr.Len() > 0 {

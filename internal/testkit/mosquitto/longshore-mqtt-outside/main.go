@@ -56,7 +56,6 @@ type messageLine struct {
 	Payload []byte   `json:"payload"`
 }
 
-// collect prints the messages on a topic until ctx ends.
 func collect(ctx context.Context, nc net.Conn, topic string, to io.Writer) error {
 	out := bufio.NewWriter(to)
 	failed := make(chan error, 1)

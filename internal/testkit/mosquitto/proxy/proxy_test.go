@@ -45,8 +45,8 @@ func dial(t *testing.T, p *proxy.Proxy) net.Conn {
 	return nc
 }
 
-// says writes a packet and reads the first byte of the answer.
-func says(t *testing.T, nc net.Conn, packet []byte, want byte) {
+// exchange writes a packet and reads the first byte of the answer.
+func exchange(t *testing.T, nc net.Conn, packet []byte, want byte) {
 	t.Helper()
 	if _, err := nc.Write(packet); err != nil {
 		t.Fatal(err)
@@ -68,8 +68,8 @@ func answer(t *testing.T, nc net.Conn) byte {
 	return head[0]
 }
 
-// over checks that the connection is closed by the other end.
-func over(t *testing.T, nc net.Conn) {
+// expectClosed checks that the connection is closed by the other end.
+func expectClosed(t *testing.T, nc net.Conn) {
 	t.Helper()
 	if n, err := nc.Read(make([]byte, 1)); n > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("read %d, %v", n, err)
@@ -79,16 +79,16 @@ func over(t *testing.T, nc net.Conn) {
 func TestCounts(t *testing.T) {
 	_, p, connect := start(t)
 	nc := dial(t, p)
-	says(t, nc, connect, 0x20)
-	says(t, nc, ping, 0xd0)
-	says(t, nc, ping, 0xd0)
+	exchange(t, nc, connect, 0x20)
+	exchange(t, nc, ping, 0xd0)
+	exchange(t, nc, ping, 0xd0)
 	p.Await(proxy.ToClient, proxy.Pingresp, 2)
 	if c, pings := p.Count(proxy.ToServer, proxy.Connect), p.Count(proxy.ToServer, proxy.Pingreq); c != 1 || pings != 2 {
 		t.Errorf("%d CONNECT, %d PINGREQ", c, pings)
 	}
 	p.Cut()
-	over(t, nc)
-	says(t, dial(t, p), connect, 0x20)
+	expectClosed(t, nc)
+	exchange(t, dial(t, p), connect, 0x20)
 	if p.Accepted() != 2 {
 		t.Errorf("%d connections", p.Accepted())
 	}
@@ -103,9 +103,9 @@ func TestCutAt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b, p, connect := start(t)
 			nc := dial(t, p)
-			says(t, nc, connect, 0x20)
+			exchange(t, nc, connect, 0x20)
 			p.CutAt(proxy.ToServer, proxy.Publish, 2, tt.at)
-			says(t, nc, publish, 0x40)
+			exchange(t, nc, publish, 0x40)
 			if _, err := nc.Write(publish); err != nil {
 				t.Fatal(err)
 			}
@@ -123,7 +123,7 @@ func TestCutAt(t *testing.T) {
 func TestStall(t *testing.T) {
 	_, p, connect := start(t)
 	nc := dial(t, p)
-	says(t, nc, connect, 0x20)
+	exchange(t, nc, connect, 0x20)
 	p.Stall()
 	if _, err := nc.Write(ping); err != nil {
 		t.Fatal(err)
@@ -142,7 +142,7 @@ func TestStall(t *testing.T) {
 func TestRefuse(t *testing.T) {
 	_, p, connect := start(t)
 	p.Refuse()
-	over(t, dial(t, p))
+	expectClosed(t, dial(t, p))
 	p.Resume()
-	says(t, dial(t, p), connect, 0x20)
+	exchange(t, dial(t, p), connect, 0x20)
 }

@@ -57,7 +57,6 @@ type messageLine struct {
 	Payload []byte   `json:"payload"`
 }
 
-// collect prints the messages on a topic until ctx ends.
 func collect(ctx context.Context, client pulsar.Client, topic string, to io.Writer) error {
 	consumer, err := client.Subscribe(pulsar.ConsumerOptions{
 		Topic: topic, SubscriptionName: "collector-" + strconv.Itoa(os.Getpid()), Type: pulsar.Shared, // Shared honors delivery delays
