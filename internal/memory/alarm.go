@@ -7,58 +7,56 @@ import (
 	"time"
 )
 
-// alarm is something that happens later. Alarms of one moment ring in the order
-// in which they were set, so that in a synctest bubble, where several are due at
-// once, nothing is left to chance.
+// alarm is a scheduled callback. Alarms with the same time fire in order of creation.
+// That keeps tests deterministic in a synctest bubble, where such ties are common.
 type alarm struct {
-	b      *Broker
-	at     time.Time
-	number uint64
-	ring   func()
-	index  int // in the heap, -1 = not in it
+	b     *Broker
+	at    time.Time
+	seq   uint64
+	fire  func()
+	index int // in the heap, or -1
 }
 
-// after sets an alarm. ring is called with the broker's lock held, and what is
-// ready then is delivered. The broker's lock is held.
-func (b *Broker) after(d time.Duration, ring func()) *alarm {
-	b.alarmed++
-	a := &alarm{b: b, at: time.Now().Add(d), number: b.alarmed, ring: ring}
+// after schedules fire to run after d with b.mu held. The broker dispatches ready
+// messages afterwards. The caller holds b.mu.
+func (b *Broker) after(d time.Duration, fire func()) *alarm {
+	b.alarmsCreated++
+	a := &alarm{b: b, at: time.Now().Add(d), seq: b.alarmsCreated, fire: fire}
 	heap.Push(&b.alarms, a)
 	if a.index == 0 {
-		b.wind()
+		b.resetTimer()
 	}
 	return a
 }
 
-// Stop takes the alarm away. The broker's lock is held.
+// Stop cancels the alarm. The caller holds the broker's lock.
 func (a *alarm) Stop() {
 	if a.index >= 0 {
 		heap.Remove(&a.b.alarms, a.index)
 	}
 }
 
-// wind sets the clock to the first alarm.
-func (b *Broker) wind() {
-	if b.clock != nil {
-		b.clock.Stop()
+// resetTimer sets the timer for the earliest alarm.
+func (b *Broker) resetTimer() {
+	if b.timer != nil {
+		b.timer.Stop()
 	}
 	if len(b.alarms) > 0 {
-		b.clock = time.AfterFunc(time.Until(b.alarms[0].at), b.rings)
+		b.timer = time.AfterFunc(time.Until(b.alarms[0].at), b.fireDueAlarms)
 	}
 }
 
-// rings lets all alarms ring that are due.
-func (b *Broker) rings() {
+func (b *Broker) fireDueAlarms() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
 		return
 	}
 	for now := time.Now(); len(b.alarms) > 0 && !b.alarms[0].at.After(now); {
-		heap.Pop(&b.alarms).(*alarm).ring()
+		heap.Pop(&b.alarms).(*alarm).fire()
 	}
-	b.wind()
-	b.pump()
+	b.resetTimer()
+	b.dispatch()
 }
 
 // alarmHeap orders alarms by time.
@@ -70,7 +68,7 @@ func (h alarmHeap) Less(i, j int) bool {
 	if c := h[i].at.Compare(h[j].at); c != 0 {
 		return c < 0
 	}
-	return h[i].number < h[j].number
+	return h[i].seq < h[j].seq
 }
 
 func (h alarmHeap) Swap(i, j int) {

@@ -16,10 +16,9 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// DeadSuffix is added to a queue's name for what a reject dead-letters.
+// DeadSuffix is appended to a queue's name to form the name of its dead-letter queue.
 const DeadSuffix = ".dead"
 
-// errClosed says that the broker was closed.
 var errClosed = errors.New("memory broker is closed")
 
 // Broker holds queues in the test process. Its methods may be called from any
@@ -27,61 +26,61 @@ var errClosed = errors.New("memory broker is closed")
 type Broker struct {
 	wg sync.WaitGroup
 
-	mu        sync.Mutex
-	closed    bool
-	down      bool
-	queues    map[string]*queue
-	names     []string // of the queues, in order of appearance
-	peers     []*peer
-	consumers []*consumer
-	stops     []*Pause
-	denials   []*denial
-	opened    map[string]bool // names of subscriptions that were opened
-	responds  map[string]func(Message) Message
-	inboxes   map[string]inbox
-	listeners []net.Listener
-	changed   chan struct{} // closed at the next change
-	told      []chan<- struct{}
+	mu         sync.Mutex
+	closed     bool
+	down       bool
+	queues     map[string]*queue
+	queueNames []string // in order of creation
+	peers      []*peer
+	consumers  []*consumer
+	pauses     []*Pause
+	denials    []*denial
+	subscribed map[string]bool // names of all subscriptions ever opened
+	responders map[string]func(Message) Message
+	inboxes    map[string]inbox
+	listeners  []net.Listener
+	changed    chan struct{} // closed at the next change
+	watchers   []chan<- struct{}
 
-	// What a test asked for.
-	patient  bool                                  // Patient
-	caught   bool                                  // CatchUpAll
-	keeps    bool                                  // KeepVerdicts
-	match    func(subscription, queue string) bool // nil = Matches
-	most     uint64                                // Limit; 0 = none
-	mostBack uint64                                // LimitReturns; 0 = none
-	flooded  bool                                  // one of the two is reached
-	round    *record                               // by this message
-	reorders bool                                  // a queue has faults.reorder
+	// Options that the test has set.
+	syncWithHost    bool                                  // SyncWithHost
+	catchUpAll      bool                                  // CatchUpAll
+	keepVerdicts    bool                                  // KeepVerdicts
+	match           func(subscription, queue string) bool // nil = Matches
+	totalLimit      uint64                                // Limit; 0 means unlimited
+	redeliveryLimit uint64                                // LimitRedeliveries; 0 means unlimited
+	limitReached    bool                                  // either limit has been reached
+	looping         *record                               // the message that reached redeliveryLimit
+	reorderPending  bool                                  // some queue has faults.reorder set
 
-	messages   uint64
-	keys       int64
-	deliveries uint64
-	sessions   uint64
-	requests   uint64
-	asked      uint64 // requests that were handed to subscriptions
-	responding int    // functions of Respond that run
-	verdicts   uint64
-	twins      uint64
+	messages       uint64
+	lastSortKey    int64
+	deliveries     uint64
+	sessions       uint64
+	requests       uint64
+	inboxesCreated uint64 // requests routed to subscriptions
+	responding     int    // running Respond callbacks
+	verdicts       uint64
+	duplicates     uint64
 
-	alarms  alarmHeap
-	alarmed uint64
-	clock   *time.Timer // of the first alarm
+	alarms        alarmHeap
+	alarmsCreated uint64
+	timer         *time.Timer // fires when the earliest alarm is due
 }
 
 // New returns a broker without connections.
 func New() *Broker {
 	return &Broker{
-		queues:   map[string]*queue{},
-		opened:   map[string]bool{},
-		responds: map[string]func(Message) Message{},
-		inboxes:  map[string]inbox{},
-		changed:  make(chan struct{}),
+		queues:     map[string]*queue{},
+		subscribed: map[string]bool{},
+		responders: map[string]func(Message) Message{},
+		inboxes:    map[string]inbox{},
+		changed:    make(chan struct{}),
 	}
 }
 
-// Matches reports whether a subscription reads a queue: one whose name ends
-// with * reads every queue that begins like it.
+// Matches reports whether a subscription reads a queue. A subscription name that ends
+// in * matches every queue with that prefix.
 func Matches(subscription, queue string) bool {
 	if prefix, ok := strings.CutSuffix(subscription, "*"); ok {
 		return strings.HasPrefix(queue, prefix)
@@ -89,20 +88,19 @@ func Matches(subscription, queue string) bool {
 	return subscription == queue
 }
 
-// Match replaces Matches. The transports of the broker must have it as well. It
-// is called before a plugin connects.
+// Match makes the broker use f instead of [Matches]. Give the same function to its
+// transports. Call Match before a plugin connects.
 func (b *Broker) Match(f func(subscription, queue string) bool) { b.match = f }
 
-// Limit bounds what the broker does, so that messages that go round for ever end
-// a test: after n deliveries nothing more is delivered, and after n messages
-// publishes are refused. See View.Flooded. It is called before a plugin
-// connects.
-func (b *Broker) Limit(n int) { b.most = uint64(n) }
+// Limit stops a test whose messages loop forever. The broker stops delivering after n
+// deliveries, and refuses publishes after n messages. See [View.LimitReached]. Call
+// Limit before a plugin connects.
+func (b *Broker) Limit(n int) { b.totalLimit = uint64(n) }
 
-// LimitReturns is Limit for one message: the broker stops delivering when one has
-// been delivered n times, or is the n-th copy by its count header. It is called
-// before a plugin connects.
-func (b *Broker) LimitReturns(n int) { b.mostBack = uint64(n) }
+// LimitRedeliveries is like Limit, but counts per message. The broker stops delivering
+// once a message has been delivered n times, or its retry count header reaches n. Call
+// it before a plugin connects.
+func (b *Broker) LimitReturns(n int) { b.redeliveryLimit = uint64(n) }
 
 // Listen serves plugins on a Unix socket at path.
 func (b *Broker) Listen(path string) error {
@@ -128,7 +126,7 @@ func (b *Broker) Listen(path string) error {
 	return nil
 }
 
-// Dial connects a transport of this process. The address is not looked at.
+// Dial connects an in-process transport. It ignores the address.
 func (b *Broker) Dial(ctx context.Context, _ string) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -139,12 +137,12 @@ func (b *Broker) Dial(ctx context.Context, _ string) (net.Conn, error) {
 	if refused {
 		return nil, errClosed
 	}
-	near, far := net.Pipe()
-	b.serve(far)
-	return near, nil
+	client, server := net.Pipe()
+	b.serve(server)
+	return client, nil
 }
 
-// Close disconnects all plugins and returns when nothing of the broker runs.
+// Close disconnects all plugins and waits for the broker's goroutines to exit.
 func (b *Broker) Close() error {
 	b.mu.Lock()
 	b.closed = true
@@ -155,11 +153,11 @@ func (b *Broker) Close() error {
 	for _, p := range b.peers {
 		p.close()
 	}
-	for _, s := range b.stops {
-		s.release()
+	for _, pause := range b.pauses {
+		pause.release()
 	}
-	if b.clock != nil {
-		b.clock.Stop()
+	if b.timer != nil {
+		b.timer.Stop()
 	}
 	b.notify()
 	b.mu.Unlock()
@@ -167,38 +165,38 @@ func (b *Broker) Close() error {
 	return err
 }
 
-// Down ends all connections and refuses new ones until Up.
+// Down closes all connections and refuses new ones until Up is called.
 func (b *Broker) Down() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.down = true
 	for _, p := range slices.Clone(b.peers) {
-		b.leave(p)
+		b.disconnect(p)
 	}
 }
 
-// Up takes connections again after Down.
+// Up accepts connections again after Down.
 func (b *Broker) Up() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.down = false
 }
 
-// Restart ends all connections as a restarted broker does: what is unsettled or
-// queued for subscriptions that are not durable is lost.
+// Restart simulates a broker restart. It closes all connections, and loses the queued
+// and unsettled messages of non-durable subscriptions.
 func (b *Broker) Restart() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	volatile := map[*queue]bool{}
 	for _, c := range b.consumers {
-		for _, q := range b.reads(c) {
+		for _, q := range b.queuesOf(c) {
 			if !c.profiles[0].Durable {
 				volatile[q] = true
 			}
 		}
 	}
 	for _, p := range slices.Clone(b.peers) {
-		b.leave(p)
+		b.disconnect(p)
 	}
 	for q := range volatile {
 		for _, r := range q.records {
@@ -218,94 +216,95 @@ func (b *Broker) Publish(queue string, ms ...Message) []uint64 {
 	for i, m := range ms {
 		ids[i] = b.accept(b.queue(queue), m).msg.ID
 	}
-	b.pump()
+	b.dispatch()
 	return ids
 }
 
-// queue returns the queue of that name, made when it is not there.
+// queue returns the named queue, creating it if needed.
 func (b *Broker) queue(name string) *queue {
 	q := b.queues[name]
 	if q == nil {
 		q = newQueue(name)
 		b.queues[name] = q
-		b.names = append(b.names, name)
+		b.queueNames = append(b.queueNames, name)
 	}
 	return q
 }
 
-// accept takes a message into a queue's log and makes it ready.
+// accept appends a message to a queue's log and schedules it for delivery.
 func (b *Broker) accept(q *queue, m Message) *record {
 	b.messages++
-	b.keys++
+	b.lastSortKey++
 	m.ID, m.Queue, m.PublishedAt = b.messages, q.name, time.Now()
 	if m.Scope == "" {
 		m.Scope, _ = m.Header("partition-key")
 	}
-	r := &record{msg: m, queue: q, key: b.keys, index: -1}
+	r := &record{msg: m, queue: q, sortKey: b.lastSortKey, index: -1}
 	q.add(r)
 	count, _ := m.Header(countHeader)
-	double := string(m.Payload) + "\x00" + count
-	if q.seen[double]++; q.seen[double] > 1 {
-		q.account.Doubles++
+	fingerprint := string(m.Payload) + "\x00" + count
+	if q.seen[fingerprint]++; q.seen[fingerprint] > 1 {
+		q.totals.Duplicates++
 	}
 	if m.DeliverAfter > 0 {
-		b.later(r, m.DeliverAfter)
+		b.enqueueAfter(r, m.DeliverAfter)
 	} else {
-		q.push(r)
+		q.pushReady(r)
 	}
 	b.notify()
 	return r
 }
 
-// countHeader is the header that counts copies.
+// countHeader holds the retry count of a republished copy.
 const countHeader = "x-ruststream-retry-count"
 
-// later makes a record ready after d.
-func (b *Broker) later(r *record, d time.Duration) {
-	r.set(Queued)
-	r.due = b.after(d, func() {
-		r.due = nil
-		r.queue.push(r)
+// enqueueAfter makes a record ready for delivery after d.
+func (b *Broker) enqueueAfter(r *record, d time.Duration) {
+	r.setState(Queued)
+	r.delay = b.after(d, func() {
+		r.delay = nil
+		r.queue.pushReady(r)
 	})
 }
 
-// lose ends a record without a settlement.
-func (b *Broker) lose(r *record, why string) {
-	b.finish(r, Lost, why)
+// lose marks a record as lost.
+func (b *Broker) lose(r *record, reason string) {
+	b.finish(r, Lost, reason)
 }
 
-// finish ends a record.
-func (b *Broker) finish(r *record, s State, why string) {
-	r.stop()
-	r.queue.drop(r)
+// finish moves a record to state s and detaches it from its alarms, the ready heap and
+// its consumer.
+func (b *Broker) finish(r *record, s State, reason string) {
+	r.stopAlarms()
+	r.queue.removeReady(r)
 	if r.consumer != nil {
-		delete(r.consumer.out, r.delivery)
+		delete(r.consumer.unsettled, r.deliveryID)
 	}
-	r.set(s)
-	r.consumer, r.session, r.reason = nil, "", why
+	r.setState(s)
+	r.consumer, r.session, r.reason = nil, "", reason
 	b.notify()
 }
 
-// back makes an outstanding record ready again, after d. A source without order
-// puts it at the end, every other one where it was.
-func (b *Broker) back(r *record, order core.OrderMode, d time.Duration) {
+// requeue makes a record ready again after d. An unordered source moves it to the end
+// of the queue. Other sources keep its position.
+func (b *Broker) requeue(r *record, order core.OrderMode, d time.Duration) {
 	b.finish(r, Queued, "")
 	if order == core.OrderNone {
-		b.keys++
-		r.key = b.keys
+		b.lastSortKey++
+		r.sortKey = b.lastSortKey
 	}
 	if d > 0 {
-		b.later(r, d)
+		b.enqueueAfter(r, d)
 		return
 	}
-	r.queue.push(r)
+	r.queue.pushReady(r)
 }
 
-// notify wakes those who wait for a change.
+// notify wakes Wait calls and signals the watchers.
 func (b *Broker) notify() {
 	close(b.changed)
 	b.changed = make(chan struct{})
-	for _, c := range b.told {
+	for _, c := range b.watchers {
 		select {
 		case c <- struct{}{}:
 		default:
@@ -313,25 +312,25 @@ func (b *Broker) notify() {
 	}
 }
 
-// Tell makes the broker send to c at every change, where c has room.
+// NotifyOnChange makes the broker send to c after every change. The send is skipped if
+// it would block.
 func (b *Broker) Tell(c chan<- struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.told = append(b.told, c)
+	b.watchers = append(b.watchers, c)
 }
 
-// request returns a number for a question to a plugin.
-func (b *Broker) request() uint64 {
+// nextRequestID returns the ID for a command to a plugin.
+func (b *Broker) nextRequestID() uint64 {
 	b.requests++
 	return b.requests
 }
 
-// fault makes a fault of the broker.
-func fault(code core.FaultCode, transient bool, format string, args ...any) *core.Fault {
+func newFault(code core.FaultCode, transient bool, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...), Transient: transient}
 }
 
-// reply answers a question.
+// reply builds the Reply frame for request req.
 func reply(req uint64, f *core.Fault) *wire.Frame {
 	return &wire.Frame{Kind: wire.Reply, Req: req, Fault: f}
 }

@@ -14,38 +14,38 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// sent is a delivery of a source without acks.
-type sent struct {
-	r      *record
-	number uint64 // of the subscription's deliveries, from 1
+// sentDelivery is a delivery from a source without acks.
+type sentDelivery struct {
+	r   *record
+	seq uint64 // position among the subscription's deliveries, from 1
 }
 
-// consumer is one open subscription. Its fields are under the broker's lock.
+// consumer is one open subscription. Broker.mu guards its fields.
 type consumer struct {
-	peer       *peer
-	sub        uint32
-	name       string // a queue, or a pattern that ends with *
-	profiles   []core.Capabilities
-	identities bool
+	peer          *peer
+	subID         uint32
+	name          string // a queue, or a pattern that ends with *
+	profiles      []core.Capabilities
+	wantsIdentity bool
 
-	// Totals: what was delivered, and how far deliveries may go.
+	// Cumulative totals: delivered so far, and allowed by the plugin's credit.
 	count, bytes       uint64
 	maxCount, maxBytes uint64
-	out                map[uint64]*record // unsettled, by delivery id
-	sent               []sent             // not yet known as handed on
+	unsettled          map[uint64]*record // unsettled, by delivery id
+	sent               []sentDelivery     // handoff not yet reported
 	batch              []wire.Item
 	batchSize          int
 	caughtUp, ended    bool
-	forgotten          map[uint64]*record // deliveries without acks that the host has not released, by id
-	handedOn           uint64             // of count, as far as the plugin has told
-	deaf               bool               // it takes nothing more
-	early              []earlyReceipt
+	unreleased         map[uint64]*record // deliveries without acks that the host has not released, by id
+	handedOff          uint64             // deliveries that the plugin has reported as handed off
+	intakeStopped      bool               // the plugin hands off no more deliveries
+	deferred           []deferredReceipt
 }
 
-// most is how much one frame of deliveries holds.
+// The limits of one Deliver frame.
 const (
-	mostItems = 256
-	mostBytes = 128 << 10
+	maxBatchItems = 256
+	maxBatchBytes = 128 << 10
 )
 
 // matches reports whether the subscription reads a queue.
@@ -58,18 +58,19 @@ func (b *Broker) matches(subscription, queue string) bool {
 	return subscription == queue || b.match(subscription, queue)
 }
 
-// want sets how far deliveries may go and how many were handed on.
-func (c *consumer) want(handed, count, bytes uint64) {
+// setCredit sets the cumulative delivery limits and forgets the sent deliveries that
+// were handed off.
+func (c *consumer) setCredit(handedOff, count, bytes uint64) {
 	c.maxCount, c.maxBytes = count, bytes
-	c.sent = slices.DeleteFunc(c.sent, func(s sent) bool { return s.number <= handed })
-	c.answerEarly()
+	c.sent = slices.DeleteFunc(c.sent, func(s sentDelivery) bool { return s.seq <= handedOff })
+	c.sendDeferredReceipts()
 }
 
-func (c *consumer) hungry() bool {
+func (c *consumer) hasCredit() bool {
 	return !c.ended && c.count < c.maxCount && c.bytes < c.maxBytes
 }
 
-// profile returns the capabilities of a record's deliveries.
+// profile returns the index and capabilities of the profile that r is delivered under.
 func (c *consumer) profile(r *record) (uint32, core.Capabilities) {
 	i := r.msg.Profile
 	if int(i) >= len(c.profiles) {
@@ -78,25 +79,25 @@ func (c *consumer) profile(r *record) (uint32, core.Capabilities) {
 	return i, c.profiles[i]
 }
 
-// consumer returns the open subscription of a connection.
+// consumer returns p's subscription with the given ID, or nil.
 func (b *Broker) consumer(p *peer, sub uint32) *consumer {
 	for _, c := range b.consumers {
-		if c.peer == p && c.sub == sub {
+		if c.peer == p && c.subID == sub {
 			return c
 		}
 	}
 	return nil
 }
 
-// reads returns the queues that a subscription reads, in order of appearance.
-func (b *Broker) reads(c *consumer) []*queue {
+// queuesOf returns the queues that a subscription reads, in order of creation.
+func (b *Broker) queuesOf(c *consumer) []*queue {
 	if !strings.HasSuffix(c.name, "*") {
 		if own := b.queue(c.name); b.match == nil {
 			return []*queue{own}
 		}
 	}
 	var qs []*queue
-	for _, name := range b.names {
+	for _, name := range b.queueNames {
 		if c.matches(name) {
 			qs = append(qs, b.queues[name])
 		}
@@ -106,22 +107,22 @@ func (b *Broker) reads(c *consumer) []*queue {
 
 func (b *Broker) subscribe(p *peer, f *wire.Frame) *core.Fault {
 	if len(f.Profiles) == 0 {
-		return fault(core.FaultInvalid, false, "subscribe to %q: no profile", f.Name)
+		return newFault(core.FaultInvalid, false, "subscribe to %q: no profile", f.Name)
 	}
 	if b.consumer(p, f.Sub) != nil {
-		return fault(core.FaultConflict, false, "subscribe to %q: the subscription ID is already in use", f.Name)
+		return newFault(core.FaultConflict, false, "subscribe to %q: the subscription ID is already in use", f.Name)
 	}
-	b.opened[f.Name] = true
+	b.subscribed[f.Name] = true
 	b.consumers = append(b.consumers, &consumer{
-		peer: p, sub: f.Sub, name: f.Name, profiles: f.Profiles, identities: f.Flag,
-		out: map[uint64]*record{}, forgotten: map[uint64]*record{},
+		peer: p, subID: f.Sub, name: f.Name, profiles: f.Profiles, wantsIdentity: f.Flag,
+		unsettled: map[uint64]*record{}, unreleased: map[uint64]*record{},
 	})
 	b.notify()
 	return nil
 }
 
-// unsubscribe ends a subscription in order: what the plugin never handed on
-// goes back as if it had not been delivered.
+// unsubscribe closes a subscription cleanly. Deliveries that the plugin never handed
+// off are requeued and do not count as attempts.
 func (b *Broker) unsubscribe(p *peer, f *wire.Frame) {
 	c := b.consumer(p, f.Sub)
 	if c == nil {
@@ -131,61 +132,62 @@ func (b *Broker) unsubscribe(p *peer, f *wire.Frame) {
 	for i := range f.Items {
 		unread[f.Items[i].ID] = true
 	}
-	rs := slices.Collect(maps.Values(c.out))
+	rs := slices.Collect(maps.Values(c.unsettled))
 	for _, s := range c.sent {
 		rs = append(rs, s.r)
 	}
 	for _, r := range rs {
-		if unread[r.delivery] && (r.state == Sent || r.state == Outstanding) {
-			r.count--
-			r.queue.account.Deliveries--
-			b.back(r, core.OrderTotal, 0)
+		if unread[r.deliveryID] && (r.state == Sent || r.state == Outstanding) {
+			r.deliveries--
+			r.queue.totals.Deliveries--
+			b.requeue(r, core.OrderTotal, 0)
 		}
 	}
 	b.detach(c)
 }
 
-// detach ends a subscription: what it has unsettled goes as its profiles say.
+// detach removes a subscription. Each unsettled delivery is handled according to its
+// profile's Unsettled mode.
 func (b *Broker) detach(c *consumer) {
 	b.consumers = slices.DeleteFunc(b.consumers, func(o *consumer) bool { return o == c })
-	c.deaf = true
-	c.handed(c.handedOn)
+	c.intakeStopped = true
+	c.recordHandoff(c.handedOff)
 	for _, r := range c.outstanding() {
 		switch profile := c.profiles[r.profile]; profile.Unsettled {
 		case core.UnsettledLost:
 			b.lose(r, "the connection closed")
 		case core.UnsettledOnDisconnect:
-			b.back(r, profile.Order, 0)
+			b.requeue(r, profile.Order, 0)
 		case core.UnsettledOnResume:
 			r.consumer, r.session = nil, c.peer.session
 		case core.UnsettledOnTimeout:
-			r.consumer = nil // its hold goes on
+			r.consumer = nil // its ack deadline keeps running
 		}
 	}
-	c.out = nil
+	c.unsettled = nil
 }
 
 // outstanding returns the unsettled records in order of delivery.
 func (c *consumer) outstanding() []*record {
-	return slices.SortedFunc(maps.Values(c.out), func(a, b *record) int {
-		return cmp.Compare(a.delivery, b.delivery)
+	return slices.SortedFunc(maps.Values(c.unsettled), func(a, b *record) int {
+		return cmp.Compare(a.deliveryID, b.deliveryID)
 	})
 }
 
-// pump delivers what can be delivered, one message to each subscription in
-// turn. The broker's lock is held.
-func (b *Broker) pump() {
+// dispatch delivers ready messages round-robin to the subscriptions that have credit.
+// The caller holds b.mu.
+func (b *Broker) dispatch() {
 	if b.closed {
 		return
 	}
-	b.reorder()
-	for more := true; more && !b.flooded; {
+	b.applyReorder()
+	for more := true; more && !b.limitReached; {
 		more = false
 		for _, c := range b.consumers {
-			if !c.hungry() {
+			if !c.hasCredit() {
 				continue
 			}
-			if r := b.next(c); r != nil {
+			if r := b.takeNext(c); r != nil {
 				b.deliver(c, r)
 				more = true
 			}
@@ -193,93 +195,94 @@ func (b *Broker) pump() {
 	}
 	for _, c := range b.consumers {
 		c.flush()
-		b.finished(c)
+		b.reportIfDrained(c)
 	}
 }
 
-// next takes the first ready record of a subscription's queues.
-func (b *Broker) next(c *consumer) *record {
+// takeNext removes and returns the first ready record in a subscription's queues, or
+// nil.
+func (b *Broker) takeNext(c *consumer) *record {
 	for {
 		var first *record
-		for _, q := range b.reads(c) {
+		for _, q := range b.queuesOf(c) {
 			if q.paused || q.faults.reorder > 0 {
 				continue
 			}
-			if r := q.first(c.peer); r != nil && (first == nil || r.key < first.key) {
+			if r := q.firstReadable(c.peer); r != nil && (first == nil || r.sortKey < first.sortKey) {
 				first = r
 			}
 		}
 		if first == nil {
 			return nil
 		}
-		first.queue.drop(first)
-		d := first.queue.faults.delay()
+		first.queue.removeReady(first)
+		d := first.queue.faults.takeDelay()
 		if d == 0 {
 			return first
 		}
-		b.later(first, d)
+		b.enqueueAfter(first, d)
 	}
 }
 
-// first returns the first ready record that a connection may read.
-func (q *queue) first(p *peer) *record {
+// firstReadable returns the first ready record that no other connection owns.
+func (q *queue) firstReadable(p *peer) *record {
 	if len(q.ready) == 0 {
 		return nil
 	}
-	if r := q.ready[0]; r.by == nil || r.by == p {
+	if r := q.ready[0]; r.owner == nil || r.owner == p {
 		return r
 	}
 	var first *record
 	for _, r := range q.ready {
-		if (r.by == nil || r.by == p) && (first == nil || r.key < first.key) {
+		if (r.owner == nil || r.owner == p) && (first == nil || r.sortKey < first.sortKey) {
 			first = r
 		}
 	}
 	return first
 }
 
-// deliver hands a record to a subscription.
+// deliver adds a record to a subscription's next Deliver frame.
 func (b *Broker) deliver(c *consumer, r *record) {
 	i, profile := c.profile(r)
 	b.deliveries++
-	r.count++
-	r.queue.account.Deliveries++
-	r.delivery, r.profile, r.session, r.released = b.deliveries, i, "", false
-	b.flooded = b.flooded || b.most > 0 && b.deliveries >= b.most
-	b.goesRound(r)
-	if b.strays(c, r, profile) {
+	r.deliveries++
+	r.queue.totals.Deliveries++
+	r.deliveryID, r.profile, r.session, r.released = b.deliveries, i, "", false
+	b.limitReached = b.limitReached || b.totalLimit > 0 && b.deliveries >= b.totalLimit
+	b.checkRedeliveryLimit(r)
+	if b.applyLoss(c, r, profile) {
 		return
 	}
 	if profile.Ack == core.AckNone {
-		c.forgotten[r.delivery] = r
+		c.unreleased[r.deliveryID] = r
 		b.finish(r, Sent, "")
-		c.sent = append(c.sent, sent{r: r, number: c.count + 1})
+		c.sent = append(c.sent, sentDelivery{r: r, seq: c.count + 1})
 	} else {
-		r.set(Outstanding)
+		r.setState(Outstanding)
 		r.consumer = c
-		c.out[r.delivery] = r
+		c.unsettled[r.deliveryID] = r
 		if profile.MaxHold > 0 {
-			b.holdFor(r, profile, profile.MaxHold)
+			b.setAckDeadline(r, profile, profile.MaxHold)
 		}
 	}
 	it := wire.Item{
-		ID: r.delivery, Name: cmp.Or(r.msg.As, r.msg.Queue), Headers: r.msg.Headers, Payload: r.msg.Payload,
+		ID: r.deliveryID, Name: cmp.Or(r.msg.As, r.msg.Queue), Headers: r.msg.Headers, Payload: r.msg.Payload,
 		Scope: r.msg.Scope, Profile: i, Time: r.msg.PublishedAt.UnixNano(), Fault: r.msg.Undecodable,
 		Position: binary.BigEndian.AppendUint64(nil, r.msg.ID),
 		Carry:    append([]byte("carry "), r.msg.Payload[:min(len(r.msg.Payload), 64)]...),
 	}
 	if profile.Counts == core.CountNative {
-		it.Attempt = r.count
+		it.Attempt = r.deliveries
 	}
-	if c.identities {
+	if c.wantsIdentity {
 		it.Identity = binary.BigEndian.AppendUint64(nil, cmp.Or(r.msg.Twin, r.msg.ID))
 	}
-	b.double(r)
+	b.applyDuplicate(r)
 	c.caughtUp = false
 	c.count++
-	r.to, r.number = c, c.count
-	c.bytes += size(r.msg)
-	if n := it.Size(); len(c.batch) > 0 && c.batchSize+n > mostBytes || len(c.batch) == mostItems {
+	r.lastConsumer, r.seq = c, c.count
+	c.bytes += creditSize(r.msg)
+	if n := it.Size(); len(c.batch) > 0 && c.batchSize+n > maxBatchBytes || len(c.batch) == maxBatchItems {
 		c.flush()
 	}
 	c.batch = append(c.batch, it)
@@ -287,8 +290,8 @@ func (b *Broker) deliver(c *consumer, r *record) {
 	b.notify()
 }
 
-// size is what a message counts against credit.
-func size(m Message) uint64 {
+// creditSize returns the bytes of credit that a message uses.
+func creditSize(m Message) uint64 {
 	n := len(m.Payload)
 	for _, h := range m.Headers {
 		n += len(h.Name) + len(h.Value)
@@ -298,55 +301,56 @@ func size(m Message) uint64 {
 
 func (c *consumer) flush() {
 	if len(c.batch) > 0 {
-		c.peer.send(&wire.Frame{Kind: wire.Deliver, Sub: c.sub, Items: c.batch})
+		c.peer.send(&wire.Frame{Kind: wire.Deliver, Sub: c.subID, Items: c.batch})
 		c.batch, c.batchSize = nil, 0
 	}
 }
 
-// finished says that a subscription has read all there is, where a test asked
-// for that.
-func (b *Broker) finished(c *consumer) {
-	if b.patient && c.maxCount == 0 {
-		return // it has not asked yet: what comes would not be delivered at once
+// reportIfDrained sends End or CaughtUp to a subscription that has read all its
+// messages, if the test asked for that.
+func (b *Broker) reportIfDrained(c *consumer) {
+	if b.syncWithHost && c.maxCount == 0 {
+		return // without credit, a new message would not be delivered immediately
 	}
-	if b.patient && len(c.forgotten) > 0 {
-		return // what the host has may come back as a copy, for which there may be no credit
+	if b.syncWithHost && len(c.unreleased) > 0 {
+		return // the host may still republish a copy, for which there may be no credit
 	}
-	end, caught := true, true
-	qs := b.reads(c)
+	end, catchUp := true, true
+	qs := b.queuesOf(c)
 	for _, q := range qs {
-		if len(q.ready) > 0 || b.patient && q.pending() > 0 {
+		if len(q.ready) > 0 || b.syncWithHost && q.pending() > 0 {
 			return
 		}
-		end = end && q.end && q.account.Queued == 0 // none waits for its time
-		caught = caught && (q.caught || q.end || b.caught)
+		end = end && q.endWhenDrained && q.totals.Queued == 0 // no delayed message is left
+		catchUp = catchUp && (q.catchUp || q.endWhenDrained || b.catchUpAll)
 	}
 	switch {
-	case len(qs) == 0 && !b.caught || c.ended:
+	case len(qs) == 0 && !b.catchUpAll || c.ended:
 	case end && len(qs) > 0:
 		c.ended = true
-		c.peer.send(&wire.Frame{Kind: wire.End, Sub: c.sub})
-	case caught && !c.caughtUp:
+		c.peer.send(&wire.Frame{Kind: wire.End, Sub: c.subID})
+	case catchUp && !c.caughtUp:
 		c.caughtUp = true
-		c.peer.send(&wire.Frame{Kind: wire.CaughtUp, Sub: c.sub})
+		c.peer.send(&wire.Frame{Kind: wire.CaughtUp, Sub: c.subID})
 	}
 }
 
-// holdFor ends a record's hold after d.
-func (b *Broker) holdFor(r *record, profile core.Capabilities, d time.Duration) {
-	if r.hold != nil {
-		r.hold.Stop()
+// setAckDeadline voids a record's delivery after d unless it is settled first.
+func (b *Broker) setAckDeadline(r *record, profile core.Capabilities, d time.Duration) {
+	if r.ackDeadline != nil {
+		r.ackDeadline.Stop()
 	}
-	delivery := r.delivery
-	r.hold = b.after(d, func() {
-		if r.state == Outstanding && r.delivery == delivery {
+	delivery := r.deliveryID
+	r.ackDeadline = b.after(d, func() {
+		if r.state == Outstanding && r.deliveryID == delivery {
 			b.void([]*record{r}, profile.Unsettled != core.UnsettledLost, "the ack deadline expired")
 		}
 	})
 }
 
-// void takes deliveries away from their subscriptions.
-func (b *Broker) void(rs []*record, returns bool, why string) {
+// void invalidates deliveries and notifies their subscriptions. The messages are
+// requeued if redeliver is set, and lost otherwise.
+func (b *Broker) void(rs []*record, redeliver bool, reason string) {
 	ids := map[*consumer][]wire.Item{}
 	var order []*consumer
 	for _, r := range rs {
@@ -355,16 +359,16 @@ func (b *Broker) void(rs []*record, returns bool, why string) {
 			if ids[c] == nil {
 				order = append(order, c)
 			}
-			ids[c] = append(ids[c], wire.Item{ID: r.delivery})
+			ids[c] = append(ids[c], wire.Item{ID: r.deliveryID})
 			profile = c.profiles[r.profile]
 		}
-		if returns {
-			b.back(r, profile.Order, 0)
+		if redeliver {
+			b.requeue(r, profile.Order, 0)
 		} else {
-			b.lose(r, why)
+			b.lose(r, reason)
 		}
 	}
 	for _, c := range order {
-		c.peer.send(&wire.Frame{Kind: wire.Voided, Sub: c.sub, Items: ids[c], Flag2: returns})
+		c.peer.send(&wire.Frame{Kind: wire.Voided, Sub: c.subID, Items: ids[c], Flag2: redeliver})
 	}
 }

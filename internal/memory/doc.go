@@ -1,31 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package memory is a transport for tests: a broker in the test process and a
-// plugin (memory/transport, longshore-transport-memory) that dials it. Every
-// capability of a source and of a destination can be switched, and the broker
-// behaves as they say. It keeps the truth: what became of each message that it
-// took, whatever happened to plugin and host.
+// Package memory is a message broker for tests. The [Broker] runs in the test process,
+// and a plugin (memory/transport, longshore-transport-memory) connects to it. A test
+// can switch every capability of a source or destination and inject faults. The broker
+// records the fate of each message, even if the plugin or the host crashes.
 //
 //	b := memtest.Start(t)                       // broker on a socket, plugin built
 //	b.Publish("orders", memory.Text("m01"))
 //	endpoint := h.Endpoint("mem", host.Plugin{Name: "memory", Path: b.Path},
-//		b.Settings.With("orders", settings.KindA()))
+//		b.Settings.With("orders", settings.Queue()))
 //	...
-//	c, err := b.Client(ctx, "mem")              // the plugin that is connected
+//	c, err := b.Client(ctx, "mem")              // the connected plugin
 //	err = c.Kill()
 //	err = b.WaitSettled(ctx, "orders", 1)
 //
-// # What is counted
+// # The path of a message
 //
-// Every message accepted, from a test or from a plugin, is at each moment one of
-// queued, outstanding, acked, rejected, dead-lettered, sent (delivered by a
-// source without acks) and lost. [Account.Check] says whether that adds up.
-// Doubles are messages that came to a queue with the payload and count header
-// of one before.
+// Publishing adds a record to a queue. When a consumer (an open subscription) has
+// credit, the broker sends the record to the consumer's peer (a plugin connection). The
+// plugin hands the delivery off, which means that it returns it to the host from
+// Receive. The host's verdict then acks, rejects or requeues the record.
+//
+// Every message is in exactly one [State] at a time. A [View] shows the states, and
+// [Totals.Check] verifies that they add up. A message counts as a duplicate if an
+// earlier one in its queue had the same payload and retry count header.
 //
 // # Time
 //
-// Delays and holds are package time's, so that a broker in a testing/synctest
-// bubble follows its clock. There the transport runs in the process and dials
-// with Broker.Dial, since sockets do not belong to a bubble.
+// Delays and ack deadlines use package time, so a broker in a testing/synctest bubble
+// follows the fake clock. Sockets do not work with a bubble, so run the transport in
+// process there and connect it with [Broker.Dial].
 package memory

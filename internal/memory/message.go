@@ -8,21 +8,21 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Message is a message as the broker has it. A test that publishes sets
-// Payload, and what else it wants of Headers, Scope, Profile and Undecodable.
+// Message is a message stored in the broker. To publish one, a test sets Payload and
+// optionally Headers, Scope, Profile and Undecodable.
 type Message struct {
-	ID      uint64 // rising over the broker; the identity of its deliveries
+	ID      uint64 // increases across all queues; also the delivery identity
 	Queue   string
 	Headers core.Headers
 	Payload []byte
-	Scope   string // partition; by default the header partition-key
-	Profile uint32 // which profile of its subscription it is delivered under
-	As      string // the name that it is delivered under, "" = its queue's
-	// Undecodable makes the transport say that it could not be read.
+	Scope   string // partition; defaults to the partition-key header
+	Profile uint32 // index of the subscription profile to deliver it under
+	As      string // overrides the queue name in deliveries
+	// Undecodable makes the transport report the message as unreadable.
 	Undecodable *core.Fault
 
-	// By is the endpoint that published it, "" = the test. What follows is what
-	// came with it from there.
+	// Publisher is the endpoint that published the message, or "" for the test. The
+	// fields below come from that publish.
 	By           string
 	Purpose      uint8 // pluginapi.Purpose
 	Carry        []byte
@@ -31,46 +31,47 @@ type Message struct {
 	Options      []byte
 	PublishedAt  time.Time
 
-	// Twin is the message that it doubles, see Double; 0 = none.
+	// DuplicateOf is the ID of the original if [Broker.Duplicate] created this message,
+	// and 0 otherwise.
 	Twin uint64
 }
 
 // Text returns a message with this payload.
 func Text(payload string) Message { return Message{Payload: []byte(payload)} }
 
-// Header returns the last header of that name, ignoring the case of letters,
-// and whether there is one.
+// Header returns the last header with the given case-insensitive name, and whether it
+// exists.
 func (m Message) Header(name string) (string, bool) {
 	v, ok := m.Headers.Get(name)
 	return string(v), ok
 }
 
-// State is where a message is.
+// State is the delivery state of a message.
 type State uint8
 
 // The states.
 const (
-	Queued       State = iota // at the broker, ready or waiting for its time
+	Queued       State = iota // in the broker, ready or delayed
 	Outstanding               // delivered, no verdict yet
 	Acked                     // settled by an ack
-	Rejected                  // settled by a reject that drops
-	DeadLettered              // settled by a reject; it went on as a new message
+	Rejected                  // rejected and dropped
+	DeadLettered              // rejected and republished to the dead-letter queue
 	Sent                      // delivered by a source without acks
-	Lost                      // gone without having been settled
+	Lost                      // discarded without being settled
 )
 
-// String returns the state in words.
+// String returns the state's name.
 func (s State) String() string {
 	return [...]string{"queued", "outstanding", "acked", "rejected", "dead-lettered", "sent", "lost"}[s]
 }
 
-// Settlement is a message and how it ended.
+// Settlement is a message with its current state.
 type Settlement struct {
 	Message
 	State      State
-	Deliveries uint32 // how often it was delivered
-	Astray     bool   // outstanding, and its delivery was lost on the way
-	Forgotten  bool   // outstanding, and no verdict will come
-	Waits      bool   // queued, and waits for its time
-	Reason     string // of a reject; of a loss, why
+	Deliveries uint32 // including redeliveries
+	Astray     bool   // outstanding, but Broker.Lose dropped the delivery
+	Forgotten  bool   // outstanding, but no verdict will arrive
+	Waits      bool   // queued, but not yet due
+	Reason     string // why it was rejected or lost
 }

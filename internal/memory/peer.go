@@ -12,30 +12,30 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// maxUnsent is how many frames wait for a plugin that does not read. Credit
-// keeps a healthy one far below.
+// maxUnsent is how many frames can queue up before the broker disconnects a plugin that
+// does not read. Credit keeps a healthy plugin far below the limit.
 const maxUnsent = 1 << 16
 
 // peer is one connection of a plugin.
 type peer struct {
 	b    *Broker
 	conn net.Conn
-	more chan struct{} // something to write
+	wake chan struct{} // signals that unsent has frames
 	gone chan struct{} // the connection has ended
 
-	// Under the broker's lock.
-	pid        int
-	endpoint   string
-	generation uint64
-	session    string
-	attached   bool // past Connect
-	left       bool
-	out        []*wire.Frame
-	pause      time.Duration // before each frame written
-	asked      map[uint64]chan *core.Fault
+	// Guarded by b.mu.
+	pid             int
+	endpoint        string
+	generation      uint64
+	session         string
+	attached        bool // the plugin has called Connect
+	disconnected    bool
+	unsent          []*wire.Frame
+	writeDelay      time.Duration // applied before each frame
+	pendingCommands map[uint64]chan *core.Fault
 }
 
-// serve runs a connection until it ends.
+// serve starts the read and write loops of a new connection.
 func (b *Broker) serve(conn net.Conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -44,8 +44,8 @@ func (b *Broker) serve(conn net.Conn) {
 		return
 	}
 	p := &peer{
-		b: b, conn: conn, more: make(chan struct{}, 1), gone: make(chan struct{}),
-		asked: map[uint64]chan *core.Fault{},
+		b: b, conn: conn, wake: make(chan struct{}, 1), gone: make(chan struct{}),
+		pendingCommands: map[uint64]chan *core.Fault{},
 	}
 	b.peers = append(b.peers, p)
 	b.wg.Go(p.read)
@@ -57,11 +57,11 @@ func (p *peer) read() {
 		f, err := wire.Read(p.conn)
 		p.b.mu.Lock()
 		if err != nil {
-			p.b.leave(p)
+			p.b.disconnect(p)
 			p.b.mu.Unlock()
 			return
 		}
-		if !p.left {
+		if !p.disconnected {
 			p.b.handle(p, f)
 		}
 		p.b.mu.Unlock()
@@ -71,17 +71,17 @@ func (p *peer) read() {
 func (p *peer) write() {
 	for {
 		select {
-		case <-p.more:
+		case <-p.wake:
 		case <-p.gone:
 			return
 		}
 		p.b.mu.Lock()
-		out, pause := p.out, p.pause
-		p.out = nil
+		out, delay := p.unsent, p.writeDelay
+		p.unsent = nil
 		p.b.mu.Unlock()
 		for _, f := range out {
-			if pause > 0 {
-				t := time.NewTimer(pause)
+			if delay > 0 {
+				t := time.NewTimer(delay)
 				select {
 				case <-t.C:
 				case <-p.gone:
@@ -99,28 +99,28 @@ func (p *peer) write() {
 
 // send queues a frame. The broker's lock is held.
 func (p *peer) send(f *wire.Frame) {
-	if p.left {
+	if p.disconnected {
 		return
 	}
-	if p.out = append(p.out, f); len(p.out) > maxUnsent {
+	if p.unsent = append(p.unsent, f); len(p.unsent) > maxUnsent {
 		_ = p.conn.Close()
 	}
 	select {
-	case p.more <- struct{}{}:
+	case p.wake <- struct{}{}:
 	default:
 	}
 }
 
-// close ends the connection; leave follows from the reader.
+// close closes the connection. The read loop then calls Broker.disconnect.
 func (p *peer) close() { _ = p.conn.Close() }
 
-// leave takes a connection out. What it had unsettled goes as its profiles say.
-// The broker's lock is held.
-func (b *Broker) leave(p *peer) {
-	if p.left {
+// disconnect removes a connection and detaches its subscriptions. The caller holds
+// b.mu.
+func (b *Broker) disconnect(p *peer) {
+	if p.disconnected {
 		return
 	}
-	p.left = true
+	p.disconnected = true
 	p.close()
 	close(p.gone)
 	b.peers = slices.DeleteFunc(b.peers, func(o *peer) bool { return o == p })
@@ -129,60 +129,60 @@ func (b *Broker) leave(p *peer) {
 			b.detach(c)
 		}
 	}
-	b.forget(p)
-	for _, name := range b.names {
+	b.dropInboxes(p)
+	for _, name := range b.queueNames {
 		for _, r := range b.queues[name].records {
-			if r.by == p && (r.state == Queued || r.state == Outstanding) {
+			if r.owner == p && (r.state == Queued || r.state == Outstanding) {
 				b.lose(r, "the process holding the message exited")
 			}
 		}
 	}
 	b.notify()
-	b.pump()
+	b.dispatch()
 }
 
-// handle carries out what a plugin sent. The broker's lock is held.
+// handle processes one frame from a plugin. The caller holds b.mu.
 func (b *Broker) handle(p *peer, f *wire.Frame) {
 	switch f.Kind {
 	case wire.Hello:
-		b.hello(p, f)
-	case wire.At:
-		b.at(p, f)
+		b.handleHello(p, f)
+	case wire.ReachedPoint:
+		b.handlePoint(p, f)
 	case wire.Subscribe:
 		p.send(reply(f.Req, b.subscribe(p, f)))
-		b.pump()
+		b.dispatch()
 	case wire.Unsubscribe:
 		b.unsubscribe(p, f)
 		p.send(reply(f.Req, nil))
-		b.pump()
-	case wire.Want:
+		b.dispatch()
+	case wire.Credit:
 		if c := b.consumer(p, f.Sub); c != nil {
-			c.want(uint64(f.Num), uint64(f.Num2), uint64(f.Num3))
-			b.pump()
+			c.setCredit(uint64(f.Num), uint64(f.Num2), uint64(f.Num3))
+			b.dispatch()
 		}
 	case wire.Settle:
 		b.settle(p, f)
-		b.pump()
+		b.dispatch()
 	case wire.Publish:
-		b.take(p, f)
+		b.handlePublish(p, f)
 	case wire.Request:
-		b.ask(p, f)
+		b.handleRequest(p, f)
 	case wire.Seek:
-		p.send(reply(f.Req, b.seekFrom(p, f)))
-		b.pump()
-	case wire.Handed:
+		p.send(reply(f.Req, b.handleSeek(p, f)))
+		b.dispatch()
+	case wire.Handoff:
 		if c := b.consumer(p, f.Sub); c != nil {
-			c.deaf = f.Flag
-			c.handed(uint64(f.Num))
+			c.intakeStopped = f.Flag
+			c.recordHandoff(uint64(f.Num))
 		}
 	case wire.Released:
-		b.released(p, f)
-		b.pump()
+		b.handleReleased(p, f)
+		b.dispatch()
 	case wire.Bye:
 		p.send(reply(f.Req, nil))
-	case wire.Done:
-		if c := p.asked[f.Req]; c != nil {
-			delete(p.asked, f.Req)
+	case wire.CommandDone:
+		if c := p.pendingCommands[f.Req]; c != nil {
+			delete(p.pendingCommands, f.Req)
 			c <- f.Fault
 		}
 	default:
@@ -190,8 +190,9 @@ func (b *Broker) handle(p *peer, f *wire.Frame) {
 	}
 }
 
-// hello names the plugin. A second one, on attaching, settles its session.
-func (b *Broker) hello(p *peer, f *wire.Frame) {
+// handleHello records the plugin's identity. A Hello with Flag set also starts or
+// resumes a session.
+func (b *Broker) handleHello(p *peer, f *wire.Frame) {
 	p.pid, p.endpoint, p.generation = int(f.Num), f.Text, uint64(f.Num2)
 	if !f.Flag {
 		p.send(reply(f.Req, nil))
@@ -208,17 +209,18 @@ func (b *Broker) hello(p *peer, f *wire.Frame) {
 	p.attached = true
 	p.send(&wire.Frame{Kind: wire.Welcome, Req: f.Req, Data: []byte(p.session), Flag: resumed})
 	b.notify()
-	b.pump()
+	b.dispatch()
 }
 
-// resume gives back what a kept session holds.
+// resume requeues the unsettled messages of a persistent session, and reports whether
+// it had any.
 func (b *Broker) resume(session string) bool {
 	found := false
-	for _, name := range b.names {
+	for _, name := range b.queueNames {
 		for _, r := range b.queues[name].records {
 			if r.state == Outstanding && r.session == session {
 				found = true
-				b.back(r, core.OrderTotal, 0)
+				b.requeue(r, core.OrderTotal, 0)
 			}
 		}
 	}

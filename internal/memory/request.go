@@ -12,76 +12,76 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// replyHeader names where an answer goes.
+// replyHeader holds the queue name that a reply is published to.
 const replyHeader = "reply-to"
 
-// inbox is where the answer of one request is published to.
+// inbox is the temporary reply address of one request.
 type inbox struct {
-	p      *peer
-	req    uint64
-	answer bool // it is passed on; else it is lost on the way
+	p            *peer
+	req          uint64
+	deliverReply bool // false if an injected fault drops the reply
 }
 
-// Respond answers requests to a queue with what f returns. f runs without the
-// broker's lock.
+// Respond makes the broker reply to a queue's requests with the result of f. f runs
+// without the broker's lock.
 func (b *Broker) Respond(queue string, f func(Message) Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.responds[queue] = f
+	b.responders[queue] = f
 }
 
-// Responding is how many functions of Respond run.
+// Responding returns the number of running Respond callbacks.
 func (v View) Responding() int { return v.b.responding }
 
-// ask has a request answered: by what Respond was given, or by who reads the
-// queue and publishes to the address in the header reply-to, which is the
-// broker's. Faults of publishes are those of requests as well.
-func (b *Broker) ask(p *peer, f *wire.Frame) {
+// handleRequest passes a request to the queue's Respond callback. Without one, it
+// queues the request for a subscriber, with a new inbox in the reply-to header.
+// Injected publish faults also apply to requests.
+func (b *Broker) handleRequest(p *peer, f *wire.Frame) {
 	if len(f.Items) != 1 {
-		p.send(reply(f.Req, fault(core.FaultInvalid, false, "a request must contain exactly one message")))
+		p.send(reply(f.Req, newFault(core.FaultInvalid, false, "a request must contain exactly one message")))
 		return
 	}
 	it := &f.Items[0]
 	m := Message{
 		Queue: it.Name, Headers: it.Headers, Payload: it.Payload, By: p.endpoint, Purpose: it.Kind, Options: it.Options,
 	}
-	passed := true
+	deliverReply := true
 	if q := b.queues[it.Name]; q != nil {
-		s := q.faults.publish(m)
+		injected := q.faults.takePublishFault(m)
 		switch {
-		case s != nil && s.Status == PublishRefused:
-			p.send(reply(f.Req, s.Fault))
+		case injected != nil && injected.Status == PublishRefused:
+			p.send(reply(f.Req, injected.Fault))
 			return
-		case s != nil && !s.Applied:
-			return // nobody hears of it
-		case b.responds[it.Name] != nil && q.faults.lose > 0:
+		case injected != nil && !injected.Applied:
+			return // the request is lost
+		case b.responders[it.Name] != nil && q.faults.lose > 0:
 			q.faults.lose--
 			return
 		}
-		passed = s == nil
+		deliverReply = injected == nil
 	}
-	switch answer := b.responds[it.Name]; {
-	case answer != nil:
-		b.respond(p, f.Req, answer, m, passed)
-	case !b.reader(it.Name):
-		p.send(reply(f.Req, fault(core.FaultNotFound, false,
+	switch responder := b.responders[it.Name]; {
+	case responder != nil:
+		b.runResponder(p, f.Req, responder, m, deliverReply)
+	case !b.wasSubscribed(it.Name):
+		p.send(reply(f.Req, newFault(core.FaultNotFound, false,
 			"no responder for requests to %q: no subscription reads it, and Broker.Respond was not called for it", it.Name)))
-	case b.most > 0 && b.messages >= b.most:
-		b.flooded = true
-		p.send(reply(f.Req, fault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messages)))
+	case b.totalLimit > 0 && b.messages >= b.totalLimit:
+		b.limitReached = true
+		p.send(reply(f.Req, newFault(core.FaultExhausted, false, "the broker reached its limit of %d messages", b.messages)))
 	default:
-		b.asked++
-		to := "_reply." + strconv.FormatUint(b.asked, 10)
-		b.inboxes[to] = inbox{p: p, req: f.Req, answer: passed}
+		b.inboxesCreated++
+		to := "_reply." + strconv.FormatUint(b.inboxesCreated, 10)
+		b.inboxes[to] = inbox{p: p, req: f.Req, deliverReply: deliverReply}
 		m.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h core.Header) bool { return strings.EqualFold(h.Name, replyHeader) })
 		m.Headers = append(m.Headers, core.Header{Name: replyHeader, Value: []byte(to)})
 		b.accept(b.queue(it.Name), m)
-		b.pump()
+		b.dispatch()
 	}
 }
 
-// respond runs a function of Respond.
-func (b *Broker) respond(p *peer, req uint64, answer func(Message) Message, m Message, passed bool) {
+// runResponder runs a Respond callback in a new goroutine.
+func (b *Broker) runResponder(p *peer, req uint64, responder func(Message) Message, m Message, deliverReply bool) {
 	b.responding++
 	b.wg.Go(func() {
 		defer func() {
@@ -90,35 +90,36 @@ func (b *Broker) respond(p *peer, req uint64, answer func(Message) Message, m Me
 			b.responding--
 			b.notify()
 		}()
-		m := answer(m)
+		m := responder(m)
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if passed {
-			b.replies(p, req, m)
+		if deliverReply {
+			b.sendReply(p, req, m)
 		}
 	})
 }
 
-func (b *Broker) replies(p *peer, req uint64, m Message) {
+func (b *Broker) sendReply(p *peer, req uint64, m Message) {
 	r := reply(req, nil)
 	r.Items = []wire.Item{{Name: m.Queue, Headers: m.Headers, Payload: m.Payload}}
 	p.send(r)
 }
 
-// answered passes on what was stored in an inbox; nobody else reads it there.
-func (b *Broker) answered(r *record, it *wire.Item) {
+// forwardIfReply sends a message published to an inbox to the requester. It acks the
+// message, so that no subscription receives it.
+func (b *Broker) forwardIfReply(r *record, it *wire.Item) {
 	in, ok := b.inboxes[it.Name]
 	if !ok || r == nil {
 		return
 	}
 	delete(b.inboxes, it.Name)
 	b.finish(r, Acked, "")
-	if in.answer {
-		b.replies(in.p, in.req, r.msg)
+	if in.deliverReply {
+		b.sendReply(in.p, in.req, r.msg)
 	}
 }
 
-// forget drops the requests of a connection.
-func (b *Broker) forget(p *peer) {
+// dropInboxes discards the pending requests of a connection.
+func (b *Broker) dropInboxes(p *peer) {
 	maps.DeleteFunc(b.inboxes, func(_ string, in inbox) bool { return in.p == p })
 }

@@ -7,18 +7,19 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// PositionKind says where to seek to; the numbers are pluginapi's.
+// PositionKind selects the target of a seek. The values match pluginapi's.
 type PositionKind uint8
 
 // The kinds of positions.
 const (
 	_                 PositionKind = iota
 	PositionBeginning              // the first message of the log
-	PositionEnd                    // behind the last
-	PositionTime                   // the first after Time
-	PositionExact                  // the message ID
+	PositionEnd                    // after the last message
+	PositionTime                   // the first message published after Time
+	PositionExact                  // the message with the given ID
 )
 
 // Position is a place in a queue's log.
@@ -28,44 +29,63 @@ type Position struct {
 	ID   uint64
 }
 
-// Seek moves all subscriptions of a queue, as an administrator does: deliveries
-// under way become void, messages from the position on are delivered (again),
-// those before it are taken as acked.
+// Seek moves all subscriptions of a queue, as a broker administrator would. In-flight
+// deliveries become void. Messages at or after the position are redelivered, and
+// earlier ones count as acked.
 func (b *Broker) Seek(queue string, to Position) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.seek(b.queue(queue), to)
-	b.pump()
+	b.dispatch()
+}
+
+// handleSeek performs a seek that a plugin requested.
+func (b *Broker) handleSeek(p *peer, f *wire.Frame) *core.Fault {
+	c := b.consumer(p, f.Sub)
+	if c == nil {
+		return newFault(core.FaultNotFound, false, "seek: the subscription is not open")
+	}
+	to := Position{Kind: PositionKind(f.Num), Time: time.Unix(0, f.Num2)}
+	if to.Kind == PositionExact {
+		if len(f.Data) != 8 {
+			return newFault(core.FaultInvalid, false, "seek: invalid position for this broker")
+		}
+		to.ID = positionID(f.Data)
+	}
+	for _, q := range b.queuesOf(c) {
+		b.seek(q, to)
+	}
+	return nil
 }
 
 func (b *Broker) seek(q *queue, to Position) {
-	var back, skipped []*record
+	var redelivered, skipped []*record
 	for _, r := range q.records {
 		if r.state == Outstanding {
-			if to.reaches(r) {
-				back = append(back, r)
+			if to.includes(r) {
+				redelivered = append(redelivered, r)
 			} else {
 				skipped = append(skipped, r)
 			}
 		}
 	}
-	b.void(back, true, "")
+	b.void(redelivered, true, "")
 	b.void(skipped, false, "")
 	for _, r := range q.records {
 		switch {
-		case !to.reaches(r):
+		case !to.includes(r):
 			if r.state == Queued || r.state == Lost && contains(skipped, r) {
 				b.finish(r, Acked, "skipped by a seek")
 			}
 		case r.state == Acked || r.state == Sent:
-			r.key = int64(r.msg.ID)
-			b.back(r, core.OrderTotal, 0)
+			r.sortKey = int64(r.msg.ID)
+			b.requeue(r, core.OrderTotal, 0)
 		}
 	}
 }
 
-// reaches reports whether a record is at the position or behind it.
-func (p Position) reaches(r *record) bool {
+// includes reports whether r is at or after the position.
+func (p Position) includes(r *record) bool {
 	switch p.Kind {
 	case PositionBeginning:
 		return true

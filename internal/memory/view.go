@@ -9,19 +9,19 @@ import (
 	"strings"
 )
 
-// Account says where the messages of some queues are.
+// Totals counts the messages of one or more queues by state.
 type Account struct {
 	Published int // accepted, from tests and from plugins
 	Queued, Outstanding, Acked, Rejected,
 	DeadLettered, Sent, Lost int
-	Deliveries int // a message delivered again counts again
-	Doubles    int // came with payload and count header of one before
+	Deliveries int // including redeliveries
+	Duplicates int // same payload and retry count header as an earlier message
 }
 
-// Settled is how many ended as their source was told.
+// Settled returns the number of acked, rejected and dead-lettered messages.
 func (a Account) Settled() int { return a.Acked + a.Rejected + a.DeadLettered }
 
-// Check says what does not add up.
+// Check returns an error if the counts by state do not add up to Published.
 func (a Account) Check() error {
 	if sum := a.Queued + a.Outstanding + a.Settled() + a.Sent + a.Lost; sum != a.Published {
 		return fmt.Errorf("memory broker totals do not match: %d published, %d accounted for: %v", a.Published, sum, a)
@@ -29,7 +29,7 @@ func (a Account) Check() error {
 	return nil
 }
 
-// String lists what is not zero.
+// String lists the nonzero counts.
 func (a Account) String() string {
 	var b strings.Builder
 	for _, n := range []struct {
@@ -38,7 +38,7 @@ func (a Account) String() string {
 	}{
 		{"published", a.Published}, {"queued", a.Queued}, {"outstanding", a.Outstanding}, {"acked", a.Acked},
 		{"rejected", a.Rejected}, {"dead-lettered", a.DeadLettered}, {"sent", a.Sent}, {"lost", a.Lost},
-		{"deliveries", a.Deliveries}, {"doubles", a.Doubles},
+		{"deliveries", a.Deliveries}, {"duplicates", a.Duplicates},
 	} {
 		if n.n != 0 {
 			fmt.Fprintf(&b, "%s=%d ", n.name, n.n)
@@ -47,19 +47,19 @@ func (a Account) String() string {
 	return strings.TrimSpace(b.String())
 }
 
-// View shows a broker at one moment; it is valid in the function it is given
-// to.
+// View gives read access to a locked broker. It is valid only during the callback that
+// receives it.
 type View struct{ b *Broker }
 
-// Account adds up some queues, all of them when none is named.
+// Totals sums the counts of the named queues, or of all queues if none is named.
 func (v View) Account(queues ...string) Account {
 	if len(queues) == 0 {
-		queues = v.b.names
+		queues = v.b.queueNames
 	}
 	var a Account
 	for _, name := range queues {
 		if q := v.b.queues[name]; q != nil {
-			a.add(q.account)
+			a.add(q.totals)
 		}
 	}
 	return a
@@ -67,18 +67,18 @@ func (v View) Account(queues ...string) Account {
 
 func (a *Account) add(o Account) {
 	for s := Queued; s <= Lost; s++ {
-		*a.of(s) += *o.of(s)
+		*a.counter(s) += *o.counter(s)
 	}
 	a.Published += o.Published
 	a.Deliveries += o.Deliveries
-	a.Doubles += o.Doubles
+	a.Duplicates += o.Duplicates
 }
 
-func (a *Account) of(s State) *int {
+func (a *Account) counter(s State) *int {
 	return [...]*int{&a.Queued, &a.Outstanding, &a.Acked, &a.Rejected, &a.DeadLettered, &a.Sent, &a.Lost}[s]
 }
 
-// Published returns all that came to a queue, in order.
+// Published returns all messages published to a queue, in order.
 func (v View) Published(queue string) []Message {
 	var ms []Message
 	for _, r := range v.b.records(queue) {
@@ -87,7 +87,7 @@ func (v View) Published(queue string) []Message {
 	return ms
 }
 
-// Outstanding returns what is delivered and unsettled.
+// Outstanding returns a queue's delivered but unsettled messages.
 func (v View) Outstanding(queue string) []Message {
 	var ms []Message
 	for _, r := range v.b.records(queue) {
@@ -98,8 +98,8 @@ func (v View) Outstanding(queue string) []Message {
 	return ms
 }
 
-// Settled returns what has ended, lost messages included, in order of
-// publishing.
+// Settled returns the messages in a final state, including Sent and Lost, in publish
+// order.
 func (v View) Settled(queue string) []Settlement {
 	var ss []Settlement
 	for _, s := range v.All(queue) {
@@ -110,19 +110,19 @@ func (v View) Settled(queue string) []Settlement {
 	return ss
 }
 
-// All returns every message of a queue and where it is.
+// All returns every message of a queue with its state.
 func (v View) All(queue string) []Settlement {
 	var ss []Settlement
 	for _, r := range v.b.records(queue) {
 		ss = append(ss, Settlement{
-			Message: r.msg, State: r.state, Deliveries: r.count, Reason: r.reason,
-			Astray: r.strayed, Forgotten: r.released, Waits: r.due != nil,
+			Message: r.msg, State: r.state, Deliveries: r.deliveries, Reason: r.reason,
+			Astray: r.lostInTransit, Forgotten: r.released, Waits: r.delay != nil,
 		})
 	}
 	return ss
 }
 
-// Subscriptions is how many subscriptions read a queue.
+// Subscriptions returns the number of open subscriptions that read a queue.
 func (v View) Subscriptions(queue string) int {
 	n := 0
 	for _, c := range v.b.consumers {
@@ -133,10 +133,10 @@ func (v View) Subscriptions(queue string) int {
 	return n
 }
 
-// HeldReceipts is how many receipts HoldReceipts keeps back.
+// HeldReceipts returns the number of receipts that HoldReceipts is withholding.
 func (v View) HeldReceipts(queue string) int {
-	if q := v.b.queues[queue]; q != nil && q.faults.hold != nil {
-		return len(q.faults.hold.items)
+	if q := v.b.queues[queue]; q != nil && q.faults.heldReceipts != nil {
+		return len(q.faults.heldReceipts.items)
 	}
 	return 0
 }
@@ -148,41 +148,41 @@ func (b *Broker) records(queue string) []*record {
 	return nil
 }
 
-// see runs f over a view.
-func see[T any](b *Broker, f func(v View) T) T {
+// withView calls f with the broker locked.
+func withView[T any](b *Broker, f func(v View) T) T {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return f(View{b})
 }
 
-// Account adds up some queues, all of them when none is named.
+// Totals returns [View.Totals].
 func (b *Broker) Account(queues ...string) Account {
-	return see(b, func(v View) Account { return v.Account(queues...) })
+	return withView(b, func(v View) Account { return v.Account(queues...) })
 }
 
-// Published returns all that came to a queue, in order.
+// Published returns [View.Published].
 func (b *Broker) Published(queue string) []Message {
-	return see(b, func(v View) []Message { return v.Published(queue) })
+	return withView(b, func(v View) []Message { return v.Published(queue) })
 }
 
-// Outstanding returns what is delivered and unsettled.
+// Outstanding returns [View.Outstanding].
 func (b *Broker) Outstanding(queue string) []Message {
-	return see(b, func(v View) []Message { return v.Outstanding(queue) })
+	return withView(b, func(v View) []Message { return v.Outstanding(queue) })
 }
 
-// Settled returns what has ended, lost messages included.
+// Settled returns [View.Settled].
 func (b *Broker) Settled(queue string) []Settlement {
-	return see(b, func(v View) []Settlement { return v.Settled(queue) })
+	return withView(b, func(v View) []Settlement { return v.Settled(queue) })
 }
 
-// All returns every message of a queue and where it is.
+// All returns [View.All].
 func (b *Broker) All(queue string) []Settlement {
-	return see(b, func(v View) []Settlement { return v.All(queue) })
+	return withView(b, func(v View) []Settlement { return v.All(queue) })
 }
 
-// Wait waits until done says so; it is asked at once and after every change,
-// with the broker locked, and must not call the broker. what names the thing
-// waited for in the error, which also holds the account.
+// Wait blocks until done returns true. It calls done immediately and after every
+// change. The broker is locked during the call, so done must not call its methods. If
+// ctx ends first, the error includes the description what and the broker's totals.
 func (b *Broker) Wait(ctx context.Context, what string, done func(v View) bool) error {
 	for {
 		b.mu.Lock()
@@ -202,7 +202,7 @@ func (b *Broker) Wait(ctx context.Context, what string, done func(v View) bool) 
 	}
 }
 
-// WaitPublished waits until n messages have come to a queue.
+// WaitPublished waits until n messages have been published to a queue.
 func (b *Broker) WaitPublished(ctx context.Context, queue string, n int) error {
 	return b.Wait(ctx, fmt.Sprintf("%d messages in %s", n, queue), func(v View) bool {
 		return len(v.b.records(queue)) >= n
@@ -216,7 +216,7 @@ func (b *Broker) WaitSettled(ctx context.Context, queue string, n int) error {
 	})
 }
 
-// WaitDelivered waits until a queue has had n deliveries, repeats included.
+// WaitDelivered waits until a queue has had n deliveries, including redeliveries.
 func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 	return b.Wait(ctx, fmt.Sprintf("%d deliveries of %s", n, queue), func(v View) bool {
 		return v.Account(queue).Deliveries >= n
@@ -224,7 +224,7 @@ func (b *Broker) WaitDelivered(ctx context.Context, queue string, n int) error {
 }
 
 // Pending returns [View.Pending].
-func (b *Broker) Pending() int { return see(b, View.Pending) }
+func (b *Broker) Pending() int { return withView(b, View.Pending) }
 
 // Connected reports whether a generation of an endpoint's plugin is connected.
 func (v View) Connected(endpoint string, generation uint64) bool {

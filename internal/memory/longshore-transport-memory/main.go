@@ -14,14 +14,14 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// beginLimit bounds the wait for a broker that the environment names; a test
-// that stops the plugin there needs no longer.
-const beginLimit = time.Minute
+// dialEarlyTimeout bounds DialEarly, including the time for which a test pauses the
+// plugin at AtExec.
+const dialEarlyTimeout = time.Minute
 
 func main() {
 	t := transport.New(transport.Exit(os.Exit))
-	ctx, cancel := context.WithTimeout(context.Background(), beginLimit)
-	err := t.Begin(ctx)
+	ctx, cancel := context.WithTimeout(context.Background(), dialEarlyTimeout)
+	err := t.DialEarly(ctx)
 	cancel()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

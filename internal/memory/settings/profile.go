@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Profile is a capability set as text. An empty mode is the weakest.
+// Profile is the JSON form of core.Capabilities. An empty mode means the weakest one.
 type Profile struct {
 	Ack       string        `json:"ack,omitempty" enum:"none,single,cumulative"`
 	Requeue   string        `json:"requeue,omitempty" enum:"none,now,delayed"`
@@ -25,20 +25,20 @@ type Profile struct {
 	Order     string        `json:"order,omitempty" enum:"none,per-scope,total"`
 }
 
-// The texts, in the order of core's constants.
+// The names of the modes, indexed by core's constants.
 var (
-	ackModes     = [...]string{"none", "single", "cumulative"}
-	requeueModes = [...]string{"none", "now", "delayed"}
-	rejectModes  = [...]string{"none", "drops", "dead-letters"}
-	countModes   = [...]string{"none", "native"}
-	unsettleds   = [...]string{"lost", "on-resume", "on-disconnect", "on-timeout"}
-	orders       = [...]string{"none", "per-scope", "total"}
-	confirms     = [...]string{"nothing", "queued", "handed-over", "stored"}
-	retentions   = [...]string{"nothing", "process", "transport"}
-	headerModes  = [...]string{"none", "native-text", "native-bytes", "enveloped"}
+	ackModes       = [...]string{"none", "single", "cumulative"}
+	requeueModes   = [...]string{"none", "now", "delayed"}
+	rejectModes    = [...]string{"none", "drops", "dead-letters"}
+	countModes     = [...]string{"none", "native"}
+	unsettledModes = [...]string{"lost", "on-resume", "on-disconnect", "on-timeout"}
+	orderModes     = [...]string{"none", "per-scope", "total"}
+	confirmModes   = [...]string{"nothing", "queued", "handed-over", "stored"}
+	retentionModes = [...]string{"nothing", "process", "transport"}
+	headerModes    = [...]string{"none", "native-text", "native-bytes", "enveloped"}
 )
 
-// ProfileOf writes a capability set as text.
+// ProfileOf converts a capability set to its JSON form.
 func ProfileOf(c core.Capabilities) Profile {
 	return Profile{
 		Ack:       ackModes[c.Ack],
@@ -49,28 +49,28 @@ func ProfileOf(c core.Capabilities) Profile {
 		Reject:    rejectModes[c.Reject],
 		Counts:    countModes[c.Counts],
 		Address:   c.Address,
-		Unsettled: unsettleds[c.Unsettled],
+		Unsettled: unsettledModes[c.Unsettled],
 		Durable:   c.Durable,
-		Order:     orders[c.Order],
+		Order:     orderModes[c.Order],
 	}
 }
 
-// Capabilities reads the profile of the subscription called name. Its error is
-// a *core.Fault whose diagnostics name the fields below path.
+// Capabilities parses the profile of the named subscription. An error is a *core.Fault
+// whose diagnostic paths start with path.
 func (p Profile) Capabilities(name, path string) (core.Capabilities, error) {
-	r := reader{path: path}
+	r := parser{path: path}
 	c := core.Capabilities{
 		Ack:       core.AckMode(r.mode("ack", p.Ack, ackModes[:], 0)),
 		Requeue:   core.RequeueMode(r.mode("requeue", p.Requeue, requeueModes[:], 0)),
-		MaxDelay:  r.limit("max_delay", p.MaxDelay),
-		MaxHold:   r.limit("max_hold", p.MaxHold),
+		MaxDelay:  r.duration("max_delay", p.MaxDelay),
+		MaxHold:   r.duration("max_hold", p.MaxHold),
 		Extend:    p.Extend,
 		Reject:    core.RejectMode(r.mode("reject", p.Reject, rejectModes[:], 0)),
 		Counts:    core.CountMode(r.mode("counts", p.Counts, countModes[:], 0)),
 		Address:   p.Address,
-		Unsettled: core.Unsettled(r.mode("unsettled", p.Unsettled, unsettleds[:], 0)),
+		Unsettled: core.Unsettled(r.mode("unsettled", p.Unsettled, unsettledModes[:], 0)),
 		Durable:   p.Durable,
-		Order:     core.OrderMode(r.mode("order", p.Order, orders[:], 0)),
+		Order:     core.OrderMode(r.mode("order", p.Order, orderModes[:], 0)),
 	}
 	if c.Address == Own {
 		c.Address = name
@@ -78,14 +78,14 @@ func (p Profile) Capabilities(name, path string) (core.Capabilities, error) {
 	return c, r.err()
 }
 
-// Publishing reads what the destination can do. Its error is a *core.Fault
-// whose diagnostics name the fields below path.
+// Publishing parses the destination's capabilities. An error is a *core.Fault whose
+// diagnostic paths start with path.
 func (d Destination) Publishing(path string) (core.Publishing, error) {
-	r := reader{path: path}
+	r := parser{path: path}
 	p := core.Publishing{
-		Confirms:   core.Confirm(r.mode("confirms", d.Confirms, confirms[:], int(core.ConfirmStored))),
-		Retains:    core.Retention(r.mode("retains", d.Retains, retentions[:], int(core.RetainTransport))),
-		MaxDelay:   r.limit("max_delay", d.MaxDelay),
+		Confirms:   core.Confirm(r.mode("confirms", d.Confirms, confirmModes[:], int(core.ConfirmStored))),
+		Retains:    core.Retention(r.mode("retains", d.Retains, retentionModes[:], int(core.RetainTransport))),
+		MaxDelay:   r.duration("max_delay", d.MaxDelay),
 		Dedups:     d.Dedups,
 		Headers:    core.HeaderMode(r.mode("headers", d.Headers, headerModes[:], int(core.HeadersNativeBytes))),
 		Repeats:    !d.NoRepeats,
@@ -93,56 +93,56 @@ func (d Destination) Publishing(path string) (core.Publishing, error) {
 		MaxHeaders: d.MaxHeaders,
 	}
 	if d.MaxBytes < 0 {
-		r.bad("max_bytes", "is negative", "give 0 for no limit")
+		r.reject("max_bytes", "is negative", "give 0 for no limit")
 	}
 	if d.MaxHeaders < 0 {
-		r.bad("max_headers", "is negative", "give 0 for no limit")
+		r.reject("max_headers", "is negative", "give 0 for no limit")
 	}
 	return p, r.err()
 }
 
-// DestinationOf writes what a destination can do as text.
+// DestinationOf converts publishing capabilities to their JSON form.
 func DestinationOf(p core.Publishing) Destination {
 	return Destination{
-		Confirms: confirms[p.Confirms], Retains: retentions[p.Retains], Headers: headerModes[p.Headers],
+		Confirms: confirmModes[p.Confirms], Retains: retentionModes[p.Retains], Headers: headerModes[p.Headers],
 		MaxDelay: core.Duration(p.MaxDelay), Dedups: p.Dedups, NoRepeats: !p.Repeats,
 		MaxBytes: p.MaxBytes, MaxHeaders: p.MaxHeaders,
 	}
 }
 
-// reader collects what is wrong.
-type reader struct {
-	path  string
-	found []core.Diagnostic
+// parser converts settings and collects a diagnostic for each invalid one.
+type parser struct {
+	path        string
+	diagnostics []core.Diagnostic
 }
 
-func (r *reader) bad(field, message, fix string) {
-	r.found = append(r.found, core.Diagnostic{Path: r.path + "." + field, Message: message, Fix: fix})
+func (r *parser) reject(field, message, fix string) {
+	r.diagnostics = append(r.diagnostics, core.Diagnostic{Path: r.path + "." + field, Message: message, Fix: fix})
 }
 
-func (r *reader) mode(field, text string, texts []string, empty int) int {
-	if text == "" {
-		return empty
+func (r *parser) mode(field, name string, names []string, fallback int) int {
+	if name == "" {
+		return fallback
 	}
-	i := slices.Index(texts, text)
+	i := slices.Index(names, name)
 	if i < 0 {
-		r.bad(field, fmt.Sprintf("%q is unknown", text), fmt.Sprintf("give one of %q", texts))
+		r.reject(field, fmt.Sprintf("%q is unknown", name), fmt.Sprintf("give one of %q", names))
 		return 0
 	}
 	return i
 }
 
-func (r *reader) limit(field string, d core.Duration) time.Duration {
+func (r *parser) duration(field string, d core.Duration) time.Duration {
 	if d < 0 {
-		r.bad(field, "is negative", "give 0 for no limit")
+		r.reject(field, "is negative", "give 0 for no limit")
 		return 0
 	}
 	return time.Duration(d)
 }
 
-func (r *reader) err() error {
-	if len(r.found) == 0 {
+func (r *parser) err() error {
+	if len(r.diagnostics) == 0 {
 		return nil
 	}
-	return &core.Fault{Code: core.FaultInvalid, Message: "read memory settings", Diagnostics: r.found}
+	return &core.Fault{Code: core.FaultInvalid, Message: "read memory settings", Diagnostics: r.diagnostics}
 }

@@ -10,59 +10,56 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Rest is the name under which Sources and Destinations say what holds for
-// names that they do not list.
+// Rest is the key in Sources and Destinations that applies to all unlisted names.
 const Rest = "*"
 
-// Own as the address of a Profile means the subscription's own name.
+// Own is the value of Profile.Address that means the subscription's own name.
 const Own = "own"
 
 // Settings are the memory transport's settings.
 type Settings struct {
 	// Address is the broker's Unix socket.
 	Address string `json:"address" required:"true" doc:"Unix socket of the broker."`
-	// Control makes the plugin dial in Configure already, so that a test can stop
-	// or refuse it there and in Inspect.
+	// Control makes the plugin connect during Configure, so that a test can pause or
+	// fail it in Configure and Inspect.
 	Control bool `json:"control,omitempty" doc:"Dial the broker in Configure."`
-	// Session names a session that is kept over connections; empty means that
-	// the broker gives one, which goes on by the resume bytes.
+	// Session names a persistent session. If it is empty, the broker assigns a name,
+	// which the next generation gets from the resume state.
 	Session string `json:"session,omitempty" doc:"Name of the persistent session."`
-	// Password is checked by nobody; tests see that it is shown nowhere.
+	// Password is never checked. Tests use it to verify that secrets are redacted.
 	Password core.Secret `json:"password,omitzero" doc:"A secret that must not be shown."`
-	// Sources says what subscriptions can do, by name; see Rest. Without an
-	// entry a subscription is of KindC.
+	// Sources configures subscriptions by name; see Rest. The default capabilities are
+	// those of CountingQueue.
 	Sources map[string]Source `json:"sources,omitempty" doc:"Subscriptions by name, * for the rest."`
-	// Destinations says what names can be published to and how; see Rest.
-	// Without an entry a name is stored, kept by the broker, and takes any
-	// header.
+	// Destinations configures publishing by name; see Rest. By default, the broker
+	// confirms storage, retains messages and accepts any header.
 	Destinations map[string]Destination `json:"destinations,omitempty" doc:"Destinations by name, * for the rest."`
 }
 
-// Source is what one subscription can do. A name that ends with * is a pattern
-// over queues.
+// Source configures one subscription. A name that ends in * matches queues by prefix.
 type Source struct {
-	// Profiles are its capability sets; a message names its own by index.
+	// Profiles are the capability sets. Message.Profile selects one by index.
 	Profiles []Profile `json:"profiles,omitempty" doc:"Capability sets."`
-	// Started is what opening the subscription says in place of Profiles.
+	// Started, if set, replaces Profiles once the subscription is open.
 	Started []Profile `json:"started,omitempty" doc:"Narrower capability sets reported once subscribed."`
-	// Raw leaves out the helpers of the SDK: acks of a cumulative profile go to the
-	// broker as they come.
+	// Raw skips the pluginapi.Cumulative wrapper, so cumulative acks reach the broker
+	// unchanged.
 	Raw bool `json:"raw,omitempty" doc:"Bypass the SDK's helpers."`
-	// Held makes a delayed requeue of one at once by holding deliveries in the
-	// plugin, MaxHeld at most.
+	// Held emulates delayed requeues with pluginapi.Held, which keeps up to MaxHeld
+	// deliveries in the plugin.
 	Held    bool `json:"held,omitempty" doc:"Delayed requeues by the SDK's Held."`
 	MaxHeld int  `json:"max_held,omitempty" min:"0" doc:"Maximum number of held messages; 0 uses the default."`
-	// LateAcks makes the broker take an ack of a delivery that became void as long
-	// as its message was not delivered again.
+	// LateAcks makes the broker accept an ack for a voided delivery until its message
+	// is redelivered.
 	LateAcks bool `json:"late_acks,omitempty" doc:"Accept acks by identity after a delivery is voided."`
-	// NoIdentity leaves identities off deliveries.
+	// NoIdentity omits the identity from deliveries.
 	NoIdentity bool `json:"no_identity,omitempty" doc:"Deliveries have no identity."`
-	// Refuse and Warn are findings of Inspect.
+	// Refuse and Warn make Inspect report an error or a warning with this text.
 	Refuse string `json:"refuse,omitempty" doc:"Error that Inspect reports."`
 	Warn   string `json:"warn,omitempty" doc:"Warning that Inspect reports."`
 }
 
-// Destination is what one name can do as a destination.
+// Destination configures publishing to one name.
 type Destination struct {
 	Confirms   string        `json:"confirms,omitempty" enum:"nothing,queued,handed-over,stored" doc:"What a publish receipt guarantees, stored by default."`
 	Retains    string        `json:"retains,omitempty" enum:"nothing,process,transport" doc:"Who keeps a message, transport by default."`
@@ -76,7 +73,7 @@ type Destination struct {
 	Warn       string        `json:"warn,omitempty" doc:"Warning that Inspect reports."`
 }
 
-// Source returns what holds for a subscription.
+// Source returns the configuration of a subscription, with defaults applied.
 func (s Settings) Source(name string) Source {
 	src, ok := s.Sources[name]
 	if !ok {
@@ -91,7 +88,7 @@ func (s Settings) Source(name string) Source {
 	return src
 }
 
-// Destination returns what holds for a destination.
+// Destination returns the configuration of a destination.
 func (s Settings) Destination(name string) Destination {
 	d, ok := s.Destinations[name]
 	if !ok {
@@ -100,8 +97,7 @@ func (s Settings) Destination(name string) Destination {
 	return d
 }
 
-// With returns the settings with a subscription of these capabilities, one set
-// a profile.
+// With returns a copy of s in which the named subscription has the given profiles.
 func (s Settings) With(name string, profiles ...core.Capabilities) Settings {
 	src := s.Sources[name]
 	src.Profiles = nil
@@ -111,7 +107,7 @@ func (s Settings) With(name string, profiles ...core.Capabilities) Settings {
 	return s.WithSource(name, src)
 }
 
-// WithSource returns the settings with this entry among the sources.
+// WithSource returns a copy of s with src added to Sources.
 func (s Settings) WithSource(name string, src Source) Settings {
 	m := maps.Clone(s.Sources)
 	if m == nil {
@@ -122,7 +118,7 @@ func (s Settings) WithSource(name string, src Source) Settings {
 	return s
 }
 
-// WithDestination returns the settings with this entry among the destinations.
+// WithDestination returns a copy of s with d added to Destinations.
 func (s Settings) WithDestination(name string, d Destination) Settings {
 	m := maps.Clone(s.Destinations)
 	if m == nil {

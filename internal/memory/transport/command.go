@@ -12,79 +12,79 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// exitStatus is the status of a process that ends after an ack.
+// exitStatus is the exit status for Client.ExitAfterAcks.
 const exitStatus = 7
 
-// commands are the faults in force.
+// commands holds the faults that the broker's commands have enabled.
 type commands struct {
 	receive, settle gate
-	acks            int64 // left until the process ends, 0 = it does not
-	before          bool
+	acksUntilExit   int64 // 0 disables the exit
+	exitBeforeAck   bool
 	panics          map[string]bool
 }
 
-// gate holds up whoever passes while it is shut.
+// gate blocks callers of wait while a test makes the plugin hang.
 type gate struct {
-	mu   sync.Mutex
-	shut chan struct{} // nil = open
+	mu      sync.Mutex
+	blocked chan struct{} // nil while the gate is open
 }
 
-func (g *gate) set(shut bool) {
+func (g *gate) set(block bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case shut && g.shut == nil:
-		g.shut = make(chan struct{})
-	case !shut && g.shut != nil:
-		close(g.shut)
-		g.shut = nil
+	case block && g.blocked == nil:
+		g.blocked = make(chan struct{})
+	case !block && g.blocked != nil:
+		close(g.blocked)
+		g.blocked = nil
 	}
 }
 
-// pass waits while the gate is shut and the link is not given up.
-func (g *gate) pass(l *link) {
+// wait blocks until the gate opens or the link is stopped.
+func (g *gate) wait(l *link) {
 	for {
 		g.mu.Lock()
-		shut := g.shut
+		blocked := g.blocked
 		g.mu.Unlock()
-		if shut == nil {
+		if blocked == nil {
 			return
 		}
 		select {
-		case <-shut:
-		case <-l.life.Done():
+		case <-blocked:
+		case <-l.ctx.Done():
 			return
 		}
 	}
 }
 
-func (l *link) hangReceive() { l.commands.receive.pass(l) }
-func (l *link) hangSettle()  { l.commands.settle.pass(l) }
+func (l *link) hangReceive() { l.commands.receive.wait(l) }
+func (l *link) hangSettle()  { l.commands.settle.wait(l) }
 
-// panicAt panics when that was asked for.
-func (l *link) panicAt(where string) {
+func (l *link) panicIfRequested(where string) {
 	l.mu.Lock()
-	now := l.commands.panics[where]
+	requested := l.commands.panics[where]
 	delete(l.commands.panics, where)
 	l.mu.Unlock()
-	if now {
+	if requested {
 		panic("memory transport: panic on command in " + where)
 	}
 }
 
-// countAck counts an ack. It reports whether the process ends with it, and
-// whether before it is carried out.
+// countAck counts down to Client.ExitAfterAcks. It reports whether the process must
+// exit at this ack, and whether to exit before sending it.
 func (l *link) countAck() (last, before bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.commands.acks == 0 {
+	if l.commands.acksUntilExit == 0 {
 		return false, false
 	}
-	l.commands.acks--
-	return l.commands.acks == 0, l.commands.before
+	l.commands.acksUntilExit--
+	return l.commands.acksUntilExit == 0, l.commands.exitBeforeAck
 }
 
-// exit ends the process. Where it has no way to, the link falls silent for good.
+// exit terminates the process. Without the Exit option, it disconnects permanently
+// instead.
 func (l *link) exit(status int) {
 	if l.transport.exit != nil {
 		l.transport.exit(status)
@@ -97,13 +97,13 @@ func (l *link) exit(status int) {
 	}
 }
 
-// command carries out what a test asks for.
-func (l *link) command(f *wire.Frame) {
+// runCommand executes a test's command and replies to the broker.
+func (l *link) runCommand(f *wire.Frame) {
 	var fault *core.Fault
 	switch f.Text {
 	case memory.CommandHangReceive:
 		l.commands.receive.set(f.Num == 1)
-		l.recall()
+		l.wakeReceivers()
 	case memory.CommandHangSettle:
 		l.commands.settle.set(f.Num == 1)
 	case memory.CommandPanic:
@@ -117,40 +117,40 @@ func (l *link) command(f *wire.Frame) {
 		}
 		l.commands.panics[f.Name] = true
 		l.mu.Unlock()
-		l.recall()
+		l.wakeReceivers()
 	case memory.CommandExit:
 		l.exit(int(f.Num))
 	case memory.CommandExitAfter:
 		l.mu.Lock()
-		l.commands.acks, l.commands.before = f.Num, f.Num2 == 1
+		l.commands.acksUntilExit, l.commands.exitBeforeAck = f.Num, f.Num2 == 1
 		l.mu.Unlock()
 	case memory.CommandNoise:
-		l.noise(f)
+		l.writeNoise(f)
 	case memory.CommandResume:
 		l.mu.Lock()
-		keep := l.resumed
+		report := l.reportResume
 		l.mu.Unlock()
-		if keep != nil {
-			keep(f.Data)
+		if report != nil {
+			report(f.Data)
 		}
 	default:
 		fault = &core.Fault{Code: core.FaultUnsupported, Message: "unknown command " + f.Text}
 	}
-	// The broker that asked is the broker that reads; its end needs no answer.
-	_ = l.tell(&wire.Frame{Kind: wire.Done, Req: f.Req, Fault: fault})
+	// If the send fails, the broker sees the disconnect and stops waiting.
+	_ = l.send(&wire.Frame{Kind: wire.CommandDone, Req: f.Req, Fault: fault})
 }
 
-// recall makes every Receive under way look again.
-func (l *link) recall() {
+// wakeReceivers makes every blocked Receive check for new commands.
+func (l *link) wakeReceivers() {
 	l.mu.Lock()
-	subs := l.opened()
+	subs := l.subscriptions()
 	l.mu.Unlock()
 	for _, s := range subs {
 		s.signal()
 	}
 }
 
-func (l *link) noise(f *wire.Frame) {
+func (l *link) writeNoise(f *wire.Frame) {
 	for range f.Num {
 		switch f.Name {
 		case "stdout":

@@ -17,48 +17,48 @@ type conn struct {
 	link     *link
 }
 
-// Subscribe opens a registration at the broker.
+// Subscribe opens a subscription on the broker.
 func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
-	if err := c.link.at(ctx, memory.AtSubscribe, r.Name); err != nil {
+	if err := c.link.reachPoint(ctx, memory.AtSubscribe, r.Name); err != nil {
 		return nil, err
 	}
 	src := c.endpoint.settings.Source(r.Name)
 	s := newSubscription(c.link, r.Name, capabilities(r.Name, src.Started), !src.NoIdentity)
 	c.link.mu.Lock()
-	c.link.numbers++
-	s.number = c.link.numbers
-	c.link.subs[s.number] = s
+	c.link.lastSubID++
+	s.id = c.link.lastSubID
+	c.link.subs[s.id] = s
 	c.link.mu.Unlock()
-	if _, err := c.link.call(ctx, s.opening()); err != nil {
+	if _, err := c.link.call(ctx, s.subscribeFrame()); err != nil {
 		c.link.mu.Lock()
-		delete(c.link.subs, s.number)
+		delete(c.link.subs, s.id)
 		c.link.mu.Unlock()
 		return nil, asFault(err)
 	}
 	return s.wrap(src), nil
 }
 
-// Request asks a responder of the broker.
+// Request sends a request to the broker and waits for the reply.
 func (c *conn) Request(ctx context.Context, m pluginapi.Outgoing) (core.Message, error) {
 	it := wire.Item{Kind: uint8(m.Purpose), Name: m.Message.Name, Headers: m.Message.Headers, Payload: m.Message.Payload}
 	if !m.Options.IsEmpty() {
 		it.Options = m.Options.JSON()
 	}
-	answer, err := c.link.call(ctx, &wire.Frame{Kind: wire.Request, Items: []wire.Item{it}})
+	reply, err := c.link.call(ctx, &wire.Frame{Kind: wire.Request, Items: []wire.Item{it}})
 	if err != nil {
 		return core.Message{}, asFault(err)
 	}
-	if len(answer.Items) != 1 {
+	if len(reply.Items) != 1 {
 		return core.Message{}, &core.Fault{Code: core.FaultInternal, Message: "request: the reply contains no message"}
 	}
-	got := answer.Items[0]
+	got := reply.Items[0]
 	return core.Message{Name: got.Name, Headers: got.Headers, Payload: got.Payload}, nil
 }
 
-// ReportLink reports every loss and return of the connection.
+// ReportLink registers a callback for disconnects and reconnects.
 func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 	c.link.mu.Lock()
-	c.link.linked = report
+	c.link.reportLink = report
 	up := c.link.conn != nil
 	c.link.mu.Unlock()
 	if up {
@@ -66,20 +66,20 @@ func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 	}
 }
 
-// ReportResume reports the name of the session.
-func (c *conn) ReportResume(keep func([]byte)) {
+// ReportResume reports the session name as the resume state.
+func (c *conn) ReportResume(report func([]byte)) {
 	c.link.mu.Lock()
-	c.link.resumed = keep
+	c.link.reportResume = report
 	c.link.mu.Unlock()
-	keep(c.link.session())
+	report(c.link.session())
 }
 
-// Close waits for the receipts of what was published, as long as ctx allows.
+// Close waits for pending receipts until ctx ends, and then disconnects.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
-	err := c.link.at(ctx, memory.AtClose, "")
+	err := c.link.reachPoint(ctx, memory.AtClose, "")
 	c.link.flush(ctx)
 	if ctx.Err() == nil {
-		// Whether the broker hears the farewell changes nothing.
+		// Bye is best effort.
 		_, _ = c.link.call(ctx, &wire.Frame{Kind: wire.Bye})
 	}
 	session := c.link.session()

@@ -20,7 +20,7 @@ type endpoint struct {
 	name       string
 	generation uint64
 	log        *slog.Logger
-	link       *link // nil before Connect, unless it is dialed early
+	link       *link // nil before Connect, unless Configure already has a connection
 }
 
 func (e *endpoint) logger() *slog.Logger {
@@ -30,16 +30,16 @@ func (e *endpoint) logger() *slog.Logger {
 	return e.log
 }
 
-// Inspect answers by the settings.
+// Inspect reports the capabilities and findings that the settings specify.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	var in pluginapi.Inspection
-	if err := e.link.at(context.Background(), memory.AtInspect, ""); err != nil {
+	if err := e.link.reachPoint(context.Background(), memory.AtInspect, ""); err != nil {
 		in.Findings = []pluginapi.Finding{{Message: err.Error(), Fix: "remove the injected failure"}}
 	}
 	for _, r := range u.Registrations {
 		src := e.settings.Source(r.Name)
 		report := pluginapi.RegistrationReport{
-			Profiles: seen(src, capabilities(r.Name, src.Profiles)),
+			Profiles: effectiveProfiles(src, capabilities(r.Name, src.Profiles)),
 			Findings: findings(src.Refuse, src.Warn),
 		}
 		in.Registrations = append(in.Registrations, report)
@@ -61,7 +61,7 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// capabilities reads profiles that Configure has checked.
+// capabilities parses profiles that Configure has already validated.
 func capabilities(name string, ps []settings.Profile) []core.Capabilities {
 	cs := make([]core.Capabilities, len(ps))
 	for i, p := range ps {
@@ -70,8 +70,9 @@ func capabilities(name string, ps []settings.Profile) []core.Capabilities {
 	return cs
 }
 
-// seen is what a host sees of profiles under the helpers of the SDK.
-func seen(src settings.Source, cs []core.Capabilities) []core.Capabilities {
+// effectiveProfiles returns the profiles as the host sees them through pluginapi.Held,
+// if that is enabled.
+func effectiveProfiles(src settings.Source, cs []core.Capabilities) []core.Capabilities {
 	if src.Held {
 		for i := range cs {
 			cs[i] = pluginapi.HeldCapabilities(cs[i])
@@ -91,19 +92,19 @@ func findings(refuse, warn string) []pluginapi.Finding {
 	return fs
 }
 
-// Connect attaches the plugin to the broker. One that failed leaves no link
-// behind, so that it can be called again.
+// Connect attaches the plugin to the broker. On failure it closes the link, so it can
+// be called again.
 func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
 	if e.link == nil {
 		e.link = newLink(e.transport, e.settings.Address, e.logger())
 		if err := e.link.open(ctx, e.name, e.generation); err != nil {
-			e.drop()
+			e.closeLink()
 			return nil, unavailable("dial the memory broker", err)
 		}
 	}
 	c := &conn{endpoint: e, link: e.link}
-	if err := c.link.at(ctx, memory.AtConnect, ""); err != nil {
-		e.drop()
+	if err := c.link.reachPoint(ctx, memory.AtConnect, ""); err != nil {
+		e.closeLink()
 		return nil, err
 	}
 	session := string(resume)
@@ -111,14 +112,13 @@ func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, 
 		session = e.settings.Session
 	}
 	if err := c.link.attach(ctx, session); err != nil {
-		e.drop()
+		e.closeLink()
 		return nil, err
 	}
 	return c, nil
 }
 
-// drop ends the link.
-func (e *endpoint) drop() {
+func (e *endpoint) closeLink() {
 	e.link.stop()
 	e.link = nil
 }

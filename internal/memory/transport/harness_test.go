@@ -104,8 +104,8 @@ func (c *client) receive(s pluginapi.Subscription, n int) []pluginapi.Delivery {
 	return ds
 }
 
-// nothing asserts that nothing is delivered for a while.
-func (c *client) nothing(s pluginapi.Subscription) {
+// expectNoDelivery fails the test if a delivery arrives within 50 ms.
+func (c *client) expectNoDelivery(s pluginapi.Subscription) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.ctx, 50*time.Millisecond)
 	defer cancel()
@@ -115,7 +115,7 @@ func (c *client) nothing(s pluginapi.Subscription) {
 	}
 }
 
-// settle gives one verdict and returns its result.
+// settle sends one verdict and returns its result.
 func (c *client) settle(s pluginapi.Subscription, d pluginapi.Delivery, v pluginapi.Verdict) pluginapi.ResultStatus {
 	c.t.Helper()
 	v.Handle = d.Handle
@@ -184,7 +184,7 @@ func out(name, payload string) pluginapi.Outgoing {
 	return pluginapi.Outgoing{Message: core.Message{Name: name, Payload: []byte(payload)}, Purpose: pluginapi.PurposeApplication}
 }
 
-// states returns where each message of a queue is.
+// states returns the payload and state of each message in a queue.
 func states(b *memory.Broker, queue string) []string {
 	var ss []string
 	for _, s := range b.All(queue) {

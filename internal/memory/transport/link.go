@@ -19,43 +19,42 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// The pauses between tries to dial again.
+// The range of delays between reconnect attempts.
 const (
 	redialFirst = 5 * time.Millisecond
-	redialMost  = 250 * time.Millisecond
+	redialMax   = 250 * time.Millisecond
 )
 
-// errDown says that there is no connection.
 var errDown = errors.New("no connection to the memory broker")
 
-// link is the connection to the broker, over disconnects once it is attached.
+// link is the connection to the broker. After attach, it reconnects automatically.
 type link struct {
 	transport *Transport
 	address   string
 	log       *slog.Logger
 
-	life   context.Context //nolint:containedctx // ends the link's goroutines
+	ctx    context.Context //nolint:containedctx // ends the link's goroutines
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	writing sync.Mutex // over one frame
+	writeMu sync.Mutex // serializes frame writes
 
-	mu        sync.Mutex
-	conn      net.Conn      // nil while there is none
-	down      chan struct{} // closed when conn has ended
-	hello     wire.Frame
-	attached  bool
-	stopped   bool
-	requests  uint64
-	waiting   map[uint64]func(*wire.Frame) // nil frame: the connection ended
-	subs      map[uint32]*subscription
-	numbers   uint32
-	publishes map[uint64]*outgoing
-	flushed   chan struct{} // closed when publishes is empty; nil when nobody waits
-	ids       uint64
-	linked    func(pluginapi.LinkState)
-	resumed   func([]byte)
-	commands  commands
+	mu            sync.Mutex
+	conn          net.Conn      // nil while disconnected
+	down          chan struct{} // closed when conn has ended
+	hello         wire.Frame
+	attached      bool
+	stopped       bool
+	lastRequestID uint64
+	waiting       map[uint64]func(*wire.Frame) // reply callbacks by request ID; called with nil on disconnect
+	subs          map[uint32]*subscription
+	lastSubID     uint32
+	publishes     map[uint64]*pendingPublish
+	flushed       chan struct{} // closed when publishes becomes empty; nil unless flush is waiting
+	lastPublishID uint64
+	reportLink    func(pluginapi.LinkState)
+	reportResume  func([]byte)
+	commands      commands
 }
 
 func newLink(t *Transport, address string, log *slog.Logger) *link {
@@ -65,9 +64,9 @@ func newLink(t *Transport, address string, log *slog.Logger) *link {
 	l := &link{
 		transport: t, address: address, log: log,
 		waiting: map[uint64]func(*wire.Frame){}, subs: map[uint32]*subscription{},
-		publishes: map[uint64]*outgoing{},
+		publishes: map[uint64]*pendingPublish{},
 	}
-	l.life, l.cancel = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
@@ -82,18 +81,18 @@ func (l *link) open(ctx context.Context, endpoint string, generation uint64) err
 	l.conn, l.down = conn, make(chan struct{})
 	l.mu.Unlock()
 	l.wg.Go(l.run)
-	return l.rename(ctx, endpoint, generation)
+	return l.identify(ctx, endpoint, generation)
 }
 
-// rename tells the broker whose link this is.
-func (l *link) rename(ctx context.Context, endpoint string, generation uint64) error {
+// identify sends the endpoint name and generation to the broker.
+func (l *link) identify(ctx context.Context, endpoint string, generation uint64) error {
 	l.hello.Text, l.hello.Num2 = endpoint, int64(generation)
 	f := l.hello
 	_, err := l.call(ctx, &f)
 	return err
 }
 
-// attach opens the session. From then on the link dials again by itself.
+// attach opens the session and enables automatic reconnects.
 func (l *link) attach(ctx context.Context, session string) error {
 	f := l.hello
 	f.Flag, f.Data = true, []byte(session)
@@ -115,27 +114,28 @@ func (l *link) session() []byte {
 	return l.hello.Data
 }
 
-// at tells the broker that a point is reached and waits as long as it wants.
-// Without a connection nothing waits.
-func (l *link) at(ctx context.Context, p memory.Point, name string) error {
+// reachPoint reports a lifecycle point to the broker and blocks while a test pauses the
+// plugin there. Without a connection, it returns nil immediately.
+func (l *link) reachPoint(ctx context.Context, p memory.Point, name string) error {
 	if l == nil {
 		return nil
 	}
-	_, err := l.call(ctx, &wire.Frame{Kind: wire.At, Text: string(p), Name: name})
+	_, err := l.call(ctx, &wire.Frame{Kind: wire.ReachedPoint, Text: string(p), Name: name})
 	if errors.Is(err, errDown) {
 		return nil
 	}
 	return err
 }
 
-// call asks and waits for the answer. A fault in it comes back as the error.
+// call sends a request and waits for the reply. It returns the reply's fault as the
+// error.
 func (l *link) call(ctx context.Context, f *wire.Frame) (*wire.Frame, error) {
-	answer := make(chan *wire.Frame, 1)
-	if err := l.ask(f, func(r *wire.Frame) { answer <- r }); err != nil {
+	reply := make(chan *wire.Frame, 1)
+	if err := l.callAsync(f, func(r *wire.Frame) { reply <- r }); err != nil {
 		return nil, err
 	}
 	select {
-	case r := <-answer:
+	case r := <-reply:
 		if r == nil {
 			return nil, errDown
 		}
@@ -144,38 +144,39 @@ func (l *link) call(ctx context.Context, f *wire.Frame) (*wire.Frame, error) {
 		}
 		return r, nil
 	case <-ctx.Done():
-		l.forget(f.Req)
+		l.cancelCall(f.Req)
 		return nil, context.Cause(ctx)
 	}
 }
 
-// ask sends a question; then is called once, with nil when the connection ends.
-func (l *link) ask(f *wire.Frame, then func(*wire.Frame)) error {
+// callAsync sends a request. onReply is called once, with nil if the connection is lost
+// first.
+func (l *link) callAsync(f *wire.Frame, onReply func(*wire.Frame)) error {
 	l.mu.Lock()
 	if l.conn == nil {
 		l.mu.Unlock()
 		return errDown
 	}
-	l.requests++
-	f.Req = l.requests
-	l.waiting[f.Req] = then
+	l.lastRequestID++
+	f.Req = l.lastRequestID
+	l.waiting[f.Req] = onReply
 	conn := l.conn
 	l.mu.Unlock()
 	if err := l.write(conn, f); err != nil {
-		l.forget(f.Req)
+		l.cancelCall(f.Req)
 		return fmt.Errorf("%w: %w", errDown, err)
 	}
 	return nil
 }
 
-func (l *link) forget(req uint64) {
+func (l *link) cancelCall(req uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.waiting, req)
 }
 
-// tell sends a frame that has no answer.
-func (l *link) tell(f *wire.Frame) error {
+// send sends a frame that needs no reply.
+func (l *link) send(f *wire.Frame) error {
 	l.mu.Lock()
 	conn := l.conn
 	l.mu.Unlock()
@@ -186,23 +187,23 @@ func (l *link) tell(f *wire.Frame) error {
 }
 
 func (l *link) write(conn net.Conn, f *wire.Frame) error {
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
 	err := f.Write(conn)
 	if err != nil {
-		_ = conn.Close() // half a frame may be out; the reader notices
+		_ = conn.Close() // the frame may be partly written; the read loop sees the close
 	}
 	return err
 }
 
-// run reads, and dials again, until the link is stopped.
+// run reads frames and reconnects until the link is stopped.
 func (l *link) run() {
 	for {
 		l.mu.Lock()
 		conn := l.conn
 		l.mu.Unlock()
 		err := l.read(conn)
-		if !l.lost(err) {
+		if !l.handleDisconnect(err) {
 			return
 		}
 		if !l.redial() {
@@ -221,36 +222,37 @@ func (l *link) read(conn net.Conn) error {
 	}
 }
 
-// lost takes note of the end of a connection. It reports whether to dial again.
-func (l *link) lost(cause error) bool {
+// handleDisconnect voids deliveries and fails pending calls and publishes. It reports
+// whether to reconnect.
+func (l *link) handleDisconnect(cause error) bool {
 	l.mu.Lock()
 	_ = l.conn.Close()
 	l.conn = nil
 	close(l.down)
 	waiting, publishes := l.waiting, l.publishes
-	l.waiting, l.publishes = map[uint64]func(*wire.Frame){}, map[uint64]*outgoing{}
-	subs := l.opened()
-	again := l.attached && !l.stopped
-	linked := l.linked
+	l.waiting, l.publishes = map[uint64]func(*wire.Frame){}, map[uint64]*pendingPublish{}
+	subs := l.subscriptions()
+	redial := l.attached && !l.stopped
+	reportLink := l.reportLink
 	l.mu.Unlock()
 
 	for _, s := range subs {
 		s.reset()
 	}
-	for _, then := range waiting {
-		then(nil)
+	for _, onReply := range waiting {
+		onReply(nil)
 	}
 	for _, o := range publishes {
 		o.finish(pluginapi.Unknown(unavailable("publish", errDown)))
 	}
-	if again && linked != nil {
-		linked(pluginapi.LinkState{Reason: "memory broker: " + cause.Error()})
+	if redial && reportLink != nil {
+		reportLink(pluginapi.LinkState{Reason: "memory broker: " + cause.Error()})
 	}
-	return again
+	return redial
 }
 
-// opened returns the open subscriptions; l.mu is held.
-func (l *link) opened() []*subscription {
+// subscriptions returns the open subscriptions. The caller holds l.mu.
+func (l *link) subscriptions() []*subscription {
 	subs := make([]*subscription, 0, len(l.subs))
 	for _, s := range l.subs {
 		subs = append(subs, s)
@@ -258,19 +260,19 @@ func (l *link) opened() []*subscription {
 	return subs
 }
 
-// redial dials until it has a connection with all subscriptions on it. It
-// reports false when the link was stopped.
+// redial reconnects with backoff and restores the session. It returns false if the link
+// is stopped first.
 func (l *link) redial() bool {
 	for n := 0; ; n++ {
-		t := time.NewTimer(backoff.Delay(redialFirst, redialMost, n))
+		t := time.NewTimer(backoff.Delay(redialFirst, redialMax, n))
 		select {
 		case <-t.C:
-		case <-l.life.Done():
+		case <-l.ctx.Done():
 			t.Stop()
 			return false
 		}
-		if conn, err := l.transport.dial(l.life, l.address); err == nil {
-			if l.again(conn) {
+		if conn, err := l.transport.dial(l.ctx, l.address); err == nil {
+			if l.restoreSession(conn) {
 				return true
 			}
 			_ = conn.Close()
@@ -278,12 +280,12 @@ func (l *link) redial() bool {
 	}
 }
 
-// again opens the session and its subscriptions on a new connection.
-func (l *link) again(conn net.Conn) bool {
+// restoreSession reopens the session and its subscriptions on a new connection.
+func (l *link) restoreSession(conn net.Conn) bool {
 	l.mu.Lock()
 	hello := l.hello
 	l.mu.Unlock()
-	stop := context.AfterFunc(l.life, func() { _ = conn.Close() })
+	stop := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
 	defer stop()
 	if err := l.write(conn, &hello); err != nil {
 		return false
@@ -297,13 +299,13 @@ func (l *link) again(conn net.Conn) bool {
 		return false
 	}
 	l.conn, l.down = conn, make(chan struct{})
-	subs, linked := l.opened(), l.linked
+	subs, reportLink := l.subscriptions(), l.reportLink
 	l.mu.Unlock()
 	for _, s := range subs {
 		s.reopen()
 	}
-	if linked != nil {
-		linked(pluginapi.LinkState{Up: true})
+	if reportLink != nil {
+		reportLink(pluginapi.LinkState{Up: true})
 	}
 	return true
 }
@@ -320,16 +322,16 @@ func (l *link) stop() {
 	l.wg.Wait()
 }
 
-// handle takes a frame from the broker.
+// handle processes one frame from the broker.
 func (l *link) handle(f *wire.Frame) {
 	switch f.Kind {
 	case wire.Reply, wire.Welcome, wire.Results:
 		l.mu.Lock()
-		then := l.waiting[f.Req]
+		onReply := l.waiting[f.Req]
 		delete(l.waiting, f.Req)
 		l.mu.Unlock()
-		if then != nil {
-			then(f)
+		if onReply != nil {
+			onReply(f)
 		}
 	case wire.Receipts:
 		for i := range f.Items {
@@ -338,12 +340,12 @@ func (l *link) handle(f *wire.Frame) {
 			delete(l.publishes, f.Items[i].ID)
 			l.mu.Unlock()
 			if o != nil {
-				o.finish(receipt(&f.Items[i]))
+				o.finish(toReceipt(&f.Items[i]))
 			}
 		}
-		l.settleFlush()
-	case wire.Do:
-		l.command(f)
+		l.wakeFlush()
+	case wire.Command:
+		l.runCommand(f)
 	default:
 		l.mu.Lock()
 		s := l.subs[f.Sub]
@@ -354,8 +356,7 @@ func (l *link) handle(f *wire.Frame) {
 	}
 }
 
-// receipt reads a receipt.
-func receipt(it *wire.Item) pluginapi.Receipt {
+func toReceipt(it *wire.Item) pluginapi.Receipt {
 	r := pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: it.Flag, Fault: it.Fault}
 	switch it.Kind {
 	case wire.StatusRefused:

@@ -15,43 +15,43 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// A frame of published messages holds at most so many, or one larger message.
+// The limits of one Publish frame. A larger message is sent in a frame of its own.
 const (
-	publishItems = 256
-	publishBytes = 4 << 20
+	maxPublishItems = 256
+	maxPublishBytes = 4 << 20
 )
 
-// outgoing is a publish whose receipt is missing.
-type outgoing struct {
+// pendingPublish is a publish that awaits its receipt.
+type pendingPublish struct {
 	once sync.Once
 	done func(pluginapi.Receipt)
 }
 
-func (o *outgoing) finish(r pluginapi.Receipt) { o.once.Do(func() { o.done(r) }) }
+func (o *pendingPublish) finish(r pluginapi.Receipt) { o.once.Do(func() { o.done(r) }) }
 
-// Publish sends messages in order. When the receipt comes is what the
-// destination confirms.
+// Publish sends messages in order. The destination's Confirms setting determines when
+// each receipt is reported.
 func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
-	c.link.panicAt(memory.PanicPublish)
-	batch := &publishing{link: c.link}
+	c.link.panicIfRequested(memory.PanicPublish)
+	batch := &publishBatch{link: c.link}
 	for i := range msgs {
 		m := &msgs[i]
 		p, _ := c.endpoint.settings.Destination(m.Message.Name).Publishing("")
-		answer := func(r pluginapi.Receipt) { done(i, r) }
-		headers, f := carried(m, p)
+		report := func(r pluginapi.Receipt) { done(i, r) }
+		headers, f := checkMessage(m, p)
 		if f != nil {
-			answer(pluginapi.Refused(f))
+			report(pluginapi.Refused(f))
 			continue
 		}
-		batch.add(m, headers, p, answer)
+		batch.add(m, headers, p, report)
 	}
 	batch.send()
 }
 
-// carried returns the headers that the destination takes, or why it takes the
-// message not at all. A destination without headers drops them from dead
-// letters, which must not be refused for a header, and refuses other messages.
-func carried(m *pluginapi.Outgoing, p core.Publishing) (core.Headers, *core.Fault) {
+// checkMessage returns the headers to send, or a fault if the destination refuses the
+// message. A destination without header support refuses messages that have headers.
+// Dead letters must not fail for that reason, so their headers are dropped instead.
+func checkMessage(m *pluginapi.Outgoing, p core.Publishing) (core.Headers, *core.Fault) {
 	headers, bytes := m.Message.Headers, int64(len(m.Message.Payload))
 	if p.Headers == core.HeadersNone && m.Purpose == pluginapi.PurposeDeadLetter {
 		headers = nil
@@ -85,16 +85,16 @@ func refusal(code core.FaultCode, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: "publish: " + fmt.Sprintf(format, args...)}
 }
 
-// publishing gathers one frame.
-type publishing struct {
-	link  *link
-	frame wire.Frame
-	outs  []*outgoing
-	when  []core.Confirm
-	size  int
+// publishBatch collects the messages of one Publish frame.
+type publishBatch struct {
+	link     *link
+	frame    wire.Frame
+	pending  []*pendingPublish
+	confirms []core.Confirm
+	size     int
 }
 
-func (b *publishing) add(m *pluginapi.Outgoing, headers core.Headers, p core.Publishing, answer func(pluginapi.Receipt)) {
+func (b *publishBatch) add(m *pluginapi.Outgoing, headers core.Headers, p core.Publishing, report func(pluginapi.Receipt)) {
 	it := wire.Item{
 		Kind: uint8(m.Purpose), Name: m.Message.Name, Headers: headers, Payload: m.Message.Payload,
 		Carry: m.Carry, Text: m.DedupID, Dedup: p.Dedups, Dur: m.DeliverAfter, Retain: uint8(p.Retains),
@@ -102,22 +102,22 @@ func (b *publishing) add(m *pluginapi.Outgoing, headers core.Headers, p core.Pub
 	if !m.Options.IsEmpty() {
 		it.Options = m.Options.JSON()
 	}
-	if n := it.Size(); len(b.outs) > 0 && (b.size+n > publishBytes || len(b.outs) == publishItems) {
+	if n := it.Size(); len(b.pending) > 0 && (b.size+n > maxPublishBytes || len(b.pending) == maxPublishItems) {
 		b.send()
 	}
-	o := &outgoing{done: answer}
+	o := &pendingPublish{done: report}
 	b.link.mu.Lock()
-	b.link.ids++
-	it.ID = b.link.ids
+	b.link.lastPublishID++
+	it.ID = b.link.lastPublishID
 	b.link.mu.Unlock()
-	b.outs, b.when = append(b.outs, o), append(b.when, p.Confirms)
+	b.pending, b.confirms = append(b.pending, o), append(b.confirms, p.Confirms)
 	b.frame.Items = append(b.frame.Items, it)
 	b.size += it.Size()
 }
 
-// send sends the frame and answers what is confirmed by that alone.
-func (b *publishing) send() {
-	if len(b.outs) == 0 {
+// send writes the frame and reports the receipts that need no reply from the broker.
+func (b *publishBatch) send() {
+	if len(b.pending) == 0 {
 		return
 	}
 	l := b.link
@@ -125,16 +125,16 @@ func (b *publishing) send() {
 	l.mu.Lock()
 	conn := l.conn
 	if conn != nil {
-		for i, o := range b.outs {
-			if b.when[i] == core.ConfirmStored {
+		for i, o := range b.pending {
+			if b.confirms[i] == core.ConfirmStored {
 				l.publishes[b.frame.Items[i].ID] = o
 			}
 		}
 	}
 	l.mu.Unlock()
-	for i, o := range b.outs {
+	for i, o := range b.pending {
 		switch {
-		case b.when[i] <= core.ConfirmQueued:
+		case b.confirms[i] <= core.ConfirmQueued:
 			defer o.finish(pluginapi.Confirmed())
 		case conn == nil:
 			o.finish(pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: unavailable("publish", errDown)})
@@ -142,20 +142,20 @@ func (b *publishing) send() {
 	}
 	if conn != nil {
 		err := l.write(conn, &b.frame)
-		for i, o := range b.outs {
+		for i, o := range b.pending {
 			switch {
 			case err != nil:
 				o.finish(pluginapi.Receipt{Status: pluginapi.ReceiptUnknown, Fault: unavailable("publish", err)})
-			case b.when[i] == core.ConfirmHandedOver:
+			case b.confirms[i] == core.ConfirmHandedOver:
 				o.finish(pluginapi.Confirmed())
 			}
 		}
 	}
-	b.frame, b.outs, b.when, b.size = wire.Frame{}, nil, nil, 0
-	l.settleFlush()
+	b.frame, b.pending, b.confirms, b.size = wire.Frame{}, nil, nil, 0
+	l.wakeFlush()
 }
 
-// flush waits until no receipt is missing.
+// flush waits until all pending publishes have their receipts.
 func (l *link) flush(ctx context.Context) {
 	for {
 		l.mu.Lock()
@@ -180,8 +180,8 @@ func (l *link) flush(ctx context.Context) {
 	}
 }
 
-// settleFlush wakes a flush when the last receipt has come.
-func (l *link) settleFlush() {
+// wakeFlush wakes flush if no publish is pending.
+func (l *link) wakeFlush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.publishes) == 0 && l.flushed != nil {

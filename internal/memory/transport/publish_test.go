@@ -117,11 +117,11 @@ func TestRetention(t *testing.T) {
 	// What only its own process reads goes to nobody else, and is lost with it.
 	c.publish(out("process", "m1"), out("process", "m2"))
 	foreign := other.subscribe("process")
-	other.nothing(foreign)
+	other.expectNoDelivery(foreign)
 	own := c.subscribe("process")
 	c.ack(own, c.receive(own, 1)[0])
 	c.close()
-	other.nothing(foreign)
+	other.expectNoDelivery(foreign)
 	if diff := cmp.Diff([]string{"m1 acked", "m2 lost"}, states(b, "process")); diff != "" {
 		t.Error(diff)
 	}
@@ -139,7 +139,7 @@ func TestDedup(t *testing.T) {
 			t.Errorf("receipt %+v", r)
 		}
 	}
-	if q, o := b.Account("q"), b.Account("other"); q.Published != 1 || o.Published != 2 || o.Doubles != 1 {
+	if q, o := b.Account("q"), b.Account("other"); q.Published != 1 || o.Published != 2 || o.Duplicates != 1 {
 		t.Errorf("with dedup %v, without %v", q, o)
 	}
 }

@@ -13,13 +13,12 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// voidLimit is how long a verdict that a lost connection overtook waits for the
-// voids to be handed on, so that the host hears of them first.
-const voidLimit = time.Second
+// voidTimeout bounds waitForVoids.
+const voidTimeout = time.Second
 
-// Settle carries out verdicts at the broker.
+// Settle sends verdicts to the broker.
 func (s *subscription) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
-	s.link.panicAt(memory.PanicSettle)
+	s.link.panicIfRequested(memory.PanicSettle)
 	s.link.hangSettle()
 	results := make([]pluginapi.Result, len(vs))
 	from := 0
@@ -45,18 +44,18 @@ func (s *subscription) Settle(ctx context.Context, vs []pluginapi.Verdict) []plu
 
 // settle sends one frame of verdicts and fills in their results.
 func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict, results []pluginapi.Result) {
-	f := &wire.Frame{Kind: wire.Settle, Sub: s.number}
-	var which []int
+	f := &wire.Frame{Kind: wire.Settle, Sub: s.id}
+	var indexes []int
 	s.mu.Lock()
 	for i := range vs {
 		v := &vs[i]
 		results[i] = pluginapi.Result{Status: pluginapi.ResultStale}
 		d, ok := v.Handle.(*delivery)
-		if _, live := s.out[d]; !ok || !live {
+		if _, live := s.unsettled[d]; !ok || !live {
 			continue
 		}
 		if v.Kind == core.VerdictRelease {
-			delete(s.out, d)
+			delete(s.unsettled, d)
 			results[i].Status = pluginapi.ResultDone
 			continue
 		}
@@ -65,53 +64,55 @@ func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict, resul
 			it.Dur = v.Hold
 		}
 		f.Items = append(f.Items, it)
-		which = append(which, i)
+		indexes = append(indexes, i)
 	}
 	s.mu.Unlock()
-	if len(which) == 0 {
+	if len(indexes) == 0 {
 		return
 	}
-	answer, err := s.link.call(ctx, f)
-	if err != nil || len(answer.Items) != len(which) {
-		s.overtaken(ctx)
+	reply, err := s.link.call(ctx, f)
+	if err != nil || len(reply.Items) != len(indexes) {
+		s.waitForVoids(ctx)
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for n, i := range which {
-		results[i] = result(&answer.Items[n])
+	for n, i := range indexes {
+		results[i] = toResult(&reply.Items[n])
 		if vs[i].Kind == core.VerdictExtend {
 			continue
 		}
 		d := vs[i].Handle.(*delivery)
-		delete(s.out, d)
+		delete(s.unsettled, d)
 		if vs[i].Kind == core.VerdictAck && results[i].Status == pluginapi.ResultDone && s.cumulative() {
-			s.covered(d)
+			s.forgetAckedBefore(d)
 		}
 	}
 }
 
-// covered forgets what a cumulative ack of d has settled as well. s.mu is held.
-func (s *subscription) covered(d *delivery) {
-	for o := range s.out {
+// forgetAckedBefore forgets the earlier deliveries that a cumulative ack of d covers.
+// The caller holds s.mu.
+func (s *subscription) forgetAckedBefore(d *delivery) {
+	for o := range s.unsettled {
 		if o.d.Scope == d.d.Scope && o.id < d.id {
-			delete(s.out, o)
+			delete(s.unsettled, o)
 		}
 	}
 }
 
-// overtaken waits until the voids of a lost connection are handed on.
-func (s *subscription) overtaken(ctx context.Context) {
+// waitForVoids waits until Receive has returned the voids caused by a disconnect. The
+// host then sees the voids before the results of the interrupted verdicts.
+func (s *subscription) waitForVoids(ctx context.Context) {
 	s.mu.Lock()
-	told := s.told
+	reported := s.voidsReported
 	s.mu.Unlock()
-	if told == nil {
+	if reported == nil {
 		return
 	}
-	t := time.NewTimer(voidLimit)
+	t := time.NewTimer(voidTimeout)
 	defer t.Stop()
 	select {
-	case <-told:
+	case <-reported:
 	case <-t.C:
 	case <-ctx.Done():
 	}
@@ -120,22 +121,22 @@ func (s *subscription) overtaken(ctx context.Context) {
 // Release forgets deliveries and reports them to the broker, which stops counting
 // them as pending.
 func (s *subscription) Release(handles []any) {
-	f := &wire.Frame{Kind: wire.Released, Sub: s.number}
+	f := &wire.Frame{Kind: wire.Released, Sub: s.id}
 	s.mu.Lock()
 	for _, h := range handles {
 		if d, ok := h.(*delivery); ok {
-			delete(s.out, d)
+			delete(s.unsettled, d)
 			f.Items = append(f.Items, wire.Item{ID: d.id})
 		}
 	}
 	s.mu.Unlock()
 	for items := range slices.Chunk(f.Items, wire.MaxItems) {
 		f.Items = items
-		_ = s.link.tell(f) // without a connection nobody wants to know
+		_ = s.link.send(f) // irrelevant after a disconnect
 	}
 }
 
-func result(it *wire.Item) pluginapi.Result {
+func toResult(it *wire.Item) pluginapi.Result {
 	r := pluginapi.Result{Fault: it.Fault}
 	switch it.Kind {
 	case wire.StatusDone:
@@ -150,25 +151,25 @@ func result(it *wire.Item) pluginapi.Result {
 	return r
 }
 
-// lateSubscription takes acks of deliveries that became void.
-type lateSubscription struct{ *subscription }
+// lateAckSubscription accepts acks for voided deliveries.
+type lateAckSubscription struct{ *subscription }
 
-// AckLate acks by the message's identity.
-func (s lateSubscription) AckLate(ctx context.Context, handles []any) []pluginapi.Result {
+// AckLate acks voided deliveries by their message position.
+func (s lateAckSubscription) AckLate(ctx context.Context, handles []any) []pluginapi.Result {
 	results := make([]pluginapi.Result, len(handles))
-	f := &wire.Frame{Kind: wire.Settle, Sub: s.number}
+	f := &wire.Frame{Kind: wire.Settle, Sub: s.id}
 	for i, h := range handles {
 		results[i].Status = pluginapi.ResultStale
 		if d, ok := h.(*delivery); ok {
 			f.Items = append(f.Items, wire.Item{ID: d.id, Kind: uint8(core.VerdictAck), Flag: true, Position: d.d.Position})
 		}
 	}
-	answer, err := s.link.call(ctx, f)
-	if err != nil || len(answer.Items) != len(handles) {
+	reply, err := s.link.call(ctx, f)
+	if err != nil || len(reply.Items) != len(handles) {
 		return results
 	}
 	for i := range results {
-		results[i] = result(&answer.Items[i])
+		results[i] = toResult(&reply.Items[i])
 	}
 	return results
 }

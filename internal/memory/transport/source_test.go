@@ -121,7 +121,7 @@ func TestUnsettledAfterADisconnect(t *testing.T) {
 					t.Errorf("attempt %d, identity %x after %x", again.Attempt, again.Identity, first.Identity)
 				}
 			} else {
-				c.nothing(s)
+				c.expectNoDelivery(s)
 			}
 			if diff := cmp.Diff([]string{tt.state}, states(b, "q")); diff != "" {
 				t.Error(diff)
@@ -152,7 +152,7 @@ func TestSessionIsKeptOverPlugins(t *testing.T) {
 
 	other := connect(t, b, set)
 	so := other.subscribe("q")
-	other.nothing(so)
+	other.expectNoDelivery(so)
 	if err := so.Close(other.ctx); err != nil {
 		t.Fatal(err)
 	}

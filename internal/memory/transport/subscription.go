@@ -15,31 +15,31 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// subscription is one open registration, over reconnects.
+// subscription is an open subscription. It survives reconnects.
 type subscription struct {
-	link       *link
-	number     uint32
-	name       string
-	profiles   []core.Capabilities
-	identities bool
+	link          *link
+	id            uint32
+	name          string
+	profiles      []core.Capabilities
+	wantsIdentity bool
 
-	mu     sync.Mutex
-	wake   chan struct{} // something to report
-	epoch  int           // connections so far
-	queue  []*delivery   // come, not handed on
-	out    map[*delivery]struct{}
-	voids  []pluginapi.Void
-	report []pluginapi.Report
-	caught bool
-	ended  bool
-	cause  *core.Fault
-	closed bool
-	told   chan struct{} // closed when the voids of a lost connection are handed on
+	mu            sync.Mutex
+	wake          chan struct{} // wakes Receive
+	epoch         int           // number of disconnects
+	queue         []*delivery   // received, but not yet handed off to the host
+	unsettled     map[*delivery]struct{}
+	voids         []pluginapi.Void
+	reports       []pluginapi.Report
+	caughtUp      bool
+	ended         bool
+	cause         *core.Fault
+	closed        bool
+	voidsReported chan struct{} // closed when Receive takes the voids caused by a disconnect
 
-	// Totals of this connection.
-	handed, handedBytes int64
-	toldHanded          int64
-	asked               [2]int64 // last told limits
+	// Totals for the current connection.
+	handedOff, handedOffBytes int64
+	reportedHandoff           int64
+	sentCredit                [2]int64 // the last message and byte limits sent to the broker
 }
 
 // delivery is the handle of one delivery.
@@ -52,12 +52,12 @@ type delivery struct {
 
 func newSubscription(l *link, name string, profiles []core.Capabilities, identities bool) *subscription {
 	return &subscription{
-		link: l, name: name, profiles: profiles, identities: identities,
-		wake: make(chan struct{}, 1), out: map[*delivery]struct{}{}, asked: [2]int64{-1, -1},
+		link: l, name: name, profiles: profiles, wantsIdentity: identities,
+		wake: make(chan struct{}, 1), unsettled: map[*delivery]struct{}{}, sentCredit: [2]int64{-1, -1},
 	}
 }
 
-// wrap adds the helpers of the SDK that the settings ask for.
+// wrap adds the pluginapi wrapper that the settings ask for.
 func (s *subscription) wrap(src settings.Source) pluginapi.Subscription {
 	switch {
 	case src.Held:
@@ -65,27 +65,27 @@ func (s *subscription) wrap(src settings.Source) pluginapi.Subscription {
 	case s.profiles[0].Ack == core.AckCumulative && !src.Raw:
 		return pluginapi.Cumulative(s)
 	case src.LateAcks:
-		return lateSubscription{s}
+		return lateAckSubscription{s}
 	}
 	return s
 }
 
-// opening is the frame that opens it.
-func (s *subscription) opening() *wire.Frame {
-	return &wire.Frame{Kind: wire.Subscribe, Sub: s.number, Name: s.name, Profiles: s.profiles, Flag: s.identities}
+func (s *subscription) subscribeFrame() *wire.Frame {
+	return &wire.Frame{Kind: wire.Subscribe, Sub: s.id, Name: s.name, Profiles: s.profiles, Flag: s.wantsIdentity}
 }
 
-// Profiles are the settings' own.
+// Profiles returns the profiles from the settings.
 func (s *subscription) Profiles() []core.Capabilities { return s.profiles }
 
-// Receive hands on what has come and asks the broker for no more than room.
+// Receive returns the queued deliveries. If it has to wait, it grants the broker credit
+// for room.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	s.tellHanded(false) // what the last call returned was passed on
+	s.reportHandoff(false) // the host now has the previous batch
 	for {
-		s.link.panicAt(memory.PanicReceive)
+		s.link.panicIfRequested(memory.PanicReceive)
 		s.link.hangReceive()
 		s.mu.Lock()
-		b, ok := s.take(room)
+		b, ok := s.takeBatch(room)
 		var err error
 		if !ok && s.ended && len(s.queue) == 0 {
 			err = io.EOF
@@ -97,11 +97,11 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 			s.mu.Unlock()
 			return b, err
 		}
-		want := s.want(room)
+		credit := s.creditFrame(room)
 		s.mu.Unlock()
-		if want != nil {
-			// Without a connection reopening asks again.
-			_ = s.link.tell(want)
+		if credit != nil {
+			// After a disconnect, reopen makes Receive send the credit again.
+			_ = s.link.send(credit)
 		}
 		select {
 		case <-s.wake:
@@ -111,33 +111,34 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	}
 }
 
-// StopIntake tells the broker that nothing more is handed on.
-func (s *subscription) StopIntake() { s.tellHanded(true) }
+// StopIntake tells the broker that no more deliveries will reach the host.
+func (s *subscription) StopIntake() { s.reportHandoff(true) }
 
-// tellHanded tells the broker how far deliveries were handed on, where it wants
-// to know.
-func (s *subscription) tellHanded(last bool) {
-	if !s.link.transport.tells {
+// reportHandoff tells the broker how many deliveries have reached the host, if
+// ReportHandoffs is set.
+func (s *subscription) reportHandoff(last bool) {
+	if !s.link.transport.reportsHandoffs {
 		return
 	}
 	s.mu.Lock()
-	handed := s.handed
-	known := s.toldHanded == handed && !last
-	s.toldHanded = handed
+	handedOff := s.handedOff
+	unchanged := s.reportedHandoff == handedOff && !last
+	s.reportedHandoff = handedOff
 	s.mu.Unlock()
-	if !known {
-		// Without a connection nobody wants to know.
-		_ = s.link.tell(&wire.Frame{Kind: wire.Handed, Sub: s.number, Num: handed, Flag: last})
+	if !unchanged {
+		// The count is irrelevant after a disconnect.
+		_ = s.link.send(&wire.Frame{Kind: wire.Handoff, Sub: s.id, Num: handedOff, Flag: last})
 	}
 }
 
-// take makes a batch of what there is; s.mu is held.
-func (s *subscription) take(room pluginapi.Room) (b pluginapi.Batch, ok bool) {
-	b.Voids, b.Reports = s.voids, s.report
-	s.voids, s.report = nil, nil
-	if s.told != nil {
-		close(s.told)
-		s.told = nil
+// takeBatch returns the pending voids and reports, and the deliveries that fit in room.
+// The caller holds s.mu.
+func (s *subscription) takeBatch(room pluginapi.Room) (b pluginapi.Batch, ok bool) {
+	b.Voids, b.Reports = s.voids, s.reports
+	s.voids, s.reports = nil, nil
+	if s.voidsReported != nil {
+		close(s.voidsReported)
+		s.voidsReported = nil
 	}
 	n, bytes := 0, int64(0)
 	for n < len(s.queue) && n < room.Messages && bytes < room.Bytes {
@@ -145,25 +146,26 @@ func (s *subscription) take(room pluginapi.Room) (b pluginapi.Batch, ok bool) {
 		bytes += d.bytes
 		n++
 		b.Deliveries = append(b.Deliveries, d.d)
-		s.out[d] = struct{}{}
+		s.unsettled[d] = struct{}{}
 	}
 	s.queue = s.queue[n:]
-	s.handed += int64(n)
-	s.handedBytes += bytes
-	if s.caught && len(s.queue) == 0 {
-		b.CaughtUp, s.caught = true, false
+	s.handedOff += int64(n)
+	s.handedOffBytes += bytes
+	if s.caughtUp && len(s.queue) == 0 {
+		b.CaughtUp, s.caughtUp = true, false
 	}
 	return b, len(b.Voids)+len(b.Reports)+len(b.Deliveries) > 0 || b.CaughtUp
 }
 
-// want says how far the broker may deliver, nil when it knows; s.mu is held.
-func (s *subscription) want(room pluginapi.Room) *wire.Frame {
-	limits := [2]int64{s.handed + int64(room.Messages), s.handedBytes + room.Bytes}
-	if limits == s.asked {
+// creditFrame returns a Credit frame for room, or nil if the limits have not changed.
+// The caller holds s.mu.
+func (s *subscription) creditFrame(room pluginapi.Room) *wire.Frame {
+	limits := [2]int64{s.handedOff + int64(room.Messages), s.handedOffBytes + room.Bytes}
+	if limits == s.sentCredit {
 		return nil
 	}
-	s.asked = limits
-	return &wire.Frame{Kind: wire.Want, Sub: s.number, Num: s.handed, Num2: limits[0], Num3: limits[1]}
+	s.sentCredit = limits
+	return &wire.Frame{Kind: wire.Credit, Sub: s.id, Num: s.handedOff, Num2: limits[0], Num3: limits[1]}
 }
 
 func (s *subscription) signal() {
@@ -173,7 +175,7 @@ func (s *subscription) signal() {
 	}
 }
 
-// handle takes a frame from the broker.
+// handle processes one frame from the broker.
 func (s *subscription) handle(f *wire.Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,21 +183,21 @@ func (s *subscription) handle(f *wire.Frame) {
 	switch f.Kind {
 	case wire.Deliver:
 		for i := range f.Items {
-			s.queue = append(s.queue, s.delivery(&f.Items[i]))
+			s.queue = append(s.queue, s.newDelivery(&f.Items[i]))
 		}
 	case wire.Voided:
 		s.void(f)
 	case wire.Report:
-		s.report = append(s.report, pluginapi.Report{Fault: f.Fault, Position: f.Text})
+		s.reports = append(s.reports, pluginapi.Report{Fault: f.Fault, Position: f.Text})
 	case wire.CaughtUp:
-		s.caught = true
+		s.caughtUp = true
 	case wire.End:
 		s.ended, s.cause = true, f.Fault
-	default: // of a later broker
+	default: // ignore unknown kinds
 	}
 }
 
-func (s *subscription) delivery(it *wire.Item) *delivery {
+func (s *subscription) newDelivery(it *wire.Item) *delivery {
 	d := &delivery{id: it.ID, epoch: s.epoch, bytes: int64(len(it.Payload))}
 	for _, h := range it.Headers {
 		d.bytes += int64(len(h.Name) + len(h.Value))
@@ -212,80 +214,81 @@ func (s *subscription) delivery(it *wire.Item) *delivery {
 	return d
 }
 
-// void takes deliveries away that the broker has taken back.
+// void discards the deliveries that the broker has voided, and queues a Void for those
+// that the host already has.
 func (s *subscription) void(f *wire.Frame) {
-	gone := map[uint64]bool{}
+	voided := map[uint64]bool{}
 	for i := range f.Items {
-		gone[f.Items[i].ID] = true
+		voided[f.Items[i].ID] = true
 	}
 	kept := s.queue[:0]
 	for _, d := range s.queue {
-		if !gone[d.id] {
+		if !voided[d.id] {
 			kept = append(kept, d)
 			continue
 		}
-		// Never handed on, so never counted as handed: the broker's total has it.
-		s.handed++
-		s.handedBytes += d.bytes
+		// The broker charged this delivery against the credit, so count it here too.
+		s.handedOff++
+		s.handedOffBytes += d.bytes
 	}
 	s.queue = kept
 	v := pluginapi.Void{Returns: f.Flag2}
-	for d := range s.out {
-		if gone[d.id] {
+	for d := range s.unsettled {
+		if voided[d.id] {
 			v.Handles = append(v.Handles, d)
-			delete(s.out, d)
+			delete(s.unsettled, d)
 		}
 	}
 	if len(v.Handles) == 0 {
 		return
 	}
-	if v.Returns && len(s.out) == 0 && s.cumulative() {
-		v = allReturn()
+	if v.Returns && len(s.unsettled) == 0 && s.cumulative() {
+		v = voidAll()
 	}
 	s.voids = append(s.voids, v)
 }
 
-// cumulative reports whether acks are cumulative. What all comes back of such a
-// source is void as a whole, so that its acks begin anew and nothing that comes
-// again is behind what was taken away.
+// cumulative reports whether acks are cumulative. When all deliveries of such a source
+// will be redelivered, it reports a Void with All set. That restarts ack tracking, so
+// redeliveries do not wait behind the voided deliveries.
 func (s *subscription) cumulative() bool { return s.profiles[0].Ack == core.AckCumulative }
 
-func allReturn() pluginapi.Void { return pluginapi.Void{All: true, Returns: true} }
+func voidAll() pluginapi.Void { return pluginapi.Void{All: true, Returns: true} }
 
-// reset voids everything when the connection is lost.
+// reset voids all deliveries after a disconnect.
 func (s *subscription) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.epoch++
-	s.queue, s.caught = nil, false
-	s.handed, s.handedBytes, s.toldHanded, s.asked = 0, 0, 0, [2]int64{-1, -1}
-	var lost, returning pluginapi.Void
-	returning.Returns = true
-	for d := range s.out {
+	s.queue, s.caughtUp = nil, false
+	s.handedOff, s.handedOffBytes, s.reportedHandoff, s.sentCredit = 0, 0, 0, [2]int64{-1, -1}
+	var lost, redelivered pluginapi.Void
+	redelivered.Returns = true
+	for d := range s.unsettled {
 		if s.profiles[d.d.Profile].Unsettled == core.UnsettledLost {
 			lost.Handles = append(lost.Handles, d)
 		} else {
-			returning.Handles = append(returning.Handles, d)
+			redelivered.Handles = append(redelivered.Handles, d)
 		}
 	}
-	clear(s.out)
+	clear(s.unsettled)
 	if s.cumulative() {
-		returning = allReturn()
+		redelivered = voidAll()
 	}
-	for _, v := range []pluginapi.Void{lost, returning} {
+	for _, v := range []pluginapi.Void{lost, redelivered} {
 		if v.All || len(v.Handles) > 0 {
 			s.voids = append(s.voids, v)
 		}
 	}
-	if len(s.voids) > 0 && s.told == nil {
-		s.told = make(chan struct{})
+	if len(s.voids) > 0 && s.voidsReported == nil {
+		s.voidsReported = make(chan struct{})
 	}
 	s.signal()
 }
 
-// reopen opens it on a new connection.
+// reopen resubscribes on a new connection.
 func (s *subscription) reopen() {
-	err := s.link.ask(s.opening(), func(r *wire.Frame) {
+	err := s.link.callAsync(s.subscribeFrame(), func(r *wire.Frame) {
 		if r == nil || r.Fault == nil {
 			return
 		}
@@ -299,36 +302,36 @@ func (s *subscription) reopen() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asked = [2]int64{-1, -1}
-	s.signal() // a Receive under way asks again
+	s.sentCredit = [2]int64{-1, -1}
+	s.signal() // a blocked Receive must send its credit again
 }
 
-// Close ends the subscription. What was never handed on goes back.
+// Close unsubscribes. The broker requeues the deliveries that never reached the host.
 func (s *subscription) Close(ctx context.Context) error {
-	err := s.link.at(ctx, memory.AtEnd, s.name)
+	err := s.link.reachPoint(ctx, memory.AtEnd, s.name)
 	s.mu.Lock()
 	s.closed = true
-	f := &wire.Frame{Kind: wire.Unsubscribe, Sub: s.number}
+	f := &wire.Frame{Kind: wire.Unsubscribe, Sub: s.id}
 	for _, d := range s.queue {
 		f.Items = append(f.Items, wire.Item{ID: d.id})
 	}
 	s.queue = nil
-	if s.told != nil {
-		close(s.told)
-		s.told = nil
+	if s.voidsReported != nil {
+		close(s.voidsReported)
+		s.voidsReported = nil
 	}
 	s.mu.Unlock()
 	s.link.mu.Lock()
-	delete(s.link.subs, s.number)
+	delete(s.link.subs, s.id)
 	s.link.mu.Unlock()
-	// Without a connection there is nothing to end.
+	// Without a connection, the broker has already dropped the subscription.
 	_, _ = s.link.call(ctx, f)
 	return err
 }
 
 // Seek moves the broker's position.
 func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
-	f := &wire.Frame{Kind: wire.Seek, Sub: s.number, Num: int64(to.Kind), Data: to.Value}
+	f := &wire.Frame{Kind: wire.Seek, Sub: s.id, Num: int64(to.Kind), Data: to.Value}
 	if to.Kind == pluginapi.PositionTime {
 		f.Num2 = to.Time.UnixNano()
 	}

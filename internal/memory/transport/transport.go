@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package transport is the plugin side of the memory transport: it dials the
-// broker of a test and does what that tells it, faults included.
+// Package transport is the plugin side of the memory transport. It connects to a test's
+// broker and acts out the faults that the test injects.
+//
+// A link owns the broker connection and reconnects it. Deliveries arrive on the link
+// and wait in a subscription until Receive hands them off to the host. Verdicts and
+// publishes go back over the same link.
 package transport
 
 import (
@@ -23,34 +27,35 @@ const Name = "memory"
 // Option tunes a Transport.
 type Option func(*Transport)
 
-// Dial replaces how the broker is dialed, a Unix socket by default; give
-// Broker.Dial where transport and broker live in one process.
+// Dial replaces the default Unix socket dialer. Pass Broker.Dial if the transport and
+// the broker run in the same process.
 func Dial(dial func(ctx context.Context, address string) (net.Conn, error)) Option {
 	return func(t *Transport) { t.dial = dial }
 }
 
-// Exit says how the process ends on command. By default only the transport
-// falls silent, as its process would.
+// Exit sets the function that terminates the process when a test asks for that. By
+// default, the transport only disconnects permanently.
 func Exit(exit func(status int)) Option {
 	return func(t *Transport) { t.exit = exit }
 }
 
-// Match replaces how subscriptions match names, memory.Matches; it must be the
-// broker's own.
+// Match replaces memory.Matches for matching subscriptions to queues. The broker must
+// use the same function.
 func Match(match func(subscription, name string) bool) Option {
 	return func(t *Transport) { t.match = match }
 }
 
-// Telling makes the transport report how many deliveries it has passed to the host.
-func Telling() Option { return func(t *Transport) { t.tells = true } }
+// ReportHandoffs makes the transport tell the broker how many deliveries it has passed
+// to the host.
+func Telling() Option { return func(t *Transport) { t.reportsHandoffs = true } }
 
 // Transport is the memory transport.
 type Transport struct {
-	dial  func(ctx context.Context, address string) (net.Conn, error)
-	exit  func(status int)
-	match func(subscription, name string) bool
-	tells bool
-	early *link // dialed before Configure, nil without
+	dial            func(ctx context.Context, address string) (net.Conn, error)
+	exit            func(status int)
+	match           func(subscription, name string) bool
+	reportsHandoffs bool
+	earlyLink       *link // set by DialEarly
 }
 
 // New returns the transport.
@@ -67,10 +72,10 @@ func dialUnix(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "unix", address)
 }
 
-// Begin dials the broker that the environment names, so that a test can stop
-// the plugin from its first moment on. It is for main; without the variable it
-// does nothing.
-func (t *Transport) Begin(ctx context.Context) error {
+// DialEarly connects to the broker named by memory.EnvAddress, so that a test can pause
+// the plugin before its handshake. Call it from main. It does nothing if the variable
+// is unset.
+func (t *Transport) DialEarly(ctx context.Context) error {
 	address := os.Getenv(memory.EnvAddress)
 	if address == "" {
 		return nil
@@ -79,15 +84,15 @@ func (t *Transport) Begin(ctx context.Context) error {
 	if err := l.open(ctx, "", 0); err != nil {
 		return fmt.Errorf("dial the memory broker of %s: %w", memory.EnvAddress, err)
 	}
-	t.early = l
-	return l.at(ctx, memory.AtExec, "")
+	t.earlyLink = l
+	return l.reachPoint(ctx, memory.AtExec, "")
 }
 
-// Describe says that anything is possible.
+// Describe declares every capability.
 func (t *Transport) Describe() pluginapi.Spec {
-	if t.early != nil {
-		// A Describe cannot fail.
-		_ = t.early.at(context.Background(), memory.AtDescribe, "")
+	if t.earlyLink != nil {
+		// Describe cannot return an error.
+		_ = t.earlyLink.reachPoint(context.Background(), memory.AtDescribe, "")
 	}
 	return pluginapi.Spec{
 		Name:       Name,
@@ -101,10 +106,10 @@ func (t *Transport) Describe() pluginapi.Spec {
 	}
 }
 
-// ceilings returns one widest set for each value of the modes that do not
-// contain each other.
+// ceilings returns the strongest capability set for each combination of mutually
+// exclusive modes.
 func ceilings() []core.Capabilities {
-	const anything = 1 << 62
+	const unlimited = 1 << 62
 	var cs []core.Capabilities
 	for _, u := range []core.Unsettled{core.UnsettledOnResume, core.UnsettledOnDisconnect, core.UnsettledOnTimeout} {
 		for _, reject := range []core.RejectMode{core.RejectDrops, core.RejectDeadLetters} {
@@ -117,7 +122,7 @@ func ceilings() []core.Capabilities {
 					Address: settings.Own, Unsettled: u, Durable: true, Order: core.OrderTotal,
 				}
 				if hold {
-					c.MaxHold, c.Extend = anything, true
+					c.MaxHold, c.Extend = unlimited, true
 				}
 				cs = append(cs, c)
 			}
@@ -127,7 +132,7 @@ func ceilings() []core.Capabilities {
 			Durable: true, Order: core.OrderTotal,
 		}
 		if u == core.UnsettledOnTimeout {
-			c.MaxHold, c.Extend = anything, true
+			c.MaxHold, c.Extend = unlimited, true
 		}
 		cs = append(cs, c)
 	}
@@ -140,16 +145,16 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	if err := s.Bind(&set); err != nil {
 		return nil, err
 	}
-	if err := check(set); err != nil {
+	if err := validateSettings(set); err != nil {
 		return nil, err
 	}
 	e := &endpoint{transport: t, settings: set, name: s.Endpoint, generation: s.Generation, log: s.Logger}
-	ctx := context.Background() // Configure has none; the host's limit ends the process
+	ctx := context.Background() // Configure has no context; the host kills the process on timeout
 	switch {
-	case t.early != nil:
-		e.link = t.early
+	case t.earlyLink != nil:
+		e.link = t.earlyLink
 		e.link.log = e.logger()
-		if err := e.link.rename(ctx, s.Endpoint, s.Generation); err != nil {
+		if err := e.link.identify(ctx, s.Endpoint, s.Generation); err != nil {
 			return nil, err
 		}
 	case set.Control:
@@ -158,19 +163,20 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 			return nil, unavailable("dial the memory broker", err)
 		}
 	}
-	if err := e.link.at(ctx, memory.AtConfigure, ""); err != nil {
+	if err := e.link.reachPoint(ctx, memory.AtConfigure, ""); err != nil {
 		return nil, err
 	}
 	return e, nil
 }
 
-// check reads every source and destination once.
-func check(set settings.Settings) error {
-	var wrong []core.Diagnostic
+// validateSettings parses every source and destination, and reports all errors
+// together.
+func validateSettings(set settings.Settings) error {
+	var diagnostics []core.Diagnostic
 	add := func(err error) {
 		var f *core.Fault
 		if errors.As(err, &f) {
-			wrong = append(wrong, f.Diagnostics...)
+			diagnostics = append(diagnostics, f.Diagnostics...)
 		}
 	}
 	for name, src := range set.Sources {
@@ -187,13 +193,13 @@ func check(set settings.Settings) error {
 		_, err := d.Publishing("destinations." + name)
 		add(err)
 	}
-	if len(wrong) > 0 {
-		return &core.Fault{Code: core.FaultInvalid, Message: "read memory settings", Diagnostics: wrong}
+	if len(diagnostics) > 0 {
+		return &core.Fault{Code: core.FaultInvalid, Message: "read memory settings", Diagnostics: diagnostics}
 	}
 	return nil
 }
 
-// unavailable is the fault of a broker that cannot be reached.
-func unavailable(doing string, err error) *core.Fault {
-	return &core.Fault{Code: core.FaultUnavailable, Message: doing + ": " + err.Error(), Transient: true}
+// unavailable returns the transient fault for an unreachable broker.
+func unavailable(operation string, err error) *core.Fault {
+	return &core.Fault{Code: core.FaultUnavailable, Message: operation + ": " + err.Error(), Transient: true}
 }

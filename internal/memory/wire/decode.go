@@ -13,10 +13,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// ErrMalformed says that a frame cannot be read.
+// ErrMalformed is returned for a frame that cannot be decoded.
 var ErrMalformed = errors.New("malformed frame")
 
-// Read reads one frame. Nothing of it is shared with later reads.
+// Read reads one frame. The frame shares no memory with later reads.
 func Read(r io.Reader) (*Frame, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -26,7 +26,7 @@ func Read(r io.Reader) (*Frame, error) {
 	if n == 0 || n > MaxFrame {
 		return nil, fmt.Errorf("read frame of %d bytes, the limit is %d: %w", n, MaxFrame, ErrMalformed)
 	}
-	// The announced length is not trusted: memory grows with what arrives.
+	// The length prefix is not trusted, so the buffer grows only as bytes arrive.
 	body, err := io.ReadAll(io.LimitReader(r, int64(n)))
 	if err != nil {
 		return nil, err
@@ -37,8 +37,8 @@ func Read(r io.Reader) (*Frame, error) {
 	return Decode(body)
 }
 
-// Decode reads a frame's body, the bytes behind its length. Byte fields of the
-// frame lie in b.
+// Decode decodes a frame without its length prefix. The frame's byte slices point into
+// b.
 func Decode(b []byte) (*Frame, error) {
 	d := decoder{b: b}
 	f := &Frame{
@@ -55,8 +55,8 @@ func Decode(b []byte) (*Frame, error) {
 		Data:  d.bytes(),
 		Fault: d.fault(),
 	}
-	// A capability set takes at least 11 bytes, an item at least 19, so a count
-	// cannot ask for much more memory than the frame has.
+	// A capability set takes at least 11 bytes and an item at least 19. Checking counts
+	// against those sizes keeps allocations proportional to the frame.
 	if n := d.count(MaxItems, 11); n > 0 {
 		f.Profiles = make([]core.Capabilities, n)
 		for i := range f.Profiles {
@@ -69,19 +69,19 @@ func Decode(b []byte) (*Frame, error) {
 			d.item(&f.Items[i])
 		}
 	}
-	if d.bad || len(d.b) != 0 {
+	if d.failed || len(d.b) != 0 {
 		return nil, ErrMalformed
 	}
 	return f, nil
 }
 
-// decoder takes fields off b; once bad it gives zero values.
+// decoder consumes fields from b. After a failure, its methods return zero values.
 type decoder struct {
-	b   []byte
-	bad bool
+	b      []byte
+	failed bool
 }
 
-func (d *decoder) fail() { d.bad, d.b = true, nil }
+func (d *decoder) fail() { d.failed, d.b = true, nil }
 
 func (d *decoder) byte() byte {
 	if len(d.b) == 0 {
@@ -129,7 +129,8 @@ func (d *decoder) int() int64 {
 	return v
 }
 
-// count reads a number of elements that take at least size bytes each.
+// count reads an element count. It fails if the count exceeds limit, or if the
+// remaining input cannot hold that many elements of size bytes.
 func (d *decoder) count(limit, size int) int {
 	v := d.uint()
 	if v > uint64(limit) || v*uint64(size) > uint64(len(d.b)) {
@@ -153,7 +154,7 @@ func (d *decoder) string() string { return string(d.take(d.uint())) }
 
 func (d *decoder) bytes() []byte {
 	n := d.uint()
-	if n == 0 || d.bad {
+	if n == 0 || d.failed {
 		return nil
 	}
 	return d.take(n - 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Append appends the frame with its length.
+// Append appends the encoded frame, with its length prefix, to b.
 func (f *Frame) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0, byte(f.Kind))
@@ -47,7 +47,7 @@ func (f *Frame) Write(w io.Writer) error {
 	return err
 }
 
-// Size is about what the item takes in a frame.
+// Size estimates the item's encoded size in bytes.
 func (it *Item) Size() int {
 	n := 64 + len(it.Name) + len(it.Payload) + len(it.Scope) + len(it.Identity) + len(it.Position) +
 		len(it.Carry) + len(it.Options) + len(it.Text)
@@ -121,7 +121,8 @@ func appendString(b []byte, s string) []byte {
 	return append(b, s...)
 }
 
-// appendBytes keeps nil apart from empty: the length is one more, 0 is nil.
+// appendBytes distinguishes nil from empty. It writes 0 for nil, and the length plus 1
+// otherwise.
 func appendBytes(b, v []byte) []byte {
 	if v == nil {
 		return append(b, 0)

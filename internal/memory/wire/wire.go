@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wire is the protocol between the memory broker in a test process and
-// the memory transport in a plugin process: length-limited binary frames over
-// one socket, which carry messages, verdicts and receipts as well as faults on
-// command.
+// Package wire is the protocol between the memory broker and its plugin.
+// Length-prefixed binary frames on one socket carry messages, verdicts, receipts and
+// fault injection commands.
 package wire
 
 import (
@@ -12,52 +11,52 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Kind says what a frame is.
+// Kind is the type of a frame.
 type Kind uint8
 
-// The kinds a plugin sends.
+// The frames that a plugin sends. The comments list the fields that each one uses.
 const (
-	_           Kind = iota
-	Hello            // opens a connection: Text endpoint, Data session, Num pid, Num2 generation
-	At               // a point is reached: Text point, Name what; answered by Reply
-	Subscribe        // Sub, Name, Profiles, Flag identities; answered by Reply
-	Unsubscribe      // Sub, Items what was delivered and never handed on; answered by Reply
-	Want             // Sub, Num handed on so far, Num2 and Num3 the totals of messages and bytes that may be delivered
-	Settle           // Sub, Items verdicts; each answered by a Results item
-	Publish          // Items; each answered by a Receipts item
-	Request          // one Item; answered by Reply with an Item
-	Seek             // Sub, Num position kind, Num2 time, Data value; answered by Reply
-	Bye              // orderly end; answered by Reply
-	Done             // answers Do, Fault where it failed
-	Handed           // Sub, Num handed on so far, Flag nothing more is; the broker only takes note
-	Released         // Sub, Items deliveries that the plugin has forgotten; the broker only takes note
+	_            Kind = iota
+	Hello             // Text: endpoint; Data: session; Num: PID; Num2: generation; Flag: open the session
+	ReachedPoint      // Text: the point; Name: subscription; answered by Reply
+	Subscribe         // Sub, Name, Profiles; Flag: send identities; answered by Reply
+	Unsubscribe       // Sub; Items: deliveries never passed to the host; answered by Reply
+	Credit            // Sub; Num: deliveries passed to the host; Num2, Num3: cumulative message and byte limits
+	Settle            // Sub; Items: verdicts; answered by Results
+	Publish           // Items: messages; answered by Receipts
+	Request           // Items: one message; answered by Reply with one item
+	Seek              // Sub; Num: position kind; Num2: time; Data: position; answered by Reply
+	Bye               // clean shutdown; answered by Reply
+	CommandDone       // answers Command; Fault: set on failure
+	Handoff           // Sub; Num: deliveries passed to the host; Flag: intake has stopped; not answered
+	Released          // Sub; Items: released deliveries; not answered
 )
 
-// The kinds a broker sends.
+// The frames that a broker sends.
 const (
-	Welcome  Kind = iota + 64 // Data session, Flag resumed
+	Welcome  Kind = iota + 64 // Data: session; Flag: the session was resumed
 	Deliver                   // Sub, Items
-	Voided                    // Sub, Items, or Text scope, or Flag all; Flag2 returns
-	Report                    // Sub, Fault, Text position
+	Voided                    // Sub; Items: voided deliveries; Flag2: they will be redelivered
+	Report                    // Sub, Fault; Text: position
 	CaughtUp                  // Sub
 	End                       // Sub, Fault
-	Reply                     // answers by Req: Fault, Items
+	Reply                     // Req: the request that it answers; Fault, Items
 	Results                   // Sub, Items
 	Receipts                  // Items
-	Do                        // Text command, Num, Num2, Name; answered by Done
+	Command                   // Text: the command; Num, Num2, Name, Data: arguments; answered by CommandDone
 )
 
-// The limits of what a frame may hold.
+// The limits of a frame.
 const (
-	MaxFrame   = 66 << 20 // bytes, one message of the protocol's largest size and its fields
+	MaxFrame   = 66 << 20 // bytes; fits the largest message of the plugin protocol
 	MaxItems   = 4096
 	MaxHeaders = 1 << 16
 )
 
-// Frame is one message of the protocol. Which fields count depends on Kind.
+// Frame is one message of the protocol. Kind determines which fields are used.
 type Frame struct {
 	Kind     Kind
-	Req      uint64 // pairs an answer with its question
+	Req      uint64 // matches a reply to its request
 	Sub      uint32
 	Num      int64
 	Num2     int64
@@ -76,9 +75,9 @@ type Frame struct {
 type Item struct {
 	ID       uint64
 	Kind     uint8  // verdict, purpose, or status
-	Attempt  uint32 // of a delivery
+	Attempt  uint32 // for a delivery
 	Profile  uint32
-	Flag     bool // a receipt is unrouted
+	Flag     bool // marks an unrouted receipt or a late ack
 	Retain   uint8
 	Dedup    bool
 	Name     string
@@ -89,7 +88,7 @@ type Item struct {
 	Position []byte
 	Carry    []byte
 	Options  []byte
-	Text     string // reason of a reject, dedup id of a publish
+	Text     string // reject reason, or dedup ID of a publish
 	Dur      time.Duration
 	Time     int64 // nanoseconds since 1970, 0 = unknown
 	Fault    *core.Fault

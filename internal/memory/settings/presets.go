@@ -8,10 +8,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The Kind functions return typical capability sets, which a test can
-// adjust. All deliver in order.
+// These functions return typical capability sets, which a test can adjust. All but
+// CountingTopic deliver in order.
 
-// KindA settles, gives back at once and does not count.
+// Queue supports ack, immediate requeue and reject, but has no delivery count.
 func KindA() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops,
@@ -19,7 +19,8 @@ func KindA() core.Capabilities {
 	}
 }
 
-// KindB counts and delays, without a reject and an address of its own.
+// CountingTopic has a delivery count and delayed requeue, but no reject and no retry
+// address.
 func KindB() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative,
@@ -27,35 +28,36 @@ func KindB() core.Capabilities {
 	}
 }
 
-// KindC is KindA that counts.
+// CountingQueue is Queue with a delivery count.
 func KindC() core.Capabilities {
 	c := KindA()
 	c.Counts = core.CountNative
 	return c
 }
 
-// KindD is KindA with a native delay.
+// DelayQueue is Queue with delayed requeue.
 func KindD() core.Capabilities {
 	c := KindA()
 	c.Requeue = core.RequeueDelayed
 	return c
 }
 
-// KindK is a log with offsets.
+// Log has only cumulative acks, like a log with offsets.
 func KindK() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckCumulative, Unsettled: core.UnsettledOnDisconnect, Durable: true, Order: core.OrderTotal,
 	}
 }
 
-// KindM can only ack; what is unsettled comes back when its session resumes.
+// Session supports only acks. Unacked messages are redelivered when the session
+// resumes.
 func KindM() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Address: Own, Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal,
 	}
 }
 
-// KindT is a lease of 30 s.
+// Lease redelivers a message that is not acked within 30 s.
 func KindT() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, MaxHold: 30 * time.Second, Address: Own,
@@ -63,7 +65,7 @@ func KindT() core.Capabilities {
 	}
 }
 
-// KindU settles nothing.
+// Stream has no acks.
 func KindU() core.Capabilities {
 	return core.Capabilities{Address: Own, Order: core.OrderTotal}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// SettleStatus is what a fault answers a verdict with.
+// SettleStatus is the broker's response to a verdict.
 type SettleStatus uint8
 
-// The answers.
+// The settle statuses.
 const (
 	SettleDone        = SettleStatus(wire.StatusDone)
 	SettleStale       = SettleStatus(wire.StatusStale)
@@ -18,51 +18,50 @@ const (
 	SettleFailed      = SettleStatus(wire.StatusFailed)
 )
 
-// SettleFault answers verdicts in place of the broker.
+// SettleFault overrides the broker's response to verdicts.
 type SettleFault struct {
-	Kind    core.VerdictKind   // which verdicts; unspecified = all
-	Only    func(Message) bool // of which messages; nil = all
+	Kind    core.VerdictKind   // verdicts to match; unspecified matches all
+	Only    func(Message) bool // messages to match; nil matches all
 	Times   int                // how often; 0 = always
-	Status  SettleStatus       // the answer
-	Applied bool               // the verdict is carried out all the same
-	Fault   *core.Fault        // of SettleFailed; nil = a transient one
+	Status  SettleStatus       // the response
+	Applied bool               // apply the verdict anyway
+	Fault   *core.Fault        // for SettleFailed; defaults to a transient fault
 }
 
-// PublishStatus is what a fault answers a publish with.
+// PublishStatus is the response to a publish that a fault is injected into.
 type PublishStatus uint8
 
-// The answers.
+// The publish statuses.
 const (
 	PublishRefused = PublishStatus(wire.StatusRefused)
 	PublishUnknown = PublishStatus(wire.StatusUnknown)
 )
 
-// PublishFault answers publishes in place of the broker.
+// PublishFault overrides the broker's response to publishes.
 type PublishFault struct {
-	Only    func(Message) bool // which messages; nil = all
+	Only    func(Message) bool // messages to match; nil matches all
 	Times   int                // how often; 0 = always
-	Status  PublishStatus      // the answer
-	Applied bool               // the message is stored all the same
-	Fault   *core.Fault        // nil = a transient one
+	Status  PublishStatus      // the response
+	Applied bool               // store the message anyway
+	Fault   *core.Fault        // defaults to a transient fault
 }
 
-// faults are a queue's.
+// faults holds the faults injected into one queue.
 type faults struct {
-	settles   []*SettleFault
-	publishes []*PublishFault
-	hold      *heldReceipts
-	lose      int // of the next deliveries, those that do not arrive
-	double    int
-	delays    []delayed
-	reorder   int // messages to wait for, which are then delivered in reverse
+	settles      []*SettleFault
+	publishes    []*PublishFault
+	heldReceipts *heldReceipts
+	lose         int // number of upcoming deliveries to drop
+	duplicate    int
+	delays       []deliveryDelay
+	reorder      int // messages to wait for, which are then delivered in reverse
 }
 
-// FailSettles answers the next verdicts about a queue's messages with a fault.
-// Several given faults are used up in order. The returned function takes it
-// away.
+// FailSettles injects a fault into the next verdicts for a queue's messages. Multiple
+// faults are used up in order. The returned function removes the fault.
 func (b *Broker) FailSettles(queue string, f SettleFault) (cancel func()) {
 	if f.Fault == nil && f.Status == SettleFailed {
-		f.Fault = fault(core.FaultUnavailable, true, "injected settle failure")
+		f.Fault = newFault(core.FaultUnavailable, true, "injected settle failure")
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -75,11 +74,11 @@ func (b *Broker) FailSettles(queue string, f SettleFault) (cancel func()) {
 	}
 }
 
-// FailPublishes answers the next publishes to a queue with a fault. Several
-// given faults are used up in order. The returned function takes it away.
+// FailPublishes injects a fault into the next publishes to a queue. Multiple faults are
+// used up in order. The returned function removes the fault.
 func (b *Broker) FailPublishes(queue string, f PublishFault) (cancel func()) {
 	if f.Fault == nil {
-		f.Fault = fault(core.FaultUnavailable, true, "injected publish failure")
+		f.Fault = newFault(core.FaultUnavailable, true, "injected publish failure")
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,18 +91,19 @@ func (b *Broker) FailPublishes(queue string, f PublishFault) (cancel func()) {
 	}
 }
 
-// Heal takes away all faults of a queue's deliveries, verdicts and publishes.
-// Receipts that are held stay so.
+// Heal removes all delivery, settle and publish faults from a queue. It does not
+// release held receipts.
 func (b *Broker) Heal(queue string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q := b.queue(queue)
-	q.faults = faults{hold: q.faults.hold}
-	b.pump()
+	q.faults = faults{heldReceipts: q.faults.heldReceipts}
+	b.dispatch()
 }
 
-// settle returns the fault for one verdict, nil without.
-func (f *faults) settle(kind core.VerdictKind, m Message) *SettleFault {
+// takeSettleFault counts one use of the first fault that matches a verdict, and returns
+// it or nil.
+func (f *faults) takeSettleFault(kind core.VerdictKind, m Message) *SettleFault {
 	for _, s := range f.settles {
 		if s.Kind != core.VerdictUnspecified && s.Kind != kind || s.Only != nil && !s.Only(m) {
 			continue
@@ -118,8 +118,9 @@ func (f *faults) settle(kind core.VerdictKind, m Message) *SettleFault {
 	return nil
 }
 
-// publish returns the fault for one publish, nil without.
-func (f *faults) publish(m Message) *PublishFault {
+// takePublishFault counts one use of the first fault that matches a publish, and
+// returns it or nil.
+func (f *faults) takePublishFault(m Message) *PublishFault {
 	for _, s := range f.publishes {
 		if s.Only != nil && !s.Only(m) {
 			continue
@@ -145,30 +146,30 @@ func without[T comparable](list []T, v T) []T {
 	return rest
 }
 
-// heldReceipts keeps receipts back.
+// heldReceipts stores the receipts that HoldReceipts withholds.
 type heldReceipts struct {
 	peers []*peer
 	items []wire.Item
 }
 
-func (h *heldReceipts) keep(p *peer, it wire.Item) {
+func (h *heldReceipts) add(p *peer, it wire.Item) {
 	h.peers = append(h.peers, p)
 	h.items = append(h.items, it)
 }
 
-// HoldReceipts keeps back the receipts of messages published to a queue until
-// release is called. The messages are stored meanwhile.
+// HoldReceipts withholds the receipts of messages published to a queue until release is
+// called. The messages are still stored.
 func (b *Broker) HoldReceipts(queue string) (release func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	q := b.queue(queue)
 	h := &heldReceipts{}
-	q.faults.hold = h
+	q.faults.heldReceipts = h
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if q.faults.hold == h {
-			q.faults.hold = nil
+		if q.faults.heldReceipts == h {
+			q.faults.heldReceipts = nil
 		}
 		for i, p := range h.peers {
 			p.send(&wire.Frame{Kind: wire.Receipts, Items: h.items[i : i+1]})
@@ -184,18 +185,18 @@ func (b *Broker) Pause(queue string) {
 	b.queue(queue).paused = true
 }
 
-// Resume lets deliveries go on.
+// Resume restarts deliveries after Pause.
 func (b *Broker) Resume(queue string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.queue(queue).paused = false
-	b.pump()
+	b.dispatch()
 }
 
-// Void expires the leases of a queue's unacked deliveries now, as if their MaxHold
-// had run out, and returns how many it expired. The messages are delivered again
-// if returns is set, and lost otherwise. A non-nil only selects the messages.
-func (b *Broker) Void(queue string, returns bool, only func(Message) bool) int {
+// Void expires the leases of a queue's unacked deliveries now, as if their MaxHold had
+// run out, and returns how many it expired. The messages are delivered again if
+// redeliver is set, and lost otherwise. If only is not nil, it selects the messages.
+func (b *Broker) Void(queue string, redeliver bool, only func(Message) bool) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var rs []*record
@@ -204,46 +205,45 @@ func (b *Broker) Void(queue string, returns bool, only func(Message) bool) int {
 			rs = append(rs, r)
 		}
 	}
-	b.void(rs, returns, "injected void")
-	b.pump()
+	b.void(rs, redeliver, "injected void")
+	b.dispatch()
 	return len(rs)
 }
 
-// Report sends an error that is bound to no delivery to the queue's
-// subscriptions.
+// Report sends the queue's subscriptions an error that belongs to no delivery.
 func (b *Broker) Report(queue string, f *core.Fault, position string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range b.consumers {
 		if c.matches(queue) {
-			c.peer.send(&wire.Frame{Kind: wire.Report, Sub: c.sub, Fault: f, Text: position})
+			c.peer.send(&wire.Frame{Kind: wire.Report, Sub: c.subID, Fault: f, Text: position})
 		}
 	}
 }
 
-// End ends the queue's subscriptions when they have read all there is; with a
-// cause at once, with that error.
+// End ends the queue's subscriptions once they have read all messages. If cause is not
+// nil, they end immediately with that error.
 func (b *Broker) End(queue string, cause *core.Fault) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if cause == nil {
-		b.queue(queue).end = true
-		b.pump()
+		b.queue(queue).endWhenDrained = true
+		b.dispatch()
 		return
 	}
 	for _, c := range b.consumers {
 		if c.matches(queue) && !c.ended {
 			c.ended = true
-			c.peer.send(&wire.Frame{Kind: wire.End, Sub: c.sub, Fault: cause})
+			c.peer.send(&wire.Frame{Kind: wire.End, Sub: c.subID, Fault: cause})
 		}
 	}
 }
 
-// CatchUp makes the queue's subscriptions say so whenever they have read all
-// there is; they stay open.
+// CatchUp makes the queue's subscriptions report CaughtUp whenever they have read all
+// messages. They stay open.
 func (b *Broker) CatchUp(queue string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.queue(queue).caught = true
-	b.pump()
+	b.queue(queue).catchUp = true
+	b.dispatch()
 }

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package memory
+
+import "container/heap"
+
+// record is a stored message and its delivery state. Broker.mu guards its fields.
+type record struct {
+	msg           Message
+	queue         *queue
+	state         State
+	sortKey       int64 // orders the ready heap
+	index         int   // in the ready heap, or -1
+	deliveries    uint32
+	reason        string
+	owner         *peer // with RetainProcess, the only connection that may read it
+	deliveryID    uint64
+	consumer      *consumer // set while outstanding on a live connection
+	profile       uint32    // profile index of the last delivery
+	session       string    // set while outstanding in a disconnected session
+	ackDeadline   *alarm    // voids the delivery
+	delay         *alarm    // makes the record ready
+	released      bool      // outstanding, but released or lost in transit, so no verdict will arrive
+	lastConsumer  *consumer // received the last delivery; seq is its position there
+	seq           uint64
+	lostInTransit bool // Broker.Lose dropped the last delivery
+}
+
+func (r *record) stopAlarms() {
+	for _, t := range []*alarm{r.ackDeadline, r.delay} {
+		if t != nil {
+			t.Stop()
+		}
+	}
+	r.ackDeadline, r.delay = nil, nil
+}
+
+// queue holds the messages published to one name. Records are never removed, because
+// Seek and View need the full log.
+type queue struct {
+	name           string
+	records        []*record
+	ready          readyHeap
+	totals         Account
+	dedup          map[string]bool
+	seen           map[string]int // counts by payload and retry count header, to detect duplicates
+	paused         bool
+	endWhenDrained bool // set by Broker.End
+	catchUp        bool // set by Broker.CatchUp
+	faults         faults
+
+	verdicts []Verdict // with KeepVerdicts
+}
+
+// pending counts the undelivered and unsettled messages. A released delivery counts
+// only if it has an ack deadline that will void it.
+func (q *queue) pending() int {
+	n := q.totals.Queued
+	if q.totals.Outstanding == 0 {
+		return n
+	}
+	for _, r := range q.records {
+		if r.state == Outstanding && (!r.released || r.ackDeadline != nil) {
+			n++
+		}
+	}
+	return n
+}
+
+func newQueue(name string) *queue {
+	return &queue{name: name, dedup: map[string]bool{}, seen: map[string]int{}}
+}
+
+func (q *queue) pushReady(r *record) {
+	r.setState(Queued)
+	heap.Push(&q.ready, r)
+}
+
+// add appends a new record to the log.
+func (q *queue) add(r *record) {
+	q.records = append(q.records, r)
+	*q.totals.counter(r.state)++
+	q.totals.Published++
+}
+
+// setState changes a record's state and updates the queue's totals.
+func (r *record) setState(s State) {
+	*r.queue.totals.counter(r.state)--
+	*r.queue.totals.counter(s)++
+	r.state = s
+}
+
+// removeReady removes a record from the ready heap, if it is there.
+func (q *queue) removeReady(r *record) {
+	if r.index >= 0 {
+		heap.Remove(&q.ready, r.index)
+	}
+}
+
+// readyHeap orders records by sortKey.
+type readyHeap []*record
+
+func (h readyHeap) Len() int           { return len(h) }
+func (h readyHeap) Less(i, j int) bool { return h[i].sortKey < h[j].sortKey }
+func (h readyHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+func (h *readyHeap) Push(x any) {
+	r := x.(*record)
+	r.index = len(*h)
+	*h = append(*h, r)
+}
+func (h *readyHeap) Pop() any {
+	old := *h
+	r := old[len(old)-1]
+	r.index = -1
+	old[len(old)-1] = nil
+	*h = old[:len(old)-1]
+	return r
+}
