@@ -90,14 +90,14 @@ func (p *peer) write() {
 				}
 			}
 			if err := f.Write(p.conn); err != nil {
-				_ = p.conn.Close() // the reader notices
+				_ = p.conn.Close() // the read loop handles the disconnect
 				return
 			}
 		}
 	}
 }
 
-// send queues a frame. The broker's lock is held.
+// send queues a frame. The caller holds b.mu.
 func (p *peer) send(f *wire.Frame) {
 	if p.disconnected {
 		return

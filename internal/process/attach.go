@@ -23,10 +23,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// reattachment is the address at which a plugin that was started by hand
-// listens, from LONGSHORE_REATTACH: "name=address", several separated by
-// commas. name is an endpoint's or else a transport's.
-func reattachment(o Options) (address string, ok bool) {
+// reattachAddress returns the address of a manually started plugin from
+// LONGSHORE_REATTACH. The variable is a comma-separated list of name=address pairs. An
+// endpoint name takes precedence over a transport name.
+func reattachAddress(o Options) (address string, ok bool) {
 	found := map[string]string{}
 	for entry := range strings.SplitSeq(os.Getenv(handshake.EnvReattach), ",") {
 		if name, address, ok := strings.Cut(strings.TrimSpace(entry), "="); ok {
@@ -39,56 +39,56 @@ func reattachment(o Options) (address string, ok bool) {
 	return address, ok
 }
 
-// attached is a process that was started by hand, perhaps in a debugger. It has
-// no heartbeats, no leash and is never killed, since it may stand at a
-// breakpoint. Its generation ends with the connection.
+// attached is the backend for a manually started plugin. The plugin may be stopped at a
+// breakpoint, so it gets no heartbeats and is never killed. Its generation ends when
+// the connection closes.
 type attached struct {
-	conn   *grpc.ClientConn
-	stop   context.CancelFunc
-	lost   chan struct{}
-	closer sync.Once
+	conn      *grpc.ClientConn
+	stop      context.CancelFunc
+	lost      chan struct{}
+	closeOnce sync.Once
 }
 
-// attach dials an address. It does not use go-plugin's client, which would kill
-// the process at the end.
+// attach connects to a manually started plugin. It avoids go-plugin's client, which
+// would kill the process on shutdown.
 func attach(ctx context.Context, generation uint64, address string, o Options) (*Process, error) {
 	target, err := dialTarget(address)
 	if err != nil {
-		return nil, o.failed("", StageConnect, &fault{
+		return nil, o.startError("", StageConnect, &startProblem{
 			reason: fmt.Sprintf("%s has an invalid address %q: %v", handshake.EnvReattach, address, err),
 			fix:    "use the line that the plugin prints when it is started with --listen",
 		})
 	}
 	conn, err := grpc.NewClient(target, append(dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
-		return nil, o.failed("", StageConnect, &fault{reason: cause(err), err: err})
+		return nil, o.startError("", StageConnect, &startProblem{reason: errorText(err), err: err})
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, o.StartLimit, errStartLimit)
+	startCtx, cancel := context.WithTimeoutCause(ctx, o.StartLimit, errStartTimeout)
 	defer cancel()
 	l := link.NewClient(conn)
-	about, err := l.Describe(limited, &transportpb.DescribeRequest{Host: o.Host})
-	if err == nil && about.GetName() != o.Name {
-		err = fmt.Errorf("the plugin implements transport %q", about.GetName())
+	description, err := l.Describe(startCtx, &transportpb.DescribeRequest{Host: o.Host})
+	if err == nil && description.GetName() != o.Name {
+		err = fmt.Errorf("the plugin implements transport %q", description.GetName())
 	}
 	if err != nil {
 		_ = conn.Close()
-		return nil, o.failed("", StageDescribe, &fault{
+		return nil, o.startError("", StageDescribe, &startProblem{
 			reason: fmt.Sprintf("attach to %s (from %s): %v", address, handshake.EnvReattach, err), err: err,
 			fix: "start the plugin manually with --listen, or unset the variable",
 		})
 	}
 	o.Heartbeat = -1
-	watched, stop := context.WithCancel(context.Background())
+	watchCtx, stop := context.WithCancel(context.Background())
 	a := &attached{conn: conn, stop: stop, lost: make(chan struct{})}
-	go a.watch(watched)
+	go a.watch(watchCtx)
 	log := o.logger(generation, 0)
 	log.Log(ctx, slog.LevelWarn, "attached to a manually started plugin; heartbeats and process restarts are disabled",
-		"address", address, "version", about.GetVersion())
-	return &Process{body: a, options: o, generation: generation, log: log, link: l, about: about}, nil
+		"address", address, "version", description.GetVersion())
+	return &Process{backend: a, options: o, generation: generation, log: log, link: l, description: description}, nil
 }
 
-// dialTarget turns an address into gRPC's form. There is no encryption, so an
-// address must not lead to another machine.
+// dialTarget converts an address to a gRPC target. The connection is unencrypted, so
+// only local addresses are allowed.
 func dialTarget(address string) (string, error) {
 	path, unix := strings.CutPrefix(address, "unix:")
 	if unix || filepath.IsAbs(address) {
@@ -107,11 +107,11 @@ func dialTarget(address string) (string, error) {
 	return "passthrough:///" + net.JoinHostPort(host, port), nil
 }
 
-// watch ends the generation with its connection; there is no second one.
+// watch ends the generation when the connection is lost. It does not reconnect.
 func (a *attached) watch(ctx context.Context) {
 	defer close(a.lost)
 	state := a.conn.GetState()
-	// A call may be answered before its connection is told to be ready.
+	// The state can still be Connecting after the first call has succeeded.
 	for _, alive := range []connectivity.State{connectivity.Connecting, connectivity.Ready} {
 		for state == alive && a.conn.WaitForStateChange(ctx, state) {
 			state = a.conn.GetState()
@@ -127,13 +127,13 @@ func (a *attached) stderr() []string      { return nil }
 
 // kill closes the connection.
 func (a *attached) kill() {
-	a.closer.Do(func() {
+	a.closeOnce.Do(func() {
 		a.stop()
 		_ = a.conn.Close()
 	})
 }
 
-func (a *attached) finish(context.Context, time.Duration) error {
+func (a *attached) shutdown(context.Context, time.Duration) error {
 	a.kill()
 	<-a.lost
 	return nil

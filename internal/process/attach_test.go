@@ -20,9 +20,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// byHand starts the plugin under test as its author would, and returns the line
+// startManually starts the plugin under test as its author would, and returns the line
 // that it tells to export.
-func byHand(t *testing.T, args ...string) (cmd *exec.Cmd, line string) {
+func startManually(t *testing.T, args ...string) (cmd *exec.Cmd, line string) {
 	t.Helper()
 	cmd = exec.Command(pluginPath(), append([]string{"--listen"}, args...)...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tempdir.Short(t))
@@ -54,10 +54,10 @@ func byHand(t *testing.T, args ...string) (cmd *exec.Cmd, line string) {
 // A plugin started by hand is dialed, watched by no heartbeat and
 // never killed; hosts come and go.
 func TestReattach(t *testing.T) {
-	cmd, line := byHand(t)
+	cmd, line := startManually(t)
 	t.Setenv(handshake.EnvReattach, "nothing=/x,"+line)
 	for n := uint64(1); n <= 2; n++ {
-		o := mode(t, "")
+		o := optionsForMode(t, "")
 		p, err := Start(t.Context(), n, o)
 		if err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func TestReattach(t *testing.T) {
 	}
 
 	// The end of a debugged process is the end of its generation.
-	p, err := Start(t.Context(), 3, mode(t, ""))
+	p, err := Start(t.Context(), 3, optionsForMode(t, ""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestReattachment(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.env, func(t *testing.T) {
 			t.Setenv(handshake.EnvReattach, tt.env)
-			got, ok := reattachment(Options{Name: tt.name, Endpoint: tt.endpoint})
+			got, ok := reattachAddress(Options{Name: tt.name, Endpoint: tt.endpoint})
 			if got != tt.want || ok != tt.ok {
 				t.Errorf("got %q, %v", got, ok)
 			}
@@ -127,7 +127,7 @@ func TestReattachRefuses(t *testing.T) {
 	gone := filepath.Join(tempdir.Short(t), "socket")
 	for _, address := range []string{"relative", "unix:relative", gone, ""} {
 		t.Setenv(handshake.EnvReattach, "test="+address)
-		_, err := Start(t.Context(), 1, mode(t, ""))
+		_, err := Start(t.Context(), 1, optionsForMode(t, ""))
 		var start *StartError
 		if !errors.As(err, &start) || !strings.Contains(err.Error(), handshake.EnvReattach) {
 			t.Errorf("%q: got %v", address, err)

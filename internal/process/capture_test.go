@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// capture is a log that tests look into.
+// capture records log output for a test to inspect.
 type capture struct {
 	mu sync.Mutex
 	b  bytes.Buffer

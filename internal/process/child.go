@@ -12,71 +12,71 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// child is a process that was started here and is reaped here.
+// child is a process that this package starts and reaps.
 type child struct {
-	pid   int
-	group bool // it leads a process group of its own
+	pid      int
+	ownGroup bool // the child leads its own process group
 
 	mu     sync.Mutex
-	killed bool // by kill, while it was not reaped
-	reaped bool // its number may mean somebody else
+	killed bool // kill was called before the child was reaped
+	reaped bool // the PID may have been reused
 	exit   Exit
 
 	done chan struct{} // closed when it is reaped
 }
 
-// pipes are the host's ends of a child's first three descriptors.
+// pipes holds the host's ends of a child's stdin, stdout and stderr.
 type pipes struct {
-	leash  *os.File // its stdin; closing it says that the host is gone
+	stdin  *os.File // closing it tells the plugin to exit
 	stdout *os.File
 	stderr *os.File
 }
 
 func (p *pipes) close() {
-	for _, f := range []*os.File{p.leash, p.stdout, p.stderr} {
+	for _, f := range []*os.File{p.stdin, p.stdout, p.stderr} {
 		if f != nil {
 			_ = f.Close()
 		}
 	}
 }
 
-// spawn executes a program. With stdio the child gets it as descriptors 3 and 4
-// and stays in the host's process group: in a group of its own a background
-// reader of the host's terminal would be stopped for ever.
+// spawn executes a program. If stdio is set, the child receives it as descriptors 3 and
+// 4 and stays in the host's process group. In its own group it would be a background
+// job, and reading the host's terminal would suspend it.
 func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
-	files, ours, theirs, err := descriptors(stdio)
-	defer theirs.close()
+	files, hostEnds, childEnds, err := makePipes(stdio)
+	defer childEnds.close()
 	if err != nil {
-		ours.close()
+		hostEnds.close()
 		return nil, nil, err
 	}
 	path, err := p.target()
 	if err != nil {
-		ours.close()
+		hostEnds.close()
 		return nil, nil, err
 	}
-	if p.file != nil && p.script() {
-		// The interpreter opens the descriptor again.
+	if p.file != nil && p.isScript() {
+		// The interpreter reopens the script by descriptor, so the child must inherit
+		// it.
 		for len(files) < p.fd {
-			files = append(files, ^uintptr(0)) // closed
+			files = append(files, ^uintptr(0)) // leave this descriptor closed in the child
 		}
 		files = append(files, uintptr(p.fd))
 	}
 	attr := &syscall.ProcAttr{Env: env, Files: files, Sys: procAttr(stdio == nil)}
-	pid, err := execute(path, p.path, attr)
+	pid, err := forkExec(path, p.path, attr)
 	if err != nil {
-		ours.close()
+		hostEnds.close()
 		return nil, nil, err
 	}
-	c := &child{pid: pid, group: stdio == nil, done: make(chan struct{})}
+	c := &child{pid: pid, ownGroup: stdio == nil, done: make(chan struct{})}
 	go c.reap()
-	return c, ours, nil
+	return c, hostEnds, nil
 }
 
-// execute forks and executes. A file that was just installed may still be open
-// for writing in a process forked at that moment, so "text file busy" is tried
-// again for a short time.
-func execute(path, name string, attr *syscall.ProcAttr) (int, error) {
+// forkExec starts a process, retrying briefly on "text file busy". That error occurs if
+// another fork inherited a write descriptor for a newly installed file.
+func forkExec(path, name string, attr *syscall.ProcAttr) (int, error) {
 	const tries, pause = 10, 20 * time.Millisecond
 	for try := 1; ; try++ {
 		pid, err := syscall.ForkExec(path, []string{name}, attr)
@@ -96,73 +96,74 @@ func (l fds) close() {
 	}
 }
 
-// descriptors makes the pipes of a child: the list that it gets, the host's
-// ends, and what the host has to close once it has forked.
-func descriptors(stdio *Stdio) (files []uintptr, ours *pipes, theirs fds, err error) {
-	ours = &pipes{}
-	give := func(f *os.File) error {
-		fd, err := duplicate(f)
+// makePipes creates a child's pipes. It returns the child's descriptor table, the
+// host's ends, and the descriptors that the host must close after the fork.
+func makePipes(stdio *Stdio) (files []uintptr, hostEnds *pipes, childEnds fds, err error) {
+	hostEnds = &pipes{}
+	pass := func(f *os.File) error {
+		fd, err := dupFD(f)
 		if err == nil {
 			files = append(files, uintptr(fd))
-			theirs = append(theirs, fd)
+			childEnds = append(childEnds, fd)
 		}
 		return err
 	}
-	in, leash, err := os.Pipe()
+	in, stdin, err := os.Pipe()
 	if err != nil {
-		return nil, ours, theirs, err
+		return nil, hostEnds, childEnds, err
 	}
 	defer func() { _ = in.Close() }()
-	ours.leash = leash
+	hostEnds.stdin = stdin
 	stdout, out, err := os.Pipe()
 	if err != nil {
-		return nil, ours, theirs, err
+		return nil, hostEnds, childEnds, err
 	}
 	defer func() { _ = out.Close() }()
-	ours.stdout = stdout
+	hostEnds.stdout = stdout
 	stderr, errs, err := os.Pipe()
 	if err != nil {
-		return nil, ours, theirs, err
+		return nil, hostEnds, childEnds, err
 	}
 	defer func() { _ = errs.Close() }()
-	ours.stderr = stderr
+	hostEnds.stderr = stderr
 
 	for _, f := range []*os.File{in, out, errs} {
-		_ = f.Fd() // blocking: a child expects it of its first three
-		if err := give(f); err != nil {
-			return nil, ours, theirs, err
+		_ = f.Fd() // Fd sets blocking mode, which programs expect of stdio
+		if err := pass(f); err != nil {
+			return nil, hostEnds, childEnds, err
 		}
 	}
 	if stdio != nil {
-		if err := errors.Join(give(stdio.In), give(stdio.Out)); err != nil {
-			return nil, ours, theirs, err
+		if err := errors.Join(pass(stdio.In), pass(stdio.Out)); err != nil {
+			return nil, hostEnds, childEnds, err
 		}
 	}
-	return files, ours, theirs, nil
+	return files, hostEnds, childEnds, nil
 }
 
-// duplicate copies a descriptor without File.Fd, which makes a non-blocking
-// description blocking for everybody who shares it.
-func duplicate(f *os.File) (int, error) {
+// dupFD duplicates a descriptor. It avoids File.Fd, which would switch every user of
+// the open file to blocking mode.
+func dupFD(f *os.File) (int, error) {
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return -1, err
 	}
 	fd := -1
-	var dup error
+	var dupErr error
 	err = conn.Control(func(raw uintptr) {
-		fd, dup = unix.FcntlInt(raw, unix.F_DUPFD_CLOEXEC, firstFree)
+		fd, dupErr = unix.FcntlInt(raw, unix.F_DUPFD_CLOEXEC, minSpareFD)
 	})
-	return fd, errors.Join(err, dup)
+	return fd, errors.Join(err, dupErr)
 }
 
-// reap waits for the death, ends what the process left in its group while its
-// number still is its own, and collects its status.
+// reap waits for the child to exit and collects its status. It kills the rest of the
+// process group first, while the PID cannot be reused yet.
 func (c *child) reap() {
 	defer close(c.done)
 	if !waitDead(c.pid) {
-		// It may live, so kill must stay possible while this blocks.
-		exit := collect(c.pid)
+		// The child may still be running. Wait without the lock, so that kill can
+		// proceed.
+		exit := waitExit(c.pid)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.exit, c.reaped = exit, true
@@ -170,20 +171,20 @@ func (c *child) reap() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.group {
+	if c.ownGroup {
 		_ = unix.Kill(-c.pid, unix.SIGKILL)
 	}
-	c.exit, c.reaped = collect(c.pid), true
+	c.exit, c.reaped = waitExit(c.pid), true
 }
 
-// collect waits for a child and takes its status.
-func collect(pid int) Exit {
+// waitExit reaps a child and returns its exit status.
+func waitExit(pid int) Exit {
 	var status unix.WaitStatus
 	for {
 		_, err := unix.Wait4(pid, &status, 0, nil)
 		switch {
 		case errors.Is(err, unix.EINTR):
-		case err != nil: // somebody else has waited for it
+		case err != nil: // already reaped elsewhere
 			return Exit{Code: -1}
 		case status.Signaled():
 			return Exit{Code: -1, Signal: status.Signal()}
@@ -193,8 +194,8 @@ func collect(pid int) Exit {
 	}
 }
 
-// kill kills the group, or the process where the group is the host's. It does
-// nothing once the process is reaped.
+// kill kills the child's process group, or only the child if it shares the host's
+// group. It does nothing once the child is reaped.
 func (c *child) kill() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,21 +203,21 @@ func (c *child) kill() {
 		return
 	}
 	c.killed = true
-	if c.group {
+	if c.ownGroup {
 		_ = unix.Kill(-c.pid, unix.SIGKILL)
 	} else {
 		_ = unix.Kill(c.pid, unix.SIGKILL)
 	}
 }
 
-// byItself says that the process is dead, and not because of kill.
-func (c *child) byItself() bool {
+// exitedOnItsOwn reports whether the child has exited for a reason other than kill.
+func (c *child) exitedOnItsOwn() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.reaped && (!c.killed || c.exit.Signal != unix.SIGKILL)
 }
 
-// result is how the process ended; valid once done is closed.
+// result returns the exit status. It is valid once done is closed.
 func (c *child) result() Exit {
 	c.mu.Lock()
 	defer c.mu.Unlock()

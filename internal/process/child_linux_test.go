@@ -18,5 +18,5 @@ func TestStoppedPluginExitsWithItsHostWhenNoGroupIsOrphaned(t *testing.T) {
 	})
 	suspend(t, h.next("up").PID)
 	h.signal(syscall.SIGKILL)
-	h.gone()
+	h.waitGone()
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// passedOn returns the names of the host's environment that every plugin gets:
-// paths, user, locale, trusted certificates and Go runtime limits. Everything
-// else, proxies and credentials above all, is passed on by name only.
-func passedOn() []string {
+// allowedEnv returns the host environment variables that every plugin inherits: paths,
+// user, locale, trusted certificates and Go runtime limits. Others, especially proxies
+// and credentials, must be listed in Options.Env.
+func allowedEnv() []string {
 	return []string{
 		"PATH", "HOME", "USER", "LOGNAME", "TMPDIR",
 		"LANG", "LANGUAGE", "LC_ALL", "LC_CTYPE", "LC_MESSAGES", "LC_TIME", "LC_NUMERIC", "LC_COLLATE",
@@ -22,37 +22,39 @@ func passedOn() []string {
 	}
 }
 
-// Environ is the environment in which Start executes a plugin, for who executes
-// one by other means: named are names passed on, start what the start needs.
-func Environ(named, start []string, runDir string) []string {
-	return environ(named, start, runDir, false)
+// Environ returns the environment that Start would give a plugin, for callers that run
+// one themselves. extraNames lists additional host variables to pass on. startupEnv
+// holds the NAME=value entries for the handshake.
+func Environ(extraNames, startupEnv []string, runDir string) []string {
+	return environ(extraNames, startupEnv, runDir, false)
 }
 
-// environ is a plugin's environment: the allow-list, the names passed on, then
-// what the start itself needs. Of a name given twice the last one counts.
-func environ(named, start []string, runDir string, stdio bool) []string {
+// environ builds a plugin's environment from the allow-list, extraNames and startupEnv,
+// in that order. If a name repeats, the last value wins.
+func environ(extraNames, startupEnv []string, runDir string, stdio bool) []string {
 	var env []string
-	for _, name := range append(passedOn(), named...) {
+	for _, name := range append(allowedEnv(), extraNames...) {
 		if value, ok := os.LookupEnv(name); ok {
 			env = append(env, name+"="+value)
 		}
 	}
-	env = append(env, start...)
+	env = append(env, startupEnv...)
 	env = append(env, handshake.EnvRunDir+"="+runDir)
 	if stdio {
 		env = append(env, handshake.EnvStdio+"=1")
 	}
 
-	// A C library reads the first of two, a Go program the last.
+	// Remove duplicates, because C libraries use the first value and other programs may
+	// use the last.
 	seen := map[string]bool{}
-	var once []string
+	var unique []string
 	for _, entry := range slices.Backward(env) {
 		name, _, _ := strings.Cut(entry, "=")
 		if !seen[name] {
 			seen[name] = true
-			once = append(once, entry)
+			unique = append(unique, entry)
 		}
 	}
-	slices.Reverse(once)
-	return once
+	slices.Reverse(unique)
+	return unique
 }

@@ -9,34 +9,34 @@ import (
 	"time"
 )
 
-// Stage is how far a start came.
+// Stage is a step of plugin startup.
 type Stage string
 
-// The stages of a start, in order.
+// The startup stages, in order. The comments describe a failure at each one.
 const (
 	StageLocate    Stage = "locate"    // the file was not found
-	StageCheck     Stage = "check"     // the file is not what was asked for
-	StageDirectory Stage = "directory" // no place for the socket
+	StageCheck     Stage = "check"     // the file is not executable, or fails the checksum or lock file check
+	StageDirectory Stage = "directory" // the socket directory could not be created
 	StageExec      Stage = "exec"      // the system refused to run it
-	StageHandshake Stage = "handshake" // it ran and did not introduce itself
-	StageConnect   Stage = "connect"   // it did not take the connection
-	StageDescribe  Stage = "describe"  // it did not say what it is
+	StageHandshake Stage = "handshake" // the plugin printed no valid handshake
+	StageConnect   Stage = "connect"   // the plugin did not accept the connection
+	StageDescribe  Stage = "describe"  // Describe failed or returned an unexpected description
 )
 
-// StartError says why a plugin did not start. Nothing of the start is left.
+// StartError reports why a plugin did not start.
 type StartError struct {
 	Name     string // the transport
-	Endpoint string // "" = none
-	Path     string // the file; "" = not found
+	Endpoint string // may be empty
+	Path     string // the executable; empty if it was not found
 	Stage    Stage
 	Reason   string // what is wrong
-	Fix      string // what to do; "" = nothing is known
-	Output   string // the first characters that it printed
-	Err      error  // the cause; nil = the reason says it all
+	Fix      string // what to do, if known
+	Output   string // an excerpt of the plugin's output
+	Err      error  // the underlying error, if any
 }
 
-// outputLimit is how many characters of a plugin's output an error carries.
-const outputLimit = 200
+// maxOutputChars limits StartError.Output.
+const maxOutputChars = 200
 
 // Error names the transport, the endpoint, the file, the reason and the fix.
 func (e *StartError) Error() string {
@@ -61,14 +61,14 @@ func (e *StartError) Error() string {
 // Unwrap returns the cause.
 func (e *StartError) Unwrap() error { return e.Err }
 
-// Exit says how a process ended.
+// Exit describes how a process ended.
 type Exit struct {
 	Code   int       // exit status, -1 after a signal
-	Signal os.Signal // nil = it exited by itself
+	Signal os.Signal // nil unless a signal terminated it
 	Hung   bool      // killed by the host because its heartbeats were missed
 }
 
-// String tells it in words.
+// String describes the exit for a log or error message.
 func (e Exit) String() string {
 	switch {
 	case e.Hung:
@@ -82,41 +82,40 @@ func (e Exit) String() string {
 	}
 }
 
-// ExitError is the loss of a running generation as an error.
+// ExitError reports that a running generation has ended unexpectedly.
 type ExitError struct {
 	Generation uint64
-	PID        int // 0 = not a process that was started here
+	PID        int // 0 unless this host started the process
 	Exit       Exit
-	Killed     error // what made the host kill it, but for missed heartbeats; nil = it ended before
+	KillReason error // the supervision stream's error, if the host killed the process for it
 }
 
-// Error tells how the process ended, and why the host killed it where it did.
+// Error describes how the process ended, or why the host killed it.
 func (e *ExitError) Error() string {
 	who := fmt.Sprintf("plugin process %d (generation %d)", e.PID, e.Generation)
 	if e.PID == 0 {
 		who = fmt.Sprintf("plugin (generation %d)", e.Generation)
 	}
-	if e.Killed != nil {
-		return fmt.Sprintf("%s was killed after its supervision stream failed: %v", who, e.Killed)
+	if e.KillReason != nil {
+		return fmt.Sprintf("%s was killed after its supervision stream failed: %v", who, e.KillReason)
 	}
 	return who + " " + e.Exit.String()
 }
 
-// Unwrap returns what made the host kill it.
-func (e *ExitError) Unwrap() error { return e.Killed }
+// Unwrap returns KillReason.
+func (e *ExitError) Unwrap() error { return e.KillReason }
 
-// CrashError ends a Supervisor: its plugin crashed too often, or must not be
-// started again.
+// CrashError reports that a plugin crashed too often, or crashed and may not be
+// restarted.
 type CrashError struct {
-	Crashes int       // within the policy's time
-	Since   time.Time // of the first of them
+	Crashes int       // counted from Since
+	Since   time.Time // time of the first counted crash
 	Never   bool      // the policy forbids a restart
-	Cause   error     // of the last crash
+	Cause   error     // cause of the last crash
 	Stderr  []string  // last lines of the last generation, newest last
 }
 
-// Error tells the number of crashes, since when, the last cause and the
-// plugin's last line.
+// Error includes the crash count, the last cause and the last line of stderr.
 func (e *CrashError) Error() string {
 	var b strings.Builder
 	switch since := e.Since.Format(time.RFC3339); {
@@ -139,11 +138,11 @@ func (e *CrashError) Error() string {
 // Unwrap returns the cause of the last crash.
 func (e *CrashError) Unwrap() error { return e.Cause }
 
-// printed cuts text to the limit of an error's output.
-func printed(text string) string {
+// truncateOutput shortens text to maxOutputChars characters.
+func truncateOutput(text string) string {
 	n := 0
 	for i := range text {
-		if n == outputLimit {
+		if n == maxOutputChars {
 			return text[:i]
 		}
 		n++

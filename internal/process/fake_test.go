@@ -13,10 +13,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// fakeLink has supervision only.
+// fakeLink implements only Supervise.
 type fakeLink struct {
 	link.Link
-	g *fake
+	g *fakeGeneration
 }
 
 func (l fakeLink) Supervise(ctx context.Context) (link.SuperviseStream, error) {
@@ -28,7 +28,7 @@ func (l fakeLink) Supervise(ctx context.Context) (link.SuperviseStream, error) {
 
 type fakeSupervise struct {
 	ctx context.Context //nolint:containedctx // a stream's
-	g   *fake
+	g   *fakeGeneration
 }
 
 func (s *fakeSupervise) Send(r *transportpb.SuperviseRequest) error {
@@ -40,7 +40,7 @@ func (s *fakeSupervise) Send(r *transportpb.SuperviseRequest) error {
 	if s.g.deaf {
 		return nil
 	}
-	s.g.say(&transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Beat{Beat: beat.Beat}})
+	s.g.report(&transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Beat{Beat: beat.Beat}})
 	return nil
 }
 
@@ -48,7 +48,7 @@ func (s *fakeSupervise) CloseSend() error { return nil }
 
 func (s *fakeSupervise) Recv() (*transportpb.SuperviseResponse, error) {
 	select {
-	case r := <-s.g.says:
+	case r := <-s.g.reports:
 		return r, nil
 	case <-s.g.broken:
 		return nil, &link.LostError{Cause: io.ErrUnexpectedEOF}
@@ -57,14 +57,14 @@ func (s *fakeSupervise) Recv() (*transportpb.SuperviseResponse, error) {
 	}
 }
 
-// fake is a generation without a process.
-type fake struct {
+// fakeGeneration is a generation without a process.
+type fakeGeneration struct {
 	n            uint64
 	policy       Options
 	deaf         bool // answers no heartbeat
 	never        bool
 	superviseErr error
-	says         chan *transportpb.SuperviseResponse
+	reports      chan *transportpb.SuperviseResponse
 	levels       chan string
 	broken       chan struct{} // the connection
 
@@ -75,18 +75,18 @@ type fake struct {
 	ended int
 }
 
-func newFake(n uint64) *fake {
-	return &fake{
+func newFake(n uint64) *fakeGeneration {
+	return &fakeGeneration{
 		n: n, policy: Options{}.withDefaults(),
-		says: make(chan *transportpb.SuperviseResponse, 16), levels: make(chan string, 1),
+		reports: make(chan *transportpb.SuperviseResponse, 16), levels: make(chan string, 1),
 		broken: make(chan struct{}), done: make(chan struct{}),
 	}
 }
 
-func (f *fake) say(r *transportpb.SuperviseResponse) { f.says <- r }
+func (f *fakeGeneration) report(r *transportpb.SuperviseResponse) { f.reports <- r }
 
-// die ends it.
-func (f *fake) die(e Exit) {
+// die ends the generation with the given exit.
+func (f *fakeGeneration) die(e Exit) {
 	f.once.Do(func() {
 		f.mu.Lock()
 		f.exit = e
@@ -95,9 +95,9 @@ func (f *fake) die(e Exit) {
 	})
 }
 
-func (f *fake) Link() link.Link { return fakeLink{g: f} }
+func (f *fakeGeneration) Link() link.Link { return fakeLink{g: f} }
 
-func (f *fake) Description() *transportpb.DescribeResponse {
+func (f *fakeGeneration) Description() *transportpb.DescribeResponse {
 	d := &transportpb.DescribeResponse{}
 	if f.never {
 		d.Restart = transportpb.RestartMode_RESTART_MODE_NEVER
@@ -105,20 +105,20 @@ func (f *fake) Description() *transportpb.DescribeResponse {
 	return d
 }
 
-func (f *fake) Generation() uint64    { return f.n }
-func (f *fake) PID() int              { return 1000 + int(f.n) }
-func (f *fake) Done() <-chan struct{} { return f.done }
-func (f *fake) Stderr() []string      { return []string{"last words"} }
-func (f *fake) Kill()                 { f.die(Exit{Code: -1, Signal: syscall.SIGKILL}) }
-func (f *fake) Hang()                 { f.die(Exit{Code: -1, Signal: syscall.SIGKILL, Hung: true}) }
+func (f *fakeGeneration) Generation() uint64    { return f.n }
+func (f *fakeGeneration) PID() int              { return 1000 + int(f.n) }
+func (f *fakeGeneration) Done() <-chan struct{} { return f.done }
+func (f *fakeGeneration) Stderr() []string      { return []string{"last words"} }
+func (f *fakeGeneration) Kill()                 { f.die(Exit{Code: -1, Signal: syscall.SIGKILL}) }
+func (f *fakeGeneration) KillHung()             { f.die(Exit{Code: -1, Signal: syscall.SIGKILL, Hung: true}) }
 
-func (f *fake) Exit() Exit {
+func (f *fakeGeneration) Exit() Exit {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.exit
 }
 
-func (f *fake) End(context.Context) error {
+func (f *fakeGeneration) End(context.Context) error {
 	f.mu.Lock()
 	f.ended++
 	f.mu.Unlock()
@@ -126,6 +126,6 @@ func (f *fake) End(context.Context) error {
 	return nil
 }
 
-func (f *fake) Heartbeats() (every time.Duration, missed int, level string) {
+func (f *fakeGeneration) Heartbeats() (every time.Duration, missed int, level string) {
 	return f.policy.Heartbeat, f.policy.Missed, "debug"
 }

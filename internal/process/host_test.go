@@ -27,7 +27,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// hostConfig is what a host process is told.
+// hostConfig configures a test host process.
 type hostConfig struct {
 	Stdio   bool
 	NoClose bool // End without a Close before
@@ -36,7 +36,7 @@ type hostConfig struct {
 	End     time.Duration
 }
 
-// event is what a host process tells, on descriptor 3.
+// event is a report that a test host writes to descriptor 3.
 type event struct {
 	Name       string
 	Generation uint64
@@ -44,8 +44,8 @@ type event struct {
 	Text       string
 }
 
-// hostMain is a host of one endpoint, as package host is one: it supervises the
-// plugin under test, reads and acks without an end, and stops on a signal.
+// hostMain is a minimal host with one endpoint. It supervises the test plugin, acks all
+// deliveries and stops on a signal.
 func hostMain() int {
 	syscall.CloseOnExec(3)
 	tell := json.NewEncoder(os.NewFile(3, "events"))
@@ -103,7 +103,7 @@ func hostMain() int {
 	return 0
 }
 
-// host is what a host process knows of its endpoint.
+// host is the endpoint state of a test host.
 type host struct {
 	config hostConfig
 	say    func(event)
@@ -156,7 +156,7 @@ func (h *host) up(ctx context.Context, g Generation) error {
 	return err
 }
 
-// consume acks everything and tells when a good deal has come.
+// consume acks all deliveries and reports an event once enough have arrived.
 func (h *host) consume(g Generation, s interface {
 	Send(r *frame.SubscribeRequest) error
 	Recv(r *frame.SubscribeResponse) error
@@ -190,7 +190,7 @@ func (h *host) consume(g Generation, s interface {
 	}
 }
 
-// close is what comes before End.
+// close calls the plugin's Close, which must precede End.
 func (h *host) close() {
 	h.mu.Lock()
 	g := h.current
@@ -264,7 +264,7 @@ func startHost(t *testing.T, s hostSetup) *hostProc {
 		"XDG_RUNTIME_DIR="+h.root, "TMPDIR="+h.root,
 	)
 	if s.quick {
-		h.cmd.Env = append(h.cmd.Env, envBin+"="+filepath.Dir(quickPath(t)))
+		h.cmd.Env = append(h.cmd.Env, envBin+"="+filepath.Dir(noRacePluginPath(t)))
 	}
 	h.cmd.ExtraFiles = []*os.File{w}
 	h.cmd.Stderr = h.stderr
@@ -335,11 +335,11 @@ func (h *hostProc) exitsCleanly() {
 	if e := h.next("end"); e.Text != "" {
 		h.t.Errorf("the host ended with %s", e.Text)
 	}
-	h.gone()
+	h.waitGone()
 }
 
-// visit waits for a plugin at a step.
-func (h *hostProc) visit() *control.Visit {
+// waitAtStep waits for a plugin at a step.
+func (h *hostProc) waitAtStep() *control.Visit {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
@@ -357,8 +357,8 @@ func (h *hostProc) signal(s syscall.Signal) {
 	}
 }
 
-// gone waits until neither host nor plugin nor file is left.
-func (h *hostProc) gone() {
+// waitGone waits until the host, the plugin and their files are gone.
+func (h *hostProc) waitGone() {
 	h.t.Helper()
 	waittest.Receive(h.t, h.waited)
 	waittest.Until(h.t, "nothing is left", func() bool {

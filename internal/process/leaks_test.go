@@ -43,8 +43,8 @@ func measure(t *testing.T) usage {
 func TestRestartsLeaveNothing(t *testing.T) {
 	const early, late = 10, 60
 	root := privateRoot(t)
-	o := mode(t, "")
-	o.Logger, o.Path = nil, quickPath(t)
+	o := optionsForMode(t, "")
+	o.Logger, o.Path = nil, noRacePluginPath(t)
 	var ups atomic.Int64
 	var before, after usage
 	ctx, cancel := context.WithCancel(t.Context())

@@ -14,13 +14,13 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// nameLimit keeps file names of plugins far below every file system's limit.
-const nameLimit = 64
+// maxNameLength keeps plugin file names well below every file system's limit.
+const maxNameLength = 64
 
-// ValidName says that a transport's name can stand in a file name.
+// ValidName reports whether a transport name is safe to use in a file name.
 func ValidName(name string) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyz0123456789"
-	return name != "" && len(name) <= nameLimit &&
+	return name != "" && len(name) <= maxNameLength &&
 		strings.Trim(name, letters+"-_") == "" && strings.ContainsAny(name[:1], letters)
 }
 
@@ -29,51 +29,50 @@ const (
 	reasonAbsent = "no such file"
 )
 
-// Place is one file that was looked at.
-type Place struct {
-	Origin string // why it was looked at
-	Path   string // "" = the origin lists no directories
-	Reason string // why it is not the plugin
+// Candidate is a path that Locate tried and rejected.
+type Candidate struct {
+	Origin string // source of the directory, such as PATH
+	Path   string // empty if the origin provides no directory
+	Reason string // why it was rejected
 }
 
-// LocateError says that no plugin of that name was found.
+// LocateError reports that no plugin of the given name was found.
 type LocateError struct {
-	Name      string
-	Places    []Place  // in the order looked at
-	Installed []string // the transports that are there instead
-	underGo   bool     // go run or go test built this program
+	Name             string
+	Candidates       []Candidate // in search order
+	Installed        []string    // the transports that were found instead
+	builtByGoCommand bool        // go run or go test built this program
 }
 
-// Error names every place looked at, and the fix.
+// Error lists the searched locations and the fix.
 func (e *LocateError) Error() string {
-	return fmt.Sprintf("locate plugin %s: %s; %s", e.Name, e.looked(), e.Fix())
+	return fmt.Sprintf("locate plugin %s: %s; %s", e.Name, e.describeCandidates(), e.Fix())
 }
 
-// looked names the places; folders of one origin with one reason stand together.
-// Those of PATH that have no such file are many and tell nothing: they are
-// counted.
-func (e *LocateError) looked() string {
+// describeCandidates lists the searched directories, grouped by origin and reason. PATH
+// directories without the file are only counted, because there are many.
+func (e *LocateError) describeCandidates() string {
 	var groups []string
 	absent := 0
-	for i := range e.Places {
-		if e.Places[i].counted() {
+	for i := range e.Candidates {
+		if e.Candidates[i].absentFromPath() {
 			absent++
 		}
 	}
-	for i := 0; i < len(e.Places); {
-		p := e.Places[i]
-		if p.counted() {
+	for i := 0; i < len(e.Candidates); {
+		p := e.Candidates[i]
+		if p.absentFromPath() {
 			if absent > 0 {
-				groups = append(groups, fmt.Sprintf("%s (%s): %s", p.Origin, folders(absent), p.Reason))
+				groups = append(groups, fmt.Sprintf("%s (%s): %s", p.Origin, countDirs(absent), p.Reason))
 			}
 			absent = 0
 			i++
 			continue
 		}
 		var named []string
-		for ; i < len(e.Places) && e.Places[i].Origin == p.Origin && e.Places[i].Reason == p.Reason; i++ {
-			if e.Places[i].Path != "" {
-				named = append(named, filepath.Dir(e.Places[i].Path))
+		for ; i < len(e.Candidates) && e.Candidates[i].Origin == p.Origin && e.Candidates[i].Reason == p.Reason; i++ {
+			if e.Candidates[i].Path != "" {
+				named = append(named, filepath.Dir(e.Candidates[i].Path))
 			}
 		}
 		where := p.Origin
@@ -85,30 +84,30 @@ func (e *LocateError) looked() string {
 	return strings.Join(groups, "; ")
 }
 
-// counted reports whether a place is not worth its name.
-func (p *Place) counted() bool { return p.Origin == originPath && p.Reason == reasonAbsent }
+// absentFromPath reports whether the candidate is in a PATH directory and does not
+// exist.
+func (p *Candidate) absentFromPath() bool { return p.Origin == originPath && p.Reason == reasonAbsent }
 
-// folders says how many there are.
-func folders(n int) string {
+func countDirs(n int) string {
 	if n == 1 {
 		return "1 directory"
 	}
 	return fmt.Sprintf("%d directories", n)
 }
 
-// Fix says what to do.
+// Fix tells the user how to install the plugin.
 func (e *LocateError) Fix() string {
 	file := handshake.FilePrefix + e.Name
 	pkg, source := "MODULE/"+file, "MODULE|PATH"
 	if dir, ok := Bundled(e.Name); ok {
 		pkg, source = Module+"/"+dir, e.Name
 	}
-	get := "longshore plugin install " + source
-	if e.underGo {
+	install := "longshore plugin install " + source
+	if e.builtByGoCommand {
 		// Unlike go get -tool, this keeps the required version and works with an unpublished clone.
-		get = "go mod edit -tool " + pkg + " && go mod tidy"
+		install = "go mod edit -tool " + pkg + " && go mod tidy"
 	}
-	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", file, get)
+	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", file, install)
 	if len(e.Installed) > 0 {
 		fix = fmt.Sprintf("use an installed transport (%s), or %s", strings.Join(e.Installed, ", "), fix)
 	}
@@ -137,18 +136,19 @@ func DataDir() string {
 	return ""
 }
 
-// Folder is one place of the search for plugins.
-type Folder struct {
-	Origin string // why it is searched
-	Path   string // "" = the origin lists no directories
-	Reason string // why it does not
+// SearchDir is a directory that is searched for plugins.
+type SearchDir struct {
+	Origin string // source of the directory, such as PATH
+	Path   string // empty if the origin provides no directory
+	Reason string // why Path is empty
 }
 
-// Locate returns the absolute path of the plugin of transport name: path where
-// it is not "", else the first usable file of the right name in
-// LONGSHORE_PLUGIN_DIR, beside the executable, in
-// $XDG_DATA_HOME/longshore/plugins, and on PATH. It executes nothing. Its error
-// is a *StartError, which wraps a *LocateError where the search found nothing.
+// Locate returns the absolute path of a transport's plugin, without executing anything.
+// If path is set, Locate checks only its file name. Otherwise it returns the first
+// usable file in LONGSHORE_PLUGIN_DIR, the executable's directory,
+// $XDG_DATA_HOME/longshore/plugins or PATH.
+//
+// An error is a *StartError. It wraps a *LocateError if the search found nothing.
 func Locate(name, path string) (string, error) {
 	if !ValidName(name) {
 		return "", &StartError{
@@ -159,31 +159,31 @@ func Locate(name, path string) (string, error) {
 	}
 	file := handshake.FilePrefix + name
 	if path != "" {
-		return explicit(name, file, path)
+		return checkExplicitPath(name, file, path)
 	}
-	failed := &LocateError{Name: name, underGo: underGo()}
-	for _, f := range Folders() {
+	notFound := &LocateError{Name: name, builtByGoCommand: builtByGoCommand()}
+	for _, f := range SearchDirs() {
 		if f.Path == "" {
-			failed.Places = append(failed.Places, Place{Origin: f.Origin, Reason: f.Reason})
+			notFound.Candidates = append(notFound.Candidates, Candidate{Origin: f.Origin, Reason: f.Reason})
 			continue
 		}
 		candidate := filepath.Join(f.Path, file)
-		bad := examine(candidate)
-		if bad == nil {
+		problem := checkExecutable(candidate)
+		if problem == nil {
 			return candidate, nil
 		}
-		failed.Places = append(failed.Places, Place{Origin: f.Origin, Path: candidate, Reason: bad.reason})
+		notFound.Candidates = append(notFound.Candidates, Candidate{Origin: f.Origin, Path: candidate, Reason: problem.reason})
 	}
-	failed.Installed = names()
-	return "", &StartError{Name: name, Stage: StageLocate, Reason: "not found: " + failed.looked(), Fix: failed.Fix(), Err: failed}
+	notFound.Installed = installedNames()
+	return "", &StartError{Name: name, Stage: StageLocate, Reason: "not found: " + notFound.describeCandidates(), Fix: notFound.Fix(), Err: notFound}
 }
 
-// names returns the transports that a search finds, so many as can be read.
-func names() []string {
-	const most = 10
+// installedNames returns a few installed transports, for an error message.
+func installedNames() []string {
+	const maxNames = 10
 	var all []string
 	for _, i := range List() {
-		if !i.Hidden && len(all) < most {
+		if !i.Hidden && len(all) < maxNames {
 			all = append(all, i.Name)
 		}
 	}
@@ -191,8 +191,8 @@ func names() []string {
 	return all
 }
 
-// explicit checks a path that the user gave.
-func explicit(name, file, path string) (string, error) {
+// checkExplicitPath checks a path that the user gave.
+func checkExplicitPath(name, file, path string) (string, error) {
 	abs, err := filepath.Abs(path)
 	if err != nil {
 		return "", &StartError{
@@ -210,17 +210,17 @@ func explicit(name, file, path string) (string, error) {
 	return abs, nil
 }
 
-// Folders returns the places of a search, in order.
-func Folders() []Folder {
-	var list []Folder
+// SearchDirs returns the directories to search for plugins, in order.
+func SearchDirs() []SearchDir {
+	var list []SearchDir
 	add := func(origin, path, missing string) {
 		switch {
 		case path == "":
-			list = append(list, Folder{Origin: origin, Reason: missing})
+			list = append(list, SearchDir{Origin: origin, Reason: missing})
 		case !filepath.IsAbs(path):
-			list = append(list, Folder{Origin: origin, Reason: "is not an absolute path"})
+			list = append(list, SearchDir{Origin: origin, Reason: "is not an absolute path"})
 		default:
-			list = append(list, Folder{Origin: origin, Path: path})
+			list = append(list, SearchDir{Origin: origin, Path: path})
 		}
 	}
 	add(handshake.EnvPluginDir, os.Getenv(handshake.EnvPluginDir), "is not set")
@@ -234,8 +234,8 @@ func Folders() []Folder {
 
 	add("XDG_DATA_HOME", DataDir(), "neither it nor HOME is set")
 
-	// An empty or relative entry would mean the working directory, which
-	// anybody may have filled.
+	// Skip empty and relative entries. They refer to the working directory, which may
+	// hold untrusted files.
 	var path []string
 	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
 		if filepath.IsAbs(dir) && !slices.Contains(path, filepath.Clean(dir)) {
@@ -249,7 +249,7 @@ func Folders() []Folder {
 	return list
 }
 
-// Installed is a plugin that is found by its name.
+// Installed is a plugin in one of the search directories.
 type Installed struct {
 	Name   string
 	Path   string
@@ -257,25 +257,25 @@ type Installed struct {
 	Hidden bool // another file of this name is found first
 }
 
-// List returns the plugins in all places of a search, in its order. It executes
+// List returns the plugins in all search directories, in search order. It executes
 // nothing.
 func List() []Installed {
 	var found []Installed
-	seen := map[string]bool{}  // names
-	again := map[string]bool{} // folders that two places name
-	for _, f := range Folders() {
-		if f.Path == "" || again[f.Path] {
+	seen := map[string]bool{}    // names
+	visited := map[string]bool{} // two origins may name the same directory
+	for _, f := range SearchDirs() {
+		if f.Path == "" || visited[f.Path] {
 			continue
 		}
-		again[f.Path] = true
+		visited[f.Path] = true
 		entries, err := os.ReadDir(f.Path)
 		if err != nil {
-			continue // a folder that is not there holds no plugin
+			continue // skip a missing or unreadable directory
 		}
 		for _, e := range entries {
 			name, ok := strings.CutPrefix(e.Name(), handshake.FilePrefix)
 			path := filepath.Join(f.Path, e.Name())
-			if !ok || !ValidName(name) || examine(path) != nil {
+			if !ok || !ValidName(name) || checkExecutable(path) != nil {
 				continue
 			}
 			found = append(found, Installed{Name: name, Path: path, Origin: f.Origin, Hidden: seen[name]})
@@ -285,24 +285,24 @@ func List() []Installed {
 	return found
 }
 
-// missing says why a path leads to no file.
-func missing(path string, err error) *fault {
+// diagnoseStat explains why os.Stat failed for a path.
+func diagnoseStat(path string, err error) *startProblem {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if target, e := os.Readlink(path); e == nil {
-			return &fault{reason: fmt.Sprintf("broken symbolic link to %s", target), fix: "reinstall the plugin"}
+			return &startProblem{reason: fmt.Sprintf("broken symbolic link to %s", target), fix: "reinstall the plugin"}
 		}
-		return &fault{reason: reasonAbsent, fix: "check the path, or install the plugin"}
+		return &startProblem{reason: reasonAbsent, fix: "check the path, or install the plugin"}
 	case errors.Is(err, fs.ErrPermission):
-		return &fault{reason: "permission denied on a parent directory", fix: "change the directory's permissions"}
+		return &startProblem{reason: "permission denied on a parent directory", fix: "change the directory's permissions"}
 	default:
-		return &fault{reason: cause(err), fix: "check the path"}
+		return &startProblem{reason: errorText(err), fix: "check the path"}
 	}
 }
 
-// cause is an error of the system without the path, which stands in the error
-// around it.
-func cause(err error) string {
+// errorText returns the text of a system error without its path, which the surrounding
+// error already names.
+func errorText(err error) string {
 	var p *fs.PathError
 	if errors.As(err, &p) {
 		return p.Err.Error()

@@ -77,7 +77,7 @@ func TestWrongFiles(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			root := privateRoot(t)
-			o := mode(t, tt.mode)
+			o := optionsForMode(t, tt.mode)
 			o.Path, o.Checksum = tt.path, tt.checksum
 			_, err := Start(t.Context(), 1, o)
 			var start *StartError
@@ -92,7 +92,7 @@ func TestWrongFiles(t *testing.T) {
 				t.Errorf("the same reason as %s", was)
 			}
 			seen[start.Reason] = tt.name
-			if left := leftIn(t, root); len(left) > 0 {
+			if left := runDirsIn(t, root); len(left) > 0 {
 				t.Errorf("left behind: %v", left)
 			}
 		})
@@ -128,7 +128,7 @@ func TestChecksum(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			sum := sha256.Sum256(tt.content)
-			o := mode(t, "")
+			o := optionsForMode(t, "")
 			o.Path, o.Checksum = tt.path, "sha256:"+hex.EncodeToString(sum[:])
 			p := start(t, o)
 			configure(t, p)
@@ -198,7 +198,7 @@ func TestLocateOrder(t *testing.T) {
 	}
 	t.Log(err)
 	var looked []string
-	for _, p := range failed.Places {
+	for _, p := range failed.Candidates {
 		looked = append(looked, p.Path)
 	}
 	if diff := cmp.Diff(places, looked); diff != "" {
@@ -265,12 +265,12 @@ func TestNamesOfTransports(t *testing.T) {
 	}
 }
 
-func FuzzParseIntroduction(f *testing.F) {
+func FuzzParseHandshake(f *testing.F) {
 	for _, s := range []string{"1|1|unix|/tmp/x|grpc", "1|1|unix|/tmp/x|grpc|cert|true", "1|1|tcp|:1", "a|b|c|d", "|||", "1|1||x"} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
-		in, ok := parseIntroduction(line)
+		in, ok := parseHandshake(line)
 		if !ok {
 			return
 		}
@@ -286,7 +286,7 @@ func FuzzParseIntroduction(f *testing.F) {
 // A folder on PATH is named where there is something to be said about it.
 func TestLocateErrorNamesWhatMatters(t *testing.T) {
 	const none = "no such file"
-	for want, places := range map[string][]Place{
+	for want, places := range map[string][]Candidate{
 		"PATH (1 directory): " + none: {{Origin: "PATH", Path: "/a/p", Reason: none}},
 		"PATH: lists no directories":  {{Origin: "PATH", Reason: "lists no directories"}},
 		"data (/d): " + none + "; PATH (3 directories): " + none: {
@@ -298,7 +298,7 @@ func TestLocateErrorNamesWhatMatters(t *testing.T) {
 			{Origin: "PATH", Path: "/c/p", Reason: none},
 		},
 	} {
-		if d := cmp.Diff(want, (&LocateError{Places: places}).looked()); d != "" {
+		if d := cmp.Diff(want, (&LocateError{Candidates: places}).describeCandidates()); d != "" {
 			t.Errorf("(-want +got):\n%s", d)
 		}
 	}
@@ -309,8 +309,8 @@ func TestLocateErrorSaysHowToGetIt(t *testing.T) {
 	for want, e := range map[string]*LocateError{
 		"run: longshore plugin install mqtt":                                     {Name: "mqtt"},
 		"run: longshore plugin install MODULE|PATH":                              {Name: "kafka"},
-		"run: go mod edit -tool MODULE/longshore-transport-kafka && go mod tidy": {Name: "kafka", underGo: true},
-		Module + "/plugins/zmq/longshore-transport-zmq && go mod tidy":           {Name: "zmq", underGo: true},
+		"run: go mod edit -tool MODULE/longshore-transport-kafka && go mod tidy": {Name: "kafka", builtByGoCommand: true},
+		Module + "/plugins/zmq/longshore-transport-zmq && go mod tidy":           {Name: "zmq", builtByGoCommand: true},
 	} {
 		if got := e.Fix(); !strings.HasSuffix(got, want) {
 			t.Errorf("got %q, want suffix %q", got, want)

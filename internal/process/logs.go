@@ -17,61 +17,62 @@ import (
 const RawStderrMessage = "plugin wrote to stderr"
 
 const (
-	// otherBurst is how many lines that are no log records pass at once.
-	otherBurst = 20
+	// rawLineBurst is how many unstructured lines are logged before the rate limit
+	// applies.
+	rawLineBurst = 20
 
-	// otherLimit is how much of such a line is logged.
-	otherLimit = 4 << 10
+	// maxRawLineBytes is the length at which a logged line is truncated.
+	maxRawLineBytes = 4 << 10
 )
 
-// logs turns what a plugin prints into the host's log: JSON of hclog into
-// records, other lines into warnings, few enough that a plugin cannot flood it.
-type logs struct {
-	log   *slog.Logger
-	other *limiter
-	tail  *tail
+// logBridge forwards a plugin's output to the host's log. Lines of hclog JSON become
+// log records. Other lines become rate-limited warnings.
+type logBridge struct {
+	log        *slog.Logger
+	rawLimiter *limiter
+	tail       *tail
 }
 
-func newLogs(log *slog.Logger) *logs {
-	return &logs{log: log, other: newLimiter(otherBurst, time.Now()), tail: newTail()}
+func newLogBridge(log *slog.Logger) *logBridge {
+	return &logBridge{log: log, rawLimiter: newLimiter(rawLineBurst, time.Now()), tail: newTail()}
 }
 
-// stderr takes one line of the plugin's stderr.
-func (l *logs) stderr(line []byte) {
+// stderr handles one line of the plugin's stderr.
+func (l *logBridge) stderr(line []byte) {
 	if len(bytes.TrimSpace(line)) == 0 {
 		return
 	}
 	if r, ok := parseRecord(line); ok {
-		l.tail.add(r.line())
-		l.record(r)
+		l.tail.add(r.format())
+		l.logRecord(r)
 		return
 	}
 	switch l.tail.addRaw(string(line)) {
 	case panicBegins:
-		l.other.reset() // for the lines that say where
-		l.text(slog.LevelError, "plugin panicked", line)
-	case panicGoesOn:
-		l.text(slog.LevelError, "plugin panicked", line)
+		l.rawLimiter.reset() // let the stack trace through
+		l.logRaw(slog.LevelError, "plugin panicked", line)
+	case panicContinues:
+		l.logRaw(slog.LevelError, "plugin panicked", line)
 	case noPanic:
-		l.text(slog.LevelWarn, RawStderrMessage, line)
+		l.logRaw(slog.LevelWarn, RawStderrMessage, line)
 	}
 }
 
-// stdout takes one line of the plugin's stdout that is no handshake.
-func (l *logs) stdout(line []byte) {
+// stdout handles a line of the plugin's stdout other than the handshake.
+func (l *logBridge) stdout(line []byte) {
 	if len(bytes.TrimSpace(line)) > 0 {
-		l.text(slog.LevelWarn, "plugin wrote to stdout", line)
+		l.logRaw(slog.LevelWarn, "plugin wrote to stdout", line)
 	}
 }
 
-func (l *logs) text(level slog.Level, msg string, line []byte) {
-	ok, dropped := l.other.take(time.Now())
+func (l *logBridge) logRaw(level slog.Level, msg string, line []byte) {
+	ok, dropped := l.rawLimiter.allow(time.Now())
 	if !ok {
 		return
 	}
-	text := string(line[:min(len(line), otherLimit)])
+	text := string(line[:min(len(line), maxRawLineBytes)])
 	attrs := []slog.Attr{slog.String("line", strings.ToValidUTF8(text, "\ufffd"))}
-	if len(line) > otherLimit {
+	if len(line) > maxRawLineBytes {
 		attrs = append(attrs, slog.Int("bytes", len(line)))
 	}
 	if dropped > 0 {
@@ -80,7 +81,7 @@ func (l *logs) text(level slog.Level, msg string, line []byte) {
 	l.log.LogAttrs(context.Background(), level, msg, attrs...)
 }
 
-func (l *logs) record(r record) {
+func (l *logBridge) logRecord(r record) {
 	h := l.log.Handler()
 	if !h.Enabled(context.Background(), r.level) {
 		return
@@ -101,8 +102,8 @@ type record struct {
 // levelTrace is hclog's level below debug.
 const levelTrace = slog.LevelDebug - 4
 
-// stamp is hclog's form of a time.
-const stamp = "2006-01-02T15:04:05.000000Z07:00"
+// hclogTimeLayout is the layout of hclog's timestamps.
+const hclogTimeLayout = "2006-01-02T15:04:05.000000Z07:00"
 
 // parseRecord reads a line of hclog's JSON; ok is false for any other line.
 func parseRecord(line []byte) (r record, ok bool) {
@@ -114,7 +115,7 @@ func parseRecord(line []byte) (r record, ok bool) {
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return r, false
 	}
-	var leveled, said bool
+	var hasLevel, hasMessage bool
 	r.at = time.Now()
 	for d.More() {
 		t, err := d.Token()
@@ -126,21 +127,21 @@ func parseRecord(line []byte) (r record, ok bool) {
 		text, _ := v.(string)
 		switch key {
 		case "@level":
-			r.level, leveled = parseLevel(text)
+			r.level, hasLevel = parseLevel(text)
 		case "@message":
-			r.message, said = text, true
+			r.message, hasMessage = text, true
 		case "@timestamp":
-			if at, err := time.Parse(stamp, text); err == nil {
+			if at, err := time.Parse(hclogTimeLayout, text); err == nil {
 				r.at = at
 			}
 		default:
-			r.attrs = append(r.attrs, slog.Any(strings.TrimPrefix(key, "@"), plain(v)))
+			r.attrs = append(r.attrs, slog.Any(strings.TrimPrefix(key, "@"), convertNumber(v)))
 		}
 	}
 	if t, err := d.Token(); err != nil || t != json.Delim('}') || d.More() {
 		return r, false
 	}
-	return r, leveled && said
+	return r, hasLevel && hasMessage
 }
 
 func parseLevel(s string) (slog.Level, bool) {
@@ -160,8 +161,9 @@ func parseLevel(s string) (slog.Level, bool) {
 	}
 }
 
-// plain turns a JSON number into a Go one; other values stay as they are.
-func plain(v any) any {
+// convertNumber converts a json.Number to an int64 or float64. It returns other values
+// unchanged.
+func convertNumber(v any) any {
 	n, ok := v.(json.Number)
 	if !ok {
 		return v
@@ -175,8 +177,8 @@ func plain(v any) any {
 	return n.String()
 }
 
-// line is the record for people.
-func (r record) line() string {
+// format renders the record as one human-readable line.
+func (r record) format() string {
 	var b strings.Builder
 	b.WriteString(strings.ToLower(r.level.String()) + ": " + r.message)
 	for _, a := range r.attrs {
@@ -185,7 +187,7 @@ func (r record) line() string {
 	return b.String()
 }
 
-// logLevel is the lowest level that a logger takes, in the protocol's words.
+// logLevel returns the protocol's name for the lowest level that log has enabled.
 func logLevel(log *slog.Logger) string {
 	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn} {
 		if log.Enabled(context.Background(), l) {

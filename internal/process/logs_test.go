@@ -33,14 +33,14 @@ func TestLogBridge(t *testing.T) {
 		{"an unknown level", `{"@level":"loud","@message":"x"}`, map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": `{"@level":"loud","@message":"x"}`}},
 		{"broken JSON", `{"@level":"info","@message":"x"`, map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": `{"@level":"info","@message":"x"`}},
 		{"text", "hello \xff world", map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": "hello \ufffd world"}},
-		{"long text", strings.Repeat("t", 5000), map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": strings.Repeat("t", otherLimit), "bytes": 5000.0}},
+		{"long text", strings.Repeat("t", 5000), map[string]any{"level": "WARN", "msg": "plugin wrote to stderr", "line": strings.Repeat("t", maxRawLineBytes), "bytes": 5000.0}},
 		{"a panic", "panic: runtime error", map[string]any{"level": "ERROR", "msg": "plugin panicked", "line": "panic: runtime error"}},
 		{"nothing", "  ", nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			var b bytes.Buffer
-			newLogs(slog.New(slog.NewJSONHandler(&b, &slog.HandlerOptions{Level: slog.LevelDebug}))).stderr([]byte(tt.line))
+			newLogBridge(slog.New(slog.NewJSONHandler(&b, &slog.HandlerOptions{Level: slog.LevelDebug}))).stderr([]byte(tt.line))
 			var got map[string]any
 			if b.Len() > 0 {
 				if err := json.Unmarshal(b.Bytes(), &got); err != nil {
@@ -61,11 +61,11 @@ func TestLogBridge(t *testing.T) {
 func TestOtherLinesAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer
-		l := newLogs(slog.New(slog.NewTextHandler(&b, nil)))
+		l := newLogBridge(slog.New(slog.NewTextHandler(&b, nil)))
 		for i := range 10_000 {
 			l.stderr(fmt.Appendf(nil, "line %d", i))
 		}
-		if n := strings.Count(b.String(), "\n"); n != otherBurst {
+		if n := strings.Count(b.String(), "\n"); n != rawLineBurst {
 			t.Errorf("%d lines at once", n)
 		}
 		b.Reset()
@@ -84,7 +84,7 @@ func TestOtherLinesAreFew(t *testing.T) {
 
 // A stack is longer than what is kept; its beginning is what tells.
 func TestPanicIsKept(t *testing.T) {
-	l := newLogs(slog.New(slog.DiscardHandler))
+	l := newLogBridge(slog.New(slog.DiscardHandler))
 	l.stderr([]byte(`{"@level":"info","@message":"before","n":1}`))
 	l.stderr([]byte("panic: lost my mind"))
 	for i := range 100 {
@@ -97,7 +97,7 @@ func TestPanicIsKept(t *testing.T) {
 }
 
 func TestEachLine(t *testing.T) {
-	huge := strings.Repeat("h", lineLimit)
+	huge := strings.Repeat("h", maxLineBytes)
 	tests := []struct {
 		name, in string
 		want     []string
@@ -118,7 +118,7 @@ func TestEachLine(t *testing.T) {
 				t.Error("lines differ")
 			}
 			got = nil
-			w := &lineWriter{line: func(line []byte) { got = append(got, string(line)) }}
+			w := &lineWriter{onLine: func(line []byte) { got = append(got, string(line)) }}
 			for in := []byte(tt.in); len(in) > 0; {
 				n := min(len(in), 1000)
 				if _, err := w.Write(in[:n]); err != nil {
@@ -126,8 +126,8 @@ func TestEachLine(t *testing.T) {
 				}
 				in = in[n:]
 			}
-			if len(w.rest) > 0 {
-				got = append(got, string(w.rest))
+			if len(w.partial) > 0 {
+				got = append(got, string(w.partial))
 			}
 			if tt.name != "carriage returns" && tt.name != "empty ones" && tt.name != "too long" && cmp.Diff(tt.want, got) != "" {
 				t.Error("written lines differ")
@@ -161,7 +161,7 @@ func TestPipeReaderBehindItsDeadline(t *testing.T) {
 		for _, err := w.WriteString("more\n"); err == nil; _, err = w.WriteString("more\n") {
 		}
 	}()
-	if n := lines(r); n > 2*pipeRoom/len("more\n") {
+	if n := lines(r); n > 2*maxPipeBytes/len("more\n") {
 		t.Errorf("%d lines of an endless writer", n)
 	}
 	_ = r.Close()
@@ -176,6 +176,6 @@ func FuzzParseRecord(f *testing.F) {
 		if r, ok := parseRecord(line); ok && (!bytes.Contains(line, []byte("@level")) && !bytes.Contains(line, []byte(`\u`)) || r.at.IsZero()) {
 			t.Errorf("%q is taken for a record", line)
 		}
-		newLogs(slog.New(slog.DiscardHandler)).stderr(line)
+		newLogBridge(slog.New(slog.DiscardHandler)).stderr(line)
 	})
 }

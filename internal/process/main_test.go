@@ -71,9 +71,9 @@ func buildPlugin(dir string) error {
 // pluginPath is the path of the plugin under test.
 func pluginPath() string { return filepath.Join(os.Getenv(envBin), handshake.FilePrefix+"test") }
 
-// quickPath is the path of the plugin under test without the race detector, with
-// which a process takes four times as long to start: where many are started.
-func quickPath(t *testing.T) string {
+// noRacePluginPath returns a build of the test plugin without the race detector, which
+// makes startup four times slower. Use it in tests that start many processes.
+func noRacePluginPath(t *testing.T) string {
 	t.Helper()
 	if !raceEnabled {
 		return pluginPath()
@@ -81,9 +81,10 @@ func quickPath(t *testing.T) string {
 	return programtest.Path(t, testPlugin)
 }
 
-// mode starts the plugin under test in a mode. Modes come by the environment,
-// so a test that sets one runs alone; those beside others use a hostProcess.
-func mode(t *testing.T, name string) Options {
+// optionsForMode returns options that run the test plugin in the named mode. The mode
+// is set through the environment, so the test cannot be parallel. Parallel tests use
+// startHost.
+func optionsForMode(t *testing.T, name string) Options {
 	t.Helper()
 	t.Setenv(control.EnvMode, name)
 	return Options{Name: "test", Path: pluginPath(), Env: control.Env(), Logger: testLogger(t), StartLimit: waittest.Timeout}
@@ -114,14 +115,14 @@ func end(ctx context.Context, t *testing.T, p *Process) {
 	}
 }
 
-// alive says whether a process runs; a dead one that nobody has waited for does
-// not.
+// alive reports whether a process is running. A zombie is not.
 func alive(pid int) bool {
 	s := state(pid)
 	return s != "" && s != "Z" && s != "X"
 }
 
-// state is a process's state: S, R, T (stopped), Z (dead); "" = there is none.
+// state returns a process's state: S, R, T (stopped), Z (zombie), or "" if it does not
+// exist.
 func state(pid int) string {
 	if runtime.GOOS != "linux" {
 		out, err := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(pid)).Output()
@@ -138,8 +139,8 @@ func state(pid int) string {
 	return rest[:1]
 }
 
-// leftIn returns the private directories in a folder.
-func leftIn(t *testing.T, dir string) []string {
+// runDirsIn returns the run directories in dir.
+func runDirsIn(t *testing.T, dir string) []string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, handshake.RunDirPrefix+"*"))
 	if err != nil {

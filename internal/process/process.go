@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package process locates, starts, leashes, watches and ends plugin processes.
+// Package process finds, starts, supervises and stops plugin processes.
 //
-// A generation is one life of an endpoint's plugin:
+// Each run of an endpoint's plugin is a generation, with this lifecycle:
 //
-//  1. Start finds and checks the file, executes it with its stdin on a leash,
-//     waits for its handshake, connects, and asks Describe. It either returns a
-//     Process or leaves nothing behind.
-//  2. A Supervisor keeps generations coming: it sends heartbeats, kills what is
-//     hung, and starts a new generation after a crash.
-//  3. End drops the leash, waits, kills the process group, and returns when
-//     everything is gone. A host that is killed drops the leash as well.
+//  1. [Start] locates and checks the executable, runs it, waits for its handshake,
+//     connects and calls Describe. It returns a [Process], or cleans up and returns a
+//     [StartError].
+//  2. A [Supervisor] sends heartbeats, kills a hung plugin and starts a new generation
+//     after a crash, as its [RestartPolicy] allows. Messages travel over
+//     [Process.Link], not through this package.
+//  3. [Process.End] closes the plugin's stdin, waits for it to exit, and kills its
+//     process group.
+//
+// A plugin's stdin is a pipe that only the host holds open. The plugin exits when the
+// pipe closes, so it also stops if the host is killed.
 package process
 
 import (
@@ -26,39 +30,39 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Options says which plugin to run and how.
+// Options selects a plugin and configures its process.
 type Options struct {
 	Name     string   // the transport's name
-	Path     string   // explicit path; "" = located by name
-	Checksum string   // "sha256:hex" of the file; "" = not checked
-	Env      []string // names passed on from the host's environment, beside the allow-list
+	Path     string   // if empty, the plugin is located by name
+	Checksum string   // "sha256:hex" of the file; optional
+	Env      []string // host environment variables to pass on, in addition to the allow-list
 	Stdio    *Stdio   // descriptors 3 and 4 of the plugin
 	Endpoint string   // for logs and errors
 	Host     string   // name and version, for the plugin's log
 
-	Lock    *lockfile.File // that the plugin must match; nil = none
-	anyName bool           // Path may be any transport; see Identify
+	Lock    *lockfile.File // if set, the plugin must match it
+	anyName bool           // accept any transport name; see Identify
 
-	// Logger gets the plugin's log, with the attributes plugin, endpoint,
-	// generation and pid. nil discards it.
+	// Logger receives the plugin's log, with the attributes plugin, endpoint,
+	// generation and pid. If it is nil, the log is discarded.
 	Logger *slog.Logger
-	// Stray is called with each line of the plugin's stdout behind its handshake,
-	// from one goroutine; the line is valid during the call. nil = it is only
-	// logged, and no more than a few lines a second are.
+	// OnStdout, if set, is called from one goroutine with each line that the plugin
+	// writes to stdout after its handshake. The line is valid only during the call.
+	// Such lines are also logged, with a rate limit.
 	Stray func(line []byte)
 
-	StartLimit time.Duration // handshake, connection and Describe; default 10 s
-	EndLimit   time.Duration // between leash and kill; default 1.5 s
-	Heartbeat  time.Duration // default 1 s; negative = none
-	Missed     int           // heartbeats missed before it is hung; default 5
+	StartLimit time.Duration // covers the handshake, connecting and Describe; default 10 s
+	EndLimit   time.Duration // from closing stdin to the kill; default 1.5 s
+	Heartbeat  time.Duration // interval; default 1 s; negative disables heartbeats
+	Missed     int           // missed heartbeats after which the plugin is killed; default 5
 }
 
 // The defaults of Options.
 const (
-	defaultStartLimit = 10 * time.Second
-	defaultEndLimit   = 1500 * time.Millisecond
-	defaultHeartbeat  = time.Second
-	defaultMissed     = 5
+	defaultStartTimeout = 10 * time.Second
+	defaultEndTimeout   = 1500 * time.Millisecond
+	defaultHeartbeat    = time.Second
+	defaultMaxMissed    = 5
 )
 
 func (o Options) withDefaults() Options {
@@ -66,101 +70,102 @@ func (o Options) withDefaults() Options {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.StartLimit <= 0 {
-		o.StartLimit = defaultStartLimit
+		o.StartLimit = defaultStartTimeout
 	}
 	if o.EndLimit <= 0 {
-		o.EndLimit = defaultEndLimit
+		o.EndLimit = defaultEndTimeout
 	}
 	if o.Heartbeat == 0 {
 		o.Heartbeat = defaultHeartbeat
 	}
 	if o.Missed <= 0 {
-		o.Missed = defaultMissed
+		o.Missed = defaultMaxMissed
 	}
 	return o
 }
 
-// Stdio is the host's standard input and output. They stay the caller's.
+// Stdio is the host's standard input and output. The caller keeps ownership of the
+// files.
 type Stdio struct{ In, Out *os.File }
 
-// body is what a generation lives in.
-type body interface {
+// backend is the process behind a generation, either spawned or attached.
+type backend interface {
 	pid() int
 	done() <-chan struct{}
 	exit() Exit
 	stderr() []string
 	kill()
-	// finish ends it within the limit, and returns when nothing is left.
-	finish(ctx context.Context, limit time.Duration) error
+	// shutdown waits up to timeout for a clean exit, then kills the process and cleans
+	// up.
+	shutdown(ctx context.Context, timeout time.Duration) error
 }
 
-// Process is one generation of a plugin process. Its methods may be called from
-// any goroutine. End must be called, after a crash too.
+// Process is one generation of a plugin process. It is safe for concurrent use. The
+// caller must call End, even after a crash.
 type Process struct {
-	body       body
-	options    Options
-	generation uint64
-	log        *slog.Logger
-	link       link.Link
-	about      *transportpb.DescribeResponse
+	backend     backend
+	options     Options
+	generation  uint64
+	log         *slog.Logger
+	link        link.Link
+	description *transportpb.DescribeResponse
 
-	hung  atomic.Bool
-	end   sync.Once
-	ended error
+	hung    atomic.Bool
+	endOnce sync.Once
+	endErr  error
 }
 
 // Link is the connection to the plugin.
 func (p *Process) Link() link.Link { return p.link }
 
-// Description is what Describe answered.
-func (p *Process) Description() *transportpb.DescribeResponse { return p.about }
+// Description returns the plugin's response to Describe.
+func (p *Process) Description() *transportpb.DescribeResponse { return p.description }
 
-// PID returns the process id, 0 for a process that was attached to.
-func (p *Process) PID() int { return p.body.pid() }
+// PID returns the process ID, or 0 for a manually started plugin.
+func (p *Process) PID() int { return p.backend.pid() }
 
 // Generation returns the number given to Start.
 func (p *Process) Generation() uint64 { return p.generation }
 
-// Done is closed when the process has been reaped. It is the one sign of its
-// death: streams may break before, or never.
-func (p *Process) Done() <-chan struct{} { return p.body.done() }
+// Done is closed when the process has been reaped. It is the only reliable sign of an
+// exit, because streams may break earlier or never.
+func (p *Process) Done() <-chan struct{} { return p.backend.done() }
 
-// Exit says how the process ended; it is valid after Done.
+// Exit reports how the process ended. It is valid once Done is closed.
 func (p *Process) Exit() Exit {
-	exit := p.body.exit()
+	exit := p.backend.exit()
 	exit.Hung = p.hung.Load()
 	return exit
 }
 
-// Stderr returns the last lines of the plugin's stderr, newest last, after the
-// first lines of a panic. It is complete once End has returned.
-func (p *Process) Stderr() []string { return p.body.stderr() }
+// Stderr returns the first lines of a panic, if any, followed by the last lines of the
+// plugin's stderr. It is complete once End has returned.
+func (p *Process) Stderr() []string { return p.backend.stderr() }
 
-// Heartbeats tells the Supervisor how often to ask whether the plugin still
-// runs (0 = never), how many answers may be missing, and the level of the
-// plugin's log.
+// Heartbeats returns the heartbeat interval (0 if disabled), the number of missed
+// heartbeats that means a hang, and the log level to set in the plugin.
 func (p *Process) Heartbeats() (every time.Duration, missed int, level string) {
 	return max(p.options.Heartbeat, 0), p.options.Missed, logLevel(p.options.Logger)
 }
 
-// Hang kills the process group of a plugin that does not answer.
-func (p *Process) Hang() {
+// KillHung kills an unresponsive plugin and marks its Exit as hung.
+func (p *Process) KillHung() {
 	p.hung.Store(true)
 	p.Kill()
 }
 
-// Kill kills the process group at once; of a plugin with the host's standard
-// input and output, which shares the host's group, only the process. A process
-// that was attached to lives on, only the connection ends.
-func (p *Process) Kill() { p.body.kill() }
+// Kill kills the process group immediately. A plugin that uses the host's stdio shares
+// the host's group, so only its process is killed. A manually started plugin is only
+// disconnected.
+func (p *Process) Kill() { p.backend.kill() }
 
-// End drops the leash, waits, kills the group, and returns when the process is
-// reaped and nothing of it is left. The caller has called Close before. The end
-// of ctx shortens the wait, not the killing. Its error says what could not be
-// ended.
+// End closes the plugin's stdin, waits for it to exit, kills its process group and
+// cleans up. Call the plugin's Close RPC first. If ctx ends, End skips the rest of the
+// wait but still kills and reaps the process. An error means that the cleanup did not
+// finish.
 func (p *Process) End(ctx context.Context) error {
-	p.end.Do(func() {
-		p.ended = p.body.finish(ctx, p.options.EndLimit)
+	p.endOnce.Do(func() {
+		p.endErr = p.backend.shutdown(ctx, p.options.EndLimit)
 		exit := p.Exit()
 		level := slog.LevelInfo
 		if exit.Signal != nil || exit.Code > 0 {
@@ -168,5 +173,5 @@ func (p *Process) End(ctx context.Context) error {
 		}
 		p.log.Log(context.WithoutCancel(ctx), level, "plugin process ended", "how", exit.String())
 	})
-	return p.ended
+	return p.endErr
 }

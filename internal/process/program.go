@@ -15,135 +15,137 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fault is what is wrong with a file.
-type fault struct {
+// startProblem is the reason for a startup failure, with its fix. Options.startError
+// converts it to a *StartError.
+type startProblem struct {
 	reason string
 	fix    string
 	err    error
 }
 
-// program is a file that passed all checks.
+// program is a plugin executable that has passed all checks.
 type program struct {
 	path string
-	file *os.File // open where its checksum was verified, else nil
-	fd   int      // of file, beyond the descriptors of any plugin
+	file *os.File // nil unless the checksum was verified
+	fd   int      // duplicate of file, at minSpareFD or above
 }
 
-// checksumForm begins every checksum; another form can come beside it.
-const checksumForm = "sha256:"
+// checksumPrefix names the hash algorithm, so that others can be added.
+const checksumPrefix = "sha256:"
 
 var errChecksum = errors.New("checksum mismatch")
 
-// openProgram checks a file, and its content where checksum is not "".
-func openProgram(path, checksum string) (*program, *fault) {
-	if bad := examine(path); bad != nil {
-		return nil, bad
+// openProgram checks that a file is executable, and verifies its checksum unless that
+// is empty.
+func openProgram(path, checksum string) (*program, *startProblem) {
+	if problem := checkExecutable(path); problem != nil {
+		return nil, problem
 	}
 	if checksum == "" {
 		return &program{path: path, fd: -1}, nil
 	}
-	digits, ok := strings.CutPrefix(checksum, checksumForm)
+	digits, ok := strings.CutPrefix(checksum, checksumPrefix)
 	if sum, err := hex.DecodeString(digits); !ok || err != nil || len(sum) != sha256.Size {
-		return nil, &fault{
+		return nil, &startProblem{
 			reason: fmt.Sprintf("%q is not a valid checksum", checksum),
 			fix:    "write it as sha256: and 64 hexadecimal digits", err: errChecksum,
 		}
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, &fault{
-			reason: "cannot verify the checksum: " + cause(err),
+		return nil, &startProblem{
+			reason: "cannot verify the checksum: " + errorText(err),
 			fix:    "make the file readable", err: err,
 		}
 	}
-	got, err := sumOf(file)
+	got, err := checksumOf(file)
 	if err != nil {
 		_ = file.Close()
-		return nil, &fault{reason: "cannot verify the checksum: " + cause(err), err: err}
+		return nil, &startProblem{reason: "cannot verify the checksum: " + errorText(err), err: err}
 	}
 	if !strings.EqualFold(got, checksum) {
 		_ = file.Close()
-		return nil, &fault{
+		return nil, &startProblem{
 			reason: fmt.Sprintf("the file's checksum is %s, expected %s", got, checksum),
 			fix:    "install the release that the checksum belongs to, or correct the checksum", err: errChecksum,
 		}
 	}
 	p := &program{path: path, file: file}
-	if p.fd, err = moveUp(file); err != nil {
+	if p.fd, err = dupToSpareFD(file); err != nil {
 		p.close()
-		return nil, &fault{reason: "cannot duplicate the file descriptor: " + cause(err), err: err}
+		return nil, &startProblem{reason: "cannot duplicate the file descriptor: " + errorText(err), err: err}
 	}
 	return p, nil
 }
 
-// Checksum returns the checksum of a file in the form that Options takes.
+// Checksum returns a file's checksum in the format of Options.Checksum.
 func Checksum(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	return sumOf(file)
+	return checksumOf(file)
 }
 
-// sumOf is the checksum of what is left of r.
-func sumOf(r io.Reader) (string, error) {
+// checksumOf reads r to the end and returns its checksum.
+func checksumOf(r io.Reader) (string, error) {
 	hash := sha256.New()
 	if _, err := io.Copy(hash, r); err != nil {
 		return "", err
 	}
-	return checksumForm + hex.EncodeToString(hash.Sum(nil)), nil
+	return checksumPrefix + hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// firstFree is the first descriptor that no plugin is given; a plugin with the
-// host's standard input and output has 0 to 4.
-const firstFree = 16
+// minSpareFD is safely above the descriptors that a plugin receives, which are at most
+// 0 to 4.
+const minSpareFD = 16
 
-// moveUp duplicates a file's descriptor to a number that the child's own
-// descriptors do not overwrite before it is executed.
-func moveUp(f *os.File) (int, error) {
-	return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, firstFree)
+// dupToSpareFD duplicates f to a high descriptor, so that setting up the child's
+// descriptors cannot overwrite it before exec.
+func dupToSpareFD(f *os.File) (int, error) {
+	return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, minSpareFD)
 }
 
 func (p *program) close() {
 	if p.file != nil {
 		_ = p.file.Close()
 	}
-	if p.fd >= firstFree {
+	if p.fd >= minSpareFD {
 		_ = unix.Close(p.fd)
 	}
 	p.fd = -1
 }
 
-// script says that the kernel hands the file to an interpreter, which opens it
-// by the name that was executed.
-func (p *program) script() bool {
+// isScript reports whether the file starts with #!. The interpreter of a script reopens
+// the path that was executed.
+func (p *program) isScript() bool {
 	head := make([]byte, 2)
 	n, _ := p.file.ReadAt(head, 0)
 	return bytes.Equal(head[:n], []byte("#!"))
 }
 
-// examine says why a file cannot be executed as far as that is seen without
-// executing it; nil = nothing is known.
-func examine(path string) *fault {
+// checkExecutable looks for reasons why a file cannot be executed, without running it.
+// It returns nil if it finds none.
+func checkExecutable(path string) *startProblem {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		bad := missing(path, err)
-		bad.err = err
-		return bad
+		problem := diagnoseStat(path, err)
+		problem.err = err
+		return problem
 	case info.IsDir():
-		return &fault{reason: "the path is a directory", fix: "give the path of the plugin's binary"}
+		return &startProblem{reason: "the path is a directory", fix: "give the path of the plugin's binary"}
 	case !info.Mode().IsRegular():
-		return &fault{reason: "the path is not a regular file but " + kind(info.Mode()), fix: "give the path of the plugin's binary"}
+		return &startProblem{reason: "the path is not a regular file but " + fileKind(info.Mode()), fix: "give the path of the plugin's binary"}
 	case info.Mode()&0o111 == 0:
-		return &fault{
+		return &startProblem{
 			reason: fmt.Sprintf("the file is not executable (mode %04o)", info.Mode().Perm()),
 			fix:    "run chmod +x on it",
 		}
 	}
 	if err := unix.Access(path, unix.X_OK); errors.Is(err, unix.EACCES) && !noexec(path) {
-		return &fault{
+		return &startProblem{
 			reason: fmt.Sprintf("the current user may not execute the file (mode %04o)", info.Mode().Perm()),
 			fix:    "change its owner or mode", err: err,
 		}
@@ -151,7 +153,7 @@ func examine(path string) *fault {
 	return nil
 }
 
-func kind(m os.FileMode) string {
+func fileKind(m os.FileMode) string {
 	switch {
 	case m&os.ModeNamedPipe != 0:
 		return "a named pipe"

@@ -17,27 +17,27 @@ import (
 )
 
 const (
-	// runDirLimit is how long the path of a private directory may be. go-plugin
-	// adds 38 bytes, and a socket's path holds 104 on macOS, 108 on Linux.
-	runDirLimit = 60
+	// maxRunDirLength limits the path of a run directory. go-plugin adds 38 bytes, and
+	// a socket path can have 104 bytes on macOS and 108 on Linux.
+	maxRunDirLength = 60
 
-	// staleAfter is how old an unlocked directory must be to be swept. Between
-	// making and locking it a host needs far less.
+	// staleAfter is the age at which an unlocked run directory is removed. A host locks
+	// its directory much sooner after creating it.
 	staleAfter = time.Minute
 
-	// randomDigits is the most that os.MkdirTemp adds to a name.
+	// randomDigits is the longest suffix that os.MkdirTemp adds.
 	randomDigits = 10
 )
 
-// runDir is the private directory of one generation. It is locked as long as
-// the host that made it lives, and gone once the plugin is connected.
+// runDir is the private directory for one generation's socket. The host holds a lock on
+// it, and removes it once the plugin is connected.
 type runDir struct {
 	path string
 	lock *os.File // the directory itself
 }
 
-// roots are the folders for private directories, in order.
-func roots() []string {
+// runDirRoots returns the possible parents of a run directory, in order of preference.
+func runDirRoots() []string {
 	var list []string
 	for _, dir := range []string{os.Getenv("XDG_RUNTIME_DIR"), os.Getenv("TMPDIR"), "/tmp"} {
 		if dir != "" && !slices.Contains(list, dir) {
@@ -47,11 +47,11 @@ func roots() []string {
 	return list
 }
 
-// newRunDir makes a private directory in the first root that takes one. The
-// error names every root and what is wrong with it.
+// newRunDir creates a run directory in the first usable root. If none is usable, the
+// error gives the reason for each.
 func newRunDir() (*runDir, error) {
 	var reasons []error
-	for _, root := range roots() {
+	for _, root := range runDirRoots() {
 		d, err := makeRunDir(root)
 		if err == nil {
 			return d, nil
@@ -66,24 +66,24 @@ func makeRunDir(root string) (*runDir, error) {
 		return nil, errors.New("not an absolute path")
 	}
 	longest := len(root) + len("/") + len(handshake.RunDirPrefix) + randomDigits
-	if longest > runDirLimit {
-		return nil, fmt.Errorf("too long by %d bytes: a Unix socket path holds only about 100", longest-runDirLimit)
+	if longest > maxRunDirLength {
+		return nil, fmt.Errorf("too long by %d bytes: a Unix socket path holds only about 100", longest-maxRunDirLength)
 	}
 	path, err := os.MkdirTemp(root, handshake.RunDirPrefix)
 	if err != nil {
-		return nil, errors.New(cause(err))
+		return nil, errors.New(errorText(err))
 	}
 	d := &runDir{path: path}
-	if err := d.take(); err != nil {
+	if err := d.lockAndProbe(); err != nil {
 		d.remove()
-		return nil, errors.New(cause(err))
+		return nil, errors.New(errorText(err))
 	}
 	return d, nil
 }
 
-// take locks the directory and makes sure that it takes a file: on a full file
-// system the folder alone may still have had room.
-func (d *runDir) take() error {
+// lockAndProbe locks the directory and writes a test file. A full file system may have
+// room for the directory but not for its contents.
+func (d *runDir) lockAndProbe() error {
 	lock, err := os.Open(d.path)
 	if err != nil {
 		return err
@@ -99,8 +99,7 @@ func (d *runDir) take() error {
 	return os.Remove(probe)
 }
 
-// remove removes the directory and then gives up the lock. It may be called
-// again.
+// remove deletes the directory and then releases the lock. It is idempotent.
 func (d *runDir) remove() {
 	_ = os.RemoveAll(d.path)
 	if d.lock != nil {
@@ -109,12 +108,13 @@ func (d *runDir) remove() {
 	}
 }
 
-// holds says whether a socket's path lies in the directory, links resolved.
-func (d *runDir) holds(socket string) error {
+// checkSocket returns an error unless socket is a socket inside the directory, after
+// resolving symbolic links.
+func (d *runDir) checkSocket(socket string) error {
 	if !filepath.IsAbs(socket) {
 		return fmt.Errorf("%q is not an absolute path", socket)
 	}
-	inside, err := filepath.EvalSymlinks(d.path)
+	dir, err := filepath.EvalSymlinks(d.path)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (d *runDir) holds(socket string) error {
 	if err != nil {
 		return err
 	}
-	if parent != inside && !strings.HasPrefix(parent, inside+"/") {
+	if parent != dir && !strings.HasPrefix(parent, dir+"/") {
 		return fmt.Errorf("%q is outside %s", socket, d.path)
 	}
 	info, err := os.Lstat(socket)
@@ -135,10 +135,11 @@ func (d *runDir) holds(socket string) error {
 	return nil
 }
 
-// sweep removes what starts of killed hosts left behind: private directories of
-// this user that nobody has locked and that are old enough to have been locked.
-func sweep(now time.Time) {
-	for _, root := range roots() {
+// removeStaleRunDirs deletes run directories left by hosts that were killed during
+// startup. It deletes only unlocked directories that belong to this user and are older
+// than staleAfter.
+func removeStaleRunDirs(now time.Time) {
+	for _, root := range runDirRoots() {
 		dir, err := os.Open(root)
 		if err != nil {
 			continue
@@ -146,8 +147,8 @@ func sweep(now time.Time) {
 		for {
 			batch, err := dir.Readdirnames(256)
 			for _, name := range batch {
-				if stale(name) {
-					sweepOne(filepath.Join(root, name), now)
+				if isRunDirName(name) {
+					removeIfStale(filepath.Join(root, name), now)
 				}
 			}
 			if err != nil {
@@ -158,13 +159,12 @@ func sweep(now time.Time) {
 	}
 }
 
-// stale says that a name is that of a private directory.
-func stale(name string) bool {
+func isRunDirName(name string) bool {
 	digits, ok := strings.CutPrefix(name, handshake.RunDirPrefix)
 	return ok && digits != "" && strings.Trim(digits, "0123456789") == ""
 }
 
-func sweepOne(path string, now time.Time) {
+func removeIfStale(path string, now time.Time) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return
@@ -179,7 +179,7 @@ func sweepOne(path string, now time.Time) {
 		return
 	}
 	if err := unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return // its host lives
+		return // its host is still running
 	}
 	_ = os.RemoveAll(path)
 }

@@ -52,10 +52,10 @@ func TestTempFolders(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), tt.reason) {
 				t.Errorf("got %v, want %q", err, tt.reason)
 			}
-			if err != nil && len(leftIn(t, tt.dir)) > 0 {
+			if err != nil && len(runDirsIn(t, tt.dir)) > 0 {
 				t.Error("left behind")
 			}
-			start(t, mode(t, ""))
+			start(t, optionsForMode(t, ""))
 		})
 	}
 
@@ -71,7 +71,7 @@ func TestTempFolders(t *testing.T) {
 			if got := filepath.Dir(d.path); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
-			if info, err := os.Stat(d.path); err != nil || info.Mode().Perm() != 0o700 || len(d.path) > runDirLimit {
+			if info, err := os.Stat(d.path); err != nil || info.Mode().Perm() != 0o700 || len(d.path) > maxRunDirLength {
 				t.Errorf("got %v, %v", info, err)
 			}
 			d.remove()
@@ -132,7 +132,7 @@ func TestSweep(t *testing.T) {
 	}
 	kept = append(kept, elsewhere, link)
 
-	sweep(time.Now())
+	removeStaleRunDirs(time.Now())
 	if _, err := os.Lstat(stale); !errors.Is(err, os.ErrNotExist) {
 		t.Error("the stale one is still there")
 	}
@@ -165,13 +165,13 @@ func TestAddressesOutside(t *testing.T) {
 	if err := os.Symlink(root, folder); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.holds(inside); err != nil {
+	if err := d.checkSocket(inside); err != nil {
 		t.Error(err)
 	}
 	for _, path := range []string{
 		outside, linked, folder + "/outside", d.path + "/../outside", "relative", "@abstract", "", d.path, d.path + "/nothing",
 	} {
-		if d.holds(path) == nil {
+		if d.checkSocket(path) == nil {
 			t.Errorf("%q is taken", path)
 		}
 	}

@@ -16,43 +16,44 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Start locates, checks, starts and describes a plugin. Its error is a
-// *StartError; nothing is left behind then. The end of ctx ends the start. Where
-// LONGSHORE_REATTACH names the endpoint or the transport, Start dials a plugin
-// that was started by hand instead.
+// Start locates, checks, starts and describes a plugin. Canceling ctx aborts startup.
+// On failure, Start cleans up and returns a *StartError.
+//
+// If LONGSHORE_REATTACH names the endpoint or the transport, Start connects to a
+// manually started plugin instead.
 func Start(ctx context.Context, generation uint64, o Options) (*Process, error) {
 	o = o.withDefaults()
-	if address, ok := reattachment(o); ok {
+	if address, ok := reattachAddress(o); ok {
 		return attach(ctx, generation, address, o)
 	}
-	program, err := find(ctx, o)
+	program, err := findProgram(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	defer program.close()
 
-	sweep(time.Now())
+	removeStaleRunDirs(time.Now())
 	dir, err := newRunDir()
 	if err != nil {
-		return nil, o.failed(program.path, StageDirectory, &fault{
+		return nil, o.startError(program.path, StageDirectory, &startProblem{
 			reason: "no usable directory for the plugin's socket: " + err.Error(), err: err,
 			fix: "set XDG_RUNTIME_DIR or TMPDIR to a writable directory with a short path",
 		})
 	}
-	r := &procRunner{program: program, dir: dir, options: o, handshake: newOnce(), stage: StageExec}
-	r.logs = func(pid int) *logs { return newLogs(o.logger(generation, pid)) }
-	s := &started{runner: r, client: newClient(r, o.StartLimit)}
-	l, about, err := s.start(ctx)
+	r := &procRunner{program: program, dir: dir, options: o, handshake: newHandshakePipe(), stage: StageExec}
+	r.newLogs = func(pid int) *logBridge { return newLogBridge(o.logger(generation, pid)) }
+	s := &spawned{runner: r, client: newClient(r, o.StartLimit)}
+	l, description, err := s.start(ctx)
 	if err != nil {
 		return nil, err
 	}
-	dir.remove() // the connection is made: nothing is on disk while it runs
-	p := &Process{body: s, options: o, generation: generation, log: r.logged.log, link: l, about: about}
-	p.log.Log(ctx, slog.LevelInfo, "plugin process started", "path", program.path, "version", about.GetVersion())
+	dir.remove() // once connected, the socket file is not needed
+	p := &Process{backend: s, options: o, generation: generation, log: r.logs.log, link: l, description: description}
+	p.log.Log(ctx, slog.LevelInfo, "plugin process started", "path", program.path, "version", description.GetVersion())
 	return p, nil
 }
 
-// logger is the logger of one generation.
+// logger returns the logger for one generation.
 func (o Options) logger(generation uint64, pid int) *slog.Logger {
 	log := o.Logger.With("plugin", o.Name)
 	if o.Endpoint != "" {
@@ -67,7 +68,7 @@ func (o Options) locate(ctx context.Context) (string, error) {
 		return o.Path, nil
 	}
 	path, err := Locate(o.Name, o.Path)
-	if missing, ok := errors.AsType[*LocateError](err); ok && missing.underGo {
+	if missing, ok := errors.AsType[*LocateError](err); ok && missing.builtByGoCommand {
 		if pkg := goTool(o.Name); pkg != "" {
 			return o.buildTool(ctx, pkg)
 		}
@@ -75,116 +76,117 @@ func (o Options) locate(ctx context.Context) (string, error) {
 	return path, err
 }
 
-// find locates and checks the file.
-func find(ctx context.Context, o Options) (*program, error) {
+// findProgram locates and checks the plugin's executable.
+func findProgram(ctx context.Context, o Options) (*program, error) {
 	path, err := o.locate(ctx)
 	if err != nil {
-		var start *StartError
-		if errors.As(err, &start) {
-			start.Endpoint = o.Endpoint
+		var startErr *StartError
+		if errors.As(err, &startErr) {
+			startErr.Endpoint = o.Endpoint
 		}
 		return nil, err
 	}
-	program, bad := o.openLocked(path)
-	if bad != nil {
-		return nil, o.failed(path, StageCheck, bad)
+	program, problem := o.openLocked(path)
+	if problem != nil {
+		return nil, o.startError(path, StageCheck, problem)
 	}
 	return program, nil
 }
 
-func (o Options) failed(path string, stage Stage, bad *fault) *StartError {
+func (o Options) startError(path string, stage Stage, problem *startProblem) *StartError {
 	return &StartError{
 		Name: o.Name, Endpoint: o.Endpoint, Path: path, Stage: stage,
-		Reason: bad.reason, Fix: bad.fix, Err: bad.err,
+		Reason: problem.reason, Fix: problem.fix, Err: problem.err,
 	}
 }
 
-// started is a process that this host started.
-type started struct {
+// spawned is the backend for a process that this host started.
+type spawned struct {
 	runner *procRunner
 	client *plugin.Client
 }
 
-// errStartLimit is the cause of a context that ended by the start limit.
-var errStartLimit = errors.New("startup timed out")
+// errStartTimeout is the context cause when Options.StartTimeout expires.
+var errStartTimeout = errors.New("startup timed out")
 
-// start runs all that the start limit is over.
-func (s *started) start(ctx context.Context) (link.Link, *transportpb.DescribeResponse, error) {
+// start runs the plugin, connects to it and calls Describe, all within the startup
+// timeout.
+func (s *spawned) start(ctx context.Context) (link.Link, *transportpb.DescribeResponse, error) {
 	r := s.runner
-	limited, cancel := withRunningLimit(ctx, r.options.StartLimit, errStartLimit)
+	startCtx, cancel := withActiveTimeout(ctx, r.options.StartLimit, errStartTimeout)
 	defer cancel()
 
-	// go-plugin blocks, and holds a lock that its Kill wants as well, until the
-	// plugin speaks. Killing through the runner frees it.
-	stop := context.AfterFunc(limited, func() { _ = r.Kill(context.Background()) })
+	// go-plugin blocks until the handshake arrives, and holds a lock that its own Kill
+	// needs. Killing the process through the runner unblocks it.
+	stop := context.AfterFunc(startCtx, func() { _ = r.Kill(context.Background()) })
 	l, err := dispense(s.client)
-	var about *transportpb.DescribeResponse
+	var description *transportpb.DescribeResponse
 	if err == nil {
-		err = limited.Err() // a mute plugin had to be killed for go-plugin to return
+		err = startCtx.Err() // startup may have timed out while go-plugin was blocked
 	}
 	if err == nil {
-		r.enter(StageDescribe)
-		about, err = l.Describe(limited, &transportpb.DescribeRequest{Host: r.options.Host})
+		r.setStage(StageDescribe)
+		description, err = l.Describe(startCtx, &transportpb.DescribeRequest{Host: r.options.Host})
 	}
 	if err == nil {
-		if bad := r.options.checkDescription(about); bad != nil {
-			err = r.options.failed(r.program.path, StageDescribe, bad)
+		if problem := r.options.checkDescription(description); problem != nil {
+			err = r.options.startError(r.program.path, StageDescribe, problem)
 		}
 	}
 	if stop() && err == nil {
-		return l, about, nil
+		return l, description, nil
 	}
-	return nil, nil, s.abort(limited, err)
+	return nil, nil, s.abort(startCtx, err)
 }
 
-// abort ends what a failed start has left and says why it failed.
-func (s *started) abort(limited context.Context, err error) error {
+// abort cleans up after a failed startup and returns its *StartError.
+func (s *spawned) abort(startCtx context.Context, err error) error {
 	r := s.runner
-	_ = r.Kill(context.Background()) // before the leash: the status tells who ended it
-	left := s.finish(context.Background(), 0)
+	_ = r.Kill(context.Background()) // kill before closing stdin, so that an exit caused by us shows as SIGKILL
+	cleanupErr := s.shutdown(context.Background(), 0)
 
-	var start *StartError
-	if !errors.As(err, &start) {
-		start = r.options.failed(r.program.path, r.reached(), s.why(limited, err))
+	var startErr *StartError
+	if !errors.As(err, &startErr) {
+		startErr = r.options.startError(r.program.path, r.currentStage(), s.diagnose(startCtx, err))
 	}
-	start.Output = r.printed()
-	start.Err = errors.Join(start.Err, left)
-	return start
+	startErr.Output = r.outputExcerpt()
+	startErr.Err = errors.Join(startErr.Err, cleanupErr)
+	return startErr
 }
 
-// why says what ended a start: what the runner knows comes before what
-// go-plugin makes of it.
-func (s *started) why(limited context.Context, err error) *fault {
+// diagnose explains a failed startup. It prefers the runner's observations to
+// go-plugin's error.
+func (s *spawned) diagnose(startCtx context.Context, err error) *startProblem {
 	r := s.runner
-	if bad := r.fault(); bad != nil {
-		return bad
+	if problem := r.currentFailure(); problem != nil {
+		return problem
 	}
 	switch c := r.process(); {
-	case c != nil && c.byItself():
-		return &fault{
-			reason: "the plugin " + c.result().String() + before(r.reached()), err: err,
+	case c != nil && c.exitedOnItsOwn():
+		return &startProblem{
+			reason: "the plugin " + c.result().String() + stageSuffix(r.currentStage()), err: err,
 			fix: "check its output, and that the file is a longshore plugin",
 		}
-	case errors.Is(context.Cause(limited), errStartLimit):
-		return &fault{
-			reason: fmt.Sprintf("timed out after %v%s", r.options.StartLimit, before(r.reached())), err: os.ErrDeadlineExceeded,
+	case errors.Is(context.Cause(startCtx), errStartTimeout):
+		return &startProblem{
+			reason: fmt.Sprintf("timed out after %v%s", r.options.StartLimit, stageSuffix(r.currentStage())), err: os.ErrDeadlineExceeded,
 			fix: "check the plugin's output, or raise the startup timeout",
 		}
-	case limited.Err() != nil:
-		return &fault{reason: "startup was canceled", err: context.Cause(limited)}
-	case r.reached() == StageHandshake:
-		return &fault{
+	case startCtx.Err() != nil:
+		return &startProblem{reason: "startup was canceled", err: context.Cause(startCtx)}
+	case r.currentStage() == StageHandshake:
+		return &startProblem{
 			reason: "the plugin closed its stdout without a handshake", err: err,
 			fix: "check its output, and that the file is a longshore plugin",
 		}
 	case err == nil:
-		return &fault{reason: "the plugin was killed"}
+		return &startProblem{reason: "the plugin was killed"}
 	default:
-		return &fault{reason: cause(err), err: err}
+		return &startProblem{reason: errorText(err), err: err}
 	}
 }
 
-func before(s Stage) string {
+func stageSuffix(s Stage) string {
 	switch s {
 	case StageHandshake:
 		return " before its handshake"

@@ -33,10 +33,10 @@ func privateRoot(t *testing.T) string {
 
 func TestStartServesAndEnds(t *testing.T) {
 	root := privateRoot(t)
-	o := mode(t, "")
+	o := optionsForMode(t, "")
 	o.EndLimit = time.Hour
 	p := start(t, o)
-	if left := leftIn(t, root); len(left) > 0 {
+	if left := runDirsIn(t, root); len(left) > 0 {
 		t.Errorf("on disk while it runs: %v", left)
 	}
 	if got := p.Description().GetName(); got != "test" {
@@ -86,11 +86,11 @@ func TestStartFails(t *testing.T) {
 			defer cancel(nil)
 			exited := watchPlugins(t, func() {
 				if tt.waits {
-					cancel(errStartLimit)
+					cancel(errStartTimeout)
 				}
 			})
 			t.Setenv(control.EnvArg, tempdir.Short(t))
-			o := mode(t, tt.mode)
+			o := optionsForMode(t, tt.mode)
 			o.Endpoint = "in"
 			_, err := Start(ctx, 1, o)
 			var start *StartError
@@ -112,7 +112,7 @@ func TestStartFails(t *testing.T) {
 			if tt.output != "" && start.Output != tt.output {
 				t.Errorf("output: got %q, want %q", start.Output, tt.output)
 			}
-			if left := leftIn(t, root); len(left) > 0 {
+			if left := runDirsIn(t, root); len(left) > 0 {
 				t.Errorf("left behind: %v", left)
 			}
 			exited()
@@ -144,7 +144,7 @@ func watchPlugins(t *testing.T, onHang func()) (exited func()) {
 }
 
 func TestStartTimesOut(t *testing.T) {
-	o := mode(t, "silent")
+	o := optionsForMode(t, "silent")
 	o.StartLimit = 50 * time.Millisecond
 	if _, err := Start(t.Context(), 1, o); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want a timeout", err)
@@ -154,10 +154,10 @@ func TestStartTimesOut(t *testing.T) {
 func TestStartTimeoutIsExactWhileTheHostRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		ctx, cancel := withRunningLimit(t.Context(), defaultStartLimit, errStartLimit)
+		ctx, cancel := withActiveTimeout(t.Context(), defaultStartTimeout, errStartTimeout)
 		defer cancel()
 		<-ctx.Done()
-		if took := time.Since(began); took != 10*time.Second || !errors.Is(context.Cause(ctx), errStartLimit) {
+		if took := time.Since(began); took != 10*time.Second || !errors.Is(context.Cause(ctx), errStartTimeout) {
 			t.Errorf("got %v after %v, want a timeout after 10s", context.Cause(ctx), took)
 		}
 	})
@@ -174,7 +174,7 @@ func TestNoiseIsAWarning(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			o := mode(t, tt.mode)
+			o := optionsForMode(t, tt.mode)
 			lines := captureLog(&o)
 			p := start(t, o)
 			configure(t, p)
@@ -203,7 +203,7 @@ func configure(t *testing.T, p *Process) {
 func TestPluginsOfOthers(t *testing.T) {
 	for _, name := range []string{"bare", "chatty"} {
 		t.Run(name, func(t *testing.T) {
-			p := start(t, mode(t, name))
+			p := start(t, optionsForMode(t, name))
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
@@ -223,7 +223,7 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 			t.Run(name+" "+how, func(t *testing.T) {
 				file := filepath.Join(tempdir.Short(t), "pid")
 				t.Setenv(control.EnvArg, file)
-				p := start(t, mode(t, name))
+				p := start(t, optionsForMode(t, name))
 				child := readPID(t, file)
 				t.Cleanup(func() { _ = syscall.Kill(child, syscall.SIGKILL) })
 
@@ -261,14 +261,14 @@ func TestCancelEndsStartup(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			exited := watchPlugins(t, cancel)
-			o := mode(t, name)
+			o := optionsForMode(t, name)
 			o.StartLimit = time.Hour
 			_, err := Start(ctx, 1, o)
 			var start *StartError
 			if !errors.As(err, &start) || !strings.Contains(start.Reason, "startup was canceled") {
 				t.Errorf("got %v", err)
 			}
-			if left := leftIn(t, root); len(left) > 0 {
+			if left := runDirsIn(t, root); len(left) > 0 {
 				t.Errorf("left behind: %v", left)
 			}
 			exited()
@@ -278,7 +278,7 @@ func TestCancelEndsStartup(t *testing.T) {
 
 func TestRefusedConfigurationLeavesNothing(t *testing.T) {
 	root := privateRoot(t)
-	p := start(t, mode(t, "refuses"))
+	p := start(t, optionsForMode(t, "refuses"))
 	r, err := p.Link().Configure(t.Context(), &transportpb.ConfigureRequest{Settings: []byte("{}")})
 	if err != nil {
 		t.Fatal(err)
@@ -290,7 +290,7 @@ func TestRefusedConfigurationLeavesNothing(t *testing.T) {
 	if alive(p.PID()) {
 		t.Error("the process lives")
 	}
-	if left := leftIn(t, root); len(left) > 0 {
+	if left := runDirsIn(t, root); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 }
@@ -299,7 +299,7 @@ func TestRefusedConfigurationLeavesNothing(t *testing.T) {
 // force.
 func TestEndByForce(t *testing.T) {
 	t.Run("stopped", func(t *testing.T) {
-		o := mode(t, "")
+		o := optionsForMode(t, "")
 		o.EndLimit = 200 * time.Millisecond
 		p := start(t, o)
 		suspend(t, p.PID())
@@ -309,7 +309,7 @@ func TestEndByForce(t *testing.T) {
 		}
 	})
 	t.Run("impatient", func(t *testing.T) {
-		o := mode(t, "")
+		o := optionsForMode(t, "")
 		o.EndLimit = time.Hour
 		p := start(t, o)
 		suspend(t, p.PID())
@@ -318,7 +318,7 @@ func TestEndByForce(t *testing.T) {
 		end(ctx, t, p)
 	})
 	t.Run("deaf", func(t *testing.T) {
-		o := mode(t, "deaf")
+		o := optionsForMode(t, "deaf")
 		o.EndLimit = time.Hour
 		p := start(t, o)
 		configure(t, p)
@@ -334,8 +334,8 @@ func TestEndByForce(t *testing.T) {
 
 // The limit is the protocol's in both directions, not gRPC's 4 MiB.
 func TestLargeMessages(t *testing.T) {
-	o := mode(t, "large")
-	o.Path = quickPath(t)
+	o := optionsForMode(t, "large")
+	o.Path = noRacePluginPath(t)
 	p := start(t, o)
 	configure(t, p)
 	if _, err := p.Link().Connect(t.Context(), &transportpb.ConnectRequest{}); err != nil {
@@ -389,7 +389,7 @@ func TestEnvironment(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "2")
 	t.Setenv("GODEBUG", "netdns=go")
 	t.Setenv(handshake.CookieKey, "not the cookie")
-	o := mode(t, "environment")
+	o := optionsForMode(t, "environment")
 	o.Env = append(o.Env, "PASSED_ON", "NOT_SET", handshake.CookieKey)
 	configure(t, start(t, o))
 	text, err := os.ReadFile(file)

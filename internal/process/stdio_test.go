@@ -244,7 +244,7 @@ func TestStdinEndsWithTheHost(t *testing.T) {
 		_, err := inW.WriteString("more\n")
 		return errors.Is(err, syscall.EPIPE)
 	})
-	h.gone()
+	h.waitGone()
 	for got.Scan() {
 	}
 	if got.Err() != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Generation is one life of an endpoint's plugin, in a process or without one.
+// Generation is one run of an endpoint's plugin, as a child process or in process.
 type Generation interface {
 	Link() link.Link
 	Description() *transportpb.DescribeResponse
@@ -27,183 +27,188 @@ type Generation interface {
 	Kill()
 }
 
-// heart is a Generation that can hang.
-type heart interface {
+// heartbeater is implemented by generations that support heartbeats.
+type heartbeater interface {
 	Heartbeats() (every time.Duration, missed int, level string)
-	Hang()
+	KillHung()
 }
 
 // Hooks are called by a Supervisor, one at a time. A nil hook is not called.
 type Hooks struct {
-	// Up is called with each started generation; an error ends the generation.
-	// A *core.Fault that is not transient ends the supervisor as well, except for
-	// an outage after a generation has been up. Its context ends when the
-	// generation is lost.
+	// Up is called for each started generation, with a context that ends if the
+	// generation is lost. An error ends the generation. A permanent *core.Fault also
+	// stops the supervisor, unless it indicates a broker outage and an earlier
+	// generation was up.
 	Up func(ctx context.Context, g Generation) error
-	// Down is called when a generation that was up is lost. Its process is
-	// dead; cause is a *link.LostError.
+	// Down is called when a generation is lost after Up succeeded. The process has
+	// exited, and cause is a *link.LostError.
 	Down func(g Generation, cause error)
-	// State is called when the breaker opens and closes.
+	// State is called when the crash circuit breaker opens or closes.
 	State func(open bool, cause error)
-	// Link and Resume pass on what the plugin reports, once Up has returned.
-	// Of several reports that came meanwhile the last one counts.
+	// Link and Resume forward the plugin's connection state and resume state, once Up
+	// has returned. If several reports are waiting, only the latest is forwarded.
 	Link   func(g Generation, up bool, reason string)
 	Resume func(g Generation, resume []byte)
-	// Lost passes on how many messages the generation has discarded in total.
+	// Lost reports the total number of messages that the generation has discarded.
 	Lost func(g Generation, total uint64)
 }
 
-// Supervisor keeps one endpoint's plugin alive. It runs once.
+// Supervisor keeps one endpoint's plugin running. It cannot be reused after Run.
 type Supervisor struct {
-	// Ending bounds the wait for a generation to end. When it is done, a process is
-	// killed and an in-process transport is left behind. It may be set before Run.
+	// EndContext bounds the wait for a generation to end. Once it is done, a process is
+	// killed and an in-process transport is abandoned. Set it before calling Run.
 	Ending context.Context
 
 	start   func(ctx context.Context, generation uint64) (Generation, error)
 	hooks   Hooks
-	first   chan struct{}
+	firstUp chan struct{}
 	breaker breaker
 }
 
-// NewSupervisor returns a supervisor that makes generations with start.
+// NewSupervisor returns a supervisor that creates generations by calling start.
 func NewSupervisor(start func(ctx context.Context, generation uint64) (Generation, error), p RestartPolicy, h Hooks) *Supervisor {
-	return &Supervisor{Ending: context.Background(), start: start, hooks: h, first: make(chan struct{}), breaker: newBreaker(p)}
+	return &Supervisor{Ending: context.Background(), start: start, hooks: h, firstUp: make(chan struct{}), breaker: newBreaker(p)}
 }
 
 // First is closed when the first generation is up.
-func (s *Supervisor) First() <-chan struct{} { return s.first }
+func (s *Supervisor) First() <-chan struct{} { return s.firstUp }
 
-// Run starts the plugin and keeps it running until ctx ends (nil), the breaker
-// opens or the plugin must not be restarted, by the policy or by what it says
-// of itself (*CrashError), or Up refuses for good (its error). The first start's own error is returned as it is unless the
-// policy is Optional: what never ran is not started again. Run watches
-// heartbeats, kills a hung generation, and returns when the last generation is
-// gone.
+// Run starts the plugin, restarts it after crashes and kills it if it hangs. It returns
+// after the last generation has ended, with:
+//
+//   - nil if ctx ended;
+//   - a *CrashError if the breaker opened, or if the policy or the plugin forbids a
+//     restart;
+//   - the error from Up if that is permanent;
+//   - the startup error if the first generation did not start, unless the policy is
+//     Optional.
 func (s *Supervisor) Run(ctx context.Context) error {
 	outages := 0 // in a row
 	for n := uint64(1); ; n++ {
 		began := time.Now()
-		lost := s.live(ctx, n)
+		failed := s.runGeneration(ctx, n)
 		switch {
-		case lost == nil:
+		case failed == nil:
 			return nil
-		case lost.outage:
+		case failed.outage:
 			if outages++; !sleep(ctx, backoff.Delay(s.breaker.policy.First, s.breaker.policy.Max, outages-1)) {
 				return nil
 			}
 			continue
-		case lost.final, lost.unborn && n == 1 && !s.breaker.policy.Optional:
-			return lost.cause
+		case failed.permanent, failed.startFailed && n == 1 && !s.breaker.policy.Optional:
+			return failed.cause
 		}
 		outages = 0
-		pause, crash := s.breaker.crash(began, time.Now(), lost)
-		if crash != nil && (!s.breaker.policy.Optional || crash.Never && lost.lived) {
+		delay, crash := s.breaker.recordCrash(began, time.Now(), failed)
+		if crash != nil && (!s.breaker.policy.Optional || crash.Never && failed.wasUp) {
 			return crash
 		}
 		if crash != nil {
-			s.state(true, crash)
+			s.reportBreaker(true, crash)
 		}
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, delay) {
 			return nil
 		}
 	}
 }
 
-// loss is how a generation was lost.
-type loss struct {
-	cause  error
-	stderr []string
-	unborn bool // it did not start
-	lived  bool // it was up
-	final  bool // no other generation would mend it
-	outage bool // the plugin works, but its broker is away or refuses the credentials
+// failure describes why a generation ended.
+type failure struct {
+	cause       error
+	stderr      []string
+	startFailed bool
+	wasUp       bool // the Up hook had succeeded
+	permanent   bool // a restart would not help
+	outage      bool // the plugin works, but its broker is unreachable or rejects the credentials
 }
 
-// live lives one generation. nil is the end of ctx.
-func (s *Supervisor) live(ctx context.Context, n uint64) *loss {
+// runGeneration starts generation n and runs it until it fails. It returns nil if ctx
+// ends.
+func (s *Supervisor) runGeneration(ctx context.Context, n uint64) *failure {
 	if ctx.Err() != nil {
 		return nil
 	}
 	g, err := s.start(ctx, n)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil // stopped while it started
+		return nil // canceled during startup
 	case err != nil:
-		return &loss{cause: err, unborn: true}
+		return &failure{cause: err, startFailed: true}
 	}
 	if g.Description().GetRestart() == transportpb.RestartMode_RESTART_MODE_NEVER {
 		s.breaker.policy.Never = true
 	}
-	w := newWatch(g)
-	defer w.stop()
-	if err := s.up(ctx, g, w); err != nil {
-		return s.refuse(ctx, g, w, err)
+	m := newMonitor(g)
+	defer m.stop()
+	if err := s.callUp(ctx, g, m); err != nil {
+		return s.handleUpError(ctx, g, m, err)
 	}
-	s.isUp()
+	s.markUp()
 	for {
 		select {
 		case <-ctx.Done():
 			_ = g.End(s.Ending) // logged by the generation
 			return nil
-		case <-w.news:
-			s.report(g, w)
+		case <-m.updated:
+			s.forwardReports(g, m)
 		case <-g.Done():
-			return s.down(g, w)
-		case <-w.lost:
-			return s.down(g, w)
+			return s.handleCrash(g, m)
+		case <-m.lost:
+			return s.handleCrash(g, m)
 		}
 	}
 }
 
-// up calls the hook with a context that ends with the generation.
-func (s *Supervisor) up(ctx context.Context, g Generation, w *watch) error {
+// callUp calls the Up hook with a context that ends if the generation is lost.
+func (s *Supervisor) callUp(ctx context.Context, g Generation, m *monitor) error {
 	if s.hooks.Up == nil {
 		return nil
 	}
 	upCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	over := make(chan struct{})
+	returned := make(chan struct{})
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		select {
 		case <-g.Done():
 			cancel(&link.LostError{Cause: exitError(g, nil)})
-		case <-w.lost:
-			cancel(&link.LostError{Cause: w.err})
-		case <-over:
+		case <-m.lost:
+			cancel(&link.LostError{Cause: m.err})
+		case <-returned:
 		}
 	}()
 	err := s.hooks.Up(upCtx, g)
-	close(over)
+	close(returned)
 	<-ended
 	return err
 }
 
-// refuse ends a generation whose Up failed.
-func (s *Supervisor) refuse(ctx context.Context, g Generation, w *watch, err error) *loss {
-	s.resume(g, w)
+// handleUpError ends a generation whose Up hook failed, and classifies the failure.
+func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *monitor, err error) *failure {
+	s.forwardResume(g, m)
 	var fault *core.Fault
 	isFault := errors.As(err, &fault)
 	if !isFault || fault.Transient {
-		w.settle(g) // a broken connection may come before the death that explains it
+		m.waitForExit(g) // the connection may break just before the process exits
 	}
-	died := closed(g.Done())
+	died := isClosed(g.Done())
 	_ = g.End(s.Ending)
 	switch {
-	case isFault && !died && closed(s.first) && isOutage(fault):
-		return &loss{cause: err, outage: true}
+	case isFault && !died && isClosed(s.firstUp) && isOutage(fault):
+		return &failure{cause: err, outage: true}
 	case isFault && !fault.Transient:
-		return &loss{cause: err, final: true}
+		return &failure{cause: err, permanent: true}
 	case ctx.Err() != nil:
 		return nil
 	case died:
 		err = &link.LostError{Cause: exitError(g, nil)}
 	}
-	return &loss{cause: err, stderr: g.Stderr()}
+	return &failure{cause: err, stderr: g.Stderr()}
 }
 
-// isOutage reports whether a fault can end by itself, given that the same settings worked before.
+// isOutage reports whether a fault may be temporary, given that the same settings
+// worked before.
 func isOutage(f *core.Fault) bool {
 	switch f.Code {
 	case core.FaultDenied, core.FaultUnavailable, core.FaultTimeout:
@@ -215,70 +220,71 @@ func isOutage(f *core.Fault) bool {
 	}
 }
 
-// down ends a generation that was up.
-func (s *Supervisor) down(g Generation, w *watch) *loss {
-	w.settle(g)
-	var killed error
-	if !closed(g.Done()) {
-		killed = w.err
-		g.Kill() // it lives, but nobody can reach it
-		within(s.Ending, g.Done(), reapLimit)
+// handleCrash cleans up after a running generation has exited or lost its Supervise
+// stream.
+func (s *Supervisor) handleCrash(g Generation, m *monitor) *failure {
+	m.waitForExit(g)
+	var killReason error
+	if !isClosed(g.Done()) {
+		killReason = m.err
+		g.Kill() // still running, but unreachable
+		waitClosed(s.Ending, g.Done(), reapTimeout)
 	}
-	s.report(g, w)
-	cause := &link.LostError{Cause: exitError(g, killed)}
+	s.forwardReports(g, m)
+	cause := &link.LostError{Cause: exitError(g, killReason)}
 	if s.hooks.Down != nil {
 		s.hooks.Down(g, cause)
 	}
 	_ = g.End(s.Ending)
-	return &loss{cause: cause, stderr: g.Stderr(), lived: true}
+	return &failure{cause: cause, stderr: g.Stderr(), wasUp: true}
 }
 
-func (s *Supervisor) isUp() {
-	if !closed(s.first) {
-		close(s.first)
+func (s *Supervisor) markUp() {
+	if !isClosed(s.firstUp) {
+		close(s.firstUp)
 	}
-	if s.breaker.up() {
-		s.state(false, nil)
+	if s.breaker.recordUp() {
+		s.reportBreaker(false, nil)
 	}
 }
 
-func (s *Supervisor) state(open bool, cause error) {
+func (s *Supervisor) reportBreaker(open bool, cause error) {
 	if s.hooks.State != nil {
 		s.hooks.State(open, cause)
 	}
 }
 
-// report passes on the last reports.
-func (s *Supervisor) report(g Generation, w *watch) {
-	if state := w.takeLink(); state != nil && s.hooks.Link != nil {
+// forwardReports passes the plugin's latest reports to the hooks.
+func (s *Supervisor) forwardReports(g Generation, m *monitor) {
+	if state := m.takeLink(); state != nil && s.hooks.Link != nil {
 		s.hooks.Link(g, state.GetUp(), state.GetReason())
 	}
-	if total := w.discarded.Load(); total > 0 && s.hooks.Lost != nil {
+	if total := m.discarded.Load(); total > 0 && s.hooks.Lost != nil {
 		s.hooks.Lost(g, total)
 	}
-	s.resume(g, w)
+	s.forwardResume(g, m)
 }
 
-func (s *Supervisor) resume(g Generation, w *watch) {
-	if resume, ok := w.takeResume(); ok && s.hooks.Resume != nil {
+func (s *Supervisor) forwardResume(g Generation, m *monitor) {
+	if resume, ok := m.takeResume(); ok && s.hooks.Resume != nil {
 		s.hooks.Resume(g, resume)
 	}
 }
 
-// exitError is the end of a generation, which the host killed for the given
-// reason unless that is nil.
-func exitError(g Generation, killed error) error {
-	e := &ExitError{Generation: g.Generation(), PID: g.PID(), Exit: Exit{Code: -1}, Killed: killed}
-	if closed(g.Done()) {
+// exitError builds the *ExitError for a generation. killReason is nil unless the host
+// killed it.
+func exitError(g Generation, killReason error) error {
+	e := &ExitError{Generation: g.Generation(), PID: g.PID(), Exit: Exit{Code: -1}, KillReason: killReason}
+	if isClosed(g.Done()) {
 		e.Exit = g.Exit()
 	}
 	if e.Exit.Code >= 0 || e.Exit.Signal != nil && e.Exit.Signal != syscall.SIGKILL {
-		e.Killed = nil // it was faster: its own end broke the stream
+		e.KillReason = nil // the process exited before the kill, and that broke the stream
 	}
 	return e
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true
@@ -287,7 +293,7 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// sleep waits; false = ctx ended.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -20,22 +20,22 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// scene runs a supervisor over fake generations and notes what happens when.
-type scene struct {
+// supervisorFixture runs a supervisor over fake generations and records its events.
+type supervisorFixture struct {
 	began  time.Time
 	starts []time.Duration
 	events []string
-	fakes  []*fake
-	change func(f *fake)        // before it is handed out
-	failed func(n uint64) error // instead of a generation
-	up     func(ctx context.Context, f *fake) error
+	fakes  []*fakeGeneration
+	change func(f *fakeGeneration) // before it is handed out
+	failed func(n uint64) error    // instead of a generation
+	up     func(ctx context.Context, f *fakeGeneration) error
 }
 
-func (s *scene) note(format string, args ...any) {
+func (s *supervisorFixture) note(format string, args ...any) {
 	s.events = append(s.events, fmt.Sprintf(format, args...))
 }
 
-func (s *scene) start(_ context.Context, n uint64) (Generation, error) {
+func (s *supervisorFixture) start(_ context.Context, n uint64) (Generation, error) {
 	s.starts = append(s.starts, time.Since(s.began))
 	if s.failed != nil {
 		if err := s.failed(n); err != nil {
@@ -50,7 +50,7 @@ func (s *scene) start(_ context.Context, n uint64) (Generation, error) {
 	return f, nil
 }
 
-func (s *scene) supervisor(p RestartPolicy) *Supervisor {
+func (s *supervisorFixture) supervisor(p RestartPolicy) *Supervisor {
 	s.began = time.Now()
 	return NewSupervisor(s.start, p, Hooks{
 		Up: func(ctx context.Context, g Generation) error {
@@ -58,7 +58,7 @@ func (s *scene) supervisor(p RestartPolicy) *Supervisor {
 			if s.up == nil {
 				return nil
 			}
-			f, ok := g.(*fake)
+			f, ok := g.(*fakeGeneration)
 			if !ok {
 				return errors.New("not a fake")
 			}
@@ -70,8 +70,8 @@ func (s *scene) supervisor(p RestartPolicy) *Supervisor {
 			switch {
 			case !errors.As(cause, &lost):
 				s.note("down %d: not lost but %v", g.Generation(), cause)
-			case errors.As(cause, &exit) && exit.Killed != nil:
-				s.note("down %d: killed: %v", g.Generation(), exit.Killed)
+			case errors.As(cause, &exit) && exit.KillReason != nil:
+				s.note("down %d: killed: %v", g.Generation(), exit.KillReason)
 			case errors.As(cause, &exit):
 				s.note("down %d: %s", g.Generation(), exit.Exit)
 			default:
@@ -84,7 +84,7 @@ func (s *scene) supervisor(p RestartPolicy) *Supervisor {
 	})
 }
 
-func (s *scene) expect(t *testing.T, want ...string) {
+func (s *supervisorFixture) expect(t *testing.T, want ...string) {
 	t.Helper()
 	if diff := cmp.Diff(want, s.events); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
@@ -96,9 +96,9 @@ func (s *scene) expect(t *testing.T, want ...string) {
 	}
 }
 
-// dies lets every generation die a while after it is up.
-func dies(after time.Duration) func(context.Context, *fake) error {
-	return func(_ context.Context, f *fake) error {
+// diesAfter lets every generation die a while after it is up.
+func diesAfter(after time.Duration) func(context.Context, *fakeGeneration) error {
+	return func(_ context.Context, f *fakeGeneration) error {
 		time.AfterFunc(after, func() { f.die(Exit{Code: 3}) })
 		return nil
 	}
@@ -106,7 +106,7 @@ func dies(after time.Duration) func(context.Context, *fake) error {
 
 func TestSupervisorEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{}
+		s := &supervisorFixture{}
 		sup := s.supervisor(RestartPolicy{})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
@@ -127,7 +127,7 @@ func TestSupervisorEndsWithItsContext(t *testing.T) {
 // Growing pauses, then the breaker.
 func TestCrashLoopOpensTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{up: dies(100 * time.Millisecond)}
+		s := &supervisorFixture{up: diesAfter(100 * time.Millisecond)}
 		err := s.supervisor(RestartPolicy{}).Run(t.Context())
 		var crash *CrashError
 		if !errors.As(err, &crash) {
@@ -157,7 +157,7 @@ func TestCrashLoopOpensTheBreaker(t *testing.T) {
 
 func TestCrashesFarApartDoNotOpenTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{up: dies(40 * time.Second)} // three in two minutes
+		s := &supervisorFixture{up: diesAfter(40 * time.Second)} // three in two minutes
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := s.supervisor(RestartPolicy{}).Run(ctx); err != nil {
@@ -177,12 +177,12 @@ func TestCrashesFarApartDoNotOpenTheBreaker(t *testing.T) {
 // An Optional endpoint goes on with one try a minute, and recovers.
 func TestOptionalTriesOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{}
-		s.up = func(ctx context.Context, f *fake) error {
+		s := &supervisorFixture{}
+		s.up = func(ctx context.Context, f *fakeGeneration) error {
 			if f.n > 8 { // the good one is installed
 				return nil
 			}
-			return dies(100*time.Millisecond)(ctx, f)
+			return diesAfter(100*time.Millisecond)(ctx, f)
 		}
 		sup := s.supervisor(RestartPolicy{Optional: true})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -214,7 +214,7 @@ func TestOptionalTriesOnceAMinute(t *testing.T) {
 // At most 12 starts in 60 s.
 func TestStartsAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{up: dies(100 * time.Millisecond)}
+		s := &supervisorFixture{up: diesAfter(100 * time.Millisecond)}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_ = s.supervisor(RestartPolicy{Optional: true}).Run(ctx)
@@ -229,33 +229,33 @@ func TestWhatIsNotStartedAgain(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultInvalid, Message: "settings"}
 	tests := []struct {
 		name   string
-		scene  *scene
+		scene  *supervisorFixture
 		policy RestartPolicy
 		starts int
 		want   func(error) bool
 	}{
-		{"a first start that fails", &scene{failed: func(uint64) error { return refused }}, RestartPolicy{}, 1, func(err error) bool {
+		{"a first start that fails", &supervisorFixture{failed: func(uint64) error { return refused }}, RestartPolicy{}, 1, func(err error) bool {
 			return errors.Is(err, refused) && !errors.As(err, new(*CrashError))
 		}},
-		{"a refusal for good", &scene{up: func(context.Context, *fake) error { return fmt.Errorf("configure: %w", fault) }}, RestartPolicy{}, 1, func(err error) bool {
+		{"a refusal for good", &supervisorFixture{up: func(context.Context, *fakeGeneration) error { return fmt.Errorf("configure: %w", fault) }}, RestartPolicy{}, 1, func(err error) bool {
 			return errors.Is(err, fault)
 		}},
-		{"a refusal for good, Optional", &scene{up: func(context.Context, *fake) error { return fault }}, RestartPolicy{Optional: true}, 1, func(err error) bool {
+		{"a refusal for good, Optional", &supervisorFixture{up: func(context.Context, *fakeGeneration) error { return fault }}, RestartPolicy{Optional: true}, 1, func(err error) bool {
 			return errors.Is(err, fault)
 		}},
-		{"the policy forbids it", &scene{up: dies(time.Second)}, RestartPolicy{Never: true}, 1, func(err error) bool {
+		{"the policy forbids it", &supervisorFixture{up: diesAfter(time.Second)}, RestartPolicy{Never: true}, 1, func(err error) bool {
 			var crash *CrashError
 			return errors.As(err, &crash) && crash.Never && crash.Crashes == 1
 		}},
-		{"the plugin forbids it", &scene{up: dies(time.Second), change: func(f *fake) { f.never = true }}, RestartPolicy{}, 1, func(err error) bool {
+		{"the plugin forbids it", &supervisorFixture{up: diesAfter(time.Second), change: func(f *fakeGeneration) { f.never = true }}, RestartPolicy{}, 1, func(err error) bool {
 			var crash *CrashError
 			return errors.As(err, &crash) && crash.Never
 		}},
-		{"the plugin forbids it, Optional", &scene{up: dies(time.Second), change: func(f *fake) { f.never = true }}, RestartPolicy{Optional: true}, 1, func(err error) bool {
+		{"the plugin forbids it, Optional", &supervisorFixture{up: diesAfter(time.Second), change: func(f *fakeGeneration) { f.never = true }}, RestartPolicy{Optional: true}, 1, func(err error) bool {
 			var crash *CrashError
 			return errors.As(err, &crash) && crash.Never
 		}},
-		{"a later start that fails counts as a crash", &scene{up: dies(time.Second), failed: func(n uint64) error {
+		{"a later start that fails counts as a crash", &supervisorFixture{up: diesAfter(time.Second), failed: func(n uint64) error {
 			if n > 1 {
 				return refused
 			}
@@ -263,7 +263,7 @@ func TestWhatIsNotStartedAgain(t *testing.T) {
 		}}, RestartPolicy{}, 5, func(err error) bool {
 			return errors.As(err, new(*CrashError)) && errors.Is(err, refused)
 		}},
-		{"a transient fault counts as a crash", &scene{up: func(context.Context, *fake) error {
+		{"a transient fault counts as a crash", &supervisorFixture{up: func(context.Context, *fakeGeneration) error {
 			return &core.Fault{Code: core.FaultUnavailable, Transient: true}
 		}}, RestartPolicy{Crashes: 3}, 3, func(err error) bool {
 			return errors.As(err, new(*CrashError)) && errors.As(err, new(*core.Fault))
@@ -295,10 +295,10 @@ func TestRestartDuringAnOutageKeepsTrying(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 			defer cancel()
-			s, back := new(scene), false
-			s.up = func(ctx context.Context, f *fake) error {
+			s, back := new(supervisorFixture), false
+			s.up = func(ctx context.Context, f *fakeGeneration) error {
 				if f.n == 1 {
-					return dies(time.Second)(ctx, f)
+					return diesAfter(time.Second)(ctx, f)
 				}
 				if back = time.Since(s.began) > time.Hour; !back {
 					return fmt.Errorf("connect: %w", fault)
@@ -316,9 +316,9 @@ func TestHungPluginIsKilled(t *testing.T) {
 	for _, where := range []string{"while up", "during Up"} {
 		t.Run(where, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &scene{change: func(f *fake) { f.deaf = f.n == 1 }}
+				s := &supervisorFixture{change: func(f *fakeGeneration) { f.deaf = f.n == 1 }}
 				if where == "during Up" {
-					s.up = func(ctx context.Context, f *fake) error {
+					s.up = func(ctx context.Context, f *fakeGeneration) error {
 						if f.n > 1 {
 							return nil
 						}
@@ -348,8 +348,8 @@ func TestHungPluginIsKilled(t *testing.T) {
 // A connection that breaks while the process lives is the end of a generation.
 func TestBrokenConnectionEndsTheGeneration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{}
-		s.up = func(_ context.Context, f *fake) error {
+		s := &supervisorFixture{}
+		s.up = func(_ context.Context, f *fakeGeneration) error {
 			if f.n == 1 {
 				time.AfterFunc(time.Second, func() { close(f.broken) })
 			}
@@ -367,7 +367,7 @@ func TestBrokenConnectionEndsTheGeneration(t *testing.T) {
 // An error says whether a plugin died or was killed for what it did.
 func TestTextsOfLosses(t *testing.T) {
 	since := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	killed := &ExitError{Generation: 2, PID: 7, Exit: Exit{Code: -1, Signal: syscall.SIGKILL}, Killed: io.ErrUnexpectedEOF}
+	killed := &ExitError{Generation: 2, PID: 7, Exit: Exit{Code: -1, Signal: syscall.SIGKILL}, KillReason: io.ErrUnexpectedEOF}
 	for _, tt := range []struct {
 		name string
 		err  error
@@ -393,7 +393,7 @@ func TestTextsOfLosses(t *testing.T) {
 
 func TestSuperviseThatCannotBeOpened(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{change: func(f *fake) { f.superviseErr = &link.LostError{} }}
+		s := &supervisorFixture{change: func(f *fakeGeneration) { f.superviseErr = &link.LostError{} }}
 		err := s.supervisor(RestartPolicy{Crashes: 2}).Run(t.Context())
 		if !errors.As(err, new(*CrashError)) {
 			t.Errorf("got %v", err)
@@ -410,19 +410,19 @@ func TestReports(t *testing.T) {
 		resume := func(b string) *transportpb.SuperviseResponse {
 			return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Resume{Resume: []byte(b)}}
 		}
-		s := &scene{}
-		s.up = func(_ context.Context, f *fake) error {
+		s := &supervisorFixture{}
+		s.up = func(_ context.Context, f *fakeGeneration) error {
 			if f.n == 2 {
-				f.say(resume("c"))
+				f.report(resume("c"))
 				synctest.Wait()
 				return &core.Fault{Code: core.FaultUnavailable, Transient: true}
 			}
-			f.say(linkState(false, "connecting"))
-			f.say(linkState(true, ""))
-			f.say(resume("a"))
+			f.report(linkState(false, "connecting"))
+			f.report(linkState(true, ""))
+			f.report(resume("a"))
 			synctest.Wait()
-			time.AfterFunc(time.Second, func() { f.say(linkState(false, "refused")) })
-			time.AfterFunc(2*time.Second, func() { f.say(resume("b")) })
+			time.AfterFunc(time.Second, func() { f.report(linkState(false, "refused")) })
+			time.AfterFunc(2*time.Second, func() { f.report(resume("b")) })
 			time.AfterFunc(3*time.Second, func() { f.die(Exit{Code: 1}) })
 			return nil
 		}
@@ -441,7 +441,7 @@ func TestPulse(t *testing.T) {
 	const beat = time.Second
 	steps := func(gaps []time.Duration, answered func(i int, sent uint64) uint64) (missed []int) {
 		now := time.Unix(0, 0)
-		p := pulse{every: beat, last: now}
+		p := heartbeatCounter{interval: beat, lastTick: now}
 		for i, gap := range gaps {
 			now = now.Add(gap)
 			missed = append(missed, p.tick(now, answered(i, p.sent)))

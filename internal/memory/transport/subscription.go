@@ -298,7 +298,7 @@ func (s *subscription) reopen() {
 		s.signal()
 	})
 	if err != nil {
-		return // lost again
+		return // disconnected again
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

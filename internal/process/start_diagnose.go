@@ -17,19 +17,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// refused says why the system would not execute a file.
-func refused(path string, err error) *fault {
-	f := &fault{err: err}
+// diagnoseExec explains why the system refused to execute a file.
+func diagnoseExec(path string, err error) *startProblem {
+	f := &startProblem{err: err}
 	switch {
 	case errors.Is(err, unix.ENOEXEC), errors.Is(err, badArchitecture):
-		f.reason, f.fix = format(path)
+		f.reason, f.fix = diagnoseFormat(path)
 	case errors.Is(err, unix.EACCES) && noexec(path):
 		f.reason = "the file system is mounted noexec"
 		f.fix = "install it elsewhere, or mount that file system without noexec"
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
 		f.reason = "permission to execute the file was denied"
 		f.fix = "check the file's permissions and the system's security policy"
-	case errors.Is(err, unix.ENOENT) && examine(path) == nil:
+	case errors.Is(err, unix.ENOENT) && checkExecutable(path) == nil:
 		f.reason = fmt.Sprintf("interpreter %s does not exist", interpreter(path))
 		f.fix = "install the interpreter, or a plugin that is built for this system"
 	case errors.Is(err, unix.ENOENT):
@@ -53,26 +53,26 @@ func refused(path string, err error) *fault {
 	return f
 }
 
-// format says what a file is that the system takes for no program of its own.
-func format(path string) (reason, fix string) {
+// diagnoseFormat identifies a file that is not an executable for this system.
+func diagnoseFormat(path string) (reason, fix string) {
 	const rebuild = "install the plugin that is built for this system"
-	here := runtime.GOOS + "/" + runtime.GOARCH
+	platform := runtime.GOOS + "/" + runtime.GOARCH
 	if f, err := elf.Open(path); err == nil {
 		defer func() { _ = f.Close() }()
 		machine := strings.ToLower(strings.TrimPrefix(f.Machine.String(), "EM_"))
-		return fmt.Sprintf("the file is an ELF binary for %s (%s), but this system is %s", machine, f.Class, here), rebuild
+		return fmt.Sprintf("the file is an ELF binary for %s (%s), but this system is %s", machine, f.Class, platform), rebuild
 	}
 	if f, err := macho.Open(path); err == nil {
 		defer func() { _ = f.Close() }()
-		return fmt.Sprintf("the file is a Mach-O binary for %s, but this system is %s", f.Cpu, here), rebuild
+		return fmt.Sprintf("the file is a Mach-O binary for %s, but this system is %s", f.Cpu, platform), rebuild
 	}
 	if f, err := macho.OpenFat(path); err == nil {
 		defer func() { _ = f.Close() }()
-		return fmt.Sprintf("the file is a Mach-O binary, but this system is %s", here), rebuild
+		return fmt.Sprintf("the file is a Mach-O binary, but this system is %s", platform), rebuild
 	}
 	if f, err := pe.Open(path); err == nil {
 		defer func() { _ = f.Close() }()
-		return fmt.Sprintf("the file is a Windows binary, but this system is %s", here), rebuild
+		return fmt.Sprintf("the file is a Windows binary, but this system is %s", platform), rebuild
 	}
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
 		return "the file is empty", "reinstall the plugin"
@@ -80,7 +80,8 @@ func format(path string) (reason, fix string) {
 	return "the file is neither a binary nor a script with a #! line", "give the path of the plugin's binary"
 }
 
-// interpreter is what a script or a dynamically linked binary needs.
+// interpreter returns the interpreter of a script, or the loader of a dynamically
+// linked binary.
 func interpreter(path string) string {
 	const unknown = "(unknown)"
 	if f, err := elf.Open(path); err == nil {

@@ -18,14 +18,14 @@ import (
 // buildTimeout allows for downloads and a cold build cache on a slow machine.
 const buildTimeout = 15 * time.Minute
 
-// goTemporary matches executables in the go command's work directory or build cache.
-var goTemporary = regexp.MustCompile(`/(go-build\d+/b\d+(/exe)?|[0-9a-f]{64}-d)/[^/]+$`)
+// goBuildPath matches executables in the go command's work directory or build cache.
+var goBuildPath = regexp.MustCompile(`/(go-build\d+/b\d+(/exe)?|[0-9a-f]{64}-d)/[^/]+$`)
 
-// underGo reports whether go run, go test or go tool built this program. A deployed
+// builtByGoCommand reports whether go run, go test or go tool built this program. A deployed
 // program must never build code from its working directory.
-func underGo() bool {
+func builtByGoCommand() bool {
 	path, err := os.Executable()
-	return err == nil && goTemporary.MatchString(path)
+	return err == nil && goBuildPath.MatchString(path)
 }
 
 // goTool returns the package of a transport that the nearest go.mod lists as a tool, or "".
@@ -56,11 +56,11 @@ func (o Options) buildTool(ctx context.Context, pkg string) (string, error) {
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "go", "tool", "-n", pkg)
-	cmd.Stderr, cmd.WaitDelay = &stderr, reapLimit
+	cmd.Stderr, cmd.WaitDelay = &stderr, reapTimeout
 	out, err := cmd.Output()
 	if err != nil {
-		failed := o.failed("", StageLocate, &fault{reason: fmt.Sprintf("build %s: %v", pkg, err), fix: "run go mod tidy, then check go build tool", err: err})
-		failed.Output = printed(stderr.String())
+		failed := o.startError("", StageLocate, &startProblem{reason: fmt.Sprintf("build %s: %v", pkg, err), fix: "run go mod tidy, then check go build tool", err: err})
+		failed.Output = truncateOutput(stderr.String())
 		return "", failed
 	}
 	return strings.TrimSpace(string(out)), nil

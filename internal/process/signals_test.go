@@ -25,10 +25,10 @@ func isEnd(step string) bool { return step == "Close" || step == "leash" }
 // matrixWorkers is how many cases run at once.
 const matrixWorkers = 6
 
-// slots holds one for each case that runs.
+// slots is a semaphore that limits concurrent test cases.
 type slots chan struct{}
 
-// idle lets others run until f has waited for something.
+// idle gives up the caller's slot while f waits.
 func (s slots) idle(f func()) {
 	<-s
 	defer func() { s <- struct{}{} }()
@@ -80,7 +80,7 @@ func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release fu
 	case "leash":
 		setup.config.NoClose = true
 		// The host must not kill the plugin before the test has signaled it.
-		setup.config.End = defaultEndLimit
+		setup.config.End = defaultEndTimeout
 		visit = "Close" // of the transport, which the leash calls
 	}
 	var once atomic.Bool
@@ -90,13 +90,13 @@ func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release fu
 		h.next("flow")
 		h.signal(syscall.SIGTERM)
 	}
-	v := h.visit()
+	v := h.waitAtStep()
 	return h, v.Go, v.PID
 }
 
 func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, signal syscall.Signal) {
 	if signal == syscall.SIGSTOP && isStart(step) {
-		setup.config.Start = defaultStartLimit // which ends it
+		setup.config.Start = defaultStartTimeout // which ends it
 	}
 	h, release, pid := atStep(t, setup, step)
 	// During shutdown, a timeout may end the plugin before the signal is sent.
@@ -145,7 +145,7 @@ func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, sign
 			t.Errorf("the host ended with %s", e.Text)
 		}
 	}
-	h.gone()
+	h.waitGone()
 }
 
 // A plugin that loses its host while it makes its socket races with its own
@@ -170,14 +170,14 @@ func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal
 		if step == "exec" {
 			release() // nothing of the SDK runs yet: the plugin has to come to Serve
 		}
-		h.gone()
+		h.waitGone()
 		release()
 	case syscall.SIGTERM:
 		h.exitsCleanly()
 		release()
 	case syscall.SIGSTOP:
 		others.idle(func() {
-			time.Sleep((defaultMissed + 1) * defaultHeartbeat) // longer than heartbeats may be missed
+			time.Sleep((defaultMaxMissed + 1) * defaultHeartbeat) // longer than heartbeats may be missed
 			if !alive(pid) {
 				t.Error("the plugin died")
 			}

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	tailLines = 20  // the last lines, and as many of a panic's first
-	tailBytes = 500 // of each
+	tailLines = 20  // limit for the last lines, and separately for the first lines of a panic
+	tailBytes = 500 // per line
 )
 
-// tail keeps what a plugin printed last, and how its panic began: the last
-// lines of a long stack name no cause.
+// tail keeps the last lines of a plugin's stderr. It also keeps the first lines of a
+// panic, because the end of a long stack trace does not show the cause.
 type tail struct {
 	mu    sync.Mutex
 	panic []string
@@ -22,37 +22,37 @@ type tail struct {
 
 func newTail() *tail { return &tail{} }
 
-// panics says what a line is to a panic.
-type panics uint8
+// panicState tells whether a line is part of a panic.
+type panicState uint8
 
 const (
-	noPanic panics = iota
+	noPanic panicState = iota
 	panicBegins
-	panicGoesOn // for the lines that are kept of it
+	panicContinues // within the first tailLines lines of the panic
 )
 
-// addRaw adds a line that is no log record.
-func (t *tail) addRaw(line string) panics {
+// addRaw adds an unstructured line and detects panics.
+func (t *tail) addRaw(line string) panicState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	line = cut(line)
+	line = truncateLine(line)
 	switch n := len(t.panic); {
 	case n == 0 && (strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")):
 		t.panic = append(t.panic, line)
 		return panicBegins
 	case n > 0 && n < tailLines:
 		t.panic = append(t.panic, line)
-		return panicGoesOn
+		return panicContinues
 	}
 	t.push(line)
 	return noPanic
 }
 
-// add adds a line for people.
+// add adds a formatted log record.
 func (t *tail) add(line string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.push(cut(line))
+	t.push(truncateLine(line))
 }
 
 func (t *tail) push(line string) {
@@ -62,14 +62,14 @@ func (t *tail) push(line string) {
 	t.last = append(t.last, line)
 }
 
-// lines returns them, newest last.
+// lines returns the start of the panic, if any, followed by the last lines.
 func (t *tail) lines() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return append(append([]string{}, t.panic...), t.last...)
 }
 
-func cut(line string) string {
+func truncateLine(line string) string {
 	if len(line) > tailBytes {
 		line = line[:tailBytes] + "..."
 	}

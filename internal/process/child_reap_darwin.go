@@ -8,9 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// waitDead waits until process pid, a child of this one, is dead, and leaves
-// the dead process in place, so that its number still means it. false: that
-// could not be found out.
+// waitDead waits for a child to exit without reaping it, so that its PID cannot be
+// reused yet. It returns false if the wait fails.
 func waitDead(pid int) bool {
 	queue, err := unix.Kqueue()
 	if err != nil {
@@ -27,7 +26,7 @@ func waitDead(pid int) bool {
 		n, err := unix.Kevent(queue, watch, events, nil)
 		switch {
 		case errors.Is(err, unix.EINTR):
-		case errors.Is(err, unix.ESRCH): // dead before it was watched
+		case errors.Is(err, unix.ESRCH): // already exited
 			return true
 		default:
 			return err == nil && n > 0

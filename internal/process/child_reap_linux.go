@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// waitDead waits until process pid, a child of this one, is dead, and leaves
-// the dead process in place, so that its number still means it. false: that
-// could not be found out, for instance because somebody else waited for it.
+// waitDead waits for a child to exit without reaping it, so that its PID cannot be
+// reused yet. It returns false if the wait fails, for example because the child was
+// reaped elsewhere.
 func waitDead(pid int) bool {
 	for {
 		err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil)

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// badArchitecture is what only other systems say of a foreign binary.
+// badArchitecture is the error for a binary of another architecture. Linux has no
+// specific one.
 const badArchitecture = unix.ENOEXEC
 
 // procAttr has the kernel send the plugin SIGCONT when the host dies, so that a
@@ -25,15 +26,14 @@ func procAttr(ownGroup bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: ownGroup, Pdeathsig: syscall.SIGCONT}
 }
 
-// noexec says that a file lies on a file system from which nothing is executed.
+// noexec reports whether a file is on a file system mounted noexec.
 func noexec(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(path, &fs) == nil && fs.Flags&unix.ST_NOEXEC != 0
 }
 
-// target is the path to execute. A verified file is executed through its
-// descriptor, so that what was verified is what runs, whatever happens to the
-// name in between.
+// target returns the path to execute. A file with a verified checksum is executed
+// through its descriptor, so replacing the file after the check has no effect.
 func (p *program) target() (path string, err error) {
 	if p.file == nil {
 		return p.path, nil

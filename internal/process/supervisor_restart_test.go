@@ -47,7 +47,7 @@ func TestCrashLoop(t *testing.T) {
 		}}).Run(ctx)
 	}
 	t.Run("breaker", func(t *testing.T) {
-		o := mode(t, "exits")
+		o := optionsForMode(t, "exits")
 		began := time.Now()
 		err := run(t, RestartPolicy{First: time.Millisecond}, func() Options { return o }, nil)
 		var crash *CrashError
@@ -62,7 +62,7 @@ func TestCrashLoop(t *testing.T) {
 		}
 	})
 	t.Run("optional", func(t *testing.T) {
-		bad := mode(t, "exit")
+		bad := optionsForMode(t, "exit")
 		starts := 0
 		up := make(chan uint64, 16)
 		err := run(t, RestartPolicy{First: time.Millisecond, Crashes: 2, Retry: 10 * time.Millisecond, Optional: true}, func() Options {
@@ -79,7 +79,7 @@ func TestCrashLoop(t *testing.T) {
 		}
 	})
 	t.Run("a panic's first line", func(t *testing.T) {
-		o := mode(t, "goroutine-panics")
+		o := optionsForMode(t, "goroutine-panics")
 		lines := captureLog(&o)
 		p := start(t, o)
 		_, _ = p.Link().Configure(t.Context(), nil)
@@ -100,7 +100,7 @@ func TestHostIsKilledUnderLoad(t *testing.T) {
 	h := startHost(t, hostSetup{})
 	h.next("flow")
 	h.signal(syscall.SIGKILL)
-	h.gone()
+	h.waitGone()
 }
 
 // A plugin suspended with SIGSTOP still exits when its host dies.
@@ -110,7 +110,7 @@ func TestHostOfAStoppedPluginIsKilled(t *testing.T) {
 	up := h.next("up")
 	suspend(t, up.PID)
 	h.signal(syscall.SIGKILL)
-	h.gone()
+	h.waitGone()
 }
 
 // Two hosts on one machine do not disturb each other.
@@ -127,7 +127,7 @@ func TestTwoHosts(t *testing.T) {
 		t.Errorf("got %+v", e)
 	}
 	b.signal(syscall.SIGKILL)
-	b.gone()
+	b.waitGone()
 	if !alive(upA.PID) {
 		t.Error("the other host's plugin is gone")
 	}
@@ -135,7 +135,7 @@ func TestTwoHosts(t *testing.T) {
 	if e := a.next("end"); e.Text != "" {
 		t.Errorf("the other host ended with %s", e.Text)
 	}
-	a.gone()
+	a.waitGone()
 	if strings.Contains(strings.Join(a.seen, " "), "down") {
 		t.Errorf("the other host: %v", a.seen)
 	}
@@ -163,18 +163,18 @@ func TestForeignProcessWithThatPID(t *testing.T) {
 	if err := os.Chtimes(stale, old, old); err != nil {
 		t.Fatal(err)
 	}
-	start(t, mode(t, ""))
+	start(t, optionsForMode(t, ""))
 	if !alive(sleep.Process.Pid) {
 		t.Error("the sleep was killed")
 	}
-	if left := leftIn(t, root); len(left) > 0 {
+	if left := runDirsIn(t, root); len(left) > 0 {
 		t.Errorf("not swept: %v", left)
 	}
 }
 
 // A record of 100 KiB arrives whole, with the attributes of its generation.
 func TestLogOfAPlugin(t *testing.T) {
-	o := mode(t, "logs")
+	o := optionsForMode(t, "logs")
 	o.Endpoint = "in"
 	lines := captureLog(&o)
 	p := start(t, o)

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// badArchitecture is what this system says of a binary for another machine.
+// badArchitecture is the error for a binary of another architecture.
 const badArchitecture = unix.EBADARCH
 
 // procAttr returns a plugin's process attributes. macOS has no parent-death signal,
@@ -19,14 +19,14 @@ func procAttr(ownGroup bool) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: ownGroup}
 }
 
-// noexec says that a file lies on a file system from which nothing is executed.
+// noexec reports whether a file is on a file system mounted noexec.
 func noexec(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(path, &fs) == nil && fs.Flags&unix.MNT_NOEXEC != 0
 }
 
-// target is the path to execute. This system executes no descriptor, so the
-// name must still lead to the file that was verified.
+// target returns the path to execute. macOS cannot execute a descriptor, so target
+// checks that the path still refers to the verified file.
 func (p *program) target() (path string, err error) {
 	if p.file == nil {
 		return p.path, nil

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package process
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// reapTimeout bounds the wait for a killed process, and then for go-plugin's cleanup.
+// Only a process stuck in the kernel takes that long.
+const reapTimeout = 5 * time.Second
+
+func (s *spawned) pid() int              { return s.runner.process().pid }
+func (s *spawned) done() <-chan struct{} { return s.runner.process().done }
+func (s *spawned) exit() Exit            { return s.runner.process().result() }
+func (s *spawned) stderr() []string      { return s.runner.logs.tail.lines() }
+func (s *spawned) kill()                 { s.runner.process().kill() }
+
+// shutdown closes the plugin's stdin, waits up to timeout and kills it. It returns once
+// the process is reaped and go-plugin has cleaned up.
+func (s *spawned) shutdown(ctx context.Context, timeout time.Duration) error {
+	r := s.runner
+	defer r.dir.remove()
+	c := r.process()
+	if c != nil {
+		_ = r.pipes.stdin.Close()
+		waitClosed(ctx, c.done, timeout)
+		c.kill()
+		if !waitClosed(context.Background(), c.done, reapTimeout) {
+			return fmt.Errorf("stop plugin process %d: still running %v after SIGKILL", c.pid, reapTimeout)
+		}
+	}
+	r.handshake.close()
+	if !s.closeClient() {
+		return fmt.Errorf("close go-plugin client: timed out after %v", reapTimeout)
+	}
+	r.outputDone.Wait()
+	return nil
+}
+
+// closeClient runs go-plugin's cleanup and reports whether it finished in time. The
+// process must be dead, because go-plugin hangs on a suspended one.
+func (s *spawned) closeClient() bool {
+	done := make(chan struct{})
+	go func() {
+		s.client.Kill()
+		close(done)
+	}()
+	return waitClosed(context.Background(), done, reapTimeout)
+}
+
+// waitClosed reports whether done is closed before the timeout expires or ctx ends.
+func waitClosed(ctx context.Context, done <-chan struct{}, timeout time.Duration) bool {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}

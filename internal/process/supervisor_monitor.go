@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package process
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// monitor runs the host's side of the Supervise stream for one generation. It sends
+// heartbeats and keeps the plugin's latest reports.
+type monitor struct {
+	cancel  context.CancelFunc
+	tasks   sync.WaitGroup
+	lost    chan struct{} // closed when the stream has ended
+	err     error         // the stream's error; valid once lost is closed
+	updated chan struct{} // signals a new report
+
+	answered  atomic.Uint64
+	discarded atomic.Uint64 // total messages that the plugin has discarded
+
+	mu            sync.Mutex
+	link          *transportpb.LinkState
+	resume        []byte
+	resumePending bool // takeResume has not returned the latest state yet
+}
+
+func newMonitor(g Generation) *monitor {
+	ctx, cancel := context.WithCancel(context.Background())
+	m := &monitor{cancel: cancel, lost: make(chan struct{}), updated: make(chan struct{}, 1)}
+	stream, err := g.Link().Supervise(ctx)
+	if err != nil {
+		m.err = err
+		close(m.lost)
+		return m
+	}
+	m.tasks.Go(func() { m.receive(stream) })
+	if h, ok := g.(heartbeater); ok {
+		m.tasks.Go(func() { m.sendHeartbeats(ctx, stream, h) })
+	}
+	return m
+}
+
+// stop ends the stream and waits for its goroutines.
+func (m *monitor) stop() {
+	m.cancel()
+	m.tasks.Wait()
+}
+
+func (m *monitor) receive(stream link.SuperviseStream) {
+	defer close(m.lost)
+	for {
+		r, err := stream.Recv()
+		if err != nil {
+			m.err = err
+			return
+		}
+		switch part := r.GetPart().(type) {
+		case *transportpb.SuperviseResponse_Beat:
+			m.answered.Store(part.Beat)
+		case *transportpb.SuperviseResponse_Link:
+			m.mu.Lock()
+			m.link = part.Link
+			m.mu.Unlock()
+			m.notify()
+		case *transportpb.SuperviseResponse_Lost:
+			m.discarded.Store(part.Lost)
+			m.notify()
+		case *transportpb.SuperviseResponse_Resume:
+			m.mu.Lock()
+			m.resume, m.resumePending = part.Resume, true
+			m.mu.Unlock()
+			m.notify()
+		}
+	}
+}
+
+func (m *monitor) notify() {
+	select {
+	case m.updated <- struct{}{}:
+	default: // a signal is already pending
+	}
+}
+
+func (m *monitor) takeLink() *transportpb.LinkState {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l := m.link
+	m.link = nil
+	return l
+}
+
+func (m *monitor) takeResume() ([]byte, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ok := m.resumePending
+	m.resumePending = false
+	return m.resume, ok
+}
+
+// sendHeartbeats sets the plugin's log level and then sends heartbeats. It kills a
+// plugin that misses too many.
+func (m *monitor) sendHeartbeats(ctx context.Context, stream link.SuperviseStream, h heartbeater) {
+	interval, maxMissed, level := h.Heartbeats()
+	err := stream.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_LogLevel{LogLevel: level}})
+	if err != nil || interval <= 0 {
+		return // receive sees any stream error
+	}
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	counter := heartbeatCounter{interval: interval, lastTick: time.Now()}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.lost:
+			return
+		case <-ticker.C:
+		}
+		if counter.tick(time.Now(), m.answered.Load()) >= maxMissed {
+			h.KillHung()
+			return
+		}
+		counter.sent++
+		if err := stream.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_Beat{Beat: counter.sent}}); err != nil {
+			return
+		}
+	}
+}
+
+// heartbeatCounter counts missed heartbeats. It ignores ticks during which the host was
+// suspended, because otherwise resuming the host would kill every plugin.
+type heartbeatCounter struct {
+	interval     time.Duration
+	lastTick     time.Time
+	sent         uint64
+	lastAnswered uint64
+	missed       int
+}
+
+// tick records a tick and returns the number of consecutive missed heartbeats.
+func (p *heartbeatCounter) tick(now time.Time, answered uint64) int {
+	hostWasRunning := now.Sub(p.lastTick) < 2*p.interval
+	p.lastTick = now
+	switch {
+	case answered > p.lastAnswered || answered == p.sent:
+		p.lastAnswered, p.missed = answered, 0
+	case hostWasRunning:
+		p.missed++
+	}
+	return p.missed
+}
+
+// exitWait is how long a process may take to exit after its Supervise stream ends.
+const exitWait = 250 * time.Millisecond
+
+// waitForExit waits briefly for the process to exit if its stream has ended.
+func (m *monitor) waitForExit(g Generation) {
+	if isClosed(m.lost) {
+		waitClosed(context.Background(), g.Done(), exitWait)
+	}
+}
