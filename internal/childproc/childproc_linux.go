@@ -7,16 +7,14 @@ import (
 	"syscall"
 )
 
-// Attributes puts a command into a process group of its own, and has the kernel
-// kill it when the thread that started it ends, which Pin prevents for as long
-// as this process lives.
+// Attributes gives a command its own process group, and makes the kernel kill it when
+// the thread that started it exits. Use Pin to keep that thread alive.
 func Attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// Pin keeps the thread alive until the returned function is called: the
-// parent-death signal follows the thread that started a process, not the
-// process.
+// Pin locks the calling goroutine to its thread until unpin is called. Linux sends the
+// parent-death signal when the starting thread exits, even if the process continues.
 func Pin() (unpin func()) {
 	runtime.LockOSThread()
 	return runtime.UnlockOSThread

@@ -9,5 +9,5 @@ import "syscall"
 // Attributes puts a command into a process group of its own.
 func Attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// Pin does nothing: there is no parent-death signal here.
+// Pin does nothing, because this system has no parent-death signal.
 func Pin() (unpin func()) { return func() {} }

@@ -18,12 +18,14 @@ const (
 	Name = "longshore.lock"
 	// Platform is this system's key in [Plugin.Checksums].
 	Platform = runtime.GOOS + "/" + runtime.GOARCH
-	// Target stands for the argument of [Command]. Callers that know it replace it.
+	// Target is the placeholder for the argument of [Command]. Callers that know the
+	// argument replace it.
 	Target = "SERVICE_FILE|DIR"
 	// Command updates a lock file.
 	Command = "longshore plugin lock " + Target
 
-	// format must grow with any new capability name, which older hosts would report as lost.
+	// format must be incremented with any new capability name, which older hosts would
+	// report as lost.
 	format  = 1
 	maxSize = 1 << 20
 )

@@ -1,44 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package optioncache remembers texts that were checked and found good: options of
-// messages are the same few, message after message, and a check costs more than
-// all else that is done for one.
+// Package optioncache remembers publish options that have passed validation. Most
+// messages repeat the same few options, and validating them costs more than the rest of
+// a publish.
 package optioncache
 
 import "sync"
 
-// The bounds of what is remembered: more texts than a service has options of
-// messages, and longer ones than most of them are.
+// The cache's limits. A typical service uses fewer and shorter options.
 const (
-	maxTexts = 64
-	maxSize  = 512
+	maxEntries = 64
+	maxSize    = 512
 )
 
-// Texts are those that were found good. The zero value is empty. It may be used
-// by any goroutine.
+// Cache is a set of valid JSON-encoded options. The zero value is an empty cache. It is
+// safe for concurrent use.
 type Texts struct {
-	mu   sync.RWMutex
-	good map[string]struct{}
+	mu    sync.RWMutex
+	valid map[string]struct{}
 }
 
-// Has reports whether a text is remembered.
-func (t *Texts) Has(text []byte) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	_, ok := t.good[string(text)]
+// Has reports whether options are known to be valid.
+func (c *Texts) Has(options []byte) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	_, ok := c.valid[string(options)]
 	return ok
 }
 
-// Add remembers a text, unless it is long. Where there are many, the others are
-// forgotten: they are checked again.
-func (t *Texts) Add(text []byte) {
-	if len(text) > maxSize {
+// Add records options as valid, unless they exceed maxSize bytes. A full cache is
+// emptied first.
+func (c *Texts) Add(options []byte) {
+	if len(options) > maxSize {
 		return
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.good == nil || len(t.good) == maxTexts {
-		t.good = make(map[string]struct{})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.valid == nil || len(c.valid) == maxEntries {
+		c.valid = make(map[string]struct{})
 	}
-	t.good[string(text)] = struct{}{}
+	c.valid[string(options)] = struct{}{}
 }

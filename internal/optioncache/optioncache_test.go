@@ -24,13 +24,13 @@ func TestTexts(t *testing.T) {
 	if texts.Has(long) || !texts.Has(long[1:]) {
 		t.Errorf("texts of %d B are remembered, or those of %d B are not", maxSize+1, maxSize)
 	}
-	for i := range 10 * maxTexts {
+	for i := range 10 * maxEntries {
 		text := fmt.Appendf(nil, "%d", i)
 		if texts.Add(text); !texts.Has(text) {
 			t.Fatalf("%s is not remembered", text)
 		}
-		if len(texts.good) > maxTexts {
-			t.Fatalf("%d texts are remembered", len(texts.good))
+		if len(texts.valid) > maxEntries {
+			t.Fatalf("%d texts are remembered", len(texts.valid))
 		}
 	}
 	if n := testing.AllocsPerRun(100, func() { texts.Has(text) }); n > 0 {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package redact says which message headers to hide from people.
+// Package redact identifies message headers that should be hidden in output.
 package redact
 
 import (

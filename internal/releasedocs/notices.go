@@ -28,8 +28,8 @@ var (
 	noticeFile = regexp.MustCompile(`(?i)^(notice|copyright|patents|e[dp]l-v\d+)([-_.].*)?$`)
 )
 
-// listed is a package in the output of go list -json.
-type listed struct {
+// listedPackage is a package in the output of go list -json.
+type listedPackage struct {
 	Dir, ImportPath string
 	Standard        bool
 	Module          struct {
@@ -41,7 +41,7 @@ type listed struct {
 // component is a module, or Go itself.
 type component struct {
 	root string
-	dirs map[string]bool // of the linked packages and their parents: copied code has its own license
+	dirs map[string]bool // directories of the linked packages and their parents, since copied code may have its own license
 }
 
 // notices returns the license and notice texts for the packages that go list printed.
@@ -77,7 +77,7 @@ func notices(list io.Reader) ([]byte, error) {
 func readComponents(list io.Reader) (map[string]component, error) {
 	components := map[string]component{}
 	for decoder := json.NewDecoder(list); decoder.More(); {
-		var p listed
+		var p listedPackage
 		if err := decoder.Decode(&p); err != nil {
 			return nil, fmt.Errorf("read the output of go list: %w", err)
 		}

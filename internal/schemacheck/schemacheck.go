@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package schemacheck checks settings against the JSON Schemas that plugins give.
+// Package schemacheck validates settings against a plugin's JSON Schema. It reports
+// each violation as a diagnostic with a field path and a fix.
 package schemacheck
 
 import (
@@ -20,13 +21,13 @@ import (
 	"github.com/longshore-go/longshore/internal/suggest"
 )
 
-// Schema is a JSON Schema that a plugin gave. It may be used by any goroutine.
+// Schema is a compiled JSON Schema. It is safe for concurrent use.
 type Schema struct {
 	compiled *jsonschema.Schema
 	doc      any
 }
 
-// Compile reads a schema. None describes an object without any field.
+// Compile compiles a schema. An empty schema accepts only an empty object.
 func Compile(schema []byte) (*Schema, error) {
 	if len(schema) == 0 {
 		schema = []byte(`{"type":"object","additionalProperties":false}`)
@@ -37,7 +38,7 @@ func Compile(schema []byte) (*Schema, error) {
 	}
 	const name = "longshore:///schema.json" // absolute, so that it needs no working directory
 	c := jsonschema.NewCompiler()
-	c.UseLoader(jsonschema.SchemeURLLoader{}) // a schema of a plugin reads no files
+	c.UseLoader(jsonschema.SchemeURLLoader{}) // a plugin's schema must not load files
 	if err := c.AddResource(name, doc); err != nil {
 		return nil, fmt.Errorf("read the transport's schema: %w", err)
 	}
@@ -48,8 +49,7 @@ func Compile(schema []byte) (*Schema, error) {
 	return &Schema{compiled, doc}, nil
 }
 
-// Check returns what is wrong with a JSON object under a schema. See
-// [Schema.Check].
+// Check compiles a schema and calls [Schema.Check].
 func Check(schema, object []byte) ([]core.Diagnostic, error) {
 	s, err := Compile(schema)
 	if err != nil {
@@ -58,26 +58,26 @@ func Check(schema, object []byte) ([]core.Diagnostic, error) {
 	return s.Check(object)
 }
 
-// Check returns what is wrong with a JSON object. Values never stand in what it
-// returns: they may be secrets.
+// Check validates a JSON object and returns the violations, sorted by path. They never
+// include values, which may be secrets.
 func (s *Schema) Check(object []byte) ([]core.Diagnostic, error) {
 	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(object))
 	if err != nil {
 		return nil, fmt.Errorf("read settings: %w", err)
 	}
-	var wrong *jsonschema.ValidationError
+	var invalid *jsonschema.ValidationError
 	if err := s.compiled.Validate(value); err == nil {
 		return nil, nil
-	} else if !errors.As(err, &wrong) {
+	} else if !errors.As(err, &invalid) {
 		return nil, fmt.Errorf("check settings: %w", err)
 	}
 	var out []core.Diagnostic
-	collect(wrong, s.doc, &out)
+	collect(invalid, s.doc, &out)
 	slices.SortStableFunc(out, func(a, b core.Diagnostic) int { return strings.Compare(a.Path, b.Path) })
 	return out, nil
 }
 
-// collect adds the innermost causes of a validation error under a schema.
+// collect appends a diagnostic to out for each innermost cause of e.
 func collect(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) {
 	if len(e.Causes) > 0 {
 		switch e.ErrorKind.(type) {
@@ -97,10 +97,10 @@ func collect(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) 
 		}
 	case *kind.AdditionalProperties:
 		known := fields(schema, e.SchemaURL)
-		not, _ := at(schema, e.SchemaURL)["x-longshore-unsupported"].(map[string]any)
+		unsupported, _ := subschema(schema, e.SchemaURL)["x-longshore-unsupported"].(map[string]any)
 		for _, name := range k.Properties {
-			d := core.Diagnostic{Path: joinPath(where, name), Message: "is not a known field", Fix: unknownFix(name, known)}
-			if fix, ok := not[name].(string); ok {
+			d := core.Diagnostic{Path: joinPath(where, name), Message: "is not a known field", Fix: unknownFieldFix(name, known)}
+			if fix, ok := unsupported[name].(string); ok {
 				d.Message, d.Fix = "is not supported", fix
 			}
 			*out = append(*out, d)
@@ -108,46 +108,46 @@ func collect(e *jsonschema.ValidationError, schema any, out *[]core.Diagnostic) 
 	default:
 		message, fix := schemaMessage(e.ErrorKind)
 		if _, ok := e.ErrorKind.(*kind.Type); ok {
-			if doc, _ := at(schema, e.SchemaURL)["description"].(string); doc != "" {
+			if doc, _ := subschema(schema, e.SchemaURL)["description"].(string); doc != "" {
 				fix += ": " + doc
 			}
 		}
-		if like := examples(schema, e.SchemaURL); len(like) > 0 {
+		if samples := examples(schema, e.SchemaURL); len(samples) > 0 {
 			switch e.ErrorKind.(type) {
 			case *kind.Pattern, *kind.Type:
-				fix = "write it like " + strings.Join(like, " or ")
+				fix = "write it like " + strings.Join(samples, " or ")
 			}
 		}
 		*out = append(*out, core.Diagnostic{Path: where, Message: message, Fix: fix})
 	}
 }
 
-// shownFields is how many known fields an error lists.
-const shownFields = 12
+// maxListedFields is the most known fields that an error lists.
+const maxListedFields = 12
 
-// unknownFix says what to do about a field that is none of these.
-func unknownFix(name string, known []string) string {
-	if meant := suggest.Nearest(name, known); meant != "" {
-		return "did you mean " + meant + "?"
+// unknownFieldFix suggests a fix for a field name that is not in known.
+func unknownFieldFix(name string, known []string) string {
+	if suggestion := suggest.Nearest(name, known); suggestion != "" {
+		return "did you mean " + suggestion + "?"
 	}
 	switch n := len(known); {
 	case n == 0:
 		return "remove it: no fields are allowed here"
-	case n > shownFields:
+	case n > maxListedFields:
 		return "remove it, or check the spelling"
 	}
 	return "remove it, or use one of " + strings.Join(known, ", ")
 }
 
-// fields returns the names of the properties at a place of a schema, sorted.
+// fields returns the sorted property names of the subschema at url.
 func fields(schema any, url string) []string {
-	known, _ := at(schema, url)["properties"].(map[string]any)
+	known, _ := subschema(schema, url)["properties"].(map[string]any)
 	return slices.Sorted(maps.Keys(known))
 }
 
-// examples returns the texts that a place of a schema gives as examples.
+// examples returns the string examples of the subschema at url.
 func examples(schema any, url string) (texts []string) {
-	list, _ := at(schema, url)["examples"].([]any)
+	list, _ := subschema(schema, url)["examples"].([]any)
 	for _, v := range list {
 		if s, ok := v.(string); ok {
 			texts = append(texts, s)
@@ -156,34 +156,34 @@ func examples(schema any, url string) (texts []string) {
 	return texts
 }
 
-// at returns the part of a schema that url ends with a JSON pointer to (RFC
-// 6901), nil where there is none.
-func at(schema any, url string) map[string]any {
+// subschema resolves the JSON pointer (RFC 6901) in url's fragment. It returns nil if
+// the target does not exist.
+func subschema(schema any, url string) map[string]any {
 	_, pointer, _ := strings.Cut(url, "#")
 	for part := range strings.SplitSeq(strings.TrimPrefix(pointer, "/"), "/") {
 		if part == "" {
 			continue
 		}
-		if plain, err := neturl.PathUnescape(part); err == nil {
-			part = plain
+		if unescaped, err := neturl.PathUnescape(part); err == nil {
+			part = unescaped
 		}
 		part = strings.NewReplacer("~1", "/", "~0", "~").Replace(part)
-		switch at := schema.(type) {
+		switch node := schema.(type) {
 		case map[string]any:
-			schema = at[part]
+			schema = node[part]
 		case []any:
 			i, err := strconv.Atoi(part)
-			if err != nil || i < 0 || i >= len(at) {
+			if err != nil || i < 0 || i >= len(node) {
 				return nil
 			}
-			schema = at[i]
+			schema = node[i]
 		}
 	}
 	part, _ := schema.(map[string]any)
 	return part
 }
 
-// schemaMessage says in words which keyword a value fails, without the value.
+// schemaMessage describes a failed keyword without quoting the value.
 func schemaMessage(k jsonschema.ErrorKind) (message, fix string) {
 	switch k := k.(type) {
 	case *kind.Type:
@@ -226,7 +226,7 @@ func schemaMessage(k jsonschema.ErrorKind) (message, fix string) {
 	}
 }
 
-// fieldPath writes a location as people write it, "tls.ca_file" or "topics[2]".
+// fieldPath formats a location like "tls.ca_file" or "topics[2]".
 func fieldPath(location []string) string {
 	path := ""
 	for _, part := range location {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package convert translates between core's values and the generated messages
-// of the contract. Enum values that this version does not know become the zero
-// value, which is the weakest.
+// Package convert translates between core types and the generated protocol messages.
+// FromX converts a core value to protobuf, and ToX converts it back. An unknown enum
+// value becomes the zero value, which is the weakest capability.
 package convert
 
 import (
@@ -15,39 +15,39 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// known returns v, or 0 where it lies outside 0..last.
-func known[To ~uint8, From ~int32](v From, last To) To {
+// knownEnum returns v if it is between 0 and last, and 0 otherwise.
+func knownEnum[To ~uint8, From ~int32](v From, last To) To {
 	if v < 0 || int64(v) > int64(last) {
 		return 0
 	}
 	return To(v)
 }
 
-// Text makes any text fit a string of the protocol, which is UTF-8.
+// ValidUTF8 replaces invalid UTF-8 in s, which protobuf strings cannot carry.
 func Text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
-// What an endpoint may say of where it listens (docs/protocol.md): it is shown to
-// people, and kept while the endpoint is up.
+// Limits on the listen addresses that an endpoint reports (docs/protocol.md). The host
+// displays them and keeps them while the endpoint is up.
 const (
-	maxAddresses = 64
-	maxAddress   = 1024 // bytes
+	maxAddresses    = 64
+	maxAddressBytes = 1024
 )
 
-// Addresses returns those of all that an endpoint may listen at, in order, and
-// how many are left out: what is over the limits, empty, or no printable text.
-func Addresses(all []string) (kept []string, left int) {
+// Addresses returns the valid listen addresses in order, and the number that it
+// dropped. It drops those that are empty, unprintable or over the limits.
+func Addresses(all []string) (kept []string, dropped int) {
 	for _, a := range all {
-		if len(kept) == maxAddresses || a == "" || len(a) > maxAddress || !utf8.ValidString(a) ||
+		if len(kept) == maxAddresses || a == "" || len(a) > maxAddressBytes || !utf8.ValidString(a) ||
 			strings.ContainsFunc(a, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			left++
+			dropped++
 			continue
 		}
 		kept = append(kept, a)
 	}
-	return kept, left
+	return kept, dropped
 }
 
-// FromCapabilities returns the message for c.
+// FromCapabilities converts c to protobuf.
 func FromCapabilities(c core.Capabilities) *transportpb.Capabilities {
 	return &transportpb.Capabilities{
 		Ack:       transportpb.AckMode(c.Ack),
@@ -66,26 +66,26 @@ func FromCapabilities(c core.Capabilities) *transportpb.Capabilities {
 	}
 }
 
-// ToCapabilities returns what p says; nil is the zero value.
+// ToCapabilities converts p from protobuf. A nil p yields the zero value.
 func ToCapabilities(p *transportpb.Capabilities) core.Capabilities {
 	return core.Capabilities{
-		Ack:       known(p.GetAck(), core.AckCumulative),
-		Requeue:   known(p.GetRequeue(), core.RequeueDelayed),
+		Ack:       knownEnum(p.GetAck(), core.AckCumulative),
+		Requeue:   knownEnum(p.GetRequeue(), core.RequeueDelayed),
 		MaxDelay:  time.Duration(p.GetMaxDelay()),
 		MaxHold:   time.Duration(p.GetMaxHold()),
 		Extend:    p.GetExtend(),
-		Reject:    known(p.GetReject(), core.RejectDeadLetters),
-		Counts:    known(p.GetCounts(), core.CountNative),
+		Reject:    knownEnum(p.GetReject(), core.RejectDeadLetters),
+		Counts:    knownEnum(p.GetCounts(), core.CountNative),
 		Recounts:  p.GetRecounts(),
 		Address:   p.GetAddress(),
-		Unsettled: known(p.GetUnsettled(), core.UnsettledOnTimeout),
+		Unsettled: knownEnum(p.GetUnsettled(), core.UnsettledOnTimeout),
 		Durable:   p.GetDurable(),
-		Order:     known(p.GetOrder(), core.OrderTotal),
+		Order:     knownEnum(p.GetOrder(), core.OrderTotal),
 		Rewinds:   p.GetRewinds(),
 	}
 }
 
-// FromProfiles returns the messages for cs, index by index.
+// FromProfiles converts cs to protobuf, in order.
 func FromProfiles(cs []core.Capabilities) []*transportpb.Capabilities {
 	if len(cs) == 0 {
 		return nil
@@ -97,7 +97,7 @@ func FromProfiles(cs []core.Capabilities) []*transportpb.Capabilities {
 	return ps
 }
 
-// ToProfiles returns what ps say, index by index.
+// ToProfiles converts ps from protobuf, in order.
 func ToProfiles(ps []*transportpb.Capabilities) []core.Capabilities {
 	if len(ps) == 0 {
 		return nil
@@ -109,7 +109,7 @@ func ToProfiles(ps []*transportpb.Capabilities) []core.Capabilities {
 	return cs
 }
 
-// FromPublishing returns the message for p.
+// FromPublishing converts p to protobuf.
 func FromPublishing(p core.Publishing) *transportpb.Publishing {
 	return &transportpb.Publishing{
 		Confirms:   transportpb.Confirm(p.Confirms),
@@ -123,14 +123,14 @@ func FromPublishing(p core.Publishing) *transportpb.Publishing {
 	}
 }
 
-// ToPublishing returns what p says; nil is the zero value.
+// ToPublishing converts p from protobuf. A nil p yields the zero value.
 func ToPublishing(p *transportpb.Publishing) core.Publishing {
 	return core.Publishing{
-		Confirms:   known(p.GetConfirms(), core.ConfirmStored),
-		Retains:    known(p.GetRetains(), core.RetainTransport),
+		Confirms:   knownEnum(p.GetConfirms(), core.ConfirmStored),
+		Retains:    knownEnum(p.GetRetains(), core.RetainTransport),
 		MaxDelay:   time.Duration(p.GetMaxDelay()),
 		Dedups:     p.GetDedups(),
-		Headers:    known(p.GetHeaders(), core.HeadersEnveloped),
+		Headers:    knownEnum(p.GetHeaders(), core.HeadersEnveloped),
 		MaxBytes:   p.GetMaxBytes(),
 		MaxHeaders: int(p.GetMaxHeaders()),
 		Repeats:    p.GetRepeats(),
@@ -139,11 +139,11 @@ func ToPublishing(p *transportpb.Publishing) core.Publishing {
 
 // clampInt32 returns n within the range of int32.
 func clampInt32(n int) int32 {
-	const most = 1<<31 - 1
-	return int32(min(max(n, -most), most))
+	const limit = 1<<31 - 1
+	return int32(min(max(n, -limit), limit))
 }
 
-// FromFault returns the message for f; nil stays nil.
+// FromFault converts f to protobuf. It returns nil for nil.
 func FromFault(f *core.Fault) *transportpb.Fault {
 	if f == nil {
 		return nil
@@ -162,13 +162,13 @@ func FromFault(f *core.Fault) *transportpb.Fault {
 	return p
 }
 
-// ToFault returns the fault that p is; nil stays nil.
+// ToFault converts p from protobuf. It returns nil for nil.
 func ToFault(p *transportpb.Fault) *core.Fault {
 	if p == nil {
 		return nil
 	}
 	f := &core.Fault{
-		Code:       known(p.GetCode(), core.FaultInternal),
+		Code:       knownEnum(p.GetCode(), core.FaultInternal),
 		Message:    p.GetMessage(),
 		Transient:  p.GetTransient(),
 		RetryAfter: time.Duration(p.GetRetryAfter()),

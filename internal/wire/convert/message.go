@@ -7,17 +7,17 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// FromMessage returns the message for m. They share their bytes.
+// FromMessage converts m to protobuf without copying the payload or header values.
 func FromMessage(m core.Message) *transportpb.Message {
 	return &transportpb.Message{Name: Text(m.Name), Headers: FromHeaders(m.Headers), Payload: m.Payload}
 }
 
-// ToMessage returns what p says. They share their bytes.
+// ToMessage converts p from protobuf without copying the payload or header values.
 func ToMessage(p *transportpb.Message) core.Message {
 	return core.Message{Name: p.GetName(), Headers: ToHeaders(p.GetHeaders()), Payload: p.GetPayload()}
 }
 
-// FromHeaders returns the messages for hs, index by index.
+// FromHeaders converts hs to protobuf, in order.
 func FromHeaders(hs core.Headers) []*transportpb.Header {
 	if len(hs) == 0 {
 		return nil
@@ -29,7 +29,7 @@ func FromHeaders(hs core.Headers) []*transportpb.Header {
 	return ps
 }
 
-// ToHeaders returns what ps say, index by index.
+// ToHeaders converts ps from protobuf, in order.
 func ToHeaders(ps []*transportpb.Header) core.Headers {
 	if len(ps) == 0 {
 		return nil

@@ -28,11 +28,11 @@ func appendDelivery(b []byte, d *Delivery) []byte {
 	return appendFault(b, 12, d.Undecodable)
 }
 
-// readDeliveries adds the items of a Deliveries message to d. All but their
-// strings points into b.
+// readDeliveries appends the items of a Deliveries message to d. Their byte slices
+// point into b.
 func readDeliveries(b []byte, d *Deliveries) error {
-	w, _ := tables.Get().(*words)
-	defer tables.Put(w)
+	in, _ := interners.Get().(*interner)
+	defer interners.Put(in)
 	for m := (reader{b: b}); m.more(); {
 		tag, err := m.tag()
 		if err != nil {
@@ -52,16 +52,16 @@ func readDeliveries(b []byte, d *Deliveries) error {
 			return errTooMany
 		}
 		d.Items = append(d.Items, Delivery{})
-		if err := readDelivery(v, &d.Items[len(d.Items)-1], &d.store, w); err != nil {
+		if err := readDelivery(v, &d.Items[len(d.Items)-1], &d.storage, in); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func readDelivery(b []byte, d *Delivery, s *store, w *words) error {
+func readDelivery(b []byte, d *Delivery, s *storage, in *interner) error {
 	first := len(s.headers)
-	w.begin()
+	in.beginMessage()
 	for m := (reader{b: b}); m.more(); {
 		tag, err := m.tag()
 		if err != nil {
@@ -72,9 +72,9 @@ func readDelivery(b []byte, d *Delivery, s *store, w *words) error {
 		case 1<<3 | wireVarint:
 			d.ID, err = m.varint()
 		case 2<<3 | wireBytes:
-			d.Message.Name, err = m.word(w)
+			d.Message.Name, err = m.internedString(in)
 		case 3<<3 | wireBytes:
-			err = s.header(&m, w)
+			err = s.readHeader(&m, in)
 		case 4<<3 | wireBytes:
 			d.Message.Payload, err = m.bytes()
 		case 5<<3 | wireVarint:
@@ -84,7 +84,7 @@ func readDelivery(b []byte, d *Delivery, s *store, w *words) error {
 			n, err = m.varint()
 			d.Profile = uint32(n)
 		case 7<<3 | wireBytes:
-			d.Scope, err = m.word(w)
+			d.Scope, err = m.internedString(in)
 		case 8<<3 | wireBytes:
 			d.Identity, err = m.bytes()
 		case 9<<3 | wireBytes:
@@ -103,22 +103,22 @@ func readDelivery(b []byte, d *Delivery, s *store, w *words) error {
 			return err
 		}
 	}
-	d.Message.Headers = s.cut(first)
+	d.Message.Headers = s.headersFrom(first)
 	return nil
 }
 
-// header reads one header of the current item.
-func (s *store) header(m *reader, w *words) error {
+// readHeader reads one header of the current item.
+func (s *storage) readHeader(m *reader, in *interner) error {
 	if len(s.headers) == MaxHeaders {
 		return errTooMany
 	}
 	s.headers = append(s.headers, core.Header{})
-	return m.header(&s.headers[len(s.headers)-1], w)
+	return m.header(&s.headers[len(s.headers)-1], in)
 }
 
-// cut returns the headers from first on. When they have grown out of their
-// array, earlier items keep the old one.
-func (s *store) cut(first int) core.Headers {
+// headersFrom returns the headers from index first on. If append has reallocated
+// s.headers, earlier items keep the old array.
+func (s *storage) headersFrom(first int) core.Headers {
 	if first == len(s.headers) {
 		return nil
 	}

@@ -8,8 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// maxDiagnostics is the most diagnostics that are read of one fault; further
-// ones are passed over, so that their memory is bounded.
+// maxDiagnostics bounds the memory of a decoded fault. Further diagnostics are skipped.
 const maxDiagnostics = 64
 
 // sizeFault is the size of a Fault's content.
@@ -53,7 +52,8 @@ func appendFault(b []byte, field byte, f *core.Fault) []byte {
 	return b
 }
 
-// fault reads an embedded Fault onto f, or a new one, with memory of its own.
+// fault decodes an embedded Fault and merges it into f, which may be nil. The result
+// does not reference the input.
 func (r *reader) fault(f *core.Fault) (*core.Fault, error) {
 	b, err := r.bytes()
 	if err != nil {
@@ -73,7 +73,7 @@ func (r *reader) fault(f *core.Fault) (*core.Fault, error) {
 			v8, e := m.enum(uint8(core.FaultInternal))
 			f.Code, err = core.FaultCode(v8), e
 		case 2<<3 | wireBytes:
-			f.Message, err = m.ownString()
+			f.Message, err = m.copiedString()
 		case 3<<3 | wireVarint:
 			v, err = m.varint()
 			f.Transient = v != 0
@@ -92,7 +92,7 @@ func (r *reader) fault(f *core.Fault) (*core.Fault, error) {
 	return f, nil
 }
 
-// diagnostic reads an embedded Diagnostic onto the end of f's.
+// diagnostic decodes an embedded Diagnostic and appends it to f.Diagnostics.
 func (r *reader) diagnostic(f *core.Fault) error {
 	b, err := r.bytes()
 	if err != nil {
@@ -106,11 +106,11 @@ func (r *reader) diagnostic(f *core.Fault) error {
 		}
 		switch tag {
 		case 1<<3 | wireBytes:
-			d.Path, err = m.ownString()
+			d.Path, err = m.copiedString()
 		case 2<<3 | wireBytes:
-			d.Message, err = m.ownString()
+			d.Message, err = m.copiedString()
 		case 3<<3 | wireBytes:
-			d.Fix, err = m.ownString()
+			d.Fix, err = m.copiedString()
 		default:
 			err = m.skip(tag)
 		}
@@ -124,8 +124,8 @@ func (r *reader) diagnostic(f *core.Fault) error {
 	return nil
 }
 
-// ownString reads a field of bytes as a string with memory of its own.
-func (r *reader) ownString() (string, error) {
+// copiedString reads a length-delimited field into a newly allocated string.
+func (r *reader) copiedString() (string, error) {
 	v, err := r.bytes()
 	return string(v), err
 }

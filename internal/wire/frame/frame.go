@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package frame holds the hot messages of the plugin protocol as plain structs
-// with a pooled codec of their own: deliveries, verdicts, publishes and
-// receipts. Their wire form is the protobuf of
-// pluginapi/proto/longshore/transport/v1; everything else travels as generated
-// code.
+// Package frame encodes the high-volume messages of the plugin protocol: deliveries,
+// verdicts, publishes and receipts. It uses plain structs and a hand-written, pooled
+// codec. The wire format is the protobuf defined in
+// pluginapi/proto/longshore/transport/v1. All other messages use generated code.
+//
+// To send, call an encoder's Reset with a batch. The encoder splits the batch into wire
+// messages that fit the limits. For each one, call Next, then Size and Append.
+//
+// To receive, copy a wire message into a slab (a buffer from [Pool]) and decode it. The
+// items of [Deliveries] and [Publishes] point into the slab. Those frames are reference
+// counted, and the last Release returns the slab to the pool.
 package frame
 
 import (
@@ -14,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// SubscribeRequest is one message of the host on a subscription's stream.
-// Exactly one part is set.
+// SubscribeRequest is a message from the host on a Subscribe stream. Exactly one field
+// is set.
 type SubscribeRequest struct {
 	Start  *transportpb.SubscribeStart
 	Credit *Credit
@@ -24,13 +30,14 @@ type SubscribeRequest struct {
 	Stop   bool
 }
 
-// Credit is an absolute window over unsettled deliveries.
+// Credit sets the window, the limit on unsettled deliveries. The values are absolute,
+// not increments.
 type Credit struct {
 	Messages uint64
 	Bytes    uint64
 }
 
-// VerdictRun decides Count consecutive deliveries alike.
+// VerdictRun applies one verdict to Count deliveries with consecutive IDs.
 type VerdictRun struct {
 	First      uint64
 	Count      uint64 // 0 is read as 1
@@ -41,8 +48,8 @@ type VerdictRun struct {
 	WantResult bool
 }
 
-// SubscribeResponse is one message of the plugin on a subscription's stream.
-// Exactly one part is set.
+// SubscribeResponse is a message from the plugin on a Subscribe stream. Exactly one
+// field is set.
 type SubscribeResponse struct {
 	Started    *transportpb.Started
 	Deliveries *Deliveries
@@ -54,9 +61,8 @@ type SubscribeResponse struct {
 	Ended      *transportpb.Ended
 }
 
-// Delivery is one message received. Decoded from the wire, its bytes lie in the
-// frame's slab and are valid until the frame is released; its strings may be
-// kept.
+// Delivery is one received message. After decoding, its byte slices point into the
+// frame's slab and are valid until the frame is released. Its strings stay valid.
 type Delivery struct {
 	ID          uint64
 	Message     core.Message
@@ -78,7 +84,7 @@ type SettleResult struct {
 	Fault  *core.Fault
 }
 
-// SettleStatus is what became of a verdict; the numbers are the protocol's.
+// SettleStatus is the result of a verdict. The values match the protocol's.
 type SettleStatus uint8
 
 // The statuses.
@@ -110,7 +116,7 @@ type Receipt struct {
 	Position []byte
 }
 
-// ReceiptStatus is what became of a publish; the numbers are the protocol's.
+// ReceiptStatus is the result of a publish. The values match the protocol's.
 type ReceiptStatus uint8
 
 // The statuses.

@@ -13,7 +13,8 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Frames as generated code has them, to compare both codecs with.
+// These helpers convert frames to and from generated messages, so that tests can
+// compare the two codecs.
 
 func genFault(f *core.Fault) *pb.Fault {
 	if f == nil {
@@ -38,7 +39,7 @@ func plainFault(g *pb.Fault) *core.Fault {
 	return f
 }
 
-// known reads an enum as the codec does: what is not known is unspecified.
+// known mimics the codec, which maps an unknown enum value to unspecified.
 func known(v, last int32) uint8 {
 	if v < 0 || v > last {
 		return 0
@@ -191,7 +192,7 @@ func slabOf(b []byte) *[]byte {
 	return slab
 }
 
-// diff compares frames: what holds memory is left out, and nil is empty.
+// diff compares frames. It ignores their storage and treats nil as empty.
 func diff(want, got any) string {
 	return cmp.Diff(want, got,
 		cmpopts.IgnoreUnexported(Deliveries{}, Publishes{}),
@@ -199,7 +200,7 @@ func diff(want, got any) string {
 		cmp.Comparer(func(a, b proto.Message) bool { return sameProto(a, b) }))
 }
 
-// sameProto compares messages but for unknown fields, which the codec drops.
+// sameProto compares messages, ignoring the unknown fields that the codec drops.
 func sameProto(a, b proto.Message) bool {
 	if a == nil || b == nil {
 		return a == b

@@ -11,17 +11,17 @@ import (
 
 // The limits of frames (docs/protocol.md).
 const (
-	MaxItems    = 256       // messages a frame
-	MaxBytes    = 128 << 10 // bytes a frame, one larger message alone
+	MaxItems    = 256       // messages per frame
+	MaxBytes    = 128 << 10 // bytes per frame; a larger message gets its own frame
 	MaxPayload  = 64 << 20  // payload and headers of one message
 	MaxWireSize = 65 << 20  // gRPC's limit on both sides
-	MaxControl  = 2 << 20   // what a plugin says beside messages, verdicts and receipts; its empty entries take 70 times their bytes in memory
-	MaxHeaders  = 64 << 10  // headers a frame; as many as MaxBytes has room for
-	MaxEntries  = 4096      // verdict runs, results or receipts a frame
+	MaxControl  = 2 << 20   // plugin responses other than messages, results and receipts; decoding can expand them 70-fold
+	MaxHeaders  = 64 << 10  // headers per frame; as many as fit in MaxBytes
+	MaxEntries  = 4096      // verdict runs, results or receipts per frame
 )
 
-// Weight is what a message counts against windows and limits: the bytes of its
-// payload and of its headers' names and values.
+// Weight returns the size of a message for windows and limits. It is the total length
+// of the payload and of all header names and values.
 func Weight(m *core.Message) int {
 	n := len(m.Payload)
 	for i := range m.Headers {
@@ -30,42 +30,45 @@ func Weight(m *core.Message) int {
 	return n
 }
 
-// Check says why o cannot travel, nil when it can. A sender that checks each
-// message before it joins a frame never has a whole frame refused for one.
+// Check returns a fault if o is too large or has a string that is not UTF-8. Check each
+// message before adding it to a frame, so that one bad message cannot fail the whole
+// frame.
 func (o *Outgoing) Check() *core.Fault {
-	if f := o.Fits(); f != nil {
+	if f := o.CheckSize(); f != nil {
 		return f
 	}
 	if !utf8.ValidString(o.Message.Name) {
-		return invalid("name", o.Message.Name)
+		return invalidUTF8("name", o.Message.Name)
 	}
 	for i := range o.Message.Headers {
 		if n := o.Message.Headers[i].Name; !utf8.ValidString(n) {
-			return invalid("header name", n)
+			return invalidUTF8("header name", n)
 		}
 	}
 	if !utf8.ValidString(o.DedupID) {
-		return invalid("dedup id", o.DedupID)
+		return invalidUTF8("dedup id", o.DedupID)
 	}
 	return nil
 }
 
-// Fits says which limit o is over, nil when it is over none.
-func (o *Outgoing) Fits() *core.Fault { return checkSize(&o.Message, sizeOutgoing(o)) }
+// CheckSize returns a fault if o exceeds a protocol limit.
+func (o *Outgoing) CheckSize() *core.Fault { return checkSize(&o.Message, sizeOutgoing(o)) }
 
-// Fits says which limit d is over, nil when it is over none.
-func (d *Delivery) Fits() *core.Fault { return checkSize(&d.Message, sizeDelivery(d)) }
+// CheckSize returns a fault if d exceeds a protocol limit.
+func (d *Delivery) CheckSize() *core.Fault { return checkSize(&d.Message, sizeDelivery(d)) }
 
-// invalid refuses text that is no UTF-8, which the protocol's strings are.
-func invalid(what, text string) *core.Fault {
+// invalidUTF8 returns the fault for a string that is not UTF-8, which protobuf
+// requires.
+func invalidUTF8(what, text string) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultInvalid,
 		Message: fmt.Sprintf("message's %s %q is not UTF-8; send such bytes in a header's value or the payload", what, text),
 	}
 }
 
-// checkSize refuses a message over a limit; wire is its size as an item.
-func checkSize(m *core.Message, wire int) *core.Fault {
+// checkSize returns a fault if m exceeds a limit. wireSize is the encoded size of the
+// item that contains m.
+func checkSize(m *core.Message, wireSize int) *core.Fault {
 	if n := Weight(m); n > MaxPayload {
 		return TooLarge("payload and headers of a message", n, MaxPayload)
 	}
@@ -75,13 +78,13 @@ func checkSize(m *core.Message, wire int) *core.Fault {
 			Message: fmt.Sprintf("message has %d headers, the limit is %d", n, MaxHeaders),
 		}
 	}
-	if n := wire + wrapping; n > MaxWireSize {
+	if n := wireSize + entryOverhead; n > MaxWireSize {
 		return TooLarge("a message on the wire", n, MaxWireSize)
 	}
 	return nil
 }
 
-// TooLarge is the refusal of something that is over a limit of the protocol.
+// TooLarge returns the fault for exceeding a protocol size limit.
 func TooLarge(what string, size, limit int) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultTooLarge,
@@ -89,7 +92,7 @@ func TooLarge(what string, size, limit int) *core.Fault {
 	}
 }
 
-// tooLong refuses an entry whose text does not fit a wire message.
+// tooLong returns the fault for an entry whose strings do not fit in a wire message.
 func tooLong(what string) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultTooLarge,

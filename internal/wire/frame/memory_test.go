@@ -130,7 +130,7 @@ func TestLimitsCutFrames(t *testing.T) {
 					t.Fatal(err)
 				}
 				got = append(got, len(g.GetDeliveries().Items))
-				if len(b) > MaxBytes+wrapping && len(g.GetDeliveries().Items) > 1 {
+				if len(b) > MaxBytes+entryOverhead && len(g.GetDeliveries().Items) > 1 {
 					t.Errorf("frame of %d bytes", len(b))
 				}
 			}
@@ -231,7 +231,7 @@ func TestHolders(t *testing.T) {
 func TestCutFramesShareMemory(t *testing.T) {
 	d := NewDeliveries()
 	d.Items = append(d.Items, frameOf(2*MaxItems+1, 10)...)
-	frames := d.Cut()
+	frames := d.Split()
 	var got []int
 	for _, f := range frames {
 		got = append(got, len(f.Items))
@@ -240,10 +240,10 @@ func TestCutFramesShareMemory(t *testing.T) {
 	if fmt.Sprint(got) != "[256 256 1]" {
 		t.Errorf("got frames of %v", got)
 	}
-	if n := d.store.holders.Load(); n != 0 {
+	if n := d.storage.refs.Load(); n != 0 {
 		t.Errorf("the cut frame has %d holders behind its parts", n)
 	}
-	if got := NewPublishes().Cut(); got != nil {
+	if got := NewPublishes().Split(); got != nil {
 		t.Errorf("an empty frame was cut into %v", got)
 	}
 }

@@ -4,8 +4,8 @@
 
 package frame
 
-// poison overwrites what is given back, so that a use after release shows as
-// garbage in every test that runs with the race detector or the tag poison.
+// poison overwrites a released buffer, so that a use after release reads garbage. It is
+// enabled by the race detector or the poison build tag.
 func poison(b []byte) {
 	if len(b) == 0 {
 		return

@@ -4,23 +4,23 @@ package frame
 
 import "sync"
 
-// tiers are the sizes of pooled buffers. Frames end at MaxBytes, so a full one
-// with its last message fits 192 or 320 KiB; small tiers keep lone messages
-// from holding a slab that is mostly empty.
-var tiers = [...]int{
+// bufferSizes are the capacities of pooled buffers. A full frame of about MaxBytes fits
+// in 192 or 320 KiB. The small sizes keep a single message from pinning a large, mostly
+// empty buffer.
+var bufferSizes = [...]int{
 	2 << 10, 8 << 10, 16 << 10, 32 << 10, 64 << 10, 128 << 10, 192 << 10, 320 << 10, 512 << 10, 1 << 20,
 }
 
-// Pool is the pool of encode buffers and slabs. It fits gRPC's BufferPool. All
-// values share their buffers; nothing above 1 MiB is kept.
+// Pool provides encode buffers and slabs. It implements gRPC's mem.BufferPool. All Pool
+// values share the same buffers. Buffers above 1 MiB are not pooled.
 type Pool struct{}
 
-// buffers are the pools behind Pool, one a tier.
-var buffers [len(tiers)]sync.Pool
+// buffers has one pool for each of bufferSizes.
+var buffers [len(bufferSizes)]sync.Pool
 
-// Get returns a buffer of n bytes with any content.
+// Get returns a buffer of n bytes, which is not zeroed.
 func (Pool) Get(n int) *[]byte {
-	for i, size := range tiers {
+	for i, size := range bufferSizes {
 		if n > size {
 			continue
 		}
@@ -35,10 +35,10 @@ func (Pool) Get(n int) *[]byte {
 	return &b
 }
 
-// Put gives a buffer back. Nothing of it may be used after that.
+// Put returns a buffer to the pool. The caller must not use it afterwards.
 func (Pool) Put(b *[]byte) {
 	poison((*b)[:cap(*b)])
-	for i, size := range tiers {
+	for i, size := range bufferSizes {
 		if cap(*b) == size {
 			buffers[i].Put(b)
 			return

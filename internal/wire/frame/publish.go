@@ -10,19 +10,19 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// PublishEncoder writes PublishRequests, as many as the limits ask for: Reset,
-// then Size and Append after each Next that is true.
+// PublishEncoder encodes messages as one or more PublishRequests. Call Reset, then Size
+// and Append each time Next returns true.
 type PublishEncoder struct {
-	cut     cutter[Outgoing]
-	items   []Outgoing // of this wire message
-	content int        // their size
+	splitter    splitter[Outgoing]
+	items       []Outgoing // in the current wire message
+	contentSize int
 }
 
-// Reset starts with items, which must not change until the last Append. It
-// refuses them all when one of them cannot travel.
+// Reset starts encoding items, which must not change until the last Append. It rejects
+// the whole batch if an item is too large.
 func (e *PublishEncoder) Reset(items []Outgoing) *core.Fault {
-	*e = PublishEncoder{cut: newCutter(items, MaxItems, sizeOutgoing)}
-	if e.cut.small() {
+	*e = PublishEncoder{splitter: newSplitter(items, MaxItems, sizeOutgoing)}
+	if e.splitter.fitsOneFrame() {
 		return nil
 	}
 	for i := range items {
@@ -35,12 +35,12 @@ func (e *PublishEncoder) Reset(items []Outgoing) *core.Fault {
 
 // Next moves to the next wire message and reports whether there is one.
 func (e *PublishEncoder) Next() bool {
-	e.items, e.content = e.cut.next()
+	e.items, e.contentSize = e.splitter.next()
 	return len(e.items) > 0
 }
 
 // Size is the size of the wire message.
-func (e *PublishEncoder) Size() int { return e.content }
+func (e *PublishEncoder) Size() int { return e.contentSize }
 
 // Append appends the wire message.
 func (e *PublishEncoder) Append(b []byte) []byte {
@@ -70,15 +70,15 @@ func appendOutgoing(b []byte, o *Outgoing) []byte {
 	return appendBytes(b, 9, o.Options)
 }
 
-// DecodePublishes reads the bytes of slab, a buffer of the Pool, and takes it
-// over: the frame holds it until it is released.
+// DecodePublishes decodes slab and takes ownership of it. The slab must come from Pool,
+// and returns there when the frame is released.
 func DecodePublishes(slab *[]byte) (*Publishes, error) {
-	p := PublishesOf(count(*slab, 1))
-	p.store.slab = slab
-	w, _ := tables.Get().(*words)
-	defer tables.Put(w)
+	p := PublishesOf(countField(*slab, 1))
+	p.storage.slab = slab
+	in, _ := interners.Get().(*interner)
+	defer interners.Put(in)
 	for m := (reader{b: *slab}); m.more(); {
-		if err := readPublish(&m, p, w); err != nil {
+		if err := readPublish(&m, p, in); err != nil {
 			p.Release()
 			return nil, fmt.Errorf("decode PublishRequest: %w", err)
 		}
@@ -87,7 +87,7 @@ func DecodePublishes(slab *[]byte) (*Publishes, error) {
 }
 
 // readPublish reads one field of a PublishRequest.
-func readPublish(m *reader, p *Publishes, w *words) error {
+func readPublish(m *reader, p *Publishes, in *interner) error {
 	tag, err := m.tag()
 	if err != nil {
 		return err
@@ -103,11 +103,11 @@ func readPublish(m *reader, p *Publishes, w *words) error {
 		return err
 	}
 	p.Items = append(p.Items, Outgoing{})
-	return readOutgoing(v, &p.Items[len(p.Items)-1], &p.store, w)
+	return readOutgoing(v, &p.Items[len(p.Items)-1], &p.storage, in)
 }
 
-func readOutgoing(b []byte, o *Outgoing, s *store, w *words) error {
-	w.begin()
+func readOutgoing(b []byte, o *Outgoing, s *storage, in *interner) error {
+	in.beginMessage()
 	first := len(s.headers)
 	for m := (reader{b: b}); m.more(); {
 		tag, err := m.tag()
@@ -119,9 +119,9 @@ func readOutgoing(b []byte, o *Outgoing, s *store, w *words) error {
 		case 1<<3 | wireVarint:
 			o.ID, err = m.varint()
 		case 2<<3 | wireBytes:
-			o.Message.Name, err = m.word(w)
+			o.Message.Name, err = m.internedString(in)
 		case 3<<3 | wireBytes:
-			err = s.header(&m, w)
+			err = s.readHeader(&m, in)
 		case 4<<3 | wireBytes:
 			o.Message.Payload, err = m.bytes()
 		case 5<<3 | wireVarint:
@@ -132,7 +132,7 @@ func readOutgoing(b []byte, o *Outgoing, s *store, w *words) error {
 			n, err = m.varint()
 			o.DeliverAfter = time.Duration(n)
 		case 8<<3 | wireBytes:
-			o.DedupID, err = m.ownString() // another one each
+			o.DedupID, err = m.copiedString() // unique per message, so not interned
 		case 9<<3 | wireBytes:
 			o.Options, err = m.bytes()
 		default:
@@ -142,6 +142,6 @@ func readOutgoing(b []byte, o *Outgoing, s *store, w *words) error {
 			return err
 		}
 	}
-	o.Message.Headers = s.cut(first)
+	o.Message.Headers = s.headersFrom(first)
 	return nil
 }

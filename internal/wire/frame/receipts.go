@@ -9,19 +9,19 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// ReceiptEncoder writes PublishResponses, as many as the limits ask for: Reset,
-// then Size and Append after each Next that is true.
+// ReceiptEncoder encodes receipts as one or more PublishResponses. Call Reset, then
+// Size and Append each time Next returns true.
 type ReceiptEncoder struct {
-	cut      cutter[Receipt]
-	receipts []Receipt // of this wire message
-	content  int       // their size
+	splitter    splitter[Receipt]
+	receipts    []Receipt // in the current wire message
+	contentSize int
 }
 
-// Reset starts with rs, which must not change until the last Append. It refuses
-// them all when one of them cannot travel.
+// Reset starts encoding rs, which must not change until the last Append. It rejects the
+// whole batch if a receipt is too large.
 func (e *ReceiptEncoder) Reset(rs []Receipt) *core.Fault {
-	*e = ReceiptEncoder{cut: newCutter(rs, MaxEntries, sizeReceipt)}
-	if !e.cut.fits() {
+	*e = ReceiptEncoder{splitter: newSplitter(rs, MaxEntries, sizeReceipt)}
+	if !e.splitter.entriesFit() {
 		return tooLong("a receipt")
 	}
 	return nil
@@ -29,12 +29,12 @@ func (e *ReceiptEncoder) Reset(rs []Receipt) *core.Fault {
 
 // Next moves to the next wire message and reports whether there is one.
 func (e *ReceiptEncoder) Next() bool {
-	e.receipts, e.content = e.cut.next()
+	e.receipts, e.contentSize = e.splitter.next()
 	return len(e.receipts) > 0
 }
 
 // Size is the size of the wire message.
-func (e *ReceiptEncoder) Size() int { return e.content }
+func (e *ReceiptEncoder) Size() int { return e.contentSize }
 
 // Append appends the wire message.
 func (e *ReceiptEncoder) Append(b []byte) []byte {
@@ -55,11 +55,11 @@ func sizeReceipt(r *Receipt) int {
 		sizeBytes(len(r.Position))
 }
 
-// DecodeReceipts appends the receipts in b to rs. Nothing of b is kept. After
-// an error rs is as it was.
+// DecodeReceipts appends the receipts in b to rs. The result does not reference b. On
+// error, it returns rs unchanged.
 func DecodeReceipts(b []byte, rs []Receipt) ([]Receipt, error) {
 	before := len(rs)
-	var positions []byte // one piece of memory for all of the frame
+	var positions []byte // one allocation for all positions in the frame
 	for m := (reader{b: b}); m.more(); {
 		tag, err := m.tag()
 		if err == nil && tag != 1<<3|wireBytes {
@@ -82,7 +82,7 @@ func readReceipt(m *reader, rs []Receipt, positions []byte, before int) ([]Recei
 	if err != nil {
 		return rs, positions, err
 	}
-	left := len(m.b) - m.i + len(b) // what the positions from here on can come to
+	remaining := len(m.b) - m.i + len(b) // upper bound for the size of the remaining positions
 	rs = append(rs, Receipt{})
 	r := &rs[len(rs)-1]
 	for f := (reader{b: b}); f.more(); {
@@ -106,7 +106,7 @@ func readReceipt(m *reader, rs []Receipt, positions []byte, before int) ([]Recei
 			var p []byte
 			p, err = f.bytes()
 			if positions == nil && len(p) > 0 {
-				positions = make([]byte, 0, left)
+				positions = make([]byte, 0, remaining)
 			}
 			from := len(positions)
 			positions = append(positions, p...)

@@ -6,16 +6,16 @@
 package handshake
 
 const (
-	// CookieKey is the variable by which a plugin knows that a host started it.
+	// CookieKey is the environment variable that tells a plugin that a host started it.
 	CookieKey = "LONGSHORE_PLUGIN"
 	// CookieValue is its value.
 	CookieValue = "6c6f6e6773686f7265"
 
-	// Version is the protocol version; it stands for the proto package
+	// Version is the protocol version. It corresponds to the proto package
 	// longshore.transport.v1.
 	Version = 1
 
-	// Set is the name under which go-plugin keeps the one plugin served.
+	// PluginKey is the key of the only entry in go-plugin's PluginSet.
 	Set = "transport"
 )
 
@@ -29,32 +29,31 @@ const (
 	// name is go-plugin's.
 	EnvSocketDir = "PLUGIN_UNIX_SOCKET_DIR"
 
-	// EnvRunDir names the private directory of a generation. A plugin whose
-	// host is gone removes it, until it is gone.
+	// EnvRunDir names a generation's private directory. If the host dies, the plugin
+	// removes the directory, retrying until it is gone.
 	EnvRunDir = "LONGSHORE_RUN_DIR"
 
-	// EnvStdio is "1" where descriptors 3 and 4 are the host's standard input
-	// and output, so that a plugin never takes others for them.
+	// EnvStdio is "1" if descriptors 3 and 4 are the host's standard input and output.
+	// Without it, a plugin must not use those descriptors.
 	EnvStdio = "LONGSHORE_STDIO"
 
-	// EnvReattach is "name=address": the host dials the address for that
-	// endpoint or transport and starts nothing.
+	// EnvReattach holds name=address pairs. For a named endpoint or transport, the host
+	// dials the address instead of starting a plugin.
 	EnvReattach = "LONGSHORE_REATTACH"
 
 	// EnvPluginDir is where a host looks for plugins first.
 	EnvPluginDir = "LONGSHORE_PLUGIN_DIR"
 )
 
-// FilePrefix begins the file name of every plugin; the transport's name
-// follows.
+// FilePrefix followed by the transport's name is a plugin's file name.
 const FilePrefix = "longshore-transport-"
 
-// RunDirPrefix begins the name of every private directory; digits follow. What
-// is named so, belongs to the user and is not locked, is swept.
+// RunDirPrefix followed by digits is the name of a generation's private directory.
+// Hosts delete such directories of the same user once they are stale and unlocked.
 const RunDirPrefix = "longshore-run-"
 
-// The descriptors on which a plugin finds the host's standard input and output
-// when its endpoint was attached with them.
+// The descriptors on which a plugin receives the host's standard input and output, if
+// its endpoint is configured to use them.
 const (
 	StdinFD  = 3
 	StdoutFD = 4

@@ -20,7 +20,7 @@ import (
 )
 
 func TestCalls(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		l, _ := open(t, &server{})
 		ctx := t.Context()
 		d, err := l.Describe(ctx, &pb.DescribeRequest{Host: "longshore 1"})
@@ -63,7 +63,7 @@ func TestErrorsCrossWhole(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			kinds(t, func(t *testing.T, open opener) {
+			forEachLink(t, func(t *testing.T, open opener) {
 				l, _ := open(t, &server{
 					request:   func(context.Context, *pb.RequestRequest) (*pb.RequestResponse, error) { return nil, test.err },
 					subscribe: func(link.ServerSubscribeStream) error { return test.err },
@@ -95,7 +95,7 @@ func checkFault(t *testing.T, what string, want *core.Fault, err error) {
 // TestSubscription runs a stream from Start to EOF: half-close lets the server
 // answer to the end.
 func TestSubscription(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		heard := make(chan []frame.VerdictRun, 1)
 		l, _ := open(t, &server{subscribe: func(s link.ServerSubscribeStream) error {
 			var r frame.SubscribeRequest
@@ -181,7 +181,7 @@ func TestSubscription(t *testing.T) {
 }
 
 func TestPublishing(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		l, _ := open(t, &server{publish: func(s link.ServerPublishStream) error {
 			for {
 				p, err := s.Recv()
@@ -235,7 +235,7 @@ func TestPublishing(t *testing.T) {
 }
 
 func TestSupervision(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		l, _ := open(t, &server{supervise: func(s link.ServerSuperviseStream) error {
 			for {
 				r, err := s.Recv()
@@ -273,7 +273,7 @@ func TestSupervision(t *testing.T) {
 }
 
 func TestWhatWasSentBeforeAnErrorArrives(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		l, _ := open(t, &server{subscribe: func(s link.ServerSubscribeStream) error {
 			for i := range 5 {
 				if err := s.Send(&frame.SubscribeResponse{Void: &pb.Void{First: uint64(i)}}); err != nil {

@@ -17,15 +17,15 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// The most text of a fault that travels in a status: it is sent as HTTP/2
-// trailers, which have a limit of their own.
+// Limits on a fault in a gRPC status. A status is sent in HTTP/2 trailers, which have
+// their own size limit.
 const (
 	maxMessage     = 16 << 10
 	maxDiagnostics = 64
 )
 
-// AsFault returns the fault in err. Another error becomes an internal fault
-// with its text, but for the ends of contexts, which have codes.
+// AsFault returns the *core.Fault in err's chain, or nil for a nil error. Context
+// errors become FaultCanceled or FaultTimeout, and all others become FaultInternal.
 func AsFault(err error) *core.Fault {
 	var f *core.Fault
 	switch {
@@ -41,8 +41,8 @@ func AsFault(err error) *core.Fault {
 	return &core.Fault{Code: core.FaultInternal, Message: err.Error()}
 }
 
-// toStatus is the error of an RPC: the fault as a detail, and the code that
-// fits it best for readers that know gRPC alone.
+// toStatus converts err to a gRPC status with the fault as a detail. The status has the
+// closest gRPC code, for clients that ignore details.
 func toStatus(err error) error {
 	f := AsFault(err)
 	if len(f.Message) > maxMessage || len(f.Diagnostics) > maxDiagnostics {
@@ -94,7 +94,7 @@ func toCode(c core.FaultCode) codes.Code {
 	}
 }
 
-// fromCode is the fault of a status that carries none.
+// fromCode returns the fault code for a status without a fault detail.
 func fromCode(c codes.Code) core.FaultCode {
 	switch c {
 	case codes.InvalidArgument:
@@ -120,10 +120,10 @@ func fromCode(c codes.Code) core.FaultCode {
 	}
 }
 
-// fromRPC is what the host sees of an error of gRPC: the context's error where
-// that ended, the plugin's fault where it answered, and a *LostError where the
-// connection broke or was closed on this side. A plugin that answers
-// UNAVAILABLE or CANCELLED itself sends a fault along, which tells them apart.
+// fromRPC converts a gRPC error for the host. It returns the plugin's fault if the
+// status has one, the context's error if ctx has ended, and a *LostError if the
+// connection broke or was closed locally. A plugin that returns UNAVAILABLE or
+// CANCELLED attaches a fault, which distinguishes those errors from a lost connection.
 func fromRPC(ctx context.Context, err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
@@ -134,7 +134,7 @@ func fromRPC(ctx context.Context, err error) error {
 			return convert.ToFault(f)
 		}
 	}
-	if err := ended(ctx); err != nil {
+	if err := contextError(ctx); err != nil {
 		return err
 	}
 	if st.Code() == codes.Unavailable || st.Code() == codes.Canceled {
@@ -143,9 +143,9 @@ func fromRPC(ctx context.Context, err error) error {
 	return &core.Fault{Code: fromCode(st.Code()), Message: st.Message()}
 }
 
-// ended is the error of a context that has ended. A deadline counts from its
-// time on: what it does at the other end can arrive before the timer here.
-func ended(ctx context.Context) error {
+// contextError is like ctx.Err, but also checks the deadline against the clock. The
+// server's deadline error can arrive before the local timer fires.
+func contextError(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -155,12 +155,12 @@ func ended(ctx context.Context) error {
 	return nil
 }
 
-// errGone is what a plugin's side of a stream says when the host is gone. It is
-// context.Canceled, as is the error of a stream that the host cancelled.
-var errGone = fmt.Errorf("host disconnected: %w", context.Canceled)
+// errHostGone is returned by a plugin's stream when the host disconnects. It wraps
+// context.Canceled, so plugins can treat it like a stream that the host canceled.
+var errHostGone = fmt.Errorf("host disconnected: %w", context.Canceled)
 
-// fromHost is what a plugin sees of an error of its stream: io.EOF, the end of
-// the stream's context, or the fault of a frame that could not be read.
+// fromHost converts a stream error for the plugin. It returns io.EOF, the context's
+// error, errHostGone, or a fault for an unreadable frame.
 func fromHost(ctx context.Context, err error) error {
 	switch {
 	case err == nil || errors.Is(err, io.EOF):
@@ -171,7 +171,7 @@ func fromHost(ctx context.Context, err error) error {
 	st, _ := status.FromError(err)
 	switch st.Code() {
 	case codes.Unavailable, codes.Canceled:
-		return errGone
+		return errHostGone
 	case codes.ResourceExhausted:
 		return &core.Fault{Code: core.FaultTooLarge, Message: st.Message()}
 	default:

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package link is the seam between a host and one generation of a plugin: the
-// same calls over gRPC (Dial's connection and Register) and within one process
-// (Local).
+// Package link connects a host to one generation of a plugin. The host calls a [Link],
+// and the plugin implements a [Server].
+//
+// [NewClient] and [Register] join the two over gRPC, where package frame encodes the
+// deliveries, verdicts, publishes and receipts. [Local] joins them within one process
+// and passes the frames through channels. Both have the same limits and errors.
 package link
 
 import (
@@ -12,9 +15,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Link is what the host calls. Errors are *core.Fault where the plugin
-// answered, *LostError where the generation is lost, and the context's error
-// where that ended first.
+// Link is the host's client for a plugin. Its methods return a *core.Fault if the
+// plugin reported an error, a *LostError if the generation is lost, and the context's
+// error if that ended first.
 type Link interface {
 	Describe(ctx context.Context, r *transportpb.DescribeRequest) (*transportpb.DescribeResponse, error)
 	Configure(ctx context.Context, r *transportpb.ConfigureRequest) (*transportpb.ConfigureResponse, error)
@@ -32,17 +35,17 @@ type Link interface {
 // SubscribeStream is the host's side of a subscription. One goroutine may send
 // while another receives.
 type SubscribeStream interface {
-	// Send encodes the request before it returns; nothing of it is kept.
+	// Send does not retain r after it returns.
 	Send(r *frame.SubscribeRequest) error
 	CloseSend() error
-	// Recv fills r. The frame of deliveries in it is the caller's to release.
-	// io.EOF is the orderly end.
+	// Recv fills r. The caller must release r.Deliveries if it is set. Recv returns
+	// io.EOF when the stream ends cleanly.
 	Recv(r *frame.SubscribeResponse) error
 }
 
 // PublishStream is the host's side of the publish stream.
 type PublishStream interface {
-	// Send takes over one holder of p.
+	// Send consumes one reference to p.
 	Send(p *frame.Publishes) error
 	CloseSend() error
 	// Recv appends the receipts of one frame to rs.
@@ -73,16 +76,17 @@ type Server interface {
 // may send while another receives.
 type ServerSubscribeStream interface {
 	Context() context.Context
-	// Send encodes what r holds before it returns and drops one holder of its
-	// deliveries.
+	// Send consumes one reference to r.Deliveries, if set. It encodes or copies r
+	// before it returns.
 	Send(r *frame.SubscribeResponse) error
-	// Recv fills r; io.EOF is the host's half-close. What r holds is valid
-	// until the next Recv.
+	// Recv fills r, which is valid until the next Recv. It returns io.EOF after the
+	// host calls CloseSend.
 	Recv(r *frame.SubscribeRequest) error
 }
 
-// Copies reports whether Send leaves nothing of deliveries with anybody: in
-// process they are the host's own then.
+// CopiesDeliveries reports whether s.Send copies deliveries, so that their memory can
+// be reused once it returns. That is true over gRPC. In process, the host receives the
+// same memory.
 func Copies(s ServerSubscribeStream) bool {
 	_, ok := s.(*serverSubscribe)
 	return ok
@@ -92,7 +96,7 @@ func Copies(s ServerSubscribeStream) bool {
 type ServerPublishStream interface {
 	Context() context.Context
 	Send(rs []frame.Receipt) error
-	// Recv returns a frame that is the caller's to release.
+	// Recv returns a frame that the caller must release.
 	Recv() (*frame.Publishes, error)
 }
 
@@ -103,8 +107,7 @@ type ServerSuperviseStream interface {
 	Recv() (*transportpb.SuperviseRequest, error)
 }
 
-// LostError says that a plugin's generation is lost: its process or its
-// connection ended.
+// LostError reports that a plugin's process or connection has ended.
 type LostError struct{ Cause error }
 
 // Error names the cause.

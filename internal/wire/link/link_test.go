@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// server is a plugin of functions; a missing one answers an unsupported fault.
+// server is a plugin built from functions. A nil function returns an unsupported fault.
 type server struct {
 	describe  func(ctx context.Context, r *pb.DescribeRequest) (*pb.DescribeResponse, error)
 	request   func(ctx context.Context, r *pb.RequestRequest) (*pb.RequestResponse, error)
@@ -83,12 +83,12 @@ func (s *server) Supervise(st link.ServerSuperviseStream) error {
 	return s.supervise(st)
 }
 
-// opener opens a link to s and returns what breaks it as a death would.
+// opener opens a link to s. Calling die simulates a plugin crash.
 type opener func(t testing.TB, s link.Server) (l link.Link, die func())
 
-// kinds runs test over each kind of link, in a synctest bubble: a wait that never
+// forEachLink runs test over each kind of link, in a synctest bubble: a wait that never
 // ends is reported as a deadlock.
-func kinds(t *testing.T, test func(t *testing.T, open opener)) {
+func forEachLink(t *testing.T, test func(t *testing.T, open opener)) {
 	t.Helper()
 	for name, open := range map[string]opener{"grpc": overGRPC, "local": overLocal} {
 		t.Run(name, func(t *testing.T) {

@@ -12,36 +12,34 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// LocalLink is a link to a server in this process. Nothing is serialised: what
-// one side sends the other receives, frames with their holders included, so
-// neither side may change what it has sent. Errors, limits, contexts and the
-// ends of streams are those of gRPC.
+// LocalLink is a Link to a server in the same process. It passes values and frame
+// references without serializing them, so neither side may modify a value after sending
+// it. Errors, limits, contexts and stream shutdown behave as they do over gRPC.
 type LocalLink struct {
 	server Server
-	end    context.CancelCauseFunc // with a *LostError
-	ended  context.Context
-	mu     sync.Mutex // calls start under it, so that none starts after Break
+	cancel context.CancelCauseFunc // with a *LostError
+	ctx    context.Context
+	mu     sync.Mutex // held while a call starts, so that none starts after Break
 	calls  sync.WaitGroup
 }
 
 // Local returns a link to s.
 func Local(s Server) *LocalLink {
 	l := &LocalLink{server: s}
-	l.ended, l.end = context.WithCancelCause(context.Background())
+	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	return l
 }
 
-// Break ends the link as the death of a plugin's process would: calls and
-// streams end with a *LostError for the host and with a cancelled context for
-// the server.
+// Break simulates a crash of the plugin process. The host's calls and streams fail with
+// a *LostError, and the server's contexts are canceled.
 func (l *LocalLink) Break(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.end(&LostError{Cause: cause})
+	l.cancel(&LostError{Cause: cause})
 }
 
-// Wait returns once the server has returned from all calls and streams, or
-// when ctx ends. After a Break no further ones start.
+// Wait blocks until the server has returned from all calls and streams, or ctx ends. No
+// new calls start after Break.
 func (l *LocalLink) Wait(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -56,16 +54,16 @@ func (l *LocalLink) Wait(ctx context.Context) error {
 	}
 }
 
-// begin starts a call of the server whose context ends with ctx and the link.
-// The server's side calls done when it has returned.
-func (l *LocalLink) begin(ctx context.Context) (server context.Context, done func(), err error) {
+// beginCall registers a call and returns the server's context, which ends when ctx ends
+// or the link breaks. Call done when the server returns.
+func (l *LocalLink) beginCall(ctx context.Context) (server context.Context, done func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.over(ctx); err != nil {
+	if err := l.endError(ctx); err != nil {
 		return nil, nil, err
 	}
 	server, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(l.ended, cancel)
+	stop := context.AfterFunc(l.ctx, cancel)
 	l.calls.Add(1)
 	return server, func() {
 		stop()
@@ -74,87 +72,87 @@ func (l *LocalLink) begin(ctx context.Context) (server context.Context, done fun
 	}, nil
 }
 
-// over is the error of a call whose context or link has ended, nil before.
-func (l *LocalLink) over(ctx context.Context) error {
-	if l.ended.Err() != nil {
-		return context.Cause(l.ended)
+// endError returns an error if the link is broken or ctx has ended.
+func (l *LocalLink) endError(ctx context.Context) error {
+	if l.ctx.Err() != nil {
+		return context.Cause(l.ctx)
 	}
 	return ctx.Err()
 }
 
-// answer is what a call of the server returned.
-type answer[Out any] struct {
+// callResult holds the return values of a server method.
+type callResult[Out any] struct {
 	out *Out
 	err error
 }
 
-// localCall calls the server and waits for its answer or the end of ctx, as a
-// call over gRPC does.
+// localCall calls a server method in a goroutine. Like a gRPC call, it returns early if
+// ctx ends.
 func localCall[In, Out any, PIn message[In], POut message[Out]](
 	ctx context.Context, l *LocalLink, in PIn, call func(ctx context.Context, r *In) (*Out, error),
 ) (*Out, error) {
 	if err := checkSize(in); err != nil {
 		return nil, err
 	}
-	server, done, err := l.begin(ctx)
+	server, done, err := l.beginCall(ctx)
 	if err != nil {
 		return nil, err
 	}
-	answers := make(chan answer[Out], 1)
+	results := make(chan callResult[Out], 1)
 	go func() {
 		defer done()
 		out, err := call(server, in)
 		if err == nil {
-			err = checkAnswer(POut(out))
+			err = checkResponse(POut(out))
 		}
-		answers <- answer[Out]{out, err}
+		results <- callResult[Out]{out, err}
 	}()
 	select {
-	case a := <-answers:
-		if a.err != nil {
-			return nil, l.fromServer(ctx, a.err)
+	case r := <-results:
+		if r.err != nil {
+			return nil, l.fromServer(ctx, r.err)
 		}
-		return a.out, nil
+		return r.out, nil
 	case <-ctx.Done():
-	case <-l.ended.Done():
+	case <-l.ctx.Done():
 	}
-	return nil, l.over(ctx)
+	return nil, l.endError(ctx)
 }
 
-// fromServer is what the host sees of an error that the server returned.
+// fromServer converts a server's error to the one that the host receives.
 func (l *LocalLink) fromServer(ctx context.Context, err error) error {
-	if over := l.over(ctx); over != nil {
-		return over
+	if endErr := l.endError(ctx); endErr != nil {
+		return endErr
 	}
 	return AsFault(err)
 }
 
-// Describe calls the server's.
+// Describe implements [Link].
 func (l *LocalLink) Describe(ctx context.Context, r *transportpb.DescribeRequest) (*transportpb.DescribeResponse, error) {
 	return localCall(ctx, l, r, l.server.Describe)
 }
 
-// Configure calls the server's.
+// Configure implements [Link].
 func (l *LocalLink) Configure(ctx context.Context, r *transportpb.ConfigureRequest) (*transportpb.ConfigureResponse, error) {
 	return localCall(ctx, l, r, l.server.Configure)
 }
 
-// Inspect calls the server's.
+// Inspect implements [Link].
 func (l *LocalLink) Inspect(ctx context.Context, r *transportpb.InspectRequest) (*transportpb.InspectResponse, error) {
 	return localCall(ctx, l, r, l.server.Inspect)
 }
 
-// Connect calls the server's.
+// Connect implements [Link].
 func (l *LocalLink) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*transportpb.ConnectResponse, error) {
 	return localCall(ctx, l, r, l.server.Connect)
 }
 
-// Request calls the server's.
+// Request implements [Link].
 func (l *LocalLink) Request(ctx context.Context, r *transportpb.RequestRequest) (*transportpb.RequestResponse, error) {
 	return localCall(ctx, l, r, l.server.Request)
 }
 
-// Close calls the server's.
+// Close implements [Link].
 func (l *LocalLink) Close(ctx context.Context, r *transportpb.CloseRequest) (*transportpb.CloseResponse, error) {
 	return localCall(ctx, l, r, l.server.Close)
 }
@@ -181,7 +179,7 @@ func (l *LocalLink) Publish(ctx context.Context) (PublishStream, error) {
 	return &localPublish{s}, nil
 }
 
-// Supervise opens the stream of supervision.
+// Supervise opens the supervision stream.
 func (l *LocalLink) Supervise(ctx context.Context) (SuperviseStream, error) {
 	s, err := openLocal(ctx, l, func(s *localStream[*transportpb.SuperviseRequest, *transportpb.SuperviseResponse]) error {
 		return l.server.Supervise(&localServerSupervise{s})
@@ -192,5 +190,5 @@ func (l *LocalLink) Supervise(ctx context.Context) (SuperviseStream, error) {
 	return &localSupervise{s}, nil
 }
 
-// clone copies a generated message, whose sender may use it again.
+// clone copies a generated message, so that the sender can reuse it.
 func clone[T proto.Message](m T) T { return proto.CloneOf(m) }

@@ -23,7 +23,7 @@ import (
 )
 
 func TestCancelEndsAStream(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		ended := make(chan error, 1)
 		l, _ := open(t, &server{subscribe: func(s link.ServerSubscribeStream) error {
 			if err := s.Send(&frame.SubscribeResponse{CaughtUp: true}); err != nil {
@@ -55,7 +55,7 @@ func TestCancelEndsAStream(t *testing.T) {
 }
 
 func TestDeadlineEndsACall(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		stuck := make(chan struct{})
 		l, _ := open(t, &server{request: func(context.Context, *pb.RequestRequest) (*pb.RequestResponse, error) {
 			<-stuck // deaf to its context
@@ -73,7 +73,7 @@ func TestDeadlineEndsACall(t *testing.T) {
 }
 
 func TestDeathIsLost(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		busy, gone := make(chan struct{}, 3), make(chan struct{}, 3)
 		l, die := open(t, &server{
 			request: func(ctx context.Context, _ *pb.RequestRequest) (*pb.RequestResponse, error) {
@@ -139,7 +139,7 @@ func TestDeathIsLost(t *testing.T) {
 // size and limit, and the stream goes on.
 func TestOverLimit(t *testing.T) {
 	large := make([]byte, frame.MaxPayload+1)
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		refusals := make(chan error, 2)
 		l, _ := open(t, &server{
 			subscribe: func(s link.ServerSubscribeStream) error {
@@ -204,7 +204,7 @@ func TestOverLimit(t *testing.T) {
 // much memory.
 func TestOverLimitOfControl(t *testing.T) {
 	many := []*pb.Capabilities{{Address: strings.Repeat("a", frame.MaxControl)}}
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		refusals := make(chan error, 2)
 		l, _ := open(t, &server{
 			describe: func(context.Context, *pb.DescribeRequest) (*pb.DescribeResponse, error) {
@@ -257,7 +257,7 @@ func TestLargest(t *testing.T) {
 		"1 MiB in 3000 headers": {Name: "orders", Headers: headers},
 	} {
 		t.Run(name, func(t *testing.T) {
-			kinds(t, func(t *testing.T, open opener) { crossBoth(t, open, message) })
+			forEachLink(t, func(t *testing.T, open opener) { crossBoth(t, open, message) })
 		})
 	}
 }
@@ -326,7 +326,7 @@ func sameMessage(a, b core.Message) bool {
 // a side: no reader waits for its own writer.
 func TestBothDirectionsAtOnce(t *testing.T) {
 	const total = 20_000
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		l, _ := open(t, &server{subscribe: func(s link.ServerSubscribeStream) error {
 			sent := make(chan error, 1)
 			go func() {
@@ -403,7 +403,7 @@ func TestBothDirectionsAtOnce(t *testing.T) {
 // TestASenderWaits shows that what is not read is bounded, and that the end of
 // the stream frees its sender.
 func TestASenderWaits(t *testing.T) {
-	kinds(t, func(t *testing.T, open opener) {
+	forEachLink(t, func(t *testing.T, open opener) {
 		const most = 1000
 		var sent atomic.Int64
 		ended := make(chan error, 1)

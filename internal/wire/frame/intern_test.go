@@ -13,9 +13,9 @@ import (
 // Names, scopes, header names and dedup ids may be kept: a map keyed by them must
 // find them again when the frame's memory is used for another one.
 func TestStringsOutliveTheirFrame(t *testing.T) {
-	long := strings.Repeat("n", wordMost+1)
+	long := strings.Repeat("n", maxInternLength+1)
 	kept := map[string]bool{}
-	for i := range 3 * wordSlots {
+	for i := range 3 * internSlots {
 		name := fmt.Sprintf("orders-%d", i)
 		m := core.Message{Name: name, Headers: core.Headers{{Name: "x-" + name, Value: []byte("v")}, {Name: long}}}
 		var e PublishEncoder
@@ -69,13 +69,13 @@ func TestStringsOfDeliveriesOutliveTheirFrame(t *testing.T) {
 
 // Words are found whatever stood in their place in the message before.
 func TestWordsOfMessagesThatDiffer(t *testing.T) {
-	var w words
+	var w interner
 	for i := range 200 {
-		w.begin()
-		for k := range 2*wordOrder + i%3 {
-			want := strings.Repeat("w", k*i%(wordMost+3)) + fmt.Sprint(i%5*k)
+		w.beginMessage()
+		for k := range 2*recentSlots + i%3 {
+			want := strings.Repeat("w", k*i%(maxInternLength+3)) + fmt.Sprint(i%5*k)
 			b := []byte(want)
-			got := w.of(b)
+			got := w.intern(b)
 			clear(b)
 			if got != want {
 				t.Fatalf("message %d, word %d: %q, want %q", i, k, got, want)

@@ -11,12 +11,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The ways in which bytes are no frame.
+// Decoding errors.
 var (
-	errTruncated = errors.New("truncated field")
-	errTag       = errors.New("field number out of range")
-	errTooMany   = errors.New("too many entries in one frame")
-	errControl   = fmt.Errorf("over the limit of %d bytes for control data", MaxControl)
+	errTruncated       = errors.New("truncated field")
+	errTag             = errors.New("field number out of range")
+	errTooMany         = errors.New("too many entries in one frame")
+	errControlTooLarge = fmt.Errorf("over the limit of %d bytes for control data", MaxControl)
 )
 
 // reader walks over the fields of one message.
@@ -66,8 +66,8 @@ func (r *reader) longTag() (uint64, error) {
 	return t, nil
 }
 
-// bytes reads a field of bytes, which stays a part of the message's memory. An
-// empty one is nil.
+// bytes reads a length-delimited field without copying. It returns nil for an empty
+// field.
 func (r *reader) bytes() ([]byte, error) {
 	n, err := r.varint()
 	if err != nil {
@@ -85,13 +85,14 @@ func (r *reader) bytes() ([]byte, error) {
 	return v, nil
 }
 
-// word reads a field of bytes as a string with memory of its own.
-func (r *reader) word(w *words) (string, error) {
+// internedString reads a length-delimited field as a string that does not reference the
+// input.
+func (r *reader) internedString(in *interner) (string, error) {
 	v, err := r.bytes()
-	return w.of(v), err
+	return in.intern(v), err
 }
 
-// skip passes over a field that is not known.
+// skip skips an unknown field.
 func (r *reader) skip(tag uint64) error {
 	n := protowire.ConsumeFieldValue(protowire.Number(tag>>3), protowire.Type(tag&7), r.b[r.i:])
 	if n < 0 {
@@ -101,19 +102,18 @@ func (r *reader) skip(tag uint64) error {
 	return nil
 }
 
-// enum reads an enum whose highest known value is last. What a newer side
-// means by a higher one is not known here, so it reads as unspecified.
+// enum reads an enum whose highest known value is last. A higher value, such as one
+// from a newer peer, becomes 0 (unspecified).
 func (r *reader) enum(last uint8) (uint8, error) {
 	v, err := r.varint()
-	if n := uint32(v); n <= uint32(last) { // an enum has 32 bits, whatever its varint has
+	if n := uint32(v); n <= uint32(last) { // protobuf truncates enums to 32 bits
 		return uint8(n), err
 	}
 	return 0, err
 }
 
-// header reads an embedded Header, whose value stays a part of the message's
-// memory.
-func (r *reader) header(h *core.Header, w *words) error {
+// header reads an embedded Header. Its value points into the input.
+func (r *reader) header(h *core.Header, in *interner) error {
 	b, err := r.bytes()
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (r *reader) header(h *core.Header, w *words) error {
 		}
 		switch tag {
 		case 1<<3 | wireBytes:
-			h.Name, err = m.word(w)
+			h.Name, err = m.internedString(in)
 		case 2<<3 | wireBytes:
 			h.Value, err = m.bytes()
 		default:
@@ -138,8 +138,8 @@ func (r *reader) header(h *core.Header, w *words) error {
 	return nil
 }
 
-// readEntries appends what read makes of each embedded message of field 1, at
-// most MaxEntries.
+// readEntries decodes each embedded message in field 1 with read and appends it to
+// list. It fails if there are more than MaxEntries.
 func readEntries[T any](b []byte, list []T, read func(b []byte, entry *T) error) ([]T, error) {
 	for m := (reader{b: b}); m.more(); {
 		tag, err := m.tag()
@@ -168,9 +168,9 @@ func readEntries[T any](b []byte, list []T, read func(b []byte, entry *T) error)
 	return list, nil
 }
 
-// count counts the embedded messages of a field, without looking into them.
-// Broken bytes end the count; the reading itself finds them again.
-func count(b []byte, field uint64) int {
+// countField counts the occurrences of an embedded message field without decoding them.
+// It stops at malformed input, which the decoder reports later.
+func countField(b []byte, field uint64) int {
 	n := 0
 	for r := (reader{b: b}); r.more(); {
 		tag, err := r.tag()

@@ -12,25 +12,25 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// SubscribeRequestEncoder writes a SubscribeRequest in as many wire messages as
-// the limits ask for: Reset, then Size and Append after each Next that is true.
+// SubscribeRequestEncoder encodes a SubscribeRequest as one or more wire messages. Call
+// Reset, then Size and Append each time Next returns true.
 type SubscribeRequestEncoder struct {
-	settle  cutter[VerdictRun]
-	runs    []VerdictRun // of this wire message
-	content int          // their size
-	part    []byte       // any other part, written
-	parts   int          // how many of those are left
+	settle      splitter[VerdictRun]
+	runs        []VerdictRun // in the current wire message
+	contentSize int          // encoded size of runs
+	part        []byte       // the encoded request, if it is not Settle
+	partsLeft   int          // 1 until Next has yielded part
 }
 
-// Reset starts with r, which must not change until the last Append. It refuses
-// r as a whole when a part of it cannot travel.
+// Reset starts encoding r, which must not change until the last Append. It returns a
+// fault if any of r is invalid or too large.
 func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Fault) {
-	*e = SubscribeRequestEncoder{part: e.part[:0], parts: 1}
+	*e = SubscribeRequestEncoder{part: e.part[:0], partsLeft: 1}
 	switch {
 	case len(r.Settle) > 0:
-		e.parts = 0
-		e.settle = newCutter(r.Settle, MaxEntries, sizeRun)
-		if !e.settle.fits() {
+		e.partsLeft = 0
+		e.settle = newSplitter(r.Settle, MaxEntries, sizeRun)
+		if !e.settle.entriesFit() {
 			return tooLong("a reject reason")
 		}
 	case r.Credit != nil:
@@ -44,25 +44,25 @@ func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Faul
 	case r.Stop:
 		e.part = appendLength(e.part, 5, 0)
 	default:
-		e.parts = 0
+		e.partsLeft = 0
 	}
 	return refused
 }
 
 // Next moves to the next wire message and reports whether there is one.
 func (e *SubscribeRequestEncoder) Next() bool {
-	if e.settle.ahead > 0 {
-		e.runs, e.content = e.settle.next()
+	if e.settle.nextCount > 0 {
+		e.runs, e.contentSize = e.settle.next()
 		return true
 	}
-	e.parts--
-	return e.parts == 0
+	e.partsLeft--
+	return e.partsLeft == 0
 }
 
 // Size is the size of the wire message.
 func (e *SubscribeRequestEncoder) Size() int {
 	if len(e.runs) > 0 {
-		return sizeMessage(e.content)
+		return sizeMessage(e.contentSize)
 	}
 	return len(e.part)
 }
@@ -72,7 +72,7 @@ func (e *SubscribeRequestEncoder) Append(b []byte) []byte {
 	if len(e.runs) == 0 {
 		return append(b, e.part...)
 	}
-	b = appendLength(b, 3, e.content)
+	b = appendLength(b, 3, e.contentSize)
 	for i := range e.runs {
 		b = appendRun(b, &e.runs[i])
 	}
@@ -95,15 +95,14 @@ func appendRun(b []byte, v *VerdictRun) []byte {
 	return appendBool(b, 7, v.WantResult)
 }
 
-// SubscribeRequestDecoder reads SubscribeRequests one after the other into
-// memory that it uses again.
+// SubscribeRequestDecoder decodes SubscribeRequests, reusing its memory between calls.
 type SubscribeRequestDecoder struct {
 	runs   []VerdictRun
 	credit Credit
 }
 
-// Decode reads b into r. What r then holds is valid until the next Decode;
-// nothing of b is kept.
+// Decode decodes b into r. The result does not reference b and is valid until the next
+// Decode.
 func (d *SubscribeRequestDecoder) Decode(b []byte, r *SubscribeRequest) error {
 	*r = SubscribeRequest{}
 	for m := (reader{b: b}); m.more(); {
@@ -111,16 +110,16 @@ func (d *SubscribeRequestDecoder) Decode(b []byte, r *SubscribeRequest) error {
 		if err != nil {
 			return fmt.Errorf("decode SubscribeRequest: %w", err)
 		}
-		if err := d.part(tag, &m, r); err != nil {
+		if err := d.decodePart(tag, &m, r); err != nil {
 			return fmt.Errorf("decode SubscribeRequest: %w", err)
 		}
 	}
 	return nil
 }
 
-// part reads one part. A later part replaces an earlier one of another kind
-// and adds to one of its own, as protobuf has it.
-func (d *SubscribeRequestDecoder) part(tag uint64, m *reader, r *SubscribeRequest) error {
+// decodePart decodes one field of the oneof. As in protobuf, it merges with an earlier
+// value of the same field and replaces any other.
+func (d *SubscribeRequestDecoder) decodePart(tag uint64, m *reader, r *SubscribeRequest) error {
 	if n := tag >> 3; n < 1 || n > 5 || tag&7 != wireBytes {
 		return m.skip(tag)
 	}
@@ -162,7 +161,7 @@ func orNew[T any](m *T) *T {
 	return m
 }
 
-// merge reads a part that generated code reads.
+// merge decodes b into m using generated code.
 func merge(b []byte, m proto.Message) error {
 	return proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}.Unmarshal(b, m)
 }
@@ -210,7 +209,7 @@ func readRun(b []byte, v *VerdictRun) error {
 			n, err = m.varint()
 			v.Hold = time.Duration(n)
 		case 6<<3 | wireBytes:
-			v.Reason, err = m.ownString()
+			v.Reason, err = m.copiedString()
 		case 7<<3 | wireVarint:
 			n, err = m.varint()
 			v.WantResult = n != 0

@@ -36,19 +36,19 @@ func (s *serverSubscribe) Send(r *frame.SubscribeResponse) error {
 }
 
 func (s *serverSubscribe) Recv(r *frame.SubscribeRequest) error {
-	s.in.to = r
+	s.in.dst = r
 	return fromHost(s.stream.Context(), s.stream.RecvMsg(&s.in))
 }
 
-// requestReader reads a SubscribeRequest into to.
+// requestReader decodes a SubscribeRequest into dst.
 type requestReader struct {
 	decoder frame.SubscribeRequestDecoder
-	to      *frame.SubscribeRequest
+	dst     *frame.SubscribeRequest
 }
 
 func (r *requestReader) read(slab *[]byte) error {
 	defer frame.Pool{}.Put(slab)
-	return r.decoder.Decode(*slab, r.to)
+	return r.decoder.Decode(*slab, r.dst)
 }
 
 // serverPublish is the plugin's side of the publish stream over gRPC.
@@ -74,16 +74,16 @@ func (s *serverPublish) Send(rs []frame.Receipt) error {
 
 func (s *serverPublish) Recv() (*frame.Publishes, error) {
 	err := s.stream.RecvMsg(&s.in)
-	p := s.in.got
-	s.in.got = nil
+	p := s.in.frame
+	s.in.frame = nil
 	return p, fromHost(s.stream.Context(), err)
 }
 
 // publishReader reads a frame of messages to publish.
-type publishReader struct{ got *frame.Publishes }
+type publishReader struct{ frame *frame.Publishes }
 
 func (r *publishReader) read(slab *[]byte) (err error) {
-	r.got, err = frame.DecodePublishes(slab)
+	r.frame, err = frame.DecodePublishes(slab)
 	return err
 }
 
@@ -93,7 +93,7 @@ type serverSupervise struct{ stream grpc.ServerStream }
 func (s *serverSupervise) Context() context.Context { return s.stream.Context() }
 
 func (s *serverSupervise) Send(r *transportpb.SuperviseResponse) error {
-	if err := checkAnswer(r); err != nil {
+	if err := checkResponse(r); err != nil {
 		return err
 	}
 	return fromHost(s.stream.Context(), s.stream.SendMsg(r))

@@ -11,52 +11,52 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// SubscribeResponseEncoder writes a SubscribeResponse in as many wire messages
-// as the limits ask for: Reset, then Size and Append after each Next that is
-// true.
+// SubscribeResponseEncoder encodes a SubscribeResponse as one or more wire messages.
+// Call Reset, then Size and Append each time Next returns true.
 type SubscribeResponseEncoder struct {
-	deliveries cutter[Delivery]
-	settled    cutter[SettleResult]
-	items      []Delivery     // of this wire message
-	results    []SettleResult // likewise
-	content    int            // their size
-	part       []byte         // any other part, written
-	parts      int            // how many of those are left
+	deliveries  splitter[Delivery]
+	settled     splitter[SettleResult]
+	items       []Delivery     // in the current wire message
+	results     []SettleResult // in the current wire message
+	contentSize int            // encoded size of items or results
+	part        []byte         // the encoded response, if it has neither
+	partsLeft   int            // 1 until Next has yielded part
 }
 
-// Reset starts with r, which must not change until the last Append. It refuses
-// r as a whole when a part of it cannot travel.
+// Reset starts encoding r, which must not change until the last Append. It returns a
+// fault if any of r is invalid or too large.
 func (e *SubscribeResponseEncoder) Reset(r *SubscribeResponse) (refused *core.Fault) {
 	*e = SubscribeResponseEncoder{part: e.part[:0]}
 	switch {
 	case r.Deliveries != nil:
-		e.deliveries = newCutter(r.Deliveries.Items, MaxItems, sizeDelivery)
-		if e.deliveries.small() {
+		e.deliveries = newSplitter(r.Deliveries.Items, MaxItems, sizeDelivery)
+		if e.deliveries.fitsOneFrame() {
 			return nil
 		}
 		for i := range r.Deliveries.Items {
-			if f := r.Deliveries.Items[i].Fits(); f != nil {
+			if f := r.Deliveries.Items[i].CheckSize(); f != nil {
 				return f
 			}
 		}
 	case len(r.Settled) > 0:
-		e.settled = newCutter(r.Settled, MaxEntries, sizeResult)
-		if !e.settled.fits() {
+		e.settled = newSplitter(r.Settled, MaxEntries, sizeResult)
+		if !e.settled.entriesFit() {
 			return tooLong("a settlement result")
 		}
 	case r.CaughtUp:
-		e.part, e.parts = appendLength(e.part, 6, 0), 1
+		e.part, e.partsLeft = appendLength(e.part, 6, 0), 1
 	default:
-		if field, m := r.generated(); m != nil {
-			e.parts = 1
+		if field, m := r.generatedPart(); m != nil {
+			e.partsLeft = 1
 			e.part, refused = appendPart(e.part, field, m, MaxControl)
 		}
 	}
 	return refused
 }
 
-// generated returns the part that generated code writes, and its field.
-func (r *SubscribeResponse) generated() (byte, proto.Message) {
+// generatedPart returns the field number and value of r's generated message, or nil if
+// it has none.
+func (r *SubscribeResponse) generatedPart() (byte, proto.Message) {
 	switch {
 	case r.Started != nil:
 		return 1, r.Started
@@ -72,10 +72,10 @@ func (r *SubscribeResponse) generated() (byte, proto.Message) {
 	return 0, nil
 }
 
-// Fits says which limit a part of r that is neither deliveries nor results is
-// over, nil when it is over none.
-func (r *SubscribeResponse) Fits() *core.Fault {
-	_, m := r.generated()
+// CheckSize returns a fault if r's control message exceeds MaxControl. It does not
+// check deliveries or results.
+func (r *SubscribeResponse) CheckSize() *core.Fault {
+	_, m := r.generatedPart()
 	if m == nil {
 		return nil
 	}
@@ -85,21 +85,21 @@ func (r *SubscribeResponse) Fits() *core.Fault {
 // Next moves to the next wire message and reports whether there is one.
 func (e *SubscribeResponseEncoder) Next() bool {
 	switch {
-	case e.deliveries.ahead > 0:
-		e.items, e.content = e.deliveries.next()
+	case e.deliveries.nextCount > 0:
+		e.items, e.contentSize = e.deliveries.next()
 		return true
-	case e.settled.ahead > 0:
-		e.results, e.content = e.settled.next()
+	case e.settled.nextCount > 0:
+		e.results, e.contentSize = e.settled.next()
 		return true
 	}
-	e.parts--
-	return e.parts == 0
+	e.partsLeft--
+	return e.partsLeft == 0
 }
 
 // Size is the size of the wire message.
 func (e *SubscribeResponseEncoder) Size() int {
 	if len(e.items) > 0 || len(e.results) > 0 {
-		return sizeMessage(e.content)
+		return sizeMessage(e.contentSize)
 	}
 	return len(e.part)
 }
@@ -108,13 +108,13 @@ func (e *SubscribeResponseEncoder) Size() int {
 func (e *SubscribeResponseEncoder) Append(b []byte) []byte {
 	switch {
 	case len(e.items) > 0:
-		b = appendLength(b, 2, e.content)
+		b = appendLength(b, 2, e.contentSize)
 		for i := range e.items {
 			b = appendDelivery(b, &e.items[i])
 		}
 		return b
 	case len(e.results) > 0:
-		b = appendLength(b, 3, e.content)
+		b = appendLength(b, 3, e.contentSize)
 		for i := range e.results {
 			b = appendResult(b, &e.results[i])
 		}
@@ -135,21 +135,21 @@ func appendResult(b []byte, r *SettleResult) []byte {
 	return appendFault(b, 4, r.Fault)
 }
 
-// DecodeSubscribeResponse reads the bytes of slab, a buffer of the Pool, into
-// r. It takes slab over: a frame of deliveries in r holds it until it is
-// released; everything else in r has memory of its own.
+// DecodeSubscribeResponse decodes slab into r and takes ownership of slab, which must
+// come from Pool. r.Deliveries keeps the slab until it is released. No other field
+// references it.
 func DecodeSubscribeResponse(slab *[]byte, r *SubscribeResponse) error {
 	*r = SubscribeResponse{}
 	err := decodeSubscribeResponse(*slab, r)
 	if r.Deliveries == nil {
 		Pool{}.Put(slab)
 	} else {
-		r.Deliveries.store.slab = slab
+		r.Deliveries.storage.slab = slab
 	}
 	if err == nil {
 		return nil
 	}
-	r.become(SubscribeResponse{})
+	r.replace(SubscribeResponse{})
 	return fmt.Errorf("decode SubscribeResponse: %w", err)
 }
 
@@ -170,53 +170,53 @@ func decodeSubscribeResponse(b []byte, r *SubscribeResponse) error {
 			return err
 		}
 		if field := tag >> 3; field != 2 && field != 3 && len(b) > MaxControl {
-			return errControl // parts of one kind add up, so the whole counts
+			return errControlTooLarge // repeated fields are merged, so limit the whole message
 		}
-		if err := r.part(tag>>3, v); err != nil {
+		if err := r.decodePart(tag>>3, v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// part reads one part. A later part replaces an earlier one of another kind
-// and adds to one of its own, as protobuf has it.
-func (r *SubscribeResponse) part(field uint64, b []byte) error {
+// decodePart decodes one field of the oneof. As in protobuf, it merges with an earlier
+// value of the same field and replaces any other.
+func (r *SubscribeResponse) decodePart(field uint64, b []byte) error {
 	switch field {
 	case 1:
-		r.become(SubscribeResponse{Started: orNew(r.Started)})
+		r.replace(SubscribeResponse{Started: orNew(r.Started)})
 		return merge(b, r.Started)
 	case 2:
 		d := r.Deliveries
 		if d == nil {
-			d = DeliveriesOf(count(b, 1))
+			d = DeliveriesOf(countField(b, 1))
 		}
-		r.become(SubscribeResponse{Deliveries: d})
+		r.replace(SubscribeResponse{Deliveries: d})
 		return readDeliveries(b, d)
 	case 3:
 		results, err := readEntries(b, r.Settled, readResult)
-		r.become(SubscribeResponse{Settled: results})
+		r.replace(SubscribeResponse{Settled: results})
 		return err
 	case 4:
-		r.become(SubscribeResponse{Void: orNew(r.Void)})
+		r.replace(SubscribeResponse{Void: orNew(r.Void)})
 		return merge(b, r.Void)
 	case 5:
-		r.become(SubscribeResponse{Sought: orNew(r.Sought)})
+		r.replace(SubscribeResponse{Sought: orNew(r.Sought)})
 		return merge(b, r.Sought)
 	case 6:
-		r.become(SubscribeResponse{CaughtUp: true})
+		r.replace(SubscribeResponse{CaughtUp: true})
 		return merge(b, &transportpb.CaughtUp{})
 	case 7:
-		r.become(SubscribeResponse{Report: orNew(r.Report)})
+		r.replace(SubscribeResponse{Report: orNew(r.Report)})
 		return merge(b, r.Report)
 	default:
-		r.become(SubscribeResponse{Ended: orNew(r.Ended)})
+		r.replace(SubscribeResponse{Ended: orNew(r.Ended)})
 		return merge(b, r.Ended)
 	}
 }
 
-// become makes r next, whose deliveries are r's own or none.
-func (r *SubscribeResponse) become(next SubscribeResponse) {
+// replace overwrites r with next. It releases r's deliveries unless next keeps them.
+func (r *SubscribeResponse) replace(next SubscribeResponse) {
 	if r.Deliveries != nil && next.Deliveries == nil {
 		r.Deliveries.Release()
 	}

@@ -5,14 +5,14 @@ package link
 import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
-	protocodec "google.golang.org/grpc/encoding/proto" // registers the codec that generated messages go to
+	protocodec "google.golang.org/grpc/encoding/proto" // registers the codec for generated messages
 	"google.golang.org/grpc/mem"
 
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// ServerOptions are what a gRPC server of a plugin needs: the codec and the
-// protocol's limits in both directions (gRPC's own are 4 MiB).
+// ServerOptions returns the options that a plugin's gRPC server needs. They set the
+// codec and raise gRPC's 4 MiB message limit to the protocol's.
 func ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ForceServerCodecV2(newCodec()),
@@ -21,7 +21,7 @@ func ServerOptions() []grpc.ServerOption {
 	}
 }
 
-// callOptions are what every call of a client needs.
+// callOptions returns the client's equivalent of ServerOptions.
 func callOptions() []grpc.CallOption {
 	return []grpc.CallOption{
 		grpc.ForceCodecV2(newCodec()),
@@ -30,32 +30,31 @@ func callOptions() []grpc.CallOption {
 	}
 }
 
-// writer is a wire message that writes itself.
+// writer is a message with its own encoder.
 type writer interface {
 	Size() int
 	Append(b []byte) []byte
 }
 
-// reader is a wire message that reads itself from a slab, which it takes over.
+// reader is a message with its own decoder. read takes ownership of the slab.
 type reader interface {
 	read(slab *[]byte) error
 }
 
-// codec sends what has its own form in that, through pooled buffers, and
-// everything else through the codec that is registered for protobuf. Both are
-// protobuf on the wire, so it has that name, and other services of the server
-// work as before.
+// codec encodes frames with package frame and pooled buffers, and all other messages
+// with the registered protobuf codec. Both produce protobuf, so codec uses the standard
+// name and other services on the same server keep working.
 type codec struct {
 	registered encoding.CodecV2
 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
 
-// Name names the wire form.
+// Name returns the name of the standard protobuf codec.
 func (codec) Name() string { return protocodec.Name }
 
-// lone is the size up to which gRPC does not give buffers back to a pool.
-const lone = 1 << 10
+// maxUnpooledSize is the size up to which gRPC does not return buffers to a pool.
+const maxUnpooledSize = 1 << 10
 
 // Marshal writes v into one buffer.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
@@ -64,7 +63,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		return c.registered.Marshal(v)
 	}
 	n := w.Size()
-	if n <= lone {
+	if n <= maxUnpooledSize {
 		return mem.BufferSlice{mem.SliceBuffer(w.Append(make([]byte, 0, n)))}, nil
 	}
 	b := frame.Pool{}.Get(n)
@@ -72,8 +71,8 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.NewBuffer(b, frame.Pool{})}, nil
 }
 
-// Unmarshal reads v. gRPC hands over pieces of 16 KiB, which are joined in a
-// slab of the frames' own pool.
+// Unmarshal decodes data into v. gRPC provides the data in 16 KiB chunks, so they are
+// first joined in a slab from frame.Pool.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	r, ok := v.(reader)
 	if !ok {

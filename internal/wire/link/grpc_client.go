@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// NewClient returns the link over a connection to a plugin. The connection
-// stays the caller's.
+// NewClient returns a Link that uses conn. The caller remains responsible for closing
+// conn.
 func NewClient(conn grpc.ClientConnInterface) Link { return &client{conn, callOptions()} }
 
 // client is the host's side over gRPC.
@@ -22,13 +22,13 @@ type client struct {
 	options []grpc.CallOption
 }
 
-// call makes a call with one answer.
+// call makes a unary RPC.
 func call[Out, In any, PIn message[In]](ctx context.Context, c *client, name string, in PIn) (*Out, error) {
 	if err := checkSize(in); err != nil {
 		return nil, err
 	}
 	out := new(Out)
-	if err := c.conn.Invoke(ctx, path(name), in, out, limited(c.options, answerLimit(out))...); err != nil {
+	if err := c.conn.Invoke(ctx, methodPath(name), in, out, withRecvLimit(c.options, responseLimit(out))...); err != nil {
 		return nil, fromRPC(ctx, err)
 	}
 	return out, nil
@@ -58,15 +58,16 @@ func (c *client) Close(ctx context.Context, r *transportpb.CloseRequest) (*trans
 	return call[transportpb.CloseResponse](ctx, c, "Close", r)
 }
 
-// limited returns options with a limit of what is received.
-func limited(options []grpc.CallOption, limit int) []grpc.CallOption {
+// withRecvLimit returns a copy of options with a limit on the size of received
+// messages.
+func withRecvLimit(options []grpc.CallOption, limit int) []grpc.CallOption {
 	return append(slices.Clone(options), grpc.MaxCallRecvMsgSize(limit))
 }
 
-// open opens a stream in both directions.
+// open opens a bidirectional stream.
 func (c *client) open(ctx context.Context, name string, limit int) (grpc.ClientStream, error) {
 	desc := &grpc.StreamDesc{StreamName: name, ClientStreams: true, ServerStreams: true}
-	s, err := c.conn.NewStream(ctx, desc, path(name), limited(c.options, limit)...)
+	s, err := c.conn.NewStream(ctx, desc, methodPath(name), withRecvLimit(c.options, limit)...)
 	if err != nil {
 		return nil, fromRPC(ctx, err)
 	}
@@ -99,7 +100,7 @@ func (c *client) Supervise(ctx context.Context) (SuperviseStream, error) {
 
 // clientSubscribe is the host's side of a subscription over gRPC.
 type clientSubscribe struct {
-	ctx    context.Context // the caller's: the stream's own ends with the stream, whatever ended it
+	ctx    context.Context // the caller's context; the stream's own is canceled on any stream error
 	stream grpc.ClientStream
 	out    frame.SubscribeRequestEncoder
 	in     responseReader
@@ -120,14 +121,14 @@ func (s *clientSubscribe) Send(r *frame.SubscribeRequest) error {
 func (s *clientSubscribe) CloseSend() error { return fromRPC(s.ctx, s.stream.CloseSend()) }
 
 func (s *clientSubscribe) Recv(r *frame.SubscribeResponse) error {
-	s.in.to = r
+	s.in.dst = r
 	return fromRPC(s.ctx, s.stream.RecvMsg(&s.in))
 }
 
-// responseReader reads a SubscribeResponse into to.
-type responseReader struct{ to *frame.SubscribeResponse }
+// responseReader decodes a SubscribeResponse into dst.
+type responseReader struct{ dst *frame.SubscribeResponse }
 
-func (r *responseReader) read(slab *[]byte) error { return frame.DecodeSubscribeResponse(slab, r.to) }
+func (r *responseReader) read(slab *[]byte) error { return frame.DecodeSubscribeResponse(slab, r.dst) }
 
 // clientPublish is the host's side of the publish stream over gRPC.
 type clientPublish struct {
@@ -153,19 +154,19 @@ func (s *clientPublish) Send(p *frame.Publishes) error {
 func (s *clientPublish) CloseSend() error { return fromRPC(s.ctx, s.stream.CloseSend()) }
 
 func (s *clientPublish) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
-	s.in.to = rs
+	s.in.dst = rs
 	err := s.stream.RecvMsg(&s.in)
-	rs, s.in.to = s.in.to, nil
+	rs, s.in.dst = s.in.dst, nil
 	return rs, fromRPC(s.ctx, err)
 }
 
-// receiptReader appends receipts to to.
-type receiptReader struct{ to []frame.Receipt }
+// receiptReader decodes receipts and appends them to dst.
+type receiptReader struct{ dst []frame.Receipt }
 
 func (r *receiptReader) read(slab *[]byte) error {
 	defer frame.Pool{}.Put(slab)
-	rs, err := frame.DecodeReceipts(*slab, r.to)
-	r.to = rs
+	rs, err := frame.DecodeReceipts(*slab, r.dst)
+	r.dst = rs
 	return err
 }
 

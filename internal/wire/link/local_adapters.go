@@ -10,29 +10,29 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// localRequest is a request of the host in memory of its own, which is used
-// again once the server asks for the next.
+// localRequest is a pooled copy of a host's request. It is recycled at the server's
+// next Recv.
 type localRequest struct {
 	frame.SubscribeRequest
 	runs   []frame.VerdictRun
 	credit frame.Credit
 }
 
-// localRequests are those not in use.
+// localRequests pools *localRequest values.
 var localRequests sync.Pool
 
-// keep copies r.
-func (k *localRequest) keep(r *frame.SubscribeRequest) {
-	k.SubscribeRequest = *r
+// copyFrom makes req a deep copy of r.
+func (req *localRequest) copyFrom(r *frame.SubscribeRequest) {
+	req.SubscribeRequest = *r
 	if r.Settle != nil {
-		k.runs = append(k.runs[:0], r.Settle...)
-		k.Settle = k.runs
+		req.runs = append(req.runs[:0], r.Settle...)
+		req.Settle = req.runs
 	}
 	if r.Credit != nil {
-		k.credit = *r.Credit
-		k.Credit = &k.credit
+		req.credit = *r.Credit
+		req.Credit = &req.credit
 	}
-	k.Start, k.Seek = clone(r.Start), clone(r.Seek)
+	req.Start, req.Seek = clone(r.Start), clone(r.Seek)
 }
 
 // localSubscribe is the host's side of a subscription.
@@ -41,12 +41,12 @@ type localSubscribe struct {
 }
 
 func (s *localSubscribe) Send(r *frame.SubscribeRequest) error {
-	k, ok := localRequests.Get().(*localRequest)
+	req, ok := localRequests.Get().(*localRequest)
 	if !ok {
-		k = &localRequest{}
+		req = &localRequest{}
 	}
-	k.keep(r)
-	return s.hostSend(k)
+	req.copyFrom(r)
+	return s.hostSend(req)
 }
 
 func (s *localSubscribe) Recv(r *frame.SubscribeResponse) (err error) {
@@ -57,13 +57,13 @@ func (s *localSubscribe) Recv(r *frame.SubscribeResponse) (err error) {
 // localServerSubscribe is the server's side of a subscription.
 type localServerSubscribe struct {
 	*localStream[*localRequest, frame.SubscribeResponse]
-	last *localRequest // what the server holds
+	last *localRequest // in use by the server until its next Recv
 }
 
 func (s *localServerSubscribe) Send(r *frame.SubscribeResponse) error {
 	d := r.Deliveries
 	if d == nil {
-		if f := r.Fits(); f != nil {
+		if f := r.CheckSize(); f != nil {
 			return f
 		}
 		out := *r
@@ -71,7 +71,7 @@ func (s *localServerSubscribe) Send(r *frame.SubscribeResponse) error {
 		return s.serverSend(out)
 	}
 	for i := range d.Items {
-		if f := d.Items[i].Fits(); f != nil {
+		if f := d.Items[i].CheckSize(); f != nil {
 			d.Release()
 			return f
 		}
@@ -80,7 +80,7 @@ func (s *localServerSubscribe) Send(r *frame.SubscribeResponse) error {
 		return s.sendFrame(d)
 	}
 	var err error
-	for _, f := range d.Cut() {
+	for _, f := range d.Split() {
 		if err == nil {
 			err = s.sendFrame(f)
 		} else {
@@ -90,7 +90,7 @@ func (s *localServerSubscribe) Send(r *frame.SubscribeResponse) error {
 	return err
 }
 
-// sendFrame sends a frame, whose holder is the host's unless it fails.
+// sendFrame passes the reference to d to the host, or releases it on failure.
 func (s *localServerSubscribe) sendFrame(d *frame.Deliveries) error {
 	err := s.serverSend(frame.SubscribeResponse{Deliveries: d})
 	if err != nil {
@@ -104,13 +104,13 @@ func (s *localServerSubscribe) Recv(r *frame.SubscribeRequest) error {
 		localRequests.Put(s.last)
 		s.last = nil
 	}
-	k, err := s.serverRecv()
+	req, err := s.serverRecv()
 	if err != nil {
 		*r = frame.SubscribeRequest{}
 		return err
 	}
-	s.last = k
-	*r = k.SubscribeRequest
+	s.last = req
+	*r = req.SubscribeRequest
 	return nil
 }
 
@@ -121,7 +121,7 @@ type localPublish struct {
 
 func (s *localPublish) Send(p *frame.Publishes) error {
 	for i := range p.Items {
-		if f := p.Items[i].Fits(); f != nil {
+		if f := p.Items[i].CheckSize(); f != nil {
 			p.Release()
 			return f
 		}
@@ -130,7 +130,7 @@ func (s *localPublish) Send(p *frame.Publishes) error {
 		return s.sendFrame(p)
 	}
 	var err error
-	for _, f := range p.Cut() {
+	for _, f := range p.Split() {
 		if err == nil {
 			err = s.sendFrame(f)
 		} else {
@@ -140,7 +140,7 @@ func (s *localPublish) Send(p *frame.Publishes) error {
 	return err
 }
 
-// sendFrame sends a frame, whose holder is the server's unless it fails.
+// sendFrame passes the reference to p to the server, or releases it on failure.
 func (s *localPublish) sendFrame(p *frame.Publishes) error {
 	err := s.hostSend(p)
 	if err != nil {
@@ -188,7 +188,7 @@ type localServerSupervise struct {
 }
 
 func (s *localServerSupervise) Send(r *transportpb.SuperviseResponse) error {
-	if err := checkAnswer(r); err != nil {
+	if err := checkResponse(r); err != nil {
 		return err
 	}
 	return s.serverSend(clone(r))

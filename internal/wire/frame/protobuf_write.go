@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Field numbers up to 15 have one byte of tag: number << 3 | wire type. All
-// fields of the hot messages are below 16.
+// A tag is number<<3 | wire type. It takes one byte for field numbers up to 15, which
+// covers every field that this package encodes.
 const (
 	wireVarint = 0
 	wireBytes  = 2
@@ -91,7 +91,7 @@ func appendString(b []byte, field byte, v string) []byte {
 	return append(appendLength(b, field, len(v)), v...)
 }
 
-// appendLength opens an embedded message or a field of n bytes.
+// appendLength appends the tag and length of a length-delimited field of n bytes.
 func appendLength(b []byte, field byte, n int) []byte {
 	return appendVarint(append(b, field<<3|wireBytes), uint64(n))
 }
@@ -118,8 +118,9 @@ func appendHeaders(b []byte, field byte, hs core.Headers) []byte {
 	return b
 }
 
-// appendPart appends an embedded message that generated code writes. Writing it
-// before anything is sent keeps one that cannot travel from ending the stream.
+// appendPart appends an embedded message using generated code. Encoding it before the
+// send lets the caller reject an invalid or oversized message without breaking the
+// stream.
 func appendPart(b []byte, field byte, m proto.Message, limit int) ([]byte, *core.Fault) {
 	n := proto.Size(m)
 	if f := checkPart(m, n, limit); f != nil {
@@ -133,9 +134,9 @@ func appendPart(b []byte, field byte, m proto.Message, limit int) ([]byte, *core
 	return out, nil
 }
 
-// checkPart refuses an embedded message of n bytes that is over a limit.
+// checkPart returns a fault if an embedded message of n bytes exceeds limit.
 func checkPart(m proto.Message, n, limit int) *core.Fault {
-	if n += wrapping; n > limit {
+	if n += entryOverhead; n > limit {
 		return TooLarge(string(m.ProtoReflect().Descriptor().Name())+" on the wire", n, limit)
 	}
 	return nil

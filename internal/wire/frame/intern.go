@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package frame
+
+import (
+	"hash/maphash"
+	"sync"
+)
+
+const (
+	// internSlots is the size of the hash table, a power of two. It exceeds the usual
+	// number of distinct names, scopes and header names on a stream.
+	internSlots = 256
+	// maxInternLength is the longest string that is cached. It keeps each table small.
+	maxInternLength = 128
+	// recentSlots is how many strings of each message are also cached by position.
+	recentSlots = 16
+)
+
+// interner converts bytes from a reused buffer to strings that callers can keep. Names
+// repeat from message to message, so it usually returns a cached string without
+// allocating.
+type interner struct {
+	slots  [internSlots]string
+	recent [recentSlots]string // the strings of recent messages, by position in the message
+	pos    int                 // position of the next string
+}
+
+// interners holds the idle interners. Any decoder can use any of them; the choice
+// affects only speed.
+var (
+	interners  = sync.Pool{New: func() any { return new(interner) }}
+	internSeed = maphash.MakeSeed()
+)
+
+// intern returns a string equal to b that does not share b's memory.
+func (in *interner) intern(b []byte) string {
+	if len(b) == 0 || len(b) > maxInternLength {
+		return string(b)
+	}
+	pos := in.pos
+	if in.pos++; pos >= recentSlots {
+		return in.lookup(b)
+	}
+	recent := &in.recent[pos]
+	if *recent != string(b) {
+		*recent = in.lookup(b)
+	}
+	return *recent
+}
+
+// beginMessage resets the position for a new message.
+func (in *interner) beginMessage() { in.pos = 0 }
+
+// lookup returns b from the hash table, replacing the slot's string on a miss.
+func (in *interner) lookup(b []byte) string {
+	slot := &in.slots[maphash.Bytes(internSeed, b)%internSlots]
+	if *slot != string(b) {
+		*slot = string(b)
+	}
+	return *slot
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package frame
+
+// splitter divides a list into frames of at most max entries and MaxBytes bytes. A
+// larger entry gets a frame of its own.
+type splitter[T any] struct {
+	rest      []T
+	max       int
+	size      func(*T) int
+	nextCount int // entries in the next frame
+	nextSize  int // their encoded size
+}
+
+func newSplitter[T any](entries []T, max int, size func(*T) int) splitter[T] {
+	sp := splitter[T]{rest: entries, max: max, size: size}
+	sp.measure()
+	return sp
+}
+
+// measure sets nextCount and nextSize.
+func (sp *splitter[T]) measure() {
+	sp.nextCount, sp.nextSize = 0, 0
+	for sp.nextCount < len(sp.rest) && sp.nextCount < sp.max {
+		s := sizeMessage(sp.size(&sp.rest[sp.nextCount]))
+		if sp.nextCount > 0 && sp.nextSize+s > MaxBytes {
+			break
+		}
+		sp.nextSize += s
+		sp.nextCount++
+	}
+}
+
+// next returns the next frame's entries and the size of its content.
+func (sp *splitter[T]) next() (entries []T, content int) {
+	entries, content = sp.rest[:sp.nextCount], sp.nextSize
+	sp.rest = sp.rest[sp.nextCount:]
+	sp.measure()
+	return entries, content
+}
+
+// fitsOneFrame reports whether the remaining entries fit in one frame of MaxBytes. If
+// so, they need no individual size checks.
+func (sp *splitter[T]) fitsOneFrame() bool {
+	return sp.nextCount == len(sp.rest) && sp.nextSize <= MaxBytes
+}
+
+// entriesFit reports whether every entry fits a wire message.
+func (sp *splitter[T]) entriesFit() bool {
+	if sp.fitsOneFrame() {
+		return true
+	}
+	for i := range sp.rest {
+		if sp.size(&sp.rest[i])+entryOverhead > MaxWireSize {
+			return false
+		}
+	}
+	return true
+}
+
+// entryOverhead is an upper bound for the tags and lengths around a frame's only entry.
+const entryOverhead = 32
