@@ -36,7 +36,6 @@ func (a *alarm) Stop() {
 	}
 }
 
-// resetTimer sets the timer for the earliest alarm.
 func (b *Broker) resetTimer() {
 	if b.timer != nil {
 		b.timer.Stop()
@@ -59,7 +58,6 @@ func (b *Broker) fireDueAlarms() {
 	b.dispatch()
 }
 
-// alarmHeap orders alarms by time.
 type alarmHeap []*alarm
 
 func (h alarmHeap) Len() int { return len(h) }

@@ -220,7 +220,6 @@ func (b *Broker) Publish(queue string, ms ...Message) []uint64 {
 	return ids
 }
 
-// queue returns the named queue, creating it if needed.
 func (b *Broker) queue(name string) *queue {
 	q := b.queues[name]
 	if q == nil {
@@ -258,7 +257,6 @@ func (b *Broker) accept(q *queue, m Message) *record {
 // countHeader holds the retry count of a republished copy.
 const countHeader = "x-ruststream-retry-count"
 
-// enqueueAfter makes a record ready for delivery after d.
 func (b *Broker) enqueueAfter(r *record, d time.Duration) {
 	r.setState(Queued)
 	r.delay = b.after(d, func() {
@@ -267,7 +265,6 @@ func (b *Broker) enqueueAfter(r *record, d time.Duration) {
 	})
 }
 
-// lose marks a record as lost.
 func (b *Broker) lose(r *record, reason string) {
 	b.finish(r, Lost, reason)
 }
@@ -320,7 +317,6 @@ func (b *Broker) Tell(c chan<- struct{}) {
 	b.watchers = append(b.watchers, c)
 }
 
-// nextRequestID returns the ID for a command to a plugin.
 func (b *Broker) nextRequestID() uint64 {
 	b.requests++
 	return b.requests
@@ -330,7 +326,6 @@ func newFault(code core.FaultCode, transient bool, format string, args ...any) *
 	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...), Transient: transient}
 }
 
-// reply builds the Reply frame for request req.
 func reply(req uint64, f *core.Fault) *wire.Frame {
 	return &wire.Frame{Kind: wire.Reply, Req: req, Fault: f}
 }

@@ -48,7 +48,6 @@ const (
 	maxBatchBytes = 128 << 10
 )
 
-// matches reports whether the subscription reads a queue.
 func (c *consumer) matches(queue string) bool { return c.peer.b.matches(c.name, queue) }
 
 func (b *Broker) matches(subscription, queue string) bool {
@@ -79,7 +78,6 @@ func (c *consumer) profile(r *record) (uint32, core.Capabilities) {
 	return i, c.profiles[i]
 }
 
-// consumer returns p's subscription with the given ID, or nil.
 func (b *Broker) consumer(p *peer, sub uint32) *consumer {
 	for _, c := range b.consumers {
 		if c.peer == p && c.subID == sub {
@@ -290,7 +288,6 @@ func (b *Broker) deliver(c *consumer, r *record) {
 	b.notify()
 }
 
-// creditSize returns the bytes of credit that a message uses.
 func creditSize(m Message) uint64 {
 	n := len(m.Payload)
 	for _, h := range m.Headers {

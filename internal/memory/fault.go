@@ -46,7 +46,6 @@ type PublishFault struct {
 	Fault   *core.Fault        // defaults to a transient fault
 }
 
-// faults holds the faults injected into one queue.
 type faults struct {
 	settles      []*SettleFault
 	publishes    []*PublishFault
@@ -135,7 +134,6 @@ func (f *faults) takePublishFault(m Message) *PublishFault {
 	return nil
 }
 
-// without returns list without v.
 func without[T comparable](list []T, v T) []T {
 	var rest []T
 	for _, o := range list {
@@ -146,7 +144,6 @@ func without[T comparable](list []T, v T) []T {
 	return rest
 }
 
-// heldReceipts stores the receipts that HoldReceipts withholds.
 type heldReceipts struct {
 	peers []*peer
 	items []wire.Item

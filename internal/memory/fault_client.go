@@ -167,7 +167,6 @@ func toggleFrame(command string, on bool) *wire.Frame {
 	return f
 }
 
-// sendAndWait sends a command and waits until the plugin has applied it.
 func (c *Client) sendAndWait(ctx context.Context, f *wire.Frame) error {
 	done, err := c.send(f)
 	if err != nil {

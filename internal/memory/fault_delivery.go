@@ -10,7 +10,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// deliveryDelay is an injected delay for a number of upcoming deliveries.
 type deliveryDelay struct {
 	delay time.Duration
 	times int
@@ -117,7 +116,6 @@ func (b *Broker) applyLoss(c *consumer, r *record, profile core.Capabilities) bo
 // duplicateIDBase keeps the IDs of injected duplicates above all other message IDs.
 const duplicateIDBase = 1 << 62
 
-// applyDuplicate queues a duplicate of r if Duplicate asked for one.
 func (b *Broker) applyDuplicate(r *record) {
 	q := r.queue
 	if q.faults.duplicate == 0 || r.msg.Twin != 0 {

@@ -82,7 +82,6 @@ func (p *Pause) release() {
 	p.b.pauses = without(p.b.pauses, p)
 }
 
-// denial makes plugins fail at a point.
 type denial struct {
 	endpoint string
 	at       Point

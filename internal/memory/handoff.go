@@ -43,13 +43,11 @@ func (c *consumer) awaitsHandoff(seq uint64) bool {
 	return !c.intakeStopped && seq > c.handedOff && seq <= c.maxCount
 }
 
-// recordHandoff records that the plugin has handed off n deliveries in total.
 func (c *consumer) recordHandoff(n uint64) {
 	c.handedOff = n
 	c.sendDeferredReceipts()
 }
 
-// sendDeferredReceipts sends the receipts that no longer wait for a handoff.
 func (c *consumer) sendDeferredReceipts() {
 	c.deferred = slices.DeleteFunc(c.deferred, func(e deferredReceipt) bool {
 		if c.awaitsHandoff(e.seq) {

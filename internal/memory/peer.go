@@ -35,7 +35,6 @@ type peer struct {
 	pendingCommands map[uint64]chan *core.Fault
 }
 
-// serve starts the read and write loops of a new connection.
 func (b *Broker) serve(conn net.Conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -76,7 +76,6 @@ func (q *queue) pushReady(r *record) {
 	heap.Push(&q.ready, r)
 }
 
-// add appends a new record to the log.
 func (q *queue) add(r *record) {
 	q.records = append(q.records, r)
 	*q.totals.counter(r.state)++
@@ -90,14 +89,12 @@ func (r *record) setState(s State) {
 	r.state = s
 }
 
-// removeReady removes a record from the ready heap, if it is there.
 func (q *queue) removeReady(r *record) {
 	if r.index >= 0 {
 		heap.Remove(&q.ready, r.index)
 	}
 }
 
-// readyHeap orders records by sortKey.
 type readyHeap []*record
 
 func (h readyHeap) Len() int           { return len(h) }

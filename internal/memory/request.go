@@ -12,7 +12,6 @@ import (
 	"github.com/longshore-go/longshore/internal/memory/wire"
 )
 
-// replyHeader holds the queue name that a reply is published to.
 const replyHeader = "reply-to"
 
 // inbox is the temporary reply address of one request.
@@ -80,7 +79,6 @@ func (b *Broker) handleRequest(p *peer, f *wire.Frame) {
 	}
 }
 
-// runResponder runs a Respond callback in a new goroutine.
 func (b *Broker) runResponder(p *peer, req uint64, responder func(Message) Message, m Message, deliverReply bool) {
 	b.responding++
 	b.wg.Go(func() {
@@ -119,7 +117,6 @@ func (b *Broker) forwardIfReply(r *record, it *wire.Item) {
 	}
 }
 
-// dropInboxes discards the pending requests of a connection.
 func (b *Broker) dropInboxes(p *peer) {
 	maps.DeleteFunc(b.inboxes, func(_ string, in inbox) bool { return in.p == p })
 }

@@ -39,7 +39,6 @@ func (b *Broker) Seek(queue string, to Position) {
 	b.dispatch()
 }
 
-// handleSeek performs a seek that a plugin requested.
 func (b *Broker) handleSeek(p *peer, f *wire.Frame) *core.Fault {
 	c := b.consumer(p, f.Sub)
 	if c == nil {
@@ -84,7 +83,6 @@ func (b *Broker) seek(q *queue, to Position) {
 	}
 }
 
-// includes reports whether r is at or after the position.
 func (p Position) includes(r *record) bool {
 	switch p.Kind {
 	case PositionBeginning:

@@ -61,7 +61,6 @@ func (v View) Pending() int {
 	return n
 }
 
-// wasSubscribed reports whether a queue has ever had a subscription.
 func (b *Broker) wasSubscribed(queue string) bool {
 	if b.subscribed[queue] {
 		return true
@@ -85,7 +84,6 @@ func (v View) Round() (m Message, ok bool) {
 	return v.b.looping.msg, true
 }
 
-// checkRedeliveryLimit stops the broker if r has been delivered too often.
 func (b *Broker) checkRedeliveryLimit(r *record) {
 	if b.redeliveryLimit == 0 {
 		return
@@ -133,7 +131,6 @@ func (b *Broker) recordVerdict(r *record, kind core.VerdictKind, it *wire.Item, 
 	b.notify()
 }
 
-// handleReleased marks the deliveries that a plugin has released.
 func (b *Broker) handleReleased(p *peer, f *wire.Frame) {
 	c := b.consumer(p, f.Sub)
 	if c == nil {

@@ -148,7 +148,6 @@ func (b *Broker) records(queue string) []*record {
 	return nil
 }
 
-// withView calls f with the broker locked.
 func withView[T any](b *Broker, f func(v View) T) T {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -87,7 +87,6 @@ func forkExec(path, name string, attr *syscall.ProcAttr) (int, error) {
 	}
 }
 
-// fds are descriptors to close after the fork.
 type fds []int
 
 func (l fds) close() {
@@ -177,7 +176,6 @@ func (c *child) reap() {
 	c.exit, c.reaped = waitExit(c.pid), true
 }
 
-// waitExit reaps a child and returns its exit status.
 func waitExit(pid int) Exit {
 	var status unix.WaitStatus
 	for {

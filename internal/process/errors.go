@@ -35,7 +35,6 @@ type StartError struct {
 	Err      error  // the underlying error, if any
 }
 
-// maxOutputChars limits StartError.Output.
 const maxOutputChars = 200
 
 // Error names the transport, the endpoint, the file, the reason and the fix.
@@ -138,7 +137,6 @@ func (e *CrashError) Error() string {
 // Unwrap returns the cause of the last crash.
 func (e *CrashError) Unwrap() error { return e.Cause }
 
-// truncateOutput shortens text to maxOutputChars characters.
 func truncateOutput(text string) string {
 	n := 0
 	for i := range text {

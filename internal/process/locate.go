@@ -178,7 +178,6 @@ func Locate(name, path string) (string, error) {
 	return "", &StartError{Name: name, Stage: StageLocate, Reason: "not found: " + notFound.describeCandidates(), Fix: notFound.Fix(), Err: notFound}
 }
 
-// installedNames returns a few installed transports, for an error message.
 func installedNames() []string {
 	const maxNames = 10
 	var all []string
@@ -285,7 +284,6 @@ func List() []Installed {
 	return found
 }
 
-// diagnoseStat explains why os.Stat failed for a path.
 func diagnoseStat(path string, err error) *startProblem {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

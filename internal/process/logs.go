@@ -37,7 +37,6 @@ func newLogBridge(log *slog.Logger) *logBridge {
 	return &logBridge{log: log, rawLimiter: newLimiter(rawLineBurst, time.Now()), tail: newTail()}
 }
 
-// stderr handles one line of the plugin's stderr.
 func (l *logBridge) stderr(line []byte) {
 	if len(bytes.TrimSpace(line)) == 0 {
 		return
@@ -58,7 +57,6 @@ func (l *logBridge) stderr(line []byte) {
 	}
 }
 
-// stdout handles a line of the plugin's stdout other than the handshake.
 func (l *logBridge) stdout(line []byte) {
 	if len(bytes.TrimSpace(line)) > 0 {
 		l.logRaw(slog.LevelWarn, "plugin wrote to stdout", line)
@@ -91,7 +89,6 @@ func (l *logBridge) logRecord(r record) {
 	_ = h.Handle(context.Background(), out)
 }
 
-// record is one record of a plugin's log.
 type record struct {
 	at      time.Time
 	level   slog.Level
@@ -99,10 +96,8 @@ type record struct {
 	attrs   []slog.Attr // in the plugin's order
 }
 
-// levelTrace is hclog's level below debug.
 const levelTrace = slog.LevelDebug - 4
 
-// hclogTimeLayout is the layout of hclog's timestamps.
 const hclogTimeLayout = "2006-01-02T15:04:05.000000Z07:00"
 
 // parseRecord reads a line of hclog's JSON; ok is false for any other line.
@@ -177,7 +172,6 @@ func convertNumber(v any) any {
 	return n.String()
 }
 
-// format renders the record as one human-readable line.
 func (r record) format() string {
 	var b strings.Builder
 	b.WriteString(strings.ToLower(r.level.String()) + ": " + r.message)

@@ -39,7 +39,6 @@ func (l *limiter) allow(now time.Time) (ok bool, dropped int) {
 	return true, dropped
 }
 
-// reset refills the bucket.
 func (l *limiter) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -135,10 +135,8 @@ func (p *handshakePipe) send(text []byte) {
 	}
 }
 
-// close makes the reader return EOF.
 func (p *handshakePipe) close() { _ = p.w.Close() }
 
-// emptyReader always returns EOF.
 type emptyReader struct{}
 
 func (emptyReader) Read([]byte) (int, error) { return 0, io.EOF }

@@ -22,7 +22,6 @@ type tail struct {
 
 func newTail() *tail { return &tail{} }
 
-// panicState tells whether a line is part of a panic.
 type panicState uint8
 
 const (
@@ -48,7 +47,6 @@ func (t *tail) addRaw(line string) panicState {
 	return noPanic
 }
 
-// add adds a formatted log record.
 func (t *tail) add(line string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

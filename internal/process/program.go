@@ -88,7 +88,6 @@ func Checksum(path string) (string, error) {
 	return checksumOf(file)
 }
 
-// checksumOf reads r to the end and returns its checksum.
 func checksumOf(r io.Reader) (string, error) {
 	hash := sha256.New()
 	if _, err := io.Copy(hash, r); err != nil {

@@ -53,7 +53,6 @@ func Start(ctx context.Context, generation uint64, o Options) (*Process, error) 
 	return p, nil
 }
 
-// logger returns the logger for one generation.
 func (o Options) logger(generation uint64, pid int) *slog.Logger {
 	log := o.Logger.With("plugin", o.Name)
 	if o.Endpoint != "" {
@@ -76,7 +75,6 @@ func (o Options) locate(ctx context.Context) (string, error) {
 	return path, err
 }
 
-// findProgram locates and checks the plugin's executable.
 func findProgram(ctx context.Context, o Options) (*program, error) {
 	path, err := o.locate(ctx)
 	if err != nil {
@@ -106,7 +104,6 @@ type spawned struct {
 	client *plugin.Client
 }
 
-// errStartTimeout is the context cause when Options.StartTimeout expires.
 var errStartTimeout = errors.New("startup timed out")
 
 // start runs the plugin, connects to it and calls Describe, all within the startup

@@ -52,7 +52,6 @@ func newClient(r *procRunner, startTimeout time.Duration) *plugin.Client {
 // running while the host is suspended, and would override a longer startup timeout.
 const minConnectTimeout = 24 * time.Hour
 
-// dialOptions returns the options for every connection to a plugin.
 func dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithIdleTimeout(0), // the socket file is removed, so gRPC could not reconnect

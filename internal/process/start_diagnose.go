@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// diagnoseExec explains why the system refused to execute a file.
 func diagnoseExec(path string, err error) *startProblem {
 	f := &startProblem{err: err}
 	switch {

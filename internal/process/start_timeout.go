@@ -7,7 +7,6 @@ import (
 	"time"
 )
 
-// timeoutTicks is the number of steps in which withActiveTimeout measures its timeout.
 const timeoutTicks = 20
 
 // withActiveTimeout is like context.WithTimeoutCause, but does not count time during

@@ -27,7 +27,6 @@ type Generation interface {
 	Kill()
 }
 
-// heartbeater is implemented by generations that support heartbeats.
 type heartbeater interface {
 	Heartbeats() (every time.Duration, missed int, level string)
 	KillHung()
@@ -254,7 +253,6 @@ func (s *Supervisor) reportBreaker(open bool, cause error) {
 	}
 }
 
-// forwardReports passes the plugin's latest reports to the hooks.
 func (s *Supervisor) forwardReports(g Generation, m *monitor) {
 	if state := m.takeLink(); state != nil && s.hooks.Link != nil {
 		s.hooks.Link(g, state.GetUp(), state.GetReason())
@@ -293,7 +291,6 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

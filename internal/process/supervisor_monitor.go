@@ -46,7 +46,6 @@ func newMonitor(g Generation) *monitor {
 	return m
 }
 
-// stop ends the stream and waits for its goroutines.
 func (m *monitor) stop() {
 	m.cancel()
 	m.tasks.Wait()

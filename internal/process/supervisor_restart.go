@@ -90,7 +90,6 @@ func (b *breaker) recordUp() bool {
 	return wasOpen
 }
 
-// restartDelay returns a delay that doubles with each recent crash.
 func (b *breaker) restartDelay() time.Duration {
 	d := backoff.Delay(b.policy.First, b.policy.Max, len(b.crashes)-1)
 	// Jitter separates plugins that crashed together. It only lengthens the delay, so

@@ -239,7 +239,6 @@ func fieldPath(location []string) string {
 	return path
 }
 
-// joinPath adds a field to a path.
 func joinPath(path, name string) string {
 	if path == "" {
 		return name

@@ -97,7 +97,6 @@ func (l *link) exit(status int) {
 	}
 }
 
-// runCommand executes a test's command and replies to the broker.
 func (l *link) runCommand(f *wire.Frame) {
 	var fault *core.Fault
 	switch f.Text {

@@ -11,7 +11,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// conn is the connected endpoint.
 type conn struct {
 	endpoint *endpoint
 	link     *link

@@ -13,7 +13,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// endpoint is the configured transport.
 type endpoint struct {
 	transport  *Transport
 	settings   settings.Settings

@@ -84,7 +84,6 @@ func (l *link) open(ctx context.Context, endpoint string, generation uint64) err
 	return l.identify(ctx, endpoint, generation)
 }
 
-// identify sends the endpoint name and generation to the broker.
 func (l *link) identify(ctx context.Context, endpoint string, generation uint64) error {
 	l.hello.Text, l.hello.Num2 = endpoint, int64(generation)
 	f := l.hello
@@ -107,7 +106,6 @@ func (l *link) attach(ctx context.Context, session string) error {
 	return nil
 }
 
-// session returns the session's name.
 func (l *link) session() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -175,7 +173,6 @@ func (l *link) cancelCall(req uint64) {
 	delete(l.waiting, req)
 }
 
-// send sends a frame that needs no reply.
 func (l *link) send(f *wire.Frame) error {
 	l.mu.Lock()
 	conn := l.conn
@@ -322,7 +319,6 @@ func (l *link) stop() {
 	l.wg.Wait()
 }
 
-// handle processes one frame from the broker.
 func (l *link) handle(f *wire.Frame) {
 	switch f.Kind {
 	case wire.Reply, wire.Welcome, wire.Results:
@@ -367,7 +363,6 @@ func toReceipt(it *wire.Item) pluginapi.Receipt {
 	return r
 }
 
-// asFault returns err as a fault.
 func asFault(err error) *core.Fault {
 	var f *core.Fault
 	if errors.As(err, &f) {

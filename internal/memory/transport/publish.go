@@ -85,7 +85,6 @@ func refusal(code core.FaultCode, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: "publish: " + fmt.Sprintf(format, args...)}
 }
 
-// publishBatch collects the messages of one Publish frame.
 type publishBatch struct {
 	link     *link
 	frame    wire.Frame
@@ -115,7 +114,6 @@ func (b *publishBatch) add(m *pluginapi.Outgoing, headers core.Headers, p core.P
 	b.size += it.Size()
 }
 
-// send writes the frame and reports the receipts that need no reply from the broker.
 func (b *publishBatch) send() {
 	if len(b.pending) == 0 {
 		return
@@ -180,7 +178,6 @@ func (l *link) flush(ctx context.Context) {
 	}
 }
 
-// wakeFlush wakes flush if no publish is pending.
 func (l *link) wakeFlush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -151,7 +151,6 @@ func toResult(it *wire.Item) pluginapi.Result {
 	return r
 }
 
-// lateAckSubscription accepts acks for voided deliveries.
 type lateAckSubscription struct{ *subscription }
 
 // AckLate acks voided deliveries by their message position.

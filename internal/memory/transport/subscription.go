@@ -175,7 +175,6 @@ func (s *subscription) signal() {
 	}
 }
 
-// handle processes one frame from the broker.
 func (s *subscription) handle(f *wire.Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -286,7 +285,6 @@ func (s *subscription) reset() {
 	s.signal()
 }
 
-// reopen resubscribes on a new connection.
 func (s *subscription) reopen() {
 	err := s.link.callAsync(s.subscribeFrame(), func(r *wire.Frame) {
 		if r == nil || r.Fault == nil {

@@ -199,7 +199,6 @@ func validateSettings(set settings.Settings) error {
 	return nil
 }
 
-// unavailable returns the transient fault for an unreachable broker.
 func unavailable(operation string, err error) *core.Fault {
 	return &core.Fault{Code: core.FaultUnavailable, Message: operation + ": " + err.Error(), Transient: true}
 }

@@ -137,7 +137,6 @@ func ToPublishing(p *transportpb.Publishing) core.Publishing {
 	}
 }
 
-// clampInt32 returns n within the range of int32.
 func clampInt32(n int) int32 {
 	const limit = 1<<31 - 1
 	return int32(min(max(n, -limit), limit))

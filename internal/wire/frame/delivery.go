@@ -4,7 +4,6 @@ package frame
 
 import "github.com/longshore-go/longshore/core"
 
-// sizeDelivery is the size of a Delivery's content.
 func sizeDelivery(d *Delivery) int {
 	return sizeUint(d.ID) + sizeBytes(len(d.Message.Name)) + sizeHeaders(d.Message.Headers) +
 		sizeBytes(len(d.Message.Payload)) + sizeUint(uint64(d.Attempt)) + sizeUint(uint64(d.Profile)) +
@@ -107,7 +106,6 @@ func readDelivery(b []byte, d *Delivery, s *storage, in *interner) error {
 	return nil
 }
 
-// readHeader reads one header of the current item.
 func (s *storage) readHeader(m *reader, in *interner) error {
 	if len(s.headers) == MaxHeaders {
 		return errTooMany

@@ -11,7 +11,6 @@ import (
 // maxDiagnostics bounds the memory of a decoded fault. Further diagnostics are skipped.
 const maxDiagnostics = 64
 
-// sizeFault is the size of a Fault's content.
 func sizeFault(f *core.Fault) int {
 	n := sizeUint(uint64(f.Code)) + sizeBytes(len(f.Message)) + sizeBool(f.Transient) + sizeUint(uint64(f.RetryAfter))
 	for i := range f.Diagnostics {
@@ -92,7 +91,6 @@ func (r *reader) fault(f *core.Fault) (*core.Fault, error) {
 	return f, nil
 }
 
-// diagnostic decodes an embedded Diagnostic and appends it to f.Diagnostics.
 func (r *reader) diagnostic(f *core.Fault) error {
 	b, err := r.bytes()
 	if err != nil {

@@ -49,7 +49,6 @@ func (in *interner) intern(b []byte) string {
 	return *recent
 }
 
-// beginMessage resets the position for a new message.
 func (in *interner) beginMessage() { in.pos = 0 }
 
 // lookup returns b from the hash table, replacing the slot's string on a miss.

@@ -15,7 +15,6 @@ var bufferSizes = [...]int{
 // values share the same buffers. Buffers above 1 MiB are not pooled.
 type Pool struct{}
 
-// buffers has one pool for each of bufferSizes.
 var buffers [len(bufferSizes)]sync.Pool
 
 // Get returns a buffer of n bytes, which is not zeroed.

@@ -25,7 +25,6 @@ type reader struct {
 	i int
 }
 
-// more reports whether there is another field.
 func (r *reader) more() bool { return r.i < len(r.b) }
 
 // varint reads a varint. Most have one byte.
@@ -92,7 +91,6 @@ func (r *reader) internedString(in *interner) (string, error) {
 	return in.intern(v), err
 }
 
-// skip skips an unknown field.
 func (r *reader) skip(tag uint64) error {
 	n := protowire.ConsumeFieldValue(protowire.Number(tag>>3), protowire.Type(tag&7), r.b[r.i:])
 	if n < 0 {

@@ -47,7 +47,6 @@ func sizeBytes(n int) int {
 // sizeMessage is the size of an embedded message of n bytes, empty or not.
 func sizeMessage(n int) int { return tagSize + sizeVarint(uint64(n)) + n }
 
-// sizeBool is the size of a bool field.
 func sizeBool(v bool) int {
 	if v {
 		return tagSize + 1
@@ -96,7 +95,6 @@ func appendLength(b []byte, field byte, n int) []byte {
 	return appendVarint(append(b, field<<3|wireBytes), uint64(n))
 }
 
-// sizeHeader is the size of a Header's content.
 func sizeHeader(h *core.Header) int { return sizeBytes(len(h.Name)) + sizeBytes(len(h.Value)) }
 
 // sizeHeaders is the size of a repeated field of headers.
@@ -134,7 +132,6 @@ func appendPart(b []byte, field byte, m proto.Message, limit int) ([]byte, *core
 	return out, nil
 }
 
-// checkPart returns a fault if an embedded message of n bytes exceeds limit.
 func checkPart(m proto.Message, n, limit int) *core.Fault {
 	if n += entryOverhead; n > limit {
 		return TooLarge(string(m.ProtoReflect().Descriptor().Name())+" on the wire", n, limit)

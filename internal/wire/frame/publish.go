@@ -50,7 +50,6 @@ func (e *PublishEncoder) Append(b []byte) []byte {
 	return b
 }
 
-// sizeOutgoing is the size of an Outgoing's content.
 func sizeOutgoing(o *Outgoing) int {
 	return sizeUint(o.ID) + sizeBytes(len(o.Message.Name)) + sizeHeaders(o.Message.Headers) +
 		sizeBytes(len(o.Message.Payload)) + sizeUint(uint64(o.Purpose)) + sizeBytes(len(o.Carry)) +

@@ -162,7 +162,6 @@ type storage struct {
 	parent  releaser      // the frame that this one was split from, if any
 }
 
-// releaser is a *Deliveries or a *Publishes.
 type releaser interface{ Release() }
 
 // acquire takes the first reference to a pooled frame.

@@ -153,7 +153,6 @@ func (d *SubscribeRequestDecoder) decodePart(tag uint64, m *reader, r *Subscribe
 	}
 }
 
-// orNew returns m, or a new one when it is nil.
 func orNew[T any](m *T) *T {
 	if m == nil {
 		return new(T)

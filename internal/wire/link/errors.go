@@ -64,7 +64,6 @@ func toStatus(err error) error {
 	return st.Err()
 }
 
-// toCode is the gRPC code of a fault.
 func toCode(c core.FaultCode) codes.Code {
 	switch c {
 	case core.FaultInvalid:

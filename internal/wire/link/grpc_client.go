@@ -16,13 +16,11 @@ import (
 // conn.
 func NewClient(conn grpc.ClientConnInterface) Link { return &client{conn, callOptions()} }
 
-// client is the host's side over gRPC.
 type client struct {
 	conn    grpc.ClientConnInterface
 	options []grpc.CallOption
 }
 
-// call makes a unary RPC.
 func call[Out, In any, PIn message[In]](ctx context.Context, c *client, name string, in PIn) (*Out, error) {
 	if err := checkSize(in); err != nil {
 		return nil, err
@@ -64,7 +62,6 @@ func withRecvLimit(options []grpc.CallOption, limit int) []grpc.CallOption {
 	return append(slices.Clone(options), grpc.MaxCallRecvMsgSize(limit))
 }
 
-// open opens a bidirectional stream.
 func (c *client) open(ctx context.Context, name string, limit int) (grpc.ClientStream, error) {
 	desc := &grpc.StreamDesc{StreamName: name, ClientStreams: true, ServerStreams: true}
 	s, err := c.conn.NewStream(ctx, desc, methodPath(name), withRecvLimit(c.options, limit)...)
@@ -125,12 +122,10 @@ func (s *clientSubscribe) Recv(r *frame.SubscribeResponse) error {
 	return fromRPC(s.ctx, s.stream.RecvMsg(&s.in))
 }
 
-// responseReader decodes a SubscribeResponse into dst.
 type responseReader struct{ dst *frame.SubscribeResponse }
 
 func (r *responseReader) read(slab *[]byte) error { return frame.DecodeSubscribeResponse(slab, r.dst) }
 
-// clientPublish is the host's side of the publish stream over gRPC.
 type clientPublish struct {
 	ctx    context.Context // as in clientSubscribe
 	stream grpc.ClientStream
@@ -160,7 +155,6 @@ func (s *clientPublish) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
 	return rs, fromRPC(s.ctx, err)
 }
 
-// receiptReader decodes receipts and appends them to dst.
 type receiptReader struct{ dst []frame.Receipt }
 
 func (r *receiptReader) read(slab *[]byte) error {
@@ -170,7 +164,6 @@ func (r *receiptReader) read(slab *[]byte) error {
 	return err
 }
 
-// clientSupervise is the host's side of supervision over gRPC.
 type clientSupervise struct {
 	ctx    context.Context // as in clientSubscribe
 	stream grpc.ClientStream

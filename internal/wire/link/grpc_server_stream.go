@@ -40,7 +40,6 @@ func (s *serverSubscribe) Recv(r *frame.SubscribeRequest) error {
 	return fromHost(s.stream.Context(), s.stream.RecvMsg(&s.in))
 }
 
-// requestReader decodes a SubscribeRequest into dst.
 type requestReader struct {
 	decoder frame.SubscribeRequestDecoder
 	dst     *frame.SubscribeRequest
@@ -51,7 +50,6 @@ func (r *requestReader) read(slab *[]byte) error {
 	return r.decoder.Decode(*slab, r.dst)
 }
 
-// serverPublish is the plugin's side of the publish stream over gRPC.
 type serverPublish struct {
 	stream grpc.ServerStream
 	out    frame.ReceiptEncoder
@@ -79,7 +77,6 @@ func (s *serverPublish) Recv() (*frame.Publishes, error) {
 	return p, fromHost(s.stream.Context(), err)
 }
 
-// publishReader reads a frame of messages to publish.
 type publishReader struct{ frame *frame.Publishes }
 
 func (r *publishReader) read(slab *[]byte) (err error) {
@@ -87,7 +84,6 @@ func (r *publishReader) read(slab *[]byte) (err error) {
 	return err
 }
 
-// serverSupervise is the plugin's side of supervision over gRPC.
 type serverSupervise struct{ stream grpc.ServerStream }
 
 func (s *serverSupervise) Context() context.Context { return s.stream.Context() }

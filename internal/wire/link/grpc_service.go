@@ -12,7 +12,6 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// serviceName is the service's full name in the protocol.
 const serviceName = "longshore.transport.v1.TransportService"
 
 // Register serves s on r, which must have been created with ServerOptions.
@@ -47,7 +46,6 @@ type message[T any] interface {
 	proto.Message
 }
 
-// unaryMethod describes a unary RPC.
 func unaryMethod[In, Out any, PIn message[In], POut message[Out]](
 	name string, call func(s Server, ctx context.Context, r *In) (*Out, error),
 ) grpc.MethodDesc {
@@ -78,7 +76,6 @@ func unaryMethod[In, Out any, PIn message[In], POut message[Out]](
 	return grpc.MethodDesc{MethodName: name, Handler: handle}
 }
 
-// bidiStream describes a bidirectional streaming RPC.
 func bidiStream(name string, serve func(s Server, g grpc.ServerStream) error) grpc.StreamDesc {
 	return grpc.StreamDesc{
 		StreamName:    name,
@@ -93,13 +90,10 @@ func bidiStream(name string, serve func(s Server, g grpc.ServerStream) error) gr
 	}
 }
 
-// methodPath returns a method's full gRPC name.
 func methodPath(method string) string { return "/" + serviceName + "/" + method }
 
-// checkSize returns a fault if m exceeds frame.MaxWireSize.
 func checkSize(m proto.Message) error { return checkLimit(m, frame.MaxWireSize) }
 
-// checkResponse returns a fault if a plugin's response exceeds its size limit.
 func checkResponse(m proto.Message) error { return checkLimit(m, responseLimit(m)) }
 
 // responseLimit returns the size limit for a plugin's response. RequestResponse has a

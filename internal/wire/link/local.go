@@ -80,7 +80,6 @@ func (l *LocalLink) endError(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// callResult holds the return values of a server method.
 type callResult[Out any] struct {
 	out *Out
 	err error

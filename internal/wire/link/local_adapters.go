@@ -18,10 +18,8 @@ type localRequest struct {
 	credit frame.Credit
 }
 
-// localRequests pools *localRequest values.
 var localRequests sync.Pool
 
-// copyFrom makes req a deep copy of r.
 func (req *localRequest) copyFrom(r *frame.SubscribeRequest) {
 	req.SubscribeRequest = *r
 	if r.Settle != nil {
@@ -114,7 +112,6 @@ func (s *localServerSubscribe) Recv(r *frame.SubscribeRequest) error {
 	return nil
 }
 
-// localPublish is the host's side of the publish stream.
 type localPublish struct {
 	*localStream[*frame.Publishes, []frame.Receipt]
 }
@@ -154,7 +151,6 @@ func (s *localPublish) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
 	return append(rs, more...), err
 }
 
-// localServerPublish is the server's side of the publish stream.
 type localServerPublish struct {
 	*localStream[*frame.Publishes, []frame.Receipt]
 }
@@ -168,7 +164,6 @@ func (s *localServerPublish) Send(rs []frame.Receipt) error {
 
 func (s *localServerPublish) Recv() (*frame.Publishes, error) { return s.serverRecv() }
 
-// localSupervise is the host's side of supervision.
 type localSupervise struct {
 	*localStream[*transportpb.SuperviseRequest, *transportpb.SuperviseResponse]
 }
@@ -182,7 +177,6 @@ func (s *localSupervise) Send(r *transportpb.SuperviseRequest) error {
 
 func (s *localSupervise) Recv() (*transportpb.SuperviseResponse, error) { return s.hostRecv() }
 
-// localServerSupervise is the server's side of supervision.
 type localServerSupervise struct {
 	*localStream[*transportpb.SuperviseRequest, *transportpb.SuperviseResponse]
 }

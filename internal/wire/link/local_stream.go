@@ -62,7 +62,6 @@ func (s *localStream[Up, Down]) CloseSend() error {
 	return nil
 }
 
-// hostSend sends to the server.
 func (s *localStream[Up, Down]) hostSend(v Up) error {
 	select {
 	case <-s.halfClosed:
@@ -85,7 +84,6 @@ func (s *localStream[Up, Down]) hostSend(v Up) error {
 	return s.link.endError(s.hostCtx)
 }
 
-// hostRecv receives from the server.
 func (s *localStream[Up, Down]) hostRecv() (v Down, err error) {
 	if err := s.link.endError(s.hostCtx); err != nil {
 		return v, err
@@ -110,7 +108,6 @@ func (s *localStream[Up, Down]) hostRecv() (v Down, err error) {
 	return v, s.link.fromServer(s.hostCtx, s.err)
 }
 
-// serverSend sends to the host.
 func (s *localStream[Up, Down]) serverSend(v Down) error {
 	if err := s.serverCtx.Err(); err != nil {
 		return err
@@ -123,7 +120,6 @@ func (s *localStream[Up, Down]) serverSend(v Down) error {
 	}
 }
 
-// serverRecv receives from the host.
 func (s *localStream[Up, Down]) serverRecv() (v Up, err error) {
 	if err := s.serverCtx.Err(); err != nil {
 		return v, err
