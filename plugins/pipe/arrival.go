@@ -12,20 +12,21 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// arrival is a line on its way to its subscriptions.
-type arrival struct {
+// parsedLine is the result of parsing an input line: a delivery, an error report or a
+// skip.
+type parsedLine struct {
 	number   uint64
-	key      string // "" = for all
+	key      string // empty if the line goes to every subscription
 	delivery pluginapi.Delivery
-	bytes    int
-	report   *pluginapi.Report // in place of a delivery
-	skip     bool              // nobody reads the key
+	size     int
+	report   *pluginapi.Report // set instead of delivery for a bad line
+	skip     bool              // no subscription reads the key
 }
 
-// parse makes a delivery of a line, or a report.
-func (i *intake) parse(raw rawLine) arrival {
-	if raw.tooBig > 0 {
-		return i.report(raw, fault.Refusal(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", raw.tooBig, i.lines.limit))
+// parse converts an input line to a delivery, or to an error report.
+func (i *intake) parse(raw rawLine) parsedLine {
+	if raw.oversize > 0 {
+		return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", raw.oversize, i.lines.limit))
 	}
 	if !i.settings.BinaryInput {
 		raw.text = trimText(raw.text)
@@ -36,50 +37,50 @@ func (i *intake) parse(raw rawLine) arrival {
 	position := strconv.AppendUint(nil, raw.number, 10)
 	if i.settings.PlainInput {
 		if len(raw.text) > MaxMessage {
-			return i.report(raw, fault.Refusal(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", len(raw.text), MaxMessage))
+			return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", len(raw.text), MaxMessage))
 		}
-		return arrival{
+		return parsedLine{
 			delivery: pluginapi.Delivery{Message: core.Message{Payload: raw.text}, Position: position},
-			bytes:    len(raw.text),
+			size:     len(raw.text),
 		}
 	}
 	l, err := parseLine(raw.text)
 	if err != nil {
-		return i.report(raw, fault.Refusal(core.FaultInvalid, "line skipped: %v", err))
+		return i.badLine(raw, fault.Refusal(core.FaultInvalid, "line skipped: %v", err))
 	}
-	number, read := i.number(&l)
-	if !read {
+	number, subscribed := i.assignSequence(&l)
+	if !subscribed {
 		i.skipHint.Do(func() {
 			i.log.Warn("skipping lines whose [key] has no subscription; subscribe to it, or set plain_input to read whole lines",
 				"key", string(l.key), "line", raw.number)
 		})
-		return arrival{skip: true}
+		return parsedLine{skip: true}
 	}
 	headers, payload, err := i.decoder.Numbered(l.payload, number)
 	if err != nil {
-		return i.report(raw, fault.Refusal(core.FaultTooLarge, "line skipped: %v", err))
+		return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line skipped: %v", err))
 	}
 	m := core.Message{Name: broadcast, Headers: headers, Payload: payload}
 	if l.key != nil {
 		m.Name = string(l.key)
 	}
 	if n := m.Size(); n > MaxMessage {
-		return i.report(raw, fault.Refusal(core.FaultTooLarge, "line skipped: payload and headers of %d bytes, the limit is %d", n, MaxMessage))
+		return i.badLine(raw, fault.Refusal(core.FaultTooLarge, "line skipped: payload and headers of %d bytes, the limit is %d", n, MaxMessage))
 	}
-	return arrival{
+	return parsedLine{
 		key:      string(l.key),
-		delivery: pluginapi.Delivery{Message: m, Position: position, PublishedAt: l.when},
-		bytes:    m.Size(),
+		delivery: pluginapi.Delivery{Message: m, Position: position, PublishedAt: l.timestamp},
+		size:     m.Size(),
 	}
 }
 
-func (i *intake) report(raw rawLine, f *core.Fault) arrival {
-	return arrival{report: &pluginapi.Report{Fault: f, Position: "line " + strconv.FormatUint(raw.number, 10)}}
+func (i *intake) badLine(raw rawLine, f *core.Fault) parsedLine {
+	return parsedLine{report: &pluginapi.Report{Fault: f, Position: "line " + strconv.FormatUint(raw.number, 10)}}
 }
 
-// number gives a line its sequence. It reports false where nobody reads the
-// key, which then has none.
-func (i *intake) number(l *line) (uint64, bool) {
+// assignSequence returns the sequence number for a line. It reports false, without
+// using up a number, if no subscription reads the line's key.
+func (i *intake) assignSequence(l *line) (uint64, bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	key := broadcast
@@ -90,11 +91,11 @@ func (i *intake) number(l *line) (uint64, bool) {
 		key = string(l.key)
 	}
 	if l.shard != 0 {
-		key += "|" + strconv.FormatUint(l.shard, 10) // no key has this character
+		key += "|" + strconv.FormatUint(l.shard, 10) // keys cannot contain '|'
 	}
-	if l.numbered {
-		i.numbers.said(key, l.sequence)
+	if l.hasSequence {
+		i.sequences.set(key, l.sequence)
 		return l.sequence, true
 	}
-	return i.numbers.next(key), true
+	return i.sequences.next(key), true
 }

@@ -22,12 +22,12 @@ type conn struct {
 	intake   *intake
 	writer   *writer
 
-	mu   sync.Mutex
-	link func(pluginapi.LinkState)
-	down string // why, "" = up
+	mu         sync.Mutex
+	reportLink func(pluginapi.LinkState)
+	downReason string // empty while the output works
 }
 
-// Subscribe opens a key.
+// Subscribe starts a subscription to a stream key.
 func (c *conn) Subscribe(_ context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
 	if !streamkey.Valid(r.Name) {
 		return nil, keyFault("subscribe", r.Name)
@@ -35,28 +35,28 @@ func (c *conn) Subscribe(_ context.Context, r pluginapi.Registration) (pluginapi
 	return c.intake.subscribe(c, r.Name)
 }
 
-// Publish prints messages in order, or brings them back to a subscription. A
-// receipt is confirmed when the line's last byte is with the operating system,
-// or its looped copy in the subscription's stream.
+// Publish prints messages in order, or loops them back to a subscription. A printed
+// message is confirmed once the operating system has its whole line. For the receipt of
+// a loopback message, see heldReceipt.
 func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
 	for i := range msgs {
 		m := &msgs[i]
-		answer := func(r pluginapi.Receipt) { done(i, r) }
-		looped, f := false, c.refuses(m)
+		done := func(r pluginapi.Receipt) { done(i, r) }
+		looped, f := false, c.validate(m)
 		if f == nil && c.endpoint.settings.Loopback {
-			looped, f = c.intake.loop(m.Message, m.Purpose, answer)
+			looped, f = c.intake.loopBack(m.Message, m.Purpose, done)
 		}
 		switch {
 		case f != nil:
-			answer(pluginapi.Refused(f))
+			done(pluginapi.Refused(f))
 		case !looped:
-			c.print(m, answer)
+			c.print(m, done)
 		}
 	}
 }
 
-// refuses says why a message can neither be printed nor come back.
-func (c *conn) refuses(m *pluginapi.Outgoing) *core.Fault {
+// validate returns a fault if m can be neither printed nor looped back.
+func (c *conn) validate(m *pluginapi.Outgoing) *core.Fault {
 	switch {
 	case !streamkey.Valid(m.Message.Name):
 		return keyFault("publish", m.Message.Name)
@@ -71,43 +71,45 @@ func (c *conn) refuses(m *pluginapi.Outgoing) *core.Fault {
 	return nil
 }
 
-// print hands a message to the writer. What an application publishes leaves the
-// number behind that this transport put onto the delivery: the next reader
-// numbers it anew, and a message without headers of its own stays a plain line.
-// Copies and dead letters keep it, as in RustStream; an empty payload does,
-// since it could not be printed without any header.
-func (c *conn) print(m *pluginapi.Outgoing, answer func(pluginapi.Receipt)) {
+// print queues a message for the writer.
+//
+// It removes the sequence header from application messages. The next reader assigns a
+// new number anyway, and a message without other headers then needs no envelope. Copies
+// and dead letters keep the header, as in RustStream. So does a message with an empty
+// payload, which cannot be printed without any header.
+func (c *conn) print(m *pluginapi.Outgoing, done func(pluginapi.Receipt)) {
 	message := m.Message
 	if m.Purpose == pluginapi.PurposeApplication && len(message.Payload) > 0 {
 		message.Headers = envelope.WithoutSequence(message.Headers)
 	}
-	if f := c.writer.put(message, m.Purpose, answer); f != nil {
-		answer(pluginapi.Refused(f))
+	if f := c.writer.enqueue(message, m.Purpose, done); f != nil {
+		done(pluginapi.Refused(f))
 	}
 }
 
-// broken ends the intake when nothing can be printed any more.
-func (c *conn) broken(f *core.Fault) {
-	c.intake.fail(f)
+// onOutputFailure aborts all subscriptions and reports the link as down. The writer
+// calls it when the output has failed permanently.
+func (c *conn) onOutputFailure(f *core.Fault) {
+	c.intake.abort(f)
 	c.mu.Lock()
-	c.down = f.Message
-	link := c.link
+	c.downReason = f.Message
+	link := c.reportLink
 	c.mu.Unlock()
 	if link != nil {
 		link(pluginapi.LinkState{Reason: f.Message})
 	}
 }
 
-// ReportLink reports the loss of the output.
+// ReportLink reports the link as down once the output has failed.
 func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 	c.mu.Lock()
-	c.link = report
-	down := c.down
+	c.reportLink = report
+	down := c.downReason
 	c.mu.Unlock()
 	report(pluginapi.LinkState{Up: down == "", Reason: down})
 }
 
-// Close stops reading and prints what was accepted, as long as ctx allows.
+// Close stops reading and flushes queued output until ctx ends.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	return nil, errors.Join(c.intake.close(ctx), c.writer.close(ctx))
 }

@@ -35,7 +35,7 @@ type textReader struct {
 
 func (t *textReader) Read(p []byte) (n int, err error) {
 	if t.decoded == nil {
-		if t.decoded, err = detectEncoding(bufio.NewReaderSize(t.raw, chunk)); err != nil {
+		if t.decoded, err = detectEncoding(bufio.NewReaderSize(t.raw, readSize)); err != nil {
 			return 0, err
 		}
 	}

@@ -21,13 +21,14 @@ type endpoint struct {
 	losses    *pluginapi.LossCounter
 }
 
-// Inspect says what lines can carry and refuses keys that cannot stand in one.
+// Inspect reports the capabilities of each subscription and destination, and rejects
+// invalid stream keys.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	var in pluginapi.Inspection
 	for _, r := range u.Registrations {
 		in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{
 			Profiles: []core.Capabilities{e.capabilities(r.Name)},
-			Shares:   others(u.Registrations, r.ID),
+			Shares:   otherIDs(u.Registrations, r.ID),
 			Findings: keyFindings(r.Name),
 		})
 	}
@@ -47,8 +48,8 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// others returns the ids of the other registrations: one reader serves all.
-func others(rs []pluginapi.Registration, id uint32) []uint32 {
+// otherIDs returns the ids of all registrations except id. They all share one reader.
+func otherIDs(rs []pluginapi.Registration, id uint32) []uint32 {
 	var ids []uint32
 	for _, r := range rs {
 		if r.ID != id {
@@ -65,7 +66,7 @@ func keyFindings(key string) []pluginapi.Finding {
 	return []pluginapi.Finding{{Option: "name", Message: quote(key) + " is not a valid stream key", Fix: streamkey.Fix}}
 }
 
-// capabilities are those of one subscription: nothing is acknowledged.
+// capabilities returns the capabilities of a subscription. Pipes have no acks.
 func (e *endpoint) capabilities(key string) core.Capabilities {
 	c := core.Capabilities{Order: core.OrderTotal}
 	if e.settings.Loopback {
@@ -74,8 +75,8 @@ func (e *endpoint) capabilities(key string) core.Capabilities {
 	return c
 }
 
-// publishing is what a destination can do: one that comes back never leaves the
-// process.
+// publishing returns the capabilities of a destination. If loops is true, its messages
+// never leave the process.
 func (e *endpoint) publishing(loops bool) core.Publishing {
 	p := core.Publishing{
 		Confirms: core.ConfirmHandedOver, Headers: core.HeadersEnveloped, Repeats: true,
@@ -90,15 +91,15 @@ func (e *endpoint) publishing(loops bool) core.Publishing {
 	return p
 }
 
-// Connect starts the reader and the writer. The input is not touched before a
-// subscription asks for it.
+// Connect starts the writer. The input is not read until a subscription asks for
+// messages.
 func (e *endpoint) Connect(context.Context, []byte) (pluginapi.Conn, error) {
 	log := e.log
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	c := &conn{endpoint: e, log: log}
-	c.writer = newWriter(e.stdio.Out, e.settings.PlainOutput, e.transport.now, log, c.broken)
+	c.writer = newWriter(e.stdio.Out, e.settings.PlainOutput, e.transport.now, log, c.onOutputFailure)
 	c.intake = newIntake(e.stdio.In, e.settings, e.transport.maxLine, log, e.losses)
 	return c, nil
 }

@@ -4,8 +4,8 @@ package pipe
 
 import "github.com/longshore-go/longshore/core"
 
-// nextStageGone is the fault of an endpoint whose output nobody reads any more.
-func nextStageGone() *core.Fault {
+// brokenPipeFault returns the fault for an output whose reader has closed it.
+func brokenPipeFault() *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultClosed,
 		Message: "write standard output: the next stage has closed its end",
@@ -15,8 +15,8 @@ func nextStageGone() *core.Fault {
 	}
 }
 
-// outputFails is the fault of an endpoint whose output takes nothing.
-func outputFails(err error) *core.Fault {
+// writeFault returns the fault for any other write error.
+func writeFault(err error) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultUnavailable,
 		Message:     err.Error(),

@@ -21,11 +21,12 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// sampleTime is the time on the lines of samples/stdio.txt.
+// sampleTime is the timestamp of the lines in testdata/stdio.txt.
 var sampleTime = time.Date(2026, 11, 30, 2, 26, 30, 999, time.UTC)
 
-// bench is an endpoint on two pipes of the test's own, called directly.
-type bench struct {
+// fixture is an endpoint that is called directly, with test pipes as its input and
+// output.
+type fixture struct {
 	t    *testing.T
 	ctx  context.Context //nolint:containedctx // of the test
 	conn pluginapi.Conn
@@ -36,7 +37,7 @@ type bench struct {
 	end  func() // closes the endpoint, once
 }
 
-// output collects what is printed.
+// output collects the printed lines.
 type output struct {
 	r    *os.File
 	done chan struct{}
@@ -45,7 +46,7 @@ type output struct {
 }
 
 // open connects an endpoint whose output is collected.
-func open(t *testing.T, set settings.Settings) *bench {
+func open(t *testing.T, set settings.Settings) *fixture {
 	t.Helper()
 	outR, outW, err := os.Pipe()
 	if err != nil {
@@ -77,7 +78,7 @@ func (o *output) collect() {
 }
 
 // openOn connects an endpoint that prints to out, which is closed.
-func openOn(t *testing.T, set settings.Settings, out *os.File) *bench {
+func openOn(t *testing.T, set settings.Settings, out *os.File) *fixture {
 	t.Helper()
 	inR, inW, err := os.Pipe()
 	if err != nil {
@@ -92,7 +93,7 @@ func openOn(t *testing.T, set settings.Settings, out *os.File) *bench {
 			t.Fatal(err)
 		}
 	}
-	b := &bench{t: t, in: inW, log: &servicetest.Log{}}
+	b := &fixture{t: t, in: inW, log: &servicetest.Log{}}
 	e := servicetest.Configure(t, counted{newTransport(), &b.lost}, set, stdio, b.log)
 	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
 	b.ctx = ctx
@@ -124,7 +125,7 @@ func newTransport() *pipe.Transport {
 	return pipe.New(pipe.Clock(func() time.Time { return sampleTime }))
 }
 
-// counted gives a transport the loss counter that the SDK would.
+// counted adds the loss counter that the SDK would provide.
 type counted struct {
 	*pipe.Transport
 	lost *pluginapi.LossCounter
@@ -135,16 +136,17 @@ func (c counted) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	return c.Transport.Configure(s)
 }
 
-// feed writes input and ends it.
-func (b *bench) feed(text string) {
+// feed writes text to the input and closes it.
+func (b *fixture) feed(text string) {
 	b.write(text)
 	if err := b.in.Close(); err != nil {
 		b.t.Error(err)
 	}
 }
 
-// write writes input beside the test, which may have more than a pipe holds.
-func (b *bench) write(text string) {
+// write writes text to the input in the background, so it may exceed the pipe's
+// capacity.
+func (b *fixture) write(text string) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -155,15 +157,15 @@ func (b *bench) write(text string) {
 	}
 }
 
-// feedAll writes input of any length and ends it, beside the test.
-func (b *bench) feedAll(text string) {
+// feedAll is like write, but then closes the input.
+func (b *fixture) feedAll(text string) {
 	go func() {
 		_, _ = b.in.WriteString(text)
 		_ = b.in.Close()
 	}()
 }
 
-func (b *bench) subscribe(key string) pluginapi.Subscription {
+func (b *fixture) subscribe(key string) pluginapi.Subscription {
 	b.t.Helper()
 	s, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{Name: key})
 	if err != nil {
@@ -172,9 +174,9 @@ func (b *bench) subscribe(key string) pluginapi.Subscription {
 	return s
 }
 
-// all receives until the subscription ends or has caught up, releasing each
-// delivery at once, and returns the deliveries, reports and the end.
-func (b *bench) all(s pluginapi.Subscription) (ds []pluginapi.Delivery, rs []pluginapi.Report, caughtUp bool, err error) {
+// all receives until the subscription ends or catches up, and releases each delivery at
+// once.
+func (b *fixture) all(s pluginapi.Subscription) (ds []pluginapi.Delivery, rs []pluginapi.Report, caughtUp bool, err error) {
 	for {
 		batch, err := s.Receive(b.ctx, servicetest.Plenty)
 		ds = append(ds, batch.Deliveries...)
@@ -194,8 +196,8 @@ func release(s pluginapi.Subscription, ds []pluginapi.Delivery) {
 	s.(pluginapi.Releaser).Release(hs)
 }
 
-// toEnd is all for input that ends.
-func (b *bench) toEnd(s pluginapi.Subscription) ([]pluginapi.Delivery, []pluginapi.Report) {
+// toEnd is like all, but expects the input to end.
+func (b *fixture) toEnd(s pluginapi.Subscription) ([]pluginapi.Delivery, []pluginapi.Report) {
 	b.t.Helper()
 	ds, rs, _, err := b.all(s)
 	if !errors.Is(err, io.EOF) {
@@ -205,7 +207,7 @@ func (b *bench) toEnd(s pluginapi.Subscription) ([]pluginapi.Delivery, []plugina
 }
 
 // publish publishes and waits for the receipts.
-func (b *bench) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
+func (b *fixture) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	b.t.Helper()
 	return servicetest.Publish(b.ctx, b.t, b.conn, msgs...)
 }
@@ -215,14 +217,14 @@ type indexed struct {
 	r pluginapi.Receipt
 }
 
-func (b *bench) start(msgs ...pluginapi.Outgoing) chan indexed {
+func (b *fixture) start(msgs ...pluginapi.Outgoing) chan indexed {
 	c := make(chan indexed, len(msgs))
 	b.conn.Publish(b.ctx, msgs, func(i int, r pluginapi.Receipt) { c <- indexed{i, r} })
 	return c
 }
 
-// printed ends the endpoint and returns all it has printed.
-func (b *bench) printed() string {
+// printed closes the endpoint and returns its output.
+func (b *fixture) printed() string {
 	b.end()
 	<-b.out.done
 	b.out.mu.Lock()

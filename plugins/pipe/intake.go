@@ -15,64 +15,64 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// The bounds of what is read and not asked for: lines of a subscription that
-// has no room while another one wants lines behind them, and reports.
+// Limits on read-ahead. Lines queue up for a subscription without credit while another
+// subscription asks for later lines. Error reports queue up until the next Receive.
 const (
 	maxQueued      = 64
 	maxQueuedBytes = 1 << 20
 	maxReports     = 64
 )
 
-// maxBatch is how many lines are taken apart at a time.
+// maxBatch is the maximum number of lines parsed at a time.
 const maxBatch = 256
 
-// intake reads standard input, one goroutine for all subscriptions, and only
-// while a subscription has room.
+// intake reads standard input for all subscriptions, on one goroutine. It reads only
+// while a subscription has credit.
 type intake struct {
 	in       io.Reader
-	lines    lines
+	lines    lineScanner
 	settings settings.Settings
 	log      *slog.Logger
 	losses   *pluginapi.LossCounter
 
-	life   context.Context //nolint:containedctx // ends a read under way
+	ctx    context.Context //nolint:containedctx // cancels a read in progress
 	cancel context.CancelFunc
-	done   chan struct{} // the goroutine has ended; nil before it began
+	done   chan struct{} // closed when the reader goroutine exits
 
-	decoder  envelope.Decoder // of the goroutine
+	decoder  envelope.Decoder // used only by the reader goroutine
 	skipHint sync.Once
 
-	mu      sync.Mutex
-	change  chan struct{} // room, or the end
-	subs    []*subscription
-	started bool
-	closed  bool
-	ended   bool        // nothing more is read,
-	cause   *core.Fault // for this reason; nil = the input has ended
-	cut     *core.Fault // why subscriptions end at once
-	reports []pluginapi.Report
-	numbers numbers
-	loops   loops
+	mu         sync.Mutex
+	wake       chan struct{} // wakes the reader when there is credit, or at shutdown
+	subs       []*subscription
+	started    bool
+	closed     bool
+	inputEnded bool        // the input reached EOF or failed
+	readFault  *core.Fault // why the input failed; nil after EOF
+	abortFault *core.Fault // if set, subscriptions fail with it at once
+	reports    []pluginapi.Report
+	sequences  sequences
+	loopback   loopbackUsage
 
-	// Counted in lines: the last one read; of those, never handed on, under keys
-	// that nobody reads, not understood.
-	last, lost, other, bad uint64
+	// The number of the last routed line, and counts of lines that were read but not
+	// delivered, had a key without a subscription, or could not be parsed.
+	lastLine, lost, otherKeys, bad uint64
 }
 
 func newIntake(in input, set settings.Settings, maxLine int, log *slog.Logger, losses *pluginapi.LossCounter) *intake {
 	i := &intake{
-		losses: losses, lines: lines{limit: maxLine}, settings: set, log: log,
-		change: make(chan struct{}, 1), done: make(chan struct{}),
+		losses: losses, lines: lineScanner{limit: maxLine}, settings: set, log: log,
+		wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
-	i.life, i.cancel = context.WithCancel(context.Background())
-	i.in = contextReader{i.life, in}
+	i.ctx, i.cancel = context.WithCancel(context.Background())
+	i.in = contextReader{i.ctx, in}
 	if !set.BinaryInput {
 		i.in = &textReader{raw: i.in}
 	}
 	return i
 }
 
-// subscribe opens a key.
+// subscribe adds a subscription. The first one starts the reader goroutine.
 func (i *intake) subscribe(c *conn, key string) (*subscription, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -88,12 +88,12 @@ func (i *intake) subscribe(c *conn, key string) (*subscription, error) {
 	return s, nil
 }
 
-// run reads as long as somebody has room.
+// run reads, parses and routes lines until the input ends or the intake stops.
 func (i *intake) run() {
 	defer close(i.done)
-	var parsed []arrival
+	var parsed []parsedLine
 	for {
-		budget := i.wait()
+		budget := i.waitForDemand()
 		if budget == 0 {
 			return
 		}
@@ -114,41 +114,42 @@ func (i *intake) run() {
 			}
 			clear(parsed)
 		case i.lines.eof:
-			i.end(nil)
+			i.endInput(nil)
 			return
 		default:
 			if err := i.lines.fill(i.in); err != nil {
-				i.end(err)
+				i.endInput(err)
 				return
 			}
 		}
 	}
 }
 
-// wait waits until lines are wanted and returns how many, 0 at the end.
-func (i *intake) wait() int {
+// waitForDemand blocks until a subscription has credit and returns the number of lines
+// to read. It returns 0 once the intake has stopped.
+func (i *intake) waitForDemand() int {
 	for {
 		i.mu.Lock()
-		n, over := i.wanted(), i.closed || i.cut != nil
+		n, stopped := i.demand(), i.closed || i.abortFault != nil
 		i.mu.Unlock()
-		if over {
+		if stopped {
 			return 0
 		}
 		if n > 0 {
 			return min(n, maxBatch)
 		}
 		select {
-		case <-i.change:
-		case <-i.life.Done():
+		case <-i.wake:
+		case <-i.ctx.Done():
 			return 0
 		}
 	}
 }
 
-// wanted is how many lines the subscriptions have room for. While looped copies
-// wait nothing new is read: they come first, so that a service whose every
-// message fails does not fill up with copies. i.mu is held.
-func (i *intake) wanted() int {
+// demand returns the number of lines that the subscriptions have credit for. It is 0
+// while loopback messages are queued, so that a service in which every message fails
+// does not fill up with copies. i.mu must be held.
+func (i *intake) demand() int {
 	n := 0
 	for _, s := range i.subs {
 		if len(s.looped) > 0 {
@@ -161,76 +162,75 @@ func (i *intake) wanted() int {
 	return n
 }
 
-// changed wakes the reader.
-func (i *intake) changed() {
+func (i *intake) wakeReader() {
 	select {
-	case i.change <- struct{}{}:
+	case i.wake <- struct{}{}:
 	default:
 	}
 }
 
-// route hands lines to their subscriptions, in order, and waits where one has
-// no place for its next. It reports false at the end.
-func (i *intake) route(as []arrival) bool {
+// route queues lines for their subscriptions in order, waiting whenever a queue is
+// full. It reports false if the intake stops while it waits.
+func (i *intake) route(batch []parsedLine) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	for n := range as {
-		a := &as[n]
-		for !i.place(a) {
+	for n := range batch {
+		a := &batch[n]
+		for !i.hasRoom(a) {
 			i.wakeAll()
 			i.mu.Unlock()
 			select {
-			case <-i.change:
-			case <-i.life.Done():
+			case <-i.wake:
+			case <-i.ctx.Done():
 			}
 			i.mu.Lock()
-			if i.closed || i.cut != nil {
-				i.lose(len(as) - n)
+			if i.closed || i.abortFault != nil {
+				i.countLost(len(batch) - n)
 				return false
 			}
 		}
-		i.enter(a)
+		i.enqueue(a)
 	}
 	i.wakeAll()
 	return true
 }
 
-// place reports whether there is place for a line; i.mu is held.
-func (i *intake) place(a *arrival) bool {
+// hasRoom reports whether a can be queued. i.mu must be held.
+func (i *intake) hasRoom(a *parsedLine) bool {
 	if a.report != nil {
 		return len(i.reports) < maxReports
 	}
 	for _, s := range i.subs {
-		if s.reads(a) && s.full() {
+		if s.wants(a) && s.full() {
 			return false
 		}
 	}
 	return true
 }
 
-// enter queues a line; i.mu is held.
-func (i *intake) enter(a *arrival) {
-	i.last = a.number
+// enqueue queues a for every subscription that wants it. i.mu must be held.
+func (i *intake) enqueue(a *parsedLine) {
+	i.lastLine = a.number
 	if a.report != nil {
 		i.bad++
 		i.reports = append(i.reports, *a.report)
 		return
 	}
-	read := false
+	delivered := false
 	for _, s := range i.subs {
-		if s.reads(a) {
-			s.enter(a, read)
-			read = true
+		if s.wants(a) {
+			s.enqueue(a, delivered)
+			delivered = true
 		}
 	}
-	if !read {
-		i.other++
+	if !delivered {
+		i.otherKeys++
 		i.losses.Add(1)
 	}
 }
 
-// lose counts lines that were read but will not be delivered; i.mu is held.
-func (i *intake) lose(n int) {
+// countLost counts lines that were read but will not be delivered. i.mu must be held.
+func (i *intake) countLost(n int) {
 	i.lost += uint64(n)
 	i.losses.Add(n)
 }
@@ -241,32 +241,32 @@ func (i *intake) wakeAll() {
 	}
 }
 
-// end takes note of the end of the input.
-func (i *intake) end(err error) {
+// endInput records that the input has ended, at EOF if err is nil.
+func (i *intake) endInput(err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.life.Err() != nil {
-		return // closed, which is no end of the input
+	if i.ctx.Err() != nil {
+		return // close canceled the read; the input itself has not ended
 	}
-	i.ended = true
+	i.inputEnded = true
 	if err != nil {
-		i.cause = fault.Refusal(core.FaultUnavailable, "%v (after line %d)", err, i.last)
+		i.readFault = fault.Refusal(core.FaultUnavailable, "%v (after line %d)", err, i.lastLine)
 	}
 	i.wakeAll()
 }
 
-// fail ends every subscription at once.
-func (i *intake) fail(f *core.Fault) {
+// abort fails every subscription with f, without delivering queued lines.
+func (i *intake) abort(f *core.Fault) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.cut == nil {
-		i.cut = f
+	if i.abortFault == nil {
+		i.abortFault = f
 	}
-	i.changed()
+	i.wakeReader()
 	i.wakeAll()
 }
 
-// close ends the reader and says what became of the lines.
+// close stops the reader and logs how many lines were not delivered.
 func (i *intake) close(ctx context.Context) error {
 	i.mu.Lock()
 	i.closed = true
@@ -284,13 +284,13 @@ func (i *intake) close(ctx context.Context) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, s := range i.subs {
-		i.lose(len(s.queue))
+		i.countLost(len(s.queue))
 	}
-	i.lose(i.lines.discard(i.in))
+	i.countLost(i.lines.discard(i.in))
 	level, msg := slog.LevelDebug, "standard input closed"
-	if i.lost+i.other+i.bad > 0 {
+	if i.lost+i.otherKeys+i.bad > 0 {
 		level, msg = slog.LevelWarn, "standard input closed; some lines were not delivered"
 	}
-	i.log.Log(ctx, level, msg, "lines", i.lines.number, "lost", i.lost, "other_keys", i.other, "bad", i.bad)
+	i.log.Log(ctx, level, msg, "lines", i.lines.number, "lost", i.lost, "other_keys", i.otherKeys, "bad", i.bad)
 	return nil
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/streamkey"
 )
 
-// broadcast is the key of lines that name none: every subscription receives
+// broadcast is the message name for lines without a key. Every subscription receives
 // them.
 const broadcast = "broadcast"
 
-// keyFault is the fault of a bad key.
-func keyFault(doing, key string) *core.Fault {
+// keyFault returns the fault for an invalid stream key.
+func keyFault(op, key string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultInvalid,
-		Message:     doing,
+		Message:     op,
 		Diagnostics: []core.Diagnostic{{Path: "name", Message: quote(key) + " is not a valid stream key", Fix: streamkey.Fix}},
 	}
 }

@@ -14,35 +14,35 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/streamkey"
 )
 
-// line is an input line taken apart. Its fields share memory with it.
+// line is a parsed input line. Its slices point into the input.
 type line struct {
-	when     time.Time // zero = not said
-	key      []byte    // nil = for every subscription
-	sequence uint64
-	numbered bool // sequence was said
-	shard    uint64
-	payload  []byte
+	timestamp   time.Time // zero if the line has none
+	key         []byte    // nil if the line goes to every subscription
+	sequence    uint64
+	hasSequence bool
+	shard       uint64
+	payload     []byte
 }
 
-// timeLayout is how a line says its time: UTC, whole seconds. Input may go on
-// with a fraction.
+// timeLayout is the format of timestamps: UTC, in whole seconds. Input may add a
+// fraction.
 const timeLayout = "2006-01-02T15:04:05"
 
-// lineError says why a line is no message.
+// lineError reports a field in a line's brackets that cannot be parsed.
 type lineError struct{ part string }
 
-// Error names the part that fits nothing.
+// Error implements error.
 func (e *lineError) Error() string {
 	return fmt.Sprintf("%s in the brackets is not a time, stream key, sequence or shard; "+
 		"put a key before the payload, as in \"[orders] ...\", or set plain_input", quote(e.part))
 }
 
-// parseLine takes a line apart, without its line break. A line that does not
-// begin with "[...]" is all payload. The parts between the brackets are, in
-// this order and each optional, time, key, sequence (behind a key) and shard
-// (behind a sequence); the blanks before the payload are no part of it.
+// parseLine parses a line, without its newline, of the form "[time | key | sequence |
+// shard] payload". Each field is optional, but a sequence needs a key and a shard needs
+// a sequence. Whitespace before the payload is dropped. A line that does not start with
+// "[...]" is all payload.
 func parseLine(b []byte) (line, error) {
-	head, payload, ok := brackets(b)
+	head, payload, ok := cutBrackets(b)
 	if !ok {
 		return line{payload: b}, nil
 	}
@@ -60,13 +60,13 @@ func parseLine(b []byte) (line, error) {
 		part, head, more = bytes.Cut(head, []byte{'|'})
 		part = bytes.TrimSpace(part)
 		switch {
-		case at == atTime && l.readTime(part):
+		case at == atTime && l.parseTime(part):
 			at = atKey
 		case at <= atKey && streamkey.Valid(part):
 			l.key, at = part, atSequence
-		case at == atSequence && number(part, &l.sequence):
-			l.numbered, at = true, atShard
-		case at == atShard && number(part, &l.shard):
+		case at == atSequence && parseNumber(part, &l.sequence):
+			l.hasSequence, at = true, atShard
+		case at == atShard && parseNumber(part, &l.shard):
 			at = atEnd
 		default:
 			return line{}, &lineError{part: string(part)}
@@ -75,8 +75,8 @@ func parseLine(b []byte) (line, error) {
 	return l, nil
 }
 
-// brackets splits "[head]payload". The head has one byte at least.
-func brackets(b []byte) (head, payload []byte, ok bool) {
+// cutBrackets splits "[head]payload". The head must not be empty.
+func cutBrackets(b []byte) (head, payload []byte, ok bool) {
 	if len(b) == 0 || b[0] != '[' {
 		return nil, nil, false
 	}
@@ -87,28 +87,28 @@ func brackets(b []byte) (head, payload []byte, ok bool) {
 	return b[1:end], b[end+1:], true
 }
 
-func (l *line) readTime(part []byte) bool {
+func (l *line) parseTime(part []byte) bool {
 	const whole = len(timeLayout)
 	if len(part) < whole || part[4] != '-' || part[10] != 'T' {
 		return false
 	}
 	if fraction := part[whole:]; len(fraction) > 0 {
-		if fraction[0] != '.' || len(fraction) < 2 || len(fraction) > 10 || !digits(fraction[1:]) {
+		if fraction[0] != '.' || len(fraction) < 2 || len(fraction) > 10 || !allDigits(fraction[1:]) {
 			return false
 		}
 	}
 	t, err := time.Parse(timeLayout, string(part))
-	l.when = t
+	l.timestamp = t
 	return err == nil
 }
 
-// number reads an unsigned number as RustStream does: one leading plus and
+// parseNumber parses an unsigned number as RustStream does: one leading plus sign and
 // leading zeros are allowed.
-func number(part []byte, into *uint64) bool {
+func parseNumber(part []byte, into *uint64) bool {
 	if len(part) > 1 && part[0] == '+' {
 		part = part[1:]
 	}
-	if len(part) == 0 || !digits(part) {
+	if len(part) == 0 || !allDigits(part) {
 		return false
 	}
 	n, err := strconv.ParseUint(string(part), 10, 64)
@@ -116,7 +116,7 @@ func number(part []byte, into *uint64) bool {
 	return err == nil
 }
 
-func digits(b []byte) bool {
+func allDigits(b []byte) bool {
 	for _, c := range b {
 		if c < '0' || c > '9' {
 			return false
@@ -125,11 +125,11 @@ func digits(b []byte) bool {
 	return true
 }
 
-// quote shows foreign text on one line, cut to a length.
+// quote quotes untrusted text for an error message, truncating it if it is long.
 func quote(s string) string {
-	const most = 60
-	if len(s) > most {
-		cut := most
+	const maxLen = 60
+	if len(s) > maxLen {
+		cut := maxLen
 		for cut > 0 && !utf8.RuneStart(s[cut]) {
 			cut--
 		}

@@ -43,7 +43,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 func readAll(t *testing.T, data, sizes []byte, limit int) []rawLine {
 	t.Helper()
 	in := &pieces{data: data, sizes: sizes}
-	l := lines{limit: limit}
+	l := lineScanner{limit: limit}
 	var got []rawLine
 	for {
 		raw, ok := l.next()
@@ -67,7 +67,7 @@ func want(data []byte, limit int) []rawLine {
 		text = bytes.TrimSuffix(text, []byte("\n"))
 		r := rawLine{number: uint64(len(lines) + 1), text: text}
 		if len(text) > limit {
-			r.text, r.tooBig = nil, int64(len(text))
+			r.text, r.oversize = nil, int64(len(text))
 		} else if r.number == 1 && bytes.HasPrefix(text, []byte(byteOrderMark+"[")) {
 			r.text = text[len(byteOrderMark):]
 		}
@@ -80,7 +80,7 @@ func checkLines(t *testing.T, data, sizes []byte, limit int) {
 	t.Helper()
 	got := readAll(t, bytes.Clone(data), sizes, limit)
 	if slices.EqualFunc(want(data, limit), got, func(a, b rawLine) bool {
-		return a.number == b.number && a.tooBig == b.tooBig && bytes.Equal(a.text, b.text)
+		return a.number == b.number && a.oversize == b.oversize && bytes.Equal(a.text, b.text)
 	}) {
 		return // many lines take long to compare one by one
 	}
@@ -133,7 +133,7 @@ func TestLinesKeepTheirMemory(t *testing.T) {
 
 func TestReadErrorIsPassedOn(t *testing.T) {
 	broken := errors.New("broken")
-	l := lines{limit: 10}
+	l := lineScanner{limit: 10}
 	if err := l.fill(failing{broken}); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
@@ -157,12 +157,12 @@ func TestQuote(t *testing.T) {
 }
 
 func TestNumbersForgetTheOldest(t *testing.T) {
-	var n numbers
+	var n sequences
 	n.next("first")
-	for i := range maxNumbered {
+	for i := range maxSequenceKeys {
 		n.next("key" + strconv.Itoa(i))
 	}
-	if got := len(n.upcoming); got > maxNumbered {
+	if got := len(n.counters); got > maxSequenceKeys {
 		t.Errorf("%d keys", got)
 	}
 	if got := n.next("first"); got != 0 {
@@ -200,20 +200,20 @@ func FuzzParseLine(f *testing.F) {
 			}
 			return
 		}
-		if l.key == nil && l.when.IsZero() {
+		if l.key == nil && l.timestamp.IsZero() {
 			if !bytes.Equal(l.payload, in) {
 				t.Errorf("%q became payload %q", in, l.payload)
 			}
 			return
 		}
-		if l.key != nil && !streamkey.Valid(l.key) || l.numbered && l.key == nil {
-			t.Errorf("%q: key %q, numbered %v", in, l.key, l.numbered)
+		if l.key != nil && !streamkey.Valid(l.key) || l.hasSequence && l.key == nil {
+			t.Errorf("%q: key %q, numbered %v", in, l.key, l.hasSequence)
 		}
 		if !bytes.HasSuffix(in, l.payload) {
 			t.Errorf("%q: payload %q", in, l.payload)
 		}
-		if !l.when.IsZero() && (l.when.Location() != time.UTC || l.when.Year() > 9999) {
-			t.Errorf("%q: time %v", in, l.when)
+		if !l.timestamp.IsZero() && (l.timestamp.Location() != time.UTC || l.timestamp.Year() > 9999) {
+			t.Errorf("%q: time %v", in, l.timestamp)
 		}
 	})
 }

@@ -11,154 +11,155 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// The bounds of the copies on their way back.
+// Limits on the loopback messages queued for all subscriptions.
 const (
 	maxLooped      = 4096
 	maxLoopedBytes = 32 << 20
 )
 
-// looped is a message on its way back to one subscription.
-type looped struct {
+// loopMessage is a published message that is queued for one of this endpoint's
+// subscriptions.
+type loopMessage struct {
 	message core.Message
 	purpose pluginapi.Purpose
 	bytes   int
-	receipt *receipt
+	receipt *heldReceipt
 }
 
-// receipt is the receipt of a looped message. A host whose input has ended
-// stops when nothing is under way, so it must not learn that a copy is out
-// before it has the copy's delivery. Of the copies on their way to one
-// subscription only the newest receipt is withheld: that keeps the host
-// waiting, and the receipts before it return the credit that the deliveries
-// need.
-type receipt struct {
-	answer func(pluginapi.Receipt)
-	pins   int // subscriptions that withhold it
+// heldReceipt is the delayed receipt of a loopback message.
+//
+// After the input has ended, the host shuts down as soon as nothing is in flight. It
+// must therefore get a copy's delivery before the copy's receipt. Each subscription
+// holds back only its newest receipt, which is enough to keep the host running. Earlier
+// receipts are confirmed, because they free the credit that the deliveries need.
+type heldReceipt struct {
+	done    func(pluginapi.Receipt)
+	holders int // subscriptions that hold it back
 }
 
-// answers are receipts to be given once the intake is unlocked.
-type answers []*receipt
+// dueReceipts collects receipts to confirm after the intake is unlocked.
+type dueReceipts []*heldReceipt
 
-// give gives them.
-func (as *answers) give() {
-	for _, r := range *as {
-		r.answer(pluginapi.Confirmed())
+func (due *dueReceipts) confirm() {
+	for _, r := range *due {
+		r.done(pluginapi.Confirmed())
 	}
-	*as = nil
+	*due = nil
 }
 
-// loops counts the copies on their way back.
-type loops struct{ messages, bytes int }
+// loopbackUsage counts the queued loopback messages.
+type loopbackUsage struct{ messages, bytes int }
 
-func (l *loops) enter(c *looped) { l.messages++; l.bytes += c.bytes }
-func (l *loops) leave(c *looped) { l.messages--; l.bytes -= c.bytes }
+func (l *loopbackUsage) add(c *loopMessage)    { l.messages++; l.bytes += c.bytes }
+func (l *loopbackUsage) remove(c *loopMessage) { l.messages--; l.bytes -= c.bytes }
 
-// loop brings a message back to the subscriptions that read its key. It reports
-// false where there are none, or a fault; answer is called only else.
-func (i *intake) loop(m core.Message, p pluginapi.Purpose, answer func(pluginapi.Receipt)) (bool, *core.Fault) {
-	var done answers
-	defer done.give()
+// loopBack queues m for the subscriptions that read its key. It reports false if there
+// are none or if it returns a fault. done is called only if it reports true.
+func (i *intake) loopBack(m core.Message, p pluginapi.Purpose, done func(pluginapi.Receipt)) (bool, *core.Fault) {
+	var due dueReceipts
+	defer due.confirm()
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	switch {
-	case i.cut != nil:
-		return false, i.cut
-	case !i.received(m.Name):
+	case i.abortFault != nil:
+		return false, i.abortFault
+	case !i.hasReceiver(m.Name):
 		return false, nil
-	case i.loops.messages >= maxLooped, i.loops.bytes >= maxLoopedBytes:
+	case i.loopback.messages >= maxLooped, i.loopback.bytes >= maxLoopedBytes:
 		return false, &core.Fault{
 			Code: core.FaultExhausted, Transient: true,
-			Message: "publish: " + strconv.Itoa(i.loops.messages) + " loopback messages are already queued for " + m.Name,
+			Message: "publish: " + strconv.Itoa(i.loopback.messages) + " loopback messages are already queued for " + m.Name,
 		}
 	}
-	r := &receipt{answer: answer}
-	number := i.numbers.next(m.Name)
+	r := &heldReceipt{done: done}
+	number := i.sequences.next(m.Name)
 	for _, s := range i.subs {
 		if s.key != m.Name || s.stopped {
 			continue
 		}
-		c := m.Clone() // the caller's is valid until its receipt only
+		c := m.Clone() // m is only valid until its receipt
 		c.Headers = envelope.SetSequence(c.Headers, strconv.AppendUint(nil, number, 10))
-		l := &looped{message: c, purpose: p, bytes: c.Size(), receipt: r}
-		i.loops.enter(l)
+		l := &loopMessage{message: c, purpose: p, bytes: c.Size(), receipt: r}
+		i.loopback.add(l)
 		s.looped = append(s.looped, l)
-		s.withhold(r, &done)
+		s.holdReceipt(r, &due)
 		s.signal()
 	}
 	return true, nil
 }
 
-// withhold keeps a receipt back in the place of the one before.
-func (s *subscription) withhold(r *receipt, done *answers) {
-	if s.newest != nil {
-		s.newest.unpin(done)
+// holdReceipt holds back r and releases the receipt that was held before.
+func (s *subscription) holdReceipt(r *heldReceipt, due *dueReceipts) {
+	if s.held != nil {
+		s.held.release(due)
 	}
-	s.newest = r
-	r.pins++
+	s.held = r
+	r.holders++
 }
 
-func (r *receipt) unpin(done *answers) {
-	if r.pins--; r.pins == 0 {
-		*done = append(*done, r)
-	}
-}
-
-// letGo gives the receipt that is withheld: without credit the copy's delivery
-// would wait for it, since what was delivered before may wait for the receipt. A
-// host that has used up its window was not told that the subscription has caught
-// up, or has paused it.
-func (s *subscription) letGo(done *answers) {
-	if s.newest != nil {
-		s.newest.unpin(done)
-		s.newest = nil
+func (r *heldReceipt) release(due *dueReceipts) {
+	if r.holders--; r.holders == 0 {
+		*due = append(*due, r)
 	}
 }
 
-// landed takes note that a copy's delivery is in the stream.
-func (s *subscription) landed(l *looped, done *answers) {
-	if s.newest == l.receipt {
-		s.newest = nil
-		l.receipt.unpin(done)
+// releaseReceipt releases the held receipt when the subscription has no credit. Holding
+// it could deadlock: the copy's delivery needs credit, and earlier deliveries may be
+// waiting for this receipt. The host will not shut down early, because a host without
+// credit has either paused the subscription or not seen it catch up.
+func (s *subscription) releaseReceipt(due *dueReceipts) {
+	if s.held != nil {
+		s.held.release(due)
+		s.held = nil
 	}
 }
 
-// orphan is a copy that nobody will receive.
+// markSent records that l's delivery has been sent to the host, so its receipt can
+// follow.
+func (s *subscription) markSent(l *loopMessage, due *dueReceipts) {
+	if s.held == l.receipt {
+		s.held = nil
+		l.receipt.release(due)
+	}
+}
+
+// orphan is a loopback message whose subscription stopped before receiving it.
 type orphan struct {
 	message core.Message
 	purpose pluginapi.Purpose
-	answer  func(pluginapi.Receipt)
+	done    func(pluginapi.Receipt)
 }
 
-// desert takes back what nobody will receive and prints it, unless another
-// subscription receives it still. It unlocks the intake.
-func (s *subscription) desert() {
+// stopAndUnlock stops loopback to s and unlocks the intake. It prints the queued
+// loopback messages, unless another subscription still reads their key.
+func (s *subscription) stopAndUnlock() {
 	i := s.intake
-	var done answers
+	var due dueReceipts
 	s.stopped = true
-	for _, l := range s.handed {
-		s.landed(l, &done)
+	for _, l := range s.lastLooped {
+		s.markSent(l, &due)
 	}
-	s.handed = nil
-	var left []orphan
+	s.lastLooped = nil
+	var orphans []orphan
 	for _, l := range s.looped {
-		i.loops.leave(l)
-		o := orphan{message: l.message, purpose: l.purpose, answer: i.countRefusal}
-		if s.newest == l.receipt {
-			s.newest = nil
-			if l.receipt.pins--; l.receipt.pins == 0 {
-				o.answer = l.receipt.answer
+		i.loopback.remove(l)
+		o := orphan{message: l.message, purpose: l.purpose, done: i.countRefusal}
+		if s.held == l.receipt {
+			s.held = nil
+			if l.receipt.holders--; l.receipt.holders == 0 {
+				o.done = l.receipt.done
 			}
 		}
-		if !i.received(l.message.Name) {
-			left = append(left, o)
+		if !i.hasReceiver(l.message.Name) {
+			orphans = append(orphans, o)
 		} else {
-			o.answer(pluginapi.Confirmed())
+			o.done(pluginapi.Confirmed())
 		}
 	}
 	s.looped = nil
 	i.mu.Unlock()
-	done.give()
-	s.conn.printOrphans(left)
+	due.confirm()
+	s.conn.printOrphans(orphans)
 }
 
 // countRefusal receives the result of printing a copy that the host already knows as confirmed.
@@ -168,26 +169,26 @@ func (i *intake) countRefusal(r pluginapi.Receipt) {
 	}
 }
 
-// received reports whether a subscription that has not stopped reads the key.
-func (i *intake) received(key string) bool {
+// hasReceiver reports whether a running subscription reads key.
+func (i *intake) hasReceiver(key string) bool {
 	return slices.ContainsFunc(i.subs, func(s *subscription) bool { return s.key == key && !s.stopped })
 }
 
-// printOrphans prints copies that cannot come back.
-func (c *conn) printOrphans(left []orphan) {
+// printOrphans prints loopback messages that no subscription will receive.
+func (c *conn) printOrphans(orphans []orphan) {
 	lost := 0
-	for _, o := range left {
-		if f := c.writer.put(o.message, o.purpose, o.answer); f != nil {
+	for _, o := range orphans {
+		if f := c.writer.enqueue(o.message, o.purpose, o.done); f != nil {
 			lost++
-			o.answer(pluginapi.Refused(f))
+			o.done(pluginapi.Refused(f))
 		}
 	}
 	if lost > 0 {
 		c.log.Error("loopback messages lost: their subscription has ended and they cannot be printed",
-			"key", left[0].message.Name, "lost", lost)
+			"key", orphans[0].message.Name, "lost", lost)
 	}
-	if n := len(left) - lost; n > 0 {
+	if n := len(orphans) - lost; n > 0 {
 		c.log.Info("loopback messages printed to standard output: their subscription has ended",
-			"key", left[0].message.Name, "copies", n)
+			"key", orphans[0].message.Name, "copies", n)
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // without calls Receive without room until stop is called.
-func without(b *bench, s pluginapi.Subscription) (stop func()) {
+func without(b *fixture, s pluginapi.Subscription) (stop func()) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	done := make(chan struct{})
 	go func() {

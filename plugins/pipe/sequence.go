@@ -2,44 +2,45 @@
 
 package pipe
 
-// maxNumbered is how many keys have a sequence of their own at a time. Beyond it
-// the key used first begins again at 0.
-const maxNumbered = 1 << 16
+// maxSequenceKeys limits the keys that have a counter. Beyond it, the oldest key is
+// evicted and starts again at 0.
+const maxSequenceKeys = 1 << 16
 
-// numbers are sequences by key, from 0. The zero value is ready.
-type numbers struct {
-	// A pointer, so that an entry is never assigned again: the map would take
-	// over the new key, whose memory is only valid until its publish is done.
-	upcoming map[string]*uint64
-	order    []string // by first use
+// sequences holds a counter for each key, starting at 0. The zero value is ready to
+// use.
+type sequences struct {
+	// The values are pointers so that an entry is assigned only once. Assigning again
+	// would store the new key string, which is valid only until its publish completes.
+	counters map[string]*uint64
+	order    []string // keys in order of first use
 }
 
-// next returns a key's number and goes on to the following.
-func (n *numbers) next(key string) uint64 {
-	upcoming := n.of(key)
-	number := *upcoming
-	*upcoming = number + 1
+// next returns the counter of key and then increments it.
+func (s *sequences) next(key string) uint64 {
+	counter := s.counter(key)
+	number := *counter
+	*counter = number + 1
 	return number
 }
 
-// said takes note of a number that a line gave itself: the next line of the key
-// that gives none has the same, as in RustStream.
-func (n *numbers) said(key string, number uint64) { *n.of(key) = number }
+// set records an explicit sequence number from the input. As in RustStream, the key's
+// next line without a number gets the same one.
+func (s *sequences) set(key string, number uint64) { *s.counter(key) = number }
 
-// of returns a key's upcoming number, entering the key when it is new.
-func (n *numbers) of(key string) *uint64 {
-	if upcoming, known := n.upcoming[key]; known {
-		return upcoming
+// counter returns the counter of key, creating it if necessary.
+func (s *sequences) counter(key string) *uint64 {
+	if counter, known := s.counters[key]; known {
+		return counter
 	}
-	if n.upcoming == nil {
-		n.upcoming = make(map[string]*uint64)
+	if s.counters == nil {
+		s.counters = make(map[string]*uint64)
 	}
-	if len(n.order) == maxNumbered {
-		delete(n.upcoming, n.order[0])
-		n.order = n.order[1:]
+	if len(s.order) == maxSequenceKeys {
+		delete(s.counters, s.order[0])
+		s.order = s.order[1:]
 	}
-	n.order = append(n.order, key)
-	upcoming := new(uint64)
-	n.upcoming[key] = upcoming
-	return upcoming
+	s.order = append(s.order, key)
+	counter := new(uint64)
+	s.counters[key] = counter
+	return counter
 }

@@ -11,34 +11,34 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// subscription is one key. Its fields are under the intake's lock.
+// subscription reads one stream key. The intake's mutex guards its fields.
 type subscription struct {
 	conn   *conn
 	intake *intake
 	key    string
-	wake   chan struct{} // something to report
+	wake   chan struct{} // wakes Receive
 
-	receiving bool // a Receive is under way,
+	receiving bool // a Receive call is in progress
 	room      pluginapi.Room
-	queue     []queued
+	queue     []queuedLine
 	bytes     int
-	out       []pluginapi.Delivery // of the last batch, used again
-	caughtUp  bool                 // said, and nothing handed on since
+	out       []pluginapi.Delivery // the last batch; reused
+	caughtUp  bool                 // CaughtUp was reported and nothing has been delivered since
 
-	looped  []*looped
-	handed  []*looped // in the last batch: in the stream once Receive is called again
-	newest  *receipt  // withheld for this subscription
-	stopped bool      // nobody receives any more: copies are printed
+	looped     []*loopMessage
+	lastLooped []*loopMessage // loopback messages in the last batch; sent to the host by the next Receive
+	held       *heldReceipt   // the receipt that this subscription holds back
+	stopped    bool           // loopback messages are printed instead of queued
 }
 
-// queued is a line that is read and not handed on.
-type queued struct {
+// queuedLine is a line that has been read but not yet delivered.
+type queuedLine struct {
 	delivery pluginapi.Delivery
 	bytes    int
 }
 
-// reads reports whether a line is for this subscription.
-func (s *subscription) reads(a *arrival) bool {
+// wants reports whether a is for this subscription.
+func (s *subscription) wants(a *parsedLine) bool {
 	return !a.skip && a.report == nil && (a.key == "" || a.key == s.key)
 }
 
@@ -46,8 +46,8 @@ func (s *subscription) full() bool {
 	return len(s.queue) >= maxQueued && len(s.queue) >= s.room.Messages || s.bytes >= maxQueuedBytes
 }
 
-// enter queues a line. One that another subscription has too is copied.
-func (s *subscription) enter(a *arrival, shared bool) {
+// enqueue queues a line. It clones the message if another subscription has it too.
+func (s *subscription) enqueue(a *parsedLine, shared bool) {
 	d := a.delivery
 	if shared {
 		d.Message = d.Message.Clone()
@@ -55,8 +55,8 @@ func (s *subscription) enter(a *arrival, shared bool) {
 	if d.Message.Name == "" {
 		d.Message.Name = s.key
 	}
-	s.queue = append(s.queue, queued{delivery: d, bytes: a.bytes})
-	s.bytes += a.bytes
+	s.queue = append(s.queue, queuedLine{delivery: d, bytes: a.size})
+	s.bytes += a.size
 }
 
 func (s *subscription) signal() {
@@ -66,36 +66,36 @@ func (s *subscription) signal() {
 	}
 }
 
-// Profiles say that nothing is acknowledged.
+// Profiles returns one profile, without acks.
 func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{s.conn.endpoint.capabilities(s.key)}
 }
 
-// Receive hands on lines and looped copies; the reader goes on as far as there
-// is room.
+// Receive returns loopback messages and input lines. While it waits, the reader reads
+// as many lines as room allows.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	i := s.intake
-	var done answers
+	var due dueReceipts
 	i.mu.Lock()
-	s.enterReceive(&done)
+	s.beginReceive(&due)
 	for {
-		b, err := s.take(room)
+		b, err := s.nextBatch(room)
 		if err != nil || !empty(&b) || ctx.Err() != nil {
 			if err == nil && empty(&b) {
 				err = context.Cause(ctx)
 			}
 			s.receiving, s.room = false, pluginapi.Room{}
 			i.mu.Unlock()
-			done.give()
+			due.confirm()
 			return b, err
 		}
 		s.room = room
-		if !roomy(room) {
-			s.letGo(&done)
+		if !hasCredit(room) {
+			s.releaseReceipt(&due)
 		}
-		i.changed()
+		i.wakeReader()
 		i.mu.Unlock()
-		done.give()
+		due.confirm()
 		select {
 		case <-s.wake:
 		case <-ctx.Done():
@@ -104,31 +104,32 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	}
 }
 
-// enterReceive begins a Receive: what the last one returned is in the stream.
-func (s *subscription) enterReceive(done *answers) {
+// beginReceive starts a Receive call. By then the previous batch has been sent to the
+// host.
+func (s *subscription) beginReceive(due *dueReceipts) {
 	s.receiving = true
-	for _, l := range s.handed {
-		s.landed(l, done)
+	for _, l := range s.lastLooped {
+		s.markSent(l, due)
 	}
-	s.handed = s.handed[:0]
+	s.lastLooped = s.lastLooped[:0]
 }
 
-// roomy reports whether there is credit for a message.
-func roomy(room pluginapi.Room) bool { return room.Messages > 0 && room.Bytes > 0 }
+// hasCredit reports whether room allows at least one message.
+func hasCredit(room pluginapi.Room) bool { return room.Messages > 0 && room.Bytes > 0 }
 
 func empty(b *pluginapi.Batch) bool {
 	return len(b.Reports)+len(b.Deliveries) == 0 && !b.CaughtUp
 }
 
-// take makes a batch of what there is. The copies come first.
-func (s *subscription) take(room pluginapi.Room) (b pluginapi.Batch, err error) {
+// nextBatch builds a batch from the queued messages, loopback messages first.
+func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err error) {
 	i := s.intake
-	if i.cut != nil {
-		return b, i.cut
+	if i.abortFault != nil {
+		return b, i.abortFault
 	}
 	if len(i.reports) > 0 {
 		b.Reports, i.reports = i.reports, nil
-		i.changed()
+		i.wakeReader()
 	}
 	s.out = s.out[:0]
 	var taken int64
@@ -136,8 +137,8 @@ func (s *subscription) take(room pluginapi.Room) (b pluginapi.Batch, err error) 
 	for len(s.looped) > 0 && more() {
 		l := s.looped[0]
 		s.looped = slices.Delete(s.looped, 0, 1)
-		i.loops.leave(l)
-		s.handed = append(s.handed, l)
+		i.loopback.remove(l)
+		s.lastLooped = append(s.lastLooped, l)
 		s.out = append(s.out, pluginapi.Delivery{Handle: l, Message: l.message})
 		taken += int64(l.bytes)
 	}
@@ -151,62 +152,61 @@ func (s *subscription) take(room pluginapi.Room) (b pluginapi.Batch, err error) 
 	s.queue = slices.Delete(s.queue, 0, n)
 	if len(s.out) > 0 {
 		b.Deliveries, s.caughtUp = s.out, false
-		i.changed()
+		i.wakeReader()
 	}
-	if !i.ended || len(s.queue)+len(s.looped) > 0 {
+	if !i.inputEnded || len(s.queue)+len(s.looped) > 0 {
 		return b, nil
 	}
 	switch {
-	case i.settings.Loopback && i.cause == nil:
+	case i.settings.Loopback && i.readFault == nil:
 		if !more() {
-			break // a copy that comes now is not delivered at once
+			break // without credit, a new copy could not be delivered at once
 		}
 		b.CaughtUp = !s.caughtUp
 		s.caughtUp = true
 	case !empty(&b):
-	case i.cause != nil:
-		return b, i.cause
+	case i.readFault != nil:
+		return b, i.readFault
 	default:
 		return b, io.EOF
 	}
 	return b, nil
 }
 
-// Settle refuses: nothing travels back along a pipe.
+// Settle reports every verdict as unsupported, because pipes have no acks.
 func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	return slices.Repeat([]pluginapi.Result{{Status: pluginapi.ResultUnsupported}}, len(vs))
 }
 
-// Release tells that looped copies were handled, and so were in the stream.
+// Release confirms the held receipts of loopback messages that the host has handled.
 func (s *subscription) Release(handles []any) {
-	var done answers
+	var due dueReceipts
 	s.intake.mu.Lock()
 	for _, h := range handles {
-		if l, ok := h.(*looped); ok {
-			s.landed(l, &done)
+		if l, ok := h.(*loopMessage); ok {
+			s.markSent(l, &due)
 		}
 	}
 	s.intake.mu.Unlock()
-	done.give()
+	due.confirm()
 }
 
-// StopIntake prints the copies that are on their way back, and those to come:
-// nobody receives them any more.
+// StopIntake ends loopback to this subscription. Queued and future loopback messages
+// are printed instead.
 func (s *subscription) StopIntake() {
 	s.intake.mu.Lock()
-	s.intake.changed()
-	s.desert() // unlocks
+	s.intake.wakeReader()
+	s.stopAndUnlock() // unlocks
 }
 
-// Close ends the subscription. Copies that were on their way back to it are
-// printed.
+// Close ends the subscription and prints its queued loopback messages.
 func (s *subscription) Close(context.Context) error {
 	i := s.intake
 	i.mu.Lock()
 	i.subs = slices.DeleteFunc(i.subs, func(o *subscription) bool { return o == s })
-	i.lose(len(s.queue))
+	i.countLost(len(s.queue))
 	s.queue, s.bytes = nil, 0
-	i.changed()
-	s.desert() // unlocks
+	i.wakeReader()
+	s.stopAndUnlock() // unlocks
 	return nil
 }

@@ -107,7 +107,7 @@ func TestBufferedLinesAreCountedAtShutdown(t *testing.T) {
 	}
 }
 
-func (b *bench) warnedOnce(text string) {
+func (b *fixture) warnedOnce(text string) {
 	b.t.Helper()
 	n := 0
 	for line := range strings.Lines(b.log.String()) {

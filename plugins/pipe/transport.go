@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pipe is the transport for the host's standard input and output. It
-// makes a service a stage in a shell pipeline. A line is either a plain payload
-// or carries a stream key, a sequence number and optional headers.
+// Package pipe is the transport for the host's standard input and output. It makes a
+// service a stage in a shell pipeline. A line is either a plain payload or carries a
+// stream key, a sequence number and optional headers.
+//
+// One goroutine, the intake, splits the input into lines, parses them and queues each
+// for the subscriptions to its key. Another, the writer, prints published messages.
+// With the loopback setting, a message published to a subscribed key goes to that
+// subscription instead of the output.
 //
 // # Caveats
 //
-// There are no acks and no redelivery. The plugin is not restarted after a
-// crash, because it may have read or written part of a line.
+// There are no acks and no redelivery. The plugin is not restarted after a crash,
+// because it may have read or written part of a line.
 package pipe
 
 import (
@@ -33,18 +38,18 @@ const (
 	// for the sequence header that a reader adds.
 	MaxPublish        = MaxMessage - (len(envelope.SequenceHeader) + envelope.MaxDigits)
 	MaxPublishHeaders = MaxHeaders - 1
-	// maxHead is what stands before a payload at most: brackets, time, key and
-	// two numbers, with blanks to spare.
-	maxHead = 1 << 10
+	// maxLinePrefix is the space allowed before the payload, for the brackets, time,
+	// key, two numbers and whitespace.
+	maxLinePrefix = 1 << 10
 )
 
 // MaxLine returns the maximum input line length in bytes: the size of the
 // largest message after base64 encoding. Longer lines are reported and skipped.
 func MaxLine() int {
-	return maxHead + len("rs1:") + base64.StdEncoding.EncodedLen(MaxMessage+8*MaxHeaders+4)
+	return maxLinePrefix + len("rs1:") + base64.StdEncoding.EncodedLen(MaxMessage+8*MaxHeaders+4)
 }
 
-// version is the plugin's own.
+// version is the plugin's version.
 const version = "0.1.0"
 
 // Option configures a Transport.

@@ -19,78 +19,78 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// output is where lines go.
+// output is the host's standard output.
 type output interface {
 	Write(ctx context.Context, p []byte) (int, error)
 }
 
-// The bounds of what waits for the output. The host has at most 1024 messages
-// and 8 MiB without a receipt, one larger message beyond that.
+// Limits on the messages queued for output. The host has at most 1024 unconfirmed
+// messages and 8 MiB in flight, plus one larger message.
 const (
 	maxWaiting      = 4096
 	maxWaitingBytes = 16 << 20
 )
 
-// writeSize is how many bytes of lines are gathered, without waiting, for one
-// write.
+// writeSize is the target size of one write. The writer never waits to fill it.
 const writeSize = 64 << 10
 
-// The pauses between tries while the output has no room for a while, as a full
-// disk, and how long it is tried: less than a host waits for a receipt.
+// Backoff and timeout for retrying a write that fails for lack of space, as on a full
+// disk. The timeout is shorter than the host's wait for a receipt.
 const (
-	retryFirst = 50 * time.Millisecond
-	retryMost  = time.Second
-	retryLimit = 30 * time.Second
+	retryFirst   = 50 * time.Millisecond
+	retryMax     = time.Second
+	retryTimeout = 30 * time.Second
 )
 
-// writer prints messages, one goroutine for all.
+// writer prints all messages, on one goroutine.
 type writer struct {
-	out    output
-	plain  bool
-	now    func() time.Time
-	log    *slog.Logger
-	broken func(*core.Fault) // called once, when nothing can be printed any more
+	out       output
+	plain     bool
+	now       func() time.Time
+	log       *slog.Logger
+	onFailure func(*core.Fault) // called once, when the output has failed permanently
 
-	patience time.Duration // with an output that has no room
+	retryTimeout time.Duration // for writes that fail for lack of space
 
-	life   context.Context //nolint:containedctx // ends a write under way
+	ctx    context.Context //nolint:containedctx // cancels a write in progress
 	cancel context.CancelFunc
-	done   chan struct{} // the goroutine has ended
+	done   chan struct{} // closed when the goroutine exits
 
 	mu      sync.Mutex
-	more    chan struct{} // something to print, or the end
+	ready   chan struct{} // signals a new message or shutdown
 	waiting []entry
 	bytes   int
 	closing bool
-	fault   *core.Fault // why nothing is printed any more
+	fault   *core.Fault // set once the output has failed or is closed
 
-	// Of the goroutine alone.
-	numbers  numbers
-	buf      []byte
-	printing []entry
-	second   int64 // the time that stamp shows
-	stamp    []byte
+	// Used only by the writer goroutine.
+	sequences   sequences
+	buf         []byte
+	printing    []entry
+	stampSecond int64 // the Unix time that stamp was formatted for
+	stamp       []byte
 }
 
-// entry is a message that waits. It is the caller's until its receipt.
+// entry is a queued message. Its memory belongs to the publisher and is valid until
+// done is called.
 type entry struct {
 	message core.Message
-	answer  func(pluginapi.Receipt)
-	end     int // of its line in the buffer
+	done    func(pluginapi.Receipt)
+	end     int // offset in the buffer at which its line ends
 }
 
-func newWriter(out output, plain bool, now func() time.Time, log *slog.Logger, broken func(*core.Fault)) *writer {
+func newWriter(out output, plain bool, now func() time.Time, log *slog.Logger, onFailure func(*core.Fault)) *writer {
 	w := &writer{
-		out: out, plain: plain, now: now, log: log, broken: broken,
-		patience: retryLimit, done: make(chan struct{}), more: make(chan struct{}, 1), second: -1,
+		out: out, plain: plain, now: now, log: log, onFailure: onFailure,
+		retryTimeout: retryTimeout, done: make(chan struct{}), ready: make(chan struct{}, 1), stampSecond: -1,
 	}
-	w.life, w.cancel = context.WithCancel(context.Background())
+	w.ctx, w.cancel = context.WithCancel(context.Background())
 	go w.run()
 	return w
 }
 
-// put takes a message, or says why not; then answer is not called.
-func (w *writer) put(m core.Message, p pluginapi.Purpose, answer func(pluginapi.Receipt)) *core.Fault {
+// enqueue queues m for printing. If it returns a fault, done is not called.
+func (w *writer) enqueue(m core.Message, p pluginapi.Purpose, done func(pluginapi.Receipt)) *core.Fault {
 	if w.plain {
 		if p == pluginapi.PurposeRetry {
 			return fault.Refusal(core.FaultUnsupported,
@@ -117,7 +117,7 @@ func (w *writer) put(m core.Message, p pluginapi.Purpose, answer func(pluginapi.
 			Message: "publish: " + strconv.Itoa(len(w.waiting)) + " messages are waiting for the next stage to read",
 		}
 	}
-	w.waiting = append(w.waiting, entry{message: m, answer: answer})
+	w.waiting = append(w.waiting, entry{message: m, done: done})
 	w.bytes += m.Size()
 	w.wake()
 	return nil
@@ -125,7 +125,7 @@ func (w *writer) put(m core.Message, p pluginapi.Purpose, answer func(pluginapi.
 
 func (w *writer) wake() {
 	select {
-	case w.more <- struct{}{}:
+	case w.ready <- struct{}{}:
 	default:
 	}
 }
@@ -133,49 +133,49 @@ func (w *writer) wake() {
 // run prints until it is closed.
 func (w *writer) run() {
 	defer close(w.done)
-	for w.take() {
+	for w.nextBatch() {
 		w.print()
 	}
 }
 
-// take waits for messages and encodes as many as make a write. It reports false
-// at the end.
-func (w *writer) take() bool {
+// nextBatch waits for messages and encodes enough of them for one write. It reports
+// false once the writer is closed.
+func (w *writer) nextBatch() bool {
 	for {
 		w.mu.Lock()
-		if len(w.waiting) > 0 && w.fault == nil && w.life.Err() == nil {
+		if len(w.waiting) > 0 && w.fault == nil && w.ctx.Err() == nil {
 			w.encode()
 			w.mu.Unlock()
 			return true
 		}
 		rest, f := w.waiting, w.fault
 		w.waiting, w.bytes = nil, 0
-		ends := w.closing || w.life.Err() != nil
-		if f == nil && ends {
+		stopping := w.closing || w.ctx.Err() != nil
+		if f == nil && stopping {
 			f = fault.Closed("publish")
 			w.fault = f
 		}
 		w.mu.Unlock()
 		for i := range rest {
-			rest[i].answer(pluginapi.Refused(f))
+			rest[i].done(pluginapi.Refused(f))
 		}
-		if ends {
+		if stopping {
 			return false
 		}
 		select {
-		case <-w.more:
-		case <-w.life.Done():
+		case <-w.ready:
+		case <-w.ctx.Done():
 		}
 	}
 }
 
-// encode moves waiting messages into the buffer as lines; w.mu is held.
+// encode moves queued messages into the buffer as lines. w.mu must be held.
 func (w *writer) encode() {
 	w.buf, w.printing = w.buf[:0], w.printing[:0]
 	n := 0
 	for n < len(w.waiting) && len(w.buf) < writeSize {
 		e := w.waiting[n]
-		w.line(&e.message)
+		w.appendLine(&e.message)
 		w.bytes -= e.message.Size()
 		e.end = len(w.buf)
 		w.printing = append(w.printing, e)
@@ -186,21 +186,21 @@ func (w *writer) encode() {
 	w.waiting = w.waiting[:rest]
 }
 
-// line appends one line to the buffer.
-func (w *writer) line(m *core.Message) {
+// appendLine appends m to the buffer as one line.
+func (w *writer) appendLine(m *core.Message) {
 	if w.plain {
 		w.buf = append(append(w.buf, m.Payload...), '\n')
 		return
 	}
-	if now := w.now().UTC(); now.Unix() != w.second {
-		w.second, w.stamp = now.Unix(), now.AppendFormat(w.stamp[:0], timeLayout)
+	if now := w.now().UTC(); now.Unix() != w.stampSecond {
+		w.stampSecond, w.stamp = now.Unix(), now.AppendFormat(w.stamp[:0], timeLayout)
 	}
 	b := append(w.buf, '[')
 	b = append(b, w.stamp...)
 	b = append(b, " | "...)
 	b = append(b, m.Name...)
 	b = append(b, " | "...)
-	b = strconv.AppendUint(b, w.numbers.next(m.Name), 10)
+	b = strconv.AppendUint(b, w.sequences.next(m.Name), 10)
 	b = append(b, "] "...)
 	if envelope.NeededInLine(m.Headers, m.Payload) {
 		b = envelope.Append(b, m.Headers, m.Payload)
@@ -210,58 +210,58 @@ func (w *writer) line(m *core.Message) {
 	w.buf = append(b, '\n')
 }
 
-// print writes the buffer and answers for the messages in it.
+// print writes the buffer and confirms each message once its whole line is written.
 func (w *writer) print() {
-	written, answered := 0, 0
-	var wait patience
+	written, confirmed := 0, 0
+	var retry retryState
 	for {
-		n, err := w.out.Write(w.life, w.buf[written:])
+		n, err := w.out.Write(w.ctx, w.buf[written:])
 		written += n
-		for answered < len(w.printing) && w.printing[answered].end <= written {
-			w.printing[answered].answer(pluginapi.Confirmed())
-			answered++
+		for confirmed < len(w.printing) && w.printing[confirmed].end <= written {
+			w.printing[confirmed].done(pluginapi.Confirmed())
+			confirmed++
 		}
 		if err == nil {
 			break
 		}
 		if n > 0 {
-			wait = patience{}
+			retry = retryState{}
 		}
-		if waits(err) && w.pause(&wait, err) {
+		if isOutOfSpace(err) && w.waitToRetry(&retry, err) {
 			continue
 		}
-		w.fail(err, written, answered)
+		w.fail(err, written, confirmed)
 		break
 	}
 	clear(w.printing)
 	if cap(w.buf) > 4*writeSize {
-		w.buf = nil // of a large message
+		w.buf = nil // free a buffer that grew for a large message
 	}
 }
 
-// waits reports whether an error passes by itself, as a full disk does once
-// somebody has made room.
-func waits(err error) bool {
+// isOutOfSpace reports whether err is a shortage that may clear up, such as a full
+// disk.
+func isOutOfSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
 		errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.ENOBUFS)
 }
 
-// patience tracks the retries of one write.
-type patience struct {
+// retryState tracks the retries of one write.
+type retryState struct {
 	retries int
 	total   time.Duration
 }
 
-// pause waits before the same bytes are tried again. It reports false at the
-// end, and when that has been tried for long enough.
-func (w *writer) pause(p *patience, err error) bool {
+// waitToRetry sleeps before the next try of a write. It reports false after the retry
+// timeout, or if the writer is canceled.
+func (w *writer) waitToRetry(p *retryState, err error) bool {
 	if p.total == 0 {
-		w.log.Warn("no space to write standard output; retrying", "limit", w.patience, "error", err)
+		w.log.Warn("no space to write standard output; retrying", "limit", w.retryTimeout, "error", err)
 	}
-	if p.total >= w.patience {
+	if p.total >= w.retryTimeout {
 		return false
 	}
-	delay := backoff.Delay(retryFirst, retryMost, p.retries)
+	delay := backoff.Delay(retryFirst, retryMax, p.retries)
 	t := time.NewTimer(delay)
 	defer t.Stop()
 	p.total += delay
@@ -269,45 +269,45 @@ func (w *writer) pause(p *patience, err error) bool {
 	select {
 	case <-t.C:
 		return true
-	case <-w.life.Done():
+	case <-w.ctx.Done():
 		return false
 	}
 }
 
-// fail gives up the output. Of the messages in the buffer the one whose line is
-// cut may have been read; those behind it never left.
-func (w *writer) fail(err error, written, answered int) {
+// fail marks the output as failed and refuses the unwritten messages in the buffer. A
+// partly written message may have been read, so its receipt is unknown.
+func (w *writer) fail(err error, written, confirmed int) {
 	var f *core.Fault
 	switch {
 	case errors.Is(err, syscall.EPIPE):
-		f = nextStageGone()
-	case w.life.Err() != nil:
+		f = brokenPipeFault()
+	case w.ctx.Err() != nil:
 		f = fault.Closed("publish")
 	default:
-		f = outputFails(err)
+		f = writeFault(err)
 	}
 	w.mu.Lock()
 	w.fault = f
 	w.mu.Unlock()
 	start := 0
-	if answered > 0 {
-		start = w.printing[answered-1].end
+	if confirmed > 0 {
+		start = w.printing[confirmed-1].end
 	}
-	for i, e := range w.printing[answered:] {
+	for i, e := range w.printing[confirmed:] {
 		r := pluginapi.Refused(f)
-		// Nobody reads the rest of a line whose reader is gone.
+		// After EPIPE the reader is gone, so it cannot see the partial line.
 		if i == 0 && written > start && !errors.Is(err, syscall.EPIPE) {
 			r.Status = pluginapi.ReceiptUnknown
 			w.log.Warn("standard output ends with an incomplete line", "key", e.message.Name)
 		}
-		e.answer(r)
+		e.done(r)
 	}
-	if w.life.Err() == nil {
-		w.broken(f)
+	if w.ctx.Err() == nil {
+		w.onFailure(f)
 	}
 }
 
-// close prints what is waiting, as long as ctx allows, and ends the goroutine.
+// close flushes queued messages until ctx ends, and stops the goroutine.
 func (w *writer) close(ctx context.Context) error {
 	w.mu.Lock()
 	w.closing = true

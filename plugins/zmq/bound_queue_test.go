@@ -74,7 +74,7 @@ func TestCopiesToItselfNeverWaitForARead(t *testing.T) {
 			}
 			copies = append(copies, pluginapi.Outgoing{Message: d.Message, Purpose: pluginapi.PurposeRetry})
 		}
-		b.put(copies...)
+		b.mustPublish(copies...)
 		if batch.Memory != nil {
 			batch.Memory.Release()
 		}

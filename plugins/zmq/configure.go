@@ -14,19 +14,19 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// minHeartbeat is the shortest heartbeat: the time in which a peer has to answer
-// travels in tenths of a second.
+// minHeartbeat is the shortest heartbeat interval, because a PING's time to live is
+// sent in tenths of a second.
 const minHeartbeat = 100 * time.Millisecond
 
-// addressFix says what addresses there are.
+// addressFix is the advice for a missing or invalid address.
 const addressFix = "use a tcp or ipc address, such as tcp://127.0.0.1:5555 or ipc:///run/jobs.sock"
 
-// check reads the addresses, and says what is wrong with settings beyond their
-// schema.
+// check parses the addresses into e and returns the problems that the settings schema
+// cannot catch.
 func (e *endpoint) check() []core.Diagnostic {
-	var wrong []core.Diagnostic
+	var problems []core.Diagnostic
 	add := func(path, message, fix string) {
-		wrong = append(wrong, core.Diagnostic{Path: path, Message: message, Fix: fix})
+		problems = append(problems, core.Diagnostic{Path: path, Message: message, Fix: fix})
 	}
 	s := &e.settings
 	switch {
@@ -37,7 +37,7 @@ func (e *endpoint) check() []core.Diagnostic {
 	}
 	if s.Bind != "" {
 		if a, err := peering.ParseAddress(s.Bind, true); err != nil {
-			wrong = append(wrong, badAddress("bind", s.Bind, err))
+			problems = append(problems, addressDiagnostic("bind", s.Bind, err))
 		} else {
 			e.bind = &a
 		}
@@ -47,7 +47,7 @@ func (e *endpoint) check() []core.Diagnostic {
 		a, err := peering.ParseAddress(text, false)
 		switch {
 		case err != nil:
-			wrong = append(wrong, badAddress(path, text, err))
+			problems = append(problems, addressDiagnostic(path, text, err))
 		case slices.Contains(s.Connect[:i], text):
 			add(path, text+" is listed twice", "remove the duplicate")
 		}
@@ -56,17 +56,17 @@ func (e *endpoint) check() []core.Diagnostic {
 	if h := time.Duration(s.Heartbeat); h > 0 && h < minHeartbeat {
 		add("heartbeat", fmt.Sprintf("%v is too short", h), fmt.Sprintf("use at least %v, or 0 to disable it", minHeartbeat))
 	}
-	if message, fix := badSecurity(s.Security); message != "" {
+	if message, fix := checkSecurity(s.Security); message != "" {
 		add("security", message, fix)
 	}
-	return wrong
+	return problems
 }
 
-// badAddress says what is wrong with an address.
-func badAddress(path, text string, err error) core.Diagnostic {
-	d := core.Diagnostic{Path: path, Message: shown(text) + " is not a valid address: " + err.Error(), Fix: addressFix}
+// addressDiagnostic describes an invalid address.
+func addressDiagnostic(path, text string, err error) core.Diagnostic {
+	d := core.Diagnostic{Path: path, Message: displayName(text) + " is not a valid address: " + err.Error(), Fix: addressFix}
 	if e, ok := errors.AsType[*peering.AddressError](err); ok {
-		d.Message = shown(text) + ": " + e.Reason
+		d.Message = displayName(text) + ": " + e.Reason
 		if e.Fix != "" {
 			d.Fix = e.Fix
 		}
@@ -74,8 +74,8 @@ func badAddress(path, text string, err error) core.Diagnostic {
 	return d
 }
 
-// badSecurity says why a mechanism is refused, "" where it is not.
-func badSecurity(mechanism string) (message, fix string) {
+// checkSecurity returns why a mechanism is rejected, or "" if it is supported.
+func checkSecurity(mechanism string) (message, fix string) {
 	const protect = "remove it and use an ipc socket in a private directory, a tunnel, or a private network"
 	switch strings.ToLower(mechanism) {
 	case settings.SecurityNull:

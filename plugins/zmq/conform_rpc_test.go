@@ -97,7 +97,7 @@ func untilEnd(c *zmtp.Conn) {
 		for ok := true; ok; {
 			ok, _ = r.Next(&f)
 		}
-		r.Spent()
+		r.Release()
 	}
 }
 

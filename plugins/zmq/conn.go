@@ -17,70 +17,70 @@ import (
 type conn struct {
 	endpoint *endpoint
 
-	turn sync.Mutex // held while the socket is opened, exchanged or closed
+	lifecycle sync.Mutex // held while the socket is opened, reopened or closed
 
-	mu     sync.Mutex // of what follows
-	socket *socket    // nil: none could be opened again, or not yet
-	broken error      // why none could
-	sent   bool       // something was published or asked for over the socket
-	sub    *subscription
-	closed bool
-	resume []byte
-	keep   func([]byte)
+	mu         sync.Mutex // guards the fields below
+	socket     *socket    // nil during a reopen, after a failed one, and after Close
+	openErr    error      // why the last reopen failed
+	hasSent    bool       // the socket was used for a publish or request
+	sub        *subscription
+	closed     bool
+	resume     []byte
+	saveResume func([]byte)
 
-	links links
+	links linkReporter
 }
 
-// Connect opens the socket that the last Inspect asks for. An address that cannot
-// be listened on is an error; that nobody is there yet is none.
+// Connect opens the type of socket that the last Inspect call implies. It fails if it
+// cannot listen, but not if no peer is reachable yet.
 func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
 	c := &conn{endpoint: e, resume: bytes.Clone(resume)}
-	reader := ""
-	if len(e.readers) > 0 {
-		reader = e.readers[0].Name
+	subName := ""
+	if len(e.registrations) > 0 {
+		subName = e.registrations[0].Name
 	}
-	if err := c.open(ctx, reader); err != nil {
+	if err := c.open(ctx, subName); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// open opens a socket in place of the one that is closed.
-func (c *conn) open(ctx context.Context, reader string) error {
+// open opens a socket for the subscription subName, or for sending if subName is empty.
+func (c *conn) open(ctx context.Context, subName string) error {
 	c.mu.Lock()
 	resume := c.resume
 	c.mu.Unlock()
-	s, err := openSocket(ctx, c.endpoint, reader, resume, c.links.set)
+	s, err := openSocket(ctx, c.endpoint, subName, resume, c.links.set)
 	if err != nil {
-		return faultOf("connect endpoint "+c.endpoint.name, err)
+		return wrapFault("connect endpoint "+c.endpoint.name, err)
 	}
 	c.mu.Lock()
-	c.socket, c.sent = s, false
-	keep := c.keep
+	c.socket, c.hasSent = s, false
+	save := c.saveResume
 	changed := false
 	if now := s.peers.Resume(); now != nil && !bytes.Equal(now, c.resume) {
 		c.resume, changed = now, true
 	}
 	c.mu.Unlock()
-	if changed && keep != nil {
-		keep(s.peers.Resume())
+	if changed && save != nil {
+		save(s.peers.Resume())
 	}
 	return nil
 }
 
-// use returns the socket for something that is sent over it.
-func (c *conn) use() *socket {
+// socketForSend returns the socket, or nil, and marks it as used for sending.
+func (c *conn) socketForSend() *socket {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil
 	}
-	c.sent = true
+	c.hasSent = true
 	return c.socket
 }
 
-// unusable says why there is no socket for a call, nil where there is one.
-func (c *conn) unusable(s *socket, doing string) *core.Fault {
+// checkSocket returns a fault that explains why s is nil, or nil if s is set.
+func (c *conn) checkSocket(s *socket, op string) *core.Fault {
 	if s != nil {
 		return nil
 	}
@@ -88,31 +88,32 @@ func (c *conn) unusable(s *socket, doing string) *core.Fault {
 	defer c.mu.Unlock()
 	switch {
 	case c.closed:
-		return fault.Closed(doing)
-	case c.broken != nil:
-		return faultOf(doing, c.broken)
+		return fault.Closed(op)
+	case c.openErr != nil:
+		return wrapFault(op, c.openErr)
 	}
-	return fault.Passing(core.FaultUnavailable, "try again in a moment", "%s: the socket is being opened for a subscription", doing)
+	return fault.Passing(core.FaultUnavailable, "try again in a moment", "%s: the socket is being opened for a subscription", op)
 }
 
-// Subscribe opens the endpoint's subscription. A socket that was opened to send,
-// because nothing was inspected, is exchanged while it has sent nothing.
+// Subscribe starts the endpoint's only subscription. If Connect opened a sending socket
+// because Inspect listed no subscription, Subscribe replaces it, provided that it has
+// sent nothing.
 func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
-	if bad := badName(r.Name); bad != nil {
+	if bad := checkName(r.Name); bad != nil {
 		return nil, bad.fault("subscribe")
 	}
-	c.turn.Lock()
-	defer c.turn.Unlock()
+	c.lifecycle.Lock()
+	defer c.lifecycle.Unlock()
 	c.mu.Lock()
-	s, f := c.socket, c.refuses(r.Name)
+	s, f := c.socket, c.checkSubscribe(r.Name)
 	c.mu.Unlock()
 	if f != nil {
 		return nil, f
 	}
-	if s == nil || s.reader != r.Name || s.stopped.Load() {
-		err := c.exchange(ctx, r.Name)
+	if s == nil || s.subName != r.Name || s.stopped.Load() {
+		err := c.reopen(ctx, r.Name)
 		c.mu.Lock()
-		c.broken = err
+		c.openErr = err
 		c.mu.Unlock()
 		if err != nil {
 			return nil, err
@@ -125,39 +126,39 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	return sub, nil
 }
 
-// refuses says why a subscription cannot be opened, nil where it can; c.mu is
+// checkSubscribe returns a fault if the subscription cannot be opened. c.mu must be
 // held.
-func (c *conn) refuses(name string) *core.Fault {
+func (c *conn) checkSubscribe(name string) *core.Fault {
 	e := c.endpoint
 	switch {
 	case c.closed:
 		return fault.Closed("subscribe")
 	case c.sub != nil:
 		return fault.Refusal(core.FaultConflict, "subscribe to %s: subscription %s already reads endpoint %s, which %s; use another endpoint",
-			shown(name), shown(c.sub.name), e.name, e.does())
-	case c.socket != nil && c.socket.reader == "" && c.sent:
+			displayName(name), displayName(c.sub.name), e.name, e.describe())
+	case c.socket != nil && c.socket.subName == "" && c.hasSent:
 		return fault.Refusal(core.FaultConflict, "subscribe to %s: endpoint %s, which %s, is already sending; use another endpoint to receive",
-			shown(name), e.name, e.does())
+			displayName(name), e.name, e.describe())
 	}
 	return nil
 }
 
-// exchange closes the socket and opens one that reads, at the same address.
-func (c *conn) exchange(ctx context.Context, reader string) error {
+// reopen closes the socket and opens a receiving one at the same address.
+func (c *conn) reopen(ctx context.Context, subName string) error {
 	c.mu.Lock()
 	s := c.socket
 	c.socket = nil
 	c.mu.Unlock()
 	if s != nil {
 		if err := s.close(ctx); err != nil {
-			return faultOf(fmt.Sprintf("subscribe to %s", shown(reader)), err)
+			return wrapFault(fmt.Sprintf("subscribe to %s", displayName(subName)), err)
 		}
 	}
-	return c.open(ctx, reader)
+	return c.open(ctx, subName)
 }
 
-// leave takes note that the subscription has ended.
-func (c *conn) leave(s *subscription) {
+// removeSubscription records that s has closed.
+func (c *conn) removeSubscription(s *subscription) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.sub == s {
@@ -165,7 +166,8 @@ func (c *conn) leave(s *subscription) {
 	}
 }
 
-// Addresses returns where the endpoint listens, with the port that was chosen.
+// Addresses returns the listening address, with the actual port, or nil if the endpoint
+// dials.
 func (c *conn) Addresses() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,32 +177,33 @@ func (c *conn) Addresses() []string {
 	return c.socket.peers.Addresses()
 }
 
-// ReportResume hands over the port that was chosen.
-func (c *conn) ReportResume(keep func([]byte)) {
+// ReportResume passes the resume state, which holds a port that the system chose, to
+// save.
+func (c *conn) ReportResume(save func([]byte)) {
 	c.mu.Lock()
-	c.keep = keep
+	c.saveResume = save
 	resume := c.resume
 	c.mu.Unlock()
 	if resume != nil {
-		keep(resume)
+		save(resume)
 	}
 }
 
-// ReportLink reports whether at least one of the peers that are dialed is
-// connected. An endpoint that listens is up.
+// ReportLink reports whether at least one dialed peer is connected. An endpoint that
+// binds is always up.
 func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 	if c.endpoint.bind != nil {
 		report(pluginapi.LinkState{Up: true})
 		return
 	}
-	c.links.report(report)
+	c.links.setCallback(report)
 }
 
-// Close ends reading, sends what was published as long as linger and ctx allow,
-// and closes all connections.
+// Close stops reading, flushes queued messages until linger expires or ctx ends, and
+// closes all connections.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
-	c.turn.Lock()
-	defer c.turn.Unlock()
+	c.lifecycle.Lock()
+	defer c.lifecycle.Unlock()
 	c.mu.Lock()
 	s, resume := c.socket, c.resume
 	c.closed, c.socket = true, nil
@@ -209,49 +212,51 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 		return resume, nil
 	}
 	if err := s.close(ctx); err != nil {
-		return resume, faultOf("close endpoint "+c.endpoint.name, err)
+		return resume, wrapFault("close endpoint "+c.endpoint.name, err)
 	}
 	return resume, nil
 }
 
-// links passes on the state of the link, under no lock and one after the other.
-type links struct {
-	mu      sync.Mutex
-	last    pluginapi.LinkState
-	untold  bool // there is a last that to does not know
-	known   bool // there is a last
-	to      func(pluginapi.LinkState)
-	telling bool
+// linkReporter passes link states to a callback, one at a time and without holding a
+// lock.
+type linkReporter struct {
+	mu        sync.Mutex
+	last      pluginapi.LinkState
+	pending   bool // callback has not received last yet
+	known     bool // last is set
+	callback  func(pluginapi.LinkState)
+	reporting bool
 }
 
-func (l *links) set(up bool, reason string) {
+func (l *linkReporter) set(up bool, reason string) {
 	l.mu.Lock()
-	l.last, l.known, l.untold = pluginapi.LinkState{Up: up, Reason: reason}, true, true
+	l.last, l.known, l.pending = pluginapi.LinkState{Up: up, Reason: reason}, true, true
 	l.mu.Unlock()
-	l.tell()
+	l.flush()
 }
 
-func (l *links) report(to func(pluginapi.LinkState)) {
+func (l *linkReporter) setCallback(callback func(pluginapi.LinkState)) {
 	l.mu.Lock()
-	l.to, l.untold = to, l.known
+	l.callback, l.pending = callback, l.known
 	l.mu.Unlock()
-	l.tell()
+	l.flush()
 }
 
-// tell reports until the latest state is known. One goroutine does so at a time.
-func (l *links) tell() {
+// flush calls the callback until it has the latest state. Only one goroutine does so at
+// a time.
+func (l *linkReporter) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.telling || l.to == nil {
+	if l.reporting || l.callback == nil {
 		return
 	}
-	l.telling = true
-	for l.untold {
-		l.untold = false
-		state, to := l.last, l.to
+	l.reporting = true
+	for l.pending {
+		l.pending = false
+		state, callback := l.last, l.callback
 		l.mu.Unlock()
-		to(state)
+		callback(state)
 		l.mu.Lock()
 	}
-	l.telling = false
+	l.reporting = false
 }

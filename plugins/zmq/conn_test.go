@@ -23,7 +23,7 @@ import (
 )
 
 // pair connects a reader and a sender. The one that binds comes first.
-func pair(t *testing.T, pattern, name string, readerBinds bool, address string) (reader, sender *bench) {
+func pair(t *testing.T, pattern, name string, readerBinds bool, address string) (reader, sender *fixture) {
 	t.Helper()
 	var u pluginapi.Usage
 	if readerBinds {
@@ -46,9 +46,9 @@ func TestQueue(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, reader binds %v", network, readerBinds), func(t *testing.T) {
 				reader, sender := pair(t, settings.PatternQueue, "jobs", readerBinds, address)
 				s := reader.subscribe("jobs")
-				sender.put(servicetest.Message("jobs", "one", "X-Tenant", "acme", "x", "1", "x", "2"), servicetest.Message("other", ""))
+				sender.mustPublish(servicetest.Message("jobs", "one", "X-Tenant", "acme", "x", "1", "x", "2"), servicetest.Message("other", ""))
 				servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(s, 2)), "jobs one X-Tenant=acme x=1 x=2", "other ")
-				reader.quiet(s)
+				reader.expectNothing(s)
 			})
 		}
 	}
@@ -69,9 +69,9 @@ func TestFanOut(t *testing.T) {
 				if r := sender.publish(servicetest.Message("event", "nobody's")); !r[0].Unrouted || r[0].Status != pluginapi.ReceiptConfirmed {
 					t.Errorf("%+v", r)
 				}
-				sender.put(servicetest.Message("events", "1"), servicetest.Message("events.eu", "2", "k", "v"))
+				sender.mustPublish(servicetest.Message("events", "1"), servicetest.Message("events.eu", "2", "k", "v"))
 				servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(s, 2)), "events 1", "events.eu 2 k=v")
-				reader.quiet(s)
+				reader.expectNothing(s)
 			})
 		}
 	}
@@ -118,16 +118,16 @@ func TestOwn(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
 		t.Run(pattern, func(t *testing.T) {
 			b := connect(t, binds(pattern, anyPort), reading("jobs"))
-			b.put(servicetest.Message("jobs", "early"))
+			b.mustPublish(servicetest.Message("jobs", "early"))
 			s := b.subscribe("jobs")
-			b.put(servicetest.Message("jobs", "1", "k", "v"))
+			b.mustPublish(servicetest.Message("jobs", "1", "k", "v"))
 			want := []string{"jobs early", "jobs 1 k=v"}
 			if pattern == settings.PatternFanOut {
-				b.put(servicetest.Message("jobs.eu", "2"))
+				b.mustPublish(servicetest.Message("jobs.eu", "2"))
 				want = append(want, "jobs.eu 2")
 			}
 			servicetest.Expect(t, "deliveries", servicetest.Texts(b.take(s, len(want))), want...)
-			b.quiet(s)
+			b.expectNothing(s)
 		})
 	}
 }
@@ -137,7 +137,7 @@ func TestOwn(t *testing.T) {
 func TestPublishRefusesHeaders(t *testing.T) {
 	own := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	out := connect(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{})
-	for _, b := range []*bench{own, out} {
+	for _, b := range []*fixture{own, out} {
 		for _, h := range [][2]string{{"x", "a\nb"}, {"x:y", "a"}, {"x", " a"}, {"x", "\xff"}} {
 			r := b.publish(servicetest.Message("jobs", "1", h[0], h[1]))[0]
 			if r.Status != pluginapi.ReceiptRefused || r.Fault.Transient || !strings.Contains(r.Fault.Error(), h[0]) || !strings.Contains(r.Fault.Error(), "jobs") {
@@ -160,7 +160,7 @@ func TestPublishRefusesLimits(t *testing.T) {
 			t.Errorf("%s: %+v %v", what, r, r.Fault)
 		}
 	}
-	b.put(servicetest.Message("jobs", "1234567890"))
+	b.mustPublish(servicetest.Message("jobs", "1234567890"))
 }
 
 // A second subscription on an endpoint is refused by both names.
@@ -213,7 +213,7 @@ func TestResume(t *testing.T) {
 		t.Errorf("listens at %s, before at %s", b.address(), address)
 	}
 	sender := connect(t, dials(settings.PatternQueue, address), pluginapi.Usage{})
-	sender.put(servicetest.Message("jobs", "1"))
+	sender.mustPublish(servicetest.Message("jobs", "1"))
 	servicetest.Expect(t, "deliveries", servicetest.Texts(b.take(s, 1)), "jobs 1")
 	state := b.end()
 	if got := <-kept; string(got) != string(state) || len(state) == 0 {
@@ -240,7 +240,7 @@ func TestSubscribeOnSender(t *testing.T) {
 func TestSubscribeAgain(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	s := b.subscribe("jobs")
-	b.put(servicetest.Message("jobs", "1"), servicetest.Message("jobs", "2"))
+	b.mustPublish(servicetest.Message("jobs", "1"), servicetest.Message("jobs", "2"))
 	b.take(s, 1)
 	s.(pluginapi.IntakeStopper).StopIntake()
 	if r := b.publish(servicetest.Message("jobs", "3"))[0]; r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultClosed {
@@ -253,9 +253,9 @@ func TestSubscribeAgain(t *testing.T) {
 		t.Errorf("logged %s", b.log)
 	}
 	s = b.subscribe("jobs")
-	b.put(servicetest.Message("jobs", "4"))
+	b.mustPublish(servicetest.Message("jobs", "4"))
 	sender := connect(t, dials(settings.PatternQueue, b.address()), pluginapi.Usage{})
-	sender.put(servicetest.Message("jobs", "5"))
+	sender.mustPublish(servicetest.Message("jobs", "5"))
 	servicetest.Expect(t, "deliveries", servicetest.Texts(b.take(s, 2)), "jobs 4", "jobs 5")
 	b.end()
 	if lines := b.log.Lines("messages are lost"); len(lines) != 1 {
@@ -314,7 +314,7 @@ func TestExchangeFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := b.subscribe("jobs")
-	b.put(servicetest.Message("jobs", "2"))
+	b.mustPublish(servicetest.Message("jobs", "2"))
 	if d := b.take(s, 1)[0]; string(d.Message.Payload) != "2" {
 		t.Errorf("got %s", d.Message.Payload)
 	}
@@ -333,7 +333,7 @@ func TestReceiveOverLimit(t *testing.T) {
 			for _, size := range []int{900, 2000} {
 				m := servicetest.Message("jobs", strings.Repeat("x", size), "k", "v")
 				if pattern == settings.PatternQueue {
-					sender.put(m)
+					sender.mustPublish(m)
 					continue
 				}
 				ctx, cancel := context.WithCancel(t.Context())

@@ -20,27 +20,27 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// headerCorrelation is the header that tells replies apart.
+// headerCorrelation is the header that matches a reply to its request.
 const headerCorrelation = "correlation-id"
 
-// maxRequests is how many requests wait for their replies at a time, which is as
-// many as a host has under way.
+// maxRequests limits pending requests. It equals the host's limit on requests in
+// flight.
 const maxRequests = 1024
 
-// dealer sends requests to its peers in turn, and hands their replies to those
-// that wait for them.
+// dealer sends requests to its peers round-robin and matches their replies to the
+// pending requests.
 type dealer struct {
 	push     *sending.Push
 	endpoint *endpoint
-	place    func() string // where the responders are
-	mint     string        // what an id that is minted begins with
+	address  func() string // the endpoint's address, for faults
+	idPrefix string        // prefix of generated correlation ids
 
-	budget *zmtp.Budget // of large replies
+	budget *zmtp.Budget // shared by all peers, for large replies
 
-	minted  atomic.Uint64
-	skipped atomic.Uint64 // replies that nobody waits for, or that cannot be read
+	lastID  atomic.Uint64
+	skipped atomic.Uint64 // unmatched or unreadable replies
 
-	unreadable peering.Notice
+	unreadableLog peering.LogLimiter
 
 	mu      sync.Mutex
 	waiting map[string]*request // by correlation id
@@ -48,60 +48,58 @@ type dealer struct {
 	closed  bool
 }
 
-// request is one that waits for its reply.
+// request is a pending request.
 type request struct {
-	id    string
-	reply chan core.Message              // has room for one
-	ended chan *core.Fault               // why there will be none; has room for one
-	peer  *peering.Peer                  // who has it, nil: nobody yet
-	early map[*peering.Peer]core.Message // what came before it was noted who has it
+	id      string
+	reply   chan core.Message              // capacity 1
+	failure chan *core.Fault               // why no reply will come; capacity 1
+	peer    *peering.Peer                  // the peer that it was sent to; nil until assign
+	early   map[*peering.Peer]core.Message // replies that arrived before assign
 }
 
-func newDealer(e *endpoint, place func() string, push *sending.Push) *dealer {
+func newDealer(e *endpoint, address func() string, push *sending.Push) *dealer {
 	return &dealer{
-		push: push, endpoint: e, budget: zmtp.NewBudget(zmtp.DefaultBudget), place: place, mint: fmt.Sprintf("req-%d-", os.Getpid()),
+		push: push, endpoint: e, budget: zmtp.NewBudget(zmtp.DefaultBudget), address: address, idPrefix: fmt.Sprintf("req-%d-", os.Getpid()),
 		waiting: make(map[string]*request), peers: make(map[*peering.Peer]struct{}),
 	}
 }
 
-// serve has a peer from its handshake to its end. Behind it requests that the
-// peer had fail.
+// serve reads replies from p until it disconnects, and then fails p's pending requests.
 func (d *dealer) serve(p *peering.Peer) error {
 	d.mu.Lock()
 	d.peers[p] = struct{}{}
 	d.mu.Unlock()
 	d.push.Attach(p)
-	p.Conn.Reader().Share(zmtp.Sharing{
-		Budget: d.budget, Done: p.Context().Done(), End: p.Close,
-		Held: func(waited time.Duration) { p.KeepAlive(waited, false) },
+	p.Conn.Reader().SetBudget(zmtp.BudgetOptions{
+		Budget: d.budget, Done: p.Context().Done(), Disconnect: p.Close,
+		OnWait: func(waited time.Duration) { p.KeepAlive(waited, false) },
 	})
 	decoder := message.Decoder{Framing: d.endpoint.framing, Name: message.ReplyName}
 	err := p.Read(func(f *zmtp.Frames) error {
 		if f.Command == "" {
-			d.take(p, &decoder, f.List)
+			d.handleReply(p, &decoder, f.List)
 		}
 		return nil
 	}, func() {})
 	d.push.Detach(p, err)
-	d.lose(p)
+	d.removePeer(p)
 	return err
 }
 
-// take hands a reply to who waits for it. One with another id is somebody else's,
-// or too late, and is skipped; so is one of a peer that was not asked, which can
-// answer for nobody else.
-func (d *dealer) take(p *peering.Peer, decoder *message.Decoder, frames [][]byte) {
+// handleReply decodes a reply and passes it to its request. It skips a reply with an
+// unknown or expired id, and one from a peer that the request was not sent to.
+func (d *dealer) handleReply(p *peering.Peer, decoder *message.Decoder, frames [][]byte) {
 	var m core.Message
 	id, f := d.decode(p, decoder, frames, &m)
 	if f != nil {
 		d.skipped.Add(1)
 		d.endpoint.lost.Add(1)
-		if n, due := d.unreadable.Due(); due {
+		if n, due := d.unreadableLog.Allow(); due {
 			d.endpoint.log.Warn("discarded an unreadable reply", "peer", p.Remote, "reason", f.Error(), "times", n)
 		}
 		return
 	}
-	if !d.hand(p, string(id), &m) {
+	if !d.matchReply(p, string(id), &m) {
 		d.skip(p, string(id))
 	}
 }
@@ -130,8 +128,9 @@ func (d *dealer) decode(p *peering.Peer, decoder *message.Decoder, frames [][]by
 	return id, f
 }
 
-// hand gives a reply to who waits for it. It reports false where nobody does.
-func (d *dealer) hand(p *peering.Peer, id string, m *core.Message) bool {
+// matchReply passes m to the pending request with the given id. It reports false if
+// none expects a reply from p.
+func (d *dealer) matchReply(p *peering.Peer, id string, m *core.Message) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := d.waiting[id]
@@ -139,7 +138,7 @@ func (d *dealer) hand(p *peering.Peer, id string, m *core.Message) bool {
 	case r == nil || r.peer != nil && r.peer != p:
 		return false
 	case r.peer == p:
-		d.answer(r, m.Clone()) // what it lies in is used again
+		d.complete(r, m.Clone()) // the read buffer is reused
 	case r.early == nil:
 		r.early = map[*peering.Peer]core.Message{p: m.Clone()}
 	default:
@@ -151,39 +150,40 @@ func (d *dealer) hand(p *peering.Peer, id string, m *core.Message) bool {
 	return true
 }
 
-// answer gives a request its reply; d.mu is held.
-func (d *dealer) answer(r *request, m core.Message) {
+// complete delivers the reply to r. d.mu must be held.
+func (d *dealer) complete(r *request, m core.Message) {
 	delete(d.waiting, r.id)
 	r.reply <- m
 }
 
-// lose ends the requests that a lost peer has.
-func (d *dealer) lose(p *peering.Peer) {
+// removePeer unregisters a disconnected peer and fails its pending requests.
+func (d *dealer) removePeer(p *peering.Peer) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.peers, p)
 	for _, r := range d.waiting {
 		if r.peer == p {
-			r.end(lost(p))
+			r.fail(peerLostFault(p))
 		}
 	}
 }
 
-// lost is the fault of a request whose peer is gone.
-func lost(p *peering.Peer) *core.Fault {
+// peerLostFault returns the fault for a request whose peer disconnected before
+// replying.
+func peerLostFault(p *peering.Peer) *core.Fault {
 	return fault.Passing(core.FaultUnavailable, "retry if the request is safe to handle twice",
 		"the connection to %s was lost before the reply; the request may have been handled", p.Remote)
 }
 
-// end says why there will be no reply. What was said first stays.
-func (r *request) end(f *core.Fault) {
+// fail records why no reply will come. Only the first fault is kept.
+func (r *request) fail(f *core.Fault) {
 	select {
-	case r.ended <- f:
+	case r.failure <- f:
 	default:
 	}
 }
 
-// register makes a request one that waits under an id.
+// register adds a pending request with the given correlation id.
 func (d *dealer) register(id string) (*request, *core.Fault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -191,18 +191,18 @@ func (d *dealer) register(id string) (*request, *core.Fault) {
 	case d.closed:
 		return nil, fault.Closed("request")
 	case d.waiting[id] != nil:
-		return nil, fault.Refusal(core.FaultConflict, "another request with the correlation id %s is pending; use a unique id", shown(id))
+		return nil, fault.Refusal(core.FaultConflict, "another request with the correlation id %s is pending; use a unique id", displayName(id))
 	case len(d.waiting) >= maxRequests:
 		return nil, fault.Passing(core.FaultExhausted, "send fewer requests at a time",
 			"%d requests are pending, which is the limit", maxRequests)
 	}
-	r := &request{id: id, reply: make(chan core.Message, 1), ended: make(chan *core.Fault, 1)}
+	r := &request{id: id, reply: make(chan core.Message, 1), failure: make(chan *core.Fault, 1)}
 	d.waiting[id] = r
 	return r, nil
 }
 
-// forget lets go of a request that does not wait any more.
-func (d *dealer) forget(id string, r *request) {
+// unregister removes r if it is still pending.
+func (d *dealer) unregister(id string, r *request) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.waiting[id] == r {
@@ -210,8 +210,9 @@ func (d *dealer) forget(id string, r *request) {
 	}
 }
 
-// given takes note of who has a request.
-func (d *dealer) given(r *request, p *peering.Peer) {
+// assign records that r was queued for p. It handles a reply or disconnect that
+// happened before this call.
+func (d *dealer) assign(r *request, p *peering.Peer) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r.peer = p
@@ -223,31 +224,32 @@ func (d *dealer) given(r *request, p *peering.Peer) {
 	}
 	r.early = nil
 	if answered {
-		d.answer(r, m)
+		d.complete(r, m)
 		return
 	}
-	if _, there := d.peers[p]; !there {
-		r.end(lost(p))
+	if _, connected := d.peers[p]; !connected {
+		r.fail(peerLostFault(p))
 	}
 }
 
-// takeBack takes note that nobody has a request: the peer that was given it is
-// gone, and was not sent all of it.
-func (d *dealer) takeBack(r *request) {
+// unassign prepares r to be sent again, after its peer disconnected before r was fully
+// written.
+func (d *dealer) unassign(r *request) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r.peer = nil; !d.closed {
-		r.ended = make(chan *core.Fault, 1)
+		r.failure = make(chan *core.Fault, 1)
 	}
 }
 
-// close sends what waits, as long as linger and ctx allow, and ends all requests.
+// close flushes the backlog until linger expires or ctx ends, and fails all pending
+// requests.
 func (d *dealer) close(ctx context.Context) {
 	d.push.Close(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.closed = true
 	for _, r := range d.waiting {
-		r.end(fault.Closed("request"))
+		r.fail(fault.Closed("request"))
 	}
 }

@@ -17,17 +17,17 @@ import (
 
 // endpoint is the configured transport.
 type endpoint struct {
-	name     string
-	settings settings.Settings
-	bind     *peering.Address // nil: it dials
-	connect  []peering.Address
-	dial     func(context.Context, peering.Address) (net.Conn, error) // nil except in tests
-	log      *slog.Logger
-	readers  []pluginapi.Registration // of the last Inspect
-	framing  message.Framing
-	lost     *pluginapi.LossCounter
+	name          string
+	settings      settings.Settings
+	bind          *peering.Address // nil if the endpoint dials
+	connect       []peering.Address
+	dial          func(context.Context, peering.Address) (net.Conn, error) // nil except in tests
+	log           *slog.Logger
+	registrations []pluginapi.Registration // from the last Inspect call
+	framing       message.Framing
+	lost          *pluginapi.LossCounter
 
-	misframed      peering.Notice
+	misframedLog   peering.LogLimiter
 	headersDropped sync.Once
 }
 
@@ -46,18 +46,18 @@ func (e *endpoint) prefix(subscription string) string {
 	return subscription
 }
 
-// place is where the endpoint is, as its settings say it.
-func (e *endpoint) place() string {
+// address returns the configured addresses, for error messages.
+func (e *endpoint) address() string {
 	if e.bind != nil {
 		return e.settings.Bind
 	}
 	return strings.Join(e.settings.Connect, ", ")
 }
 
-// does says what the endpoint does at its addresses.
-func (e *endpoint) does() string {
+// describe returns "binds ADDRESS" or "connects to ADDRESSES", for error messages.
+func (e *endpoint) describe() string {
 	if e.bind != nil {
-		return "binds " + e.place()
+		return "binds " + e.address()
 	}
-	return "connects to " + e.place()
+	return "connects to " + e.address()
 }

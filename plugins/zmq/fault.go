@@ -7,16 +7,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// shown is a foreign name for people.
-func shown(name string) string { return fault.Shown(name) }
+// displayName formats an untrusted name for an error message.
+func displayName(name string) string { return fault.Shown(name) }
 
-// fault is the refusal as a fault: what is refused so cannot be done, ever.
-func (r *refusal) fault(doing string) *core.Fault {
+// fault converts r to a permanent fault of the operation op.
+func (r *refusal) fault(op string) *core.Fault {
 	return &core.Fault{
-		Code: core.FaultInvalid, Message: doing,
+		Code: core.FaultInvalid, Message: op,
 		Diagnostics: []core.Diagnostic{{Path: "name", Message: r.message, Fix: r.fix}},
 	}
 }
 
-// faultOf says what failed before an error.
-func faultOf(doing string, err error) *core.Fault { return fault.Of(doing, err) }
+// wrapFault converts err to a fault and prefixes its message with op.
+func wrapFault(op string, err error) *core.Fault { return fault.Of(op, err) }

@@ -35,7 +35,7 @@ type flood struct {
 	room     sync.Cond
 }
 
-func (b *bench) flood() *flood {
+func (b *fixture) flood() *flood {
 	f := &flood{done: make(chan struct{})}
 	f.room.L = &f.mu
 	go f.run(b)
@@ -46,7 +46,7 @@ func (b *bench) flood() *flood {
 // numbered is message i of a flood.
 func numbered(i int) string { return strconv.Itoa(i) + " " + strings.Repeat("x", 200) }
 
-func (f *flood) run(b *bench) {
+func (f *flood) run(b *fixture) {
 	defer close(f.done)
 	for i := 0; ; i++ {
 		f.mu.Lock()
@@ -95,14 +95,14 @@ func (f *flood) of(s pluginapi.ReceiptStatus) (n int) {
 type handled map[int]bool
 
 // some takes n messages.
-func (h handled) some(b *bench, s pluginapi.Subscription, n int) {
+func (h handled) some(b *fixture, s pluginapi.Subscription, n int) {
 	b.t.Helper()
 	for _, d := range b.take(s, n) {
 		h.add(b, &d.Message)
 	}
 }
 
-func (h handled) add(b *bench, m *core.Message) {
+func (h handled) add(b *fixture, m *core.Message) {
 	b.t.Helper()
 	number, _, _ := strings.Cut(string(m.Payload), " ")
 	i, err := strconv.Atoi(number)
@@ -113,7 +113,7 @@ func (h handled) add(b *bench, m *core.Message) {
 }
 
 // upTo takes a message and reports whether it is another one than the last.
-func (h handled) upTo(b *bench, s pluginapi.Subscription, last string) bool {
+func (h handled) upTo(b *fixture, s pluginapi.Subscription, last string) bool {
 	b.t.Helper()
 	m := &b.take(s, 1)[0].Message
 	if string(m.Payload) == last {
@@ -125,8 +125,8 @@ func (h handled) upTo(b *bench, s pluginapi.Subscription, last string) bool {
 
 var lostRead = regexp.MustCompile(`messages are lost.* read=(\d+)`)
 
-// lost is how many messages readers have told to be lost.
-func lost(t testing.TB, log fmt.Stringer) (n int) {
+// peerLostFault is how many messages readers have told to be lost.
+func peerLostFault(t testing.TB, log fmt.Stringer) (n int) {
 	t.Helper()
 	for _, m := range lostRead.FindAllStringSubmatch(log.String(), -1) {
 		i, err := strconv.Atoi(m[1])
@@ -173,12 +173,12 @@ func floodReader(address string, binding bool) settings.Settings {
 
 func stopInFlood(t *testing.T, network string, binding bool, stops int) {
 	address := floodAddress(t, network)
-	var sender *bench
+	var sender *fixture
 	if !binding {
 		sender = connect(t, binds(settings.PatternQueue, address), pluginapi.Usage{})
 		address = sender.address()
 	}
-	open := func() *bench { return connect(t, floodReader(address, binding), reading("jobs")) }
+	open := func() *fixture { return connect(t, floodReader(address, binding), reading("jobs")) }
 	reader := open()
 	if binding {
 		address = reader.address()
@@ -199,17 +199,17 @@ func stopInFlood(t *testing.T, network string, binding bool, stops int) {
 			continue
 		}
 		reader.end()
-		told += lost(t, reader.log)
+		told += peerLostFault(t, reader.log)
 		reader = open()
 	}
 	f.end()
 	last := reader.subscribe("jobs")
 	sent := len(f.receipts) - f.of(pluginapi.ReceiptRefused) - f.of(pluginapi.ReceiptUnknown)
-	for told += lost(t, reader.log); len(had)+told < sent; {
+	for told += peerLostFault(t, reader.log); len(had)+told < sent; {
 		had.some(reader, last, 1)
 	}
 	waittest.Until(t, "every message has a receipt", func() bool { return f.of(0) == 0 })
-	reader.quiet(last)
+	reader.expectNothing(last)
 	confirmed, unknown, refused := f.of(pluginapi.ReceiptConfirmed), f.of(pluginapi.ReceiptUnknown), f.of(pluginapi.ReceiptRefused)
 	t.Logf("%d confirmed = %d handled + %d told lost; %d unknown, %d refused", confirmed, len(had), told, unknown, refused)
 	if len(had)+told != confirmed || refused > 0 || unknown > 0 {

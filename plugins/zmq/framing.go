@@ -18,20 +18,20 @@ var framings = map[string]message.Framing{
 	settings.FramingMultipart: message.Multipart,
 }
 
-// prepare checks a message and converts it to the framing in which it leaves.
-func (e *endpoint) prepare(m *pluginapi.Outgoing, w way) (*core.Message, *core.Fault) {
+// prepare validates m and converts it to the framing for its route.
+func (e *endpoint) prepare(m *pluginapi.Outgoing, via route) (*core.Message, *core.Fault) {
 	name := m.Message.Name
 	switch size := m.Message.Size(); {
 	case m.DeliverAfter > 0:
 		return nil, fault.Refusal(core.FaultUnsupported, "%s: ZeroMQ cannot deliver a message later; remove the delay or add a journal", fault.PublishTo(name))
 	case int64(size) > e.settings.MaxMessage:
 		return nil, fault.Refusal(core.FaultTooLarge, "%s: payload and headers have %d bytes; the limit (max_message) is %d", fault.PublishTo(name), size, e.settings.MaxMessage)
-	case w == wayOwn, !e.framing.Plain(): // the own queue keeps headers in every framing
+	case via == routeLoopback, !e.framing.Plain(): // the loopback queue keeps headers in every framing
 		return message.Headers.Prepare(&m.Message, name)
 	case m.Purpose == pluginapi.PurposeRetry:
 		return nil, fault.Refusal(core.FaultUnsupported, "%s: framing %s has no headers, which retries need for the attempt count; send retries to another endpoint",
 			fault.PublishTo(name), e.settings.Framing)
-	case w == wayReply:
+	case via == routeReply:
 		name = message.ReplyName
 	case len(m.Message.Headers) > 0: // forwarded: the host refuses other publishes with headers
 		e.headersDropped.Do(func() {
@@ -43,7 +43,7 @@ func (e *endpoint) prepare(m *pluginapi.Outgoing, w way) (*core.Message, *core.F
 
 // warnMisframed logs that a message does not fit the default framing.
 func (e *endpoint) warnMisframed(p *peering.Peer, frames int) {
-	if n, due := e.misframed.Due(); due {
+	if n, due := e.misframedLog.Allow(); due {
 		e.log.Warn("message does not match the default framing", "peer", p.Remote, "frames", frames, "fix", message.FramingFix, "times", n)
 	}
 }

@@ -44,7 +44,7 @@ func TestPlainPeers(t *testing.T) {
 		t.Run(tt.framing, func(t *testing.T) {
 			t.Parallel()
 			peer, m := libzmq.Start(t), servicetest.Message(tt.name, tt.payload)
-			open := func(pattern, kind string, u pluginapi.Usage) (*bench, *libzmq.Socket) {
+			open := func(pattern, kind string, u pluginapi.Usage) (*fixture, *libzmq.Socket) {
 				b := connect(t, framed(tt.framing, binds(pattern, anyPort)), u)
 				s := peer.Open(kind, libzmq.Options{Connect: []string{b.address()}})
 				s.Sees("HANDSHAKE_SUCCEEDED")
@@ -64,14 +64,14 @@ func TestPlainPeers(t *testing.T) {
 					if tt.framing == settings.FramingTopic {
 						want = []string{"reply", tt.payload}
 					}
-					b.put(replyTo(d.Message, tt.payload))
+					b.mustPublish(replyTo(d.Message, tt.payload))
 					expectFrames(t, s, want...)
 				}
 				b.log.Silent(t)
 			}
 
 			b, pull := open(settings.PatternQueue, "PULL", pluginapi.Usage{})
-			b.put(m)
+			b.mustPublish(m)
 			expectFrames(t, pull, tt.frames...)
 
 			b, sub := open(settings.PatternFanOut, "SUB", pluginapi.Usage{})
@@ -157,7 +157,7 @@ hear()
 				messages = append(messages, servicetest.Message("jobs", fmt.Sprint(i)+strings.Repeat(" ", size)))
 			}
 			b := connect(t, set, pluginapi.Usage{})
-			b.put(messages...)
+			b.mustPublish(messages...)
 			reader.Expect("True")
 		})
 	}

@@ -117,7 +117,7 @@ func TestReconnectedREQGetsNoOldReply(t *testing.T) {
 	second.say("", "new")
 	current := b.take(s, 1)[0].Message
 	b.publish(replyTo(old, "to old"))
-	b.put(replyTo(current, "to new"))
+	b.mustPublish(replyTo(current, "to new"))
 	second.expect("", "to new")
 }
 
@@ -126,7 +126,7 @@ func TestDroppedMessagesAreCounted(t *testing.T) {
 	p := meet(t, b.address(), zmq4.Push, "")
 	p.raw(strings.Repeat("\x01\x04jobs\x01\x00\x00\x01x", 4))
 	b.take(b.subscribe("jobs"), 1)
-	b.put(servicetest.Message("jobs", "own"))
+	b.mustPublish(servicetest.Message("jobs", "own"))
 	p.nc.Close()
 	b.end()
 	if got := b.lost.Total(); got != 4 {

@@ -32,10 +32,11 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// anyPort is an address of this machine with a port that is free.
+// anyPort is a local address with a port that the system chooses.
 const anyPort = "tcp://127.0.0.1:0"
 
-// heldPort is an address whose port is the test's, also while nobody listens there.
+// heldPort returns an address whose port is reserved for the test, even while nothing
+// listens on it.
 func heldPort(t testing.TB) string {
 	t.Helper()
 	return fmt.Sprintf("tcp://127.0.0.1:%d", freeport.Hold(t))
@@ -50,7 +51,7 @@ func pluginPath(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/zmq/longshore-transport-zmq")
 }
 
-// configure configures an endpoint that logs to log, nil = nowhere.
+// configure configures an endpoint that logs to log, which may be nil.
 func configure(t testing.TB, set settings.Settings, log io.Writer) pluginapi.Endpoint {
 	t.Helper()
 	return servicetest.Configure(t, zmq.New(), set, nil, log)
@@ -67,8 +68,8 @@ func (c counting) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	return c.Transport.Configure(s)
 }
 
-// bench is an endpoint that is called directly.
-type bench struct {
+// fixture is an endpoint that is called directly, without a host.
+type fixture struct {
 	t    testing.TB
 	ctx  context.Context //nolint:containedctx // of the test
 	conn pluginapi.Conn
@@ -77,13 +78,13 @@ type bench struct {
 	end  func() []byte // closes the endpoint, once
 }
 
-// reading is the usage of a service with one subscription.
+// reading returns the usage of a service with one subscription.
 func reading(name string) pluginapi.Usage {
 	return pluginapi.Usage{Registrations: registrations(name)}
 }
 
-// connect connects an endpoint that is used so.
-func connect(t testing.TB, set settings.Settings, u pluginapi.Usage) *bench {
+// connect inspects u and connects the endpoint.
+func connect(t testing.TB, set settings.Settings, u pluginapi.Usage) *fixture {
 	t.Helper()
 	b, err := resume(t, set, u, nil)
 	if err != nil {
@@ -92,16 +93,16 @@ func connect(t testing.TB, set settings.Settings, u pluginapi.Usage) *bench {
 	return b
 }
 
-// resume is connect with what another life handed over.
-func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte) (*bench, error) {
+// resume is connect with the resume state of an earlier connection.
+func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte) (*fixture, error) {
 	t.Helper()
 	return connectVia(t, nil, set, u, state)
 }
 
 // connectVia is resume through dial, or through real sockets if dial is nil.
-func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settings, u pluginapi.Usage, state []byte) (*bench, error) {
+func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settings, u pluginapi.Usage, state []byte) (*fixture, error) {
 	t.Helper()
-	b := &bench{t: t, log: &servicetest.Log{}}
+	b := &fixture{t: t, log: &servicetest.Log{}}
 	e := servicetest.Configure(t, counting{zmq.New(), &b.lost}, set, nil, b.log)
 	if dial != nil {
 		zmq.SetDial(e, dial)
@@ -126,8 +127,8 @@ func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settin
 	return b, nil
 }
 
-// address is where the endpoint listens.
-func (b *bench) address() string {
+// address returns the address that the endpoint listens on.
+func (b *fixture) address() string {
 	b.t.Helper()
 	as := b.conn.(pluginapi.Addresser).Addresses()
 	if len(as) != 1 {
@@ -137,7 +138,7 @@ func (b *bench) address() string {
 }
 
 // subscribe opens a subscription that is closed before the endpoint is.
-func (b *bench) subscribe(name string) pluginapi.Subscription {
+func (b *fixture) subscribe(name string) pluginapi.Subscription {
 	b.t.Helper()
 	s, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{Name: name})
 	if err != nil {
@@ -146,9 +147,8 @@ func (b *bench) subscribe(name string) pluginapi.Subscription {
 	return s
 }
 
-// take receives n deliveries. What they lie in may be used again by then, so they
-// are copies.
-func (b *bench) take(s pluginapi.Subscription, n int) []pluginapi.Delivery {
+// take receives n deliveries and returns clones, because their memory may be reused.
+func (b *fixture) take(s pluginapi.Subscription, n int) []pluginapi.Delivery {
 	b.t.Helper()
 	var ds []pluginapi.Delivery
 	for len(ds) < n {
@@ -167,8 +167,8 @@ func (b *bench) take(s pluginapi.Subscription, n int) []pluginapi.Delivery {
 	return ds
 }
 
-// quiet checks that nothing is received for a moment.
-func (b *bench) quiet(s pluginapi.Subscription) {
+// expectNothing checks that nothing is received for a moment.
+func (b *fixture) expectNothing(s pluginapi.Subscription) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)
 	defer cancel()
@@ -179,13 +179,13 @@ func (b *bench) quiet(s pluginapi.Subscription) {
 }
 
 // publish publishes and waits for the receipts.
-func (b *bench) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
+func (b *fixture) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	b.t.Helper()
 	return servicetest.Publish(b.ctx, b.t, b.conn, msgs...)
 }
 
-// put publishes messages that are confirmed.
-func (b *bench) put(msgs ...pluginapi.Outgoing) {
+// mustPublish publishes messages and checks that they are confirmed.
+func (b *fixture) mustPublish(msgs ...pluginapi.Outgoing) {
 	b.t.Helper()
 	for i, r := range b.publish(msgs...) {
 		if r.Status != pluginapi.ReceiptConfirmed || r.Unrouted {
@@ -194,11 +194,10 @@ func (b *bench) put(msgs ...pluginapi.Outgoing) {
 	}
 }
 
-// longestWait is the most that peer_wait may be: peers of tests may take long to
-// connect.
+// longestWait is the maximum peer_wait. Test peers may be slow to connect.
 const longestWait = core.Duration(10 * time.Second)
 
-// binds and dials are the settings of the two sides.
+// binds and dials return the settings for the two sides of a connection.
 func binds(pattern, address string) settings.Settings {
 	return settings.Settings{Pattern: pattern, Bind: address, PeerWait: longestWait}
 }

@@ -31,7 +31,7 @@ var ping = string(zmtp.AppendPing(nil, 0, nil))
 const lateHeartbeat = "its heartbeat waited behind unread messages"
 
 // pong fails unless a PONG arrives. It skips a subscription.
-func (p *stranger) pong() {
+func (p *rawPeer) pong() {
 	p.t.Helper()
 	for {
 		command, _, err := p.hears()

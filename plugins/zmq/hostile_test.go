@@ -47,7 +47,7 @@ func TestPeersThatAreSentToSayLittle(t *testing.T) {
 func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
 	asker := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
 	asked := make(chan core.Message, 2)
-	var responders [2]*bench
+	var responders [2]*fixture
 	for i := range responders {
 		b := connect(t, dials(settings.PatternRPC, asker.address()), reading("calc"))
 		b.responder("calc", func(m core.Message) []pluginapi.Outgoing {
@@ -66,7 +66,7 @@ func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
 		}()
 		m := <-asked
 		seen[by(m)] = true
-		responders[by(m)].put(replyTo(m, ""))
+		responders[by(m)].mustPublish(replyTo(m, ""))
 		if err := <-answered; err != nil {
 			t.Fatal(err)
 		}
@@ -85,10 +85,10 @@ func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
 	// What is sent over the connection of two has the id of one.
 	stolen := replyTo(two, "not asked")
 	stolen.Message.Headers = servicetest.Headers("correlation-id", header(one, "correlation-id"))
-	responders[by(two)].put(stolen)
+	responders[by(two)].mustPublish(stolen)
 	waittest.Until(t, "it is skipped", func() bool { return len(asker.log.Lines("reply skipped")) == 1 })
 	for _, m := range []core.Message{two, one} {
-		responders[by(m)].put(replyTo(m, "right"))
+		responders[by(m)].mustPublish(replyTo(m, "right"))
 		if got := <-answers; got != "right <nil>" {
 			t.Errorf("got %s", got)
 		}

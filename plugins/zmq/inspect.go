@@ -13,11 +13,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// Inspect says what the subscription and each destination can do, and refuses
-// those that cannot work. The registrations of the last call say what sockets
-// Connect opens.
+// Inspect reports the capabilities of the subscription and of each destination, and
+// rejects those that cannot work. It remembers the registrations, which decide the type
+// of socket that Connect opens.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
-	e.readers = slices.Clone(u.Registrations)
+	e.registrations = slices.Clone(u.Registrations)
 	var in pluginapi.Inspection
 	for i := range u.Registrations {
 		in.Registrations = append(in.Registrations, e.inspectRegistration(&u.Registrations[i], &u.Registrations[0]))
@@ -28,37 +28,37 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// inspectRegistration says what a subscription can do. first is the one that has
-// the endpoint.
+// inspectRegistration reports the capabilities of r. Only the first registration may
+// use the endpoint.
 func (e *endpoint) inspectRegistration(r, first *pluginapi.Registration) pluginapi.RegistrationReport {
 	report := pluginapi.RegistrationReport{Profiles: []core.Capabilities{e.capabilities(r.Name)}}
 	add := func(option, message, fix string) {
 		report.Findings = append(report.Findings, pluginapi.Finding{Option: option, Message: message, Fix: fix})
 	}
-	if bad := badName(r.Name); bad != nil {
+	if bad := checkName(r.Name); bad != nil {
 		add("name", bad.message, bad.fix)
 	}
 	if r.ID != first.ID {
 		add("name", fmt.Sprintf("subscription %s already reads endpoint %s, which %s, and %s would take its messages",
-			shown(first.Name), e.name, e.does(), shown(r.Name)),
+			displayName(first.Name), e.name, e.describe(), displayName(r.Name)),
 			"use another endpoint, or handle all messages in one subscription")
 	}
 	if r.Batch && e.settings.Pattern == settings.PatternRPC {
-		add("HandleBatch", fmt.Sprintf("requests to %s cannot be batched, because each requester waits for its reply", shown(r.Name)),
+		add("HandleBatch", fmt.Sprintf("requests to %s cannot be batched, because each requester waits for its reply", displayName(r.Name)),
 			"handle them with Handle or HandleReply")
 	}
 	if prefix, ok := strings.CutSuffix(r.Name, "*"); ok && prefix != "" && e.settings.Pattern == settings.PatternFanOut {
 		report.Findings = append(report.Findings, pluginapi.Finding{
-			Warning: true, Option: "name", Fix: "write " + shown(prefix) + ": subscription names are prefixes",
-			Message: fmt.Sprintf("the * in %s is matched literally", shown(r.Name)),
+			Warning: true, Option: "name", Fix: "write " + displayName(prefix) + ": subscription names are prefixes",
+			Message: fmt.Sprintf("the * in %s is matched literally", displayName(r.Name)),
 		})
 	}
 	return report
 }
 
-// capabilities are those of a subscription: nothing is acknowledged. One that
-// binds a queue or a fan-out takes copies under its own name. Only what comes
-// over a single connection has an order.
+// capabilities returns the capabilities of a subscription. There are no acks. A bound
+// queue or fan-out accepts copies under its own name. Messages are ordered only if the
+// endpoint dials a single address.
 func (e *endpoint) capabilities(name string) core.Capabilities {
 	var c core.Capabilities
 	if e.bind != nil && e.settings.Pattern != settings.PatternRPC {
@@ -70,46 +70,47 @@ func (e *endpoint) capabilities(name string) core.Capabilities {
 	return c
 }
 
-// inspectTarget says what a destination can do and who reads it.
-func (e *endpoint) inspectTarget(t *pluginapi.Target, readers []pluginapi.Registration) pluginapi.TargetReport {
-	if len(readers) == 0 {
-		return e.inspectOutside(t)
+// inspectTarget reports the capabilities of a destination and which subscriptions it
+// loops back to.
+func (e *endpoint) inspectTarget(t *pluginapi.Target, registrations []pluginapi.Registration) pluginapi.TargetReport {
+	if len(registrations) == 0 {
+		return e.inspectSendOnly(t)
 	}
 	var report pluginapi.TargetReport
-	var no *refusal
-	open := false
-	for i := range readers {
-		r := &readers[i]
-		w, refused := e.way(r.Name, t.Name)
+	var firstRefusal *refusal
+	routable := false
+	for i := range registrations {
+		r := &registrations[i]
+		via, refused := e.routeFor(r.Name, t.Name)
 		if refused != nil {
-			no = cmp.Or(no, refused)
+			firstRefusal = cmp.Or(firstRefusal, refused)
 			continue
 		}
-		open, report.Publishing = true, e.publishing(w)
-		if w == wayOwn {
+		routable, report.Publishing = true, e.publishing(via)
+		if via == routeLoopback {
 			report.ReturnsTo = append(report.ReturnsTo, r.ID)
 			if t.Name == r.Name {
 				report.Exactly = append(report.Exactly, r.ID)
 			}
 		}
 	}
-	if !open {
-		report.Publishing = e.publishing(wayPeers)
-		report.Findings = []pluginapi.Finding{no.finding()}
+	if !routable {
+		report.Publishing = e.publishing(routePeers)
+		report.Findings = []pluginapi.Finding{firstRefusal.finding()}
 	}
 	return report
 }
 
-// inspectOutside says what a destination can do where the endpoint has no
-// subscription. An endpoint for requests takes nothing else; but a host asks about
-// requests and publishes of an application alike.
-func (e *endpoint) inspectOutside(t *pluginapi.Target) pluginapi.TargetReport {
-	w, refused := e.way("", t.Name)
-	report := pluginapi.TargetReport{Publishing: e.publishing(w)}
+// inspectSendOnly is inspectTarget for an endpoint without a subscription. An rpc
+// endpoint sends only requests. The host describes an application's requests and
+// publishes alike, so such a destination gets a warning instead of an error.
+func (e *endpoint) inspectSendOnly(t *pluginapi.Target) pluginapi.TargetReport {
+	via, refused := e.routeFor("", t.Name)
+	report := pluginapi.TargetReport{Publishing: e.publishing(via)}
 	switch {
 	case refused != nil:
 		report.Findings = []pluginapi.Finding{refused.finding()}
-	case w == wayRequest:
+	case via == routeRequest:
 		f := requestsOnly(t.Name).finding()
 		f.Warning = t.Purpose == pluginapi.PurposeApplication
 		report.Findings = []pluginapi.Finding{f}
@@ -117,10 +118,11 @@ func (e *endpoint) inspectOutside(t *pluginapi.Target) pluginapi.TargetReport {
 	return report
 }
 
-// requestsOnly is the refusal of a publish where only requests are sent.
+// requestsOnly returns the refusal for a publish on an endpoint that sends only
+// requests.
 func requestsOnly(name string) *refusal {
 	return &refusal{
-		shown(name) + " is on an rpc endpoint, which sends requests only",
+		displayName(name) + " is on an rpc endpoint, which sends requests only",
 		"use Request, or a queue endpoint",
 	}
 }

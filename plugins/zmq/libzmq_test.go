@@ -79,7 +79,7 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 	const stops = 6
 	address := floodAddress(t, network)
 	way := map[bool]string{true: "connect", false: "bind"}[binding]
-	open := func() *bench { return connect(t, floodReader(address, binding), reading("jobs")) }
+	open := func() *fixture { return connect(t, floodReader(address, binding), reading("jobs")) }
 	sender := zmqtest.Python(t, flooder, way, address)
 	sender.Line()
 	reader := open()
@@ -91,7 +91,7 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 			s.(pluginapi.IntakeStopper).StopIntake()
 		}
 		reader.end()
-		told += lost(t, reader.log)
+		told += peerLostFault(t, reader.log)
 		reader = open()
 	}
 	rest := reader.subscribe("jobs")
@@ -114,12 +114,12 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 	}
 }
 
-func init() { farParties["libzmq"] = foreign{} }
+func init() { peerFactories["libzmq"] = libzmqFactory{} }
 
-// foreign opens sockets of libzmq, each in a process of its own.
-type foreign struct{}
+// libzmqFactory opens sockets of libzmq, each in a process of its own.
+type libzmqFactory struct{}
 
-type foreignEnd struct {
+type libzmqPeer struct {
 	t    *testing.T
 	kind string
 	p    *libzmq.Peer
@@ -127,13 +127,13 @@ type foreignEnd struct {
 	from string // the peer whose request came last
 }
 
-func (foreign) open(t *testing.T, kind string, w where) end {
+func (libzmqFactory) open(t *testing.T, kind string, w peerOptions) testPeer {
 	t.Helper()
 	o := libzmq.Options{Connect: w.connect}
 	if w.bind != "" {
 		o.Bind = []string{strings.Replace(w.bind, ":0", ":*", 1)}
 	}
-	e := &foreignEnd{t: t, kind: kind, p: libzmq.Start(t)}
+	e := &libzmqPeer{t: t, kind: kind, p: libzmq.Start(t)}
 	switch kind {
 	case "SUB":
 		o.Subscribe = []string{w.prefix}
@@ -144,9 +144,9 @@ func (foreign) open(t *testing.T, kind string, w where) end {
 	return e
 }
 
-func (e *foreignEnd) address() string { return e.s.Address() }
+func (e *libzmqPeer) address() string { return e.s.Address() }
 
-func (e *foreignEnd) put(name, payload string, headers ...string) {
+func (e *libzmqPeer) put(name, payload string, headers ...string) {
 	e.t.Helper()
 	var lines []string
 	for i := 0; i < len(headers); i += 2 {
@@ -163,7 +163,7 @@ func (e *foreignEnd) put(name, payload string, headers ...string) {
 }
 
 // subscribed waits for the first subscription.
-func (e *foreignEnd) subscribed() {
+func (e *libzmqPeer) subscribed() {
 	e.t.Helper()
 	e.from = string(e.s.Receive(1)[0][0])
 	if !strings.HasPrefix(e.from, "\x01") {
@@ -171,22 +171,22 @@ func (e *foreignEnd) subscribed() {
 	}
 }
 
-func (e *foreignEnd) got(n int) []string {
+func (e *libzmqPeer) got(n int) []string {
 	e.t.Helper()
 	return e.read(e.s.Receive(n))
 }
 
-func (e *foreignEnd) rest() []string {
+func (e *libzmqPeer) rest() []string {
 	e.t.Helper()
 	return e.read(e.s.Rest())
 }
 
-func (e *foreignEnd) loses() {
+func (e *libzmqPeer) loses() {
 	e.t.Helper()
 	e.s.Sees("DISCONNECTED")
 }
 
-func (e *foreignEnd) close() {
+func (e *libzmqPeer) close() {
 	e.t.Helper()
 	e.p.Kill()
 }
@@ -194,7 +194,7 @@ func (e *foreignEnd) close() {
 // read takes messages apart as they are on the wire, by a reader of
 // its own: three frames, headers as lines "name: value", an empty frame without
 // any.
-func (e *foreignEnd) read(msgs [][][]byte) []string {
+func (e *libzmqPeer) read(msgs [][][]byte) []string {
 	e.t.Helper()
 	var texts []string
 	for _, frames := range msgs {
@@ -221,7 +221,7 @@ func (e *foreignEnd) read(msgs [][][]byte) []string {
 }
 
 // askOnceThere asks as soon as a responder is there.
-func (b *bench) askOnceThere(ctx context.Context, name, payload string, headers ...string) (m core.Message, err error) {
+func (b *fixture) askOnceThere(ctx context.Context, name, payload string, headers ...string) (m core.Message, err error) {
 	b.t.Helper()
 	waittest.Until(b.t, "a responder is there", func() bool {
 		m, err = b.ask(ctx, name, payload, headers...)

@@ -18,11 +18,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// own opens endpoints of this transport, without a host.
-type own struct{}
+// nativeFactory opens endpoints of this transport, without a host.
+type nativeFactory struct{}
 
-type ownEnd struct {
-	*bench
+type nativePeer struct {
+	*fixture
 	kind string
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -38,7 +38,7 @@ var patterns = map[string]string{
 	"DEALER": settings.PatternRPC, "ROUTER": settings.PatternRPC,
 }
 
-func (own) open(t *testing.T, kind string, w where) end {
+func (nativeFactory) open(t *testing.T, kind string, w peerOptions) testPeer {
 	t.Helper()
 	name := w.prefix
 	if name == "" {
@@ -50,7 +50,7 @@ func (own) open(t *testing.T, kind string, w where) end {
 	if reads {
 		u = reading(name)
 	}
-	e := &ownEnd{bench: connect(t, set, u), kind: kind}
+	e := &nativePeer{fixture: connect(t, set, u), kind: kind}
 	ctx, cancel := context.WithCancel(e.ctx)
 	e.stop = sync.OnceFunc(func() {
 		cancel()
@@ -71,7 +71,7 @@ func (own) open(t *testing.T, kind string, w where) end {
 }
 
 // collect receives until the end.
-func (e *ownEnd) collect(ctx context.Context, s pluginapi.Subscription) {
+func (e *nativePeer) collect(ctx context.Context, s pluginapi.Subscription) {
 	for {
 		batch, err := s.Receive(ctx, servicetest.Plenty)
 		for _, d := range batch.Deliveries {
@@ -82,28 +82,28 @@ func (e *ownEnd) collect(ctx context.Context, s pluginapi.Subscription) {
 				e.mu.Unlock()
 				m.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h core.Header) bool { return h.Name == "reply-to" })
 			}
-			e.came(servicetest.Text(m.Name, m.Payload, m.Headers))
+			e.record(servicetest.Text(m.Name, m.Payload, m.Headers))
 		}
 		if batch.Memory != nil {
 			batch.Memory.Release()
 		}
 		if err != nil {
 			if !errors.Is(err, context.Canceled) && !errors.Is(err, io.EOF) {
-				e.came(err.Error())
+				e.record(err.Error())
 			}
 			return
 		}
 	}
 }
 
-func (e *ownEnd) came(text string) {
+func (e *nativePeer) record(text string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.texts = append(e.texts, text)
 }
 
-// take takes at most n of what has come.
-func (e *ownEnd) take(n int) []string {
+// take removes and returns up to n received messages.
+func (e *nativePeer) take(n int) []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	n = min(n, len(e.texts))
@@ -112,7 +112,7 @@ func (e *ownEnd) take(n int) []string {
 	return texts
 }
 
-func (e *ownEnd) put(name, payload string, headers ...string) {
+func (e *nativePeer) put(name, payload string, headers ...string) {
 	e.t.Helper()
 	m := servicetest.Message(name, payload, headers...)
 	switch e.kind {
@@ -120,10 +120,10 @@ func (e *ownEnd) put(name, payload string, headers ...string) {
 		e.done.Go(func() {
 			reply, err := e.conn.(pluginapi.Requester).Request(e.ctx, m)
 			if err != nil {
-				e.came("failed: " + err.Error())
+				e.record("failed: " + err.Error())
 				return
 			}
-			e.came(servicetest.Text(reply.Name, reply.Payload, reply.Headers))
+			e.record(servicetest.Text(reply.Name, reply.Payload, reply.Headers))
 		})
 		return
 	case "ROUTER":
@@ -141,7 +141,7 @@ func (e *ownEnd) put(name, payload string, headers ...string) {
 	})
 }
 
-func (e *ownEnd) got(n int) []string {
+func (e *nativePeer) got(n int) []string {
 	e.t.Helper()
 	var texts []string
 	waittest.Until(e.t, "messages have come", func() bool {
@@ -151,8 +151,8 @@ func (e *ownEnd) got(n int) []string {
 	return texts
 }
 
-// rest waits until nothing has come for as long as libzmq's sockets wait.
-func (e *ownEnd) rest() []string {
+// rest returns the remaining messages, after waiting as long as the libzmq peers do.
+func (e *nativePeer) rest() []string {
 	e.t.Helper()
 	const quiet = 150 * time.Millisecond
 	var texts []string
@@ -166,7 +166,7 @@ func (e *ownEnd) rest() []string {
 	return texts
 }
 
-func (e *ownEnd) loses() {
+func (e *nativePeer) loses() {
 	e.t.Helper()
 	waittest.Until(e.t, "the peer is lost", func() bool {
 		e.mu.Lock()
@@ -175,4 +175,4 @@ func (e *ownEnd) loses() {
 	})
 }
 
-func (e *ownEnd) close() { e.stop() }
+func (e *nativePeer) close() { e.stop() }

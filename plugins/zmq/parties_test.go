@@ -4,39 +4,39 @@ package zmq_test
 
 import "testing"
 
-// party makes what a service talks to: sockets of libzmq, or endpoints of ours.
-type party interface {
-	// open opens the far end of a kind: PUSH, PULL, PUB, SUB, DEALER or ROUTER. It
-	// listens at an address, or dials what it is given; SUB takes a prefix.
-	open(t *testing.T, kind string, w where) end
+// peerFactory opens test peers: libzmq sockets, or endpoints of this transport.
+type peerFactory interface {
+	// open opens a PUSH, PULL, PUB, SUB, DEALER or ROUTER peer that binds or connects.
+	open(t *testing.T, kind string, w peerOptions) testPeer
 }
 
-// where says where a far end is.
-type where struct {
+// peerOptions configures how a test peer connects.
+type peerOptions struct {
 	bind    string
 	connect []string
 	prefix  string
 }
 
-// end is a far end. Messages look as "name payload header=value ...".
-type end interface {
+// testPeer is the remote end of a connection. It formats messages as "name payload
+// header=value ...".
+type testPeer interface {
 	address() string
-	// put sends a message; a DEALER's is a request, a ROUTER's a reply to the
-	// request that it got last. A PUB's is sent once somebody wants it.
+	// put sends a message. A DEALER sends a request, and a ROUTER replies to its last
+	// request. A PUB first waits for a subscriber.
 	put(name, payload string, headers ...string)
 	got(n int) []string // waits for n further messages
-	rest() []string     // waits until nothing comes any more
-	loses()             // waits until one that dials has seen the end of its peer
+	rest() []string     // waits until no more messages arrive
+	loses()             // waits until a connecting peer has noticed a disconnect
 	close()
 }
 
-// farParties are the peers to test against. The integration tier adds libzmq.
-var farParties = map[string]party{"longshore": own{}}
+// peerFactories are the peers to test against. The integration tier adds libzmq.
+var peerFactories = map[string]peerFactory{"longshore": nativeFactory{}}
 
-// parties runs f against each kind of peer, in parallel.
-func parties(t *testing.T, f func(t *testing.T, p party)) {
+// forEachPeerKind runs f against each kind of peer, in parallel.
+func forEachPeerKind(t *testing.T, f func(t *testing.T, p peerFactory)) {
 	t.Parallel()
-	for name, p := range farParties {
+	for name, p := range peerFactories {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f(t, p)

@@ -12,16 +12,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
 
-// Publish sends messages in order. A receipt is confirmed when the operating
-// system has the whole message, when it waits for its peers where it is a
-// fan-out's or a reply, or when it is in the own subscription's queue. It waits for nobody:
-// what finds no peer is answered later.
+// Publish sends messages in order. It never blocks; a message that waits for a peer
+// gets its receipt later. A queue message is confirmed once the operating system has
+// all of it. Fan-out messages, replies and loopback messages are confirmed once they
+// are queued.
 func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
-	s := c.use()
+	s := c.socketForSend()
 	for i := range msgs {
-		f := c.unusable(s, fault.PublishTo(msgs[i].Message.Name))
+		f := c.checkSocket(s, fault.PublishTo(msgs[i].Message.Name))
 		if f == nil {
-			f = s.publish(&msgs[i], outq.Ticket{Done: done, I: i})
+			f = s.publish(&msgs[i], outq.Ticket{Done: done, Index: i})
 		}
 		if f != nil {
 			done(i, pluginapi.Refused(f))
@@ -29,25 +29,25 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	}
 }
 
-// publish sends one message. Unless it returns a fault the ticket is answered.
+// publish sends one message. If it returns a fault, the ticket is not completed.
 func (s *socket) publish(m *pluginapi.Outgoing, t outq.Ticket) *core.Fault {
-	w, no := s.endpoint.way(s.reader, m.Message.Name)
-	if no == nil && w == wayRequest {
-		no = requestsOnly(m.Message.Name)
+	via, refused := s.endpoint.routeFor(s.subName, m.Message.Name)
+	if refused == nil && via == routeRequest {
+		refused = requestsOnly(m.Message.Name)
 	}
-	if no != nil {
-		return no.fault(fault.PublishTo(m.Message.Name))
+	if refused != nil {
+		return refused.fault(fault.PublishTo(m.Message.Name))
 	}
-	out, f := s.endpoint.prepare(m, w)
+	out, f := s.endpoint.prepare(m, via)
 	switch {
 	case f != nil:
 		return f
-	case w == wayOwn:
-		if f := s.intake.Own(m.Message, m.Purpose); f != nil {
+	case via == routeLoopback:
+		if f := s.intake.PublishLoopback(m.Message, m.Purpose); f != nil {
 			return f
 		}
-		t.Done(t.I, pluginapi.Confirmed())
-	case w == wayReply:
+		t.Done(t.Index, pluginapi.Confirmed())
+	case via == routeReply:
 		to, envelope, _ := message.ParseReplyAddress(m.Message.Name)
 		s.router.Publish(to, envelope, out, t)
 	case s.pub != nil:

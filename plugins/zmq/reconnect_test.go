@@ -15,13 +15,13 @@ import (
 
 // again closes a far end and opens another one at its address, once the service
 // has seen that; it returns when the service is connected to that.
-func (s *service) again(e end, kind, prefix string) end {
+func (s *service) again(e testPeer, kind, prefix string) testPeer {
 	s.t.Helper()
 	lost, back := len(s.Log.Lines("no connection")), len(s.Log.Lines("connection is up"))
 	at := e.address()
 	e.close()
 	s.Eventually("the loss is seen", func() bool { return len(s.Log.Lines("no connection")) > lost })
-	e = s.p.open(s.t, kind, where{bind: at, prefix: prefix})
+	e = s.p.open(s.t, kind, peerOptions{bind: at, prefix: prefix})
 	s.Eventually("it is connected again", func() bool { return len(s.Log.Lines("connection is up")) > back })
 	return e
 }
@@ -35,7 +35,7 @@ func (s *service) lostTwice() {
 }
 
 func TestSubscriptionReconnects(t *testing.T) {
-	each(t, []source{queueDialing, fanOutDialing, rpcDialing}, func(t *testing.T, p party, from source) {
+	each(t, []source{queueDialing, fanOutDialing, rpcDialing}, func(t *testing.T, p peerFactory, from source) {
 		s := newService(t, p, from)
 		other := s.attach("other", binds(settings.PatternQueue, anyPort)) // nobody reads it
 		s.says(host.Leave(), host.RetryTo(other.To("t")))
@@ -56,9 +56,9 @@ func TestPublisherReconnects(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ pattern, far string }{{settings.PatternQueue, "PULL"}, {settings.PatternFanOut, "SUB"}} {
 		t.Run(tt.pattern, func(t *testing.T) {
-			parties(t, func(t *testing.T, p party) {
+			forEachPeerKind(t, func(t *testing.T, p peerFactory) {
 				s := &service{Service: servicetest.New(t, host.StayUp()), t: t, p: p}
-				s.q = p.open(t, tt.far, where{bind: heldPort(t), prefix: "news"})
+				s.q = p.open(t, tt.far, peerOptions{bind: heldPort(t), prefix: "news"})
 				news := host.To[[]byte](s.Host, s.attach("out", dials(tt.pattern, s.q.address())).To("news"))
 				s.Start()
 				for i := range 3 {
@@ -83,9 +83,9 @@ func TestPublisherReconnects(t *testing.T) {
 }
 
 func TestRequesterReconnects(t *testing.T) {
-	parties(t, func(t *testing.T, p party) {
+	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
 		s := &service{Service: servicetest.New(t, host.StayUp()), t: t, p: p}
-		s.q = p.open(t, "ROUTER", where{bind: heldPort(t)})
+		s.q = p.open(t, "ROUTER", peerOptions{bind: heldPort(t)})
 		ask := s.attach("out", dials(settings.PatternRPC, s.q.address())).To("ask")
 		s.Start()
 		for i := range 3 {

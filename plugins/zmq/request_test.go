@@ -21,7 +21,7 @@ import (
 
 // responder answers what it receives until the endpoint ends: f says with what,
 // nil is no answer.
-func (b *bench) responder(name string, f func(m core.Message) []pluginapi.Outgoing) {
+func (b *fixture) responder(name string, f func(m core.Message) []pluginapi.Outgoing) {
 	b.t.Helper()
 	s := b.subscribe(name)
 	ctx, cancel := context.WithCancel(b.ctx)
@@ -66,7 +66,7 @@ func echo(m core.Message) []pluginapi.Outgoing {
 }
 
 // ask sends a request within the test's limit.
-func (b *bench) ask(ctx context.Context, name, payload string, headers ...string) (core.Message, error) {
+func (b *fixture) ask(ctx context.Context, name, payload string, headers ...string) (core.Message, error) {
 	m, err := b.conn.(pluginapi.Requester).Request(ctx, servicetest.Message(name, payload, headers...))
 	return m, err
 }
@@ -306,7 +306,7 @@ func TestReplyAfterStop(t *testing.T) {
 	if err := s.Close(responder.ctx); err != nil {
 		t.Fatal(err)
 	}
-	responder.put(replyTo(m, "done"))
+	responder.mustPublish(replyTo(m, "done"))
 	if a := <-got; a.err != nil || string(a.m.Payload) != "done" {
 		t.Errorf("got %+v", a)
 	}

@@ -28,7 +28,7 @@ func TestNobodyIsThere(t *testing.T) {
 				continue // it publishes to those that are there, which may be none
 			}
 			t.Run(fmt.Sprintf("%s, sender binds %v", pattern, binding), func(t *testing.T) {
-				var sender, reader *bench
+				var sender, reader *fixture
 				if binding {
 					set := binds(pattern, anyPort)
 					set.PeerWait = core.Duration(50 * time.Millisecond)
@@ -69,7 +69,7 @@ func TestEndsAreSeenWithoutSending(t *testing.T) {
 	waittest.Until(t, "the end is told", func() bool { return len(sender.log.Lines("WARN", "lost connection", place)) == 1 })
 	var want []string
 	for i := range 10 {
-		sender.put(servicetest.Message("jobs", fmt.Sprint(i)))
+		sender.mustPublish(servicetest.Message("jobs", fmt.Sprint(i)))
 		want = append(want, fmt.Sprint("jobs ", i))
 	}
 	servicetest.Expect(t, "deliveries", servicetest.Texts(stays.take(s, len(want))), want...)
@@ -99,7 +99,7 @@ func TestDialsBesidePublishing(t *testing.T) {
 		second := connect(t, binds(settings.PatternQueue, places[1]), reading("jobs"))
 		got := second.deliveries(second.subscribe("jobs"))
 		waittest.Until(t, "the other address has its share", func() bool {
-			sender.put(servicetest.Message("jobs", "3"))
+			sender.mustPublish(servicetest.Message("jobs", "3"))
 			return len(got) > 0
 		})
 		first.end()
@@ -128,7 +128,7 @@ func TestSlowSubscriber(t *testing.T) {
 	payload := strings.Repeat("x", 256<<10)
 	const n = 200
 	for range n {
-		sender.put(servicetest.Message("jobs", payload))
+		sender.mustPublish(servicetest.Message("jobs", payload))
 		for len(waittest.Receive(t, got)) < len(payload) { // the first, empty ones
 		}
 	}

@@ -35,11 +35,11 @@ var (
 )
 
 // each runs a test with each source and each kind of far end.
-func each(t *testing.T, sources []source, f func(t *testing.T, p party, from source)) {
+func each(t *testing.T, sources []source, f func(t *testing.T, p peerFactory, from source)) {
 	t.Parallel()
 	for _, from := range sources {
 		t.Run(from.name, func(t *testing.T) {
-			parties(t, func(t *testing.T, p party) { f(t, p, from) })
+			forEachPeerKind(t, func(t *testing.T, p peerFactory) { f(t, p, from) })
 		})
 	}
 }
@@ -49,14 +49,14 @@ func each(t *testing.T, sources []source, f func(t *testing.T, p party, from sou
 type service struct {
 	*servicetest.Service
 	t     *testing.T
-	p     party
+	p     peerFactory
 	from  source
 	in    *host.Endpoint
 	sub   *host.Subscription
 	other *host.Endpoint
-	far   end // sends to in
-	q     end // reads what other sends
-	asks  int // requests so far
+	far   testPeer // sends to in
+	q     testPeer // reads what other sends
+	asks  int      // requests so far
 }
 
 // attach attaches an endpoint.
@@ -66,12 +66,12 @@ func (s *service) attach(name string, set settings.Settings) *host.Endpoint {
 
 // newService returns a host whose handler is still to be set. What it dials is
 // there already.
-func newService(t *testing.T, p party, from source, opts ...host.Option) *service {
+func newService(t *testing.T, p peerFactory, from source, opts ...host.Option) *service {
 	t.Helper()
 	s := &service{Service: servicetest.New(t, opts...), t: t, p: p, from: from}
 	set := binds(from.pattern, anyPort)
 	if !from.binds {
-		s.far = p.open(t, from.far, where{bind: heldPort(t)})
+		s.far = p.open(t, from.far, peerOptions{bind: heldPort(t)})
 		set = dials(from.pattern, s.far.address())
 	}
 	s.in = s.attach("in", set)
@@ -80,10 +80,10 @@ func newService(t *testing.T, p party, from source, opts ...host.Option) *servic
 }
 
 // withOther is newService with "other".
-func withOther(t *testing.T, p party, from source) *service {
+func withOther(t *testing.T, p peerFactory, from source) *service {
 	t.Helper()
 	s := newService(t, p, from)
-	s.q = p.open(t, "PULL", where{bind: anyPort})
+	s.q = p.open(t, "PULL", peerOptions{bind: anyPort})
 	s.other = s.attach("other", dials(settings.PatternQueue, s.q.address()))
 	return s
 }
@@ -109,7 +109,7 @@ func (s *service) begin() {
 	s.t.Helper()
 	s.Start()
 	if s.from.binds {
-		s.far = s.p.open(s.t, s.from.far, where{connect: []string{s.address(s.in)}})
+		s.far = s.p.open(s.t, s.from.far, peerOptions{connect: []string{s.address(s.in)}})
 	}
 }
 

@@ -34,7 +34,7 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 	}{"ack": {nil, 1}, "drop": {host.Drop(errHandler), 1}, "retry": {host.Retry(nil), 1}, "leave": {host.Leave(), 0}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newService(t, own{}, queueBound)
+			s := newService(t, nativeFactory{}, queueBound)
 			s.Handle(s.sub, func(m *host.Message[[]byte]) error {
 				if string(m.Value) == "next" {
 					return host.Leave()
@@ -53,7 +53,7 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 }
 
 func TestRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T) {
-	parties(t, func(t *testing.T, p party) {
+	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
 		s := withOther(t, p, queueBound)
 		var seen []string
 		s.Handle(s.sub, func(m *host.Message[[]byte]) error {
@@ -78,7 +78,7 @@ func deadLetter(payload string, attempts int) string {
 }
 
 func TestRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T) {
-	parties(t, func(t *testing.T, p party) {
+	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
 		s := newService(t, p, queueBound)
 		s.says(host.Retry(nil), host.MaxAttempts(3))
 		s.begin()
@@ -92,7 +92,7 @@ func TestRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T) {
 func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
 	t.Parallel()
 	const delay = 200 * time.Millisecond
-	s := newService(t, own{}, queueBound)
+	s := newService(t, nativeFactory{}, queueBound)
 	s.Handle(s.sub, untilAttempt(2, host.RetryAfter(delay, nil)))
 	s.begin()
 	began := time.Now()
@@ -106,7 +106,7 @@ func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
 }
 
 func TestFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T) {
-	parties(t, func(t *testing.T, p party) {
+	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
 		s := newService(t, p, fanOutBound)
 		s.Handle(s.sub, untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 		s.begin()
@@ -119,7 +119,7 @@ func TestFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T) {
 
 // The copy of a request keeps its reply-to and correlation-id headers.
 func TestRetryGoesToAnotherEndpoint(t *testing.T) {
-	each(t, []source{queueDialing, rpcBound}, func(t *testing.T, p party, from source) {
+	each(t, []source{queueDialing, rpcBound}, func(t *testing.T, p peerFactory, from source) {
 		s := withOther(t, p, from)
 		s.says(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
 		s.begin()
@@ -139,7 +139,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 			return next(ctx, m)
 		}
 	})
-	s := newService(t, own{}, queueBound)
+	s := newService(t, nativeFactory{}, queueBound)
 	s.says(host.Retry(nil), host.MaxAttempts(2), odd)
 	s.begin()
 	s.put("x", "a", "b")
@@ -149,7 +149,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 		t.Errorf("no loss is logged with its header and destination:\n%s", s.Log)
 	}
 
-	s = withOther(t, own{}, queueBound)
+	s = withOther(t, nativeFactory{}, queueBound)
 	s.says(host.Retry(nil), host.MaxAttempts(1), host.DeadLetterTo(s.other.To("q")), odd)
 	s.begin()
 	s.put("x", "a", "b")
@@ -161,7 +161,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 }
 
 func TestReplyToDisconnectedRequesterIsLogged(t *testing.T) {
-	parties(t, func(t *testing.T, p party) {
+	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
 		s := withOther(t, p, rpcBound)
 		asked, gone := make(chan string, 10), make(chan struct{})
 		host.HandleReply(s.sub, func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
@@ -186,7 +186,7 @@ func TestReplyToDisconnectedRequesterIsLogged(t *testing.T) {
 
 func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
 	t.Parallel()
-	s := withOther(t, own{}, queueDialing)
+	s := withOther(t, nativeFactory{}, queueDialing)
 	s.Handle(s.sub, func(*host.Message[[]byte]) error {
 		s.Cancel()
 		return host.RetryAfter(300*time.Millisecond, nil)
@@ -200,7 +200,7 @@ func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
 
 func TestShutdownAnswersTheRequestInFlight(t *testing.T) {
 	t.Parallel()
-	s := withOther(t, own{}, rpcBound)
+	s := withOther(t, nativeFactory{}, rpcBound)
 	host.HandleReply(s.sub, func(context.Context, *host.Message[[]byte]) ([]byte, error) {
 		s.Cancel()
 		waittest.Within(waittest.Timeout, func() bool { return !s.Ready() })
@@ -237,7 +237,7 @@ func TestShutdownRefusesAPublishThatWaitsForAPeer(t *testing.T) {
 func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 	t.Parallel()
 	const n = 3
-	s := newService(t, own{}, queueBound, host.WithDrainLimit(2*time.Hour))
+	s := newService(t, nativeFactory{}, queueBound, host.WithDrainLimit(2*time.Hour))
 	s.says(host.RetryAfter(time.Hour, nil))
 	s.begin()
 	for i := range n {
@@ -285,7 +285,7 @@ func serveUntilKilled(address, plugin string) {
 // What a host had when it was killed is gone, and its plugin with it: the next
 // one on the same port reads what is sent from then on.
 func TestCrashLosesMessagesInFlightAndFreesThePort(t *testing.T) {
-	parties(t, func(t *testing.T, p party) {
+	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
 		self, err := os.Executable()
 		if err != nil {
 			t.Fatal(err)
@@ -313,7 +313,7 @@ func TestCrashLosesMessagesInFlightAndFreesThePort(t *testing.T) {
 			return lines.Text()
 		}
 		address := next()
-		far := p.open(t, "PUSH", where{connect: []string{address}})
+		far := p.open(t, "PUSH", peerOptions{connect: []string{address}})
 		far.put("jobs", "x")
 		servicetest.Expect(t, "runs of the child", []string{next()}, "x")
 		kill()

@@ -21,37 +21,37 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// socket is one of the six kinds of sockets with its peers. What its kind has no
-// use for is nil.
+// socket is a PUSH, PULL, PUB, SUB, DEALER or ROUTER socket with its peers. Fields that
+// its type does not use are nil.
 type socket struct {
 	endpoint *endpoint
 	kind     zmq4.SocketType
-	reader   string // the name of the subscription, "" where it sends
+	subName  string // the subscription's name; empty for a sending socket
 
-	intake *intake.Intake  // of PULL, SUB and ROUTER
-	router *sending.Router // of ROUTER
-	push   *sending.Push   // of PUSH
-	pub    *sending.Pub    // of PUB
-	dealer *dealer         // of DEALER
+	intake *intake.Intake  // PULL, SUB and ROUTER
+	router *sending.Router // ROUTER
+	push   *sending.Push   // PUSH
+	pub    *sending.Pub    // PUB
+	dealer *dealer         // DEALER
 
-	peers   *peering.Peering
-	address atomic.Pointer[string] // where it listens, with the port; nil: not known yet
+	peers        *peering.Peering
+	boundAddress atomic.Pointer[string] // includes the actual port; nil until the socket listens
 
-	stopped atomic.Bool // it does not read any more
-	once    sync.Once   // of close
-	failed  error       // of close
+	stopped   atomic.Bool // stopReading was called
+	closeOnce sync.Once
+	closeErr  error
 }
 
-// parting is how long a reader that closes waits at least for its peers to end:
-// senders that see its end close at once, and what they had sent by then is still
-// to come and to be counted.
-const parting = 200 * time.Millisecond
+// minReceiverLinger is the minimum time that a closing receiver waits for its peers to
+// disconnect. Senders disconnect as soon as they see the half-close, but their messages
+// in transit must still be counted.
+const minReceiverLinger = 200 * time.Millisecond
 
-// openSocket opens what the endpoint needs: to read for the subscription reader,
-// or to send where that is "". It waits for no peer, but for the first
-// subscription where it is a fan-out that dials.
-func openSocket(ctx context.Context, e *endpoint, reader string, resume []byte, link func(bool, string)) (*socket, error) {
-	s := &socket{endpoint: e, reader: reader}
+// openSocket opens a receiving socket for the subscription subName, or a sending socket
+// if subName is empty. It does not wait for peers, except that a dialing PUB socket
+// waits for their subscriptions.
+func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte, link func(bool, string)) (*socket, error) {
+	s := &socket{endpoint: e, subName: subName}
 	memory := &outq.Memory{}
 	s.build(memory)
 	c := peering.Config{
@@ -62,29 +62,28 @@ func openSocket(ctx context.Context, e *endpoint, reader string, resume []byte, 
 		Limits:           outq.Limits{Messages: e.settings.SendQueue, Bytes: e.settings.SendQueueBytes, Memory: memory, Framing: e.framing},
 		Linger:           time.Duration(e.settings.Linger),
 		Heartbeat:        time.Duration(e.settings.Heartbeat),
-		Log:              e.log, Serve: s.serve, Link: link,
+		Log:              e.log, Serve: s.serve, OnLink: link,
 	}
-	if reader != "" {
-		c.Linger = max(c.Linger, parting)
+	if subName != "" {
+		c.Linger = max(c.Linger, minReceiverLinger)
 	}
 	var err error
 	if s.peers, err = peering.Start(ctx, c); err != nil {
 		return nil, err
 	}
 	if e.bind != nil {
-		listens := s.peers.Addresses()[0]
-		s.address.Store(&listens)
+		bound := s.peers.Addresses()[0]
+		s.boundAddress.Store(&bound)
 	}
-	if err := s.await(ctx); err != nil {
+	if err := s.awaitSubscribers(ctx); err != nil {
 		_ = s.close(context.WithoutCancel(ctx)) // nothing was published that could be lost
 		return nil, err
 	}
 	return s, nil
 }
 
-// readLimit is the most bytes of a message that a peer may send. One that is only
-// sent to has nothing to say but what it subscribes to, which is the beginning of
-// a name.
+// readLimit returns the size limit for incoming messages. Peers of PUSH and PUB sockets
+// send at most subscriptions, which are one byte and a prefix of a name.
 func (s *socket) readLimit() int64 {
 	if s.push != nil || s.pub != nil {
 		return 1 + maxName
@@ -92,30 +91,30 @@ func (s *socket) readLimit() int64 {
 	return s.endpoint.wireLimit()
 }
 
-// place is where the socket is: with the port that was chosen, once it listens.
-func (s *socket) place() string {
-	if a := s.address.Load(); a != nil {
+// address returns the socket's address, with the actual port once it listens.
+func (s *socket) address() string {
+	if a := s.boundAddress.Load(); a != nil {
 		return *a
 	}
-	return s.endpoint.place()
+	return s.endpoint.address()
 }
 
-// build makes what the kind of socket consists of.
+// build chooses the socket type and creates the components that it needs.
 func (s *socket) build(memory *outq.Memory) {
 	e := s.endpoint
 	c := sending.Config{
-		Address: s.place, Wait: time.Duration(e.settings.PeerWait), Linger: time.Duration(e.settings.Linger),
-		Dials: len(e.connect), Memory: memory, Most: e.settings.SendTotalBytes, Log: e.log,
+		Address: s.address, PeerWait: time.Duration(e.settings.PeerWait), Linger: time.Duration(e.settings.Linger),
+		Dials: len(e.connect), Memory: memory, TotalBytes: e.settings.SendTotalBytes, Log: e.log,
 		Framing: e.framing, Lost: e.lost,
 	}
-	read := intake.Options{Name: s.reader, Most: e.settings.MaxMessage, Framing: e.framing, Misframed: e.warnMisframed}
-	switch reads := s.reader != ""; e.settings.Pattern {
+	read := intake.Options{Name: s.subName, MaxMessage: e.settings.MaxMessage, Framing: e.framing, OnMisframed: e.warnMisframed}
+	switch reads := s.subName != ""; e.settings.Pattern {
 	case settings.PatternQueue:
 		if s.kind = zmq4.Pull; !reads {
 			s.kind, s.push = zmq4.Push, sending.NewPush(c)
 		}
 	case settings.PatternFanOut:
-		read.Source = intake.Source{Subscribe: true, Prefix: e.prefix(s.reader)}
+		read.Source = intake.Source{Subscribe: true, Prefix: e.prefix(s.subName)}
 		if s.kind = zmq4.Sub; !reads {
 			s.kind, s.pub = zmq4.Pub, sending.NewPub(c)
 		}
@@ -124,17 +123,17 @@ func (s *socket) build(memory *outq.Memory) {
 		if s.kind = zmq4.Router; reads {
 			s.router = sending.NewRouter(c)
 		} else {
-			s.kind, s.dealer = zmq4.Dealer, newDealer(e, s.place, sending.NewPush(c))
+			s.kind, s.dealer = zmq4.Dealer, newDealer(e, s.address, sending.NewPush(c))
 		}
 	}
-	if s.reader != "" {
+	if s.subName != "" {
 		s.intake = intake.New(read)
 	}
 }
 
-// serve has a peer from its handshake to its end.
+// serve handles p until it disconnects, and adds advice to common errors.
 func (s *socket) serve(p *peering.Peer) error {
-	err := s.run(p)
+	err := s.serveByKind(p)
 	if e, ok := errors.AsType[*zmtp.ProtocolError](err); ok && e.Limit == s.endpoint.wireLimit() {
 		return fmt.Errorf("%w (max_message is %d)", err, s.endpoint.settings.MaxMessage)
 	}
@@ -145,7 +144,7 @@ func (s *socket) serve(p *peering.Peer) error {
 	return err
 }
 
-func (s *socket) run(p *peering.Peer) error {
+func (s *socket) serveByKind(p *peering.Peer) error {
 	switch s.kind {
 	case zmq4.Push:
 		return s.push.Serve(p)
@@ -165,12 +164,12 @@ func (s *socket) run(p *peering.Peer) error {
 	return s.intake.Serve(p, nil)
 }
 
-// wireLimit is the most bytes that the frames of a message have.
-func (e *endpoint) wireLimit() int64 { return e.settings.MaxMessage + frameRoom }
+// wireLimit returns the limit on the total size of a message's frames.
+func (e *endpoint) wireLimit() int64 { return e.settings.MaxMessage + frameOverhead }
 
-// await waits until a fan-out that dials can publish without losing its first
-// message. That nobody is there is no error, since peers come and go.
-func (s *socket) await(ctx context.Context) error {
+// awaitSubscribers makes a dialing PUB socket wait for subscriptions, so that its first
+// message is not lost. A timeout is only logged, because peers may connect later.
+func (s *socket) awaitSubscribers(ctx context.Context) error {
 	if s.pub == nil || s.endpoint.bind != nil {
 		return nil
 	}
@@ -179,43 +178,44 @@ func (s *socket) await(ctx context.Context) error {
 		return nil
 	}
 	if ctx.Err() != nil {
-		return faultOf("connect endpoint "+s.endpoint.name, context.Cause(ctx))
+		return wrapFault("connect endpoint "+s.endpoint.name, context.Cause(ctx))
 	}
 	s.endpoint.log.Warn("no subscriber yet; messages wait up to peer_wait for one and are not sent after that",
-		"address", s.place(), "error", err)
+		"address", s.address(), "error", err)
 	return nil
 }
 
-// stop ends reading; replies leave still. Who sends to a queue or a fan-out sees
-// the end at once and sends no more.
-func (s *socket) stop() {
+// stopReading stops receiving; replies can still be sent. Queue and fan-out senders see
+// a half-close and stop sending.
+func (s *socket) stopReading() {
 	s.stopped.Store(true)
-	s.peers.StopListening() // first: the peers that stopping ends are then none that have left
+	s.peers.StopListening() // first, so that the disconnects caused by Stop are not reported as lost peers
 	s.intake.Stop()
 }
 
-// leave ends the subscription. Who may be waiting for a reply stays connected.
-func (s *socket) leave(ctx context.Context) error {
-	s.stop()
+// closeSubscription stops receiving and closes the socket. A ROUTER stays open, because
+// its peers may be waiting for replies.
+func (s *socket) closeSubscription(ctx context.Context) error {
+	s.stopReading()
 	if s.kind == zmq4.Router {
 		return nil
 	}
 	return s.close(ctx)
 }
 
-// close sends what was published, as long as linger and ctx allow, closes all
-// connections, and tells what is lost. It does so once; a later call waits for
-// that, and cuts it short when its own ctx ends.
+// close flushes queued messages until linger expires or ctx ends, closes all
+// connections and logs any losses. A later call waits for the first, and cuts the
+// linger short if its own ctx ends.
 func (s *socket) close(ctx context.Context) error {
-	defer context.AfterFunc(ctx, s.peers.Hurry)()
-	s.once.Do(func() { s.failed = s.end(ctx) })
-	return s.failed
+	defer context.AfterFunc(ctx, s.peers.CancelLinger)()
+	s.closeOnce.Do(func() { s.closeErr = s.shutdown(ctx) })
+	return s.closeErr
 }
 
-func (s *socket) end(ctx context.Context) error {
-	if s.reader == "" {
+func (s *socket) shutdown(ctx context.Context) error {
+	if s.subName == "" {
 		// A sender waits for its backlog and then for the peers' queues. Both share one linger.
-		defer time.AfterFunc(time.Duration(s.endpoint.settings.Linger), s.peers.Hurry).Stop()
+		defer time.AfterFunc(time.Duration(s.endpoint.settings.Linger), s.peers.CancelLinger).Stop()
 	}
 	switch s.kind {
 	case zmq4.Push:
@@ -225,57 +225,57 @@ func (s *socket) end(ctx context.Context) error {
 	case zmq4.Dealer:
 		s.dealer.close(ctx)
 	case zmq4.Router:
-		s.stop()
+		s.stopReading()
 		s.router.Close(ctx)
 	default:
-		s.stop()
+		s.stopReading()
 	}
 	err := s.peers.Close(ctx)
 	if s.intake != nil {
-		s.tellLeft()
+		s.logUndelivered()
 	}
-	s.tellMissed()
-	s.tellClosed()
+	s.logUnsent()
+	s.logRejected()
 	return err
 }
 
-// tellClosed tells what was closed of strangers and peers, in all: the lines about
-// each of them are bounded.
-func (s *socket) tellClosed() {
+// logRejected logs the totals of rejected and dropped connections, because the
+// individual log lines are rate-limited.
+func (s *socket) logRejected() {
 	c := s.peers.Counters()
 	if s.endpoint.bind == nil || c.Failed+c.TooMany+c.Dropped == 0 {
 		return
 	}
-	s.endpoint.log.Info("total connections rejected or closed", "address", s.place(),
+	s.endpoint.log.Info("total connections rejected or closed", "address", s.address(),
 		"no_peer", c.Failed, "too_many", c.TooMany, "peers", c.Dropped)
 }
 
-// tellMissed tells what peers were not sent, in all: the lines about each of them
-// are bounded.
-func (s *socket) tellMissed() {
+// logUnsent logs the totals of messages that peers missed, because the individual log
+// lines are rate-limited.
+func (s *socket) logUnsent() {
 	switch {
 	case s.pub != nil:
 		if dropped, unwritten := s.pub.Totals(); dropped+unwritten > 0 {
-			s.endpoint.log.Warn("total messages missed by subscribers", "address", s.place(), "dropped", dropped, "unwritten", unwritten)
+			s.endpoint.log.Warn("total messages missed by subscribers", "address", s.address(), "dropped", dropped, "unwritten", unwritten)
 		}
 	case s.router != nil:
 		if lost := s.router.Lost(); lost > 0 {
-			s.endpoint.log.Warn("total replies not sent", "address", s.place(), "lost", lost)
+			s.endpoint.log.Warn("total replies not sent", "address", s.address(), "lost", lost)
 		}
 	}
 }
 
-// tellLeft tells what has come in, or was published to the own subscription, and
-// is lost.
-func (s *socket) tellLeft() {
-	left := s.intake.Left()
-	if left.Messages == 0 && left.Own == 0 {
+// logUndelivered counts and logs the received and loopback messages that were never
+// delivered.
+func (s *socket) logUndelivered() {
+	left := s.intake.Undelivered()
+	if left.Messages == 0 && left.Loopback == 0 {
 		return
 	}
-	s.endpoint.lost.Add(left.Messages + left.Own)
-	args := []any{"subscription", s.reader, "read", left.Messages, "bytes", left.Bytes, "own", left.Own}
-	if left.Cut > 0 {
-		args = append(args, "cut_off", left.Cut)
+	s.endpoint.lost.Add(left.Messages + left.Loopback)
+	args := []any{"subscription", s.subName, "read", left.Messages, "bytes", left.Bytes, "own", left.Loopback}
+	if left.CutOff > 0 {
+		args = append(args, "cut_off", left.CutOff)
 	}
 	s.endpoint.log.Warn("messages are lost: the subscription closed before handling them; stop senders first", args...)
 }

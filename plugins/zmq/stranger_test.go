@@ -24,15 +24,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// stranger is a peer whose bytes the test writes.
-type stranger struct {
+// rawPeer is a peer whose bytes the test writes.
+type rawPeer struct {
 	t    *testing.T
 	nc   net.Conn
 	conn *zmtp.Conn // nil before the handshake
 }
 
 // reach opens a connection to an endpoint and says nothing.
-func reach(t *testing.T, address string) *stranger {
+func reach(t *testing.T, address string) *rawPeer {
 	t.Helper()
 	network, place, _ := strings.Cut(address, "://")
 	if network == "ipc" {
@@ -44,11 +44,11 @@ func reach(t *testing.T, address string) *stranger {
 	}
 	t.Cleanup(func() { nc.Close() })
 	_ = nc.SetDeadline(time.Now().Add(servicetest.Limit))
-	return &stranger{t: t, nc: nc}
+	return &rawPeer{t: t, nc: nc}
 }
 
 // meet opens a connection to an endpoint and introduces itself.
-func meet(t *testing.T, address string, kind zmq4.SocketType, identity string) *stranger {
+func meet(t *testing.T, address string, kind zmq4.SocketType, identity string) *rawPeer {
 	t.Helper()
 	p := reach(t, address)
 	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Limit)
@@ -62,7 +62,7 @@ func meet(t *testing.T, address string, kind zmq4.SocketType, identity string) *
 }
 
 // say writes the frames of one message.
-func (p *stranger) say(frames ...string) {
+func (p *rawPeer) say(frames ...string) {
 	p.t.Helper()
 	var b []byte
 	for i, f := range frames {
@@ -72,7 +72,7 @@ func (p *stranger) say(frames ...string) {
 }
 
 // raw writes bytes.
-func (p *stranger) raw(b string) {
+func (p *rawPeer) raw(b string) {
 	p.t.Helper()
 	if _, err := io.WriteString(p.nc, b); err != nil {
 		p.t.Fatal(err)
@@ -81,7 +81,7 @@ func (p *stranger) raw(b string) {
 
 // hears returns the frames of the next message, or the name and the body of the
 // next command; an error is the end of the connection.
-func (p *stranger) hears() (command string, frames []string, err error) {
+func (p *rawPeer) hears() (command string, frames []string, err error) {
 	r := p.conn.Reader()
 	var f zmtp.Frames
 	for {
@@ -96,7 +96,7 @@ func (p *stranger) hears() (command string, frames []string, err error) {
 			return "", nil, err
 		}
 	}
-	defer r.Spent()
+	defer r.Release()
 	if f.Command != "" {
 		return f.Command, []string{string(f.Body)}, nil
 	}
@@ -107,7 +107,7 @@ func (p *stranger) hears() (command string, frames []string, err error) {
 }
 
 // expect fails unless the next message has these frames.
-func (p *stranger) expect(want ...string) {
+func (p *rawPeer) expect(want ...string) {
 	p.t.Helper()
 	command, got, err := p.hears()
 	if err != nil || command != "" {
@@ -117,7 +117,7 @@ func (p *stranger) expect(want ...string) {
 }
 
 // dropped fails unless the endpoint ends the connection.
-func (p *stranger) dropped(what string) {
+func (p *rawPeer) dropped(what string) {
 	p.t.Helper()
 	if _, err := io.Copy(io.Discard, p.nc); errors.Is(err, os.ErrDeadlineExceeded) {
 		p.t.Errorf("%s: the connection is still open", what)
@@ -126,7 +126,7 @@ func (p *stranger) dropped(what string) {
 
 // deliveries receives until the endpoint ends, as a host does, and returns what
 // comes as text; an undecodable message ends with a question mark.
-func (b *bench) deliveries(s pluginapi.Subscription) <-chan string {
+func (b *fixture) deliveries(s pluginapi.Subscription) <-chan string {
 	texts := make(chan string, 1024)
 	ctx, cancel := context.WithCancel(b.ctx)
 	var receiving sync.WaitGroup
@@ -153,9 +153,9 @@ func (b *bench) deliveries(s pluginapi.Subscription) <-chan string {
 
 // bystander is a sender that goes on while something else happens to the reader.
 type bystander struct {
-	reader *bench
+	reader *fixture
 	got    <-chan string
-	sender *bench
+	sender *fixture
 	n      int
 }
 
@@ -173,7 +173,7 @@ func (b *bystander) goesOn(t *testing.T) {
 	t.Helper()
 	b.n++
 	text := fmt.Sprint(b.n)
-	b.sender.put(servicetest.Message("jobs", text))
+	b.sender.mustPublish(servicetest.Message("jobs", text))
 	if got := waittest.Receive(t, b.got); got != "jobs "+text {
 		t.Errorf("received %q, want what another peer sends", got)
 	}
@@ -224,7 +224,7 @@ func TestSilentAddressDoesNotBlockTheOthers(t *testing.T) {
 	reader := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	set := dials(settings.PatternQueue, "tcp://"+mute.Addr().String(), reader.address())
 	set.HandshakeTimeout = core.Duration(time.Hour)
-	connect(t, set, pluginapi.Usage{}).put(servicetest.Message("jobs", "1"), servicetest.Message("jobs", "2"))
+	connect(t, set, pluginapi.Usage{}).mustPublish(servicetest.Message("jobs", "1"), servicetest.Message("jobs", "2"))
 	servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(reader.subscribe("jobs"), 2)), "jobs 1", "jobs 2")
 }
 
@@ -255,7 +255,7 @@ func TestOnePeerEnds(t *testing.T) {
 					t.Errorf("received %v", got)
 				}
 			}
-			reader.quiet(s)
+			reader.expectNothing(s)
 		})
 	}
 }
@@ -263,7 +263,7 @@ func TestOnePeerEnds(t *testing.T) {
 // Commands of a peer are no messages; its PINGs are answered, whatever the socket.
 func TestPingsAreAnswered(t *testing.T) {
 	ping := string(zmtp.AppendPing(nil, 0, []byte("mark")))
-	pongs := func(t *testing.T, p *stranger) {
+	pongs := func(t *testing.T, p *rawPeer) {
 		t.Helper()
 		p.raw(ping)
 		for {
@@ -336,7 +336,7 @@ func TestOddMessages(t *testing.T) {
 			if r := sender.publish(servicetest.Message("", ""))[0]; r.Status != pluginapi.ReceiptRefused {
 				t.Errorf("without a name: %+v", r)
 			}
-			sender.put(servicetest.Message("jobs", ""))
+			sender.mustPublish(servicetest.Message("jobs", ""))
 			servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(s, 1)), "jobs ")
 		})
 	}

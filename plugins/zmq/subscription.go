@@ -10,38 +10,38 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// subscription reads what peers send, and what this process publishes to it.
+// subscription receives messages from peers and from the loopback queue.
 type subscription struct {
 	conn   *conn
 	socket *socket
 	name   string
 }
 
-// Profiles say that nothing is acknowledged.
+// Profiles returns one profile, without acks.
 func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{s.conn.endpoint.capabilities(s.name)}
 }
 
-// Receive waits for messages, as far as there is room. Copies that this process
-// has published to itself come first.
+// Receive waits for messages and returns as many as room allows. Loopback copies come
+// first.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	return s.socket.intake.Receive(ctx, room)
 }
 
-// Settle refuses: nothing travels back to a sender.
+// Settle reports every verdict as unsupported, because ZeroMQ has no acks.
 func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	return slices.Repeat([]pluginapi.Result{{Status: pluginapi.ResultUnsupported}}, len(vs))
 }
 
-// StopIntake ends reading. Replies to requests that are handled leave still.
-func (s *subscription) StopIntake() { s.socket.stop() }
+// StopIntake stops receiving. Replies to in-flight requests can still be sent.
+func (s *subscription) StopIntake() { s.socket.stopReading() }
 
-// Close ends the subscription and disconnects its peers. Those that may be
-// waiting for replies stay until the endpoint is closed.
+// Close ends the subscription and disconnects its peers. rpc peers may be waiting for
+// replies, so they stay connected until the endpoint is closed.
 func (s *subscription) Close(ctx context.Context) error {
-	s.conn.leave(s)
-	if err := s.socket.leave(ctx); err != nil {
-		return faultOf("close subscription "+shown(s.name), err)
+	s.conn.removeSubscription(s)
+	if err := s.socket.closeSubscription(ctx); err != nil {
+		return wrapFault("close subscription "+displayName(s.name), err)
 	}
 	return nil
 }

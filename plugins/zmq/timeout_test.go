@@ -28,7 +28,7 @@ import (
 func refuse() (net.Conn, error) { return nil, syscall.ECONNREFUSED }
 
 // connectToNobody connects an endpoint whose dials are all refused.
-func connectToNobody(t *testing.T, set settings.Settings) *bench {
+func connectToNobody(t *testing.T, set settings.Settings) *fixture {
 	t.Helper()
 	set.Connect = []string{undialed}
 	b, err := connectVia(t, refuse, set, pluginapi.Usage{}, nil)
@@ -40,10 +40,10 @@ func connectToNobody(t *testing.T, set settings.Settings) *bench {
 
 // connectToPipe connects an endpoint to an in-memory peer of the given kind, which reads
 // only when the test does. With no kind, the peer does not start the handshake.
-func connectToPipe(t *testing.T, set settings.Settings, u pluginapi.Usage, kind zmq4.SocketType) (*bench, *stranger) {
+func connectToPipe(t *testing.T, set settings.Settings, u pluginapi.Usage, kind zmq4.SocketType) (*fixture, *rawPeer) {
 	t.Helper()
 	near, far := zmqtest.Pipe(t)
-	p := &stranger{t: t, nc: far}
+	p := &rawPeer{t: t, nc: far}
 	var handshake sync.WaitGroup
 	if kind != "" {
 		handshake.Go(func() {
@@ -95,7 +95,7 @@ func takes(t *testing.T, want time.Duration, f func()) {
 }
 
 // post publishes a message without waiting for its receipt.
-func (b *bench) post() <-chan pluginapi.Receipt {
+func (b *fixture) post() <-chan pluginapi.Receipt {
 	receipt := make(chan pluginapi.Receipt, 1)
 	b.conn.Publish(b.ctx, []pluginapi.Outgoing{servicetest.Message("jobs", "1")}, func(_ int, r pluginapi.Receipt) { receipt <- r })
 	return receipt
@@ -195,7 +195,7 @@ func TestPublishWithoutPeerIsRefusedAfterPeerWait(t *testing.T) {
 
 func TestFanOutWaitsPeerWaitForASubscriberAtStartup(t *testing.T) {
 	withDurations(t, "peer_wait", peerWaits, func(t *testing.T, wait core.Duration, want time.Duration) {
-		var b *bench
+		var b *fixture
 		takes(t, want, func() { b = connectToNobody(t, settings.Settings{Pattern: settings.PatternFanOut, PeerWait: wait}) })
 		if len(b.log.Lines("WARN", "no subscriber yet", undialed)) != 1 {
 			t.Errorf("logged %s", b.log)

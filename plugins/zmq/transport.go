@@ -1,10 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zmq is the ZeroMQ transport. Messages travel directly between peers over
-// ZMTP 3.0, by default as three frames: name, headers and payload.
+// Package zmq is the ZeroMQ transport. Messages travel directly between peers over ZMTP
+// 3.0, by default as three frames: name, headers and payload.
 //
-// An endpoint has one pattern (queue, fan-out or rpc) and either binds or connects.
-// It receives if it has a subscription, and sends otherwise.
+// An endpoint has one pattern (queue, fan-out or rpc) and either binds or connects. It
+// receives if it has a subscription, and sends otherwise.
+//
+// # Structure
+//
+// A connected endpoint owns one socket, which is built from internal packages:
+//
+//   - peering listens, dials, reconnects and sends heartbeats.
+//   - zmtp implements the handshake and the wire format.
+//   - message converts between frames and messages.
+//   - intake merges incoming messages into batches for the subscription.
+//   - sending chooses the peers for an outgoing message.
+//   - outq queues and writes the messages for one peer.
+//
+// An incoming message passes through zmtp, intake and message to Receive. Publish picks
+// a route: through sending and outq to peers, or into intake's loopback queue if the
+// message is for the endpoint's own subscription.
 //
 // # Caveats
 //
@@ -22,21 +37,21 @@ import (
 // Name is the transport's name.
 const Name = "zmq"
 
-// version is the plugin's own.
+// version is the plugin's version.
 const version = "0.1.0"
 
 // The limits of one message.
 const (
-	// MaxMessage is the most bytes of payload and headers, the protocol's own
-	// limit. An endpoint may have a lower one.
+	// MaxMessage is the protocol's limit on payload plus headers, in bytes. An endpoint
+	// may set a lower one.
 	MaxMessage = 64 << 20
-	// MaxHeaders is the most headers.
+	// MaxHeaders is the maximum number of headers.
 	MaxHeaders = message.MaxHeaders
-	// maxName is the most bytes of a name, in both directions.
+	// maxName limits the bytes in a sent or received name.
 	maxName = message.MaxName
-	// frameRoom is what the frames of a message may have beyond its payload and
-	// headers: the name, and what separates headers.
-	frameRoom = 512 << 10
+	// frameOverhead is the space allowed in a message's frames for the name and the
+	// header separators.
+	frameOverhead = 512 << 10
 )
 
 // Transport is the ZeroMQ transport.
@@ -45,7 +60,7 @@ type Transport struct{}
 // New returns the transport.
 func New() *Transport { return &Transport{} }
 
-// Describe says what an endpoint can do at most.
+// Describe returns the transport's capabilities and settings schema.
 func (t *Transport) Describe() pluginapi.Spec {
 	return pluginapi.Spec{
 		Name:     Name,
@@ -61,7 +76,8 @@ func (t *Transport) Describe() pluginapi.Spec {
 	}
 }
 
-// Configure binds the settings and refuses those that cannot work, all at once.
+// Configure validates the settings and returns an endpoint. It reports all invalid
+// settings together.
 func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	var set settings.Settings
 	if err := s.Bind(&set); err != nil {
@@ -69,8 +85,8 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	}
 	e := newEndpoint(s.Endpoint, set, s.Logger)
 	e.lost = s.Lost
-	if wrong := e.check(); len(wrong) > 0 {
-		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure zmq", Diagnostics: wrong}
+	if problems := e.check(); len(problems) > 0 {
+		return nil, &core.Fault{Code: core.FaultInvalid, Message: "configure zmq", Diagnostics: problems}
 	}
 	return e, nil
 }

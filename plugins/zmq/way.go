@@ -12,117 +12,116 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// way is how a message leaves that is published under a name.
-type way uint8
+// route is the path that a published message takes.
+type route uint8
 
-// The ways.
 const (
-	wayPeers   way = iota // to peers, over a PUSH or PUB socket
-	wayOwn                // to the own subscription, without leaving the process
-	wayReply              // to the peer that asked, over a ROUTER socket
-	wayRequest            // as a request alone, over a DEALER socket
+	routePeers    route = iota // to peers, over a PUSH or PUB socket
+	routeLoopback              // to the endpoint's own subscription, within the process
+	routeReply                 // to the requester, over a ROUTER socket
+	routeRequest               // to a responder, over a DEALER socket; only for Request
 )
 
-// replyForm is what a reply destination looks like, for people.
-const replyForm = message.ReplyScheme + "<hexadecimal identity>"
+// replyFormat describes a reply address in error messages.
+const replyFormat = message.ReplyScheme + "<hexadecimal identity>"
 
-// refusal says why nothing can be published under a name, and what to do.
+// refusal explains why a name cannot be used, and how to fix it.
 type refusal struct{ message, fix string }
 
-// way returns how a message leaves that is published under a name, or why none
-// can. reader is the name of the endpoint's subscription, "" where it has none.
-func (e *endpoint) way(reader, name string) (way, *refusal) {
-	if r := badName(name); r != nil {
+// routeFor returns the route for messages published under name, or a refusal. subName
+// is the name of the endpoint's subscription, or "" if it has none.
+func (e *endpoint) routeFor(subName, name string) (route, *refusal) {
+	if r := checkName(name); r != nil {
 		return 0, r
 	}
 	switch p := e.settings.Pattern; {
-	case p == settings.PatternRPC && reader != "":
-		return wayReply, e.badReply(reader, name)
+	case p == settings.PatternRPC && subName != "":
+		return routeReply, e.checkReplyAddress(subName, name)
 	case p == settings.PatternRPC:
-		return wayRequest, nil
-	case reader == "":
-		return wayPeers, nil
+		return routeRequest, nil
+	case subName == "":
+		return routePeers, nil
 	case e.bind == nil:
 		return 0, &refusal{
-			fmt.Sprintf("subscription %s %s to receive; sending %s would need a %s socket", shown(reader), e.does(), shown(name), e.sender()),
+			fmt.Sprintf("subscription %s %s to receive; sending %s would need a %s socket", displayName(subName), e.describe(), displayName(name), e.senderType()),
 			"publish it through another endpoint",
 		}
-	case p == settings.PatternQueue && name != reader:
+	case p == settings.PatternQueue && name != subName:
 		return 0, &refusal{
-			fmt.Sprintf("subscription %s %s and would receive the message itself: only %[1]s can be published here, not %[3]s", shown(reader), e.does(), shown(name)),
+			fmt.Sprintf("subscription %s %s and would receive the message itself: only %[1]s can be published here, not %[3]s", displayName(subName), e.describe(), displayName(name)),
 			"publish it through another endpoint",
 		}
-	case !strings.HasPrefix(name, e.prefix(reader)):
+	case !strings.HasPrefix(name, e.prefix(subName)):
 		return 0, &refusal{
 			fmt.Sprintf("subscription %s %s, and only names that start with %[1]s can be published here: %[3]s is outside that prefix",
-				shown(reader), e.does(), shown(name)),
+				displayName(subName), e.describe(), displayName(name)),
 			"publish it through another endpoint",
 		}
 	}
-	return wayOwn, nil
+	return routeLoopback, nil
 }
 
-// sender is the socket that sends what the endpoint's pattern is about.
-func (e *endpoint) sender() string {
+// senderType returns the sending socket type of the endpoint's pattern.
+func (e *endpoint) senderType() string {
 	if e.settings.Pattern == settings.PatternFanOut {
 		return "PUB"
 	}
 	return "PUSH"
 }
 
-// badReply says why a name is no reply destination, nil where it is one.
-func (e *endpoint) badReply(reader, name string) *refusal {
+// checkReplyAddress returns a refusal if name is not a valid reply address.
+func (e *endpoint) checkReplyAddress(subName, name string) *refusal {
 	const fix = "use the request's reply-to header unchanged; to send a request, use Request on an endpoint without a subscription"
 	if !strings.HasPrefix(name, message.ReplyScheme) {
 		return &refusal{
 			fmt.Sprintf("subscription %s %s to answer requests, and %s is not a reply address of the form %s",
-				shown(reader), e.does(), shown(name), replyForm), fix,
+				displayName(subName), e.describe(), displayName(name), replyFormat), fix,
 		}
 	}
 	if _, _, ok := message.ParseReplyAddress(name); !ok {
 		return &refusal{
-			fmt.Sprintf("%s is not a valid reply address: %s must be followed by 2 to %d hexadecimal digits, an even number", shown(name), message.ReplyScheme, 2*zmtp.MaxIdentity), fix,
+			fmt.Sprintf("%s is not a valid reply address: %s must be followed by 2 to %d hexadecimal digits, an even number", displayName(name), message.ReplyScheme, 2*zmtp.MaxIdentity), fix,
 		}
 	}
 	return nil
 }
 
-// badName says why a name cannot be that of a message, nil where it can. What a
-// host sends is UTF-8.
-func badName(name string) *refusal {
+// checkName returns a refusal if name is empty or too long. Names from the host are
+// always UTF-8.
+func checkName(name string) *refusal {
 	switch {
 	case name == "":
 		return &refusal{"it has no name", "set a name"}
 	case len(name) > maxName:
-		return &refusal{fmt.Sprintf("the name %s has %d bytes", shown(name), len(name)), fmt.Sprintf("use at most %d bytes", maxName)}
+		return &refusal{fmt.Sprintf("the name %s has %d bytes", displayName(name), len(name)), fmt.Sprintf("use at most %d bytes", maxName)}
 	}
 	return nil
 }
 
-// publishing is what a destination can do that is reached so.
-func (e *endpoint) publishing(w way) core.Publishing {
+// publishing returns the capabilities of a destination with the given route.
+func (e *endpoint) publishing(via route) core.Publishing {
 	p := core.Publishing{
 		Confirms: core.ConfirmHandedOver, Headers: core.HeadersNativeText, Repeats: true,
 		MaxBytes: e.settings.MaxMessage, MaxHeaders: MaxHeaders,
 	}
 	switch {
-	case w == wayOwn:
+	case via == routeLoopback:
 		p.Retains = core.RetainProcess
-	case w == wayRequest:
-		p.MaxBytes = min(p.MaxBytes, MaxMessage-replyRoom)
-		p.MaxHeaders -= replyHeaders
-	case w == wayReply, e.settings.Pattern == settings.PatternFanOut:
+	case via == routeRequest:
+		p.MaxBytes = min(p.MaxBytes, MaxMessage-requestExtraBytes)
+		p.MaxHeaders -= requestExtraHeaders
+	case via == routeReply, e.settings.Pattern == settings.PatternFanOut:
 		p.Confirms = core.ConfirmQueued
 	}
-	if w != wayOwn && e.framing.Plain() {
+	if via != routeLoopback && e.framing.Plain() {
 		p.Headers, p.Repeats = core.HeadersNone, false
 	}
 	return p
 }
 
-// What a request has beyond what it is given: its correlation id, and at its
-// responder where the reply goes.
+// Space reserved in a request for two added headers: the correlation id, and the
+// reply-to header that the responder adds.
 const (
-	replyRoom    = 1 << 10
-	replyHeaders = 2
+	requestExtraBytes   = 1 << 10
+	requestExtraHeaders = 2
 )

@@ -14,9 +14,8 @@ const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789
 // strict is vectorised, which speeds up a replay of messages with headers.
 var strict = base64.StdEncoding.Strict()
 
-// toText holds the two characters of twelve bits, the first one in the low
-// byte.
-var toText = sync.OnceValue(func() *[1 << 12]uint16 {
+// encodeTable maps 12 bits to their two base64 characters, the first in the low byte.
+var encodeTable = sync.OnceValue(func() *[1 << 12]uint16 {
 	t := new([1 << 12]uint16)
 	for i := range t {
 		t[i] = uint16(alphabet[i>>6]) | uint16(alphabet[i&63])<<8
@@ -24,13 +23,13 @@ var toText = sync.OnceValue(func() *[1 << 12]uint16 {
 	return t
 })
 
-// textLen is how many characters n bytes take.
-func textLen(n int) int { return (n + 2) / 3 * 4 }
+// encodedLen returns the length of n bytes in padded base64.
+func encodedLen(n int) int { return (n + 2) / 3 * 4 }
 
-// encode fills dst with the padded text of src. Both may share their end, which
-// textLen makes the place where writing never overtakes reading.
+// encode writes src to dst as padded base64. src may be the tail of dst: if dst has the
+// size given by encodedLen, the output never overtakes unread input.
 func encode(dst, src []byte) {
-	t := toText()
+	t := encodeTable()
 	for len(src) >= 8 && len(dst) >= 8 {
 		v := binary.BigEndian.Uint64(src)
 		binary.LittleEndian.PutUint64(dst, uint64(t[v>>52])|uint64(t[v>>40&0xfff])<<16|
@@ -51,11 +50,11 @@ func encode(dst, src []byte) {
 	}
 }
 
-// decodeSlack is how many bytes beyond what it decodes decode may write.
+// decodeSlack is the number of bytes that decode may write past the decoded data.
 const decodeSlack = 2
 
-// decodedLen is how many bytes text decodes to, if it does. It reports false
-// where the length of text is none of base64.
+// decodedLen returns the decoded size of text. It reports false if the length of text
+// is not valid for padded base64.
 func decodedLen(text []byte) (int, bool) {
 	n := len(text)
 	if n%4 != 0 {
@@ -70,10 +69,9 @@ func decodedLen(text []byte) (int, bool) {
 	return n / 4 * 3, true
 }
 
-// decode fills dst with the bytes of text: standard base64 with padding, with
-// no other character between and no bit set that belongs to no byte. The length
-// of text is one that decodedLen takes, dst has decodeSlack bytes more than
-// decodedLen says.
+// decode decodes padded standard base64 into dst. It rejects any other character and
+// nonzero trailing bits. The caller must check text with decodedLen and make dst
+// decodeSlack bytes longer than the result.
 func decode(dst, text []byte) bool {
 	want, _ := decodedLen(text)
 	n, err := strict.Decode(dst, text)

@@ -24,7 +24,7 @@ func TestBase64(t *testing.T) {
 		data := make([]byte, n)
 		_, _ = random.Read(data)
 		want := base64.StdEncoding.EncodeToString(data)
-		text := make([]byte, textLen(n))
+		text := make([]byte, encodedLen(n))
 		encode(text, data)
 		if string(text) != want {
 			t.Fatalf("%d bytes encode to %q, want %q", n, text, want)
@@ -112,7 +112,7 @@ func FuzzBase64(f *testing.F) {
 	f.Add([]byte("AA\nAA=="))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		compare(t, data)
-		text := make([]byte, textLen(len(data)))
+		text := make([]byte, encodedLen(len(data)))
 		encode(text, data)
 		if want := base64.StdEncoding.EncodeToString(data); string(text) != want {
 			t.Errorf("%x encodes to %q, want %q", data, text, want)

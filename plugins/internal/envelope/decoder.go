@@ -10,30 +10,32 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// A Decoder takes payloads apart, as Decode, with memory for many at a time.
-// What it hands out is never written again, and its user may keep it: one
-// message that is kept keeps the memory of others, as much as 512 KiB. The zero
-// value is ready. One goroutine uses it at a time.
+// A Decoder works like [Decode] but allocates memory for many messages at once. Callers
+// may keep the results, unless the memory is reused through [Decoder.Use]. One retained
+// message can keep up to 512 KiB alive.
+//
+// The zero value is ready to use. A Decoder is not safe for concurrent use.
 type Decoder struct {
-	payloads, size int // that are to come, as Expect said
+	expectedCount, expectedBytes int // payloads still to decode; see Expect
 
-	memory slab[byte]
-	lists  slab[core.Header]
-	names  lineNames
+	byteSlab   slab[byte]
+	headerSlab slab[core.Header]
+	names      nameCache
 }
 
-// Expect says how many payloads are decoded next and how many bytes they have
-// altogether, so that memory is taken for them at once. Fewer or more may come.
-func (d *Decoder) Expect(payloads, size int) { d.payloads, d.size = payloads, size }
+// Expect gives the number and total size of the next payloads, so that the decoder can
+// allocate for them at once. It is only a hint.
+func (d *Decoder) Expect(payloads, size int) { d.expectedCount, d.expectedBytes = payloads, size }
 
-// Memory is what a Decoder hands out pieces of. The zero value has none yet; it
-// grows to what one [Decoder.Expect] needs, at most to 512 KiB.
+// Memory is reusable storage for decoded messages. The zero value is empty. It grows to
+// fit one [Decoder.Expect] batch, up to 512 KiB.
 type Memory struct {
 	bytes   []byte
 	headers []core.Header
 }
 
-// Spent says that nothing that was handed out of the memory is in use any more.
+// Invalidate marks every message decoded into m as no longer in use. Poison builds
+// overwrite them.
 func (m *Memory) Spent() {
 	if !poison.On {
 		return
@@ -44,21 +46,21 @@ func (m *Memory) Spent() {
 	}
 }
 
-// Use makes the decoder hand out pieces of m from now on, from its beginning:
-// nothing that was handed out of it may be in use any more.
+// Use makes the decoder store later results in m, overwriting its contents. Messages
+// decoded into m earlier must no longer be in use.
 func (d *Decoder) Use(m *Memory) {
-	d.memory = slab[byte]{free: m.bytes, home: &m.bytes}
-	d.lists = slab[core.Header]{free: m.headers, home: &m.headers}
+	d.byteSlab = slab[byte]{free: m.bytes, reusable: &m.bytes}
+	d.headerSlab = slab[core.Header]{free: m.headers, reusable: &m.headers}
 }
 
-// Decode takes a payload apart as the function Decode does. The headers have
-// room for one more: appending to them takes no memory.
+// Decode works like the function [Decode]. The returned headers have capacity for one
+// more, so appending one does not allocate.
 func (d *Decoder) Decode(data []byte) (core.Headers, []byte, error) {
-	d.payloads, d.size = max(d.payloads-1, 0), max(d.size-len(data), 0)
-	if marked(data) {
-		block, payload, ok := d.open(data)
+	d.expectedCount, d.expectedBytes = max(d.expectedCount-1, 0), max(d.expectedBytes-len(data), 0)
+	if hasPrefix(data) {
+		block, payload, ok := d.unwrap(data)
 		if ok {
-			headers, ok, err := d.parse(data, block)
+			headers, ok, err := d.parseHeaders(data, block)
 			if err != nil {
 				return nil, data, err
 			}
@@ -67,11 +69,11 @@ func (d *Decoder) Decode(data []byte) (core.Headers, []byte, error) {
 			}
 		}
 	}
-	d.list(0)
-	return d.lists.take(1)[:0], data, nil
+	d.reserveHeaders(0)
+	return d.headerSlab.commit(1)[:0], data, nil
 }
 
-// Numbered decodes a payload and sets SequenceHeader to number.
+// DecodeWithSequence decodes a payload and sets SequenceHeader to number.
 func (d *Decoder) Numbered(data []byte, number uint64) (core.Headers, []byte, error) {
 	headers, payload, err := d.Decode(data)
 	if err != nil {
@@ -79,15 +81,15 @@ func (d *Decoder) Numbered(data []byte, number uint64) (core.Headers, []byte, er
 	}
 	var text [MaxDigits]byte
 	value := strconv.AppendUint(text[:0], number, 10)
-	copy(d.memory.room(len(value), (d.payloads+1)*len(value)), value)
-	return SetSequence(headers, d.memory.take(len(value))), payload, nil
+	copy(d.byteSlab.reserve(len(value), (d.expectedCount+1)*len(value)), value)
+	return SetSequence(headers, d.byteSlab.commit(len(value))), payload, nil
 }
 
-// Decode takes a payload apart. One that is no envelope, or begins like one and
-// cannot be decoded, comes back as it is, without headers. The only error is a
+// Decode splits an envelope into headers and payload. If data is not an envelope or is
+// malformed, Decode returns it unchanged, without headers. The only error is a
 // *TooManyError.
 func Decode(data []byte) (core.Headers, []byte, error) {
-	if !marked(data) {
+	if !hasPrefix(data) {
 		return nil, data, nil
 	}
 	var d Decoder
@@ -98,28 +100,28 @@ func Decode(data []byte) (core.Headers, []byte, error) {
 	return headers, payload, err
 }
 
-// open decodes an envelope into its header block and its payload. It reports
-// false for what is no envelope.
-func (d *Decoder) open(data []byte) (block, payload []byte, ok bool) {
-	text := data[markLen:]
+// unwrap decodes an envelope's base64 and splits it into header block and payload. It
+// reports false if the envelope is malformed.
+func (d *Decoder) unwrap(data []byte) (block, payload []byte, ok bool) {
+	text := data[prefixLen:]
 	n, ok := decodedLen(text)
-	if !ok || n < blockLen {
+	if !ok || n < lengthSize {
 		return nil, nil, false
 	}
-	total := (d.size+len(data))/4*3 + d.payloads*MaxDigits
-	plain := d.memory.room(n+decodeSlack, total)
-	if !decode(plain, text) {
+	total := (d.expectedBytes+len(data))/4*3 + d.expectedCount*MaxDigits
+	raw := d.byteSlab.reserve(n+decodeSlack, total)
+	if !decode(raw, text) {
 		return nil, nil, false
 	}
-	length := binary.BigEndian.Uint32(plain)
-	if uint64(length) > uint64(n-blockLen) {
+	length := binary.BigEndian.Uint32(raw)
+	if uint64(length) > uint64(n-lengthSize) {
 		return nil, nil, false
 	}
-	plain = d.memory.take(n)[blockLen:]
-	return plain[:length:length], plain[length:], true
+	raw = d.byteSlab.commit(n)[lengthSize:]
+	return raw[:length:length], raw[length:], true
 }
 
-// list returns an empty list with room for n headers and one more.
-func (d *Decoder) list(n int) core.Headers {
-	return d.lists.room(n+1, (d.payloads+1)*(n+1))[:0]
+// reserveHeaders returns an empty list with capacity for n+1 headers.
+func (d *Decoder) reserveHeaders(n int) core.Headers {
+	return d.headerSlab.reserve(n+1, (d.expectedCount+1)*(n+1))[:0]
 }

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package envelope carries headers inside a payload, for transports that have
-// no place for them (stream files and pipes). A payload that needs none is left
-// as it is, so that other tools can read it.
+// Package envelope carries headers inside a payload, for transports that have no
+// headers (stream files and pipes). A message that needs no envelope is left unchanged,
+// so that other tools can read it. [Append] encodes an envelope; [Decode] and [Decoder]
+// decode one.
 //
-// There are two forms, both text: "rs1:" and "rs2:", each followed by standard
-// base64 with padding of a block length (32 bits, big endian), the header block
-// and the payload. The block of rs1 is lines "name: value"; the block of rs2,
-// for headers that would not survive a line, is lengths (32 bits, big endian)
-// and bytes, name before value.
+// An envelope is "rs1:" or "rs2:" followed by padded standard base64. The base64 holds
+// the length of the header block, the header block and the payload. In rs1, the block
+// consists of "name: value" lines. rs2 is for headers that cannot be written as lines:
+// each name and each value follows its length. All lengths are 32 bits, big endian.
 package envelope
 
 import (
@@ -22,49 +22,49 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The marks, of one length.
+// The prefixes of the two formats. Both have the same length.
 const (
-	markLines  = "rs1:"
-	markBlocks = "rs2:"
-	markLen    = len(markLines)
+	prefixLines  = "rs1:"
+	prefixBinary = "rs2:"
+	prefixLen    = len(prefixLines)
 )
 
-// MaxHeaders is how many headers one envelope may hold. A header takes two
-// bytes and more in an envelope and forty and more in memory; without a limit a
-// large payload made of headers alone would take all of it.
+// MaxHeaders limits the headers in one envelope. A header takes as little as 2 bytes
+// encoded but at least 40 decoded, so without a limit one large envelope could exhaust
+// memory.
 const MaxHeaders = 1 << 16
 
-// blockLen is the size of a length within an envelope.
-const blockLen = 4
+// lengthSize is the size of a length field, in bytes.
+const lengthSize = 4
 
-// Needed reports whether a record cannot carry the message as it is: it has
-// headers, or its payload begins like an envelope.
+// Needed reports whether a message needs an envelope: it has headers, or its payload
+// starts like an envelope.
 func Needed(headers core.Headers, payload []byte) bool {
-	return len(headers) > 0 || marked(payload)
+	return len(headers) > 0 || hasPrefix(payload)
 }
 
-// NeededInLine reports whether a line of text cannot carry the message as it
-// is: as Needed, and where the payload holds a line break, has blanks at an
-// end, or is not UTF-8.
+// NeededInLine is like Needed, for a message that is written as a line of text. The
+// message also needs an envelope if its payload contains a newline, starts or ends with
+// whitespace, or is not UTF-8.
 func NeededInLine(headers core.Headers, payload []byte) bool {
 	return Needed(headers, payload) || bytes.IndexByte(payload, '\n') >= 0 ||
-		blankEnds(payload) || !utf8.Valid(payload)
+		hasOuterSpace(payload) || !utf8.Valid(payload)
 }
 
-// Len is how many bytes Append appends.
+// Len returns the number of bytes that Append appends.
 func Len(headers core.Headers, payload []byte) int {
-	return markLen + textLen(plainLen(headers, payload, fitLines(headers)))
+	return prefixLen + encodedLen(rawLen(headers, payload, allFitLines(headers)))
 }
 
-// plainLen is how many bytes an envelope holds.
-func plainLen(headers core.Headers, payload []byte, inLines bool) int {
-	n := blockLen + len(payload)
+// rawLen returns the size of an envelope's content before base64 encoding.
+func rawLen(headers core.Headers, payload []byte, inLines bool) int {
+	n := lengthSize + len(payload)
 	for i := range headers {
 		n += len(headers[i].Name) + len(headers[i].Value)
 		if inLines {
 			n += len(": \n")
 		} else {
-			n += 2 * blockLen
+			n += 2 * lengthSize
 		}
 	}
 	return n
@@ -72,17 +72,17 @@ func plainLen(headers core.Headers, payload []byte, inLines bool) int {
 
 // Append appends the envelope of a message to dst.
 func Append(dst []byte, headers core.Headers, payload []byte) []byte {
-	inLines := fitLines(headers)
-	n := plainLen(headers, payload, inLines)
-	mark := markBlocks
+	inLines := allFitLines(headers)
+	n := rawLen(headers, payload, inLines)
+	prefix := prefixBinary
 	if inLines {
-		mark = markLines
+		prefix = prefixLines
 	}
-	dst = slices.Grow(dst, markLen+textLen(n))
-	dst = append(dst, mark...)
-	text := dst[len(dst) : len(dst)+textLen(n)]
-	plain := text[len(text)-n:] // its text grows over it from the left
-	b := binary.BigEndian.AppendUint32(plain[:0], uint32(n-blockLen-len(payload)))
+	dst = slices.Grow(dst, prefixLen+encodedLen(n))
+	dst = append(dst, prefix...)
+	text := dst[len(dst) : len(dst)+encodedLen(n)]
+	raw := text[len(text)-n:] // encoded in place, from the left
+	b := binary.BigEndian.AppendUint32(raw[:0], uint32(n-lengthSize-len(payload)))
 	for i := range headers {
 		if inLines {
 			b = append(b, headers[i].Name...)
@@ -96,17 +96,18 @@ func Append(dst []byte, headers core.Headers, payload []byte) []byte {
 			b = append(b, headers[i].Value...)
 		}
 	}
-	copy(plain[len(b):], payload)
-	encode(text, plain)
+	copy(raw[len(b):], payload)
+	encode(text, raw)
 	return dst[:len(dst)+len(text)]
 }
 
-func marked(payload []byte) bool {
-	return bytes.HasPrefix(payload, []byte(markLines)) || bytes.HasPrefix(payload, []byte(markBlocks))
+func hasPrefix(payload []byte) bool {
+	return bytes.HasPrefix(payload, []byte(prefixLines)) || bytes.HasPrefix(payload, []byte(prefixBinary))
 }
 
-// fitLines reports whether every header survives as a line "name: value".
-func fitLines(headers core.Headers) bool {
+// allFitLines reports whether every header can be written as a "name: value" line and
+// read back unchanged.
+func allFitLines(headers core.Headers) bool {
 	for i := range headers {
 		name, value := headers[i].Name, headers[i].Value
 		if name == "" || strings.IndexByte(name, ':') >= 0 || !fitsLine(name) || !fitsLine(value) {
@@ -116,18 +117,19 @@ func fitLines(headers core.Headers) bool {
 	return true
 }
 
-// fitsLine reports whether text survives at the end of a line or before a colon.
+// fitsLine reports whether text is read back unchanged as a header line's name or
+// value.
 func fitsLine[T string | []byte](text T) bool {
-	if usual(text) {
+	if isSimpleASCII(text) {
 		return true
 	}
 	b := []byte(text)
-	return utf8.Valid(b) && bytes.IndexByte(b, '\n') < 0 && bytes.IndexByte(b, '\r') < 0 && !blankEnds(b)
+	return utf8.Valid(b) && bytes.IndexByte(b, '\n') < 0 && bytes.IndexByte(b, '\r') < 0 && !hasOuterSpace(b)
 }
 
-// usual reports whether text is ASCII without control characters and has no
-// blank at an end, as nearly all headers.
-func usual[T string | []byte](text T) bool {
+// isSimpleASCII is the fast path of fitsLine. It reports whether text is ASCII without
+// control characters or leading or trailing spaces.
+func isSimpleASCII[T string | []byte](text T) bool {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c >= utf8.RuneSelf {
 			return false
@@ -136,9 +138,8 @@ func usual[T string | []byte](text T) bool {
 	return len(text) == 0 || text[0] != ' ' && text[len(text)-1] != ' '
 }
 
-// blankEnds reports whether b begins or ends with a blank, as Unicode knows
-// them.
-func blankEnds(b []byte) bool {
+// hasOuterSpace reports whether b starts or ends with Unicode whitespace.
+func hasOuterSpace(b []byte) bool {
 	first, _ := utf8.DecodeRune(b)
 	last, _ := utf8.DecodeLastRune(b)
 	return unicode.IsSpace(first) || unicode.IsSpace(last)

@@ -4,32 +4,31 @@ package envelope
 
 import "github.com/longshore-go/longshore/plugins/internal/intern"
 
-// inOrder is for how many lines the name that each had the last time is known.
-const inOrder = 8
+// cachedLines is the number of leading header lines whose names are cached by position.
+const cachedLines = 8
 
-// lineNames remembers names of headers, so that one that comes again takes no
-// memory of its own.
-type lineNames struct {
+// nameCache avoids allocating header names that repeat.
+type nameCache struct {
 	intern.Table
-	order [inOrder]string // those of the last lines, as they came
+	byLine [cachedLines]string // the name last seen on each line
 }
 
-// line returns the name of line i of a header block.
-func (n *lineNames) line(i int, b []byte) string {
+// remember interns b and caches it as the name on line i.
+func (n *nameCache) remember(i int, b []byte) string {
 	name := n.Intern(b)
-	if i < inOrder && len(b) <= intern.Longest {
-		n.order[i] = name
+	if i < cachedLines && len(b) <= intern.MaxLen {
+		n.byLine[i] = name
 	}
 	return name
 }
 
-// expected reports whether line i begins with the name that it had the last
-// time, and returns what is behind "name: ".
-func (n *lineNames) expected(i int, line []byte) (name string, rest []byte, ok bool) {
-	if i >= inOrder {
+// cutCached reports whether line starts with the name cached for line i. If so, it
+// returns the name and the bytes after "name: ".
+func (n *nameCache) cutCached(i int, line []byte) (name string, rest []byte, ok bool) {
+	if i >= cachedLines {
 		return "", nil, false
 	}
-	name = n.order[i]
+	name = n.byLine[i]
 	k := len(name)
 	if len(line) < k+2 || line[k] != ':' || line[k+1] != ' ' || string(line[:k]) != name {
 		return "", nil, false

@@ -11,40 +11,40 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// TooManyError says that an envelope holds more than MaxHeaders headers.
+// TooManyError reports an envelope with more than MaxHeaders headers.
 type TooManyError struct{ Headers int }
 
-// Error names the number and the limit.
+// Error implements error.
 func (e *TooManyError) Error() string {
 	return fmt.Sprintf("envelope with %d headers: the limit is %d", e.Headers, MaxHeaders)
 }
 
-// parse reads the header block of data. It reports false for one that is not
-// decodable.
-func (d *Decoder) parse(data, block []byte) (core.Headers, bool, error) {
-	if bytes.HasPrefix(data, []byte(markBlocks)) {
-		return d.blocks(block)
+// parseHeaders parses the header block of the envelope data. It reports false if the
+// block is malformed.
+func (d *Decoder) parseHeaders(data, block []byte) (core.Headers, bool, error) {
+	if bytes.HasPrefix(data, []byte(prefixBinary)) {
+		return d.parseBinary(block)
 	}
-	headers, err := d.lines(block)
+	headers, err := d.parseLines(block)
 	return headers, err == nil, err
 }
 
-// lines reads "name: value" lines. What has no colon is no header and is
-// skipped, as blank lines are.
-func (d *Decoder) lines(block []byte) (core.Headers, error) {
+// parseLines parses an rs1 block of "name: value" lines. It skips lines without a
+// colon.
+func (d *Decoder) parseLines(block []byte) (core.Headers, error) {
 	count := bytes.Count(block, []byte{'\n'})
 	if n := len(block); n > 0 && block[n-1] != '\n' {
 		count++
 	}
-	if count > inOrder {
+	if count > cachedLines {
 		count = min(count, bytes.Count(block, []byte{':'}))
 	}
 	if count > MaxHeaders {
 		return nil, &TooManyError{Headers: count}
 	}
-	headers := d.list(count)
+	headers := d.reserveHeaders(count)
 	for len(block) > 0 {
-		name, value, known := d.names.expected(len(headers), block)
+		name, value, known := d.names.cutCached(len(headers), block)
 		if known {
 			value, block = cutLine(value)
 		} else {
@@ -54,15 +54,15 @@ func (d *Decoder) lines(block []byte) (core.Headers, error) {
 			if !ok {
 				continue
 			}
-			name, value = d.names.line(len(headers), bytes.TrimSpace(before)), after
+			name, value = d.names.remember(len(headers), bytes.TrimSpace(before)), after
 		}
 		value = trim(value)
 		headers = append(headers, core.Header{Name: name, Value: value[:len(value):len(value)]})
 	}
-	return d.lists.take(len(headers) + 1)[:len(headers)], nil
+	return d.headerSlab.commit(len(headers) + 1)[:len(headers)], nil
 }
 
-// cutLine takes a line off b.
+// cutLine splits b at the first newline.
 func cutLine(b []byte) (line, rest []byte) {
 	if i := bytes.IndexByte(b, '\n'); i >= 0 {
 		return b[:i], b[i+1:]
@@ -70,10 +70,10 @@ func cutLine(b []byte) (line, rest []byte) {
 	return b, nil
 }
 
-// trim cuts blanks off both ends; what has none left is empty, not nil, as in
-// blocks.
+// trim removes surrounding whitespace. Like parseBinary, it returns an empty slice, not
+// nil, for an empty value.
 func trim(value []byte) []byte {
-	if n := len(value); n > 0 && solid(value[0]) && solid(value[n-1]) {
+	if n := len(value); n > 0 && isVisibleASCII(value[0]) && isVisibleASCII(value[n-1]) {
 		return value
 	}
 	if value = bytes.TrimSpace(value); value == nil {
@@ -82,17 +82,17 @@ func trim(value []byte) []byte {
 	return value
 }
 
-// solid reports whether c is a character by itself and no blank.
-func solid(c byte) bool { return ' ' < c && c < utf8.RuneSelf }
+// isVisibleASCII reports whether c is an ASCII character above the space.
+func isVisibleASCII(c byte) bool { return ' ' < c && c < utf8.RuneSelf }
 
-// blocks reads lengths and bytes. A block that does not come out even is not
-// decodable.
-func (d *Decoder) blocks(block []byte) (core.Headers, bool, error) {
+// parseBinary parses an rs2 block of length-prefixed names and values. It reports false
+// if the block is truncated.
+func (d *Decoder) parseBinary(block []byte) (core.Headers, bool, error) {
 	count := 0
 	for rest := block; len(rest) > 0; count++ {
 		for range 2 {
 			var ok bool
-			if _, rest, ok = cut(rest); !ok {
+			if _, rest, ok = cutField(rest); !ok {
 				return nil, false, nil
 			}
 		}
@@ -100,23 +100,23 @@ func (d *Decoder) blocks(block []byte) (core.Headers, bool, error) {
 	if count > MaxHeaders {
 		return nil, false, &TooManyError{Headers: count}
 	}
-	headers := d.list(count)
+	headers := d.reserveHeaders(count)
 	for len(block) > 0 {
 		var name, value []byte
-		name, block, _ = cut(block)
-		value, block, _ = cut(block)
+		name, block, _ = cutField(block)
+		value, block, _ = cutField(block)
 		headers = append(headers, core.Header{Name: d.names.Intern(name), Value: value})
 	}
-	return d.lists.take(count + 1)[:count], true, nil
+	return d.headerSlab.commit(count + 1)[:count], true, nil
 }
 
-// cut takes a length and its bytes off b.
-func cut(b []byte) (part, rest []byte, ok bool) {
-	if len(b) < blockLen {
+// cutField splits a length-prefixed field from the start of b.
+func cutField(b []byte) (part, rest []byte, ok bool) {
+	if len(b) < lengthSize {
 		return nil, nil, false
 	}
 	n := binary.BigEndian.Uint32(b)
-	b = b[blockLen:]
+	b = b[lengthSize:]
 	if uint64(n) > uint64(len(b)) {
 		return nil, nil, false
 	}

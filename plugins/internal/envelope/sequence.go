@@ -8,13 +8,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// SequenceHeader is the header with the number of a record or line.
+// SequenceHeader holds the sequence number of a record or line.
 const SequenceHeader = "stream-sequence"
 
-// MaxDigits is how long a number can be.
+// MaxDigits is the maximum length of a sequence number in decimal.
 const MaxDigits = 20
 
-// IsSequence compares a name with SequenceHeader, ignoring the case of letters.
+// IsSequence reports whether name is SequenceHeader, ignoring case.
 func IsSequence(name string) bool {
 	if len(name) != len(SequenceHeader) {
 		return false
@@ -31,8 +31,8 @@ func IsSequence(name string) bool {
 	return true
 }
 
-// SetSequence sets SequenceHeader to value in a list that is the caller's, in
-// the place of one that is there already.
+// SetSequence sets SequenceHeader to value, replacing any existing ones. It modifies
+// headers in place.
 func SetSequence(headers core.Headers, value []byte) core.Headers {
 	isSequence := func(h core.Header) bool { return IsSequence(h.Name) }
 	number := core.Header{Name: SequenceHeader, Value: value}
@@ -45,8 +45,8 @@ func SetSequence(headers core.Headers, value []byte) core.Headers {
 	return headers[:i+1+len(rest)]
 }
 
-// WithoutSequence returns headers without SequenceHeader; they are the same
-// list where there is none.
+// WithoutSequence returns headers without SequenceHeader. It copies the list only if
+// the header is present.
 func WithoutSequence(headers core.Headers) core.Headers {
 	isSequence := func(h core.Header) bool { return IsSequence(h.Name) }
 	if !slices.ContainsFunc(headers, isSequence) {

@@ -4,40 +4,40 @@ package envelope
 
 import "unsafe"
 
-// slab hands out pieces of memory that was never used before.
+// slab is a bump allocator: it cuts small slices from one larger allocation.
 type slab[T any] struct {
-	free  []T
-	large []T  // the last room, where it is none of free
-	home  *[]T // the memory that is used again, nil = none
+	free     []T
+	large    []T  // the last reservation, if it was allocated separately
+	reusable *[]T // storage in a Memory, updated when the slab grows; may be nil
 }
 
-// slabSize bounds the bytes of one slab: as long as one piece of it is kept,
-// all of it is.
+// slabSize limits the bytes in one slab, because any retained slice keeps the whole
+// slab alive.
 const slabSize = 256 << 10
 
-// room returns n elements that are free until they are taken. Where the slab
-// has less, a new one begins, with total elements as far as slabSize allows; a
-// large piece stands alone.
-func (s *slab[T]) room(n, total int) []T {
+// reserve returns n scratch elements, which stay free until commit. If the slab is too
+// small, it allocates a new one for total elements, up to slabSize. A large request
+// gets its own allocation.
+func (s *slab[T]) reserve(n, total int) []T {
 	var t T
-	most := slabSize / int(unsafe.Sizeof(t))
+	maxElems := slabSize / int(unsafe.Sizeof(t))
 	switch {
 	case n <= len(s.free):
-	case n > most/4:
+	case n > maxElems/4:
 		s.large = make([]T, n)
 		return s.large
-	case s.home != nil:
-		s.free = make([]T, max(n, min(len(*s.home)+total, most)))
-		*s.home = s.free
+	case s.reusable != nil:
+		s.free = make([]T, max(n, min(len(*s.reusable)+total, maxElems)))
+		*s.reusable = s.free
 	default:
-		s.free = make([]T, max(n, min(total, most)))
+		s.free = make([]T, max(n, min(total, maxElems)))
 	}
 	s.large = nil
 	return s.free[:n]
 }
 
-// take takes the first n elements of the last room.
-func (s *slab[T]) take(n int) []T {
+// commit marks the first n elements of the last reservation as used and returns them.
+func (s *slab[T]) commit(n int) []T {
 	if s.large != nil {
 		piece := s.large[:n:n]
 		s.large = nil

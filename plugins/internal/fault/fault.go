@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fault makes the faults that every transport has.
+// Package fault builds the faults that are common to all transports.
 package fault
 
 import (
@@ -12,33 +12,33 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Refusal is the fault of a message that is refused for good: trying again cannot
-// help.
+// Permanent returns a fault that retrying cannot fix.
 func Refusal(code core.FaultCode, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Passing is the fault of what cannot be done now, and may be later. fix says what
-// helps.
+// Transient returns a fault that may succeed on a retry. fix is the advice for the
+// user.
 func Passing(code core.FaultCode, fix, format string, args ...any) *core.Fault {
 	f := Refusal(code, format, args...)
 	f.Transient, f.Diagnostics = true, []core.Diagnostic{{Fix: fix}}
 	return f
 }
 
-// Closed is the fault of a call after Close.
-func Closed(doing string) *core.Fault {
-	return &core.Fault{Code: core.FaultClosed, Message: doing + ": the endpoint is closed"}
+// Closed returns the fault for the operation op on a closed endpoint.
+func Closed(op string) *core.Fault {
+	return &core.Fault{Code: core.FaultClosed, Message: op + ": the endpoint is closed"}
 }
 
-// Of says what failed before an error. A fault keeps its class and its advice.
-func Of(doing string, err error) *core.Fault {
+// Wrap converts err to a fault and prefixes its message with op. If err is already a
+// fault, the result keeps its code, Transient flag and diagnostics.
+func Of(op string, err error) *core.Fault {
 	if f, ok := errors.AsType[*core.Fault](err); ok {
 		c := *f
-		c.Message = doing + ": " + f.Message
+		c.Message = op + ": " + f.Message
 		return &c
 	}
-	f := &core.Fault{Code: core.FaultUnavailable, Message: doing + ": " + err.Error()}
+	f := &core.Fault{Code: core.FaultUnavailable, Message: op + ": " + err.Error()}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		f.Code = core.FaultTimeout
@@ -48,11 +48,11 @@ func Of(doing string, err error) *core.Fault {
 	return f
 }
 
-// maxName is how many bytes of a name a text holds.
+// maxName is the length in bytes at which names are truncated in messages.
 const maxName = 80
 
-// PublishTo is what a fault of a publish begins with, before a colon. The host
-// leaves it out where its own text has named the destination.
+// PublishTo returns the prefix for the message of a publish fault, without the colon.
+// The host strips this prefix if its own error already names the destination.
 func PublishTo(name string) string {
 	if len(name) > maxName {
 		name = name[:maxName] + "..."
@@ -60,8 +60,8 @@ func PublishTo(name string) string {
 	return "publish to " + strconv.Quote(name)
 }
 
-// Shown is a foreign name for people: as it is, or quoted where it is long or holds
-// what cannot be seen.
+// DisplayName formats an untrusted name for an error or log message. It quotes a name
+// that is empty, too long or needs escaping, and truncates a long one.
 func Shown(name string) string {
 	if len(name) > maxName {
 		return strconv.Quote(name[:maxName] + "...")

@@ -5,16 +5,15 @@ package gctune
 
 import "runtime"
 
-// spare is what a process may have of garbage beside as much as is alive. In a
-// plugin little is alive and all that it reads becomes garbage, so that the
-// collector would hardly stop; with a higher percentage instead, a full queue
-// would be a multiple of its bound in memory.
-const spare = 32 << 20
+// headroom is the extra garbage, in bytes, that may build up between collections. A
+// plugin has a small live heap and turns everything it reads into garbage, so the
+// collector would otherwise run almost constantly. Raising GOGC instead would let a
+// full queue use a multiple of its memory limit.
+const headroom = 32 << 20
 
-// Relax lets the collector wait for some garbage where little is alive. The
-// memory it takes for that is never touched and so never resident. It is given
-// back by the function that is returned.
-func Relax() (end func()) {
-	ballast := make([]byte, spare/2) // counted as alive, and doubled by the default of 100 percent
+// AddBallast makes garbage collection less frequent while the live heap is small. The
+// ballast is never touched, so it uses no resident memory. Call release to free it.
+func Relax() (release func()) {
+	ballast := make([]byte, headroom/2) // counts as live heap, which the default GOGC=100 doubles
 	return func() { runtime.KeepAlive(ballast) }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package headerpool has memory for lists of headers that is used again and again.
+// Package headerpool allocates header lists from reusable memory.
 package headerpool
 
 import (
@@ -10,21 +10,21 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// The headers that one piece of memory has at most, and at first. A longer
-// list stands alone.
+// The maximum and initial capacity of a Memory, in headers.
 const (
-	most  = 256 << 10 / int(unsafe.Sizeof(core.Header{}))
-	first = 64
+	maxHeaders     = 256 << 10 / int(unsafe.Sizeof(core.Header{}))
+	initialHeaders = 64
 )
 
-// Memory is what lists of headers are taken from. The zero value has none yet; it
-// grows to what was needed, at most to 256 KiB.
+// Memory is reusable storage for header lists. The zero value is empty. It grows on
+// demand, up to 256 KiB.
 type Memory struct {
 	headers []core.Header
 }
 
-// Spent says that no list of the memory is in use any more.
-func (m *Memory) Spent() {
+// Invalidate marks every list allocated from m as no longer in use. Poison builds
+// overwrite them.
+func (m *Memory) Invalidate() {
 	if !poison.On {
 		return
 	}
@@ -33,44 +33,46 @@ func (m *Memory) Spent() {
 	}
 }
 
-// Lists takes lists of headers. The zero value is ready; one goroutine uses it at a
-// time.
-type Lists struct {
+// Allocator cuts header lists from a Memory. The zero value is ready to use. It is not
+// safe for concurrent use.
+type Allocator struct {
 	memory *Memory
 	free   []core.Header
 }
 
-// Use makes lists be taken from m from now on, from its beginning: nothing that
-// was taken from it may be in use any more. Without memory, nil, each list has its
-// own.
-func (l *Lists) Use(m *Memory) {
-	l.memory, l.free = m, nil
+// Use makes the allocator take later lists from m, overwriting its contents. Lists
+// taken from m earlier must no longer be in use. If m is nil, each list is allocated
+// separately.
+func (a *Allocator) Use(m *Memory) {
+	a.memory, a.free = m, nil
 	if m != nil {
-		l.free = m.headers
+		a.free = m.headers
 	}
 }
 
-// Room returns an empty list with room for n headers, until the next.
-func (l *Lists) Room(n int) core.Headers {
+// Reserve returns an empty list with capacity for n headers. The next call reuses the
+// memory unless the list is passed to Commit. A very long list is allocated separately.
+func (a *Allocator) Reserve(n int) core.Headers {
 	switch {
-	case n <= len(l.free):
-	case n > most/4:
+	case n <= len(a.free):
+	case n > maxHeaders/4:
 		return make(core.Headers, 0, n)
-	case l.memory == nil:
+	case a.memory == nil:
 		return make(core.Headers, 0, n)
 	default:
-		l.free = make([]core.Header, min(max(2*len(l.memory.headers), n, first), most))
-		l.memory.headers = l.free
+		a.free = make([]core.Header, min(max(2*len(a.memory.headers), n, initialHeaders), maxHeaders))
+		a.memory.headers = a.free
 	}
-	return l.free[:0]
+	return a.free[:0]
 }
 
-// Take makes a list of Room, with room for one more, the caller's.
-func (l *Lists) Take(h core.Headers) core.Headers {
+// Commit hands a list from Reserve over to the caller, with capacity for one more
+// header. The reservation must include that extra header.
+func (a *Allocator) Commit(h core.Headers) core.Headers {
 	n := len(h) + 1
-	if len(l.free) == 0 || unsafe.SliceData(h) != unsafe.SliceData(l.free) {
+	if len(a.free) == 0 || unsafe.SliceData(h) != unsafe.SliceData(a.free) {
 		return h
 	}
-	l.free = l.free[n:]
+	a.free = a.free[n:]
 	return h[: n-1 : n]
 }

@@ -13,12 +13,12 @@ import (
 )
 
 // list takes a list of n headers.
-func list(l *headerpool.Lists, n int) core.Headers {
-	h := l.Room(n + 1)
+func list(l *headerpool.Allocator, n int) core.Headers {
+	h := l.Reserve(n + 1)
 	for i := range n {
 		h = append(h, core.Header{Name: fmt.Sprint(i)})
 	}
-	return l.Take(h)
+	return l.Commit(h)
 }
 
 // Lists stay apart when one more is appended to each, whatever they are taken
@@ -26,7 +26,7 @@ func list(l *headerpool.Lists, n int) core.Headers {
 func TestListsStayApart(t *testing.T) {
 	var memory headerpool.Memory
 	for _, m := range []*headerpool.Memory{nil, &memory, &memory, &memory} {
-		var l headerpool.Lists
+		var l headerpool.Allocator
 		l.Use(m)
 		var all []core.Headers
 		for n := range 1100 {
@@ -52,10 +52,10 @@ func TestListsStayApart(t *testing.T) {
 // Memory that is spent is overwritten in builds that poison.
 func TestMemorySpent(t *testing.T) {
 	var memory headerpool.Memory
-	var l headerpool.Lists
+	var l headerpool.Allocator
 	l.Use(&memory)
 	h := list(&l, 3)
-	memory.Spent()
+	memory.Invalidate()
 	if got := h[0].Name == "spent"; got != poison.On {
 		t.Errorf("%v, poison is %v", h, poison.On)
 	}
@@ -67,13 +67,13 @@ func TestListsAllocations(t *testing.T) {
 		t.Skip("the race detector allocates by itself")
 	}
 	var memory headerpool.Memory
-	var l headerpool.Lists
+	var l headerpool.Allocator
 	name := strings.Repeat("n", 3)
 	got := testing.AllocsPerRun(100, func() {
 		l.Use(&memory)
 		for range 200 {
-			h := l.Room(4)
-			_ = l.Take(append(h, core.Header{Name: name}))
+			h := l.Reserve(4)
+			_ = l.Commit(append(h, core.Header{Name: name}))
 		}
 	})
 	if got > 0 {

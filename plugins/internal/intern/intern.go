@@ -1,41 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package intern remembers names that come again and again.
+// Package intern avoids allocating short strings that repeat, such as header names.
 package intern
 
-// Longest is the most bytes of a name that is remembered.
-const Longest = 64
+// MaxLen is the length in bytes of the longest string that is cached.
+const MaxLen = 64
 
-// known is how many names are remembered: foreign input must not fill memory with
-// them.
-const known = 64
+// tableSize limits the cached strings, so that untrusted input cannot fill memory.
+const tableSize = 64
 
-// Table remembers names, so that one that comes again takes no memory of its own.
-// The zero value is empty; one goroutine uses it at a time.
+// Table is a fixed-size string cache. The zero value is empty. It is not safe for
+// concurrent use.
 type Table struct {
-	slots [known]string
+	slots [tableSize]string
 }
 
-// Intern returns b as text.
+// Intern returns b as a string, without allocating if the string is cached.
 func (t *Table) Intern(b []byte) string {
 	if len(b) == 0 {
 		return ""
 	}
-	if len(b) > Longest {
+	if len(b) > MaxLen {
 		return string(b)
 	}
-	at := &t.slots[slot(b)]
-	if *at != string(b) {
-		*at = string(b)
+	entry := &t.slots[slot(b)]
+	if *entry != string(b) {
+		*entry = string(b)
 	}
-	return *at
+	return *entry
 }
 
-// slot is where a name is remembered.
+// slot hashes b to an index in the table.
 func slot(b []byte) uint32 {
 	h := uint32(len(b))
 	h = h*31 + uint32(b[0])
 	h = h*31 + uint32(b[len(b)/2])
 	h = h*31 + uint32(b[len(b)-1])
-	return h % known
+	return h % tableSize
 }

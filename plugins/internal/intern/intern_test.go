@@ -16,7 +16,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 // again takes no memory.
 func TestIntern(t *testing.T) {
 	var table intern.Table
-	long := strings.Repeat("n", intern.Longest+1)
+	long := strings.Repeat("n", intern.MaxLen+1)
 	for range 2 {
 		for _, name := range []string{"", "a", "orders", "oxders", "order.s", long[1:], long} {
 			if got := table.Intern([]byte(name)); got != name {

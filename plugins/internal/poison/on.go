@@ -4,7 +4,7 @@
 
 package poison
 
-// On says that memory is overwritten.
+// On reports whether this build overwrites released memory.
 const On = true
 
 // Bytes overwrites b.

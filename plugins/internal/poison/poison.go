@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package poison overwrites memory that is given back to be used again, in
-// builds with the race detector or the tag poison: a use of it after that shows
-// as garbage at once, and not only where the memory happens to be used again.
+// Package poison overwrites memory when it is released for reuse. A use after release
+// then reads garbage every time, not only when the memory happens to be reused. It is
+// active only in builds with the race detector or the poison tag.
 package poison
 
-// Byte is what memory is overwritten with.
+// Byte is the value that released memory is filled with.
 const Byte = 0xDB

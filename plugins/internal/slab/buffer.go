@@ -13,51 +13,52 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// A Buffer reads what one connection sends into pooled memory. One goroutine
-// uses it at a time.
+// A Buffer reads from one connection into pooled memory. It is not safe for concurrent
+// use.
 //
-// Fill reads what is there, Bytes shows it, Take hands the first of it out. What
-// was handed out is good until Spent, or belongs to the loan of Lend.
+// Fill reads from the connection, Bytes returns the buffered data, and Take consumes
+// some of it. Taken bytes stay valid until Release. To keep them longer, move them to a
+// [Loan] with Lend.
 type Buffer struct {
 	source io.Reader
-	raw    syscall.RawConn // nil = the source cannot be waited for
+	raw    syscall.RawConn // nil if the source cannot be polled
 
-	slab  *slab // nil = nothing is held
-	start int   // of what is not taken yet
-	end   int   // of what was read
-	mark  int   // start of what was handed out and is neither lent nor spent
-	known int   // bytes that are needed from start on, as far as is known
-	size  int   // of the next slab
-	most  int   // of it
+	slab      *slab // the current slab; may be nil
+	start     int   // offset of the first byte not yet taken
+	end       int   // offset after the last byte read
+	takenFrom int   // offset of the first taken byte that is not yet lent or released
+	needed    int   // bytes that the caller needs, counted from start; see Need
+	nextSize  int   // size of the next slab
+	maxSize   int   // upper limit of nextSize
 
-	claim Claim // nil = none
+	claim Claim
 
-	handed []piece // the same, in slabs that are full
+	retired []span // taken bytes in earlier slabs, not yet lent or released
 
-	read  func(fd uintptr) bool // readFD, bound once
-	ready func(fd uintptr) bool // readable, bound once
-	n     int                   // what it read
-	err   error                 // and its error
+	read  func(fd uintptr) bool // readFD, stored to avoid allocating a closure per read
+	ready func(fd uintptr) bool // the function readable
+	n     int                   // result of the last read
+	err   error                 // error of the last read
 }
 
-// A Claim is asked before memory beyond the pooled sizes is taken.
+// A Claim is a buffer's share of a memory budget. It limits slabs larger than MaxSize.
 type Claim interface {
-	Take(n int64) error // n bytes in all, waits for them
-	Drop()              // none is in use any more
-	Fills(on bool)      // whether the buffer waits for its peer
+	Acquire(n int64) error // waits until the claim can hold n bytes in total
+	Release()              // gives up the whole claim
+	SetReading(on bool)    // called when the buffer starts and stops waiting for input
 }
 
-// noClaim lets everything be taken.
+// noClaim is a Claim without a limit.
 type noClaim struct{}
 
-func (noClaim) Take(int64) error { return nil }
-func (noClaim) Drop()            {}
-func (noClaim) Fills(bool)       {}
+func (noClaim) Acquire(int64) error { return nil }
+func (noClaim) Release()            {}
+func (noClaim) SetReading(bool)     {}
 
-// NewBuffer returns a buffer of source. Where that is a TCP or Unix connection,
-// nothing is held while it waits.
+// NewBuffer returns a buffer that reads from source. If source is a TCP or Unix
+// connection, an empty buffer holds no memory while it waits.
 func NewBuffer(source io.Reader) *Buffer {
-	b := &Buffer{source: source, size: Min, most: Max, claim: noClaim{}}
+	b := &Buffer{source: source, nextSize: MinSize, maxSize: MaxSize, claim: noClaim{}}
 	b.read, b.ready = b.readFD, readable
 	if c, ok := source.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
@@ -67,24 +68,24 @@ func NewBuffer(source io.Reader) *Buffer {
 	return b
 }
 
-// Most bounds the memory that is read into from now on, by default Max. At least
-// Min is used, and what Need says.
-func (b *Buffer) Most(n int) {
-	b.most = min(max(n, Min), Max)
-	b.size = min(b.size, b.most)
+// SetMaxSize limits the size of future slabs to n, clamped between MinSize and the
+// default, MaxSize. A slab can still be larger if Need requires it.
+func (b *Buffer) SetMaxSize(n int) {
+	b.maxSize = min(max(n, MinSize), MaxSize)
+	b.nextSize = min(b.nextSize, b.maxSize)
 }
 
-// Share makes the buffer ask a claim, from now on. It is called where nothing is
-// read yet, or nothing large.
-func (b *Buffer) Share(c Claim) {
-	b.claim.Drop()
+// SetClaim makes the buffer acquire large slabs through c. Call it only while the
+// buffer holds no slab larger than MaxSize.
+func (b *Buffer) SetClaim(c Claim) {
+	b.claim.Release()
 	b.claim = c
 }
 
 // Buffered returns how many bytes were read and not taken yet.
 func (b *Buffer) Buffered() int { return b.end - b.start }
 
-// Bytes is what was read and not taken yet.
+// Bytes returns the bytes that were read but not yet taken.
 func (b *Buffer) Bytes() []byte {
 	if b.slab == nil {
 		return nil
@@ -92,43 +93,42 @@ func (b *Buffer) Bytes() []byte {
 	return b.slab.data[b.start:b.end]
 }
 
-// Take hands out the first n of Bytes. Nothing is known then of what is behind
-// them.
+// Take consumes the first n buffered bytes and resets the size given to Need.
 func (b *Buffer) Take(n int) {
 	b.start += n
-	b.known = 0
+	b.needed = 0
 }
 
-// Need says how many bytes have to stand in Bytes before something can be taken.
-func (b *Buffer) Need(n int) { b.known = n }
+// Need tells the buffer that the caller needs n contiguous bytes before it can take
+// any.
+func (b *Buffer) Need(n int) { b.needed = n }
 
-// Holds reports whether the buffer holds memory.
-func (b *Buffer) Holds() bool { return b.slab != nil }
+// HasSlab reports whether the buffer has a current slab.
+func (b *Buffer) HasSlab() bool { return b.slab != nil }
 
-// Wait waits until something can be read or the connection has ended, without
-// holding memory unless something that is not taken is in it. Deadlines of the
-// connection count, and the buffer is as before after one. Where the source
-// cannot be waited for, it returns at once.
+// Wait blocks until the connection is readable or has ended. An empty buffer gives up
+// its slab first. Wait obeys the connection's deadline, and the buffer stays usable
+// after a timeout. If the source cannot be polled, Wait returns at once.
 func (b *Buffer) Wait() error {
 	if b.raw == nil {
 		return nil
 	}
-	b.idle()
+	b.retireIfEmpty()
 	return b.raw.Read(b.ready)
 }
 
-// Fill waits until something can be read, and reads it. It is called when Bytes
-// has not all that is needed. The error is io.EOF where the peer ended and
-// nothing is left to be taken, io.ErrUnexpectedEOF where something is,
-// net.ErrClosed, or what the connection says; deadlines of the connection count.
+// Fill waits for input and reads once. Call it when Bytes is too short. It obeys the
+// connection's deadline. At the end of the input it returns io.EOF, or
+// io.ErrUnexpectedEOF if bytes are still buffered. Other errors, such as net.ErrClosed,
+// come from the connection.
 func (b *Buffer) Fill() error {
-	if b.raw == nil || b.Buffered() > 0 { // not in readFD, where closing would wait for it
+	if b.raw == nil || b.Buffered() > 0 { // reserve may block, which inside readFD would block closing the connection
 		if err := b.reserve(); err != nil {
 			return err
 		}
 	}
-	b.claim.Fills(true)
-	defer b.claim.Fills(false)
+	b.claim.SetReading(true)
+	defer b.claim.SetReading(false)
 	if b.raw == nil {
 		b.n, b.err = b.source.Read(b.slab.data[b.end:])
 	} else if err := b.raw.Read(b.read); err != nil {
@@ -137,7 +137,7 @@ func (b *Buffer) Fill() error {
 	n, err := b.n, b.err
 	b.n, b.err = 0, nil
 	if n > 0 {
-		b.filled(n)
+		b.recordRead(n)
 		return nil
 	}
 	if errors.Is(err, io.EOF) && b.Buffered() > 0 {
@@ -157,10 +157,10 @@ func readable(fd uintptr) bool {
 	}
 }
 
-// readFD reads once. It reports false where there is nothing to read, so that
-// the caller waits; memory without a byte of the peer in it is not held then.
+// readFD reads once. If no input is available, it gives up an empty slab and reports
+// false, which makes the caller wait.
 func (b *Buffer) readFD(fd uintptr) bool {
-	if b.err = b.reserve(); b.err != nil { // there is room: Fill has seen to it
+	if b.err = b.reserve(); b.err != nil { // does not block: Fill has reserved any large slab
 		return true
 	}
 	for {
@@ -171,7 +171,7 @@ func (b *Buffer) readFD(fd uintptr) bool {
 		case errors.Is(err, syscall.EINTR):
 			continue
 		case errors.Is(err, syscall.EAGAIN):
-			b.idle()
+			b.retireIfEmpty()
 			return false
 		case err != nil:
 			b.n, b.err = 0, &net.OpError{Op: "read", Err: err}
@@ -182,53 +182,53 @@ func (b *Buffer) readFD(fd uintptr) bool {
 	}
 }
 
-// filled notes n bytes more, and how much to read the next time.
-func (b *Buffer) filled(n int) {
+// recordRead records a read of n bytes and adapts the size of the next slab.
+func (b *Buffer) recordRead(n int) {
 	room := len(b.slab.data) - b.end
 	b.end += n
 	switch {
 	case n == room:
-		b.size = min(b.size*Step, b.most)
-	case n < b.size/(2*Step):
-		b.size = max(b.size/Step, Min)
+		b.nextSize = min(b.nextSize*GrowthFactor, b.maxSize)
+	case n < b.nextSize/(2*GrowthFactor):
+		b.nextSize = max(b.nextSize/GrowthFactor, MinSize)
 	}
 }
 
-// Lend makes l keep the memory of everything that was handed out since the last
-// Lend or Spent. What l has kept already stays with it.
+// Lend adds the bytes taken since the last Lend or Release to l. They stay valid until
+// l is released.
 func (b *Buffer) Lend(l *Loan) {
-	l.pieces = append(l.pieces, b.handed...)
-	clear(b.handed)
-	b.handed = b.handed[:0]
-	if b.slab == nil || b.mark == b.start {
+	l.spans = append(l.spans, b.retired...)
+	clear(b.retired)
+	b.retired = b.retired[:0]
+	if b.slab == nil || b.takenFrom == b.start {
 		return
 	}
 	b.slab.refs.Add(1)
-	l.pieces = append(l.pieces, piece{b.slab, b.mark, b.start})
-	b.mark = b.start
+	l.spans = append(l.spans, span{b.slab, b.takenFrom, b.start})
+	b.takenFrom = b.start
 }
 
-// Spent says that nothing that was handed out since the last Lend is used any
-// more.
-func (b *Buffer) Spent() {
-	for i := range b.handed {
-		b.handed[i].release()
+// Release frees the bytes taken since the last Lend or Release. The caller must not use
+// them afterwards.
+func (b *Buffer) Release() {
+	for i := range b.retired {
+		b.retired[i].release()
 	}
-	clear(b.handed)
-	b.handed = b.handed[:0]
+	clear(b.retired)
+	b.retired = b.retired[:0]
 	if b.slab != nil {
-		poison.Bytes(b.slab.data[b.mark:b.start])
+		poison.Bytes(b.slab.data[b.takenFrom:b.start])
 	}
-	b.mark = b.start
+	b.takenFrom = b.start
 }
 
-// Close gives the memory back that the buffer itself holds, also what was handed
-// out and not lent. The source is not closed.
+// Close frees the buffer's memory, including taken bytes that were not lent. It does
+// not close the source.
 func (b *Buffer) Close() {
-	b.Spent()
+	b.Release()
 	if b.slab != nil {
 		b.retire()
 	}
-	b.claim.Drop()
-	b.start, b.end, b.mark, b.known = 0, 0, 0, 0
+	b.claim.Release()
+	b.start, b.end, b.takenFrom, b.needed = 0, 0, 0, 0
 }

@@ -39,8 +39,8 @@ func record(kind byte, size int) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(size)), bytes.Repeat([]byte{kind}, size)...)
 }
 
-// take takes a record off b, nil = it has not arrived whole.
-func take(b *slab.Buffer) []byte {
+// getSlab takes a record off b, nil = it has not arrived whole.
+func getSlab(b *slab.Buffer) []byte {
 	data := b.Bytes()
 	if len(data) < 4 {
 		return nil
@@ -57,7 +57,7 @@ func take(b *slab.Buffer) []byte {
 // next takes the next record.
 func next(b *slab.Buffer) ([]byte, error) {
 	for {
-		if r := take(b); r != nil {
+		if r := getSlab(b); r != nil {
 			return r, nil
 		}
 		if err := b.Fill(); err != nil {
@@ -98,7 +98,7 @@ func TestBufferProperty(t *testing.T) {
 				t.Fatalf("record %d of %d bytes: %d bytes, %v", i, n, len(got), err)
 			}
 			if rnd.IntN(4) == 0 {
-				b.Spent()
+				b.Release()
 				continue
 			}
 			l := &lent{data: got, want: bytes.Clone(got)}
@@ -126,7 +126,7 @@ func TestBufferPoisons(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.Spent()
+	b.Release()
 	second, err := next(b)
 	if err != nil {
 		t.Fatal(err)
@@ -151,14 +151,14 @@ type claim struct {
 	err   error
 }
 
-func (c *claim) Take(n int64) error {
+func (c *claim) Acquire(n int64) error {
 	c.taken = append(c.taken, n)
 	return c.err
 }
 
-func (c *claim) Drop() { c.taken = append(c.taken, 0) }
+func (c *claim) Release() { c.taken = append(c.taken, 0) }
 
-func (c *claim) Fills(on bool) {
+func (c *claim) SetReading(on bool) {
 	if on {
 		c.fills++
 	} else {
@@ -172,12 +172,12 @@ func TestBufferShare(t *testing.T) {
 	in := append(record('a', 2<<20), record('b', 10)...)
 	c := &claim{}
 	b := slab.NewBuffer(bytes.NewReader(in))
-	b.Share(c)
+	b.SetClaim(c)
 	for range 2 {
 		if _, err := next(b); err != nil {
 			t.Fatal(err)
 		}
-		b.Spent()
+		b.Release()
 	}
 	last := int64(0)
 	for _, n := range c.taken {
@@ -194,7 +194,7 @@ func TestBufferShare(t *testing.T) {
 	}
 	c = &claim{err: os.ErrDeadlineExceeded}
 	b = slab.NewBuffer(bytes.NewReader(in))
-	b.Share(c)
+	b.SetClaim(c)
 	if _, err := next(b); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("error %v", err)
 	}
@@ -218,22 +218,22 @@ func TestBufferOfConnection(t *testing.T) {
 	b := slab.NewBuffer(ours)
 	for _, wait := range []func() error{b.Fill, b.Wait} {
 		_ = ours.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
-		if err := wait(); !errors.Is(err, os.ErrDeadlineExceeded) || b.Holds() {
-			t.Errorf("error %v, holds memory: %v", err, b.Holds())
+		if err := wait(); !errors.Is(err, os.ErrDeadlineExceeded) || b.HasSlab() {
+			t.Errorf("error %v, holds memory: %v", err, b.HasSlab())
 		}
 	}
 	_ = ours.SetReadDeadline(time.Time{})
 	if _, err := peer.Write(record('a', 3)[:5]); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(b.Wait(), b.Fill()); err != nil || b.Buffered() != 5 || !b.Holds() {
+	if err := errors.Join(b.Wait(), b.Fill()); err != nil || b.Buffered() != 5 || !b.HasSlab() {
 		t.Errorf("%d bytes, %v", b.Buffered(), err)
 	}
 	_ = peer.Close()
 	if _, err := next(b); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("error %v", err)
 	}
-	if b.Close(); b.Holds() || b.Buffered() != 0 {
+	if b.Close(); b.HasSlab() || b.Buffered() != 0 {
 		t.Error("closed, and holds memory")
 	}
 }

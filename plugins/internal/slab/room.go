@@ -2,85 +2,85 @@
 
 package slab
 
-// reserve makes room for a read behind what was read.
+// reserve makes room for the next read.
 func (b *Buffer) reserve() error {
 	if b.slab == nil {
-		b.begin(take(b.size))
+		b.useSlab(getSlab(b.nextSize))
 		return nil
 	}
-	alone := b.mark == b.start && b.slab.refs.Load() == 1
-	if alone && b.start > 0 {
+	exclusive := b.takenFrom == b.start && b.slab.refs.Load() == 1
+	if exclusive && b.start > 0 {
 		b.end = copy(b.slab.data, b.slab.data[b.start:b.end])
-		b.start, b.mark = 0, 0
+		b.start, b.takenFrom = 0, 0
 	}
-	if b.fits(alone) {
+	if b.canReadInPlace(exclusive) {
 		return nil
 	}
-	return b.move()
+	return b.switchSlab()
 }
 
-// fits reports whether the next read goes into the slab as it is.
-func (b *Buffer) fits(alone bool) bool {
-	size, part := len(b.slab.data), b.Buffered()
+// canReadInPlace reports whether the next read should use the current slab. exclusive
+// is true if no taken bytes refer to that slab.
+func (b *Buffer) canReadInPlace(exclusive bool) bool {
+	size, pending := len(b.slab.data), b.Buffered()
 	room := size - b.end
 	switch {
-	case size > Max && b.known <= Max:
-		return false // what was large has gone
-	case alone && size < b.size && part <= size/Step:
-		return false // the peer sends more at a time
+	case size > MaxSize && b.needed <= MaxSize:
+		return false // the message that needed this large slab has been taken
+	case exclusive && size < b.nextSize && pending <= size/GrowthFactor:
+		return false // the peer sends enough to justify a larger slab
 	default:
-		return room >= size/Step || b.missing() <= room && part > size/Step
+		return room >= size/GrowthFactor || b.missing() <= room && pending > size/GrowthFactor
 	}
 }
 
-// missing is how many of the bytes that are needed are still to come, as far as
-// is known: at least one.
-func (b *Buffer) missing() int { return max(b.known-b.Buffered(), 1) }
+// missing returns the number of needed bytes that have not arrived, and at least 1.
+func (b *Buffer) missing() int { return max(b.needed-b.Buffered(), 1) }
 
-// moveStep is the share by which a part grows at least when it is moved: what
-// comes bit by bit behind a large one does not move that each time.
-const moveStep = 8
+// minGrowthDivisor makes a new slab at least 1/8 larger than the data copied into it.
+// Otherwise small frames that follow a large one would copy it on every read.
+const minGrowthDivisor = 8
 
-// move goes on in a new slab, to which what is not taken is carried along. What
-// is announced alone takes no memory: a slab beyond the pooled sizes is at most
-// Step times as large as what has arrived.
-func (b *Buffer) move() error {
-	part := b.slab.data[b.start:b.end]
-	more := min(b.missing(), (Step-1)*max(len(part), Min))
-	size := max(b.size, len(part)+max(more, len(part)/moveStep))
-	if size <= Max {
-		b.claim.Drop()
-	} else if err := b.claim.Take(int64(size)); err != nil {
+// switchSlab copies the buffered bytes to a new slab. An unpooled slab is at most
+// GrowthFactor times the size of the data received, so a peer cannot use up memory just
+// by announcing a large length.
+func (b *Buffer) switchSlab() error {
+	pending := b.slab.data[b.start:b.end]
+	more := min(b.missing(), (GrowthFactor-1)*max(len(pending), MinSize))
+	size := max(b.nextSize, len(pending)+max(more, len(pending)/minGrowthDivisor))
+	if size <= MaxSize {
+		b.claim.Release()
+	} else if err := b.claim.Acquire(int64(size)); err != nil {
 		return err
 	}
-	s := take(size)
-	n := copy(s.data, part)
+	s := getSlab(size)
+	n := copy(s.data, pending)
 	b.retire()
-	b.begin(s)
+	b.useSlab(s)
 	b.end = n
 	return nil
 }
 
-// begin goes on in s.
-func (b *Buffer) begin(s *slab) {
-	b.slab, b.start, b.end, b.mark = s, 0, 0, 0
+// useSlab makes s the current slab.
+func (b *Buffer) useSlab(s *slab) {
+	b.slab, b.start, b.end, b.takenFrom = s, 0, 0, 0
 }
 
-// retire lets go of the slab, but for what was handed out of it.
+// retire gives up the current slab. Bytes taken from it stay valid.
 func (b *Buffer) retire() {
-	if b.mark < b.start {
-		b.handed = append(b.handed, piece{b.slab, b.mark, b.start})
+	if b.takenFrom < b.start {
+		b.retired = append(b.retired, span{b.slab, b.takenFrom, b.start})
 	} else {
-		b.slab.drop()
+		b.slab.unref()
 	}
 	b.slab = nil
 }
 
-// idle lets go of a slab in which nothing waits to be taken.
-func (b *Buffer) idle() {
+// retireIfEmpty gives up the current slab if it has no buffered bytes.
+func (b *Buffer) retireIfEmpty() {
 	if b.slab != nil && b.start == b.end {
 		b.retire()
-		b.claim.Drop()
-		b.start, b.end, b.mark = 0, 0, 0
+		b.claim.Release()
+		b.start, b.end, b.takenFrom = 0, 0, 0
 	}
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package slab reads a connection into pooled memory, and lends out the parts of
-// it that packets or frames lie in.
+// Package slab reads a connection into pooled, reference-counted memory, so that
+// messages can be used without copying. A [Buffer] reads into slabs, and a [Loan] keeps
+// parts of them alive until the messages have been handled.
 package slab
 
 import (
@@ -11,35 +12,34 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// The sizes of pooled slabs: the least, which what comes from a quiet peer lies
-// in, and steps up to the largest, which is a read of a busy one.
+// The sizes of pooled slabs. A buffer starts at MinSize, which suits a quiet peer, and
+// grows by GrowthFactor up to MaxSize for a busy one.
 const (
-	Min     = 4 << 10
-	Step    = 4
-	Max     = 256 << 10
-	classes = 4 // Min * Step^3 = Max
+	MinSize      = 4 << 10
+	GrowthFactor = 4
+	MaxSize      = 256 << 10
+	classes      = 4 // MinSize * GrowthFactor^3 = MaxSize
 )
 
-// slabs are the slabs that nobody uses, by class.
-var slabs [classes]sync.Pool
+// pools holds unused slabs by size class.
+var pools [classes]sync.Pool
 
-// slab is memory that is read into. It goes back to its pool when neither the
-// buffer nor a loan refers to it.
+// slab is one read buffer. It returns to its pool when no Buffer or Loan refers to it.
 type slab struct {
 	data  []byte
-	class int // of its pool, classes = none
+	class int // index in pools; classes if the slab is not pooled
 	refs  atomic.Int32
 }
 
-// take returns a slab of at least n bytes with one reference.
-func take(n int) *slab {
-	class, size := 0, Min
+// getSlab returns a slab of at least n bytes with one reference.
+func getSlab(n int) *slab {
+	class, size := 0, MinSize
 	for size < n && class < classes {
-		class, size = class+1, size*Step
+		class, size = class+1, size*GrowthFactor
 	}
 	var s *slab
 	if class < classes {
-		if s, _ = slabs[class].Get().(*slab); s == nil {
+		if s, _ = pools[class].Get().(*slab); s == nil {
 			s = &slab{data: make([]byte, size), class: class}
 		}
 	} else {
@@ -49,45 +49,45 @@ func take(n int) *slab {
 	return s
 }
 
-// drop takes one reference back.
-func (s *slab) drop() {
+// unref drops one reference.
+func (s *slab) unref() {
 	if s.refs.Add(-1) == 0 && s.class < classes {
-		slabs[s.class].Put(s)
+		pools[s.class].Put(s)
 	}
 }
 
-// piece is a part of a slab that has a reference to it.
-type piece struct {
+// span is a byte range of a slab. It holds one reference to the slab.
+type span struct {
 	slab     *slab
 	from, to int
 }
 
-func (p piece) release() {
+func (p span) release() {
 	poison.Bytes(p.slab.data[p.from:p.to])
-	p.slab.drop()
+	p.slab.unref()
 }
 
-// A Loan is memory of a Buffer that is lent out. The zero value is ready, and it
-// may be used again after Release. One goroutine uses it at a time.
+// A Loan keeps bytes taken from a Buffer valid until Release. The zero value is ready
+// to use, and a Loan can be reused after Release. It is not safe for concurrent use.
 type Loan struct {
-	pieces []piece
+	spans []span
 }
 
-// Release gives the memory back: nothing that lies in it may be used any more.
-// Any goroutine may call it; it does nothing where nothing is lent.
+// Release frees the lent bytes, which must not be used afterwards. Any goroutine may
+// call it. It does nothing if the loan is empty.
 func (l *Loan) Release() {
-	for i := range l.pieces {
-		l.pieces[i].release()
+	for i := range l.spans {
+		l.spans[i].release()
 	}
-	clear(l.pieces)
-	l.pieces = l.pieces[:0]
+	clear(l.spans)
+	l.spans = l.spans[:0]
 }
 
 // Size returns how many bytes are lent.
 func (l *Loan) Size() int {
 	n := 0
-	for i := range l.pieces {
-		n += l.pieces[i].to - l.pieces[i].from
+	for i := range l.spans {
+		n += l.spans[i].to - l.spans[i].from
 	}
 	return n
 }

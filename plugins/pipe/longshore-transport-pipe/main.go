@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-transport-pipe is the pipe transport as a plugin: the
+// Command longshore-transport-pipe is the plugin for the pipe transport, which uses the
 // host's standard input and output.
 package main
 

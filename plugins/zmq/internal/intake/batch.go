@@ -14,82 +14,81 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// The bounds of one batch, whatever room there is: about what a frame to the
-// host holds, so that no small frames are left behind.
+// Limits on one batch, whatever the host's credit. A batch should fit in about one RPC
+// message to the host, so that no small remainder needs another.
 const (
-	maxBatch   = 256
-	frameBytes = 120 << 10
-	perMessage = 48 // of a frame, beside a message's own bytes
+	maxBatch        = 256
+	maxBatchBytes   = 120 << 10
+	messageOverhead = 48 // estimated bytes of RPC encoding per message
 )
 
-// turnBytes is what one of several peers has in a batch before it is the next
-// one's turn.
+// turnBytes is how much one peer may add to a batch before the next peer gets a turn.
 const turnBytes = 16 << 10
 
-// copyMost is up to how many waiting bytes of a peer are copied: what they lie
-// in is far larger, and would be kept for them until the host has them.
-const copyMost = 4 << 10
+// maxCopyBytes is the amount of buffered input up to which messages are copied instead
+// of lent. Lending would keep a much larger read buffer alive until the host has them.
+const maxCopyBytes = 4 << 10
 
-// batch makes deliveries of what peers have. What it hands out is not written
-// again before its memory is released; the list of deliveries is.
+// batch builds the deliveries for one Receive call. Their contents stay valid until the
+// batch's memory is released, but the next batch reuses the slice of deliveries.
 type batch struct {
 	in      *Intake
 	decoder message.Decoder
 	frames  zmtp.Frames
 
-	out    []pluginapi.Delivery
-	last   int // deliveries of the batch before
-	room   pluginapi.Room
-	bytes  int64 // payloads and headers
-	frame  int   // about what it takes in a frame
-	size   int   // of the last message in it
-	memory *memory
-	used   bool // something lies in memory
+	out        []pluginapi.Delivery
+	prevLen    int // number of deliveries in the previous batch
+	room       pluginapi.Room
+	bytes      int64 // total size of payloads and headers
+	wireBytes  int   // estimated size of the batch in an RPC message
+	lastSize   int   // estimated size of the last message
+	memory     *batchMemory
+	memoryUsed bool // a delivery points into memory
 }
 
-// memory is what the deliveries of one batch lie in.
-type memory struct {
-	decoded message.Memory
-	copied  []byte // what was copied, the last piece of it
-	loans   []*zmtp.Loan
-	lent    int // of loans
+// batchMemory owns the memory that one batch's deliveries point into.
+type batchMemory struct {
+	decoded   message.Memory
+	copied    []byte // the current buffer for copied frames
+	loans     []*zmtp.Loan
+	loansUsed int
 }
 
-var memories = sync.Pool{New: func() any { return new(memory) }}
+var memoryPool = sync.Pool{New: func() any { return new(batchMemory) }}
 
-// Release takes back what a host has.
-func (m *memory) Release() {
-	for _, l := range m.loans[:m.lent] {
+// Release frees the memory after the batch has been sent to the host.
+func (m *batchMemory) Release() {
+	for _, l := range m.loans[:m.loansUsed] {
 		l.Release()
 	}
-	m.lent = 0
-	m.decoded.Spent()
+	m.loansUsed = 0
+	m.decoded.Invalidate()
 	poison.Bytes(m.copied)
 	m.copied = m.copied[:0]
-	memories.Put(m)
+	memoryPool.Put(m)
 }
 
-// loan returns one that is not used.
-func (m *memory) loan() *zmtp.Loan {
-	if m.lent == len(m.loans) {
+// nextLoan returns an empty loan.
+func (m *batchMemory) nextLoan() *zmtp.Loan {
+	if m.loansUsed == len(m.loans) {
 		m.loans = append(m.loans, new(zmtp.Loan))
 	}
-	m.lent++
-	return m.loans[m.lent-1]
+	m.loansUsed++
+	return m.loans[m.loansUsed-1]
 }
 
-// leastCopied is the least memory for bytes that are copied.
-const leastCopied = 1 << 10
+// minCopyBuffer is the minimum size of the buffer for copied frames.
+const minCopyBuffer = 1 << 10
 
 // reserve makes room for n bytes to be copied.
-func (m *memory) reserve(n int) {
+func (m *batchMemory) reserve(n int) {
 	if cap(m.copied)-len(m.copied) < n {
-		m.copied = make([]byte, 0, max(n, 2*cap(m.copied), leastCopied))
+		m.copied = make([]byte, 0, max(n, 2*cap(m.copied), minCopyBuffer))
 	}
 }
 
-// copy returns a copy of b, which there is room for.
-func (m *memory) copy(b []byte) []byte {
+// copy returns a copy of b. The caller must reserve the space first.
+func (m *batchMemory) copy(b []byte) []byte {
 	from := len(m.copied)
 	m.copied = append(m.copied, b...)
 	return m.copied[from:len(m.copied):len(m.copied)]
@@ -97,101 +96,101 @@ func (m *memory) copy(b []byte) []byte {
 
 func (b *batch) begin(room pluginapi.Room) {
 	b.room = pluginapi.Room{Messages: min(room.Messages, maxBatch), Bytes: room.Bytes}
-	b.out, b.bytes, b.frame, b.size = b.out[:0], 0, 0, 0
+	b.out, b.bytes, b.wireBytes, b.lastSize = b.out[:0], 0, 0, 0
 	if b.memory == nil {
-		b.memory, _ = memories.Get().(*memory)
+		b.memory, _ = memoryPool.Get().(*batchMemory)
 		b.decoder.Use(&b.memory.decoded)
 	}
 }
 
-// full reports whether the batch takes nothing more: another one like the last
-// would not fit.
+// full reports whether the batch has used up its credit, or another message like the
+// last would not fit.
 func (b *batch) full() bool {
-	return len(b.out) >= b.room.Messages || b.bytes >= b.room.Bytes || b.frame > 0 && b.frame+b.size > frameBytes
+	return len(b.out) >= b.room.Messages || b.bytes >= b.room.Bytes || b.wireBytes > 0 && b.wireBytes+b.lastSize > maxBatchBytes
 }
 
-// end returns the batch, and whether there is anything in it.
+// end returns the finished batch and reports whether it has any deliveries.
 func (b *batch) end() (pluginapi.Batch, bool) {
-	if b.last > len(b.out) {
-		clear(b.out[len(b.out):b.last]) // what the list before kept
+	if b.prevLen > len(b.out) {
+		clear(b.out[len(b.out):b.prevLen]) // drop references left from the previous batch
 	}
-	b.last = len(b.out)
+	b.prevLen = len(b.out)
 	ds := pluginapi.Batch{Deliveries: b.out}
-	if b.used {
-		ds.Memory, b.memory, b.used = b.memory, nil, false
+	if b.memoryUsed {
+		ds.Memory, b.memory, b.memoryUsed = b.memory, nil, false
 	}
 	return ds, len(b.out) > 0
 }
 
-// own adds a message of the own queue.
-func (b *batch) own(m core.Message) {
+// addLoopback adds a message from the loopback queue.
+func (b *batch) addLoopback(m core.Message) {
 	b.out = append(b.out, pluginapi.Delivery{Message: m})
-	b.in.counters.own.Add(1)
+	b.in.counters.loopback.Add(1)
 	b.count(&m)
 }
 
 func (b *batch) count(m *core.Message) {
 	n := m.Size()
 	b.bytes += int64(n)
-	b.size = n + len(m.Name) + perMessage
-	b.frame += b.size
+	b.lastSize = n + len(m.Name) + messageOverhead
+	b.wireBytes += b.lastSize
 }
 
-// from adds messages of a feed up to about quantum bytes, at least one if there
-// is one. It reports whether there may be more without reading.
-func (b *batch) from(f *feed, quantum int) (more bool) {
-	if f.own {
-		b.in.fromOwn(b, quantum)
+// addFrom adds about quantum bytes of messages from f, and at least one if any is
+// complete. It reports whether f may have more messages buffered.
+func (b *batch) addFrom(f *feed, quantum int) (more bool) {
+	if f.isLoopback {
+		b.in.takePublished(b, quantum)
 		return false
 	}
 	f.parsing.Lock()
 	defer f.parsing.Unlock()
-	copies := f.reader.Buffered() <= copyMost
-	if copies {
+	copyFrames := f.reader.Buffered() <= maxCopyBytes
+	if copyFrames {
 		b.memory.reserve(f.reader.Buffered())
 	}
-	from := len(b.out)
-	until := b.frame + quantum
+	before := len(b.out)
+	until := b.wireBytes + quantum
 	for {
 		if more, f.err = f.reader.Next(&b.frames); !more || f.err != nil {
 			break
 		}
 		if b.frames.Command != "" {
-			if f.err = f.command(&b.frames); f.err != nil {
+			if f.err = f.handleCommand(&b.frames); f.err != nil {
 				more = false
 				break
 			}
 			continue
 		}
-		b.add(f, copies)
-		if b.full() || b.frame >= until {
+		b.add(f, copyFrames)
+		if b.full() || b.wireBytes >= until {
 			break
 		}
 	}
-	added := len(b.out) - from
+	added := len(b.out) - before
 	if added > 0 {
-		b.used = true
+		b.memoryUsed = true
 		b.in.counters.messages.Add(uint64(added))
 		b.in.mu.Lock()
-		b.in.since = 0
+		b.in.loopbackRun = 0
 		b.in.mu.Unlock()
 	}
-	if added > 0 && !copies {
-		f.reader.Lend(b.memory.loan())
+	if added > 0 && !copyFrames {
+		f.reader.Lend(b.memory.nextLoan())
 	} else {
-		f.reader.Spent()
+		f.reader.Release()
 	}
 	return more && f.reader.Buffered() > 0
 }
 
-// add adds the message in b.frames, unless the subscription does not want it.
-func (b *batch) add(f *feed, copies bool) {
-	o, frames := &b.in.o, b.frames.List
+// add adds the message in b.frames, unless the prefix filter rejects it.
+func (b *batch) add(f *feed, copyFrames bool) {
+	o, frames := &b.in.opts, b.frames.List
 	if !b.in.wants(frames[0]) {
 		b.in.counters.filtered.Add(1)
 		return
 	}
-	if copies {
+	if copyFrames {
 		for i := range frames {
 			frames[i] = b.memory.copy(frames[i])
 		}
@@ -201,16 +200,16 @@ func (b *batch) add(f *feed, copies bool) {
 	*d = pluginapi.Delivery{}
 	if o.Source.ReplyTo {
 		var replyTo core.Header
-		replyTo, frames = f.request(frames)
+		replyTo, frames = f.splitRequest(frames)
 		d.Undecodable = b.decoder.DecodeWith(replyTo, frames, &d.Message)
 	} else {
 		d.Undecodable = b.decoder.Decode(frames, &d.Message)
 	}
-	if (d.Undecodable != nil || !o.Framing.Fits(len(frames))) && !o.Framing.Plain() && o.Misframed != nil {
-		o.Misframed(f.peer, len(frames))
+	if (d.Undecodable != nil || !o.Framing.Fits(len(frames))) && !o.Framing.Plain() && o.OnMisframed != nil {
+		o.OnMisframed(f.peer, len(frames))
 	}
-	if o.Most > 0 && int64(max(b.frames.Bytes, len(d.Message.Payload))) > o.Most {
-		f.limit(d, o.Most)
+	if o.MaxMessage > 0 && int64(max(b.frames.Bytes, len(d.Message.Payload))) > o.MaxMessage {
+		f.rejectOversize(d, o.MaxMessage)
 	}
 	if d.Undecodable != nil {
 		b.in.counters.undecodable.Add(1)
@@ -218,36 +217,36 @@ func (b *batch) add(f *feed, copies bool) {
 	b.count(&d.Message)
 }
 
-// limit makes a message of more than most bytes one that cannot be read. The
-// header that was put before its own is not counted, and stays.
-func (f *feed) limit(d *pluginapi.Delivery, most int64) {
-	m, own := &d.Message, 0
-	if f.in.o.Source.ReplyTo {
-		own = min(1, len(m.Headers))
+// rejectOversize marks d as undecodable and drops its payload and headers if they
+// exceed limit bytes. The reply-to header that we added is kept and not counted.
+func (f *feed) rejectOversize(d *pluginapi.Delivery, limit int64) {
+	m, added := &d.Message, 0
+	if f.in.opts.Source.ReplyTo {
+		added = min(1, len(m.Headers))
 	}
-	size := int64(m.Size() - m.Headers[:own].Size())
-	if size <= most {
+	size := int64(m.Size() - m.Headers[:added].Size())
+	if size <= limit {
 		return
 	}
 	d.Undecodable = &core.Fault{
 		Code:    core.FaultTooLarge,
-		Message: fmt.Sprintf("read a message named %.200q: payload and headers have %d bytes; the limit (max_message) is %d", m.Name, size, most),
+		Message: fmt.Sprintf("read a message named %.200q: payload and headers have %d bytes; the limit (max_message) is %d", m.Name, size, limit),
 	}
-	m.Payload, m.Headers = []byte{}, m.Headers[:own]
+	m.Payload, m.Headers = []byte{}, m.Headers[:added]
 }
 
-// request returns the reply-to header and the body of a request.
-func (f *feed) request(frames [][]byte) (replyTo core.Header, body [][]byte) {
-	envelope, body := f.in.o.Framing.SplitEnvelope(frames, f.delimited)
+// splitRequest returns the reply-to header and the body of a request.
+func (f *feed) splitRequest(frames [][]byte) (replyTo core.Header, body [][]byte) {
+	envelope, body := f.in.opts.Framing.SplitEnvelope(frames, f.isREQ)
 	replyTo = f.replyTo
-	if !f.delimited || len(envelope) > 1 { // the router adds a REQ peer's lone delimiter
+	if !f.isREQ || len(envelope) > 1 { // the router adds a REQ peer's lone delimiter
 		replyTo.Value = message.AppendEnvelope(replyTo.Value, envelope)
 	}
 	return replyTo, body
 }
 
-// wants reports whether a name is under the prefix that is subscribed to.
+// wants reports whether name matches the subscription's prefix.
 func (in *Intake) wants(name []byte) bool {
-	s := &in.o.Source
+	s := &in.opts.Source
 	return !s.Subscribe || len(name) >= len(s.Prefix) && string(name[:len(s.Prefix)]) == s.Prefix
 }

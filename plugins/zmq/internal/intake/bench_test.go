@@ -52,14 +52,14 @@ func benchReceive(b *testing.B, size, peers int) {
 			}
 		})
 	}
-	release(in.receive(wide))
+	release(in.receive(unlimited))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	n := 0
 	b.SetBytes(int64(size))
 	b.ResetTimer()
 	for n < b.N {
-		batch, err := in.in.Receive(b.Context(), wide)
+		batch, err := in.in.Receive(b.Context(), unlimited)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -83,10 +83,10 @@ func BenchmarkOwn(b *testing.B) {
 	m := core.Message{Name: "orders", Payload: make([]byte, 512)}
 	b.ReportAllocs()
 	for b.Loop() {
-		if f := in.in.Own(m, pluginapi.PurposeRetry); f != nil {
+		if f := in.in.PublishLoopback(m, pluginapi.PurposeRetry); f != nil {
 			b.Fatal(f)
 		}
-		if _, err := in.in.Receive(b.Context(), wide); err != nil {
+		if _, err := in.in.Receive(b.Context(), unlimited); err != nil {
 			b.Fatal(err)
 		}
 	}

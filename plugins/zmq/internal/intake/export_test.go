@@ -2,7 +2,7 @@
 
 package intake
 
-// Ready is how many peers have something that was read, or Own has.
+// Ready returns the length of the ready list.
 func (in *Intake) Ready() int {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -13,12 +13,12 @@ func (in *Intake) Ready() int {
 	return n
 }
 
-// Waiting is how many messages are in the own queue.
+// Waiting returns the number of messages in the loopback queue.
 func (in *Intake) Waiting() int {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.own.copies.len() + in.own.published.len()
+	return in.loopback.copies.len() + in.loopback.published.len()
 }
 
-// BatchMessages is the most of one batch.
+// BatchMessages is the maximum number of messages in a batch.
 const BatchMessages = maxBatch

@@ -15,53 +15,55 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// feed is one peer. Its reader belongs to the goroutine of Serve, to Receive
-// while the feed is ready or has its turn, and to the former again when Receive
-// or Stop sends it its turn back.
+// feed is the input from one peer. Ownership of its reader alternates. The Serve
+// goroutine fills the reader and marks the feed as ready. Receive then owns it, until
+// Receive or Stop signals turnDone.
 type feed struct {
-	in     *Intake
-	own    bool // the own queue, which has none of the rest but next
-	next   *feed
-	peer   *peering.Peer
-	reader *zmtp.Reader
+	in         *Intake
+	isLoopback bool // a placeholder for the loopback queue, without a peer or reader
+	next       *feed
+	peer       *peering.Peer
+	reader     *zmtp.Reader
 
-	replyTo   core.Header // with Source.ReplyTo
-	delimited bool        // a REQ peer, whose messages always have an envelope
+	replyTo core.Header // set if Source.ReplyTo is true
+	isREQ   bool        // messages from a REQ peer always have an envelope
 
-	turn chan struct{}
-	held *time.Ticker // runs during await
-	err  error        // why the connection must go
+	turnDone  chan struct{}
+	keepAlive *time.Ticker // runs during awaitTurn
+	err       error        // a protocol error found during the feed's turn
 
-	parsing sync.Mutex // held during the feed's turn, so that await can search the reader's buffer
+	parsing sync.Mutex // held during the feed's turn, so that awaitTurn can search the reader's buffer
 }
 
 // headerReplyTo is the header with the reply address.
 const headerReplyTo = "reply-to"
 
 func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
-	f := &feed{in: in, peer: p, reader: p.Conn.Reader(), turn: make(chan struct{}, 1)}
-	if in.o.Source.ReplyTo {
+	f := &feed{in: in, peer: p, reader: p.Conn.Reader(), turnDone: make(chan struct{}, 1)}
+	if in.opts.Source.ReplyTo {
 		address := hex.AppendEncode([]byte(message.ReplyScheme), identity)
 		f.replyTo = core.Header{Name: headerReplyTo, Value: address[:len(address):len(address)]}
-		f.delimited = p.Conn.PeerType() == zmq4.Req
+		f.isREQ = p.Conn.PeerType() == zmq4.Req
 	}
-	f.share(in.stopping)
+	f.useBudget(in.stopping)
 	return f
 }
 
-// share makes the reader share the memory for large messages, until stop.
-func (f *feed) share(stop <-chan struct{}) {
-	f.reader.Share(zmtp.Sharing{
-		Budget: f.in.budget, Done: f.peer.Context().Done(), Stop: stop, End: f.peer.Close,
-		Held: func(d time.Duration) { f.peer.KeepAlive(d, false) },
+// useBudget charges the reader's large messages to the intake's budget. Closing stop
+// cancels a wait for the budget.
+func (f *feed) useBudget(stop <-chan struct{}) {
+	f.reader.SetBudget(zmtp.BudgetOptions{
+		Budget: f.in.budget, Done: f.peer.Context().Done(), Stop: stop, Disconnect: f.peer.Close,
+		OnWait: func(d time.Duration) { f.peer.KeepAlive(d, false) },
 	})
 }
 
-// serve reads until the peer or the intake ends, which is nil.
+// serve reads until the connection fails or the intake stops. In the latter case it
+// returns nil.
 func (f *feed) serve() error {
-	if s := &f.in.o.Source; s.Subscribe {
-		if !f.peer.Out.Control(zmtp.AppendSubscribe(nil, s.Prefix, true)) {
-			return errControl
+	if s := &f.in.opts.Source; s.Subscribe {
+		if !f.peer.Out.PushCommand(zmtp.AppendSubscribe(nil, s.Prefix, true)) {
+			return errNotReading
 		}
 	}
 	for {
@@ -71,10 +73,10 @@ func (f *feed) serve() error {
 			}
 			return err
 		}
-		if !f.in.offer(f) {
+		if !f.in.markReady(f) {
 			return nil
 		}
-		f.await()
+		f.awaitTurn()
 		if f.err != nil || f.in.isStopping() {
 			return f.err
 		}
@@ -83,15 +85,15 @@ func (f *feed) serve() error {
 
 // fill reads once.
 func (f *feed) fill() error {
-	if f.in.peers.Load() > fewPeers {
-		f.reader.Most(crowdRead)
+	if f.in.peers.Load() > manyPeers {
+		f.reader.SetMaxRead(maxReadManyPeers)
 	} else {
-		f.reader.Most(fewRead)
+		f.reader.SetMaxRead(maxRead)
 	}
 	if err := f.reader.Fill(); err != nil {
 		return err
 	}
-	f.peer.Seen()
+	f.peer.MarkRead()
 	return nil
 }
 
@@ -99,24 +101,25 @@ func (f *feed) fill() error {
 // quarter of the shortest heartbeat timeout in use.
 const keepAliveEvery = 250 * time.Millisecond
 
-// await waits until Receive has taken what was read, or Stop does not want it.
-func (f *feed) await() {
+// awaitTurn blocks until Receive has consumed the buffered messages or Stop is called.
+// Meanwhile it keeps the peer's heartbeat alive.
+func (f *feed) awaitTurn() {
 	select {
-	case <-f.turn:
+	case <-f.turnDone:
 		return
 	default:
 	}
-	if f.held == nil {
-		f.held = time.NewTicker(keepAliveEvery)
+	if f.keepAlive == nil {
+		f.keepAlive = time.NewTicker(keepAliveEvery)
 	}
-	f.held.Reset(keepAliveEvery)
-	defer f.held.Stop()
+	f.keepAlive.Reset(keepAliveEvery)
+	defer f.keepAlive.Stop()
 	for since := time.Now(); ; since = time.Now() {
 		select {
-		case <-f.turn:
-			f.peer.Stalled(time.Since(since))
+		case <-f.turnDone:
+			f.peer.AddStallTime(time.Since(since))
 			return
-		case <-f.held.C:
+		case <-f.keepAlive.C:
 			f.peer.KeepAlive(time.Since(since), f.pingBuffered())
 		}
 	}
@@ -128,17 +131,16 @@ func (f *feed) pingBuffered() bool {
 	f.parsing.Lock()
 	defer f.parsing.Unlock()
 	b := f.reader.Unparsed()
-	return zmtp.HasPing(b[max(len(b)-2*fewRead, 0):])
+	return zmtp.HasPing(b[max(len(b)-2*maxRead, 0):])
 }
 
-// command carries out what the peer says beside its messages. Anything but a
-// heartbeat means nothing to a reader.
-func (f *feed) command(fr *zmtp.Frames) error {
+// handleCommand handles PING and PONG, and ignores other commands.
+func (f *feed) handleCommand(fr *zmtp.Frames) error {
 	if fr.Command == zmtp.CommandPong {
-		f.peer.Pong(fr.Body)
+		f.peer.HandlePong(fr.Body)
 	}
 	if fr.Command != zmtp.CommandPing {
 		return nil
 	}
-	return f.peer.Ping(fr.Body)
+	return f.peer.HandlePing(fr.Body)
 }

@@ -30,11 +30,11 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const maxMessage = 1 << 20
 
-// wide is room for anything.
-var wide = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 40}
+// unlimited is more credit than any test needs.
+var unlimited = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 40}
 
-// bench is an intake with a listener that serves whoever connects.
-type bench struct {
+// fixture is an intake with a listener that serves whoever connects.
+type fixture struct {
 	t    testing.TB
 	in   *intake.Intake
 	ln   net.Listener
@@ -45,14 +45,14 @@ type bench struct {
 	peers []*peering.Peer
 }
 
-// listen serves peers until the test ends. loop nil is the intake's.
-func listen(t testing.TB, own zmq4.SocketType, o intake.Options, loop func(*peering.Peer, []byte) error) *bench {
+// listen serves peers until the test ends. If loop is nil, it uses Intake.Serve.
+func listen(t testing.TB, own zmq4.SocketType, o intake.Options, loop func(*peering.Peer, []byte) error) *fixture {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{t: t, in: intake.New(o), ln: ln, ends: make(chan error, 4096)}
+	b := &fixture{t: t, in: intake.New(o), ln: ln, ends: make(chan error, 4096)}
 	if loop == nil {
 		loop = b.in.Serve
 	}
@@ -69,7 +69,7 @@ func listen(t testing.TB, own zmq4.SocketType, o intake.Options, loop func(*peer
 	return b
 }
 
-func (b *bench) serve(nc net.Conn, own zmq4.SocketType, n int, loop func(*peering.Peer, []byte) error) {
+func (b *fixture) serve(nc net.Conn, own zmq4.SocketType, n int, loop func(*peering.Peer, []byte) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	conn, err := zmtp.Open(ctx, nc, zmtp.Options{Type: own, MaxMessage: maxMessage})
@@ -92,8 +92,9 @@ func (b *bench) serve(nc net.Conn, own zmq4.SocketType, n int, loop func(*peerin
 	b.ends <- err
 }
 
-// close ends everything; an intake first, since its Serve would wait.
-func (b *bench) close() {
+// close stops everything. It stops the intake first, because Serve would otherwise
+// block.
+func (b *fixture) close() {
 	_ = b.ln.Close()
 	b.in.Stop()
 	b.mu.Lock()
@@ -105,7 +106,7 @@ func (b *bench) close() {
 }
 
 // served waits until n peers have had their handshake.
-func (b *bench) served(n int) []*peering.Peer {
+func (b *fixture) served(n int) []*peering.Peer {
 	b.t.Helper()
 	var peers []*peering.Peer
 	waittest.Until(b.t, "the peers are served", func() bool {
@@ -118,7 +119,7 @@ func (b *bench) served(n int) []*peering.Peer {
 }
 
 // receive returns one batch.
-func (b *bench) receive(room pluginapi.Room) pluginapi.Batch {
+func (b *fixture) receive(room pluginapi.Room) pluginapi.Batch {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
@@ -129,8 +130,8 @@ func (b *bench) receive(room pluginapi.Room) pluginapi.Batch {
 	return batch
 }
 
-// nothing fails where there is something to receive.
-func (b *bench) nothing(room pluginapi.Room) {
+// expectNothing fails the test if a message can be received.
+func (b *fixture) expectNothing(room pluginapi.Room) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
@@ -140,8 +141,8 @@ func (b *bench) nothing(room pluginapi.Room) {
 	}
 }
 
-// texts receives n messages and returns their payloads. Memory goes back.
-func (b *bench) texts(n int, room pluginapi.Room) []string {
+// texts receives n messages, releases their memory and returns their payloads.
+func (b *fixture) texts(n int, room pluginapi.Room) []string {
 	b.t.Helper()
 	var got []string
 	for len(got) < n {
@@ -168,7 +169,7 @@ type remote struct {
 }
 
 // dial connects a peer of a type.
-func (b *bench) dial(kind zmq4.SocketType, identity string) *remote {
+func (b *fixture) dial(kind zmq4.SocketType, identity string) *remote {
 	b.t.Helper()
 	nc, err := net.Dial("tcp", b.ln.Addr().String())
 	if err != nil {
@@ -228,7 +229,7 @@ func frames(list ...string) []byte {
 	return raw
 }
 
-// numbers are n payloads that tell who sent them and when.
+// numbers returns n payloads that hold the sender and a sequence number.
 func numbers(who string, n int) []string {
 	list := make([]string, n)
 	for i := range list {

@@ -1,7 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package intake reads what peers send. For a subscription, [Intake] gathers it
-// from all of them into batches, in turns and only as far as there is room.
+// Package intake is the receiving half of a ZeroMQ socket. An [Intake] merges the
+// messages from all peers into batches for one subscription.
+//
+// [Intake.Serve] runs on each peer's goroutine. It reads once, puts the peer's feed on
+// the ready list and waits. [Intake.Receive] decodes messages from the ready feeds in
+// turn, and lets a feed read again once its buffer has no complete message. A slow
+// subscription therefore pushes back on its senders.
+//
+// Messages that the endpoint publishes to its own subscription, such as retry copies,
+// go through an in-memory loopback queue.
 package intake
 
 import (
@@ -13,74 +21,72 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Source says how the messages of a subscription are read.
+// Source selects the behaviour that depends on the socket type.
 type Source struct {
-	// ReplyTo puts the header reply-to, "zmq-reply:" and the peer's identity in
-	// hexadecimal, before the others, in place of any the peer sent itself: none
-	// can speak for another. The request's envelope moves into that
-	// header. Peers stay connected after Stop, so that their replies can leave.
+	// ReplyTo adds a reply-to header before the others, built from the peer's identity
+	// and the request's envelope. It replaces any that the peer sent, so that a peer
+	// cannot redirect replies. Peers stay connected after Stop, so that replies can
+	// still be sent.
 	ReplyTo bool
-	// Subscribe subscribes to Prefix at each peer. Names that do not begin with
-	// it are left out here as well: not every publisher filters.
+	// Subscribe sends a subscription for Prefix to each peer. Messages are also
+	// filtered locally, because not every publisher filters.
 	Subscribe bool
 	Prefix    string
 }
 
-// Options of an intake.
+// Options configures an Intake.
 type Options struct {
 	Source Source
-	// Name is the subscription's, for faults and for messages without a name.
+	// Name is the subscription's name, for faults and for messages without a name.
 	Name    string
 	Framing message.Framing
-	// Misframed, if set, is called for each message that does not fit the default framing.
-	Misframed func(p *peering.Peer, frames int)
-	// Most is how many bytes of payload and headers a message may have; of one with
-	// more the name alone is delivered, as undecodable. 0 = no limit.
-	Most int64
+	// OnMisframed, if set, is called for each message that does not fit the default
+	// framing.
+	OnMisframed func(p *peering.Peer, frames int)
+	// MaxMessage limits the bytes of payload and headers, unless it is 0. A larger
+	// message is delivered as undecodable, with only its name.
+	MaxMessage int64
 }
 
-// Intake is what one subscription reads: its peers, and its own queue of
-// messages that this process has published to it. It goes through two phases:
-// peers are served and Receive is called, by one goroutine at a time; after Stop
-// what peers send is counted and nothing is delivered any more. All other methods may be called from any
-// goroutine.
+// Intake is the input of one subscription: its peers and its loopback queue. After Stop
+// it delivers nothing, and only counts incoming messages. Only one goroutine at a time
+// may call Receive. The other methods are safe for concurrent use.
 type Intake struct {
-	o      Options
-	peers  atomic.Int32 // of feeds
-	budget *zmtp.Budget // of their large messages
+	opts   Options
+	peers  atomic.Int32 // len(feeds), readable without the lock
+	budget *zmtp.Budget // shared by all feeds, for large messages
 
-	// Of the goroutine in Receive.
+	// Used only by Receive.
 	batch batch
 
-	mu       sync.Mutex
-	feeds    map[*feed]struct{}
-	ready    ready
-	own      own
-	since    int // own deliveries since the last one that is none
-	stopped  bool
-	left     Left
-	stopping chan struct{}
-	wake     chan struct{} // something is ready
+	mu          sync.Mutex
+	feeds       map[*feed]struct{}
+	ready       readyList
+	loopback    loopback
+	loopbackRun int // loopback deliveries since another source last had a turn
+	stopped     bool
+	undelivered Undelivered
+	stopping    chan struct{}
+	wake        chan struct{} // wakes Receive
 
 	counters counters
 }
 
-// Where there are more than few peers, each reads no more than a turn at a time,
-// so that all together hold 16 MiB of unread messages in memory at most, for a
-// thousand as for a few.
+// Read sizes. With more than manyPeers peers, each reads only one turn's worth at a
+// time. Unread messages thus take at most 16 MiB, for 64 peers as for 1024.
 const (
-	fewPeers  = 64
-	fewRead   = 256 << 10
-	crowdRead = turnBytes
+	manyPeers        = 64
+	maxRead          = 256 << 10
+	maxReadManyPeers = turnBytes
 )
 
 // New returns an intake without peers.
 func New(o Options) *Intake {
 	in := &Intake{
-		o: o, feeds: make(map[*feed]struct{}), budget: zmtp.NewBudget(zmtp.DefaultBudget),
+		opts: o, feeds: make(map[*feed]struct{}), budget: zmtp.NewBudget(zmtp.DefaultBudget),
 		stopping: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
-	in.own.feed = &feed{in: in, own: true}
+	in.loopback.feed = &feed{in: in, isLoopback: true}
 	in.batch.in = in
 	in.batch.decoder = message.Decoder{Framing: o.Framing, Name: o.Name}
 	return in
@@ -88,34 +94,35 @@ func New(o Options) *Intake {
 
 // Counters are totals since New.
 type Counters struct {
-	Messages    uint64 // delivered that came from peers
-	Own         uint64 // delivered out of the own queue
-	Undecodable uint64 // of Messages
-	Filtered    uint64 // left out: not under the prefix
+	Messages    uint64 // delivered from peers
+	Loopback    uint64 // delivered from the loopback queue
+	Undecodable uint64 // included in Messages
+	Filtered    uint64 // dropped by the prefix filter
 }
 
-type counters struct{ messages, own, undecodable, filtered atomic.Uint64 }
+type counters struct{ messages, loopback, undecodable, filtered atomic.Uint64 }
 
 // Counters returns the totals.
 func (in *Intake) Counters() Counters {
 	c := &in.counters
 	return Counters{
-		Messages: c.messages.Load(), Own: c.own.Load(),
+		Messages: c.messages.Load(), Loopback: c.loopback.Load(),
 		Undecodable: c.undecodable.Load(), Filtered: c.filtered.Load(),
 	}
 }
 
-// Serve reads a peer until it ends, and is its only reader. It returns as
-// [peering.Config.Serve] wants it: io.EOF and errors of the connection for a peer
-// that has left, a *zmtp.ProtocolError for one that must go, nil for one without
-// ReplyTo that ends after Stop. What came before the end is delivered first: as
-// long as nobody asks for it Serve does not return, so Stop comes before the
-// peering is closed. identity is used with ReplyTo alone.
+// Serve reads from p until it disconnects, and must be its only reader. identity is
+// needed only with Source.ReplyTo. Serve does not return until the messages that it has
+// read are delivered or Stop is called, so call Stop before closing the Peering.
+//
+// The result suits [peering.Config.Serve]: io.EOF or a connection error after a
+// disconnect, or a *zmtp.ProtocolError. Without ReplyTo, a disconnect after Stop
+// returns nil.
 func (in *Intake) Serve(p *peering.Peer, identity []byte) error {
 	f := newFeed(in, p, identity)
 	defer f.reader.Close()
-	if in.enter(f) {
-		defer in.leave(f)
+	if in.addFeed(f) {
+		defer in.removeFeed(f)
 		if err := f.serve(); err != nil {
 			return err
 		}
@@ -123,8 +130,8 @@ func (in *Intake) Serve(p *peering.Peer, identity []byte) error {
 	return f.drain()
 }
 
-// enter registers a peer. It reports false after Stop.
-func (in *Intake) enter(f *feed) bool {
+// addFeed registers f. It reports false after Stop.
+func (in *Intake) addFeed(f *feed) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.stopped {
@@ -135,8 +142,8 @@ func (in *Intake) enter(f *feed) bool {
 	return true
 }
 
-// offer makes a feed ready. It reports false after Stop.
-func (in *Intake) offer(f *feed) bool {
+// markReady puts f on the ready list. It reports false after Stop.
+func (in *Intake) markReady(f *feed) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.stopped {

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-func (b *bench) address() string { return "tcp://" + b.ln.Addr().String() }
+func (b *fixture) address() string { return "tcp://" + b.ln.Addr().String() }
 
 func TestMalformedMessagesAreDeliveredAsUndecodable(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
@@ -33,7 +33,7 @@ hear()
 `, b.address())
 	var got []string
 	for len(got) < 7 {
-		batch := b.receive(wide)
+		batch := b.receive(unlimited)
 		for i := range batch.Deliveries {
 			d := &batch.Deliveries[i]
 			line := fmt.Sprintf("%s %v %s", d.Message.Name, d.Message.Headers, d.Message.Payload)
@@ -65,7 +65,7 @@ s.connect(arg[0])
 s.send_multipart([b"sum", b"a: 1", b"m1"])
 hear()
 `, b.address())
-	got := b.receive(wide).Deliveries[0]
+	got := b.receive(unlimited).Deliveries[0]
 	want := core.Message{Name: "sum", Payload: []byte("m1"), Headers: core.Headers{
 		{Name: "reply-to", Value: []byte("zmq-reply:6d65")}, {Name: "a", Value: []byte("1")},
 	}}
@@ -87,17 +87,17 @@ for name in ("other", "events", "event", "events.eu"):
 hear()
 `, b.address())
 	filters.Expect(`b'\x01events'`)
-	if got, want := b.texts(2, wide), []string{"f events", "f events.eu"}; !cmp.Equal(got, want) {
+	if got, want := b.texts(2, unlimited), []string{"f events", "f events.eu"}; !cmp.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	all := b.dial(zmq4.Pub, "")
 	var f zmtp.Frames
 	all.next(&f)
-	if prefix, on, ok := zmtp.Subscription(&f); string(prefix) != "events" || !on || !ok {
+	if prefix, on, ok := zmtp.ParseSubscription(&f); string(prefix) != "events" || !on || !ok {
 		t.Errorf("the peer is told %q, want the subscription to events", f.List)
 	}
 	all.write(append(frames("other", "", "m1"), frames("events.us", "", "m2")...))
-	if got := b.texts(1, wide); got[0] != "m2" {
+	if got := b.texts(1, unlimited); got[0] != "m2" {
 		t.Errorf("got %q, want m2", got)
 	}
 	if c := b.in.Counters(); c.Filtered != 1 || c.Messages != 3 {
@@ -132,11 +132,11 @@ while True:
 `
 
 // idle receives nothing while the peer does nothing for a while.
-func (b *bench) idle(p *zmqtest.Peer) {
+func (b *fixture) idle(p *zmqtest.Peer) {
 	b.t.Helper()
 	p.Say("idle")
 	for {
-		b.nothing(wide) // PINGs are no messages
+		b.expectNothing(unlimited) // PINGs are no messages
 		if line, ok := p.Heard(); ok {
 			if line != "idled" {
 				b.t.Fatalf("the peer says %q", line)
@@ -154,7 +154,7 @@ func TestHeartbeatsWithoutRoom(t *testing.T) {
 	p := zmqtest.Python(t, pinging, b.address())
 	p.Say("1")
 	p.Expect("sent")
-	b.texts(1, wide)
+	b.texts(1, unlimited)
 	b.idle(p)
 	const many = 500
 	p.Say(fmt.Sprint(many))

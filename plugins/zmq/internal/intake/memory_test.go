@@ -114,7 +114,7 @@ func TestReleasedMemoryIsOverwritten(t *testing.T) {
 		p := b.dial(zmq4.Push, "")
 		m := telling(1, 3, size)
 		p.write(message.Append(nil, &m, m.Name))
-		batch := b.receive(wide)
+		batch := b.receive(unlimited)
 		got := batch.Deliveries[0].Message
 		if told := untold(&got); told != "" {
 			t.Fatal(told)

@@ -8,9 +8,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// The bounds of the own queue. Copies and dead letters stand for messages that
-// were taken from somebody, so they have more room than what the service
-// publishes itself, which can be told to wait.
+// Limits on the loopback queue. Copies and dead letters get more room, because they
+// replace messages that were already received. The application can retry its own
+// publishes later.
 const (
 	maxPublished      = 65_536
 	maxPublishedBytes = 64 << 20
@@ -18,43 +18,42 @@ const (
 	maxCopiesBytes    = 512 << 20
 )
 
-// manyPublished is from where on the service's own messages go before those of
-// peers: the peers can wait, and beyond its bound the service is refused.
+// From these sizes on, application messages take priority over peers. Peers can wait,
+// but publishes are refused once the queue is full.
 const (
-	manyPublished      = maxPublished / 8
-	manyPublishedBytes = maxPublishedBytes / 8
+	priorityPublished      = maxPublished / 8
+	priorityPublishedBytes = maxPublishedBytes / 8
 )
 
-// The share of everybody else while own copies wait: a message for each
-// ownRun copies delivered, or for ownRounds times those that wait where that is
-// more, as long as fewer than muchCopies wait. A subscription full of copies that
-// fail for ever so takes new messages, and has at most muchCopies more of them in
-// memory than its window.
+// Copies have priority, but yield to one other message after minCopyRun deliveries, or
+// after copyRounds times the number of queued copies if that is more. A subscription
+// whose copies keep failing thus still gets new messages. Copies stop yielding at
+// yieldMaxCopies or yieldMaxBytes, which bounds their growth beyond the window.
 const (
-	ownRun     = 16
-	ownRounds  = 4
-	muchCopies = 4096
-	muchBytes  = 16 << 20
+	minCopyRun     = 16
+	copyRounds     = 4
+	yieldMaxCopies = 4096
+	yieldMaxBytes  = 16 << 20
 )
 
-// own is the own queue. Copies go first; what the service itself has published
-// takes turns with the peers, as feed.
-type own struct {
+// loopback queues the messages that the endpoint publishes to its own subscription.
+// Copies are delivered first. Application messages take turns with the peers, through
+// feed.
+type loopback struct {
 	copies    fifo
 	published fifo
 	feed      *feed
-	listed    bool // feed is ready
+	listed    bool // feed is on the ready list
 }
 
-// Own takes a message that this process publishes to its own subscription. It
-// never waits, and what the message's bytes lie in may be used again at once.
-// Beyond the bounds, 65,536 messages and 64 MiB of the service's own, 262,144
-// and 512 MiB of copies and dead letters, it is refused for now; after Stop for
-// good.
-func (in *Intake) Own(m core.Message, p pluginapi.Purpose) *core.Fault {
-	copies := p == pluginapi.PurposeRetry || p == pluginapi.PurposeDeadLetter
+// PublishLoopback queues a clone of m for this subscription. It never blocks. It
+// returns a transient fault if the queue is full, and a permanent one after Stop. The
+// queue holds 65,536 application messages or 64 MiB, plus 262,144 copies and dead
+// letters or 512 MiB.
+func (in *Intake) PublishLoopback(m core.Message, p pluginapi.Purpose) *core.Fault {
+	isCopy := p == pluginapi.PurposeRetry || p == pluginapi.PurposeDeadLetter
 	in.mu.Lock()
-	f := in.refused(&m, copies)
+	f := in.checkLoopback(&m, isCopy)
 	in.mu.Unlock()
 	if f != nil {
 		return f
@@ -62,28 +61,28 @@ func (in *Intake) Own(m core.Message, p pluginapi.Purpose) *core.Fault {
 	c := m.Clone()
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.stopped { // meanwhile
-		return in.refused(&m, copies)
+	if in.stopped { // Stop ran while m was being cloned
+		return in.checkLoopback(&m, isCopy)
 	}
-	if copies {
-		in.own.copies.push(c)
+	if isCopy {
+		in.loopback.copies.push(c)
 	} else {
-		in.own.published.push(c)
-		in.listOwn()
+		in.loopback.published.push(c)
+		in.markLoopbackReady()
 	}
 	in.signal()
 	return nil
 }
 
-// refused is why a message cannot be taken; in.mu is held.
-func (in *Intake) refused(m *core.Message, copies bool) *core.Fault {
-	q, messages, bytes := &in.own.published, maxPublished, int64(maxPublishedBytes)
-	if copies {
-		q, messages, bytes = &in.own.copies, maxCopies, maxCopiesBytes
+// checkLoopback returns a fault if m cannot be queued. in.mu must be held.
+func (in *Intake) checkLoopback(m *core.Message, isCopy bool) *core.Fault {
+	q, messages, bytes := &in.loopback.published, maxPublished, int64(maxPublishedBytes)
+	if isCopy {
+		q, messages, bytes = &in.loopback.copies, maxCopies, maxCopiesBytes
 	}
 	switch {
 	case in.stopped:
-		return fault.Refusal(core.FaultClosed, "%s: its only reader, subscription %s, has stopped", fault.PublishTo(m.Name), in.o.Name)
+		return fault.Refusal(core.FaultClosed, "%s: its only reader, subscription %s, has stopped", fault.PublishTo(m.Name), in.opts.Name)
 	case !q.fits(messages, bytes):
 		return fault.Passing(core.FaultExhausted, "publish more slowly, or give the subscription more workers",
 			"%s: the subscription's queue is full (%d messages, %d bytes)", fault.PublishTo(m.Name), q.len(), q.bytes)
@@ -91,37 +90,38 @@ func (in *Intake) refused(m *core.Message, copies bool) *core.Fault {
 	return nil
 }
 
-// listOwn makes the service's own messages ready; in.mu is held.
-func (in *Intake) listOwn() {
-	if !in.own.listed && in.own.published.len() > 0 {
-		in.own.listed = true
-		in.ready.push(in.own.feed)
+// markLoopbackReady puts the loopback feed on the ready list if application messages
+// are queued. in.mu must be held.
+func (in *Intake) markLoopbackReady() {
+	if !in.loopback.listed && in.loopback.published.len() > 0 {
+		in.loopback.listed = true
+		in.ready.push(in.loopback.feed)
 	}
 }
 
-// first reports whether the service's own messages go before those of peers.
-func (o *own) first() bool {
-	return o.published.len() >= manyPublished || o.published.bytes >= manyPublishedBytes
+// hasPriority reports whether application messages go before those from peers.
+func (l *loopback) hasPriority() bool {
+	return l.published.len() >= priorityPublished || l.published.bytes >= priorityPublishedBytes
 }
 
-// share reports whether it is another one's turn although copies wait, since
-// own deliveries after the last time.
-func (o *own) share(since int) bool {
-	n := o.copies.len()
-	return n < muchCopies && o.copies.bytes < muchBytes && since >= max(ownRun, ownRounds*n)
+// shouldYield reports whether copies should yield to one other message, after run
+// consecutive loopback deliveries.
+func (l *loopback) shouldYield(run int) bool {
+	n := l.copies.len()
+	return n < yieldMaxCopies && l.copies.bytes < yieldMaxBytes && run >= max(minCopyRun, copyRounds*n)
 }
 
 // fifo is a queue of messages; the zero value is empty.
 type fifo struct {
 	items []core.Message
 	head  int
-	bytes int64 // of names, headers and payloads
+	bytes int64 // sum of queuedSize
 }
 
 func (q *fifo) len() int { return len(q.items) - q.head }
 
-// fits reports whether one more message is within the bounds, which it may
-// exceed itself.
+// fits reports whether the queue is below both limits. The next message may take it
+// over the byte limit.
 func (q *fifo) fits(messages int, bytes int64) bool { return q.len() < messages && q.bytes < bytes }
 
 func (q *fifo) push(m core.Message) {
@@ -131,25 +131,25 @@ func (q *fifo) push(m core.Message) {
 		q.items, q.head = q.items[:n], 0
 	}
 	q.items = append(q.items, m)
-	q.bytes += weight(&m)
+	q.bytes += queuedSize(&m)
 }
 
-// keepItems is how long a list may be that is kept when it is empty.
-const keepItems = 4096
+// idleCap is the largest capacity that an empty fifo keeps.
+const idleCap = 4096
 
 func (q *fifo) pop() core.Message {
 	m := q.items[q.head]
 	q.items[q.head] = core.Message{}
 	q.head++
-	q.bytes -= weight(&m)
+	q.bytes -= queuedSize(&m)
 	if q.head == len(q.items) {
 		q.items, q.head = q.items[:0], 0
-		if cap(q.items) > keepItems {
+		if cap(q.items) > idleCap {
 			q.items = nil
 		}
 	}
 	return m
 }
 
-// weight is what a message takes in the queue.
-func weight(m *core.Message) int64 { return int64(m.Size() + len(m.Name) + perMessage) }
+// queuedSize returns the size of m for the queue's byte limit.
+func queuedSize(m *core.Message) int64 { return int64(m.Size() + len(m.Name) + messageOverhead) }

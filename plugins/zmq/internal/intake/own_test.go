@@ -24,7 +24,7 @@ const window = 64
 // handled is a host with a window: its handler runs on a goroutine of its own,
 // one message at a time, and gives the credit back. It ends after n messages, or
 // when handle says so.
-func (b *bench) handled(n int, handle func(m *core.Message) (goOn bool)) {
+func (b *fixture) handled(n int, handle func(m *core.Message) (goOn bool)) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), waittest.Timeout)
 	defer cancel()
@@ -76,7 +76,7 @@ func (b *bench) handled(n int, handle func(m *core.Message) (goOn bool)) {
 }
 
 // flood makes peers send messages that count up until the test ends.
-func (b *bench) flood(peers int) {
+func (b *fixture) flood(peers int) {
 	var all sync.WaitGroup
 	var conns []*remote
 	for i := range peers {
@@ -116,7 +116,7 @@ func TestEndlessRetriesDoNotDeadlock(t *testing.T) {
 	seen := map[string]int{}
 	b.handled(total, func(m *core.Message) bool {
 		seen[string(m.Payload)]++
-		if f := b.in.Own(*m, pluginapi.PurposeRetry); f != nil {
+		if f := b.in.PublishLoopback(*m, pluginapi.PurposeRetry); f != nil {
 			t.Errorf("a copy is refused: %v", f)
 			return false
 		}
@@ -159,7 +159,7 @@ func TestEveryRetryUnderLoadIsDeliveredOnce(t *testing.T) {
 		if seen[string(m.Payload)] == runs {
 			return true
 		}
-		if f := b.in.Own(*m, pluginapi.PurposeRetry); f != nil {
+		if f := b.in.PublishLoopback(*m, pluginapi.PurposeRetry); f != nil {
 			t.Errorf("a copy is refused: %v", f)
 			return false
 		}
@@ -188,13 +188,13 @@ func TestNewMessagesAmongCopiesThatFailForEver(t *testing.T) {
 	const wanted = 200
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	for _, text := range numbers("fails", window) {
-		own(t, b.in, text, pluginapi.PurposeRetry)
+		loopback(t, b.in, text, pluginapi.PurposeRetry)
 	}
 	b.flood(2)
 	fine := 0
 	b.handled(wanted*8*window, func(m *core.Message) bool {
 		if strings.HasPrefix(string(m.Payload), "fails") {
-			return b.in.Own(*m, pluginapi.PurposeRetry) == nil
+			return b.in.PublishLoopback(*m, pluginapi.PurposeRetry) == nil
 		}
 		fine++
 		return fine < wanted
@@ -210,13 +210,13 @@ func TestManyCopiesKeepNewMessagesOut(t *testing.T) {
 	b.dial(zmq4.Push, "").send("jobs", "new")
 	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	for _, text := range numbers("fails", 5000) {
-		own(t, b.in, text, pluginapi.PurposeRetry)
+		loopback(t, b.in, text, pluginapi.PurposeRetry)
 	}
 	b.handled(50_000, func(m *core.Message) bool {
 		if string(m.Payload) == "new" {
 			t.Error("a new message is let in")
 		}
-		return b.in.Own(*m, pluginapi.PurposeRetry) == nil
+		return b.in.PublishLoopback(*m, pluginapi.PurposeRetry) == nil
 	})
 }
 
@@ -227,22 +227,22 @@ func TestCopiesComeFirst(t *testing.T) {
 	p.send("jobs", numbers("peer", 3)...)
 	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	for _, text := range numbers("service", 2) {
-		own(t, b.in, text, pluginapi.PurposeApplication)
+		loopback(t, b.in, text, pluginapi.PurposeApplication)
 	}
 	for i, text := range numbers("copy", 4) {
-		own(t, b.in, text, []pluginapi.Purpose{pluginapi.PurposeRetry, pluginapi.PurposeDeadLetter}[i%2])
+		loopback(t, b.in, text, []pluginapi.Purpose{pluginapi.PurposeRetry, pluginapi.PurposeDeadLetter}[i%2])
 	}
 	got := b.texts(3, pluginapi.Room{Messages: 3, Bytes: 1 << 20})
-	got = append(got, b.texts(6, wide)...)
+	got = append(got, b.texts(6, unlimited)...)
 	want := "[copy 0 copy 1 copy 2 copy 3 peer 0 peer 1 peer 2 service 0 service 1]"
 	if fmt.Sprint(got) != want {
 		t.Errorf("got  %v\nwant %s", got, want)
 	}
 }
 
-func own(t testing.TB, in *intake.Intake, text string, p pluginapi.Purpose) {
+func loopback(t testing.TB, in *intake.Intake, text string, p pluginapi.Purpose) {
 	t.Helper()
-	if f := in.Own(core.Message{Name: "jobs", Payload: []byte(text)}, p); f != nil {
+	if f := in.PublishLoopback(core.Message{Name: "jobs", Payload: []byte(text)}, p); f != nil {
 		t.Fatal(f)
 	}
 }
@@ -252,14 +252,14 @@ func own(t testing.TB, in *intake.Intake, text string, p pluginapi.Purpose) {
 func TestOwnMessagesTakeTurns(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	b.flood(1)
-	release(b.receive(wide))
+	release(b.receive(unlimited))
 	for i := range 8000 {
-		own(t, b.in, fmt.Sprint("service ", i), pluginapi.PurposeApplication)
+		loopback(t, b.in, fmt.Sprint("service ", i), pluginapi.PurposeApplication)
 	}
 	share := func(batches int) (service, all int) {
 		for range batches {
 			waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 2 })
-			for _, text := range b.texts(1, wide) {
+			for _, text := range b.texts(1, unlimited) {
 				all++
 				if strings.HasPrefix(text, "service ") {
 					service++
@@ -272,7 +272,7 @@ func TestOwnMessagesTakeTurns(t *testing.T) {
 		t.Errorf("of %d messages %d are the service's own, want each to have its turns", all, n)
 	}
 	for i := range 30_000 {
-		own(t, b.in, fmt.Sprint("service ", i), pluginapi.PurposeApplication)
+		loopback(t, b.in, fmt.Sprint("service ", i), pluginapi.PurposeApplication)
 	}
 	if n, all := share(20); n < all*9/10 {
 		t.Errorf("with many waiting %d of %d are the service's own, want nearly all", n, all)
@@ -283,7 +283,7 @@ func TestOwnMessagesTakeTurns(t *testing.T) {
 func TestOwnQueueIsBounded(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	refused := func(payload []byte, p pluginapi.Purpose) bool {
-		f := b.in.Own(core.Message{Name: "jobs", Payload: payload}, p)
+		f := b.in.PublishLoopback(core.Message{Name: "jobs", Payload: payload}, p)
 		if f != nil && (f.Code != core.FaultExhausted || !f.Transient || !strings.Contains(f.Message, "jobs")) {
 			t.Fatalf("refused with %v", f)
 		}
@@ -316,7 +316,7 @@ func TestOwnQueueIsBounded(t *testing.T) {
 			t.Error("it is refused although there is room again")
 		}
 		for b.in.Waiting() > 0 {
-			release(b.receive(wide))
+			release(b.receive(unlimited))
 		}
 	}
 }
@@ -325,11 +325,11 @@ func TestOwnQueueIsBounded(t *testing.T) {
 func TestOwnMessagesAreCopied(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	m := core.Message{Name: "jobs", Payload: []byte("m1"), Headers: core.Headers{{Name: "a", Value: []byte("1")}}}
-	if f := b.in.Own(m, pluginapi.PurposeRetry); f != nil {
+	if f := b.in.PublishLoopback(m, pluginapi.PurposeRetry); f != nil {
 		t.Fatal(f)
 	}
 	m.Payload[0], m.Headers[0].Value[0] = 'x', 'x'
-	got := b.receive(wide).Deliveries[0].Message
+	got := b.receive(unlimited).Deliveries[0].Message
 	if string(got.Payload) != "m1" || got.Headers.Value("a") != "1" {
 		t.Errorf("got %v %q", got.Headers, got.Payload)
 	}

@@ -32,13 +32,13 @@ func TestAnAbsurdLength(t *testing.T) {
 			good, bad := b.dial(zmq4.Push, ""), b.dial(zmq4.Push, "")
 			good.send("jobs", "good 0")
 			bad.write(append(frames("jobs", "", "bad 0"), c.head...))
-			got := b.texts(2, wide)
+			got := b.texts(2, unlimited)
 			// Whoever takes the next one finds it, at the latest.
 			good.send("jobs", "good 1")
-			got = append(got, b.texts(1, wide)...)
+			got = append(got, b.texts(1, unlimited)...)
 			for n := 2; len(b.ends) == 0; n++ {
 				good.send("jobs", fmt.Sprint("good ", n))
-				got = append(got, b.texts(1, wide)...)
+				got = append(got, b.texts(1, unlimited)...)
 			}
 			err := <-b.ends
 			var p *zmtp.ProtocolError
@@ -61,7 +61,7 @@ func TestRepliesGoToWhoAsked(t *testing.T) {
 	p.write(frames("", "sum", "m4")) // a DEALER that leaves a frame empty means that
 	var got []string
 	for len(got) < 5 {
-		batch := b.receive(wide)
+		batch := b.receive(unlimited)
 		for i := range batch.Deliveries {
 			d := &batch.Deliveries[i]
 			got = append(got, fmt.Sprintf("%s %v %s", d.Message.Name, d.Message.Headers, d.Message.Payload))
@@ -86,8 +86,8 @@ func TestThePeerEnds(t *testing.T) {
 	p := b.dial(zmq4.Push, "")
 	p.send("jobs", numbers("p", 1000)...)
 	p.nc.Close()
-	inOrder(t, b.texts(1000, wide))
-	b.nothing(wide)
+	inOrder(t, b.texts(1000, unlimited))
+	b.expectNothing(unlimited)
 	if err := waittest.Receive(t, b.ends); err == nil {
 		t.Error("Serve returns nil where the peer has ended")
 	}
@@ -95,11 +95,11 @@ func TestThePeerEnds(t *testing.T) {
 	p.write(frames("jobs", "", "whole"))
 	p.write(frames("jobs", "", "half a message")[:8])
 	p.nc.Close()
-	if got := b.texts(1, wide); got[0] != "whole" {
+	if got := b.texts(1, unlimited); got[0] != "whole" {
 		t.Errorf("got %q", got)
 	}
 	waittest.Until(t, "the partial message is noticed", func() bool {
-		b.nothing(wide) // half a message is found out when somebody asks for the rest
+		b.expectNothing(unlimited) // half a message is found out when somebody asks for the rest
 		return len(b.ends) > 0
 	})
 	if err := waittest.Receive(t, b.ends); err == nil {

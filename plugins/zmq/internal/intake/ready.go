@@ -2,13 +2,12 @@
 
 package intake
 
-// ready is who has something, in order; the zero value is empty.
-type ready struct{ head, tail *feed }
+// readyList is a FIFO of feeds that have buffered input. The zero value is empty.
+type readyList struct{ head, tail *feed }
 
-func (r *ready) empty() bool { return r.head == nil }
+func (r *readyList) empty() bool { return r.head == nil }
 
-// push puts a feed behind the others.
-func (r *ready) push(f *feed) {
+func (r *readyList) push(f *feed) {
 	f.next = nil
 	if r.tail == nil {
 		r.head = f
@@ -18,8 +17,8 @@ func (r *ready) push(f *feed) {
 	r.tail = f
 }
 
-// pop takes the first feed, nil = there is none.
-func (r *ready) pop() *feed {
+// pop removes and returns the first feed, or nil.
+func (r *readyList) pop() *feed {
 	f := r.head
 	if f == nil {
 		return nil

@@ -9,11 +9,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Receive waits until there is a message and returns what is there, as far as
-// there is room and up to about a frame. Own copies come first; while they fill
-// the room nobody else is read, but for a small share. Peers take turns. Without
-// room, and after Stop, which is io.EOF, nothing is taken. The list of deliveries
-// is used again by the next call.
+// Receive waits for messages and returns a batch that fits in room. Loopback copies
+// come first, apart from a small share for other messages. Peers take turns. After Stop
+// it returns io.EOF. The next call reuses the slice of deliveries.
 func (in *Intake) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	for {
 		select {
@@ -26,7 +24,7 @@ func (in *Intake) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.B
 		}
 		var ready chan struct{}
 		if room.Messages > 0 && room.Bytes > 0 {
-			if b, ok := in.take(room); ok {
+			if b, ok := in.nextBatch(room); ok {
 				return b, nil
 			}
 			ready = in.wake
@@ -39,97 +37,98 @@ func (in *Intake) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.B
 	}
 }
 
-// take makes a batch of what there is, and reports whether that is anything.
-func (in *Intake) take(room pluginapi.Room) (pluginapi.Batch, bool) {
+// nextBatch builds a batch from the available messages. It reports false if there are
+// none.
+func (in *Intake) nextBatch(room pluginapi.Room) (pluginapi.Batch, bool) {
 	b := &in.batch
 	b.begin(room)
-	in.takeShare(b)
+	in.takeFairShare(b)
 	in.takeCopies(b)
 	for !b.full() {
-		f, alone := in.next(b)
+		f, alone := in.nextFeed(b)
 		if f == nil {
 			break
 		}
 		quantum := turnBytes
 		if alone {
-			quantum = frameBytes
+			quantum = maxBatchBytes
 		}
-		in.giveBack(f, b.from(f, quantum))
+		in.endTurn(f, b.addFrom(f, quantum))
 	}
 	return b.end()
 }
 
-// takeShare takes one message of somebody else, where own copies have kept the
-// room to themselves for long enough.
-func (in *Intake) takeShare(b *batch) {
+// takeFairShare adds one message from a ready feed if copies are due to yield.
+func (in *Intake) takeFairShare(b *batch) {
 	in.mu.Lock()
-	if in.own.copies.len() == 0 || !in.own.share(in.since) {
+	if in.loopback.copies.len() == 0 || !in.loopback.shouldYield(in.loopbackRun) {
 		in.mu.Unlock()
 		return
 	}
-	f := in.pop()
+	f := in.popReady()
 	in.mu.Unlock()
 	if f != nil {
-		in.giveBack(f, b.from(f, 1))
+		in.endTurn(f, b.addFrom(f, 1))
 	}
 }
 
-// takeCopies takes own copies.
+// takeCopies fills b with loopback copies.
 func (in *Intake) takeCopies(b *batch) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for in.own.copies.len() > 0 && !b.full() {
-		b.own(in.own.copies.pop())
-		in.since++
+	for in.loopback.copies.len() > 0 && !b.full() {
+		b.addLoopback(in.loopback.copies.pop())
+		in.loopbackRun++
 	}
 }
 
-// next is who has its turn, nil = nobody has anything, and whether there is
-// nobody else.
-func (in *Intake) next(b *batch) (f *feed, alone bool) {
+// nextFeed returns the next ready feed, or nil, and whether it is the only one. It
+// first adds any application messages that have priority to b.
+func (in *Intake) nextFeed(b *batch) (f *feed, alone bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for in.own.first() && !b.full() {
-		b.own(in.own.published.pop())
-		in.since++
+	for in.loopback.hasPriority() && !b.full() {
+		b.addLoopback(in.loopback.published.pop())
+		in.loopbackRun++
 	}
 	if b.full() {
 		return nil, false
 	}
-	f = in.pop()
+	f = in.popReady()
 	return f, in.ready.empty()
 }
 
-// pop takes the first one that is ready; in.mu is held.
-func (in *Intake) pop() *feed {
+// popReady removes and returns the first ready feed, or nil. in.mu must be held.
+func (in *Intake) popReady() *feed {
 	f := in.ready.pop()
-	if f == in.own.feed {
-		in.own.listed = false
+	if f == in.loopback.feed {
+		in.loopback.listed = false
 	}
 	return f
 }
 
-// giveBack ends a feed's turn: one that has more goes to the end of the queue,
-// any other reads on.
-func (in *Intake) giveBack(f *feed, more bool) {
+// endTurn puts f back on the ready list if it has more messages, and otherwise lets it
+// read again.
+func (in *Intake) endTurn(f *feed, more bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	switch {
-	case f.own:
-		in.listOwn()
+	case f.isLoopback:
+		in.markLoopbackReady()
 	case more && !in.stopped:
 		in.ready.push(f)
 	default:
-		f.turn <- struct{}{}
+		f.turnDone <- struct{}{}
 	}
 }
 
-// fromOwn takes messages that the service has published itself.
-func (in *Intake) fromOwn(b *batch, quantum int) {
+// takePublished adds about quantum bytes of application messages from the loopback
+// queue.
+func (in *Intake) takePublished(b *batch, quantum int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for until := b.frame + quantum; in.own.published.len() > 0 && !b.full() && b.frame < until; {
-		b.own(in.own.published.pop())
-		in.since = 0
+	for until := b.wireBytes + quantum; in.loopback.published.len() > 0 && !b.full() && b.wireBytes < until; {
+		b.addLoopback(in.loopback.published.pop())
+		in.loopbackRun = 0
 	}
 }

@@ -34,7 +34,7 @@ func TestALoneMessageComesAtOnce(t *testing.T) {
 			Payload: []byte(`{"id":7}`),
 		}
 		p.write(message.Append(nil, &want, want.Name))
-		batch := b.receive(wide)
+		batch := b.receive(unlimited)
 		if len(batch.Deliveries) != 1 {
 			t.Fatalf("%d deliveries, want 1", len(batch.Deliveries))
 		}
@@ -52,9 +52,9 @@ func TestRoomIsObeyed(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	p := b.dial(zmq4.Push, "")
 	p.send("jobs", numbers("p", 20)...)
-	b.nothing(pluginapi.Room{})
-	b.nothing(pluginapi.Room{Messages: 0, Bytes: 100})
-	b.nothing(pluginapi.Room{Messages: 10, Bytes: 0})
+	b.expectNothing(pluginapi.Room{})
+	b.expectNothing(pluginapi.Room{Messages: 0, Bytes: 100})
+	b.expectNothing(pluginapi.Room{Messages: 10, Bytes: 0})
 	for i := range 5 {
 		got := b.receive(pluginapi.Room{Messages: 1, Bytes: 1 << 20})
 		if len(got.Deliveries) != 1 || string(got.Deliveries[0].Message.Payload) != fmt.Sprintf("p %d", i) {
@@ -66,9 +66,9 @@ func TestRoomIsObeyed(t *testing.T) {
 		t.Errorf("with room for 4 bytes and messages of 3: %d messages, want 2", len(got.Deliveries))
 	}
 	for i := range 100 {
-		_ = b.in.Own(core.Message{Name: "jobs", Payload: fmt.Appendf(nil, "own %d", i)}, pluginapi.PurposeRetry)
+		_ = b.in.PublishLoopback(core.Message{Name: "jobs", Payload: fmt.Appendf(nil, "own %d", i)}, pluginapi.PurposeRetry)
 	}
-	b.nothing(pluginapi.Room{})
+	b.expectNothing(pluginapi.Room{})
 	if got := b.receive(pluginapi.Room{Messages: 3, Bytes: 1 << 20}); len(got.Deliveries) != 3 {
 		t.Errorf("with room for 3 and own messages: %d", len(got.Deliveries))
 	}
@@ -77,22 +77,22 @@ func TestRoomIsObeyed(t *testing.T) {
 func TestReceiveEndsWithItsContext(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	p := b.dial(zmq4.Push, "")
-	b.nothing(wide)
+	b.expectNothing(unlimited)
 	ended := errors.New("ended")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(ended)
 	p.send("jobs", "m1")
 	waittest.Until(t, "the peer is served", func() bool { return len(b.served(1)) == 1 })
-	batch, err := b.in.Receive(ctx, wide)
+	batch, err := b.in.Receive(ctx, unlimited)
 	if len(batch.Deliveries) > 0 || !errors.Is(err, ended) {
 		t.Errorf("got %d deliveries and %v, want none and the cause", len(batch.Deliveries), err)
 	}
-	if got := b.texts(1, wide); got[0] != "m1" {
+	if got := b.texts(1, unlimited); got[0] != "m1" {
 		t.Errorf("then %q, want m1", got)
 	}
 	done := make(chan error, 1)
 	go func() {
-		_, err := b.in.Receive(t.Context(), wide)
+		_, err := b.in.Receive(t.Context(), unlimited)
 		done <- err
 	}()
 	b.in.Stop()
@@ -124,7 +124,7 @@ func TestBatchesFillAFrame(t *testing.T) {
 				}
 			}()
 			for got := 0; got < c.count; {
-				batch := b.receive(wide)
+				batch := b.receive(unlimited)
 				got += len(batch.Deliveries)
 				largest = max(largest, len(batch.Deliveries))
 				release(batch)
@@ -158,7 +158,7 @@ func TestPeersTakeTurns(t *testing.T) {
 			defer flooding.Wait()
 			defer flood.nc.Close()
 			for range 100 {
-				release(b.receive(wide)) // the flood is there, in large reads
+				release(b.receive(unlimited)) // the flood is there, in large reads
 			}
 			for range others {
 				b.dial(zmq4.Push, "").send("lone", "m")
@@ -166,7 +166,7 @@ func TestPeersTakeTurns(t *testing.T) {
 			waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == others+1 })
 			var names []string
 			for lone := 0; lone < others; {
-				batch := b.receive(wide)
+				batch := b.receive(unlimited)
 				for i := range batch.Deliveries {
 					name := batch.Deliveries[i].Message.Name
 					names = append(names, name)
@@ -211,7 +211,7 @@ func TestBusyPeersShare(t *testing.T) {
 	bytes := map[string]int{}
 	for len(got) < peers*each/4 {
 		waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == peers }) // the host is slower than all of them
-		batch := b.receive(wide)
+		batch := b.receive(unlimited)
 		for i := range batch.Deliveries {
 			text := string(batch.Deliveries[i].Message.Payload)
 			who, _, _ := strings.Cut(text, " ")
@@ -244,11 +244,11 @@ func TestQuietPeersHoldNoMemory(t *testing.T) {
 			p.send("jobs", strings.Repeat("x", 100_000), "y")
 		}
 		for n := 0; n < 2*peers; {
-			batch := b.receive(wide)
+			batch := b.receive(unlimited)
 			n += len(batch.Deliveries)
 			release(batch)
 		}
-		b.nothing(wide)
+		b.expectNothing(unlimited)
 		runtime.GC() // the pools let go of what
 		runtime.GC() // they have not given out since the last one
 		var m runtime.MemStats

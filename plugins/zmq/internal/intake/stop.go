@@ -10,36 +10,36 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// errControl is why a peer must go that lets what it asks for pile up.
-var errControl = errors.New("the peer is not reading")
+// errNotReading is the cause for closing a peer whose queue of commands is full.
+var errNotReading = errors.New("the peer is not reading")
 
-// Left is what came in and is lost, because it was not delivered before Stop.
-type Left struct {
-	Messages int   // of peers
-	Bytes    int64 // theirs, and of parts of messages
-	Own      int   // of the own queue
-	Cut      int   // peers that had not ended when they were closed, so that more may have been under way
+// Undelivered counts the messages that were lost because of Stop.
+type Undelivered struct {
+	Messages int   // messages from peers
+	Bytes    int64 // their size, plus that of partial messages
+	Loopback int   // messages in the loopback queue
+	CutOff   int   // peers that we closed before they disconnected, which may have sent more
 }
 
-// Left returns what was there at Stop and what has come in since. It is complete
-// once Serve has returned for all peers.
-func (in *Intake) Left() Left {
+// Undelivered counts the messages that were queued at Stop or arrived later. The result
+// is final once every Serve call has returned.
+func (in *Intake) Undelivered() Undelivered {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.left
+	return in.undelivered
 }
 
-func (in *Intake) addLeft(messages int, bytes int64) {
+func (in *Intake) addUndelivered(messages int, bytes int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.left.Messages += messages
-	in.left.Bytes += bytes
+	in.undelivered.Messages += messages
+	in.undelivered.Bytes += bytes
 }
 
-// Stop ends reading: Receive returns io.EOF, and Serve delivers nothing more.
-// Peers are told so by the end of what we send, which is all that ZMTP has for
-// it; with ReplyTo they are not, since replies are still to come. What they send
-// until they end too is counted. It waits for nothing; further calls do nothing.
+// Stop ends delivery: Receive returns io.EOF, and later messages are only counted. It
+// half-closes each connection, which is ZMTP's only way to ask a sender to stop. With
+// Source.ReplyTo the connections stay open for replies. Stop does not block, and later
+// calls do nothing.
 func (in *Intake) Stop() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -49,15 +49,15 @@ func (in *Intake) Stop() {
 	in.stopped = true
 	close(in.stopping)
 	for f := range in.feeds {
-		_ = f.peer.Conn.NetConn().SetReadDeadline(time.Unix(1, 0)) // fails where it is closed, which is as good
+		_ = f.peer.Conn.NetConn().SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed, which also ends the read
 	}
 	for f := in.ready.pop(); f != nil; f = in.ready.pop() {
-		if !f.own {
-			f.turn <- struct{}{}
+		if !f.isLoopback {
+			f.turnDone <- struct{}{}
 		}
 	}
-	in.left.Own = in.own.copies.len() + in.own.published.len()
-	in.own.copies, in.own.published = fifo{}, fifo{}
+	in.undelivered.Loopback = in.loopback.copies.len() + in.loopback.published.len()
+	in.loopback.copies, in.loopback.published = fifo{}, fifo{}
 }
 
 // isStopping reports whether Stop was called.
@@ -70,71 +70,70 @@ func (in *Intake) isStopping() bool {
 	}
 }
 
-// leave forgets a peer.
-func (in *Intake) leave(f *feed) {
+// removeFeed unregisters f.
+func (in *Intake) removeFeed(f *feed) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	delete(in.feeds, f)
 	in.peers.Add(-1)
 }
 
-// drain reads on after Stop and counts what comes, until the peer ends or is
-// closed. A sender that sees our end stops writing and closes the connection, and
-// its system still sends what it has taken. Were the connection closed at once,
-// that would be lost and nobody knew how much.
+// drain keeps reading after Stop and counts the messages until the connection ends. A
+// sender that sees our half-close disconnects, but its kernel still sends the buffered
+// data. Closing at once would lose that data without counting it.
 func (f *feed) drain() error {
-	if !f.in.o.Source.ReplyTo {
-		f.peer.Out.End()
+	if !f.in.opts.Source.ReplyTo {
+		f.peer.Out.CloseWrite()
 	}
-	f.share(nil)
-	if err := f.undisturbed(); err != nil {
-		return f.parted(err)
+	f.useBudget(nil)
+	if err := f.clearDeadline(); err != nil {
+		return f.finishDrain(err)
 	}
 	for {
-		n, bytes, err := f.count()
-		f.in.addLeft(n, bytes)
+		n, bytes, err := f.discardBuffered()
+		f.in.addUndelivered(n, bytes)
 		if err != nil {
 			return err
 		}
 		if err := f.fill(); err != nil {
-			f.in.addLeft(0, int64(f.reader.Buffered())) // part of a message
-			return f.parted(err)
+			f.in.addUndelivered(0, int64(f.reader.Buffered())) // part of a message
+			return f.finishDrain(err)
 		}
 	}
 }
 
-// undisturbed takes back the deadline that Stop has set, which it does under the
-// same lock.
-func (f *feed) undisturbed() error {
+// clearDeadline removes the read deadline that Stop set. The lock ensures that Stop has
+// finished setting it.
+func (f *feed) clearDeadline() error {
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
 	return f.peer.Conn.NetConn().SetReadDeadline(time.Time{})
 }
 
-// parted is what Serve returns for a peer that has ended after Stop.
-func (f *feed) parted(err error) error {
+// finishDrain counts the peer if we cut it off, and returns the result for Serve.
+func (f *feed) finishDrain(err error) error {
 	if errors.Is(f.peer.Cause(), peering.ErrClosed) {
 		f.in.mu.Lock()
-		f.in.left.Cut++
+		f.in.undelivered.CutOff++
 		f.in.mu.Unlock()
 	}
-	if f.in.o.Source.ReplyTo {
+	if f.in.opts.Source.ReplyTo {
 		return err
 	}
-	return nil // it ended because we did
+	return nil // the peer disconnected because we stopped
 }
 
-// count takes what was read and tells how much it is.
-func (f *feed) count() (messages int, bytes int64, err error) {
+// discardBuffered discards the buffered messages and returns their number and size.
+func (f *feed) discardBuffered() (messages int, bytes int64, err error) {
 	var frames zmtp.Frames
-	defer f.reader.Spent()
+	defer f.reader.Release()
 	for {
 		ok, err := f.reader.Next(&frames)
 		switch {
 		case err != nil || !ok:
 			return messages, bytes, err
 		case frames.Command != "":
-			if err := f.command(&frames); err != nil {
+			if err := f.handleCommand(&frames); err != nil {
 				return messages, bytes, err
 			}
 		case f.in.wants(frames.List[0]):

@@ -30,8 +30,8 @@ func TestWhatAStopLeavesIsCounted(t *testing.T) {
 	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	raw := message.Append(nil, &core.Message{Payload: make([]byte, 1000)}, "jobs")
 	p.write(raw) // nobody reads it before the stop
-	own(t, b.in, "own", pluginapi.PurposeApplication)
-	own(t, b.in, "copy", pluginapi.PurposeRetry)
+	loopback(t, b.in, "own", pluginapi.PurposeApplication)
+	loopback(t, b.in, "copy", pluginapi.PurposeRetry)
 	b.in.Stop()
 	b.in.Stop()
 	for _, r := range []*remote{p, idle} {
@@ -48,14 +48,14 @@ func TestWhatAStopLeavesIsCounted(t *testing.T) {
 		}
 	}
 	size := func(payload int) int64 { return int64(len("jobs") + payload) }
-	want := intake.Left{Messages: 5, Bytes: 4*size(2) + size(1000) + 700, Own: 2}
-	if got := b.in.Left(); got != want {
+	want := intake.Undelivered{Messages: 5, Bytes: 4*size(2) + size(1000) + 700, Loopback: 2}
+	if got := b.in.Undelivered(); got != want {
 		t.Errorf("left %+v, want %+v", got, want)
 	}
-	if _, err := b.in.Receive(t.Context(), wide); !errors.Is(err, io.EOF) {
+	if _, err := b.in.Receive(t.Context(), unlimited); !errors.Is(err, io.EOF) {
 		t.Errorf("Receive returns %v, want io.EOF", err)
 	}
-	f := b.in.Own(core.Message{Name: "jobs"}, pluginapi.PurposeRetry)
+	f := b.in.PublishLoopback(core.Message{Name: "jobs"}, pluginapi.PurposeRetry)
 	if f == nil || f.Code != core.FaultClosed || f.Transient || !strings.Contains(f.Message, "jobs") {
 		t.Errorf("publishing to it is refused with %v", f)
 	}
@@ -68,12 +68,12 @@ func TestAPeerThatStaysIsCutOff(t *testing.T) {
 	b.served(1)
 	b.in.Stop()
 	p.send("jobs", "m0")
-	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Left().Messages == 1 })
+	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Undelivered().Messages == 1 })
 	b.served(1)[0].Close(peering.ErrClosed)
 	if err := waittest.Receive(t, b.ends); err != nil {
 		t.Errorf("Serve returns %v, want nil", err)
 	}
-	if got := b.in.Left(); got.Cut != 1 {
+	if got := b.in.Undelivered(); got.CutOff != 1 {
 		t.Errorf("left %+v, want one that was cut off", got)
 	}
 }
@@ -88,7 +88,7 @@ func TestAPeerAfterTheStop(t *testing.T) {
 	if err := waittest.Receive(t, b.ends); err != nil {
 		t.Errorf("Serve returns %v, want nil", err)
 	}
-	if got := b.in.Left(); got.Messages != 2 {
+	if got := b.in.Undelivered(); got.Messages != 2 {
 		t.Errorf("left %+v, want 2 messages", got)
 	}
 }
@@ -112,7 +112,7 @@ func TestPeersWithRepliesStay(t *testing.T) {
 	if err := waittest.Receive(t, b.ends); !errors.Is(err, io.EOF) {
 		t.Errorf("the loop of a peer that has left returns %v, want io.EOF", err)
 	}
-	if got := b.in.Left(); got.Messages != 3 {
+	if got := b.in.Undelivered(); got.Messages != 3 {
 		t.Errorf("left %+v, want 3 messages", got)
 	}
 	for _, peer := range b.served(2) {
@@ -126,7 +126,7 @@ func TestPeersWithRepliesStay(t *testing.T) {
 	late.nc.Close()
 	// One that comes now is served like them.
 	b.dial(zmq4.Dealer, "c").send("sum", "m3")
-	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Left().Messages == 4 })
+	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Undelivered().Messages == 4 })
 }
 
 // With many peers that all have something, and one that waits to be read.
@@ -159,7 +159,7 @@ func TestStopWithManyPeers(t *testing.T) {
 			t.Errorf("Serve returns %v", err)
 		}
 	}
-	if got := b.in.Left().Messages + <-received; got != 2*peers {
+	if got := b.in.Undelivered().Messages + <-received; got != 2*peers {
 		t.Errorf("%d messages were received or left, want %d", got, 2*peers)
 	}
 }

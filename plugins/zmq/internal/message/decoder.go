@@ -12,41 +12,39 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/headerpool"
 )
 
-// A Decoder reads messages. Values and payloads stay where the frames lie;
-// lists of headers come out of the memory of Use. The zero value is ready. One
-// goroutine uses it at a time.
+// A Decoder converts frames to messages. Payloads and header values point into the
+// frames, and header lists come from the Memory given to Use. The zero value is ready
+// to use. A Decoder is not safe for concurrent use.
 type Decoder struct {
 	Framing Framing
 	Name    string // for messages whose framing has no name
 
-	lists headerpool.Lists
-	names lineNames
+	lists headerpool.Allocator
+	names nameCache
 }
 
-// Memory is what a Decoder takes lists of headers from.
+// Memory is reusable storage for a Decoder's header lists.
 type Memory = headerpool.Memory
 
-// Use makes the decoder take lists from m from now on, from its beginning:
-// nothing that was taken from it may be in use any more. Without memory, nil,
-// each list has its own.
+// Use makes the decoder store later header lists in m, overwriting its contents. Lists
+// stored in m earlier must no longer be in use. If m is nil, each list is allocated
+// separately.
 func (d *Decoder) Use(m *Memory) { d.lists.Use(m) }
 
-// Decode reads the frames of a message, of which there is at least one. By default
-// they are name, headers, payload; one of two frames has no headers,
-// one of one neither, and frames after the third are ignored.
-// Headers keep their case, order and repeats; the list has room for one more.
-// Payload and values lie in the frames.
+// Decode decodes one or more frames into m. In the default framing, they are name,
+// headers and payload. Two frames are read as name and payload, one as a name, and
+// frames after the third are ignored. Headers keep their case, order and repeats, and
+// the list has capacity for one more.
 //
-// The fault says what cannot be read: a header line without a colon,
-// a name or header frame that is not UTF-8, a name of more than MaxName bytes,
-// too many headers. The message has what can be had then: the name as UTF-8, or
-// its beginning, no headers, the payload.
+// Decode returns a fault for a header line without a colon, a name or header frame that
+// is not UTF-8, a name longer than MaxName, or too many headers. m then has the
+// payload, no headers, and as much of the name as could be recovered.
 func (d *Decoder) Decode(frames [][]byte, m *core.Message) *core.Fault {
 	return d.decode(nil, frames, m)
 }
 
-// DecodeWith decodes as Decode does, with a header in front that stands for all
-// of its name which the peer sent. It is there with a fault as well.
+// DecodeWith is like Decode, but puts first at the start of the headers and drops
+// received headers with the same name. m has that header even after a fault.
 func (d *Decoder) DecodeWith(first core.Header, frames [][]byte, m *core.Message) *core.Fault {
 	return d.decode(&first, frames, m)
 }
@@ -54,7 +52,7 @@ func (d *Decoder) DecodeWith(first core.Header, frames [][]byte, m *core.Message
 func (d *Decoder) decode(first *core.Header, frames [][]byte, m *core.Message) *core.Fault {
 	*m = core.Message{Payload: []byte{}}
 	if d.Framing.Plain() {
-		m.Headers = d.only(first)
+		m.Headers = d.headersWith(first)
 		return d.decodePlain(frames, m)
 	}
 	var block []byte
@@ -67,26 +65,26 @@ func (d *Decoder) decode(first *core.Header, frames [][]byte, m *core.Message) *
 	default:
 		block, m.Payload = frames[1], frames[2]
 	}
-	if reason, code := unfitName(frames[0]); reason != "" {
-		m.Name = strings.ToValidUTF8(string(frames[0][:min(len(frames[0]), cutName)]), string(utf8.RuneError))
-		m.Headers = d.only(first)
+	if reason, code := checkName(frames[0]); reason != "" {
+		m.Name = strings.ToValidUTF8(string(frames[0][:min(len(frames[0]), truncatedNameLen)]), string(utf8.RuneError))
+		m.Headers = d.headersWith(first)
 		f := undecodable(m, reason)
 		f.Code = code
 		return f
 	}
 	m.Name = d.names.Intern(frames[0])
 	if len(block) == 0 {
-		m.Headers = d.only(first)
+		m.Headers = d.headersWith(first)
 		return nil
 	}
-	return d.lines(first, block, m)
+	return d.parseHeaders(first, block, m)
 }
 
-// cutName is how much of a name is kept that is none.
-const cutName = 256
+// truncatedNameLen is the number of bytes kept from an invalid name.
+const truncatedNameLen = 256
 
-// unfitName says why a frame is no name, "" = it is one.
-func unfitName(name []byte) (reason string, code core.FaultCode) {
+// checkName returns why name is invalid, or "" if it is valid.
+func checkName(name []byte) (reason string, code core.FaultCode) {
 	switch {
 	case len(name) > MaxName:
 		return fmt.Sprintf("the name frame has %d bytes, the limit is %d", len(name), MaxName), core.FaultTooLarge
@@ -96,55 +94,55 @@ func unfitName(name []byte) (reason string, code core.FaultCode) {
 	return "", 0
 }
 
-// lines reads the header frame.
-func (d *Decoder) lines(first *core.Header, block []byte, m *core.Message) *core.Fault {
+// parseHeaders parses the header frame into m.
+func (d *Decoder) parseHeaders(first *core.Header, block []byte, m *core.Message) *core.Fault {
 	if !utf8.Valid(block) {
-		m.Headers = d.only(first)
+		m.Headers = d.headersWith(first)
 		return undecodable(m, "the header frame is not UTF-8")
 	}
 	count, reason := countHeaders(block)
 	if reason != "" {
-		m.Headers = d.only(first)
+		m.Headers = d.headersWith(first)
 		f := undecodable(m, reason)
 		f.Code = core.FaultTooLarge
 		return f
 	}
-	room := count + 1
+	capacity := count + 1
 	if first != nil {
-		room++
+		capacity++
 	}
-	headers := d.lists.Room(room)
+	headers := d.lists.Reserve(capacity)
 	if first != nil {
 		headers = append(headers, *first)
 	}
 	for number := 1; len(block) > 0; number++ {
 		line, rest := cutLine(block)
 		block = rest
-		name, value, ok := d.names.header(number-1, line)
+		name, value, ok := d.names.splitLine(number-1, line)
 		if !ok {
 			if len(bytes.TrimSpace(line)) == 0 {
 				continue
 			}
-			m.Headers = d.only(first)
+			m.Headers = d.headersWith(first)
 			return undecodable(m, fmt.Sprintf("line %d of the header frame, %.60q, has no colon", number, line))
 		}
 		if first == nil || !strings.EqualFold(name, first.Name) {
 			headers = append(headers, core.Header{Name: name, Value: value})
 		}
 	}
-	m.Headers = d.lists.Take(headers)
+	m.Headers = d.lists.Commit(headers)
 	return nil
 }
 
-// maxLines bounds the lines of a header frame, those that are blank included: in
-// 64 MiB there could be so many that to skip them alone takes seconds.
+// maxLines limits the lines in a header frame, including blank ones. Skipping 64 MiB of
+// blank lines would take seconds.
 const maxLines = 2 * MaxHeaders
 
-// countHeaders returns how many headers a frame has at most, or why it has too
-// many.
+// countHeaders returns an upper bound on the headers in block, or the reason why it
+// exceeds a limit.
 func countHeaders(block []byte) (count int, reason string) {
 	count = bytes.Count(block, []byte{'\n'}) + 1
-	if count <= inOrder {
+	if count <= cachedLines {
 		return count, ""
 	}
 	lines := count
@@ -158,19 +156,20 @@ func countHeaders(block []byte) (count int, reason string) {
 	return count, ""
 }
 
-// only is a list of first alone, or an empty one.
-func (d *Decoder) only(first *core.Header) core.Headers {
+// headersWith returns a list that contains only first, or an empty list if first is
+// nil.
+func (d *Decoder) headersWith(first *core.Header) core.Headers {
 	if first == nil {
-		return d.lists.Take(d.lists.Room(1))
+		return d.lists.Commit(d.lists.Reserve(1))
 	}
-	return d.lists.Take(append(d.lists.Room(2), *first))
+	return d.lists.Commit(append(d.lists.Reserve(2), *first))
 }
 
 func undecodable(m *core.Message, reason string) *core.Fault {
 	return &core.Fault{Code: core.FaultInvalid, Message: fmt.Sprintf("read a message named %.200q: %s", m.Name, reason)}
 }
 
-// cutLine takes a line off b.
+// cutLine splits b at the first newline.
 func cutLine(b []byte) (line, rest []byte) {
 	if i := bytes.IndexByte(b, '\n'); i >= 0 {
 		return b[:i], b[i+1:]

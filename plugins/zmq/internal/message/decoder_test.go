@@ -182,7 +182,7 @@ func TestDecoderKeeps(t *testing.T) {
 				t.Fatalf("message %d has become %v", i, m.Headers)
 			}
 		}
-		memory.Spent()
+		memory.Invalidate()
 		if poison.On && len(all) > 0 && all[len(all)-1].Headers[0].Name != "spent" {
 			t.Error("memory given back is not poisoned")
 		}
@@ -206,7 +206,7 @@ func TestDecoderAllocations(t *testing.T) {
 				t.Fatal(fault)
 			}
 		}
-		memory.Spent()
+		memory.Invalidate()
 	})
 	if got > 0 {
 		t.Errorf("%v allocations for a batch", got)

@@ -52,7 +52,7 @@ func (f Framing) Prepare(m *core.Message, name string) (*core.Message, *core.Fau
 	case Multipart:
 		frames, ok := parseFrames(m.Payload)
 		if !ok {
-			return nil, refusal(m, fmt.Sprintf("framing multipart needs a JSON array of 1 to %d base64 strings as the payload", zmtp.MaxFrames),
+			return nil, invalidMessage(m, fmt.Sprintf("framing multipart needs a JSON array of 1 to %d base64 strings as the payload", zmtp.MaxFrames),
 				"publish a [][]byte, or set framing to raw to send the payload as one frame")
 		}
 		last := len(frames) - 1
@@ -125,7 +125,7 @@ func (d *Decoder) decodePlain(frames [][]byte, m *core.Message) *core.Fault {
 		m.Payload = frames[0]
 		return nil
 	case d.Framing == Topic:
-		if reason, _ = unfitName(frames[0]); reason == "" {
+		if reason, _ = checkName(frames[0]); reason == "" {
 			m.Name, m.Payload = d.names.Intern(frames[0]), frames[1]
 			return nil
 		}

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package message turns messages into ZeroMQ frames and back. The default
-// framing is RustStream's: name, headers, payload.
+// Package message converts between messages and ZeroMQ frames.
+//
+// A [Framing] checks and encodes outgoing messages, and a [Decoder] decodes incoming
+// ones. The default framing is RustStream's: name, headers, payload. The package also
+// converts a request's routing envelope to and from a reply address.
 package message
 
 import (
@@ -15,40 +18,39 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// MaxHeaders is how many headers one message may hold. A header takes two bytes
-// and more in its frame and forty and more in memory; without a limit a large
-// frame of headers alone would take all of it.
+// MaxHeaders limits the headers in one message. A header takes as little as 2 bytes
+// encoded but at least 40 decoded, so without a limit one large frame could exhaust
+// memory.
 const MaxHeaders = 1 << 16
 
-// MaxName is the most bytes of a name, in both directions: it travels beside the
-// message, with less room than a payload has.
+// MaxName limits the bytes in a sent or received name. It is small because the name
+// does not count towards the message size limit.
 const MaxName = 64 << 10
 
 const separator = ": "
 
-// Check says why a message cannot be written, nil = it can. A header
-// has to come back from its line as it was: value and name are UTF-8 without
-// line breaks and blanks at their ends, the name has no colon. The fault names
-// the header and the destination.
+// Check returns a fault if m cannot be encoded and decoded unchanged. Header names and
+// values must be UTF-8, without line breaks or surrounding whitespace, and names must
+// not contain a colon. The fault names the header and the destination.
 func Check(m *core.Message) *core.Fault {
 	if !utf8.ValidString(m.Name) {
-		return refusal(m, "the name is not UTF-8", "use a UTF-8 destination name")
+		return invalidMessage(m, "the name is not UTF-8", "use a UTF-8 destination name")
 	}
 	if len(m.Headers) > MaxHeaders {
-		f := refusal(m, fmt.Sprintf("%d headers, the limit is %d", len(m.Headers), MaxHeaders), "send fewer headers")
+		f := invalidMessage(m, fmt.Sprintf("%d headers, the limit is %d", len(m.Headers), MaxHeaders), "send fewer headers")
 		f.Code = core.FaultTooLarge
 		return f
 	}
 	for i := range m.Headers {
-		if reason := unfit(&m.Headers[i]); reason != "" {
-			return refusal(m, fmt.Sprintf("header %q: %s", m.Headers[i].Name, reason), "remove the header, or encode its value as text on one line")
+		if reason := checkHeader(&m.Headers[i]); reason != "" {
+			return invalidMessage(m, fmt.Sprintf("header %q: %s", m.Headers[i].Name, reason), "remove the header, or encode its value as text on one line")
 		}
 	}
 	return nil
 }
 
-// unfit says why a header cannot stand on a line, "" = it can.
-func unfit(h *core.Header) string {
+// checkHeader returns why h cannot be written as a line, or "" if it can.
+func checkHeader(h *core.Header) string {
 	switch {
 	case !utf8.ValidString(h.Name):
 		return "the name is not UTF-8"
@@ -67,13 +69,13 @@ func unfit(h *core.Header) string {
 	}
 }
 
-func refusal(m *core.Message, reason, fix string) *core.Fault {
+func invalidMessage(m *core.Message, reason, fix string) *core.Fault {
 	f := fault.Refusal(core.FaultInvalid, "%s: %s", fault.PublishTo(m.Name), reason)
 	f.Diagnostics = []core.Diagnostic{{Fix: fix}}
 	return f
 }
 
-// headersSize is how many bytes the header frame's body takes.
+// headersSize returns the size of the header frame's body.
 func headersSize(h core.Headers) int {
 	n := len(h) * (len(separator) + 1)
 	for i := range h {
@@ -82,20 +84,20 @@ func headersSize(h core.Headers) int {
 	return max(n-1, 0)
 }
 
-// Size returns how many bytes Append appends for a message that Check takes.
+// Size returns the number of bytes that Append appends. m must pass Check.
 func Size(m *core.Message, name string) int {
 	headers := headersSize(m.Headers)
 	return zmtp.HeadSize(len(name)) + len(name) + zmtp.HeadSize(headers) + headers +
 		zmtp.HeadSize(len(m.Payload)) + len(m.Payload)
 }
 
-// Append appends the frames of m under a name: its own, or "reply". The header
-// frame is empty where there are no headers.
+// Append appends the three frames of m. name is m.Name, or ReplyName for a reply. The
+// header frame is empty if m has no headers.
 func Append(dst []byte, m *core.Message, name string) []byte {
 	return append(AppendHead(dst, m, name), m.Payload...)
 }
 
-// AppendHead appends what comes before the payload's bytes.
+// AppendHead is Append without the bytes of m.Payload.
 func AppendHead(dst []byte, m *core.Message, name string) []byte {
 	dst = append(zmtp.AppendHead(dst, len(name), true), name...)
 	dst = zmtp.AppendHead(dst, headersSize(m.Headers), true)

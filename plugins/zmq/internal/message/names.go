@@ -8,21 +8,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/intern"
 )
 
-// inOrder is for how many lines the name that each had the last time is known.
-const inOrder = 8
+// cachedLines is the number of leading header lines whose names are cached by position.
+const cachedLines = 8
 
-// lineNames remembers names of messages and headers, so that one that comes again
-// takes no memory of its own.
-type lineNames struct {
+// nameCache avoids allocating message and header names that repeat.
+type nameCache struct {
 	intern.Table
-	order [inOrder]string // of the last header lines, as they came
+	byLine [cachedLines]string // the header name last seen on each line
 }
 
-// header splits line i of a header frame. It reports false for one that has no
-// colon. The name that the line had the last time is looked at first.
-func (n *lineNames) header(i int, line []byte) (name string, value []byte, ok bool) {
-	if i < inOrder {
-		name = n.order[i]
+// splitLine splits line i of a header frame into name and value, trying the cached name
+// first. It reports false if the line has no colon.
+func (n *nameCache) splitLine(i int, line []byte) (name string, value []byte, ok bool) {
+	if i < cachedLines {
+		name = n.byLine[i]
 		if k := len(name); k > 0 && len(line) > k && line[k] == ':' && string(line[:k]) == name {
 			return name, trim(line[k+1:]), true
 		}
@@ -32,14 +31,14 @@ func (n *lineNames) header(i int, line []byte) (name string, value []byte, ok bo
 		return "", nil, false
 	}
 	name = n.Intern(bytes.TrimSpace(before))
-	if i < inOrder && len(name) <= intern.Longest {
-		n.order[i] = name
+	if i < cachedLines && len(name) <= intern.MaxLen {
+		n.byLine[i] = name
 	}
 	return name, trim(after), true
 }
 
-// trim cuts blanks off both ends, a CR before the line's end among them. What
-// has none left is empty, not nil.
+// trim removes surrounding whitespace, including the CR of a CRLF. It returns an empty
+// slice, not nil, for an empty value.
 func trim(value []byte) []byte {
 	if value = bytes.TrimSpace(value); value == nil {
 		return []byte{}

@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// encodedSize returns the bytes of a message on the wire.
+// encodedSize returns the size of a message on the wire.
 func encodedSize(framing message.Framing, m *core.Message, name string, prefix [][]byte) int {
 	n := framing.Size(m, name)
 	for _, f := range prefix {
@@ -17,12 +17,13 @@ func encodedSize(framing message.Framing, m *core.Message, name string, prefix [
 	return n
 }
 
-// appendMessage appends a message, without its payload's bytes unless whole.
-func appendMessage(dst []byte, framing message.Framing, m *core.Message, name string, prefix [][]byte, whole bool) []byte {
+// appendMessage appends the prefix frames and then m. It omits the payload's bytes
+// unless withPayload is set.
+func appendMessage(dst []byte, framing message.Framing, m *core.Message, name string, prefix [][]byte, withPayload bool) []byte {
 	for _, f := range prefix {
 		dst = zmtp.AppendFrame(dst, f, true)
 	}
-	if whole {
+	if withPayload {
 		return framing.Append(dst, m, name)
 	}
 	return framing.AppendHead(dst, m, name)

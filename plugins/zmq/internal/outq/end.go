@@ -13,22 +13,23 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// ErrClosed is the cause of a queue that was aborted without one.
+// ErrClosed is the cause used when Abort is called with nil.
 var ErrClosed = errors.New("the endpoint is closed")
 
-// End takes nothing more and waits for nothing: once what waits is written the
-// connection is half-closed. Abort must follow.
-func (q *Queue) End() {
+// CloseWrite stops accepting messages and returns at once. The writer half-closes the
+// connection after writing the queued messages. The caller must still call Abort.
+func (q *Queue) CloseWrite() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.finishing = true
+	q.closing = true
 	q.wake()
 }
 
-// Finish is End, and waits: until the peer has ended the connection too, which
-// Abort tells, a write has failed, or ctx has ended.
-func (q *Queue) Finish(ctx context.Context) {
-	q.End()
+// Drain calls CloseWrite and waits until the queue is written and the peer has
+// disconnected, which the reader signals by calling Abort. It returns early if a write
+// fails or ctx ends.
+func (q *Queue) Drain(ctx context.Context) {
+	q.CloseWrite()
 	select {
 	case <-q.done:
 	case <-ctx.Done():
@@ -38,185 +39,186 @@ func (q *Queue) Finish(ctx context.Context) {
 		return
 	}
 	select {
-	case <-q.gone:
+	case <-q.aborted:
 	case <-ctx.Done():
 	}
 }
 
-// Err returns why the queue ended before Abort, or what Abort was given, nil
-// while neither has happened.
+// Err returns the write error or Abort cause that ended the queue, or nil.
 func (q *Queue) Err() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.cause
 }
 
-// Lost returns how many shared messages were not written whole when the queue
-// ended.
+// Lost returns the number of shared messages that were not fully written when the queue
+// was aborted.
 func (q *Queue) Lost() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.lost
 }
 
-// Abort ends the queue and its writer at once, also within a write; what the
-// operating system has not taken by then is not written. It returns the messages
-// that were not written whole, in order, to be sent elsewhere: their tickets are
-// not answered. Of the first a part may have left; the rest never follows, and a
-// peer makes nothing of a part of a message (RFC 23, framing). A second call
-// returns none. Where a write has failed before, its error is the cause.
+// Abort stops the writer at once, even in the middle of a write. cause becomes the
+// queue's error unless a write has already failed.
+//
+// It returns the messages that were not fully written, in order and with their tickets
+// still open, so that they can be sent elsewhere. The first may be partly written, but
+// peers discard partial messages (RFC 23). Pinned messages are refused instead, and
+// shared ones are counted as lost. Later calls return nil.
 func (q *Queue) Abort(cause error) []Unsent {
 	q.mu.Lock()
 	first := true
 	select {
-	case <-q.gone:
+	case <-q.aborted:
 		first = false
 	default:
-		close(q.gone)
+		close(q.aborted)
 		q.ended = true
 		q.cause = cmp.Or(q.cause, cause, ErrClosed)
 		q.wake()
 	}
 	q.mu.Unlock()
 	if first {
-		_ = q.nc.SetWriteDeadline(time.Unix(1, 0)) // the connection is closed already: the write has ended
+		_ = q.nc.SetWriteDeadline(time.Unix(1, 0)) // fails only if the connection is closed, which also ends the write
 	}
 	<-q.done
 	if !first {
 		return nil
 	}
-	return q.leave()
+	return q.takeUnsent()
 }
 
-// leave empties the queue once its writer has ended.
-func (q *Queue) leave() []Unsent {
+// takeUnsent empties the queue after the writer has exited.
+func (q *Queue) takeUnsent() []Unsent {
 	q.mu.Lock()
-	var left []Unsent
-	var answers []func()
+	var unsent []Unsent
+	var refusals []func()
 	for i := range q.waiting.len() {
 		e, cause := *q.waiting.at(i), q.cause
-		if e.fanned {
+		if e.fromShared {
 			q.lost++
 		}
 		switch {
-		case e.fanned:
-		case e.ticket.Bound:
-			answers = append(answers, func() { e.ticket.tell(pluginapi.Refused(unwritten(&e, cause))) })
+		case e.fromShared:
+		case e.ticket.Pinned:
+			refusals = append(refusals, func() { e.ticket.complete(pluginapi.Refused(unwrittenFault(&e, cause))) })
 		default:
-			left = append(left, e.unsent())
+			unsent = append(unsent, e.unsent())
 		}
 		q.release(&e)
 	}
-	q.waiting.cut(0)
-	q.bytes, q.begun, q.inWrite, q.control = 0, 0, 0, nil
-	q.account()
-	q.giveBack()
+	q.waiting.truncate(0)
+	q.bytes, q.partial, q.inFlight, q.commands = 0, 0, 0, nil
+	q.flushFreed()
+	q.trimMemory()
 	q.mu.Unlock()
-	for _, answer := range answers {
-		answer()
+	for _, refuse := range refusals {
+		refuse()
 	}
-	return left
+	return unsent
 }
 
-// TakeBack returns the messages that the writer has not in work, in order, to be
-// sent elsewhere, but for bound and shared ones behind which nothing is taken. It
-// is for a peer that does not read; OnRoom's function is called when it reads
-// again.
+// TakeBack removes and returns the messages that are not being written, in order, so
+// that they can be sent elsewhere. It takes only those after the last pinned or shared
+// message. Use it for a peer that has stopped reading; the OnRoom callback runs when
+// the peer reads again.
 func (q *Queue) TakeBack() []Unsent {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.ended || q.finishing {
+	if q.ended || q.closing {
 		return nil
 	}
 	keep := q.waiting.len()
-	for keep > q.inWrite && !q.waiting.at(keep-1).fanned && !q.waiting.at(keep-1).ticket.Bound {
+	for keep > q.inFlight && !q.waiting.at(keep-1).fromShared && !q.waiting.at(keep-1).ticket.Pinned {
 		keep--
 	}
-	var back []Unsent
+	var unsent []Unsent
 	for i := keep; i < q.waiting.len(); i++ {
 		e := q.waiting.at(i)
-		back = append(back, e.unsent())
+		unsent = append(unsent, e.unsent())
 		q.bytes -= int64(e.size)
 		q.release(e)
 	}
-	q.waiting.cut(keep)
+	q.waiting.truncate(keep)
 	q.full = true
-	return back
+	return unsent
 }
 
-// Oldest returns Ticket.I of the first shared message that waits, of those that
-// the writer has in work or of the others.
-func (q *Queue) Oldest(inWork bool) (i int, ok bool) {
+// OldestShared returns the Ticket.Index of the first message that is being written, or
+// of the first that is not if inFlight is false. It reports false if that message does
+// not exist or is not shared.
+func (q *Queue) OldestShared(inFlight bool) (i int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	at := 0
-	if !inWork {
-		at = q.inWrite
+	if !inFlight {
+		at = q.inFlight
 	}
-	if at >= q.waiting.len() || inWork && q.inWrite == 0 || !q.waiting.at(at).fanned {
+	if at >= q.waiting.len() || inFlight && q.inFlight == 0 || !q.waiting.at(at).fromShared {
 		return 0, false
 	}
-	return q.waiting.at(at).ticket.I, true
+	return q.waiting.at(at).ticket.Index, true
 }
 
-// Shed drops the shared messages that the writer has not in work and returns how
-// many they were.
-func (q *Queue) Shed() int {
+// DropShared drops the shared messages that are not being written and returns their
+// number.
+func (q *Queue) DropShared() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	keep := q.waiting.len()
-	for keep > q.inWrite && q.waiting.at(keep-1).fanned {
+	for keep > q.inFlight && q.waiting.at(keep-1).fromShared {
 		keep--
 		e := q.waiting.at(keep)
 		q.bytes -= int64(e.size)
 		q.release(e)
 	}
 	n := q.waiting.len() - keep
-	q.waiting.cut(keep)
-	q.account()
+	q.waiting.truncate(keep)
+	q.flushFreed()
 	return n
 }
 
-// Progress returns a number that is another one once the peer, or the operating
-// system on its behalf, has taken anything more.
+// Progress returns a number that changes whenever the peer, or its kernel, accepts more
+// bytes.
 func (q *Queue) Progress() int64 {
-	waits := 0
+	unacked := 0
 	if q.raw != nil {
-		_ = q.raw.Control(func(fd uintptr) { waits = unacknowledged(int(fd)) }) // closed: nothing is taken
+		_ = q.raw.Control(func(fd uintptr) { unacked = unacknowledged(int(fd)) }) // fails only if the connection is closed
 	}
-	return int64(q.Written()) - int64(waits)
+	return int64(q.Written()) - int64(unacked)
 }
 
-// Written returns how many bytes of messages were written since the queue began.
+// Written returns the total number of message bytes written.
 func (q *Queue) Written() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.written
 }
 
-// unwritten is the fault of a bound message that was not written whole.
-func unwritten(e *entry, cause error) *core.Fault {
+// unwrittenFault returns the fault for a pinned message that was not fully written.
+func unwrittenFault(e *entry, cause error) *core.Fault {
 	return fault.Passing(core.FaultUnavailable, "send it again",
 		"%s: the connection closed before the write finished (%v); the message was not sent", fault.PublishTo(e.name), cause)
 }
 
-// fail ends the queue after a write that failed. Who reads the connection is
-// given its end, as the other side may not have closed its own.
+// fail ends the queue after a write error. It also closes the read side to wake the
+// connection's reader, because the peer may keep its own side open.
 func (q *Queue) fail(err error) {
 	q.mu.Lock()
 	q.ended = true
 	q.cause = cmp.Or(q.cause, err)
 	q.mu.Unlock()
 	if h, ok := q.nc.(interface{ CloseRead() error }); ok {
-		_ = h.CloseRead() // it is at its end already
+		_ = h.CloseRead() // fails only if it is already closed
 	}
 }
 
-// answer confirms the messages that are written.
-func (q *Queue) answer() {
-	for i, t := range q.answers {
-		t.tell(pluginapi.Confirmed())
-		q.answers[i] = Ticket{}
+// confirmWritten confirms the messages that have been fully written.
+func (q *Queue) confirmWritten() {
+	for i, t := range q.toConfirm {
+		t.complete(pluginapi.Confirmed())
+		q.toConfirm[i] = Ticket{}
 	}
-	q.answers = q.answers[:0]
+	q.toConfirm = q.toConfirm[:0]
 }

@@ -24,7 +24,7 @@ import (
 func (q *Queue) begunBytes() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.begun
+	return q.partial
 }
 
 // What is written in part no peer can read: it is sent elsewhere, whole.
@@ -41,14 +41,14 @@ func TestPartlyWrittenIsNotSent(t *testing.T) {
 	waittest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
 	left := q.Abort(errors.New("the cable is cut"))
 	for i := range 3 {
-		if len(left) != 3 || left[i].Ticket().I != i || left[i].Size() < len(big.Payload) {
+		if len(left) != 3 || left[i].Ticket().Index != i || left[i].Size() < len(big.Payload) {
 			t.Fatalf("unsent %v, want all three whole", left)
 		}
 	}
 	if len(r.got) != 0 {
 		t.Errorf("receipts %v", r.got)
 	}
-	if q.Push(text("late"), "orders", nil, r.ticket(9)) || q.Room() {
+	if q.Push(text("late"), "orders", nil, r.ticket(9)) || q.HasRoom() {
 		t.Error("an ended queue takes messages")
 	}
 	if again := q.Abort(nil); again != nil {
@@ -76,7 +76,7 @@ func TestFates(t *testing.T) {
 		}()
 		var all [][]byte
 		for i := range rapid.IntRange(1, 60).Draw(rt, "n") {
-			size := rapid.SampledFrom([]int{0, 10, 300, 9000, copyMost + 1, 900_000}).Draw(rt, "size")
+			size := rapid.SampledFrom([]int{0, 10, 300, 9000, maxPayloadCopy + 1, 900_000}).Draw(rt, "size")
 			m := &core.Message{Name: "jobs", Payload: bytes.Repeat([]byte{byte(i + 1)}, size)}
 			if q.Push(m, "jobs", nil, r.ticket(i)) {
 				all = append(all, appendMessage(nil, message.Headers, m, "jobs", nil, true))
@@ -103,7 +103,7 @@ func TestFates(t *testing.T) {
 			case len(xs) > 1:
 				rt.Fatalf("message %d has %d receipts", i, len(xs))
 			case len(xs) == 0:
-				if u := left[unsent]; u.Ticket().I != i || !bytes.Equal(append(u.head, u.payload...), encoded) {
+				if u := left[unsent]; u.Ticket().Index != i || !bytes.Equal(append(u.head, u.payload...), encoded) {
 					rt.Fatalf("message %d is not what was handed back in its place", i)
 				}
 				if unsent++; unsent == 1 {
@@ -147,7 +147,7 @@ func TestWriteFails(t *testing.T) {
 			if _, err := near.Read(make([]byte, 1)); err == nil {
 				t.Error("who reads the connection sees no end")
 			}
-			q.Finish(t.Context()) // returns at once
+			q.Drain(t.Context()) // returns at once
 			left := q.Abort(errors.New("other"))
 			if c := r.count(pluginapi.ReceiptConfirmed); len(left)+c != n || len(left) == 0 {
 				t.Errorf("%d confirmed and %d unsent of %d", c, len(left), n)
@@ -169,7 +169,7 @@ func TestFinishEndsWithItsContext(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start := time.Now()
-		q.Finish(ctx)
+		q.Drain(ctx)
 		if left := q.Abort(nil); len(left) != 2 || len(r.got) != 0 || time.Since(start) != time.Second {
 			t.Errorf("%d unsent and receipts %v after %v, want 2 and none after 1s", len(left), r.got, time.Since(start))
 		}
@@ -184,7 +184,7 @@ func TestFinishWaitsForThePeersEnd(t *testing.T) {
 	finished := make(chan struct{})
 	go func() {
 		defer close(finished)
-		q.Finish(t.Context())
+		q.Drain(t.Context())
 	}()
 	if b, err := io.ReadAll(far); err != nil || !bytes.HasSuffix(b, []byte("last")) {
 		t.Fatalf("the peer reads %q, %v", b, err)
@@ -208,10 +208,10 @@ func TestBoundMessagesStay(t *testing.T) {
 	r := newReceipts()
 	q.Push(&core.Message{Payload: make([]byte, 16<<20)}, "", nil, r.ticket(0))
 	bound := r.ticket(1)
-	bound.Bound = true
+	bound.Pinned = true
 	q.Push(text("x"), "jobs", nil, bound)
 	waittest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
-	if left := q.Abort(nil); len(left) != 1 || left[0].Ticket().I != 0 {
+	if left := q.Abort(nil); len(left) != 1 || left[0].Ticket().Index != 0 {
 		t.Errorf("handed back %v, want the one that is not bound", left)
 	}
 	if x := r.got[1]; len(x) != 1 || x[0].Status != pluginapi.ReceiptRefused || !strings.Contains(x[0].Fault.Message, "not sent") {

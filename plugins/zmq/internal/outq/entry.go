@@ -4,35 +4,36 @@ package outq
 
 import "unsafe"
 
-// entry is one message that waits.
+// entry is one queued message. On the wire it is head followed by tail.
 type entry struct {
-	head   []byte  // what is copied of it, in chunk
-	chunk  *chunk  // nil where nothing is copied
-	from   int     // of head in chunk
-	tail   []byte  // what is written from where it lies
-	shared *Shared // that tail belongs to
-	fanned bool    // one of several copies: nobody else takes it when it is not written
-	size   int     // on the wire
-	name   string
-	ticket Ticket
+	head       []byte  // the bytes copied into chunk
+	chunk      *chunk  // nil if nothing was copied
+	offset     int     // offset of head in chunk
+	tail       []byte  // the bytes written without copying
+	shared     *Shared // the owner of tail, if any
+	fromShared bool    // added by PushShared; dropped, not rerouted, if unwritten
+	size       int     // bytes on the wire
+	name       string
+	ticket     Ticket
 }
 
-// place is the memory of one entry in a ring, of which up to half is not used.
-const place = 2 * int64(unsafe.Sizeof(entry{}))
+// entryOverhead is the memory of one entry in a ring, which may be half empty.
+const entryOverhead = 2 * int64(unsafe.Sizeof(entry{}))
 
-// cost is what a shared message takes in this queue alone.
+// cost returns the memory that a shared message uses in this queue, excluding the
+// shared buffer.
 func (e *entry) cost() int64 {
 	if e.shared != nil {
-		return place
+		return entryOverhead
 	}
-	return place + int64(len(e.head))
+	return entryOverhead + int64(len(e.head))
 }
 
-// Unsent is a message that was not written whole, ready to be given to another
-// queue by PushUnsent.
+// Unsent is a message that was not fully written. Pass it to PushUnsent of another
+// queue.
 type Unsent struct {
 	head    []byte
-	payload []byte // the caller's, as given to Push
+	payload []byte // the publisher's slice, not a copy
 	name    string
 	ticket  Ticket
 }
@@ -40,23 +41,23 @@ type Unsent struct {
 // Name returns the name that the message was published under.
 func (u *Unsent) Name() string { return u.name }
 
-// Ticket returns who is told what becomes of the message.
+// Ticket returns the message's ticket.
 func (u *Unsent) Ticket() Ticket { return u.ticket }
 
-// Size returns the message's bytes on the wire.
+// Size returns the size of the message on the wire.
 func (u *Unsent) Size() int { return len(u.head) + len(u.payload) }
 
-// unsent returns the message with memory of its own.
+// unsent converts e to an Unsent, copying head out of its chunk.
 func (e *entry) unsent() Unsent {
 	return Unsent{head: append([]byte(nil), e.head...), payload: e.tail, name: e.name, ticket: e.ticket}
 }
 
-// ringLeast is the room of a ring that is kept while it is empty.
-const ringLeast = 64
+// minRingSize is a ring's initial capacity, and the most that it keeps when idle.
+const minRingSize = 64
 
-// ring is a queue of entries that grows.
+// ring is a growable ring buffer of entries.
 type ring struct {
-	slots []entry // a power of two
+	slots []entry // its length is a power of two
 	first int
 	n     int
 }
@@ -68,7 +69,7 @@ func (r *ring) at(i int) *entry { return &r.slots[(r.first+i)&(len(r.slots)-1)] 
 
 func (r *ring) push(e entry) {
 	if r.n == len(r.slots) {
-		slots := make([]entry, max(ringLeast, 2*r.n))
+		slots := make([]entry, max(minRingSize, 2*r.n))
 		for i := range r.n {
 			slots[i] = *r.at(i)
 		}
@@ -78,24 +79,24 @@ func (r *ring) push(e entry) {
 	*r.at(r.n - 1) = e
 }
 
-// pop forgets the first entry.
+// pop removes the first entry.
 func (r *ring) pop() {
 	*r.at(0) = entry{}
 	r.first = (r.first + 1) & (len(r.slots) - 1)
 	r.n--
 }
 
-// cut forgets all entries from the n-th on.
-func (r *ring) cut(n int) {
+// truncate keeps only the first n entries.
+func (r *ring) truncate(n int) {
 	for i := n; i < r.n; i++ {
 		*r.at(i) = entry{}
 	}
 	r.n = n
 }
 
-// shrink gives back what an empty ring no longer needs.
+// shrink frees the slots of an empty ring that has grown.
 func (r *ring) shrink() {
-	if r.n == 0 && len(r.slots) > ringLeast {
+	if r.n == 0 && len(r.slots) > minRingSize {
 		*r = ring{}
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// connected returns the two ends of a connection of the network.
+// connected returns both ends of a connection on the given network.
 func connected(tb testing.TB, network string) (near, far net.Conn) {
 	tb.Helper()
 	addr := "127.0.0.1:0"
@@ -41,7 +41,7 @@ func connected(tb testing.TB, network string) (near, far net.Conn) {
 	return near, far
 }
 
-// receipts collects what became of messages.
+// receipts collects receipts.
 type receipts struct {
 	mu  sync.Mutex
 	got map[int][]pluginapi.Receipt
@@ -57,7 +57,7 @@ func (r *receipts) done(i int, x pluginapi.Receipt) {
 	r.mu.Unlock()
 }
 
-func (r *receipts) ticket(i int) Ticket { return Ticket{Done: r.done, I: i} }
+func (r *receipts) ticket(i int) Ticket { return Ticket{Done: r.done, Index: i} }
 
 func (r *receipts) count(s pluginapi.ReceiptStatus) int {
 	r.mu.Lock()
@@ -87,9 +87,9 @@ func text(s string) *core.Message {
 	return &core.Message{Name: "jobs", Payload: []byte(s)}
 }
 
-// finished is a context that ends once all of a queue is written: the far end of
-// a test's connection does not end by itself.
-func finished(tb testing.TB, q *Queue) context.Context {
+// untilDrained returns a context that ends once q is fully written. Drain needs it,
+// because the test's peer never disconnects.
+func untilDrained(tb testing.TB, q *Queue) context.Context {
 	ctx, cancel := context.WithCancel(tb.Context())
 	go func() {
 		defer cancel()

@@ -10,44 +10,44 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// chunkSize is the memory that messages are copied into, one write's worth.
+// chunkSize is the size of a pooled chunk, enough for one write.
 const chunkSize = 64 << 10
 
-// The sizes of shared messages whose memory is used again: from 1 KiB to 2 MiB,
-// each doubling in eight steps, so that little of it is left over. Smaller ones
-// have the least, larger ones are left to the garbage collector.
+// Size classes for pooled shared messages, from 1 KiB to 2 MiB. Each doubling has eight
+// steps, to waste little space. Smaller messages use the first class, and larger ones
+// are not pooled.
 const (
-	leastBits = 10
-	mostBits  = 21
-	stepBits  = 3
-	classes   = (mostBits-leastBits)<<stepBits + 1
+	minClassBits = 10
+	maxClassBits = 21
+	stepBits     = 3
+	classes      = (maxClassBits-minClassBits)<<stepBits + 1
 )
 
-// shareLeast is the largest shared message that is copied into each queue:
-// cheaper than a segment of its own.
-const shareLeast = 2 << 10
+// maxSharedCopy is the size up to which a shared message is copied into each queue,
+// which is cheaper than a separate writev segment.
+const maxSharedCopy = 2 << 10
 
-// Memory is what encoded messages lie in. Its zero value is ready; it is given
-// back to the garbage collector while it is not used.
+// Memory pools the buffers for encoded messages. The zero value is ready to use. The
+// garbage collector frees unused buffers.
 type Memory struct {
 	chunks sync.Pool // of *chunk
 	shared [classes]sync.Pool
 	held   atomic.Int64
 }
 
-// Held returns how many bytes shared messages hold that wait in queues: each
-// once, or once for each queue where it is copied, and its place in each queue.
+// Held returns the bytes used by queued shared messages. It counts each shared buffer
+// once, plus the copies and entry overhead in every queue.
 func (m *Memory) Held() int64 { return m.held.Load() }
 
-// chunk holds messages one after the other. It is used again once all of them
-// are done.
+// chunk holds consecutive encoded messages. It is reused once all of them have left the
+// queue.
 type chunk struct {
 	buf  []byte
-	held int // messages in it that wait
+	refs int // queued messages in this chunk
 }
 
-// chunk returns an empty chunk with room for size bytes at least.
-func (m *Memory) chunk(size int) *chunk {
+// getChunk returns an empty chunk with room for at least size bytes.
+func (m *Memory) getChunk(size int) *chunk {
 	if size > chunkSize {
 		return &chunk{buf: make([]byte, 0, size)}
 	}
@@ -57,8 +57,8 @@ func (m *Memory) chunk(size int) *chunk {
 	return &chunk{buf: make([]byte, 0, chunkSize)}
 }
 
-// put takes back a chunk that holds nothing.
-func (m *Memory) put(c *chunk) {
+// putChunk returns an unused chunk to the pool.
+func (m *Memory) putChunk(c *chunk) {
 	if cap(c.buf) != chunkSize {
 		return
 	}
@@ -67,25 +67,24 @@ func (m *Memory) put(c *chunk) {
 	m.chunks.Put(c)
 }
 
-// Shared is one encoded message for several queues. Its memory is used again
-// when the last of them has written it.
+// Shared is a reference-counted encoded message that several queues can hold.
 type Shared struct {
 	bytes  []byte
 	memory *Memory
 	refs   atomic.Int32
 }
 
-// Share returns a message of up to size bytes, which encode appends, with one
-// reference: the caller's.
-func (m *Memory) Share(size int, encode func(dst []byte) []byte) *Shared {
-	s := m.room(size)
+// NewShared returns a Shared that holds the output of encode, which must append at most
+// size bytes. The caller owns one reference.
+func (m *Memory) NewShared(size int, encode func(dst []byte) []byte) *Shared {
+	s := m.getShared(size)
 	s.bytes = encode(s.bytes[:0])
 	s.refs.Store(1)
 	m.held.Add(int64(cap(s.bytes)))
 	return s
 }
 
-func (m *Memory) room(size int) *Shared {
+func (m *Memory) getShared(size int) *Shared {
 	class, size := classOf(size)
 	if class < 0 {
 		return &Shared{memory: m, bytes: make([]byte, 0, size)}
@@ -96,35 +95,35 @@ func (m *Memory) room(size int) *Shared {
 	return &Shared{memory: m, bytes: make([]byte, 0, size)}
 }
 
-// classOf returns the class that holds size bytes and how many it holds; -1 and
-// size where there is none.
-func classOf(size int) (class, holds int) {
+// classOf returns the size class for size bytes and its capacity. It returns -1 and
+// size if size is too large to pool.
+func classOf(size int) (class, capacity int) {
 	switch {
-	case size <= 1<<leastBits:
-		return 0, 1 << leastBits
-	case size > 1<<mostBits:
+	case size <= 1<<minClassBits:
+		return 0, 1 << minClassBits
+	case size > 1<<maxClassBits:
 		return -1, size
 	}
-	below := bits.Len(uint(size-1)) - 1 // size is over this power of two, and at most the next
+	below := bits.Len(uint(size-1)) - 1 // 2^below < size <= 2^(below+1)
 	step := 1 << (below - stepBits)
 	n := (size - 1<<below + step - 1) / step
-	return (below-leastBits)<<stepBits + n, 1<<below + n*step
+	return (below-minClassBits)<<stepBits + n, 1<<below + n*step
 }
 
 func (s *Shared) retain() { s.refs.Add(1) }
 
-// Size returns the bytes of the message on the wire.
+// Size returns the size of the message on the wire.
 func (s *Shared) Size() int { return len(s.bytes) }
 
-// Release gives one reference back. The caller of Share calls it once, after the
+// Release drops one reference. The caller of NewShared must call it once, after the
 // last PushShared.
 func (s *Shared) Release() {
 	if s.refs.Add(-1) > 0 {
 		return
 	}
 	s.memory.held.Add(-int64(cap(s.bytes)))
-	class, holds := classOf(cap(s.bytes))
-	if class < 0 || holds != cap(s.bytes) {
+	class, capacity := classOf(cap(s.bytes))
+	if class < 0 || capacity != cap(s.bytes) {
 		return
 	}
 	poison.Bytes(s.bytes[:cap(s.bytes)])

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package outq is what waits to be written to one connection: a bounded queue
-// of whole messages and a goroutine that writes them, many with one call. It
-// knows of every message whether the operating system has all of it.
+// Package outq is the send queue of one connection.
+//
+// [Queue.Push] encodes a message into pooled [Memory] and queues it. A writer goroutine
+// writes many messages per system call, and confirms each [Ticket] once the operating
+// system has the whole message. When the connection ends, [Queue.Abort] returns the
+// remaining messages as [Unsent] values for another queue. A [Shared] message is
+// encoded once for several queues.
 package outq
 
 import (
@@ -15,96 +19,100 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// The limits of a queue that are used where none are given.
+// Defaults for zero Limits fields.
 const (
 	DefaultMessages = 1000
 	DefaultBytes    = 64 << 20
 )
 
-// copyMost is the largest payload that is copied behind its headers. A larger
-// one is written from where it lies, beside the copied ones in one call: to copy
-// it costs more than a segment of its own.
-const copyMost = 16 << 10
+// maxPayloadCopy is the size up to which a payload is copied next to its headers. For a
+// larger payload, a separate writev segment is cheaper than the copy.
+const maxPayloadCopy = 16 << 10
 
-// maxControl bounds the bytes of control frames that wait. They are answers to a
-// peer that asks and does not read; it is not worth more.
-const maxControl = 64 << 10
+// maxCommandBytes limits the queued commands. They pile up only for a peer that sends
+// PINGs and does not read, so the limit is small.
+const maxCommandBytes = 64 << 10
 
-// Limits bound one queue.
+// Limits configures one queue.
 type Limits struct {
-	// Messages is how many messages wait at most, those being written included.
-	// The default is 1000.
+	// Messages limits the queued messages, including those being written. The default
+	// is 1000.
 	Messages int
-	// Bytes is how many bytes of them, as they are on the wire. One larger message
-	// still goes alone. The default is 64 MiB.
+	// Bytes limits their total size on the wire. An empty queue accepts a message of
+	// any size. The default is 64 MiB.
 	Bytes int64
-	// Memory is what encoded messages lie in, shared by the queues of one endpoint.
-	// A queue without one has its own.
+	// Memory is the buffer pool that an endpoint's queues share. If nil, the queue
+	// creates its own.
 	Memory *Memory
 	// Framing is how Push encodes messages.
 	Framing message.Framing
 }
 
-// Ticket says who is told what became of a message.
+// Ticket is the callback for a message's receipt.
 type Ticket struct {
-	// Done is called once, from any goroutine and under no lock of the queue, nil =
-	// nobody asks. It must not call Abort.
-	Done func(i int, r pluginapi.Receipt)
-	I    int
-	// Bound says that the message goes to this peer or to none: Abort refuses it
-	// where it was not written whole, and does not return it.
-	Bound bool
+	// Done, if not nil, is called once with Index and the receipt. It may run on any
+	// goroutine, without the queue's lock, and must not call Abort.
+	Done  func(i int, r pluginapi.Receipt)
+	Index int
+	// Pinned ties the message to this peer. If it was not fully written, Abort refuses
+	// it instead of returning it.
+	Pinned bool
 }
 
-// tell answers the ticket.
-func (t Ticket) tell(r pluginapi.Receipt) {
+// complete passes r to Done, if it is set.
+func (t Ticket) complete(r pluginapi.Receipt) {
 	if t.Done != nil {
-		t.Done(t.I, r)
+		t.Done(t.Index, r)
 	}
 }
 
-// Queue writes messages to one connection in the order of Push. It reads
-// nothing. All methods may be called from any goroutine.
+// Queue writes messages to one connection, in order. It never reads. It is safe for
+// concurrent use.
 //
-// It goes through three phases: it takes messages; behind End, or Finish, those
-// it has are written and the connection is half-closed; Abort ends it. A write that fails ends it as
-// well, and closes the connection's reading side, so that who reads there sees
-// the end.
+// It has three phases:
+//
+//  1. It accepts messages.
+//  2. After CloseWrite or Drain, it writes the remaining messages and half-closes the
+//     connection.
+//  3. Abort ends it.
+//
+// A failed write also ends it, and closes the connection's read side so that the reader
+// notices.
 type Queue struct {
 	nc     net.Conn
-	raw    syscall.RawConn // nil where there is none
+	raw    syscall.RawConn // nil if nc has no file descriptor
 	limits Limits
 	memory *Memory
 
-	mu        sync.Mutex
-	work      sync.Cond // the writer has something to do
-	idle      bool      // the writer waits for work
-	waiting   ring
-	bytes     int64  // of waiting
-	filling   *chunk // encoded messages are appended to it
-	control   []byte // frames that go before the next message
-	full      bool   // a message had no room
-	behind    bool   // more than half was used
-	onRoom    func()
-	begun     int // bytes of the first waiting message that are written
-	written   uint64
-	inWrite   int // messages that the writer has in work
-	finishing bool
-	ended     bool
-	cause     error // of the end
-	lost      int   // shared messages that were not written whole
-	freed     int64 // of shared messages, to be told to the memory
+	mu       sync.Mutex
+	work     sync.Cond // wakes the writer
+	idle     bool      // the writer waits for work
+	waiting  ring
+	bytes    int64  // total size of the waiting messages
+	current  *chunk // the chunk that new messages are encoded into
+	commands []byte // encoded commands, written before the next message
+	full     bool   // a message was rejected; call onRoom when there is room
+	overHalf bool   // call onRoom when the queue is half empty again
+	onRoom   func()
+	partial  int // bytes already written of the first waiting message
+	written  uint64
+	inFlight int // messages in the writer's current batch
+	closing  bool
+	ended    bool
+	cause    error // why the queue ended
+	lost     int   // shared messages that were not fully written
+	freed    int64 // released bytes not yet subtracted from memory.held
 
-	gone chan struct{} // Abort was called
-	done chan struct{} // the writer has ended
+	aborted chan struct{} // closed by Abort
+	done    chan struct{} // closed when the writer exits
 
-	// Of the writer alone.
-	write   write
-	answers []Ticket
+	// Used only by the writer goroutine.
+	batch     writeBatch
+	toConfirm []Ticket
 }
 
-// New returns a queue for an open connection and starts its writer, which ends
-// with Abort. The queue does not close the connection.
+// New returns a queue for nc and starts its writer, which runs until Abort. The queue
+// does not close the connection.
 func New(nc net.Conn, l Limits) *Queue {
 	if l.Messages <= 0 {
 		l.Messages = DefaultMessages
@@ -115,144 +123,144 @@ func New(nc net.Conn, l Limits) *Queue {
 	if l.Memory == nil {
 		l.Memory = &Memory{}
 	}
-	q := &Queue{nc: nc, limits: l, memory: l.Memory, gone: make(chan struct{}), done: make(chan struct{})}
+	q := &Queue{nc: nc, limits: l, memory: l.Memory, aborted: make(chan struct{}), done: make(chan struct{})}
 	q.work.L = &q.mu
 	if sc, ok := nc.(syscall.Conn); ok {
 		q.raw, _ = sc.SyscallConn()
 	}
-	q.write.init()
+	q.batch.init()
 	go q.run()
 	return q
 }
 
-// Push takes a message under a name, with frames before that name. A payload of
-// up to 16 KiB is copied; a larger one and its bytes must stay as they are until
-// the ticket is answered. It never waits. It reports false where there is no room
-// or the queue takes nothing more; then the ticket is not answered.
+// Push queues m under name, after the prefix frames. It never blocks. If the queue is
+// full or closed, it reports false and does not complete the ticket.
+//
+// A payload of up to 16 KiB is copied. A larger one must not be modified until the
+// ticket is completed.
 func (q *Queue) Push(m *core.Message, name string, prefix [][]byte, t Ticket) bool {
 	size := encodedSize(q.limits.Framing, m, name, prefix)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.take(int64(size)) {
+	if !q.admit(int64(size)) {
 		return false
 	}
 	e := entry{size: size, name: m.Name, ticket: t}
 	head := size
-	if len(m.Payload) > copyMost {
+	if len(m.Payload) > maxPayloadCopy {
 		e.tail = m.Payload
 		head -= len(m.Payload)
 	}
 	q.encode(&e, head, func(dst []byte) []byte { return appendMessage(dst, q.limits.Framing, m, name, prefix, e.tail == nil) })
-	q.enter(e)
+	q.enqueue(e)
 	return true
 }
 
-// PushUnsent takes a message that another queue has not written, as Push does.
+// PushUnsent is like Push, for a message that another queue did not write.
 func (q *Queue) PushUnsent(u *Unsent) bool {
 	size := len(u.head) + len(u.payload)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.take(int64(size)) {
+	if !q.admit(int64(size)) {
 		return false
 	}
 	e := entry{size: size, name: u.name, tail: u.payload, ticket: u.ticket}
 	q.encode(&e, len(u.head), func(dst []byte) []byte { return append(dst, u.head...) })
-	q.enter(e)
+	q.enqueue(e)
 	return true
 }
 
-// PushShared takes a message that is encoded already and goes to several
-// queues, as Push does. The queue holds a reference of its own to it, and
-// t.I is what Oldest says of it.
+// PushShared is like Push, for an already encoded message. The queue keeps its own
+// reference to s, or a copy. OldestShared reports t.Index.
 func (q *Queue) PushShared(s *Shared, t Ticket) bool {
 	size := len(s.bytes)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.take(int64(size)) {
+	if !q.admit(int64(size)) {
 		return false
 	}
-	e := entry{size: size, ticket: t, fanned: true}
-	if size <= shareLeast {
+	e := entry{size: size, ticket: t, fromShared: true}
+	if size <= maxSharedCopy {
 		q.encode(&e, size, func(dst []byte) []byte { return append(dst, s.bytes...) })
 	} else {
 		s.retain()
 		e.shared, e.tail = s, s.bytes
 	}
 	q.memory.held.Add(e.cost())
-	q.enter(e)
+	q.enqueue(e)
 	return true
 }
 
-// Control takes an encoded command, which goes between two messages and before
-// those that the writer has not in work. It reports false when the peer lets too
-// many of them wait: it should be closed.
-func (q *Queue) Control(frame []byte) bool {
+// PushCommand queues an encoded command, ahead of all messages that are not being
+// written yet. It reports false if too many commands are queued, in which case the
+// caller should close the peer.
+func (q *Queue) PushCommand(frame []byte) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.ended || q.finishing {
-		return true // nobody is there to be told, or will be soon
+	if q.ended || q.closing {
+		return true // the connection is ending, so drop the command
 	}
-	if len(q.control)+len(frame) > maxControl {
+	if len(q.commands)+len(frame) > maxCommandBytes {
 		return false
 	}
-	q.control = append(q.control, frame...)
+	q.commands = append(q.commands, frame...)
 	q.wake()
 	return true
 }
 
-// Room reports whether a message of ordinary size would be taken. Where it is
-// not, OnRoom's function is called when that changes.
-func (q *Queue) Room() bool {
+// HasRoom reports whether the queue is open and below its limits. If it is full, the
+// OnRoom callback runs when there is room again.
+func (q *Queue) HasRoom() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.take(0)
+	return q.admit(0)
 }
 
-// Level is how much of a queue is used.
+// Level describes how full a queue is.
 type Level int
 
 // The levels of a queue.
 const (
-	Easy   Level = iota // half of it at most
-	Behind              // more
-	Full                // a message has no room
-	Ended               // nothing is taken any more
+	UnderHalf Level = iota // at most half full
+	OverHalf               // more than half full
+	Full                   // the message does not fit
+	Ended                  // the queue accepts no more messages
 )
 
-// Left is what is left of a queue, and of half of it, which may be less than
-// nothing.
-type Left struct {
+// Free is the space left until a queue is full, and until it is half full. The values
+// may be negative.
+type Free struct {
 	Messages, HalfMessages int
 	Bytes, HalfBytes       int64
 }
 
-// Level returns how much of the queue is used with a message of size bytes, what
-// is left without it, and what Written says. Where more than half is used,
-// OnRoom's function is called when that changes.
-func (q *Queue) Level(size int) (Level, Left, uint64) {
+// Level returns how full the queue would be with another size bytes. It also returns
+// the current free space and the value of Written. If the level is OverHalf or Full,
+// the OnRoom callback runs when it drops.
+func (q *Queue) Level(size int) (Level, Free, uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n := q.waiting.len()
-	left := Left{
+	free := Free{
 		Messages: q.limits.Messages - n, HalfMessages: q.limits.Messages/2 - n,
 		Bytes: q.limits.Bytes - q.bytes, HalfBytes: q.limits.Bytes/2 - q.bytes,
 	}
 	switch {
-	case q.ended || q.finishing:
-		return Ended, left, q.written
-	case q.half(int64(size)):
-		return Easy, left, q.written
+	case q.ended || q.closing:
+		return Ended, free, q.written
+	case q.fitsInHalf(int64(size)):
+		return UnderHalf, free, q.written
 	}
-	q.behind = true
-	if q.take(int64(size)) {
-		return Behind, left, q.written
+	q.overHalf = true
+	if q.admit(int64(size)) {
+		return OverHalf, free, q.written
 	}
-	return Full, left, q.written
+	return Full, free, q.written
 }
 
-// OnRoom sets what is called when a queue that had no room has some again, or one
-// that was behind is not any more. It is called from the writer's goroutine under
-// no lock of the queue, and must not call Abort.
+// OnRoom sets a callback for when a full queue has room again, or a queue reported as
+// OverHalf is half empty again. f runs on the writer goroutine, without the queue's
+// lock, and must not call Abort.
 func (q *Queue) OnRoom(f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -266,10 +274,10 @@ func (q *Queue) Depth() (messages int, bytes int64) {
 	return q.waiting.len(), q.bytes
 }
 
-// take reports whether there is room for size bytes more and remembers that
-// there was not; q.mu is held.
-func (q *Queue) take(size int64) bool {
-	if q.ended || q.finishing {
+// admit reports whether the queue accepts another size bytes, and sets q.full if they
+// do not fit. q.mu must be held.
+func (q *Queue) admit(size int64) bool {
+	if q.ended || q.closing {
 		return false
 	}
 	if !q.fits(size) {
@@ -279,44 +287,43 @@ func (q *Queue) take(size int64) bool {
 	return true
 }
 
-// fits reports whether size bytes more are within the limits; q.mu is held.
+// fits reports whether another size bytes are within the limits. q.mu must be held.
 func (q *Queue) fits(size int64) bool {
 	n := q.waiting.len()
 	return n == 0 || n < q.limits.Messages && q.bytes < q.limits.Bytes && q.bytes+size <= q.limits.Bytes
 }
 
-// half reports whether size bytes more are within half of the limits; q.mu is
-// held.
-func (q *Queue) half(size int64) bool {
+// fitsInHalf is like fits, for half the limits.
+func (q *Queue) fitsInHalf(size int64) bool {
 	n := q.waiting.len()
 	return n == 0 || n < q.limits.Messages/2 && q.bytes+size <= q.limits.Bytes/2
 }
 
-// encode appends what is copied of a message to the chunk that is being filled;
-// q.mu is held.
+// encode stores the size bytes that appendTo produces in a chunk, as e.head. q.mu must
+// be held.
 func (q *Queue) encode(e *entry, size int, appendTo func(dst []byte) []byte) {
-	c := q.filling
+	c := q.current
 	if c == nil || cap(c.buf)-len(c.buf) < size {
-		if c != nil && c.held == 0 {
-			q.memory.put(c)
+		if c != nil && c.refs == 0 {
+			q.memory.putChunk(c)
 		}
-		c = q.memory.chunk(size)
-		q.filling = c
+		c = q.memory.getChunk(size)
+		q.current = c
 	}
-	e.chunk, e.from = c, len(c.buf)
+	e.chunk, e.offset = c, len(c.buf)
 	c.buf = appendTo(c.buf)
-	e.head = c.buf[e.from:]
-	c.held++
+	e.head = c.buf[e.offset:]
+	c.refs++
 }
 
-// enter puts an encoded message into the queue; q.mu is held.
-func (q *Queue) enter(e entry) {
+// enqueue adds e and wakes the writer. q.mu must be held.
+func (q *Queue) enqueue(e entry) {
 	q.waiting.push(e)
 	q.bytes += int64(e.size)
 	q.wake()
 }
 
-// wake lets the writer go on; q.mu is held.
+// wake wakes the writer if it is idle. q.mu must be held.
 func (q *Queue) wake() {
 	if q.idle {
 		q.idle = false

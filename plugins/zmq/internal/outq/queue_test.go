@@ -21,7 +21,7 @@ func TestWritesInOrder(t *testing.T) {
 			q := New(near, Limits{Messages: 1 << 20})
 			r := newReceipts()
 			var want []byte
-			sizes := []int{0, 1, 255, 256, 5000, copyMost, copyMost + 1, 300_000, 2 << 20}
+			sizes := []int{0, 1, 255, 256, 5000, maxPayloadCopy, maxPayloadCopy + 1, 300_000, 2 << 20}
 			n := 0
 			for round := range 5 {
 				for _, size := range sizes {
@@ -57,7 +57,7 @@ func TestWritesInOrder(t *testing.T) {
 					t.Errorf("%d bytes came, not the %d expected", len(b), len(want))
 				}
 			}()
-			q.Finish(ctx)
+			q.Drain(ctx)
 			r.await(t, n)
 			if c := r.count(pluginapi.ReceiptConfirmed); c != n {
 				t.Errorf("%d confirmed, want %d", c, n)

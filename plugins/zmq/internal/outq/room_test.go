@@ -26,12 +26,12 @@ func TestRoom(t *testing.T) {
 			t.Fatalf("message %d taken: %v", i, got)
 		}
 	}
-	if q.Room() || len(room) > 0 {
+	if q.HasRoom() || len(room) > 0 {
 		t.Fatal("a full queue has room")
 	}
 	go io.Copy(io.Discard, far)
 	<-room
-	if !q.Room() {
+	if !q.HasRoom() {
 		t.Error("no room after OnRoom")
 	}
 	r.await(t, 2)
@@ -67,10 +67,10 @@ func TestControlGoesBetweenMessages(t *testing.T) {
 	waittest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
 	q.Push(second, "", nil, r.ticket(1))
 	command := []byte("\x04\x05\x04PONG")
-	if !q.Control(command) {
+	if !q.PushCommand(command) {
 		t.Fatal("no room for a command")
 	}
-	go q.Finish(t.Context())
+	go q.Drain(t.Context())
 	got, err := io.ReadAll(far)
 	if err != nil {
 		t.Fatal(err)
@@ -90,16 +90,16 @@ func TestControlIsBounded(t *testing.T) {
 	q.Push(&core.Message{Payload: make([]byte, 16<<20)}, "", nil, Ticket{})
 	command := make([]byte, 30)
 	n := 0
-	for q.Control(command) {
+	for q.PushCommand(command) {
 		if n++; n > 1<<20 {
 			t.Fatal("commands are taken without end")
 		}
 	}
-	if n < maxControl/len(command) {
+	if n < maxCommandBytes/len(command) {
 		t.Errorf("%d commands, then no more", n)
 	}
 	q.Abort(nil)
-	if !q.Control(command) {
+	if !q.PushCommand(command) {
 		t.Error("an ended queue asks for the peer to be closed")
 	}
 }
@@ -114,7 +114,7 @@ func TestSharedMemory(t *testing.T) {
 	}
 	m := &core.Message{Name: "events", Payload: bytes.Repeat([]byte("x"), 1<<20)}
 	size := message.Size(m, "events")
-	s := memory.Share(size, func(dst []byte) []byte { return message.Append(dst, m, "events") })
+	s := memory.NewShared(size, func(dst []byte) []byte { return message.Append(dst, m, "events") })
 	r := newReceipts()
 	for i, q := range all {
 		if !q.PushShared(s, r.ticket(i)) || !q.PushShared(s, Ticket{}) {
@@ -124,7 +124,7 @@ func TestSharedMemory(t *testing.T) {
 	s.Release()
 	for i := range 2 {
 		go io.Copy(io.Discard, ends[i])
-		all[i].Finish(finished(t, all[i]))
+		all[i].Drain(untilDrained(t, all[i]))
 		all[i].Abort(nil)
 		if n := all[i].Lost(); n != 0 {
 			t.Errorf("queue %d has lost %d", i, n)
@@ -166,8 +166,8 @@ func TestIdleQueueKeepsNothing(t *testing.T) {
 		return q.idle
 	})
 	q.mu.Lock()
-	if q.filling != nil || len(q.waiting.slots) > ringLeast || cap(q.answers) > keptAnswers {
-		t.Errorf("kept: chunk %v, %d slots, %d answers", q.filling != nil, len(q.waiting.slots), cap(q.answers))
+	if q.current != nil || len(q.waiting.slots) > minRingSize || cap(q.toConfirm) > idleSliceCap {
+		t.Errorf("kept: chunk %v, %d slots, %d answers", q.current != nil, len(q.waiting.slots), cap(q.toConfirm))
 	}
 	q.mu.Unlock()
 	q.Abort(nil)

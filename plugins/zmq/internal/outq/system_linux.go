@@ -4,8 +4,8 @@ package outq
 
 import "golang.org/x/sys/unix"
 
-// unacknowledged is how many bytes that were written the other side has not got,
-// 0 where the system does not say.
+// unacknowledged returns the number of written bytes that the peer has not received, or
+// 0 if that is unknown.
 func unacknowledged(fd int) int {
 	n, err := unix.IoctlGetInt(fd, unix.TIOCOUTQ)
 	if err != nil {

@@ -9,35 +9,35 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The bounds of what one call writes. What is in it goes on waiting for a peer
-// that does not read, whatever the rest of the queue does.
+// Limits on one batch. They are small because messages in a batch cannot be dropped or
+// rerouted if the peer stops reading.
 const (
 	writeBytes    = 64 << 10
 	writeMessages = 256
 )
 
-// write is one call's worth of messages.
-type write struct {
-	segments [][]byte // not written yet
-	all      [][]byte // the memory of segments
-	control  []byte   // its first segment, where there are commands
-	lead     int      // bytes of commands that are not written yet
+// writeBatch holds the commands and messages for one writev call.
+type writeBatch struct {
+	segments     [][]byte // not written yet
+	backing      [][]byte // the backing array of segments, kept for reuse
+	commands     []byte   // the first segment, if the batch has commands
+	commandBytes int      // command bytes not written yet
 
-	// Of one call.
+	// The callback for RawConn.Write, and its results.
 	try func(fd uintptr) bool
 	n   int
 	err error
 }
 
-// init prepares the call, once: a closure for each write would be garbage.
-func (w *write) init() {
+// init creates the write callback once, to avoid allocating a closure per write.
+func (w *writeBatch) init() {
 	w.try = func(fd uintptr) bool {
 		w.n, w.err = writeTo(int(fd), w.segments)
 		return !errors.Is(w.err, unix.EAGAIN)
 	}
 }
 
-// writeTo writes what the operating system takes at once.
+// writeTo writes as much of segments as the kernel accepts without blocking.
 func writeTo(fd int, segments [][]byte) (n int, err error) {
 	for {
 		if len(segments) == 1 {
@@ -51,10 +51,11 @@ func writeTo(fd int, segments [][]byte) (n int, err error) {
 	}
 }
 
-// add puts an entry's bytes behind what is there.
-func (w *write) add(e *entry, behind bool) {
+// add appends e to the batch. If contiguous is true, e.head directly follows the last
+// segment in memory and extends it.
+func (w *writeBatch) add(e *entry, contiguous bool) {
 	if len(e.head) > 0 {
-		if last := len(w.segments) - 1; behind {
+		if last := len(w.segments) - 1; contiguous {
 			w.segments[last] = w.segments[last][:len(w.segments[last])+len(e.head)]
 		} else {
 			w.segments = append(w.segments, e.head)
@@ -65,8 +66,8 @@ func (w *write) add(e *entry, behind bool) {
 	}
 }
 
-// skip drops n bytes that are written.
-func (w *write) skip(n int) {
+// skip removes n written bytes from the start of the batch.
+func (w *writeBatch) skip(n int) {
 	for n > 0 {
 		if n < len(w.segments[0]) {
 			w.segments[0] = w.segments[0][n:]
@@ -81,9 +82,9 @@ func (w *write) skip(n int) {
 // run writes until the queue has ended.
 func (q *Queue) run() {
 	defer close(q.done)
-	for q.gather() {
-		for len(q.write.segments) > 0 {
-			n, err := q.once()
+	for q.nextBatch() {
+		for len(q.batch.segments) > 0 {
+			n, err := q.writeOnce()
 			q.advance(n)
 			if err != nil {
 				q.fail(err)
@@ -93,17 +94,18 @@ func (q *Queue) run() {
 	}
 }
 
-// gather waits for something to write and collects it. It reports false at the
-// end; where that is the end of Finish, the connection is half-closed.
-func (q *Queue) gather() bool {
+// nextBatch waits for messages or commands and builds a batch. It reports false once
+// the queue has ended. After CloseWrite, it half-closes the connection when the queue
+// is empty.
+func (q *Queue) nextBatch() bool {
 	q.mu.Lock()
-	for q.waiting.len() == 0 && len(q.control) == 0 && !q.ended {
-		q.giveBack()
-		if q.finishing {
+	for q.waiting.len() == 0 && len(q.commands) == 0 && !q.ended {
+		q.trimMemory()
+		if q.closing {
 			q.ended = true
 			q.mu.Unlock()
 			if h, ok := q.nc.(interface{ CloseWrite() error }); ok {
-				_ = h.CloseWrite() // the peer has gone before: nothing is left to say
+				_ = h.CloseWrite() // fails only if the peer is already gone
 			}
 			return false
 		}
@@ -114,65 +116,66 @@ func (q *Queue) gather() bool {
 	if q.ended {
 		return false
 	}
-	q.collect()
+	q.buildBatch()
 	return true
 }
 
-// collect makes one write of commands and messages; q.mu is held.
-func (q *Queue) collect() {
-	w := &q.write
-	w.segments = w.all[:0]
-	w.control, q.control = q.control, w.control[:0]
-	w.lead = len(w.control)
-	if w.lead > 0 {
-		w.segments = append(w.segments, w.control)
+// buildBatch fills q.batch with the queued commands and the first messages. q.mu must
+// be held.
+func (q *Queue) buildBatch() {
+	w := &q.batch
+	w.segments = w.backing[:0]
+	w.commands, q.commands = q.commands, w.commands[:0]
+	w.commandBytes = len(w.commands)
+	if w.commandBytes > 0 {
+		w.segments = append(w.segments, w.commands)
 	}
 	var last *entry
 	n, bytes := 0, 0
 	for ; n < q.waiting.len() && n < writeMessages && bytes < writeBytes; n++ {
 		e := q.waiting.at(n)
 		if n > 0 && bytes+e.size > 2*writeBytes {
-			break // a large one goes alone
+			break // a large message gets its own batch
 		}
-		w.add(e, last != nil && last.tail == nil && last.chunk == e.chunk && last.from+len(last.head) == e.from)
+		w.add(e, last != nil && last.tail == nil && last.chunk == e.chunk && last.offset+len(last.head) == e.offset)
 		bytes += e.size
 		last = e
 	}
-	q.inWrite = n
-	w.all = w.segments
+	q.inFlight = n
+	w.backing = w.segments
 }
 
-// giveBack keeps no memory while nothing waits; q.mu is held.
-func (q *Queue) giveBack() {
-	if q.filling != nil && q.filling.held == 0 {
-		q.memory.put(q.filling)
-		q.filling = nil
+// trimMemory frees the buffers of an idle queue. q.mu must be held.
+func (q *Queue) trimMemory() {
+	if q.current != nil && q.current.refs == 0 {
+		q.memory.putChunk(q.current)
+		q.current = nil
 	}
 	q.waiting.shrink()
-	if cap(q.answers) > keptAnswers {
-		q.answers = nil
+	if cap(q.toConfirm) > idleSliceCap {
+		q.toConfirm = nil
 	}
-	if cap(q.write.all) > keptAnswers {
-		q.write.all = nil
+	if cap(q.batch.backing) > idleSliceCap {
+		q.batch.backing = nil
 	}
-	if cap(q.write.control) > keptControl {
-		q.write.control = nil
+	if cap(q.batch.commands) > idleCommandCap {
+		q.batch.commands = nil
 	}
-	if cap(q.control) > keptControl {
-		q.control = nil
+	if cap(q.commands) > idleCommandCap {
+		q.commands = nil
 	}
 }
 
-// keptAnswers is how many tickets an idle queue has memory for.
-const keptAnswers = ringLeast
+// idleSliceCap is the capacity for tickets and segments that an idle queue keeps.
+const idleSliceCap = minRingSize
 
-// keptControl is the memory for commands that an idle queue keeps: a few of
-// them, as heartbeats need.
-const keptControl = 512
+// idleCommandCap is the command buffer that an idle queue keeps, in bytes. It is enough
+// for a few heartbeats.
+const idleCommandCap = 512
 
-// once writes what it can with one call and waits until that is something.
-func (q *Queue) once() (int, error) {
-	w := &q.write
+// writeOnce blocks until it has written at least part of the batch.
+func (q *Queue) writeOnce() (int, error) {
+	w := &q.batch
 	if q.raw == nil {
 		return q.nc.Write(w.segments[0])
 	}
@@ -186,53 +189,52 @@ func (q *Queue) once() (int, error) {
 	return w.n, w.err
 }
 
-// advance enters n bytes as written and answers for the messages that are
-// complete.
+// advance records that n bytes were written and confirms the completed messages.
 func (q *Queue) advance(n int) {
-	w := &q.write
+	w := &q.batch
 	w.skip(n)
-	lead := min(n, w.lead)
-	w.lead -= lead
+	commandBytes := min(n, w.commandBytes)
+	w.commandBytes -= commandBytes
 	q.mu.Lock()
-	q.begun += n - lead
-	q.written += uint64(n - lead)
-	for q.waiting.len() > 0 && q.inWrite > 0 && q.begun >= q.waiting.at(0).size {
+	q.partial += n - commandBytes
+	q.written += uint64(n - commandBytes)
+	for q.waiting.len() > 0 && q.inFlight > 0 && q.partial >= q.waiting.at(0).size {
 		e := q.waiting.at(0)
-		q.begun -= e.size
+		q.partial -= e.size
 		q.bytes -= int64(e.size)
-		q.inWrite--
+		q.inFlight--
 		if e.ticket.Done != nil {
-			q.answers = append(q.answers, e.ticket)
+			q.toConfirm = append(q.toConfirm, e.ticket)
 		}
 		q.release(e)
 		q.waiting.pop()
 	}
-	var tell func()
+	var onRoom func()
 	if q.full && q.fits(0) {
-		q.full, tell = false, q.onRoom
+		q.full, onRoom = false, q.onRoom
 	}
-	if q.behind && q.half(0) {
-		q.behind, tell = false, q.onRoom
+	if q.overHalf && q.fitsInHalf(0) {
+		q.overHalf, onRoom = false, q.onRoom
 	}
-	q.account()
+	q.flushFreed()
 	q.mu.Unlock()
-	q.answer()
-	if tell != nil {
-		tell()
+	q.confirmWritten()
+	if onRoom != nil {
+		onRoom()
 	}
 }
 
-// account tells the memory what release has given back; q.mu is held.
-func (q *Queue) account() {
+// flushFreed subtracts the bytes freed by release from Memory.Held. q.mu must be held.
+func (q *Queue) flushFreed() {
 	if q.freed != 0 {
 		q.memory.held.Add(-q.freed)
 		q.freed = 0
 	}
 }
 
-// release gives back the memory of an entry; q.mu is held.
+// release frees the memory of e. q.mu must be held.
 func (q *Queue) release(e *entry) {
-	if e.fanned {
+	if e.fromShared {
 		q.freed += e.cost()
 	}
 	if e.shared != nil {
@@ -242,9 +244,9 @@ func (q *Queue) release(e *entry) {
 	if c == nil {
 		return
 	}
-	if c.held--; c.held == 0 {
-		if c != q.filling {
-			q.memory.put(c)
+	if c.refs--; c.refs == 0 {
+		if c != q.current {
+			q.memory.putChunk(c)
 		} else {
 			c.buf = c.buf[:0]
 		}

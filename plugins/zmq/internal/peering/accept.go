@@ -15,178 +15,177 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
 
-// An accept that fails does so again at once, most often for want of
-// descriptors; the pause doubles from the first to the last.
+// Backoff after a failed accept. The usual cause is a lack of file descriptors, so an
+// immediate retry would fail too.
 const (
-	acceptPauseFirst = 5 * time.Millisecond
-	acceptPauseLast  = time.Second
+	acceptRetryFirst = 5 * time.Millisecond
+	acceptRetryMax   = time.Second
 )
 
-// lazy is how long a handshake may take before it gives way to a new arrival
-// where there is no room: living peers need a few round trips, so what is older
-// says nothing.
-const lazy = time.Second
+// evictAfter is the age at which an unfinished handshake may be evicted to make room
+// for a new connection. Real peers need only a few round trips.
+const evictAfter = time.Second
 
-// errGaveWay is the cause of a handshake that made room for another connection.
-var errGaveWay = errors.New("max_peers reached; closed a silent connection to accept a new one")
+// errEvicted is the error of a handshake that was evicted for a new connection.
+var errEvicted = errors.New("max_peers reached; closed a silent connection to accept a new one")
 
-// accept takes connections until the listener is closed. Nothing that a peer
-// does or leaves undone is waited for here.
+// accept accepts connections until the listener is closed. It never waits for a peer.
 func (p *Peering) accept() {
-	delays := backoff.Sequence{First: acceptPauseFirst, Limit: acceptPauseLast}
+	delays := backoff.Sequence{First: acceptRetryFirst, Limit: acceptRetryMax}
 	for {
 		nc, err := p.listener.Accept()
 		switch {
-		case p.taking.Err() != nil:
+		case p.accepting.Err() != nil:
 			if err == nil {
 				_ = nc.Close()
 			}
 			return
 		case err != nil:
 			p.counters.acceptErrors.Add(1)
-			p.acceptFails(err)
-			if !wait.For(p.taking, delays.Next()) {
+			p.logAcceptError(err)
+			if !wait.For(p.accepting, delays.Next()) {
 				return
 			}
 		default:
 			delays.Reset()
-			p.arrive(nc)
+			p.admit(nc)
 		}
 	}
 }
 
-func (p *Peering) acceptFails(err error) {
-	p.say(&p.notices.accept, func(times int) {
+func (p *Peering) logAcceptError(err error) {
+	p.logLimited(&p.limiters.accept, func(times int) {
 		fix := "check the operating system's error"
 		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 			fix = "raise the limit of open files, or lower max_peers"
 		}
-		p.log.Warn("cannot accept connections", "address", p.listener.address.String(), "reason", bare(err).Error(), "fix", fix, "times", times)
+		p.log.Warn("cannot accept connections", "address", p.listener.address.String(), "reason", unwrapNetError(err).Error(), "fix", fix, "times", times)
 	})
 }
 
-// arrive gives an accepted connection a goroutine, if there is room for it.
-func (p *Peering) arrive(nc net.Conn) {
+// admit starts a goroutine for an accepted connection, or closes the connection if no
+// slot is free.
+func (p *Peering) admit(nc net.Conn) {
 	p.counters.accepted.Add(1)
-	remote := p.remote(nc)
-	a, ok := p.room.enter(p.taking)
+	remote := p.remoteName(nc)
+	s, ok := p.slots.acquire(p.accepting)
 	if !ok {
 		_ = nc.Close()
 		p.counters.tooMany.Add(1)
-		p.say(&p.notices.tooMany, func(times int) {
+		p.logLimited(&p.limiters.tooMany, func(times int) {
 			p.log.Warn("connection rejected: max_peers reached", "peer", remote, "max_peers", p.config.MaxPeers, "times", times)
 		})
 		return
 	}
 	p.goroutines.Go(func() {
-		defer p.room.leave(a)
-		peer, err := p.welcome(a, nc, remote)
+		defer p.slots.release(s)
+		peer, err := p.handshakeAccepted(s, nc, remote)
 		if err != nil {
-			p.refuses(remote, err)
+			p.logHandshakeFailure(remote, err)
 			return
 		}
-		p.dropped(peer, p.serve(peer))
+		p.logDisconnect(peer, p.serve(peer))
 	})
 }
 
-// welcome does the handshake of an accepted connection.
-func (p *Peering) welcome(a *arrival, nc net.Conn, remote string) (*Peer, error) {
-	ctx, cancel := context.WithTimeout(a.ctx, p.config.HandshakeTimeout)
+// handshakeAccepted performs the handshake of an accepted connection.
+func (p *Peering) handshakeAccepted(s *slot, nc net.Conn, remote string) (*Peer, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, p.config.HandshakeTimeout)
 	defer cancel()
 	peer, err := p.handshake(ctx, nc, remote, -1)
 	if err != nil {
 		return nil, err
 	}
-	if !p.room.stay(a) {
+	if !p.slots.establish(s) {
 		p.remove(peer)
-		p.drop(peer, errGaveWay)
-		return nil, errGaveWay
+		p.closePeer(peer, errEvicted)
+		return nil, errEvicted
 	}
 	return peer, nil
 }
 
-// arrival is a connection that was accepted.
-type arrival struct {
-	ctx    context.Context // of its handshake
-	cancel context.CancelCauseFunc
-	since  time.Time
-	stays  bool // its handshake is done
+// slot is an accepted connection's entry in the slotPool.
+type slot struct {
+	ctx         context.Context // canceled to evict the handshake
+	cancel      context.CancelCauseFunc
+	since       time.Time
+	established bool // the handshake is complete
 }
 
-// room bounds the accepted connections. Those in their handshake are in arrivals.
-type room struct {
-	most int
+// slotPool enforces Config.MaxPeers on accepted connections.
+type slotPool struct {
+	limit int
 
-	mu       sync.Mutex
-	lazy     time.Duration // see the constant
-	taken    int
-	arrivals map[*arrival]struct{}
+	mu          sync.Mutex
+	evictAfter  time.Duration // tests override the default
+	used        int
+	handshaking map[*slot]struct{}
 }
 
-// enter takes a place. Where none is left, the oldest connection gives way that
-// is lazy in its handshake: silent connections keep no peer out.
-func (r *room) enter(ctx context.Context) (*arrival, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.taken >= r.most {
-		oldest := r.oldest()
-		if oldest == nil || time.Since(oldest.since) < r.lazy {
+// acquire takes a slot. If none is free, it evicts the oldest handshake that has run
+// for at least evictAfter, so that silent connections cannot lock peers out.
+func (p *slotPool) acquire(ctx context.Context) (*slot, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.used >= p.limit {
+		oldest := p.oldest()
+		if oldest == nil || time.Since(oldest.since) < p.evictAfter {
 			return nil, false
 		}
-		delete(r.arrivals, oldest)
-		r.taken--
-		oldest.cancel(errGaveWay)
+		delete(p.handshaking, oldest)
+		p.used--
+		oldest.cancel(errEvicted)
 	}
-	r.taken++
-	a := &arrival{since: time.Now()}
-	a.ctx, a.cancel = context.WithCancelCause(ctx)
-	r.arrivals[a] = struct{}{}
-	return a, true
+	p.used++
+	s := &slot{since: time.Now()}
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	p.handshaking[s] = struct{}{}
+	return s, true
 }
 
-func (r *room) oldest() *arrival {
-	var oldest *arrival
-	for a := range r.arrivals {
-		if oldest == nil || a.since.Before(oldest.since) {
-			oldest = a
+func (p *slotPool) oldest() *slot {
+	var oldest *slot
+	for s := range p.handshaking {
+		if oldest == nil || s.since.Before(oldest.since) {
+			oldest = s
 		}
 	}
 	return oldest
 }
 
-// stay says that the handshake is done. It reports false where the place has
-// been given to another.
-func (r *room) stay(a *arrival) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_, ok := r.arrivals[a]
-	delete(r.arrivals, a)
-	a.stays = ok
+// establish marks the handshake of s as complete. It reports false if s was evicted.
+func (p *slotPool) establish(s *slot) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, ok := p.handshaking[s]
+	delete(p.handshaking, s)
+	s.established = ok
 	return ok
 }
 
-// leave gives the place back.
-func (r *room) leave(a *arrival) {
-	a.cancel(nil)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_, arriving := r.arrivals[a]
-	delete(r.arrivals, a)
-	if arriving || a.stays {
-		r.taken--
+// release frees s.
+func (p *slotPool) release(s *slot) {
+	s.cancel(nil)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, handshaking := p.handshaking[s]
+	delete(p.handshaking, s)
+	if handshaking || s.established {
+		p.used--
 	}
 }
 
-// counts returns how many places are taken, and how many of them by handshakes.
-func (r *room) counts() (taken, arriving int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.taken, len(r.arrivals)
+// counts returns the number of used slots, and how many of them are still in the
+// handshake.
+func (p *slotPool) counts() (taken, handshaking int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.used, len(p.handshaking)
 }
 
-// remote is how log lines call the other end of an accepted connection. On ipc
-// nobody has an address, so it is the process, where the system knows it.
-func (p *Peering) remote(nc net.Conn) string {
+// remoteName names the other end of an accepted connection for logs. An ipc peer has no
+// address, so its process id is used if available.
+func (p *Peering) remoteName(nc net.Conn) string {
 	if u, ok := nc.(*net.UnixConn); ok {
 		name := p.listener.address.String()
 		if pid := peerPID(u); pid > 0 {

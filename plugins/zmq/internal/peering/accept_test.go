@@ -22,13 +22,13 @@ import (
 func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
 		const many = 100
-		s := serve(t, zmq4.Pull, bound(t, address, func(c *Config) { c.HandshakeTimeout = time.Hour }))
+		s := serve(t, zmq4.Pull, withBind(t, address, func(c *Config) { c.HandshakeTimeout = time.Hour }))
 		for range many {
-			raw(t, s.Addresses()[0])
+			dialRaw(t, s.Addresses()[0])
 		}
 		waittest.Until(t, "all are in their handshake", func() bool { return s.Counters().Handshakes == many })
-		send(t, foreign(t, s.Addresses()[0], zmq4.Push), "m1")
-		waittest.Until(t, "a message arrives", func() bool { return s.have() == 1 })
+		send(t, dialAs(t, s.Addresses()[0], zmq4.Push), "m1")
+		waittest.Until(t, "a message arrives", func() bool { return s.received() == 1 })
 		if n := s.Counters().Handshakes; n != many {
 			t.Errorf("%s: %d silent connections are left, want %d", address, n, many)
 		}
@@ -41,8 +41,8 @@ func TestSilentConnectionIsClosedAfterHandshakeTimeout(t *testing.T) {
 			s, _ := piped(t, func(c *Config) { c.HandshakeTimeout = timeout })
 			began := time.Now()
 			near, silent := zmqtest.Pipe(t)
-			s.arrive(near)
-			if !ends(silent) || time.Since(began) != want {
+			s.admit(near)
+			if !waitClosed(silent) || time.Since(began) != want {
 				t.Errorf("closed after %v, want %v", time.Since(began), want)
 			}
 			warned(t, s, began, "handshake failed", "deadline")
@@ -54,7 +54,7 @@ func TestSilentConnectionIsClosedAfterHandshakeTimeout(t *testing.T) {
 }
 
 // warned asserts lines of a kind, at most one a second since a moment.
-func warned(t *testing.T, s *served, since time.Time, words ...string) {
+func warned(t *testing.T, s *fixture, since time.Time, words ...string) {
 	t.Helper()
 	words = append(words, "level=WARN")
 	waittest.Until(t, fmt.Sprintf("a line with %q", words), func() bool { return len(s.log.with(words...)) > 0 })
@@ -67,8 +67,8 @@ func warned(t *testing.T, s *served, since time.Time, words ...string) {
 
 // A connection that ends without a word, as probes of ports do, is no line.
 func TestPortProbesAreNotLogged(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
-	raw(t, s.Addresses()[0]).Close()
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
+	dialRaw(t, s.Addresses()[0]).Close()
 	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
 	if got := s.log.with("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
@@ -77,11 +77,11 @@ func TestPortProbesAreNotLogged(t *testing.T) {
 
 // A peer of the wrong type is told of with both types.
 func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "ipc://"+tempdir.Short(t)+"/s"))
-	nc := raw(t, s.Addresses()[0])
+	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+tempdir.Short(t)+"/s"))
+	nc := dialRaw(t, s.Addresses()[0])
 	began := time.Now()
 	_, _ = zmtp.Open(t.Context(), nc, zmtp.Options{Type: zmq4.Sub, MaxMessage: 1})
-	if !ends(nc) {
+	if !waitClosed(nc) {
 		t.Error("the connection is still open")
 	}
 	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
@@ -89,55 +89,55 @@ func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
 }
 
 func TestMaxPeers(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0", func(c *Config) { c.MaxPeers = 3 }))
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0", func(c *Config) { c.MaxPeers = 3 }))
 	address := s.Addresses()[0]
 	began := time.Now()
 	after := func(d time.Duration) { // handshakes are lazy
-		s.room.mu.Lock()
-		defer s.room.mu.Unlock()
-		s.room.lazy = d
+		s.slots.mu.Lock()
+		defer s.slots.mu.Unlock()
+		s.slots.evictAfter = d
 	}
 
 	t.Run("silent ones give way once they are lazy", func(t *testing.T) {
 		after(time.Hour)
-		first := raw(t, address)
+		first := dialRaw(t, address)
 		waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
-		others := []net.Conn{raw(t, address), raw(t, address)}
+		others := []net.Conn{dialRaw(t, address), dialRaw(t, address)}
 		waittest.Until(t, "three handshakes", func() bool { return s.Counters().Handshakes == 3 })
-		if !ends(raw(t, address)) {
+		if !waitClosed(dialRaw(t, address)) {
 			t.Error("a fourth connection was taken")
 		}
 		warned(t, s, began, "max_peers reached", "max_peers=3")
 		after(0)
-		send(t, foreign(t, address, zmq4.Push), "m1")
-		waittest.Until(t, "a message", func() bool { return s.have() == 1 })
-		if !ends(first) {
+		send(t, dialAs(t, address, zmq4.Push), "m1")
+		waittest.Until(t, "a message", func() bool { return s.received() == 1 })
+		if !waitClosed(first) {
 			t.Error("the oldest silent connection is still there")
 		}
 		for i, nc := range others {
-			if endsWithin(nc, 10*time.Millisecond) {
+			if closesWithin(nc, 10*time.Millisecond) {
 				t.Errorf("silent connection %d gave way as well", i+1)
 			}
 			nc.Close()
 		}
 	})
 	t.Run("peers stay", func(t *testing.T) {
-		waittest.Until(t, "no connections", func() bool { taken, _ := s.room.counts(); return taken == 0 })
-		there := []*zmtp.Conn{foreign(t, address, zmq4.Push), foreign(t, address, zmq4.Push), foreign(t, address, zmq4.Push)}
+		waittest.Until(t, "no connections", func() bool { taken, _ := s.slots.counts(); return taken == 0 })
+		there := []*zmtp.Conn{dialAs(t, address, zmq4.Push), dialAs(t, address, zmq4.Push), dialAs(t, address, zmq4.Push)}
 		s.peers(t, 3)
 		// A peer can be evicted for as long as it also counts as a handshake.
 		waittest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
-		if !ends(raw(t, address)) {
+		if !waitClosed(dialRaw(t, address)) {
 			t.Error("a fourth peer was taken")
 		}
 		for _, conn := range there {
 			send(t, conn, "more")
 		}
-		waittest.Until(t, "messages", func() bool { return s.have() == 4 })
+		waittest.Until(t, "messages", func() bool { return s.received() == 4 })
 		there[0].NetConn().Close()
-		waittest.Until(t, "its place is free", func() bool { taken, _ := s.room.counts(); return taken == 2 })
-		send(t, foreign(t, address, zmq4.Push), "again")
-		waittest.Until(t, "a message of the new peer", func() bool { return s.have() == 5 })
+		waittest.Until(t, "its place is free", func() bool { taken, _ := s.slots.counts(); return taken == 2 })
+		send(t, dialAs(t, address, zmq4.Push), "again")
+		waittest.Until(t, "a message of the new peer", func() bool { return s.received() == 5 })
 	})
 	if got := s.Counters().TooMany; got != 2 {
 		t.Errorf("%d connections were too many, want 2", got)

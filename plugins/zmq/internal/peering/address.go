@@ -10,21 +10,21 @@ import (
 	"strings"
 )
 
-// The networks of addresses.
+// The supported address schemes.
 const (
 	TCP = "tcp"
 	IPC = "ipc"
 )
 
-// everyInterface is how ZeroMQ writes all interfaces of a machine, or any port.
-const everyInterface = "*"
+// wildcard is ZeroMQ's notation for all interfaces or any port.
+const wildcard = "*"
 
-// Address is where peers meet. It has been checked; the zero value has not.
+// Address is a validated address to bind or connect to. The zero value is not valid.
 type Address struct {
 	Network string // TCP or IPC
-	Host    string // of tcp: a name, an IP without brackets, "" = all interfaces
-	Port    uint16 // of tcp; 0 = one that is chosen
-	Path    string // of ipc: the file
+	Host    string // tcp only: a name, an IP without brackets, or "" for all interfaces
+	Port    uint16 // tcp only: 0 lets the system choose
+	Path    string // ipc only: the socket file
 }
 
 // AddressError says why an address cannot be used.
@@ -39,10 +39,9 @@ func (e *AddressError) Error() string {
 	return fmt.Sprintf("address %q: %s; %s", e.Text, e.Reason, e.Fix)
 }
 
-// ParseAddress reads an address without any I/O: tcp://host:port or ipc://path,
-// the only two transports offered. To bind, the host may be * for all
-// interfaces, the port 0 or * for one that the system chooses; a peer that is
-// dialed has both. Errors are *AddressError.
+// ParseAddress parses tcp://host:port or ipc://path, without any I/O. If bind is true,
+// the host may be * for all interfaces, and the port may be 0 or * to let the system
+// choose. Any error is an *AddressError.
 func ParseAddress(text string, bind bool) (Address, error) {
 	network, rest, found := strings.Cut(text, "://")
 	switch {
@@ -67,16 +66,16 @@ func parseTCP(text, rest string, bind bool) (Address, error) {
 	if err != nil {
 		return refuse("it is not of the form host:port", "write tcp://host:port, with IPv6 addresses in brackets: tcp://[::1]:5555")
 	}
-	number, f := parsePort(port, bind)
-	if f != "" {
-		return refuse(f, "write a number from 1 to 65535, as in tcp://host:5555")
+	number, reason := parsePort(port, bind)
+	if reason != "" {
+		return refuse(reason, "write a number from 1 to 65535, as in tcp://host:5555")
 	}
 	switch {
 	case host == "":
 		return refuse("the host is missing", "write tcp://host:port; to bind, * stands for all interfaces")
-	case host == everyInterface && !bind:
+	case host == wildcard && !bind:
 		return refuse("cannot connect to *", "write the host that listens, as in tcp://127.0.0.1:5555")
-	case host == everyInterface:
+	case host == wildcard:
 		host = ""
 	case !isHost(host):
 		return refuse(fmt.Sprintf("invalid host %q", host), "write a name, an IP or, to bind, *")
@@ -84,9 +83,9 @@ func parseTCP(text, rest string, bind bool) (Address, error) {
 	return Address{Network: TCP, Host: host, Port: number}, nil
 }
 
-// parsePort returns why a port cannot be used.
+// parsePort returns the port number, or the reason why it is invalid.
 func parsePort(port string, bind bool) (uint16, string) {
-	if port == everyInterface {
+	if port == wildcard {
 		port = "0"
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
@@ -99,8 +98,8 @@ func parsePort(port string, bind bool) (uint16, string) {
 	return uint16(n), ""
 }
 
-// isHost reports whether a host can be looked up at all. Letters of other
-// scripts are the resolver's business.
+// isHost reports whether host is an IP address or a plausible name. It leaves non-ASCII
+// names for the resolver to judge.
 func isHost(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return true
@@ -115,7 +114,7 @@ func parseIPC(text, path string) (Address, error) {
 	switch {
 	case path == "" || strings.HasSuffix(path, "/"):
 		return refuse("the file name is missing", "write ipc:///path/of/the/socket")
-	case path == everyInterface:
+	case path == wildcard:
 		return refuse("wildcard paths are not supported", "write ipc:///path/of/the/socket")
 	case strings.HasPrefix(path, "@"):
 		return refuse("abstract sockets are not supported, because any local user can open them", "use a file in a restricted directory")
@@ -127,19 +126,19 @@ func parseIPC(text, path string) (Address, error) {
 	return Address{Network: IPC, Path: path}, nil
 }
 
-// String is the address as it is written, with * for all interfaces.
+// String formats the address in ZeroMQ notation, with * for all interfaces.
 func (a Address) String() string {
 	switch {
 	case a.Network == IPC:
 		return IPC + "://" + a.Path
 	case a.Host == "":
-		return TCP + "://" + everyInterface + ":" + strconv.Itoa(int(a.Port))
+		return TCP + "://" + wildcard + ":" + strconv.Itoa(int(a.Port))
 	}
 	return TCP + "://" + net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
 }
 
-// system returns network and address as package net takes them.
-func (a Address) system() (network, address string) {
+// netArgs returns the network and address in the form that package net expects.
+func (a Address) netArgs() (network, address string) {
 	if a.Network == IPC {
 		return "unix", a.Path
 	}

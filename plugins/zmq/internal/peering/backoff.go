@@ -8,24 +8,23 @@ import (
 	"github.com/longshore-go/longshore/internal/backoff"
 )
 
-// A peer that does not answer is dialed after 100 ms, then after twice as long
-// each time. A file on this machine costs nothing to dial, so the one that
-// listens there again has its peers within a second.
+// The reconnect delay starts at 100 ms and doubles. Dialing an ipc socket is cheap, so
+// its limit is lower: peers find a restarted listener within a second.
 const (
-	backoffFirst   = 100 * time.Millisecond
-	backoffLastTCP = 5 * time.Second
-	backoffLastIPC = 800 * time.Millisecond
+	backoffFirst  = 100 * time.Millisecond
+	backoffMaxTCP = 5 * time.Second
+	backoffMaxIPC = 800 * time.Millisecond
 )
 
-// settled is how long a peer stays before the pauses begin from the first again:
-// one that takes connections and drops them is not dialed ten times a second.
-const settled = time.Second
+// stableAfter is how long a connection must last to reset the backoff. Otherwise a peer
+// that accepts and drops connections would be dialed ten times a second.
+const stableAfter = time.Second
 
 // newBackoff returns the delays between dials of an address.
 func newBackoff(a Address) backoff.Sequence {
-	b := backoff.Sequence{First: backoffFirst, Limit: backoffLastTCP, Jitter: 0.5, Stable: settled}
+	b := backoff.Sequence{First: backoffFirst, Limit: backoffMaxTCP, Jitter: 0.5, Stable: stableAfter}
 	if a.Network == IPC {
-		b.Limit = backoffLastIPC
+		b.Limit = backoffMaxIPC
 	}
 	return b
 }

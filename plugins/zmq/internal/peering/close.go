@@ -9,34 +9,34 @@ import (
 	"time"
 )
 
-// closeReserve is kept of a context's time for the ends of goroutines whose
-// connections are closed, and granted to them where the context has ended.
+// closeReserve is the time allowed for goroutines to exit after their connections are
+// closed. Close reserves it before the context's deadline, or adds it if the context
+// has already ended.
 const closeReserve = 100 * time.Millisecond
 
-// Hurry ends what Close waits for queues and peers, also of one that is still to
-// come.
-func (p *Peering) Hurry() { p.hurry() }
+// CancelLinger makes a current or future Close stop waiting for queues and peers.
+func (p *Peering) CancelLinger() { p.cancelLinger() }
 
-// Close takes no further peers, lets the queues of those that are there run empty
-// and waits until those have ended too, for Config.Linger and as long as ctx
-// allows; then it closes all connections and waits for every goroutine. The error
-// says that some did not end. Further calls wait for the first.
+// Close stops accepting and dialing. It waits up to Config.Linger, or until ctx ends,
+// for the send queues to drain and the peers to disconnect. It then closes all
+// connections and waits for every goroutine, and returns an error if some do not exit.
+// Later calls wait for the first.
 func (p *Peering) Close(ctx context.Context) error {
 	p.StopListening()
-	p.once.Do(func() { go p.end(ctx) })
-	if p.hasEnded(ctx) {
+	p.closeOnce.Do(func() { go p.shutdown(ctx) })
+	if p.waitClosed(ctx) {
 		return nil
 	}
-	// ctx is over, which has closed the connections: their goroutines are ending.
+	// The end of ctx has closed the connections. Give their goroutines time to exit.
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeReserve)
 	defer cancel()
-	if p.hasEnded(grace) {
+	if p.waitClosed(grace) {
 		return nil
 	}
 	return fmt.Errorf("close the connections: %d of %d peers are still connected: %w", len(p.Peers()), p.counters.attached.Load(), context.Cause(ctx))
 }
 
-func (p *Peering) hasEnded(ctx context.Context) bool {
+func (p *Peering) waitClosed(ctx context.Context) bool {
 	select {
 	case <-p.closed:
 		return true
@@ -45,8 +45,8 @@ func (p *Peering) hasEnded(ctx context.Context) bool {
 	}
 }
 
-// end is what the first Close does.
-func (p *Peering) end(ctx context.Context) {
+// shutdown does the work of the first Close call.
+func (p *Peering) shutdown(ctx context.Context) {
 	p.mu.Lock()
 	p.closing = true
 	p.mu.Unlock()
@@ -55,13 +55,13 @@ func (p *Peering) end(ctx context.Context) {
 	for _, peer := range peers {
 		peer.Close(ErrClosed)
 	}
-	p.die()
-	p.hurry()
+	p.stopWatching()
+	p.cancelLinger()
 	p.goroutines.Wait()
 	close(p.closed)
 }
 
-// linger lets all queues run empty, side by side.
+// linger drains all send queues in parallel.
 func (p *Peering) linger(ctx context.Context, peers []*Peer) {
 	limit := p.config.Linger
 	if deadline, ok := ctx.Deadline(); ok {
@@ -72,10 +72,10 @@ func (p *Peering) linger(ctx context.Context, peers []*Peer) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	defer context.AfterFunc(p.waiting, cancel)()
+	defer context.AfterFunc(p.lingering, cancel)()
 	var all sync.WaitGroup
 	for _, peer := range peers {
-		all.Go(func() { peer.Out.Finish(ctx) })
+		all.Go(func() { peer.Out.Drain(ctx) })
 	}
 	all.Wait()
 }

@@ -23,9 +23,9 @@ import (
 
 // What is queued is written before the end, where there is time to linger.
 func TestCloseLingers(t *testing.T) {
-	other := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
+	other := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	s := serve(t, zmq4.Push, func(c *Config) {
-		connected(t, other.Addresses()[0])(c)
+		withConnect(t, other.Addresses()[0])(c)
 		c.Linger = time.Hour // Close must return as soon as the peer hangs up
 		c.Limits = outq.Limits{Messages: 10_000}
 	})
@@ -41,7 +41,7 @@ func TestCloseLingers(t *testing.T) {
 	if err := waittest.Receive(t, closed); err != nil {
 		t.Errorf("Close: %v", err)
 	}
-	waittest.Until(t, "all messages", func() bool { return other.have() == messages })
+	waittest.Until(t, "all messages", func() bool { return other.received() == messages })
 	if got := other.log.with("level=WARN"); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
@@ -79,8 +79,8 @@ func TestCloseWaitsLingerForPeerThatDoesNotRead(t *testing.T) {
 // also at one moment.
 func TestCloseWhileAllIsGoingOn(t *testing.T) {
 	before := leaktest.Descriptors(t)
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
-	shaking, there := raw(t, s.Addresses()[0]), foreign(t, s.Addresses()[0], zmq4.Push)
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
+	shaking, there := dialRaw(t, s.Addresses()[0]), dialAs(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
 	peer := s.Peers()[0]
 	waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
@@ -89,7 +89,7 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 		all.Go(func() { s.end(t) })
 	}
 	all.Wait()
-	if !ends(shaking) || !ends(there.NetConn()) {
+	if !waitClosed(shaking) || !waitClosed(there.NetConn()) {
 		t.Error("a connection is still open")
 	}
 	if err := peer.Cause(); !errors.Is(err, ErrClosed) || peer.Context().Err() == nil {
@@ -106,10 +106,10 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 // A Serve that does not end is named, and the call returns all the same.
 func TestCloseOfWhatDoesNotEnd(t *testing.T) {
 	hold := make(chan struct{})
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0", func(c *Config) {
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0", func(c *Config) {
 		c.Serve = func(*Peer) error { <-hold; return nil }
 	}))
-	foreign(t, s.Addresses()[0], zmq4.Push)
+	dialAs(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -121,20 +121,20 @@ func TestCloseOfWhatDoesNotEnd(t *testing.T) {
 
 // What a peer did is told with its name; that it left is not.
 func TestWhyPeersEnd(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
-	left := foreign(t, s.Addresses()[0], zmq4.Push)
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
+	left := dialAs(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
 	left.NetConn().Close()
 	s.peers(t, 0)
 	if got := s.log.with("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
-	bad := foreign(t, s.Addresses()[0], zmq4.Push)
+	bad := dialAs(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
 	if _, err := bad.NetConn().Write([]byte{0x02, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}); err != nil { // an oversized frame
 		t.Fatal(err)
 	}
-	if !ends(bad.NetConn()) {
+	if !waitClosed(bad.NetConn()) {
 		t.Error("the connection is still open")
 	}
 	waittest.Until(t, "a line", func() bool {
@@ -149,10 +149,10 @@ func TestWhyPeersEnd(t *testing.T) {
 func TestHungUp(t *testing.T) {
 	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
 		hold := make(chan struct{})
-		s := serve(t, zmq4.Router, bound(t, address, func(c *Config) {
+		s := serve(t, zmq4.Router, withBind(t, address, func(c *Config) {
 			c.Serve = func(p *Peer) error { <-hold; return nil }
 		}))
-		conn := foreign(t, s.Addresses()[0], zmq4.Dealer)
+		conn := dialAs(t, s.Addresses()[0], zmq4.Dealer)
 		s.peers(t, 1)
 		peer := s.Peers()[0]
 		send(t, conn, "unread")
@@ -171,15 +171,15 @@ func TestHungUp(t *testing.T) {
 
 // A handshake that is done while Close runs makes no peer.
 func TestHandshakesThatComeTooLate(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	s.Peering.mu.Lock()
 	s.closing = true
 	s.Peering.mu.Unlock()
-	conn := foreign(t, s.Addresses()[0], zmq4.Push)
-	if !ends(conn.NetConn()) {
+	conn := dialAs(t, s.Addresses()[0], zmq4.Push)
+	if !waitClosed(conn.NetConn()) {
 		t.Error("the connection is still open")
 	}
-	waittest.Until(t, "no place is taken", func() bool { taken, _ := s.room.counts(); return taken == 0 })
+	waittest.Until(t, "no place is taken", func() bool { taken, _ := s.slots.counts(); return taken == 0 })
 	if got := s.Counters(); got.Peers != 0 || got.Attached != 0 {
 		t.Errorf("counters: %+v", got)
 	}

@@ -12,42 +12,43 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// What is used where the Config says nothing.
+// Defaults for zero Config fields.
 const (
 	DefaultHandshakeTimeout = 10 * time.Second
 	DefaultMaxPeers         = 1024
 )
 
-// Config says how an endpoint meets its peers. Either Bind or Connect is set.
+// Config configures a Peering. Set either Bind or Connect.
 type Config struct {
 	Bind    *Address
-	Connect []Address // each is dialed, and dialed again when it is lost
-	Resume  []byte    // what Resume of an earlier Peering has returned
+	Connect []Address // each is dialed, and redialed after a disconnect
+	Resume  []byte    // the result of an earlier Peering's Resume
 
-	Handshake        zmtp.Options  // of each connection; Accepted is set there
-	HandshakeTimeout time.Duration // of a handshake, when dialing of the dial too; 0 = DefaultHandshakeTimeout
-	MaxPeers         int           // accepted connections at a time, those in their handshake included; 0 = DefaultMaxPeers
-	Limits           outq.Limits   // of each peer's queue
-	Linger           time.Duration // how long Close lets queues run empty and waits for the peers' ends; 0 = not at all
-	Heartbeat        time.Duration // between two PINGs; a peer from which nothing came for three of them is closed; 0 = no PINGs
+	Handshake        zmtp.Options  // Accepted is set per connection
+	HandshakeTimeout time.Duration // includes the dial; 0 means DefaultHandshakeTimeout
+	MaxPeers         int           // limit on accepted connections, including handshakes; 0 means DefaultMaxPeers
+	Limits           outq.Limits   // for each peer's send queue
+	Linger           time.Duration // how long Close waits for queues to drain and peers to disconnect
+	Heartbeat        time.Duration // PING interval, or 0 for none; a peer that is silent for three is closed
 
-	Log *slog.Logger // nil = nothing is logged
+	Log *slog.Logger // nil disables logging
 
-	// Dial opens a connection; nil = a real socket. Tests set it to run on a fake clock.
+	// Dial opens a connection. If nil, a real socket is used. Tests set it to run on a
+	// fake clock.
 	Dial func(ctx context.Context, a Address) (net.Conn, error)
 
-	// Serve runs on the peer's own goroutine and returns when the peer has ended
-	// or its Context has. It takes what its queue never wrote by Out.Abort, if
-	// that is to be sent elsewhere. An error says why the peer has ended, nil and
-	// an end of the connection that it left.
+	// Serve handles one peer on its own goroutine. It must return when the connection
+	// or the peer's Context ends. Its error is the reason; nil or an end-of-connection
+	// error means a normal disconnect. To send the peer's unwritten messages elsewhere,
+	// Serve must collect them with Out.Abort.
 	Serve func(p *Peer) error
-	// Link, if any, is called by the dialing side: up while at least one peer is
-	// connected, and down first when one could not be reached, and again when a lookup
-	// or handshake fails for a new reason. Calls come one after the other.
-	Link func(up bool, reason string)
+	// OnLink, if set, receives the link state of a Peering that dials. The link is up
+	// while at least one peer is connected. OnLink is also called for the first failed
+	// dial, and whenever a lookup or handshake fails for a new reason. Calls are never
+	// concurrent.
+	OnLink func(up bool, reason string)
 }
 
-// withDefaults fills in what is not said.
 func (c Config) withDefaults() Config {
 	if c.HandshakeTimeout <= 0 {
 		c.HandshakeTimeout = DefaultHandshakeTimeout

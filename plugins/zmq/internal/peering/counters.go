@@ -4,17 +4,17 @@ package peering
 
 import "sync/atomic"
 
-// Counters are what has happened since Start, and what is there now.
+// Counters holds totals since Start and current connection counts.
 type Counters struct {
 	Accepted     int64 // connections
-	Attached     int64 // handshakes that made a peer, dialed or accepted
-	Failed       int64 // handshakes that made none
-	TooMany      int64 // connections closed for want of room
-	Dropped      int64 // accepted peers closed for what they did or left undone
+	Attached     int64 // successful handshakes, dialed or accepted
+	Failed       int64 // failed handshakes
+	TooMany      int64 // connections rejected because of MaxPeers
+	Dropped      int64 // accepted peers that were closed because of an error
 	AcceptErrors int64
 	DialErrors   int64
-	Peers        int // now
-	Handshakes   int // now, of accepted connections
+	Peers        int // currently connected
+	Handshakes   int // accepted connections currently in the handshake
 }
 
 type counters struct {
@@ -28,7 +28,7 @@ func (p *Peering) Counters() Counters {
 		TooMany: p.counters.tooMany.Load(), Dropped: p.counters.dropped.Load(),
 		AcceptErrors: p.counters.acceptErrors.Load(), DialErrors: p.counters.dialErrors.Load(),
 	}
-	_, c.Handshakes = p.room.counts()
+	_, c.Handshakes = p.slots.counts()
 	p.mu.Lock()
 	c.Peers = len(p.peers)
 	p.mu.Unlock()

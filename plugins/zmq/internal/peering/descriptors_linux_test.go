@@ -53,9 +53,9 @@ func TestWithoutDescriptors(t *testing.T) {
 	if !alone(t, nil) {
 		return
 	}
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	address := s.Addresses()[0]
-	early := foreign(t, address, zmq4.Push)
+	early := dialAs(t, address, zmq4.Push)
 	s.peers(t, 1)
 	limit := unix.Rlimit{Cur: uint64(leaktest.Descriptors(t) + 10), Max: 1 << 10}
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -83,13 +83,13 @@ func TestWithoutDescriptors(t *testing.T) {
 		t.Errorf("%d tries in %v: it does not pause", n, time.Since(began))
 	}
 	send(t, early, "m1")
-	waittest.Until(t, "a message of the peer that is there", func() bool { return s.have() == 1 })
+	waittest.Until(t, "a message of the peer that is there", func() bool { return s.received() == 1 })
 	for _, nc := range taken {
 		nc.Close()
 	}
-	late := foreign(t, address, zmq4.Push)
+	late := dialAs(t, address, zmq4.Push)
 	send(t, late, "m2")
-	waittest.Until(t, "a message of a later peer", func() bool { return s.have() == 2 })
+	waittest.Until(t, "a message of a later peer", func() bool { return s.received() == 2 })
 }
 
 // A machine that goes without a word is found by what it does not acknowledge.
@@ -105,17 +105,17 @@ func TestMachinesThatAreGone(t *testing.T) {
 		t.Skipf("no network of its own: %v", err)
 	}
 	const limit = 900 * time.Millisecond
-	s := &served{log: newLines()}
-	p, err := start(t.Context(), s.config(zmq4.Push, bound(t, "tcp://127.0.0.1:0")), workings{probe: limit / 9, unanswered: limit})
+	s := &fixture{log: newLogBuffer()}
+	p, err := start(t.Context(), s.config(zmq4.Push, withBind(t, "tcp://127.0.0.1:0")), tcpProbing{interval: limit / 9, ackTimeout: limit})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Peering = p
 	defer s.end(t)
-	foreign(t, s.Addresses()[0], zmq4.Pull)
+	dialAs(t, s.Addresses()[0], zmq4.Pull)
 	s.peers(t, 1)
 	waittest.Until(t, "the handshake is acknowledged", func() bool {
-		_, outstanding := unanswered(s.Peers()[0].Conn.NetConn())
+		_, outstanding := lastAckAge(s.Peers()[0].Conn.NetConn())
 		return !outstanding
 	})
 	if err := loopback(false); err != nil {

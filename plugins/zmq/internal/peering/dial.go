@@ -11,57 +11,56 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
 
-// keepAlive finds a machine that has gone while nothing is sent: within half a
-// minute.
+// keepAlive detects a dead machine on an idle connection within 30 seconds.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// errSelf is a connection whose two ends are one: a dial to a free port of this
-// machine may be given that very port as its own.
-var errSelf = errors.New("no process is listening")
+// errSelfConnect reports a TCP self-connection. A dial to an unused local port can be
+// assigned that same port as its source.
+var errSelfConnect = errors.New("no process is listening")
 
 // dial opens a connection. Package net sets TCP_NODELAY.
 func dial(ctx context.Context, a Address) (net.Conn, error) {
-	network, address := a.system()
+	network, address := a.netArgs()
 	nc, err := (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	if a.Network == TCP && isSelf(nc) {
+	if a.Network == TCP && isSelfConnect(nc) {
 		_ = nc.Close()
-		return nil, errSelf
+		return nil, errSelfConnect
 	}
 	return nc, nil
 }
 
-func isSelf(nc net.Conn) bool { return nc.LocalAddr().String() == nc.RemoteAddr().String() }
+func isSelfConnect(nc net.Conn) bool { return nc.LocalAddr().String() == nc.RemoteAddr().String() }
 
-// keepDialing keeps one address connected until no peers are taken any more.
-func (p *Peering) keepDialing(i int) {
+// dialLoop keeps address i connected until StopListening.
+func (p *Peering) dialLoop(i int) {
 	b := newBackoff(p.config.Connect[i])
 	for {
-		peer, err := p.reach(i)
+		peer, err := p.connect(i)
 		switch {
 		case err == nil:
 			since := time.Now()
 			p.links.attached(i)
 			err = p.serve(peer)
 			b.ResetIfStable(time.Since(since))
-			if p.taking.Err() == nil { // what ends after that is the endpoint's own end, which peers follow
+			if p.accepting.Err() == nil { // disconnects during shutdown are expected
 				p.links.lost(i, err)
 			}
-		case p.taking.Err() == nil:
+		case p.accepting.Err() == nil:
 			p.counters.dialErrors.Add(1)
 			p.links.failed(i, err)
 		}
-		if !wait.For(p.taking, b.Next()) {
+		if !wait.For(p.accepting, b.Next()) {
 			return
 		}
 	}
 }
 
-// reach dials an address and does the handshake, both within one limit.
-func (p *Peering) reach(i int) (*Peer, error) {
-	ctx, cancel := context.WithTimeout(p.taking, p.config.HandshakeTimeout)
+// connect dials address i and performs the handshake, both within HandshakeTimeout.
+func (p *Peering) connect(i int) (*Peer, error) {
+	ctx, cancel := context.WithTimeout(p.accepting, p.config.HandshakeTimeout)
 	defer cancel()
 	a := p.config.Connect[i]
 	nc, err := p.config.Dial(ctx, a)

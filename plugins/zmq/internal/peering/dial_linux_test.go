@@ -34,10 +34,10 @@ func TestSelf(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	if !isSelf(nc) {
+	if !isSelfConnect(nc) {
 		t.Error("it is taken for a peer")
 	}
-	if isSelf(foreign(t, serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0")).Addresses()[0], zmq4.Push).NetConn()) {
+	if isSelfConnect(dialAs(t, serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0")).Addresses()[0], zmq4.Push).NetConn()) {
 		t.Error("a peer is taken for this very port")
 	}
 }

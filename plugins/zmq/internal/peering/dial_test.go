@@ -42,7 +42,7 @@ func TestRedialDelayLimitDependsOnTheNetwork(t *testing.T) {
 // dials is a Config's change that connects through dial.
 func dials(t *testing.T, dial func(context.Context, Address) (net.Conn, error), addresses ...string) func(*Config) {
 	return func(c *Config) {
-		connected(t, addresses...)(c)
+		withConnect(t, addresses...)(c)
 		c.Dial = dial
 	}
 }
@@ -82,7 +82,7 @@ func TestDialLoop(t *testing.T) {
 			} else {
 				high++
 			}
-			step = min(2*step, backoffLastTCP)
+			step = min(2*step, backoffMaxTCP)
 		}
 		if low < 20 || high < 20 {
 			t.Errorf("%d pauses in the lower half of their range, %d in the upper", low, high)
@@ -125,7 +125,7 @@ func TestSilentListenerIsRedialedAfterHandshakeTimeout(t *testing.T) {
 		}, "tcp://h:1"))
 		for range 3 {
 			nc, began := <-dialed, time.Now()
-			if !ends(nc) || time.Since(began) != 10*time.Second {
+			if !waitClosed(nc) || time.Since(began) != 10*time.Second {
 				t.Errorf("closed after %v, want 10s", time.Since(began))
 			}
 		}
@@ -166,7 +166,7 @@ func TestFailedLookupOrHandshakeOnReconnectIsReportedAndRetried(t *testing.T) {
 			return next()
 		}, "tcp://h:1"))
 		time.Sleep(time.Minute)
-		wants := []string{"true", ErrLeft.Error(), "lookup h", "speaks HTTP", "true"}
+		wants := []string{"true", ErrDisconnected.Error(), "lookup h", "speaks HTTP", "true"}
 		if got := s.links(); !slices.EqualFunc(got, wants, strings.Contains) {
 			t.Errorf("got link states %q, want %q", got, wants)
 		}
@@ -182,9 +182,9 @@ func TestReconnectsAfterPeerRestarts(t *testing.T) {
 		{"ipc", "ipc://" + tempdir.Short(t) + "/s"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			other := serve(t, zmq4.Pull, bound(t, c.address))
+			other := serve(t, zmq4.Pull, withBind(t, c.address))
 			address := other.Addresses()[0]
-			s := serve(t, zmq4.Push, connected(t, address))
+			s := serve(t, zmq4.Push, withConnect(t, address))
 			var want []string
 			for round := range 2 {
 				s.peers(t, 1)
@@ -193,12 +193,12 @@ func TestReconnectsAfterPeerRestarts(t *testing.T) {
 				if !push(s.Peers()[0], "m", ticket(t)) {
 					t.Fatal("no room")
 				}
-				waittest.Until(t, "a message", func() bool { return other.have() == 1 })
+				waittest.Until(t, "a message", func() bool { return other.received() == 1 })
 				other.end(t)
 				s.peers(t, 0)
-				want = append(want, "false "+address+": "+ErrLeft.Error())
+				want = append(want, "false "+address+": "+ErrDisconnected.Error())
 				if round == 0 {
-					other = serve(t, zmq4.Pull, bound(t, address))
+					other = serve(t, zmq4.Pull, withBind(t, address))
 				}
 			}
 			waittest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
@@ -223,19 +223,19 @@ func trim(all []string) []string {
 func TestSeveralAddresses(t *testing.T) {
 	folder := tempdir.Short(t)
 	first, second := "ipc://"+filepath.Join(folder, "1"), "ipc://"+filepath.Join(folder, "2")
-	one := serve(t, zmq4.Pull, bound(t, first))
-	two := serve(t, zmq4.Pull, bound(t, second))
-	s := serve(t, zmq4.Push, connected(t, first, second))
+	one := serve(t, zmq4.Pull, withBind(t, first))
+	two := serve(t, zmq4.Pull, withBind(t, second))
+	s := serve(t, zmq4.Push, withConnect(t, first, second))
 	s.peers(t, 2)
 	waittest.Until(t, "both links are up", func() bool {
 		l := s.Peering.links
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.up == 2 && !l.telling && l.told.up
+		return l.up == 2 && !l.reporting && l.reported.up
 	})
 	dialed := map[int]string{}
 	for _, p := range s.Peers() {
-		dialed[p.Dialed] = p.Remote
+		dialed[p.DialIndex] = p.Remote
 	}
 	if d := cmp.Diff(dialed, map[int]string{0: first, 1: second}); d != "" {
 		t.Errorf("peers (-got +want):\n%s", d)
@@ -248,7 +248,7 @@ func TestSeveralAddresses(t *testing.T) {
 	if got := s.links(); len(got) != 1 {
 		t.Errorf("with one of two lost, links: %q", got)
 	}
-	one = serve(t, zmq4.Pull, bound(t, first))
+	one = serve(t, zmq4.Pull, withBind(t, first))
 	waittest.Until(t, "a line", func() bool { return len(s.log.with("level=INFO", "reconnected", "peer="+first)) == 1 })
 	one.end(t)
 	two.end(t)
@@ -260,8 +260,8 @@ func TestSeveralAddresses(t *testing.T) {
 
 // A peer that is there and refuses is told of once, not at every dial.
 func TestPeersThatRefuse(t *testing.T) {
-	other := serve(t, zmq4.Pub, bound(t, "tcp://127.0.0.1:0"))
-	s := serve(t, zmq4.Push, connected(t, other.Addresses()[0]))
+	other := serve(t, zmq4.Pub, withBind(t, "tcp://127.0.0.1:0"))
+	s := serve(t, zmq4.Push, withConnect(t, other.Addresses()[0]))
 	waittest.Until(t, "three dials", func() bool { return s.Counters().DialErrors >= 3 })
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], "PUB") || !strings.Contains(got[0], "PUSH") {
 		t.Errorf("links: %q", got)
@@ -274,12 +274,12 @@ func TestPeersThatRefuse(t *testing.T) {
 // The peer's files come and go: a path without a socket is dialed until it is one.
 func TestPathsThatAppear(t *testing.T) {
 	path := filepath.Join(tempdir.Short(t), "s")
-	s := serve(t, zmq4.Push, connected(t, "ipc://"+path))
+	s := serve(t, zmq4.Push, withConnect(t, "ipc://"+path))
 	waittest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], syscall.ENOENT.Error()) {
 		t.Errorf("links: %q", got)
 	}
-	other := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
+	other := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
 	s.peers(t, 1)
 	other.end(t)
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {

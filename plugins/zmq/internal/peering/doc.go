@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package peering keeps an endpoint's connections: it listens or dials, does
-// handshakes, hands each peer to a function on a goroutine of its own, and dials
-// again what was lost. It knows nothing of messages.
+// Package peering manages an endpoint's connections. It listens or dials, performs
+// handshakes, reconnects and sends heartbeats. It does not interpret messages.
 //
-// # Life of a Peering
+// A [Peering] owns the listener or the dial loops. Each connection that completes its
+// handshake becomes a [Peer], with a frame reader and a send queue. One watcher
+// goroutine checks all peers for timeouts.
 //
-//  1. Start listens, or begins to dial. It waits for no peer.
-//  2. Config.Serve runs once for each peer after its handshake, many at a time.
-//  3. StopListening takes no further peers; those that are there stay.
-//  4. Close lets the queues of peers run empty for Config.Linger, closes all
-//     connections and waits for every goroutine.
+// # Lifecycle
+//
+//  1. Start listens or begins to dial, without waiting for a peer.
+//  2. Config.Serve runs once for each peer, on that peer's goroutine.
+//  3. StopListening stops accepting and dialing. Connected peers stay.
+//  4. Close drains the send queues for up to Config.Linger, closes all connections and
+//     waits for every goroutine.
 package peering

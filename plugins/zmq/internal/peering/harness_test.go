@@ -26,27 +26,27 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// lines is a log that a test reads.
-type lines struct {
+// logBuffer collects log lines.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 	all *slog.Logger
 }
 
-func newLines() *lines {
-	l := &lines{}
+func newLogBuffer() *logBuffer {
+	l := &logBuffer{}
 	l.all = slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelInfo}))
 	return l
 }
 
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(p)
 }
 
-// with returns the lines with all of some words.
-func (l *lines) with(words ...string) []string {
+// with returns the lines that contain all of words.
+func (l *logBuffer) with(words ...string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var found []string
@@ -62,10 +62,10 @@ next:
 	return found
 }
 
-// served is a Peering whose peers are read.
-type served struct {
+// fixture is a Peering whose peers are read.
+type fixture struct {
 	*Peering
-	log *lines
+	log *logBuffer
 
 	mu   sync.Mutex
 	got  []string // the last frames of messages, in order of arrival
@@ -73,10 +73,10 @@ type served struct {
 	link []string
 }
 
-// serve starts a Peering that notes what comes. change may be nil.
-func serve(t *testing.T, typ zmq4.SocketType, change func(*Config)) *served {
+// serve starts a Peering that records incoming messages. change may be nil.
+func serve(t *testing.T, typ zmq4.SocketType, change func(*Config)) *fixture {
 	t.Helper()
-	s := &served{log: newLines()}
+	s := &fixture{log: newLogBuffer()}
 	p, err := Start(t.Context(), s.config(typ, change))
 	if err != nil {
 		t.Fatal(err)
@@ -86,13 +86,13 @@ func serve(t *testing.T, typ zmq4.SocketType, change func(*Config)) *served {
 	return s
 }
 
-// config is what tests have in common.
-func (s *served) config(typ zmq4.SocketType, change func(*Config)) Config {
+// config returns the Config that tests share.
+func (s *fixture) config(typ zmq4.SocketType, change func(*Config)) Config {
 	c := Config{
 		Handshake: zmtp.Options{Type: typ, MaxMessage: 1 << 20},
 		Log:       s.log.all,
 		Serve:     s.read,
-		Link: func(up bool, reason string) {
+		OnLink: func(up bool, reason string) {
 			s.mu.Lock()
 			s.link = append(s.link, fmt.Sprint(up, " ", reason))
 			s.mu.Unlock()
@@ -104,8 +104,8 @@ func (s *served) config(typ zmq4.SocketType, change func(*Config)) Config {
 	return c
 }
 
-// bound is a Config's change that binds.
-func bound(t *testing.T, text string, more ...func(*Config)) func(*Config) {
+// withBind returns a Config change that binds to text.
+func withBind(t *testing.T, text string, more ...func(*Config)) func(*Config) {
 	t.Helper()
 	a, err := ParseAddress(text, true)
 	if err != nil {
@@ -119,8 +119,8 @@ func bound(t *testing.T, text string, more ...func(*Config)) func(*Config) {
 	}
 }
 
-// connected is a Config's change that dials.
-func connected(t *testing.T, addresses ...string) func(*Config) {
+// withConnect returns a Config change that dials addresses.
+func withConnect(t *testing.T, addresses ...string) func(*Config) {
 	t.Helper()
 	return func(c *Config) {
 		for _, text := range addresses {
@@ -134,7 +134,7 @@ func connected(t *testing.T, addresses ...string) func(*Config) {
 }
 
 // read is the reading loop of a peer.
-func (s *served) read(p *Peer) error {
+func (s *fixture) read(p *Peer) error {
 	err := p.Read(func(f *zmtp.Frames) error {
 		if f.Command == "" {
 			s.mu.Lock()
@@ -149,28 +149,28 @@ func (s *served) read(p *Peer) error {
 	return err
 }
 
-// have returns how many messages came.
-func (s *served) have() int {
+// received returns the number of received messages.
+func (s *fixture) received() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.got)
 }
 
-// links returns what Link was told.
-func (s *served) links() []string {
+// links returns the states passed to OnLink.
+func (s *fixture) links() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]string(nil), s.link...)
 }
 
 // peers waits for a number of peers.
-func (s *served) peers(t *testing.T, n int) {
+func (s *fixture) peers(t *testing.T, n int) {
 	t.Helper()
 	waittest.Until(t, fmt.Sprintf("%d peers", n), func() bool { return s.Counters().Peers == n })
 }
 
-// end closes the Peering, as often as it is called.
-func (s *served) end(t *testing.T) {
+// end closes the Peering. It may be called repeatedly.
+func (s *fixture) end(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
@@ -179,14 +179,14 @@ func (s *served) end(t *testing.T) {
 	}
 }
 
-// raw dials an address and says nothing.
-func raw(t *testing.T, text string) net.Conn {
+// dialRaw dials an address without a handshake.
+func dialRaw(t *testing.T, text string) net.Conn {
 	t.Helper()
 	a, err := ParseAddress(text, false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	network, address := a.system()
+	network, address := a.netArgs()
 	nc, err := net.Dial(network, address)
 	if err != nil {
 		t.Fatal(err)
@@ -195,12 +195,12 @@ func raw(t *testing.T, text string) net.Conn {
 	return nc
 }
 
-// foreign dials an address and does the handshake as a socket of a type.
-func foreign(t *testing.T, text string, typ zmq4.SocketType) *zmtp.Conn {
+// dialAs dials an address and performs the handshake as socket type typ.
+func dialAs(t *testing.T, text string, typ zmq4.SocketType) *zmtp.Conn {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
-	conn, err := zmtp.Open(ctx, raw(t, text), zmtp.Options{Type: typ, MaxMessage: 1 << 20})
+	conn, err := zmtp.Open(ctx, dialRaw(t, text), zmtp.Options{Type: typ, MaxMessage: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,10 +216,10 @@ func send(t *testing.T, conn *zmtp.Conn, payload string) {
 	}
 }
 
-// ends reads until the other side closes the connection, and reports whether it did.
-func ends(nc net.Conn) bool { return endsWithin(nc, waittest.Timeout) }
+// waitClosed reads until the other side closes the connection, and reports whether it did.
+func waitClosed(nc net.Conn) bool { return closesWithin(nc, waittest.Timeout) }
 
-func endsWithin(nc net.Conn, within time.Duration) bool {
+func closesWithin(nc net.Conn, within time.Duration) bool {
 	_ = nc.SetReadDeadline(time.Now().Add(within))
 	b := make([]byte, 4096)
 	for {
@@ -234,10 +234,10 @@ func push(p *Peer, payload string, t outq.Ticket) bool {
 	return p.Out.Push(&core.Message{Name: "jobs", Payload: []byte(payload)}, "jobs", nil, t)
 }
 
-// startFault is the fault of a start that must fail.
+// startFault returns the fault of a Start that must fail.
 func startFault(t *testing.T, change func(*Config)) *core.Fault {
 	t.Helper()
-	s := &served{log: newLines()}
+	s := &fixture{log: newLogBuffer()}
 	p, err := Start(t.Context(), s.config(zmq4.Pull, change))
 	if err == nil {
 		_ = p.Close(context.Background())
@@ -253,7 +253,7 @@ func startFault(t *testing.T, change func(*Config)) *core.Fault {
 	return f
 }
 
-// ticket asks for a receipt that must be a confirmation.
+// ticket returns a ticket that must be confirmed.
 func ticket(t *testing.T) outq.Ticket {
 	return outq.Ticket{Done: func(_ int, r pluginapi.Receipt) {
 		if r.Status != pluginapi.ReceiptConfirmed {
@@ -263,11 +263,11 @@ func ticket(t *testing.T) outq.Ticket {
 }
 
 // piped accepts a PULL peer over an in-memory connection, for tests in a synctest bubble.
-func piped(t *testing.T, change func(*Config)) (*served, *zmtp.Conn) {
+func piped(t *testing.T, change func(*Config)) (*fixture, *zmtp.Conn) {
 	t.Helper()
 	s := serve(t, zmq4.Push, change)
 	near, far := zmqtest.Pipe(t)
-	s.arrive(near)
+	s.admit(near)
 	conn, err := zmtp.Open(t.Context(), far, zmtp.Options{Type: zmq4.Pull, MaxMessage: 1 << 20})
 	if err != nil {
 		t.Fatal(err)

@@ -19,28 +19,28 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/wait"
 )
 
-// A socket's file stays behind a process that was killed; it refuses whoever
-// dials it. Somebody who listens answers at once.
+// Limits for replacing a stale socket file, which a killed process leaves behind. A
+// stale socket refuses a dial, and a live one accepts it at once.
 const (
 	probeTimeout = 2 * time.Second
-	ipcTries     = 5 // files that come and go while one is opened
+	ipcTries     = 5 // bind attempts, in case other processes race for the path
 	lockTimeout  = 2 * time.Second
-	lockStep     = 2 * time.Millisecond
+	lockRetry    = 2 * time.Millisecond
 )
 
-// identity is what a file is, whatever its name.
-type identity struct{ device, inode uint64 }
+// fileID identifies a file independently of its name.
+type fileID struct{ device, inode uint64 }
 
-// file is the socket's file of an ipc listener.
-type file struct {
+// socketFile is the file of an ipc listener.
+type socketFile struct {
 	path string
-	id   identity
+	id   fileID
 }
 
-// listenIPC opens a path. A file that nobody listens on any more is removed, a
-// live one is a conflict, and what is no socket is never touched.
+// listenIPC listens on a socket file. It replaces a stale socket, and reports a
+// conflict for a live one. It never removes a file that is not a socket.
 func listenIPC(ctx context.Context, a Address) (*listener, *core.Fault) {
-	unlock := lockFolder(ctx, filepath.Dir(a.Path))
+	unlock := lockDir(ctx, filepath.Dir(a.Path))
 	defer unlock()
 	var err error
 	for range ipcTries {
@@ -51,20 +51,21 @@ func listenIPC(ctx context.Context, a Address) (*listener, *core.Fault) {
 		if !errors.Is(err, syscall.EADDRINUSE) {
 			return nil, ipcFault(a, err)
 		}
-		if f := clearStale(ctx, a); f != nil {
+		if f := removeStale(ctx, a); f != nil {
 			return nil, f
 		}
 	}
 	return nil, ipcFault(a, err)
 }
 
-// lockFolder keeps endpoints apart that open or remove files of one folder at
-// one moment: a socket that is bound and does not listen yet looks stale, and the
-// number of a file that was removed is soon another's. The lock is the kernel's,
-// on the folder itself, and advice: where it is not to be had, as on some network
-// file systems, or not in time, the work is done without it.
-func lockFolder(ctx context.Context, folder string) (unlock func()) {
-	f, err := os.Open(folder)
+// lockDir serializes endpoints that create or remove sockets in dir. Without it, a
+// socket that is bound but not yet listening would look stale, and a removed file's
+// inode could be reused between a check and an unlink.
+//
+// The lock is an advisory flock on the directory. If it times out or is unsupported, as
+// on some network file systems, the caller proceeds without it.
+func lockDir(ctx context.Context, dir string) (unlock func()) {
+	f, err := os.Open(dir)
 	if err != nil {
 		return func() {}
 	}
@@ -72,33 +73,33 @@ func lockFolder(ctx context.Context, folder string) (unlock func()) {
 	defer cancel()
 	for err = unix.EWOULDBLOCK; errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.EINTR); {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err != nil && !wait.For(ctx, lockStep) {
+		if err != nil && !wait.For(ctx, lockRetry) {
 			break
 		}
 	}
-	return func() { _ = f.Close() } // which ends the lock
+	return func() { _ = f.Close() } // closing releases the lock
 }
 
-// bindIPC makes the socket and its file, and remembers which file that is.
+// bindIPC creates the socket and records the identity of its file.
 func bindIPC(ctx context.Context, a Address) (*listener, error) {
-	network, address := a.system()
+	network, address := a.netArgs()
 	var c net.ListenConfig
 	l, err := c.Listen(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
 	if u, ok := l.(*net.UnixListener); ok {
-		u.SetUnlinkOnClose(false) // package net would remove it by name, whoever's it is by then
+		u.SetUnlinkOnClose(false) // package net would unlink by name, even if another process has replaced the file
 	}
 	fi, err := os.Lstat(a.Path)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	return &listener{Listener: l, address: a, file: &file{path: a.Path, id: identify(fi)}}, nil
+	return &listener{Listener: l, address: a, file: &socketFile{path: a.Path, id: fileIDOf(fi)}}, nil
 }
 
-// clearStale removes a file that nobody listens on any more.
-func clearStale(ctx context.Context, a Address) *core.Fault {
+// removeStale removes the socket file if no process listens on it.
+func removeStale(ctx context.Context, a Address) *core.Fault {
 	before, err := os.Lstat(a.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -106,7 +107,7 @@ func clearStale(ctx context.Context, a Address) *core.Fault {
 	case err != nil:
 		return ipcFault(a, err)
 	case before.Mode().Type() != fs.ModeSocket:
-		return inTheWay(a, "the path exists and is not a socket", "move it away, or use another path")
+		return conflictFault(a, "the path exists and is not a socket", "move it away, or use another path")
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -114,34 +115,33 @@ func clearStale(ctx context.Context, a Address) *core.Fault {
 	switch {
 	case err == nil:
 		_ = nc.Close()
-		f := inTheWay(a, "another process is listening on it", "stop it, or use another path")
-		f.Transient = true // it may end
+		f := conflictFault(a, "another process is listening on it", "stop it, or use another path")
+		f.Transient = true // the other process may exit
 		return f
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, os.ErrPermission):
 		return ipcFault(a, err)
 	case !errors.Is(err, syscall.ECONNREFUSED):
-		return inTheWay(a, fmt.Sprintf("the existing socket may be in use: %v", bare(err)), "stop the process that holds it, or use another path")
+		return conflictFault(a, fmt.Sprintf("the existing socket may be in use: %v", unwrapNetError(err)), "stop the process that holds it, or use another path")
 	}
-	if err := (&file{path: a.Path, id: identify(before)}).unlink(); err != nil {
+	if err := (&socketFile{path: a.Path, id: fileIDOf(before)}).unlink(); err != nil {
 		return ipcFault(a, err)
 	}
 	return nil
 }
 
 // remove removes the file of a listener that is still open.
-func (f *file) remove() error {
-	unlock := lockFolder(context.Background(), filepath.Dir(f.path))
+func (f *socketFile) remove() error {
+	unlock := lockDir(context.Background(), filepath.Dir(f.path))
 	defer unlock()
 	return f.unlink()
 }
 
-// unlink removes the file, if its name still stands for it and not for what
-// another process has put there.
-func (f *file) unlink() error {
+// unlink removes the file, unless another process has replaced it.
+func (f *socketFile) unlink() error {
 	fi, err := os.Lstat(f.path)
-	if err == nil && identify(fi) == f.id {
+	if err == nil && fileIDOf(fi) == f.id {
 		err = os.Remove(f.path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -150,16 +150,16 @@ func (f *file) unlink() error {
 	return err
 }
 
-func identify(fi fs.FileInfo) identity {
+func fileIDOf(fi fs.FileInfo) fileID {
 	st, ok := fi.Sys().(*syscall.Stat_t)
 	if !ok {
-		return identity{}
+		return fileID{}
 	}
-	return identity{device: uint64(st.Dev), inode: st.Ino} //nolint:unconvert // the device is an int32 on macOS
+	return fileID{device: uint64(st.Dev), inode: st.Ino} //nolint:unconvert // the device is an int32 on macOS
 }
 
-// inTheWay is the fault of a path that is taken.
-func inTheWay(a Address, reason, fix string) *core.Fault {
+// conflictFault returns the fault for a path that is in use.
+func conflictFault(a Address, reason, fix string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultConflict,
 		Message:     fmt.Sprintf("listen on %s: %s", a, reason),
@@ -167,13 +167,13 @@ func inTheWay(a Address, reason, fix string) *core.Fault {
 	}
 }
 
-// ipcFault is the fault of a path that cannot be used.
+// ipcFault returns the fault for a path that cannot be used.
 func ipcFault(a Address, err error) *core.Fault {
 	if errors.Is(err, fs.ErrNotExist) {
-		folder := filepath.Dir(a.Path)
+		dir := filepath.Dir(a.Path)
 		return &core.Fault{
 			Code:        core.FaultNotFound,
-			Message:     fmt.Sprintf("listen on %s: the directory %s does not exist", a, folder),
+			Message:     fmt.Sprintf("listen on %s: the directory %s does not exist", a, dir),
 			Diagnostics: []core.Diagnostic{{Path: "bind", Fix: "create the directory, or use another path"}},
 		}
 	}

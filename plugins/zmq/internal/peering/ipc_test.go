@@ -48,9 +48,9 @@ func TestStaleFilesAreReplaced(t *testing.T) {
 	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
 	leave(t, path)
-	s := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
-	send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
-	waittest.Until(t, "a message", func() bool { return s.have() == 1 })
+	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
+	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
+	waittest.Until(t, "a message", func() bool { return s.received() == 1 })
 	if got := entries(t, folder); len(got) != 1 {
 		t.Errorf("there is %q", got)
 	}
@@ -64,12 +64,12 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 	for range 40 {
 		leave(t, path)
 		const many = 6
-		starts := make([]*served, many)
+		starts := make([]*fixture, many)
 		var all sync.WaitGroup
 		for i := range many {
 			all.Go(func() {
-				s := &served{log: newLines()}
-				p, err := Start(context.Background(), s.config(zmq4.Pull, bound(t, "ipc://"+path)))
+				s := &fixture{log: newLogBuffer()}
+				p, err := Start(context.Background(), s.config(zmq4.Pull, withBind(t, "ipc://"+path)))
 				var f *core.Fault
 				switch {
 				case err == nil:
@@ -81,7 +81,7 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 			})
 		}
 		all.Wait()
-		var winner *served
+		var winner *fixture
 		for _, s := range starts {
 			if s != nil && winner != nil {
 				t.Fatal("two listen on one path")
@@ -93,8 +93,8 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 		if winner == nil {
 			t.Fatal("none has the path")
 		}
-		send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
-		waittest.Until(t, "a message", func() bool { return winner.have() == 1 })
+		send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
+		waittest.Until(t, "a message", func() bool { return winner.received() == 1 })
 		winner.end(t)
 		if got := entries(t, folder); len(got) != 0 {
 			t.Fatalf("in the end there is %q", got)
@@ -104,13 +104,13 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 
 func TestLiveFilesAreAConflict(t *testing.T) {
 	path := filepath.Join(tempdir.Short(t), "s")
-	s := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
-	f := startFault(t, bound(t, "ipc://"+path))
+	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
+	f := startFault(t, withBind(t, "ipc://"+path))
 	if f.Code != core.FaultConflict || !strings.Contains(f.Message, path) {
 		t.Errorf("the fault is %d: %v", f.Code, f)
 	}
-	send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
-	waittest.Until(t, "a message", func() bool { return s.have() == 1 })
+	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
+	waittest.Until(t, "a message", func() bool { return s.received() == 1 })
 	if got := s.log.with("level="); len(got) != 0 {
 		t.Errorf("lines of the one that is there: %q", got)
 	}
@@ -124,7 +124,7 @@ func TestDatagramSocketsAreAConflict(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	if f := startFault(t, bound(t, "ipc://"+path)); f.Code != core.FaultConflict || !strings.Contains(f.Message, path) {
+	if f := startFault(t, withBind(t, "ipc://"+path)); f.Code != core.FaultConflict || !strings.Contains(f.Message, path) {
 		t.Errorf("the fault is %d: %v", f.Code, f)
 	}
 	if _, err := os.Lstat(path); err != nil {
@@ -151,7 +151,7 @@ func TestOtherFilesAreLeftAlone(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f := startFault(t, bound(t, "ipc://"+path))
+			f := startFault(t, withBind(t, "ipc://"+path))
 			if f.Code != core.FaultConflict || !strings.Contains(f.Message, path) {
 				t.Errorf("the fault is %d: %v", f.Code, f)
 			}
@@ -181,7 +181,7 @@ func TestFilesThatChangeUnderAListener(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := filepath.Join(tempdir.Short(t), "s")
-			s := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
+			s := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
 			if err := c.change(path); err != nil {
 				t.Fatal(err)
 			}
@@ -198,7 +198,7 @@ func TestFilesThatChangeUnderAListener(t *testing.T) {
 
 func TestMissingFoldersAreNamed(t *testing.T) {
 	folder := filepath.Join(tempdir.Short(t), "missing")
-	f := startFault(t, bound(t, "ipc://"+folder+"/s"))
+	f := startFault(t, withBind(t, "ipc://"+folder+"/s"))
 	if f.Code != core.FaultNotFound || !strings.Contains(f.Message, folder+" does not exist") {
 		t.Errorf("the fault is %d: %v", f.Code, f)
 	}
@@ -208,21 +208,21 @@ func TestMissingFoldersAreNamed(t *testing.T) {
 func TestRollingRestart(t *testing.T) {
 	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
-	old := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
-	kept := foreign(t, "ipc://"+path, zmq4.Push)
+	old := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
+	kept := dialAs(t, "ipc://"+path, zmq4.Push)
 	old.peers(t, 1)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	young := serve(t, zmq4.Pull, bound(t, "ipc://"+path))
+	young := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
 	send(t, kept, "of the old one")
-	waittest.Until(t, "a message", func() bool { return old.have() == 1 })
+	waittest.Until(t, "a message", func() bool { return old.received() == 1 })
 	old.end(t)
 	if got := entries(t, folder); len(got) != 1 || got[0] != "s" {
 		t.Fatalf("after the old one's end there is %q", got)
 	}
-	send(t, foreign(t, "ipc://"+path, zmq4.Push), "m1")
-	waittest.Until(t, "a message arrives", func() bool { return young.have() == 1 })
+	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
+	waittest.Until(t, "a message arrives", func() bool { return young.received() == 1 })
 	if got := old.log.with("level=WARN"); len(got) != 0 {
 		t.Errorf("lines of the old one: %q", got)
 	}

@@ -22,7 +22,7 @@ import (
 // Rubbish is closed at once, counted, and told of once a second; a real
 // publisher of libzmq goes on meanwhile.
 func TestRubbish(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	address := s.Addresses()[0]
 	const messages = 30
 	zmqtest.Python(t, `
@@ -48,7 +48,7 @@ hear()
 		t.Errorf("%d descriptors, %d before", now, before)
 	}
 	warned(t, s, began, "handshake failed", "peer=tcp://127.0.0.1:", "HTTP", "times=")
-	waittest.Until(t, "all messages", func() bool { return s.have() == messages })
+	waittest.Until(t, "all messages", func() bool { return s.received() == messages })
 	for i, m := range s.got {
 		if want := fmt.Sprintf("m%04d", i); m != want {
 			t.Fatalf("message %d is %q, want %q", i, m, want)
@@ -64,7 +64,7 @@ func TestPeersThatWantSecurityAreLogged(t *testing.T) {
 		"PLAIN": "s.plain_username = b'u'; s.plain_password = b'p'",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0"))
+			s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 			began := time.Now()
 			zmqtest.Python(t, "s = ctx.socket(zmq.PUSH); "+set+"; s.linger = 0; s.connect(arg[0]); hear()", s.Addresses()[0])
 			warned(t, s, began, "handshake failed", "the peer requires mechanism", name)
@@ -93,8 +93,8 @@ func TestLibzmqAnswersOurPings(t *testing.T) {
 	zmqtest.Python(t, "s = ctx.socket(zmq.PULL); s.connect(arg[0]); hear()", s.Addresses()[0])
 	s.peers(t, 1)
 	peer := s.Peers()[0]
-	peer.Out.Control(zmtp.AppendPing(nil, time.Hour, []byte{7}))
-	if got := waittest.Receive(t, told); got != zmtp.CommandPong || peer.read.Load() != 7 {
-		t.Errorf("got %s with context %d, want PONG with 7", got, peer.read.Load())
+	peer.Out.PushCommand(zmtp.AppendPing(nil, time.Hour, []byte{7}))
+	if got := waittest.Receive(t, told); got != zmtp.CommandPong || peer.readByPeer.Load() != 7 {
+		t.Errorf("got %s with context %d, want PONG with 7", got, peer.readByPeer.Load())
 	}
 }

@@ -12,57 +12,57 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// links is what the dialing side tells of its addresses. Link says when the last
-// peer is lost and the first is back, which the host logs; where there are
-// several addresses, each has its own line as well.
-type links struct {
+// linkTracker tracks which dialed addresses are connected. It calls Config.OnLink when
+// the last peer is lost and when the first is back, which the host logs. With several
+// addresses, it also logs the changes of each.
+type linkTracker struct {
 	log       *slog.Logger
 	addresses []Address
-	link      func(up bool, reason string)
-	lines     bool // each address has lines of its own
+	onLink    func(up bool, reason string)
+	logEach   bool // log the changes of each address
 
-	mu      sync.Mutex
-	down    []bool // it is known not to be connected
-	refused []string
-	up      int
-	state   linkState
-	told    linkState
-	telling bool
+	mu          sync.Mutex
+	down        []bool // by address: a dial failed or the connection was lost
+	lastProblem []string
+	up          int
+	state       linkState
+	reported    linkState
+	reporting   bool
 }
 
-// linkState is what Link is told; the zero value is that nothing is known.
+// linkState holds the arguments for OnLink. The zero value means unknown.
 type linkState struct {
 	known, up bool
 	reason    string
 }
 
-func newLinks(c Config) *links {
-	return &links{
-		log: c.Log, addresses: c.Connect, link: c.Link, lines: c.Link == nil || len(c.Connect) > 1,
-		down: make([]bool, len(c.Connect)), refused: make([]string, len(c.Connect)),
+func newLinkTracker(c Config) *linkTracker {
+	return &linkTracker{
+		log: c.Log, addresses: c.Connect, onLink: c.OnLink, logEach: c.OnLink == nil || len(c.Connect) > 1,
+		down: make([]bool, len(c.Connect)), lastProblem: make([]string, len(c.Connect)),
 	}
 }
 
-// attached says that an address has a peer.
-func (l *links) attached(i int) {
+// attached records that address i has connected.
+func (l *linkTracker) attached(i int) {
 	l.mu.Lock()
-	back := l.down[i]
-	l.down[i], l.refused[i] = false, ""
+	reconnected := l.down[i]
+	l.down[i], l.lastProblem[i] = false, ""
 	l.up++
 	l.state = linkState{known: true, up: true}
 	l.mu.Unlock()
 	switch {
-	case back && l.lines:
+	case reconnected && l.logEach:
 		l.log.Info("reconnected to peer", "peer", l.addresses[i].String())
-	case !back:
+	case !reconnected:
 		l.log.Debug("connected to a peer", "peer", l.addresses[i].String())
 	}
-	l.tell()
+	l.report()
 }
 
-// lost says that the peer of an address has ended.
-func (l *links) lost(i int, err error) {
-	reason := fmt.Sprintf("%s: %v", l.addresses[i], bare(err))
+// lost records that address i has disconnected.
+func (l *linkTracker) lost(i int, err error) {
+	reason := fmt.Sprintf("%s: %v", l.addresses[i], unwrapNetError(err))
 	l.mu.Lock()
 	l.down[i] = true
 	l.up--
@@ -70,66 +70,68 @@ func (l *links) lost(i int, err error) {
 		l.state = linkState{known: true, reason: reason}
 	}
 	l.mu.Unlock()
-	if l.lines {
-		l.log.Warn("lost connection to peer", "peer", l.addresses[i].String(), "reason", bare(err).Error())
+	if l.logEach {
+		l.log.Warn("lost connection to peer", "peer", l.addresses[i].String(), "reason", unwrapNetError(err).Error())
 	}
-	l.tell()
+	l.report()
 }
 
-// failed records that an address could not be reached. It reports the first failure in a
-// row, and after that each new obstacle that needs more than a restart of the peer.
-func (l *links) failed(i int, err error) {
-	why := bare(err).Error()
-	found := obstacle(err)
+// failed records a failed dial of address i. It reports the first of consecutive
+// failures, and after that only new lookup or handshake errors, which a restart of the
+// peer may not fix.
+func (l *linkTracker) failed(i int, err error) {
+	reason := unwrapNetError(err).Error()
+	problem := problemKey(err)
 	l.mu.Lock()
 	first := !l.down[i]
-	news := found != "" && l.refused[i] != found
-	if news {
-		l.refused[i] = found
+	isNew := problem != "" && l.lastProblem[i] != problem
+	if isNew {
+		l.lastProblem[i] = problem
 	}
 	l.down[i] = true
-	if l.up == 0 && (!l.state.known || news) {
-		l.state = linkState{known: true, reason: fmt.Sprintf("%s: %s", l.addresses[i], why)}
+	if l.up == 0 && (!l.state.known || isNew) {
+		l.state = linkState{known: true, reason: fmt.Sprintf("%s: %s", l.addresses[i], reason)}
 	}
 	l.mu.Unlock()
 	switch {
-	case first && l.lines, !first && news:
-		l.log.Warn("cannot connect to peer", "peer", l.addresses[i].String(), "reason", why)
+	case first && l.logEach, !first && isNew:
+		l.log.Warn("cannot connect to peer", "peer", l.addresses[i].String(), "reason", reason)
 	default:
-		l.log.Debug("cannot connect to peer", "peer", l.addresses[i].String(), "reason", why)
+		l.log.Debug("cannot connect to peer", "peer", l.addresses[i].String(), "reason", reason)
 	}
-	l.tell()
+	l.report()
 }
 
-// obstacle identifies a failed handshake or name lookup, and is empty for other errors.
-func obstacle(err error) string {
+// problemKey returns a string that identifies a failed handshake or name lookup, or ""
+// for other errors.
+func problemKey(err error) string {
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return "lookup" // its text can contain a new port each time
 	}
 	if _, ok := errors.AsType[*zmtp.HandshakeError](err); ok {
-		return bare(err).Error()
+		return unwrapNetError(err).Error()
 	}
 	return ""
 }
 
-// tell calls Link until it knows the latest state. One goroutine does so at a
-// time, without the lock.
-func (l *links) tell() {
-	if l.link == nil {
+// report calls onLink until it has passed on the latest state. Only one goroutine calls
+// it at a time, without holding the lock.
+func (l *linkTracker) report() {
+	if l.onLink == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.telling {
+	if l.reporting {
 		return
 	}
-	l.telling = true
-	for l.told != l.state {
-		l.told = l.state
-		state := l.told
+	l.reporting = true
+	for l.reported != l.state {
+		l.reported = l.state
+		state := l.reported
 		l.mu.Unlock()
-		l.link(state.up, state.reason)
+		l.onLink(state.up, state.reason)
 		l.mu.Lock()
 	}
-	l.telling = false
+	l.reporting = false
 }

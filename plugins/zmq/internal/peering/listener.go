@@ -15,17 +15,17 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// listener is a socket that takes connections.
+// listener is a listening TCP or ipc socket.
 type listener struct {
 	net.Listener
-	address Address // with the port
-	chosen  bool    // the system chose it
-	file    *file   // of ipc
-	once    sync.Once
+	address   Address     // includes the actual port
+	ephemeral bool        // the system chose the port
+	file      *socketFile // ipc only
+	once      sync.Once
 }
 
-// listen opens an address. A port that was chosen for an earlier listener is
-// tried first, so that peers find the endpoint again.
+// listen listens on a. For port 0 it first tries the port saved in resume, so that
+// peers can reconnect after a restart.
 func listen(ctx context.Context, a Address, resume []byte, log *slog.Logger) (*listener, *core.Fault) {
 	if a.Network == IPC {
 		return listenIPC(ctx, a)
@@ -33,30 +33,30 @@ func listen(ctx context.Context, a Address, resume []byte, log *slog.Logger) (*l
 	if a.Port != 0 {
 		return listenTCP(ctx, a)
 	}
-	former := formerPort(resume)
+	former := previousPort(resume)
 	if former == 0 {
 		return listenTCP(ctx, a)
 	}
-	again := a
-	again.Port = former
-	l, f := listenTCP(ctx, again)
+	previous := a
+	previous.Port = former
+	l, f := listenTCP(ctx, previous)
 	if f != nil {
 		if l, other := listenTCP(ctx, a); other == nil {
 			log.Warn("port changed after a restart, so peers cannot reconnect; bind a fixed port",
-				"address", l.address.String(), "former", again.String(), "reason", f.Message)
-			l.chosen = true
+				"address", l.address.String(), "former", previous.String(), "reason", f.Message)
+			l.ephemeral = true
 			return l, nil
 		}
 		return nil, f
 	}
-	l.chosen = true
+	l.ephemeral = true
 	return l, nil
 }
 
-// listenTCP opens an address; package net sets SO_REUSEADDR, so that connections
-// of an earlier process that are still ending are in nobody's way.
+// listenTCP listens on a TCP address. Package net sets SO_REUSEADDR, so lingering
+// connections of an earlier process do not block the port.
 func listenTCP(ctx context.Context, a Address) (*listener, *core.Fault) {
-	network, address := a.system()
+	network, address := a.netArgs()
 	c := net.ListenConfig{KeepAliveConfig: keepAlive}
 	l, err := c.Listen(ctx, network, address)
 	if err != nil {
@@ -66,33 +66,33 @@ func listenTCP(ctx context.Context, a Address) (*listener, *core.Fault) {
 	if !ok {
 		return nil, listenFault(a, errors.Join(fmt.Errorf("unexpected listen address %s", l.Addr()), l.Close()))
 	}
-	chosen := a.Port == 0
+	ephemeral := a.Port == 0
 	a.Port = uint16(tcp.Port)
-	return &listener{Listener: l, address: a, chosen: chosen}, nil
+	return &listener{Listener: l, address: a, ephemeral: ephemeral}, nil
 }
 
-// resumeForm is how resume bytes are written.
-const resumeForm = "zmq 1 port %d"
+// resumeFormat is the format of the resume state.
+const resumeFormat = "zmq 1 port %d"
 
-// resume returns the port that was chosen, so that it stays.
+// resume encodes the port if the system chose it, and returns nil otherwise.
 func (l *listener) resume() []byte {
-	if !l.chosen {
+	if !l.ephemeral {
 		return nil
 	}
-	return fmt.Appendf(nil, resumeForm, l.address.Port)
+	return fmt.Appendf(nil, resumeFormat, l.address.Port)
 }
 
-// formerPort reads resume bytes, 0 = they say none.
-func formerPort(resume []byte) uint16 {
+// previousPort returns the port saved in resume, or 0.
+func previousPort(resume []byte) uint16 {
 	var port uint16
-	if _, err := fmt.Sscanf(string(resume), resumeForm, &port); err != nil {
+	if _, err := fmt.Sscanf(string(resume), resumeFormat, &port); err != nil {
 		return 0
 	}
 	return port
 }
 
-// close takes no further connections. The file goes first: its inode is this
-// listener's for as long as the socket is open, and could be another's behind.
+// close stops listening. It removes the socket file first, because the file's inode can
+// be reused as soon as the socket is closed.
 func (l *listener) close(log *slog.Logger) {
 	l.once.Do(func() {
 		if l.file != nil {
@@ -104,9 +104,9 @@ func (l *listener) close(log *slog.Logger) {
 	})
 }
 
-// listenFault is the fault of an address that cannot be listened on.
+// listenFault returns the fault for an address that cannot be listened on.
 func listenFault(a Address, err error) *core.Fault {
-	f := &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("listen on %s: %v", a, bare(err))}
+	f := &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("listen on %s: %v", a, unwrapNetError(err))}
 	fix := "check the operating system's error"
 	var lookup *net.DNSError
 	switch {
@@ -125,12 +125,12 @@ func listenFault(a Address, err error) *core.Fault {
 	return f
 }
 
-// bare is an error of package net without its prefix of operation and addresses,
-// which vary from try to try and are named by the caller.
-func bare(err error) error {
+// unwrapNetError strips the operation and addresses from an error of package net. They
+// vary between attempts, and the caller names the address itself.
+func unwrapNetError(err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Err != nil {
-		return bare(op.Err)
+		return unwrapNetError(op.Err)
 	}
 	var call *os.SyscallError
 	if errors.As(err, &call) {

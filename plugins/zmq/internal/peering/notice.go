@@ -7,77 +7,76 @@ import (
 	"time"
 )
 
-// noticeEvery is how far lines of one kind are apart, whatever strangers do.
-const noticeEvery = time.Second
+// logInterval is the minimum time between log lines of one kind.
+const logInterval = time.Second
 
-// notices bound the lines that others can cause, each kind for itself.
-type notices struct {
-	accept, tooMany, handshake, dropped, timedOut Notice
+// logLimiters has one limiter for each kind of log line that remote peers can trigger.
+type logLimiters struct {
+	accept, tooMany, handshake, dropped, timedOut LogLimiter
 }
 
-// all are the kinds.
-func (n *notices) all() [5]*Notice {
-	return [...]*Notice{&n.accept, &n.tooMany, &n.handshake, &n.dropped, &n.timedOut}
+func (l *logLimiters) all() [5]*LogLimiter {
+	return [...]*LogLimiter{&l.accept, &l.tooMany, &l.handshake, &l.dropped, &l.timedOut}
 }
 
-// Notice bounds one kind of log line to one a second. The zero value is ready; its
-// methods may be called from any goroutine.
-type Notice struct {
-	mu   sync.Mutex
-	last time.Time
-	held int             // lines
-	line func(times int) // the last of them
+// LogLimiter limits one kind of log line to one a second. The zero value is ready to
+// use. It is safe for concurrent use.
+type LogLimiter struct {
+	mu         sync.Mutex
+	last       time.Time
+	suppressed int             // events since the last line
+	write      func(times int) // logs the latest suppressed event
 }
 
-// Due reports whether a line is due now, and how many times it stands for: this
-// one, and those since the last line.
-func (n *Notice) Due() (times int, ok bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.held++
-	if !n.last.IsZero() && time.Since(n.last) < noticeEvery {
+// Allow records an event and reports whether to log it now. times is the number of
+// events since the last line, including this one.
+func (l *LogLimiter) Allow() (times int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.suppressed++
+	if !l.last.IsZero() && time.Since(l.last) < logInterval {
 		return 0, false
 	}
-	times, n.held, n.last = n.held, 0, time.Now()
+	times, l.suppressed, l.last = l.suppressed, 0, time.Now()
 	return times, true
 }
 
-// say logs a line now, or holds it back until it is due or a later one takes its
-// place, which it reports. The line is told how many it stands for: itself, and
-// those since the last one.
-func (n *Notice) say(line func(times int)) (held bool) {
-	n.mu.Lock()
-	n.held++
-	n.line = line
-	n.mu.Unlock()
-	n.flush(time.Now())
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.held > 0
+// log calls write now if the limit allows it. Otherwise it reports true and saves write
+// for flush, replacing any earlier one. write receives the number of events since the
+// last line.
+func (l *LogLimiter) log(write func(times int)) (deferred bool) {
+	l.mu.Lock()
+	l.suppressed++
+	l.write = write
+	l.mu.Unlock()
+	l.flush(time.Now())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.suppressed > 0
 }
 
-// flush logs the line that is held back, if it is due, and returns when one is
-// due, zero = none is held back.
-func (n *Notice) flush(now time.Time) (next time.Time) {
-	n.mu.Lock()
-	if n.held == 0 {
-		n.mu.Unlock()
+// flush logs the saved line if it is due. If it is not due yet, flush returns the time
+// when it will be, and otherwise the zero time.
+func (l *LogLimiter) flush(now time.Time) (next time.Time) {
+	l.mu.Lock()
+	if l.suppressed == 0 {
+		l.mu.Unlock()
 		return time.Time{}
 	}
-	if next = n.last.Add(noticeEvery); !n.last.IsZero() && now.Before(next) {
-		n.mu.Unlock()
+	if next = l.last.Add(logInterval); !l.last.IsZero() && now.Before(next) {
+		l.mu.Unlock()
 		return next
 	}
-	times, line := n.held, n.line
-	n.held, n.line, n.last = 0, nil, now
-	n.mu.Unlock()
-	line(times)
+	times, write := l.suppressed, l.write
+	l.suppressed, l.write, l.last = 0, nil, now
+	l.mu.Unlock()
+	write(times)
 	return time.Time{}
 }
 
-// say logs a line of a kind, at most one in noticeEvery.
-func (p *Peering) say(n *Notice, line func(times int)) {
-	if n.say(line) {
+// logLimited logs through a limiter, and wakes the watcher to flush a deferred line.
+func (p *Peering) logLimited(l *LogLimiter, write func(times int)) {
+	if l.log(write) {
 		p.wakeWatcher()
 	}
 }

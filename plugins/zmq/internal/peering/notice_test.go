@@ -16,11 +16,11 @@ import (
 // had just been.
 func TestNoticesHoldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var n Notice
+		var n LogLimiter
 		var got []string
 		began := time.Now()
 		say := func(what string) bool {
-			return n.say(func(times int) { got = append(got, fmt.Sprint(what, " ", times, " ", time.Since(began))) })
+			return n.log(func(times int) { got = append(got, fmt.Sprint(what, " ", times, " ", time.Since(began))) })
 		}
 		if say("one") {
 			t.Error("the first one is held back")
@@ -29,7 +29,7 @@ func TestNoticesHoldBack(t *testing.T) {
 			t.Error("the next ones are not held back")
 		}
 		next := n.flush(time.Now())
-		if !next.Equal(began.Add(noticeEvery)) {
+		if !next.Equal(began.Add(logInterval)) {
 			t.Errorf("the next one is due after %v", next.Sub(began))
 		}
 		time.Sleep(time.Until(next))

@@ -12,43 +12,43 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Peer is a connection after its handshake. Its fields do not change.
+// Peer is a connection whose handshake is complete. Its exported fields do not change.
 type Peer struct {
-	Conn   *zmtp.Conn
-	Out    *outq.Queue
-	Remote string // how log lines call it: the address dialed, or where it came from
-	Dialed int    // index in Config.Connect, -1 = accepted
+	Conn      *zmtp.Conn
+	Out       *outq.Queue
+	Remote    string // the peer's address, for logs
+	DialIndex int    // index in Config.Connect, or -1 if accepted
 
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	since  time.Time
-	seen   atomic.Int64  // when something came in last, after since
-	ttl    atomic.Int64  // what the peer has asked for; 0 = nothing
-	read   atomic.Uint64 // bytes of our messages that a PONG has shown it to have read
-	poke   chan struct{} // the watcher's; nil without one
-	stall  stall
+	ctx         context.Context
+	cancel      context.CancelCauseFunc
+	connectedAt time.Time
+	lastRead    atomic.Int64  // time of the last read, as a duration since connectedAt
+	ttl         atomic.Int64  // time to live from the peer's last PING, or 0
+	readByPeer  atomic.Uint64 // message bytes that the peer has read, according to its last PONG
+	wakeWatcher chan struct{} // nil if the peer is not watched
+	stall       stallState
 }
 
-// NewPeer returns a peer that nobody watches: without heartbeats, and whose TTL
-// is nobody's business.
-func NewPeer(conn *zmtp.Conn, out *outq.Queue, remote string, dialed int) *Peer {
+// NewPeer returns a peer that is not watched: it is sent no PINGs and its TTL is not
+// enforced.
+func NewPeer(conn *zmtp.Conn, out *outq.Queue, remote string, dialIndex int) *Peer {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	return &Peer{Conn: conn, Out: out, Remote: remote, Dialed: dialed, ctx: ctx, cancel: cancel, since: time.Now()}
+	return &Peer{Conn: conn, Out: out, Remote: remote, DialIndex: dialIndex, ctx: ctx, cancel: cancel, connectedAt: time.Now()}
 }
 
-// Context is done once the peer is closed; its cause is Close's.
+// Context returns a context that Close cancels with its cause.
 func (p *Peer) Context() context.Context { return p.ctx }
 
-// Cause is why the peer was closed, nil while it is not.
+// Cause returns why the peer was closed, or nil while it is open.
 func (p *Peer) Cause() error { return context.Cause(p.ctx) }
 
-// Close closes the connection, which ends its reads and writes. The first cause
-// stays, nil = it has left. Any goroutine may call it, any number of times.
+// Close closes the connection, which interrupts reads and writes. The first cause is
+// kept; nil means ErrDisconnected. Any goroutine may call Close, any number of times.
 func (p *Peer) Close(cause error) {
-	p.cancel(cmp.Or(cause, ErrLeft))
-	_ = p.Conn.NetConn().Close() // nothing is left to be told: what was not written is the queue's to report
+	p.cancel(cmp.Or(cause, ErrDisconnected))
+	_ = p.Conn.NetConn().Close() // the send queue reports unwritten messages
 }
 
-// Seen says that bytes came in. The one that reads calls it after each read: a
-// peer from which nothing comes is closed where heartbeats are on.
-func (p *Peer) Seen() { p.seen.Store(int64(time.Since(p.since))) }
+// MarkRead records that bytes arrived. The reader must call it after each read, or the
+// peer's heartbeat will time out.
+func (p *Peer) MarkRead() { p.lastRead.Store(int64(time.Since(p.connectedAt))) }

@@ -10,57 +10,57 @@ import (
 	"time"
 )
 
-// ErrClosed is the cause of peers that Close has ended.
+// ErrClosed is the cause for peers that were closed by [Peering.Close].
 var ErrClosed = errors.New("the endpoint is closed")
 
-// Peering is an endpoint's listener or its dial loops, and its peers. Its
-// methods may be called at any time from any goroutine.
+// Peering owns an endpoint's listener or dial loops, and its peers. It is safe for
+// concurrent use.
 type Peering struct {
-	config Config
-	log    *slog.Logger
-	how    workings
+	config  Config
+	log     *slog.Logger
+	probing tcpProbing
 
-	listener *listener // nil where it dials
-	links    *links    // nil where it listens
-	room     room
+	listener *listener    // nil when dialing
+	links    *linkTracker // nil when listening
+	slots    slotPool
 	counters counters
-	notices  notices
+	limiters logLimiters
 
-	taking     context.Context // done once no further peers are taken
-	stopTaking context.CancelFunc
-	living     context.Context // done once the peers are closed
-	die        context.CancelFunc
-	waiting    context.Context // done once Close does not wait for queues and peers
-	hurry      context.CancelFunc
-	poke       chan struct{} // wakes the watcher
-	goroutines sync.WaitGroup
+	accepting     context.Context // canceled by StopListening
+	stopAccepting context.CancelFunc
+	watching      context.Context // canceled once all peers are closed
+	stopWatching  context.CancelFunc
+	lingering     context.Context // canceled by CancelLinger
+	cancelLinger  context.CancelFunc
+	wake          chan struct{} // wakes the watcher
+	goroutines    sync.WaitGroup
 
 	mu      sync.Mutex
 	peers   map[*Peer]struct{}
 	closing bool
 
-	once   sync.Once
-	closed chan struct{} // all goroutines have ended
+	closeOnce sync.Once
+	closed    chan struct{} // closed when all goroutines have exited
 }
 
-// Start listens, or begins to dial; it waits for no peer. ctx bounds the call
-// alone. Errors are *core.Fault, those of Bind with its path.
+// Start listens or begins to dial, without waiting for a peer. ctx applies only to this
+// call. Any error is a *core.Fault whose diagnostic points to the bind setting.
 func Start(ctx context.Context, c Config) (*Peering, error) {
-	return start(ctx, c, workings{probe: probeEvery, unanswered: unansweredLimit})
+	return start(ctx, c, tcpProbing{interval: probeInterval, ackTimeout: ackTimeout})
 }
 
-// workings are what tests do otherwise.
-type workings struct {
-	probe      time.Duration // between two looks at what is not acknowledged
-	unanswered time.Duration // for how long that may be
+// tcpProbing configures the check for unacknowledged TCP data. Tests shorten it.
+type tcpProbing struct {
+	interval   time.Duration // time between checks
+	ackTimeout time.Duration // how long data may stay unacknowledged
 }
 
-func start(ctx context.Context, c Config, how workings) (*Peering, error) {
+func start(ctx context.Context, c Config, probing tcpProbing) (*Peering, error) {
 	c = c.withDefaults()
 	p := &Peering{
-		config: c, log: c.Log, how: how,
-		room: room{most: c.MaxPeers, lazy: lazy, arrivals: map[*arrival]struct{}{}},
-		poke: make(chan struct{}, 1), peers: map[*Peer]struct{}{}, closed: make(chan struct{}),
+		config: c, log: c.Log, probing: probing,
+		slots: slotPool{limit: c.MaxPeers, evictAfter: evictAfter, handshaking: map[*slot]struct{}{}},
+		wake:  make(chan struct{}, 1), peers: map[*Peer]struct{}{}, closed: make(chan struct{}),
 	}
 	if c.Bind != nil {
 		l, f := listen(ctx, *c.Bind, c.Resume, c.Log)
@@ -69,23 +69,23 @@ func start(ctx context.Context, c Config, how workings) (*Peering, error) {
 		}
 		p.listener = l
 	}
-	p.taking, p.stopTaking = context.WithCancel(context.Background())
-	p.living, p.die = context.WithCancel(context.Background())
-	p.waiting, p.hurry = context.WithCancel(context.Background())
+	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
+	p.watching, p.stopWatching = context.WithCancel(context.Background())
+	p.lingering, p.cancelLinger = context.WithCancel(context.Background())
 	p.goroutines.Go(p.watch)
 	if p.listener != nil {
 		p.goroutines.Go(p.accept)
 		return p, nil
 	}
-	p.links = newLinks(c)
+	p.links = newLinkTracker(c)
 	for i := range c.Connect {
-		p.goroutines.Go(func() { p.keepDialing(i) })
+		p.goroutines.Go(func() { p.dialLoop(i) })
 	}
 	return p, nil
 }
 
-// Addresses returns where the endpoint listens, with the port that was chosen,
-// or what it dials.
+// Addresses returns the listening address, with the actual port, or the addresses to
+// dial.
 func (p *Peering) Addresses() []string {
 	if p.listener != nil {
 		return []string{p.listener.address.String()}
@@ -97,8 +97,8 @@ func (p *Peering) Addresses() []string {
 	return all
 }
 
-// Resume returns what lets a later Peering listen on the same port where the
-// system chose it, nil where there is nothing to keep.
+// Resume returns the state that lets a later Peering listen on the same port. It is nil
+// unless the system chose the port.
 func (p *Peering) Resume() []byte {
 	if p.listener == nil {
 		return nil
@@ -106,16 +106,16 @@ func (p *Peering) Resume() []byte {
 	return p.listener.resume()
 }
 
-// StopListening takes no further peers, neither by listening nor by dialing, and
-// ends handshakes. The ipc file is removed, if it is still this endpoint's.
+// StopListening stops accepting and dialing, and cancels handshakes. It removes the ipc
+// socket file, unless another process has replaced it.
 func (p *Peering) StopListening() {
-	p.stopTaking()
+	p.stopAccepting()
 	if p.listener != nil {
 		p.listener.close(p.log)
 	}
 }
 
-// Peers returns the peers that are there.
+// Peers returns the connected peers.
 func (p *Peering) Peers() []*Peer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,7 +126,7 @@ func (p *Peering) Peers() []*Peer {
 	return all
 }
 
-// add takes a peer in. It reports false behind Close.
+// add registers a peer. It reports false after Close.
 func (p *Peering) add(peer *Peer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

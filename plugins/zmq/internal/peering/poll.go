@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollReadable are bytes, or the end of a connection, that were not read.
+// pollReadable is the poll events for unread bytes or a closed connection.
 const pollReadable = unix.POLLIN | pollHungUp
 
-// poll asks the system, without waiting, which of some events a connection has.
+// poll returns which of events are pending on nc, without blocking.
 func poll(nc net.Conn, events int16) (int16, error) {
 	var got int16
 	err := control(nc, func(fd int) error {
@@ -38,8 +38,7 @@ func peek(nc net.Conn, limit int) []byte {
 	return buf[:max(n, 0)]
 }
 
-// control runs f with a connection's descriptor. A connection that is closed has
-// none.
+// control calls f with the file descriptor of nc. It fails if nc is closed.
 func control(nc net.Conn, f func(fd int) error) error {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

@@ -4,13 +4,14 @@ package peering
 
 import "github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 
-// Read reads a peer that is mostly sent to until it ends, and is its only reader:
-// PINGs are answered, and a peer that has left is seen at once, not at the next
-// write. handle is given everything else: commands and
-// messages, valid until it returns; its error ends Read. filled is called when all
-// that came at once was handled. The error says why there is no more, as that of
-// Config.Serve.
-func (p *Peer) Read(handle func(f *zmtp.Frames) error, filled func()) error {
+// Read is the read loop for a peer that we mainly send to, and must be the peer's only
+// reader. It answers PINGs, and notices a disconnect without waiting for the next
+// write.
+//
+// It passes every other command and message to handle, and the frames are valid only
+// during that call. It calls afterBatch once all frames from one read are handled. It
+// returns the error from handle or the connection, which suits Config.Serve.
+func (p *Peer) Read(handle func(f *zmtp.Frames) error, afterBatch func()) error {
 	r := p.Conn.Reader()
 	defer r.Close()
 	var f zmtp.Frames
@@ -18,7 +19,7 @@ func (p *Peer) Read(handle func(f *zmtp.Frames) error, filled func()) error {
 		if err := r.Fill(); err != nil {
 			return err
 		}
-		p.Seen()
+		p.MarkRead()
 		for {
 			ok, err := r.Next(&f)
 			if err != nil {
@@ -28,10 +29,10 @@ func (p *Peer) Read(handle func(f *zmtp.Frames) error, filled func()) error {
 				break
 			}
 			if f.Command == zmtp.CommandPong {
-				p.Pong(f.Body)
+				p.HandlePong(f.Body)
 			}
 			if f.Command == zmtp.CommandPing {
-				err = p.Ping(f.Body)
+				err = p.HandlePing(f.Body)
 			} else {
 				err = handle(&f)
 			}
@@ -39,7 +40,7 @@ func (p *Peer) Read(handle func(f *zmtp.Frames) error, filled func()) error {
 				return err
 			}
 		}
-		r.Spent()
-		filled()
+		r.Release()
+		afterBatch()
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // reading is a socket whose peers are read, what it is told, and how they ended.
-func reading(t *testing.T, own zmq4.SocketType) (s *served, told chan string, ended chan error) {
+func reading(t *testing.T, own zmq4.SocketType) (s *fixture, told chan string, ended chan error) {
 	told, ended = make(chan string, 100), make(chan error, 100)
 	handle := func(f *zmtp.Frames) error {
 		if f.Command != "" {
@@ -27,7 +27,7 @@ func reading(t *testing.T, own zmq4.SocketType) (s *served, told chan string, en
 		}
 		return nil
 	}
-	return serve(t, own, bound(t, "tcp://127.0.0.1:0", func(c *Config) {
+	return serve(t, own, withBind(t, "tcp://127.0.0.1:0", func(c *Config) {
 		c.Serve = func(p *Peer) error {
 			err := p.Read(handle, func() { told <- "filled" })
 			ended <- err
@@ -47,15 +47,15 @@ func says(t *testing.T, conn *zmtp.Conn, raw string) {
 func TestReadSeesTheEnd(t *testing.T) {
 	s, _, ended := reading(t, zmq4.Push)
 	address := s.Addresses()[0]
-	foreign(t, address, zmq4.Pull).NetConn().Close()
+	dialAs(t, address, zmq4.Pull).NetConn().Close()
 	if err := <-ended; !errors.Is(err, io.EOF) {
 		t.Errorf("the end of the peer is %v, want io.EOF", err)
 	}
-	says(t, foreign(t, address, zmq4.Pull), "\x02\x7f\xff\xff\xff\xff\xff\xff\xff")
+	says(t, dialAs(t, address, zmq4.Pull), "\x02\x7f\xff\xff\xff\xff\xff\xff\xff")
 	if err, want := <-ended, new(*zmtp.ProtocolError); !errors.As(err, want) {
 		t.Errorf("the end of the peer is %v, want a protocol error", err)
 	}
-	says(t, foreign(t, address, zmq4.Pull), "\x04\x06\x04PING\x00")
+	says(t, dialAs(t, address, zmq4.Pull), "\x04\x06\x04PING\x00")
 	if err := <-ended; err == nil || errors.Is(err, io.EOF) {
 		t.Errorf("the end of a peer with a PING that is none is %v", err)
 	}
@@ -65,7 +65,7 @@ func TestReadSeesTheEnd(t *testing.T) {
 // out, and then told to be all.
 func TestReadHandsOver(t *testing.T) {
 	s, told, ended := reading(t, zmq4.Dealer)
-	conn := foreign(t, s.Addresses()[0], zmq4.Router)
+	conn := dialAs(t, s.Addresses()[0], zmq4.Router)
 	raw := zmtp.AppendFrame(zmtp.AppendFrame(nil, []byte("reply"), true), []byte("m1"), false)
 	raw = zmtp.AppendPong(zmtp.AppendPing(raw, 0, []byte("1")), nil)
 	raw = zmtp.AppendFrame(zmtp.AppendFrame(raw, []byte("\x01"), true), nil, false)

@@ -16,41 +16,44 @@ const shortestTimeout = time.Second
 // peekBytes bounds the search of a socket buffer for a PING.
 const peekBytes = 1 << 20
 
-// stall tracks a peer's heartbeats while its messages wait unread, with its PINGs behind
-// them. A peer that has pinged is sent PONGs unprompted, which libzmq accepts as traffic.
+// stallState tracks a peer's heartbeats while we are not reading, so that its PINGs are
+// stuck behind unread messages. A peer that has pinged is sent unprompted PONGs, which
+// libzmq accepts as traffic.
 //
-// Other TCP peers must be sent nothing. A sender may have closed its socket with megabytes
-// still in its own kernel, which any byte from us would discard. We cannot tell that sender
-// from one whose first PING is in the same place, so the latter may time out, and all we
-// can do is log it. An ipc sender has no such buffer, so there only ZMTP 3.0 peers are
-// left alone, because some of them reject heartbeats.
-type stall struct {
-	mu        sync.Mutex
-	firstPing time.Time     // zero until a PING is seen
-	unheard   time.Duration // stalled before firstPing; reset once the peer has outlived that
-	searched  backlog       // the socket buffer at the last search
+// Other TCP peers must be sent nothing. A sender may have closed its socket with
+// megabytes still in its own kernel, and any byte from us would discard them. We cannot
+// tell that sender from one whose first PING is still in its kernel. The latter may
+// time out, and we can only log it.
+//
+// An ipc sender has no such buffer, so it is always sent PONGs. The exception is a ZMTP
+// 3.0 peer that has not pinged, because some of those reject heartbeats.
+type stallState struct {
+	mu         sync.Mutex
+	firstPing  time.Time     // zero until a PING is seen
+	beforePing time.Duration // time stalled before firstPing; reset once the peer has clearly survived it
+	searched   bufferState   // the socket buffer at the last search
 }
 
-// backlog identifies the content of a socket buffer.
-type backlog struct {
+// bufferState detects whether a socket buffer has changed.
+type bufferState struct {
 	lastRead int64
 	bytes    int
 }
 
-// Stalled records that the peer was not read for d.
-func (p *Peer) Stalled(d time.Duration) {
+// AddStallTime records that the peer was not read for d.
+func (p *Peer) AddStallTime(d time.Duration) {
 	p.stall.mu.Lock()
 	defer p.stall.mu.Unlock()
 	if p.stall.firstPing.IsZero() {
-		p.stall.unheard += d
+		p.stall.beforePing += d
 	}
 }
 
-// KeepAlive is Stalled, and sends a PONG if the peer may need one. The peer's reader
-// calls it periodically while it cannot read. pingBuffered reports a PING among the bytes
-// that it has read but not parsed.
+// KeepAlive calls AddStallTime, and sends a PONG if the peer may need one. The peer's
+// reader calls it periodically while it cannot read. pingBuffered is true if its
+// unparsed bytes contain a PING.
 func (p *Peer) KeepAlive(d time.Duration, pingBuffered bool) {
-	p.Stalled(d)
+	p.AddStallTime(d)
 	_, ipc := p.Conn.NetConn().(*net.UnixConn)
 	switch {
 	case ipc && p.HungUp(): // a failed write would end the reads too
@@ -60,7 +63,7 @@ func (p *Peer) KeepAlive(d time.Duration, pingBuffered bool) {
 	case !ipc || !p.Conn.AcceptsPongs():
 		return
 	}
-	_ = p.Out.Control(zmtp.AppendPong(nil, nil)) // a full queue holds PONGs already
+	_ = p.Out.PushCommand(zmtp.AppendPong(nil, nil)) // a full queue holds PONGs already
 }
 
 func (p *Peer) hasPinged() bool {
@@ -71,7 +74,7 @@ func (p *Peer) hasPinged() bool {
 
 // pingUnread searches the socket buffer for a PING, unless the buffer is unchanged.
 func (p *Peer) pingUnread() bool {
-	now := backlog{p.seen.Load(), unread(p.Conn.NetConn())}
+	now := bufferState{p.lastRead.Load(), unreadBytes(p.Conn.NetConn())}
 	p.stall.mu.Lock()
 	same := now == p.stall.searched
 	p.stall.searched = now
@@ -79,19 +82,20 @@ func (p *Peer) pingUnread() bool {
 	return !same && now.bytes > 0 && zmtp.HasPing(peek(p.Conn.NetConn(), min(now.bytes, peekBytes)))
 }
 
-// notePing records that the peer is about to be sent a PONG. One that had timed out
-// answers the first with a reset, so a peer that is still there later did not time out.
+// notePing records that the peer is about to be sent a PONG. A peer that has already
+// timed out answers the first PONG with a reset, so one that is still connected later
+// did not time out.
 func (p *Peer) notePing() {
 	s := &p.stall
 	s.mu.Lock()
 	if s.firstPing.IsZero() {
 		s.firstPing = time.Now()
 	}
-	due := s.unheard > 0 && time.Since(s.firstPing) >= shortestTimeout
+	due := s.beforePing > 0 && time.Since(s.firstPing) >= shortestTimeout
 	s.mu.Unlock()
 	if due && !p.HungUp() {
 		s.mu.Lock()
-		s.unheard = 0
+		s.beforePing = 0
 		s.mu.Unlock()
 	}
 }
@@ -100,14 +104,14 @@ func (p *Peer) notePing() {
 func (p *Peering) warnIfTimedOut(peer *Peer) {
 	s := &peer.stall
 	s.mu.Lock()
-	late := !s.firstPing.IsZero() && s.unheard >= shortestTimeout
+	late := !s.firstPing.IsZero() && s.beforePing >= shortestTimeout
 	s.mu.Unlock()
 	_, ipc := peer.Conn.NetConn().(*net.UnixConn)
-	if !late || ipc || p.config.Heartbeat > 0 || p.taking.Err() != nil {
+	if !late || ipc || p.config.Heartbeat > 0 || p.accepting.Err() != nil {
 		return
 	}
 	remote := peer.Remote
-	p.say(&p.notices.timedOut, func(times int) {
+	p.logLimited(&p.limiters.timedOut, func(times int) {
 		p.log.Warn("messages may be lost: a peer disconnected after its heartbeat waited behind unread messages", "peer", remote,
 			"fix", "raise the peer's ZMQ_HEARTBEAT_TIMEOUT, or set heartbeat below it if no sender closes its socket with messages unread",
 			"times", times)

@@ -9,14 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxPath is how many bytes a socket's path may have: 104 with the zero behind.
+// maxPath is the maximum length of a socket path: 104 bytes, less the terminating zero.
 const maxPath = 103
 
-// pollHungUp are the events of a peer that has closed its connection, or its
-// sending half, or lost it.
+// pollHungUp is the poll events for a connection that is closed, half-closed or broken.
 const pollHungUp = unix.POLLHUP | unix.POLLERR
 
-// peerPID is the process that dialed, 0 = the system does not say.
+// peerPID returns the process id of the peer, or 0 if it is unknown.
 func peerPID(nc *net.UnixConn) int {
 	pid := 0
 	err := control(nc, func(fd int) (err error) {
@@ -29,11 +28,11 @@ func peerPID(nc *net.UnixConn) int {
 	return pid
 }
 
-// unanswered is not known here: the system's own limits hold.
-func unanswered(net.Conn) (age time.Duration, outstanding bool) { return 0, false }
+// lastAckAge is not implemented on macOS, where the system's own TCP timeouts apply.
+func lastAckAge(net.Conn) (age time.Duration, outstanding bool) { return 0, false }
 
-// unread returns how many bytes wait in the socket buffer, or 0 if that is unknown.
-func unread(nc net.Conn) (n int) {
+// unreadBytes returns how many bytes wait in the socket buffer, or 0 if that is unknown.
+func unreadBytes(nc net.Conn) (n int) {
 	_ = control(nc, func(fd int) (err error) { // the reader reports errors
 		n, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_NREAD)
 		return err

@@ -9,14 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxPath is how many bytes a socket's path may have: 108 with the zero behind.
+// maxPath is the maximum length of a socket path: 108 bytes, less the terminating zero.
 const maxPath = 107
 
-// pollHungUp are the events of a peer that has closed its connection, or its
-// sending half, or lost it.
+// pollHungUp is the poll events for a connection that is closed, half-closed or broken.
 const pollHungUp = unix.POLLRDHUP | unix.POLLHUP | unix.POLLERR
 
-// peerPID is the process that dialed, 0 = the system does not say.
+// peerPID returns the process id of the peer, or 0 if it is unknown.
 func peerPID(nc *net.UnixConn) int {
 	pid := 0
 	err := control(nc, func(fd int) error {
@@ -32,10 +31,10 @@ func peerPID(nc *net.UnixConn) int {
 	return pid
 }
 
-// unanswered is for how long the other machine has acknowledged nothing, if
-// something that it has room for is on its way there. A peer that does not read
-// has no room: then the system's own probes decide.
-func unanswered(nc net.Conn) (age time.Duration, outstanding bool) {
+// lastAckAge returns the time since the last TCP acknowledgement, and whether sent data
+// is unacknowledged. outstanding is false if the peer's receive window is closed. The
+// peer is then just not reading, and the kernel's window probes apply.
+func lastAckAge(nc net.Conn) (age time.Duration, outstanding bool) {
 	if _, ok := nc.(*net.TCPConn); !ok {
 		return 0, false
 	}
@@ -50,8 +49,8 @@ func unanswered(nc net.Conn) (age time.Duration, outstanding bool) {
 	return age, outstanding && err == nil
 }
 
-// unread returns how many bytes wait in the socket buffer, or 0 if that is unknown.
-func unread(nc net.Conn) (n int) {
+// unreadBytes returns how many bytes wait in the socket buffer, or 0 if that is unknown.
+func unreadBytes(nc net.Conn) (n int) {
 	_ = control(nc, func(fd int) (err error) { // the reader reports errors
 		n, err = unix.IoctlGetInt(fd, unix.SIOCINQ)
 		return err

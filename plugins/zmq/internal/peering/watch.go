@@ -14,46 +14,46 @@ import (
 // silentIntervals is how many heartbeats may go unanswered.
 const silentIntervals = 3
 
-// The system is asked every so often whether the other machine still
-// acknowledges what was sent to it. TCP_USER_TIMEOUT would do that for us, but
-// it also ends connections to peers that are there and merely do not read.
+// The watcher periodically asks the kernel whether the peer's machine still
+// acknowledges data. TCP_USER_TIMEOUT would do the same, but it also drops live peers
+// that are just not reading.
 const (
-	probeEvery      = 10 * time.Second
-	unansweredLimit = 30 * time.Second
-	unansweredLeast = 5 * time.Second // with a short heartbeat; allows for retransmissions
+	probeInterval = 10 * time.Second
+	ackTimeout    = 30 * time.Second
+	minAckTimeout = 5 * time.Second // with a short heartbeat; allows for retransmissions
 )
 
 var (
-	errControls = errors.New("the peer does not read heartbeats")
-	errNoPing   = errors.New("the peer sent a malformed PING")
+	errHeartbeatsUnread = errors.New("the peer does not read heartbeats")
+	errBadPing          = errors.New("the peer sent a malformed PING")
 )
 
-// Ping answers a PING, whose body it is given, and obeys its time to live: a
-// peer from which nothing comes for that long is closed (RFC 37, "Connection
-// Heartbeating"). An error says that the connection must be closed.
-func (p *Peer) Ping(body []byte) error {
+// HandlePing answers the PING with the given body and records its time to live. The
+// watcher closes a peer that is silent for that long (RFC 37, "Connection
+// Heartbeating"). After an error, the caller must close the connection.
+func (p *Peer) HandlePing(body []byte) error {
 	ttl, context, ok := zmtp.ParsePing(body)
 	if !ok {
-		return errNoPing
+		return errBadPing
 	}
 	p.notePing()
-	if p.ttl.Swap(int64(ttl)) != int64(ttl) && p.poke != nil {
+	if p.ttl.Swap(int64(ttl)) != int64(ttl) && p.wakeWatcher != nil {
 		select {
-		case p.poke <- struct{}{}:
-		default: // the watcher is about to look anyway
+		case p.wakeWatcher <- struct{}{}:
+		default: // a wakeup is already pending
 		}
 	}
-	if !p.Out.Control(zmtp.AppendPong(nil, context)) && !p.backlogged() {
-		return errControls
+	if !p.Out.PushCommand(zmtp.AppendPong(nil, context)) && !p.backlogged() {
+		return errHeartbeatsUnread
 	}
 	return nil
 }
 
-// Pong records the answer to one of our PINGs, whose context is the number of
-// message bytes written before it.
-func (p *Peer) Pong(context []byte) {
+// HandlePong records the answer to one of our PINGs. Its context is the number of
+// message bytes written before that PING.
+func (p *Peer) HandlePong(context []byte) {
 	if read, n := binary.Uvarint(context); n > 0 {
-		p.read.Store(read)
+		p.readByPeer.Store(read)
 	}
 }
 
@@ -62,39 +62,38 @@ func (p *Peer) Pong(context []byte) {
 // empty send queue proves nothing: the backlog may be in the peer's socket buffer.
 func (p *Peer) backlogged() bool {
 	queued, _ := p.Out.Depth()
-	return queued > 0 || p.Out.Written() > p.read.Load()
+	return queued > 0 || p.Out.Written() > p.readByPeer.Load()
 }
 
-// HungUp asks the system whether the peer has hung up: closed its connection, or
-// at least its sending half, or lost it. What it sent before may be unread. It
-// does not see a machine that has gone without a word.
+// HungUp asks the kernel whether the connection is closed, half-closed or broken, even
+// if data is still unread. It cannot detect a machine that has silently disappeared.
 func (p *Peer) HungUp() bool {
 	events, err := poll(p.Conn.NetConn(), pollHungUp)
 	return err != nil || events&pollHungUp != 0
 }
 
-// watched is what the watcher knows of a peer.
-type watched struct {
-	pinged time.Time // the last time
-	unread time.Time // the last time that bytes waited to be read, or this process resumed
-	probed time.Time // the last time
-	stuck  time.Time // since when every probe has found the same bytes not acknowledged; zero = the last one has not
+// watchState is the watcher's state for one peer.
+type watchState struct {
+	lastPing   time.Time
+	lastUnread time.Time // when unread bytes were last seen, or this process resumed from a pause
+	lastProbe  time.Time
+	stuckSince time.Time // start of the current run of probes without a new acknowledgement, or zero
 }
 
-// watch sends PINGs, closes peers that are silent, and logs what was held back. It
-// wakes when something is due and at new peers.
+// watch sends PINGs, closes silent peers and flushes deferred log lines. It wakes for
+// the next deadline and for each new peer.
 func (p *Peering) watch() {
-	known := map[*Peer]*watched{}
+	known := map[*Peer]*watchState{}
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		timer.Reset(p.look(known, time.Now()))
+		timer.Reset(p.check(known, time.Now()))
 		select {
 		case <-timer.C:
-		case <-p.poke:
-		case <-p.living.Done():
-			for _, n := range p.notices.all() {
-				n.flush(time.Now().Add(noticeEvery)) // the last ones
+		case <-p.wake:
+		case <-p.watching.Done():
+			for _, l := range p.limiters.all() {
+				l.flush(time.Now().Add(logInterval)) // force out any deferred line
 			}
 			return
 		}
@@ -103,24 +102,24 @@ func (p *Peering) watch() {
 
 func (p *Peering) wakeWatcher() {
 	select {
-	case p.poke <- struct{}{}:
-	default: // it is about to look anyway
+	case p.wake <- struct{}{}:
+	default: // a wakeup is already pending
 	}
 }
 
-// look does what is due and returns when something is due again.
-func (p *Peering) look(known map[*Peer]*watched, now time.Time) time.Duration {
+// check runs the due checks for all peers and returns the delay until the next one.
+func (p *Peering) check(known map[*Peer]*watchState, now time.Time) time.Duration {
 	next := now.Add(time.Hour)
 	peers := p.Peers()
-	there := make(map[*Peer]bool, len(peers))
+	connected := make(map[*Peer]bool, len(peers))
 	for _, peer := range peers {
-		there[peer] = true
+		connected[peer] = true
 		w := known[peer]
 		if w == nil {
-			w = &watched{pinged: now, probed: now}
+			w = &watchState{lastPing: now, lastProbe: now}
 			known[peer] = w
 		}
-		due, cause := w.look(peer, p.config.Heartbeat, p.how, now)
+		due, cause := w.check(peer, p.config.Heartbeat, p.probing, now)
 		if cause != nil {
 			peer.Close(cause)
 			continue
@@ -128,88 +127,88 @@ func (p *Peering) look(known map[*Peer]*watched, now time.Time) time.Duration {
 		next = earlier(next, due)
 	}
 	for peer := range known {
-		if !there[peer] {
+		if !connected[peer] {
 			delete(known, peer)
 		}
 	}
-	for _, n := range p.notices.all() {
-		if due := n.flush(now); !due.IsZero() {
+	for _, l := range p.limiters.all() {
+		if due := l.flush(now); !due.IsZero() {
 			next = earlier(next, due)
 		}
 	}
 	return max(next.Sub(now), time.Millisecond)
 }
 
-// look does what is due for one peer and returns when something is due again, or
-// why the peer is to be closed.
-func (w *watched) look(peer *Peer, heartbeat time.Duration, how workings, now time.Time) (time.Time, error) {
+// check runs the due checks for one peer. It returns the time of the next check, or an
+// error if the peer must be closed.
+func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbing, now time.Time) (time.Time, error) {
 	if heartbeat > 0 { // only TCP can tell whether a backlogged peer is still there
-		how.probe = min(how.probe, heartbeat)
-		how.unanswered = min(how.unanswered, max(silentIntervals*heartbeat, unansweredLeast))
+		probing.interval = min(probing.interval, heartbeat)
+		probing.ackTimeout = min(probing.ackTimeout, max(silentIntervals*heartbeat, minAckTimeout))
 	}
-	next := w.probed.Add(how.probe)
+	next := w.lastProbe.Add(probing.interval)
 	if !now.Before(next) {
-		w.probed, next = now, now.Add(how.probe)
-		age, outstanding := unanswered(peer.Conn.NetConn())
-		if w.isStuck(age, outstanding, how.unanswered, now) {
-			return next, fmt.Errorf("no TCP acknowledgement from the peer for %v", how.unanswered)
+		w.lastProbe, next = now, now.Add(probing.interval)
+		age, outstanding := lastAckAge(peer.Conn.NetConn())
+		if w.isStuck(age, outstanding, probing.ackTimeout, now) {
+			return next, fmt.Errorf("no TCP acknowledgement from the peer for %v", probing.ackTimeout)
 		}
 	}
 	if heartbeat > 0 {
-		if now.Sub(w.pinged) >= 2*heartbeat { // this process was paused and sent no PING
-			w.unread = now
+		if now.Sub(w.lastPing) >= 2*heartbeat { // this process was paused and sent no PING
+			w.lastUnread = now
 		}
-		if now.Sub(w.pinged) >= heartbeat {
-			w.pinged = now
+		if now.Sub(w.lastPing) >= heartbeat {
+			w.lastPing = now
 			ping := zmtp.AppendPing(nil, silentIntervals*heartbeat, binary.AppendUvarint(nil, peer.Out.Written()))
-			if !peer.Out.Control(ping) && !peer.backlogged() {
-				return next, errControls
+			if !peer.Out.PushCommand(ping) && !peer.backlogged() {
+				return next, errHeartbeatsUnread
 			}
 		}
-		next = earlier(next, w.pinged.Add(heartbeat))
+		next = earlier(next, w.lastPing.Add(heartbeat))
 		if peer.backlogged() {
 			heartbeat = 0 // only the peer's own TTL applies
 		}
 	}
-	limit := allowed(heartbeat, time.Duration(peer.ttl.Load()))
+	limit := silenceTimeout(heartbeat, time.Duration(peer.ttl.Load()))
 	if limit == 0 {
 		return next, nil
 	}
 	seen := w.lastSeen(peer)
 	if now.Sub(seen) >= limit {
-		// A reader that is held back leaves unread what came in time.
+		// Backpressure may have kept us from reading bytes that arrived in time.
 		if events, err := poll(peer.Conn.NetConn(), pollReadable); err != nil || events == 0 {
 			return next, fmt.Errorf("heartbeat timed out after %v", limit)
 		}
-		w.unread, seen = now, now
+		w.lastUnread, seen = now, now
 	}
 	return earlier(next, seen.Add(limit)), nil
 }
 
-// lastSeen is when something came in last, or was there unread.
-func (w *watched) lastSeen(peer *Peer) time.Time {
-	seen := peer.since.Add(time.Duration(peer.seen.Load()))
-	if w.unread.After(seen) {
-		return w.unread
+// lastSeen returns when bytes from peer were last read or seen waiting.
+func (w *watchState) lastSeen(peer *Peer) time.Time {
+	seen := peer.connectedAt.Add(time.Duration(peer.lastRead.Load()))
+	if w.lastUnread.After(seen) {
+		return w.lastUnread
 	}
 	return seen
 }
 
-// isStuck judges one probe: age is the time since the last acknowledgement. One
-// probe alone says little, as something may have been sent a moment ago, after a
-// long pause.
-func (w *watched) isStuck(age time.Duration, outstanding bool, limit time.Duration, now time.Time) bool {
+// isStuck records one probe and reports whether data has been unacknowledged for limit.
+// age is the time since the last acknowledgement. A large age alone proves nothing,
+// because the data may just have been sent after a long idle period.
+func (w *watchState) isStuck(age time.Duration, outstanding bool, limit time.Duration, now time.Time) bool {
 	switch {
 	case !outstanding:
-		w.stuck = time.Time{}
-	case w.stuck.IsZero() || age < now.Sub(w.stuck):
-		w.stuck = now
+		w.stuckSince = time.Time{}
+	case w.stuckSince.IsZero() || age < now.Sub(w.stuckSince):
+		w.stuckSince = now
 	}
-	return !w.stuck.IsZero() && now.Sub(w.stuck) >= limit
+	return !w.stuckSince.IsZero() && now.Sub(w.stuckSince) >= limit
 }
 
-// allowed is how long nothing may come from a peer, 0 = for ever.
-func allowed(heartbeat, ttl time.Duration) time.Duration {
+// silenceTimeout returns how long a peer may stay silent, or 0 for no limit.
+func silenceTimeout(heartbeat, ttl time.Duration) time.Duration {
 	limit := silentIntervals * heartbeat
 	if limit == 0 || ttl > 0 && ttl < limit {
 		return ttl

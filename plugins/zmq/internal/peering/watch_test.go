@@ -50,7 +50,7 @@ func TestSilentPeerIsClosedAfterItsTTLOrThreeHeartbeats(t *testing.T) {
 				time.Sleep(c.want - time.Millisecond)
 				send(t, conn, "restarts the timeout")
 				began := time.Now()
-				if !ends(conn.NetConn()) || time.Since(began) != c.want {
+				if !waitClosed(conn.NetConn()) || time.Since(began) != c.want {
 					t.Errorf("closed after %v, want %v", time.Since(began), c.want)
 				}
 				warned(t, s, began, "heartbeat timed out after "+c.want.String())
@@ -63,7 +63,7 @@ func TestSilentPeerStaysByDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, conn := piped(t, nil)
 		says(t, conn, ping(0, ""))
-		if endsWithin(conn.NetConn(), 24*time.Hour) {
+		if closesWithin(conn.NetConn(), 24*time.Hour) {
 			t.Error("closed without a TTL or a heartbeat")
 		}
 	})
@@ -84,14 +84,14 @@ func TestPingsGoOutEveryHeartbeatWithTTLOfThree(t *testing.T) {
 }
 
 func TestPeerWithUnreadBytesDoesNotTimeOut(t *testing.T) {
-	s := serve(t, zmq4.Pull, bound(t, "tcp://127.0.0.1:0", func(c *Config) {
+	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0", func(c *Config) {
 		c.Serve = func(p *Peer) error { <-p.Context().Done(); return nil }
 	}))
-	conn := foreign(t, s.Addresses()[0], zmq4.Push)
+	conn := dialAs(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
 	peer := s.Peers()[0]
 	send(t, conn, "m1")
-	waittest.Until(t, "the bytes arrive", func() bool { return unread(peer.Conn.NetConn()) > 0 })
+	waittest.Until(t, "the bytes arrive", func() bool { return unreadBytes(peer.Conn.NetConn()) > 0 })
 	w := newWatch(peer)
 	if w.timesOut(10, time.Second) {
 		t.Error("timed out with unread bytes")
@@ -107,20 +107,20 @@ func TestPeerWithUnreadBytesDoesNotTimeOut(t *testing.T) {
 
 // watch checks a peer with a heartbeat of one second, on a clock that the test advances.
 type watch struct {
-	watched
+	watchState
 	peer *Peer
 	now  time.Time
 }
 
 func newWatch(peer *Peer) *watch {
 	now := time.Now()
-	return &watch{watched{pinged: now, probed: now.Add(time.Hour)}, peer, now} // no TCP probes
+	return &watch{watchState{lastPing: now, lastProbe: now.Add(time.Hour)}, peer, now} // no TCP probes
 }
 
 func (w *watch) timesOut(looks int, step time.Duration) bool {
 	for range looks {
 		w.now = w.now.Add(step)
-		if _, err := w.look(w.peer, time.Second, workings{}, w.now); err != nil {
+		if _, err := w.check(w.peer, time.Second, tcpProbing{}, w.now); err != nil {
 			return true
 		}
 	}
@@ -128,8 +128,8 @@ func (w *watch) timesOut(looks int, step time.Duration) bool {
 }
 
 func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
-	s := serve(t, zmq4.Push, bound(t, "tcp://127.0.0.1:0"))
-	foreign(t, s.Addresses()[0], zmq4.Pull)
+	s := serve(t, zmq4.Push, withBind(t, "tcp://127.0.0.1:0"))
+	dialAs(t, s.Addresses()[0], zmq4.Pull)
 	s.peers(t, 1)
 	peer := s.Peers()[0]
 	w := newWatch(peer)
@@ -141,7 +141,7 @@ func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
 	if w.timesOut(10, time.Second) {
 		t.Error("timed out with an unread message")
 	}
-	peer.Pong(binary.AppendUvarint(nil, peer.Out.Written()))
+	peer.HandlePong(binary.AppendUvarint(nil, peer.Out.Written()))
 	if !w.timesOut(silentIntervals, time.Second) {
 		t.Error("no timeout after it has read everything")
 	}
@@ -166,10 +166,10 @@ func TestUnansweredIsJudgedOverTime(t *testing.T) {
 		{"one answer between", []look{{0, 9, true}, {10, 19, true}, {20, 5, true}, {30, 15, true}, {40, 25, true}}, false},
 		{"one answer, then dead", []look{{0, 9, true}, {10, 5, true}, {20, 15, true}, {30, 25, true}, {40, 35, true}}, true},
 	} {
-		var w watched
+		var w watchState
 		got := false
 		for _, l := range c.looks {
-			got = w.isStuck(l.age*time.Second, l.outstanding, unansweredLimit, now.Add(l.at*time.Second))
+			got = w.isStuck(l.age*time.Second, l.outstanding, ackTimeout, now.Add(l.at*time.Second))
 		}
 		if got != c.want {
 			t.Errorf("%s: %t, want %t", c.name, got, c.want)
@@ -181,15 +181,15 @@ func TestUnansweredIsJudgedOverTime(t *testing.T) {
 // window is closed.
 func TestPeersThatDoNotReadStay(t *testing.T) {
 	t.Parallel()
-	s := serve(t, zmq4.Push, bound(t, "tcp://127.0.0.1:0"))
-	conn := foreign(t, s.Addresses()[0], zmq4.Pull)
+	s := serve(t, zmq4.Push, withBind(t, "tcp://127.0.0.1:0"))
+	conn := dialAs(t, s.Addresses()[0], zmq4.Pull)
 	s.peers(t, 1)
 	peer := s.Peers()[0]
 	for push(peer, strings.Repeat("x", 1<<20), outq.Ticket{}) {
 	}
 	time.Sleep(3 * time.Second) // the kernel's clock: its window probes must grow more than a second apart
 	for range 100 {
-		if age, outstanding := unanswered(peer.Conn.NetConn()); outstanding && age > time.Second {
+		if age, outstanding := lastAckAge(peer.Conn.NetConn()); outstanding && age > time.Second {
 			t.Fatalf("nothing is acknowledged for %v", age)
 		}
 	}

@@ -10,23 +10,23 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
 
-// The bounds of what waits for a peer, far above the host's window of 1024
-// messages and 8 MiB. One message always fits.
+// Limits on the backlog, far above the host's publish window of 1024 messages and 8
+// MiB. An empty backlog accepts a message of any size.
 const (
 	maxWaiting      = 4096
 	maxWaitingBytes = 64 << 20
 )
 
-// pending is a message that waits for a peer.
+// pending is a message in the backlog.
 type pending struct {
-	message core.Message
-	unsent  *outq.Unsent // what a lost peer has not been sent; then message is empty
-	ticket  outq.Ticket
-	size    int64
-	at      time.Time
+	message  core.Message
+	unsent   *outq.Unsent // set instead of message if it was taken back from a peer's queue
+	ticket   outq.Ticket
+	size     int64
+	queuedAt time.Time
 }
 
-// name is where it goes.
+// name returns the name that the message was published under.
 func (p *pending) name() string {
 	if p.unsent != nil {
 		return p.unsent.Name()
@@ -34,42 +34,43 @@ func (p *pending) name() string {
 	return p.message.Name
 }
 
-// backlog is what waits for a peer, in order. While there is none, each message
-// waits for a certain time. All but due is guarded by the owner's lock.
+// backlog is a FIFO of messages that are not in any peer's queue yet. While no peer is
+// connected, they expire after timeout. The owner's mutex guards all fields except
+// onTimeout.
 type backlog struct {
-	wait time.Duration
-	due  func() // called when the first message has waited for long enough
+	timeout   time.Duration
+	onTimeout func() // called when the first message expires
 
-	list    []pending
-	first   int
-	bytes   int64
-	since   time.Time // when the last peer left
-	timer   *time.Timer
-	running sync.WaitGroup // of the timer's function
+	list         []pending
+	first        int
+	bytes        int64
+	lastPeerLeft time.Time
+	timer        *time.Timer
+	running      sync.WaitGroup // tracks the timer's callback
 }
 
 func (b *backlog) len() int { return len(b.list) - b.first }
 
-// fits reports whether a message of size bytes may wait as well.
+// fits reports whether another size bytes are within the limits.
 func (b *backlog) fits(size int64) bool {
 	n := b.len()
 	return n == 0 || n < maxWaiting && b.bytes+size <= maxWaitingBytes
 }
 
-// push puts a message behind the others.
+// push appends a message. It reports false if the backlog is full.
 func (b *backlog) push(m *core.Message, t outq.Ticket) bool {
 	size := int64(m.Size())
 	if !b.fits(size) {
 		return false
 	}
-	b.list = append(b.list, pending{message: *m, ticket: t, size: size, at: time.Now()})
+	b.list = append(b.list, pending{message: *m, ticket: t, size: size, queuedAt: time.Now()})
 	b.bytes += size
 	return true
 }
 
-// before puts what a lost peer has not been sent in front, whatever the bounds:
-// it was accepted.
-func (b *backlog) before(unsent []outq.Unsent) {
+// pushFront inserts messages taken back from a peer at the front. It ignores the
+// limits, because they were already accepted.
+func (b *backlog) pushFront(unsent []outq.Unsent) {
 	if len(unsent) == 0 {
 		return
 	}
@@ -86,7 +87,7 @@ func (b *backlog) before(unsent []outq.Unsent) {
 // peek returns the first message.
 func (b *backlog) peek() *pending { return &b.list[b.first] }
 
-// pop forgets the first message.
+// pop removes the first message.
 func (b *backlog) pop() {
 	p := &b.list[b.first]
 	b.bytes -= p.size
@@ -107,18 +108,18 @@ func (b *backlog) takeAll() []pending {
 	return all
 }
 
-// deadline is when a message has waited for a peer for long enough: the time
-// counts from its arrival, or from when the last peer left.
+// deadline returns when p expires. The timeout starts when p was queued or when the
+// last peer left, whichever is later.
 func (b *backlog) deadline(p *pending) time.Time {
-	from := p.at
-	if from.Before(b.since) {
-		from = b.since
+	from := p.queuedAt
+	if from.Before(b.lastPeerLeft) {
+		from = b.lastPeerLeft
 	}
-	return from.Add(b.wait)
+	return from.Add(b.timeout)
 }
 
-// takeDue takes the messages that have waited for long enough.
-func (b *backlog) takeDue(now time.Time) []pending {
+// takeExpired removes and returns the expired messages.
+func (b *backlog) takeExpired(now time.Time) []pending {
 	n := b.first
 	for n < len(b.list) && !b.deadline(&b.list[n]).After(now) {
 		n++
@@ -130,7 +131,7 @@ func (b *backlog) takeDue(now time.Time) []pending {
 	return taken
 }
 
-// arm makes due be called when the first message has waited for long enough.
+// arm schedules onTimeout for the first message's deadline.
 func (b *backlog) arm() {
 	if b.timer != nil || b.len() == 0 {
 		return
@@ -138,11 +139,11 @@ func (b *backlog) arm() {
 	b.running.Add(1)
 	b.timer = time.AfterFunc(time.Until(b.deadline(b.peek())), func() {
 		defer b.running.Done()
-		b.due()
+		b.onTimeout()
 	})
 }
 
-// disarm takes arm back.
+// disarm stops the timer.
 func (b *backlog) disarm() {
 	if b.timer != nil && b.timer.Stop() {
 		b.running.Done()

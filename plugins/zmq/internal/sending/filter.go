@@ -7,27 +7,27 @@ import (
 	"slices"
 )
 
-// The bounds of what one peer may subscribe to: the prefixes are kept in memory.
+// Limits on one peer's subscriptions, which are kept in memory.
 const (
 	maxPrefixes    = 1 << 16
 	maxPrefixBytes = 4 << 20
 )
 
-var errPrefixes = errors.New("the peer subscribes to more than 65536 prefixes or 4 MiB of them")
+var errTooManyPrefixes = errors.New("the peer subscribes to more than 65536 prefixes or 4 MiB of them")
 
-// filter is what one peer has subscribed to: prefixes, each as many times as it
-// was asked for (RFC 29). Its zero value matches nothing.
+// filter holds one peer's subscribed prefixes. Repeated subscriptions to a prefix are
+// counted (RFC 29). The zero value matches nothing.
 type filter struct {
 	counts  map[string]int
-	lengths []length // ascending
+	lengths []lengthCount // ascending
 	bytes   int
 }
 
-// length is how many prefixes have one length.
-type length struct{ bytes, prefixes int }
+// lengthCount is the number of prefixes that have a given length.
+type lengthCount struct{ bytes, prefixes int }
 
-// set enters or removes one subscription. To remove one that is not there does
-// nothing.
+// set adds a subscription, or removes one if on is false. Removing an unknown prefix
+// does nothing.
 func (f *filter) set(prefix []byte, on bool) error {
 	n := f.counts[string(prefix)]
 	switch {
@@ -35,30 +35,30 @@ func (f *filter) set(prefix []byte, on bool) error {
 		f.counts[string(prefix)] = n - 1
 	case !on && n == 1:
 		delete(f.counts, string(prefix))
-		f.resize(len(prefix), -1)
+		f.countLength(len(prefix), -1)
 	case on && n > 0:
 		f.counts[string(prefix)] = n + 1
 	case on:
 		if len(f.counts) >= maxPrefixes || f.bytes+len(prefix) > maxPrefixBytes {
-			return errPrefixes
+			return errTooManyPrefixes
 		}
 		if f.counts == nil {
 			f.counts = make(map[string]int)
 		}
 		f.counts[string(prefix)] = 1
-		f.resize(len(prefix), 1)
+		f.countLength(len(prefix), 1)
 	}
 	return nil
 }
 
-// resize counts a prefix that came or went.
-func (f *filter) resize(bytes, by int) {
-	f.bytes += by * bytes
-	i, found := slices.BinarySearchFunc(f.lengths, bytes, func(l length, n int) int { return l.bytes - n })
+// countLength adds delta to the number of prefixes of the given length.
+func (f *filter) countLength(bytes, delta int) {
+	f.bytes += delta * bytes
+	i, found := slices.BinarySearchFunc(f.lengths, bytes, func(l lengthCount, n int) int { return l.bytes - n })
 	if !found {
-		f.lengths = slices.Insert(f.lengths, i, length{bytes: bytes})
+		f.lengths = slices.Insert(f.lengths, i, lengthCount{bytes: bytes})
 	}
-	if f.lengths[i].prefixes += by; f.lengths[i].prefixes == 0 {
+	if f.lengths[i].prefixes += delta; f.lengths[i].prefixes == 0 {
 		f.lengths = slices.Delete(f.lengths, i, i+1)
 	}
 }

@@ -28,7 +28,7 @@ func TestPubBurstToPyzmq(t *testing.T) {
 				t.Fatal("nothing was dropped")
 			}
 			pub.mu.Lock()
-			pub.clock.still = waittest.Timeout
+			pub.pacing.stallTimeout = waittest.Timeout
 			pub.mu.Unlock()
 			p := zmqtest.Python(t, `
 s = ctx.socket(zmq.SUB)

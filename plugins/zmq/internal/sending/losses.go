@@ -8,89 +8,89 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// lossPause is the least time between two log lines about drops of an endpoint:
-// one that is written to at full speed drops as fast.
-const lossPause = time.Second
+// lossLogInterval is the minimum time between an endpoint's log lines about lost
+// messages. Drops can be as frequent as publishes.
+const lossLogInterval = time.Second
 
-// losses counts what subscribers miss. It is guarded by the owner's lock; its
-// lines are logged outside of it.
+// losses counts the messages that subscribers miss. The owner's mutex guards it. It
+// returns log lines, so that the caller can log them after unlocking.
 type losses struct {
-	counter *pluginapi.LossCounter
-	dropped uint64
-	lost    uint64
-	told    time.Time
-	line    lossLine
+	counter     *pluginapi.LossCounter
+	dropped     uint64
+	lost        uint64
+	lastDropLog time.Time
+	line        lossLine
 
-	goneTold time.Time
-	gone     int    // subscribers that are gone and have missed something, since goneTold
-	missed   uint64 // what they have missed that no line has told of
+	lastGoneLog time.Time
+	gone        int    // subscribers that disconnected with losses since lastGoneLog
+	missed      uint64 // their losses that have not been logged
 }
 
-// lossLine is a log line about what a subscriber misses; its zero value is none.
+// lossLine is a pending warning about lost messages. The zero value logs nothing.
 type lossLine struct {
 	text string
 	args []any
 }
 
-// log logs the line, if it is one.
 func (l lossLine) log(c Config) {
 	if l.text != "" {
 		c.Log.With("address", c.Address()).Warn(l.text, l.args...)
 	}
 }
 
-// Why subscribers miss messages, in log lines.
+// The log messages for dropped messages.
 const (
-	lossRoom   = "dropping messages for a slow subscriber; raise send_queue and send_queue_bytes to absorb bursts"
-	lossMemory = "send_total_bytes reached; dropping messages for the slowest subscriber"
+	msgQueueFull = "dropping messages for a slow subscriber; raise send_queue and send_queue_bytes to absorb bursts"
+	msgTotalFull = "send_total_bytes reached; dropping messages for the slowest subscriber"
 )
 
-// drop counts messages that a subscriber misses.
-func (l *losses) drop(s *subscriber, n int, why string) {
+// drop counts n messages dropped for s, and prepares a log line if one is due.
+func (l *losses) drop(s *subscriber, n int, msg string) {
 	l.counter.Add(n)
 	l.dropped += uint64(n)
 	s.dropped += uint64(n)
-	s.untold += uint64(n)
+	s.unlogged += uint64(n)
 	now := time.Now()
-	if now.Sub(l.told) < lossPause {
+	if now.Sub(l.lastDropLog) < lossLogInterval {
 		return
 	}
-	l.told = now
+	l.lastDropLog = now
 	l.line = lossLine{
-		text: why,
-		args: []any{"peer", s.peer.Remote, "dropped", s.untold, "total", s.dropped},
+		text: msg,
+		args: []any{"peer", s.peer.Remote, "dropped", s.unlogged, "total", s.dropped},
 	}
-	s.untold = 0
+	s.unlogged = 0
 }
 
-// take returns the line that is due.
-func (l *losses) take() lossLine {
+// takeLine returns and clears the pending log line.
+func (l *losses) takeLine() lossLine {
 	line := l.line
 	l.line = lossLine{}
 	return line
 }
 
-// leave counts what was in the queue of a peer that is gone. Many may leave at
-// once, so a line stands for all since the one before.
-func (l *losses) leave(s *subscriber, lost int, cause error) lossLine {
+// disconnected counts the messages left in the queue of a disconnected subscriber. Many
+// subscribers may disconnect at once, so one log line covers all since the previous
+// line.
+func (l *losses) disconnected(s *subscriber, lost int, cause error) lossLine {
 	l.counter.Add(lost)
 	l.lost += uint64(lost)
-	if s.untold == 0 && lost == 0 {
+	if s.unlogged == 0 && lost == 0 {
 		return lossLine{}
 	}
 	l.gone++
-	l.missed += s.untold + uint64(lost)
+	l.missed += s.unlogged + uint64(lost)
 	now := time.Now()
-	if now.Sub(l.goneTold) < lossPause {
+	if now.Sub(l.lastGoneLog) < lossLogInterval {
 		return lossLine{}
 	}
 	line := lossLine{
 		text: "subscriber disconnected and missed messages",
 		args: []any{
-			"peer", s.peer.Remote, "dropped", s.untold, "unwritten", lost, "total", s.dropped + uint64(lost),
+			"peer", s.peer.Remote, "dropped", s.unlogged, "unwritten", lost, "total", s.dropped + uint64(lost),
 			"cause", cause, "times", l.gone, "missed", l.missed,
 		},
 	}
-	l.gone, l.missed, l.goneTold = 0, 0, now
+	l.gone, l.missed, l.lastGoneLog = 0, 0, now
 	return line
 }

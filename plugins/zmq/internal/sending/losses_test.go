@@ -20,15 +20,15 @@ func TestLossesOfManyThatLeave(t *testing.T) {
 		var lines []string
 		leave := func(n int, untold uint64, lost int) {
 			for i := range n {
-				s := &subscriber{peer: &peering.Peer{Remote: fmt.Sprint("peer ", i)}, untold: untold, dropped: untold}
-				if line := l.leave(s, lost, peering.ErrLeft); line.text != "" {
+				s := &subscriber{peer: &peering.Peer{Remote: fmt.Sprint("peer ", i)}, unlogged: untold, dropped: untold}
+				if line := l.disconnected(s, lost, peering.ErrDisconnected); line.text != "" {
 					lines = append(lines, fmt.Sprintln(line.args...))
 				}
 			}
 		}
 		leave(5, 0, 0) // they have missed nothing
 		leave(100, 2, 1)
-		time.Sleep(lossPause) // of the bubble
+		time.Sleep(lossLogInterval) // of the bubble
 		leave(1, 0, 7)
 		if len(lines) != 2 || !strings.Contains(lines[0], "times 1 missed 3") || !strings.Contains(lines[1], "times 100 missed 304") {
 			t.Errorf("logged %q", lines)

@@ -25,10 +25,10 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// at is an address as a Config has it.
-func at(address string) func() string { return func() string { return address } }
+// fixedAddress returns a Config.Address function.
+func fixedAddress(address string) func() string { return func() string { return address } }
 
-// receipts collects what became of messages.
+// receipts collects receipts.
 type receipts struct {
 	mu  sync.Mutex
 	got map[int][]pluginapi.Receipt
@@ -44,7 +44,7 @@ func (r *receipts) done(i int, x pluginapi.Receipt) {
 	r.n++
 }
 
-func (r *receipts) ticket(i int) outq.Ticket { return outq.Ticket{Done: r.done, I: i} }
+func (r *receipts) ticket(i int) outq.Ticket { return outq.Ticket{Done: r.done, Index: i} }
 
 func (r *receipts) count(s pluginapi.ReceiptStatus) (n int) {
 	r.mu.Lock()
@@ -96,19 +96,19 @@ func text(name, payload string) *core.Message {
 	return &core.Message{Name: name, Payload: []byte(payload)}
 }
 
-// bound is a listening endpoint whose peers are given to serve.
-type bound struct {
+// server is a listening endpoint whose peers are given to serve.
+type server struct {
 	peering *peering.Peering
 	address string
 }
 
-func listen(tb testing.TB, kind zmq4.SocketType, limits outq.Limits, serve func(*peering.Peer) error) *bound {
+func listen(tb testing.TB, kind zmq4.SocketType, limits outq.Limits, serve func(*peering.Peer) error) *server {
 	tb.Helper()
 	return listenFor(tb, 100*time.Millisecond, kind, limits, serve)
 }
 
-// listenFor is listen with an end that waits for so long for peers to read.
-func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits outq.Limits, serve func(*peering.Peer) error) *bound {
+// listenFor is listen with the given linger.
+func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits outq.Limits, serve func(*peering.Peer) error) *server {
 	tb.Helper()
 	a, err := peering.ParseAddress("tcp://127.0.0.1:0", true)
 	if err != nil {
@@ -121,12 +121,12 @@ func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits
 	if err != nil {
 		tb.Fatal(err)
 	}
-	b := &bound{peering: p, address: p.Addresses()[0]}
+	b := &server{peering: p, address: p.Addresses()[0]}
 	tb.Cleanup(func() { b.close(tb) })
 	return b
 }
 
-func (b *bound) close(tb testing.TB) {
+func (b *server) close(tb testing.TB) {
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
 	if err := b.peering.Close(ctx); err != nil {
@@ -134,7 +134,7 @@ func (b *bound) close(tb testing.TB) {
 	}
 }
 
-// remote is the far end of a connection, which reads when it is told to.
+// remote is a test peer that reads only on request.
 type remote struct {
 	conn   *zmtp.Conn
 	f      zmtp.Frames
@@ -179,7 +179,7 @@ func (r *remote) next() (core.Message, error) {
 			}
 			d.Decode(list, &m)
 			m = m.Clone()
-			rd.Spent()
+			rd.Release()
 			return m, nil
 		case !ok:
 			if err := rd.Fill(); err != nil {
@@ -217,28 +217,29 @@ func (r *remote) drain() <-chan string {
 	return out
 }
 
-// logged collects log lines.
-type logged struct {
+// logBuffer collects log lines.
+type logBuffer struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (l *logged) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, string(b))
 	return len(b), nil
 }
 
-func (l *logged) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
-func (l *logged) text() string {
+func (l *logBuffer) text() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Join(l.lines, "")
 }
 
-// hostWindow is what a host has without a receipt at a time: 1024 messages, 8 MiB.
+// hostWindow simulates the host's limit on unconfirmed publishes: 1024 messages and 8
+// MiB.
 type hostWindow struct {
 	mu        sync.Mutex
 	freed     sync.Cond
@@ -279,7 +280,7 @@ func (w *hostWindow) publish(p *Pub, m *core.Message) {
 	}})
 }
 
-// wait waits until nothing is without a receipt.
+// wait waits until every message has its receipt.
 func (w *hostWindow) wait() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -94,7 +94,7 @@ func TestPushModel(t *testing.T) {
 		}
 		defer l.Close()
 		limits := outq.Limits{Messages: rapid.IntRange(1, 8).Draw(rt, "queue")}
-		push := NewPush(Config{Wait: time.Duration(rapid.IntRange(1, 5).Draw(rt, "wait")) * time.Millisecond, Linger: time.Millisecond})
+		push := NewPush(Config{PeerWait: time.Duration(rapid.IntRange(1, 5).Draw(rt, "wait")) * time.Millisecond, Linger: time.Millisecond})
 		killed := rapid.Bool().Draw(rt, "stalls")
 		if killed {
 			push.stall.after = time.Millisecond
@@ -131,7 +131,7 @@ func TestPushModel(t *testing.T) {
 		push.Close(t.Context())
 		for _, x := range live {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Millisecond)
-			x.peer.Out.Finish(ctx)
+			x.peer.Out.Drain(ctx)
 			cancel()
 			x.peer.Close(nil)
 		}

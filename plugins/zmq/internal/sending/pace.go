@@ -9,216 +9,218 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
 
-// stillAfter is how long a subscriber may take no byte before nobody waits for it
-// any more: longer than a process that reads is kept from running on a busy
-// machine, and short beside what a publisher is kept waiting for anyway.
+// stallTimeout is how long a subscriber may accept no bytes before the publisher stops
+// waiting for it. It is longer than scheduling delays on a busy machine, but short
+// compared with a publisher's other waits.
 //
-// It is also how long messages wait, in all, for one that reads and is full though
-// others have room. It gets half of the time back in which it keeps nobody
-// waiting: those that are as fast as the fastest are full by turns, as they come
-// to run.
-const stillAfter = 200 * time.Millisecond
+// It is also the delay budget: the total time that a reading subscriber with a full
+// queue may delay messages while others have room. The budget refills at half speed
+// while the subscriber delays nothing, because equally fast subscribers take turns
+// being full as they are scheduled.
+const stallTimeout = 200 * time.Millisecond
 
-// mostAge is how long a message waits at most while there are subscribers that
-// do not want it: what they want waits behind it. It is what one that takes
-// 16 MiB a second needs for a host's window of 8 MiB.
-const mostAge = 500 * time.Millisecond
+// maxBlockingAge limits how long a message may wait at the head of the backlog while
+// some subscribers want other topics, since it blocks their messages too. It is the
+// time needed to read the host's 8 MiB publish window at 16 MiB/s.
+const maxBlockingAge = 500 * time.Millisecond
 
-// clock is how long messages wait for subscribers, and how often these are looked
-// at meanwhile.
-type clock struct {
-	still time.Duration
-	age   time.Duration
-	round uint64
+// pacing holds a Pub's timeouts and the state of its periodic progress checks.
+type pacing struct {
+	stallTimeout time.Duration
+	maxAge       time.Duration
+	round        uint64
 
-	looked  time.Time // the last round
-	resumed time.Time // the last round that followed a pause
+	lastCheck time.Time // time of the last check
+	resumed   time.Time // time of the last check that followed a process pause
 }
 
-func (c *clock) tick() time.Duration { return c.still / 20 }
+func (c *pacing) tick() time.Duration { return c.stallTimeout / 20 }
 
-// pause returns how much of the gap between two ticks this process was not running.
-// It wrote nothing meanwhile, so that time does not count against subscribers.
-func (c *clock) pause(gap time.Duration) time.Duration { return max(0, gap-2*c.tick()) }
+// pausedFor estimates how much of the gap between two ticks this process was not
+// running. It wrote nothing meanwhile, so that time does not count against subscribers.
+func (c *pacing) pausedFor(gap time.Duration) time.Duration { return max(0, gap-2*c.tick()) }
 
-// patience says whether messages wait for a subscriber that is behind.
-type patience int
+// readerState decides whether the publisher waits for a lagging subscriber. It waits
+// only in the state reading.
+type readerState int
 
 const (
-	patient patience = iota
-	stopped          // it took nothing: not before it takes something
-	slow             // it kept others waiting: not before it has caught up
+	reading readerState = iota
+	stalled             // accepted no bytes for stallTimeout; lasts until it accepts some
+	slow                // delayed other subscribers too long; lasts until it catches up
 )
 
-// pace is what is known of a subscriber's reading. It is guarded by the owner's
-// lock.
+// pace tracks how fast a subscriber reads. The Pub's mutex guards it.
 type pace struct {
-	patience patience
-	left     outq.Left     // of its queue, at least
-	written  uint64        // when it was found stopped
-	progress int64         // of its queue, as last looked at
-	round    uint64        // of the clock, when that was
-	since    time.Time     // it has not changed
-	spent    time.Duration // of the time that messages wait for it though others have room
-	holds    bool          // a message waits for it that others have room for
-	asked    time.Time     // when spent was last brought up to date
-	latest   uint64        // what the queue says of what is written
-	counted  uint64        // what hold knew of it
-	moved    time.Time     // when that changed
+	state          readerState
+	free           outq.Free     // lower bound on the free space in its queue
+	writtenAtStall uint64        // Queue.Written when it became stalled
+	progress       int64         // Queue.Progress at the last check
+	round          uint64        // pacing.round at the last check
+	progressAt     time.Time     // when progress last changed
+	delayUsed      time.Duration // the used part of its delay budget; see stallTimeout
+	delaying       bool          // it is delaying a message that others have room for
+	delayUpdated   time.Time     // when delayUsed was last updated
+	written        uint64        // Queue.Written when its queue was last found full
+	prevWritten    uint64        // written at the last startDelay
+	writtenAt      time.Time     // when written last changed
 }
 
-// easy reports whether no more than half of its queue is used with size bytes
-// more, as far as that is known.
-func (s *subscriber) easy(size int) bool {
-	return s.pace.left.HalfMessages > 0 && s.pace.left.HalfBytes >= int64(size)
+// underHalf reports whether the cached free space shows that the queue stays at most
+// half full with another size bytes.
+func (s *subscriber) underHalf(size int) bool {
+	return s.pace.free.HalfMessages > 0 && s.pace.free.HalfBytes >= int64(size)
 }
 
-// level is Queue.Level, without asking the queue where that is known.
+// level returns the level of the subscriber's queue. It avoids locking the queue if
+// underHalf is true.
 func (s *subscriber) level(size int) (outq.Level, uint64) {
-	if s.easy(size) {
-		return outq.Easy, 0
+	if s.underHalf(size) {
+		return outq.UnderHalf, 0
 	}
-	level, left, written := s.peer.Out.Level(size)
-	s.pace.left = left
+	level, free, written := s.peer.Out.Level(size)
+	s.pace.free = free
 	return level, written
 }
 
-// took enters a message that its queue has taken.
-func (a *pace) took(size int) {
-	a.left.Messages--
-	a.left.HalfMessages--
-	a.left.Bytes -= int64(size)
-	a.left.HalfBytes -= int64(size)
+// recordPush subtracts a queued message from the cached free space.
+func (p *pace) recordPush(size int) {
+	p.free.Messages--
+	p.free.HalfMessages--
+	p.free.Bytes -= int64(size)
+	p.free.HalfBytes -= int64(size)
 }
 
-// mayGo reports whether a message need not wait: one of those that want it is not
-// behind, and none is full that it waits for all the same; or none that is behind
-// is waited for. p.mu is held.
-func (p *Pub) mayGo(m *core.Message) bool {
+// canSend reports whether m can be fanned out now. If a matching subscriber is at most
+// half full, m waits only for full subscribers that have delay budget left. Otherwise m
+// waits as long as any matching subscriber is reading. p.mu must be held.
+func (p *Pub) canSend(m *core.Message) bool {
 	size, topic := p.config.Framing.Size(m, m.Name), p.config.Framing.FirstFrame(m)
-	easy, reads := false, false
+	anyUnderHalf, anyReading := false, false
 	p.full = p.full[:0]
 	for _, s := range p.subscribers {
 		if !s.filter.matches(topic) {
 			continue
 		}
-		if s.pace.holds {
-			s.pace.charge(&p.clock, time.Now())
+		if s.pace.delaying {
+			s.pace.endDelay(&p.pacing, time.Now())
 		}
 		level, written := s.level(size)
 		switch {
-		case level == outq.Easy:
-			easy, s.pace.patience = true, patient
-		case level == outq.Ended || !s.pace.reads(written):
+		case level == outq.UnderHalf:
+			anyUnderHalf, s.pace.state = true, reading
+		case level == outq.Ended || !s.pace.isReading(written):
 		default:
-			reads = true
+			anyReading = true
 			if level == outq.Full {
-				s.pace.latest = written
+				s.pace.written = written
 				p.full = append(p.full, s)
 			}
 		}
 	}
-	if !easy {
-		return !reads
+	if !anyUnderHalf {
+		return !anyReading
 	}
-	return !p.courtesy()
+	return !p.delayForFull()
 }
 
-// courtesy reports whether a message waits for subscribers that are full though
-// others have room.
-func (p *Pub) courtesy() bool {
+// delayForFull reports whether a message should wait for the subscribers in p.full,
+// although others have room.
+func (p *Pub) delayForFull() bool {
 	if len(p.full) == 0 {
 		return false
 	}
-	holds, now := false, time.Now()
+	delay, now := false, time.Now()
 	for _, s := range p.full {
-		holds = s.pace.hold(p.clock.still, now) || holds
+		delay = s.pace.startDelay(p.pacing.stallTimeout, now) || delay
 	}
-	return holds
+	return delay
 }
 
-// hold lets a message wait for the subscriber, unless too many have, or nothing
-// was written to it for a quarter of that time.
-func (a *pace) hold(most time.Duration, now time.Time) bool {
-	if a.latest != a.counted || a.moved.IsZero() {
-		a.counted, a.moved = a.latest, now
+// startDelay reports whether the subscriber may delay a message, and starts timing the
+// delay if so. It may not if it has used up limit, or if nothing was written to it for
+// a quarter of limit.
+func (p *pace) startDelay(limit time.Duration, now time.Time) bool {
+	if p.written != p.prevWritten || p.writtenAt.IsZero() {
+		p.prevWritten, p.writtenAt = p.written, now
 	}
-	if now.Sub(a.moved) > most/4 {
+	if now.Sub(p.writtenAt) > limit/4 {
 		return false
 	}
-	a.spent = max(0, a.spent-now.Sub(a.asked)/2)
-	a.asked = now
-	if a.holds = a.spent < most; !a.holds {
-		a.patience = slow
+	p.delayUsed = max(0, p.delayUsed-now.Sub(p.delayUpdated)/2)
+	p.delayUpdated = now
+	if p.delaying = p.delayUsed < limit; !p.delaying {
+		p.state = slow
 	}
-	return a.holds
+	return p.delaying
 }
 
-// charge ends the wait that hold has begun.
-func (a *pace) charge(c *clock, now time.Time) {
-	pause := c.pause(now.Sub(a.asked))
-	a.spent += now.Sub(a.asked) - pause
-	a.moved = a.moved.Add(pause)
-	a.asked, a.holds = now, false
+// endDelay charges the time since startDelay to the delay budget.
+func (p *pace) endDelay(c *pacing, now time.Time) {
+	pause := c.pausedFor(now.Sub(p.delayUpdated))
+	p.delayUsed += now.Sub(p.delayUpdated) - pause
+	p.writtenAt = p.writtenAt.Add(pause)
+	p.delayUpdated, p.delaying = now, false
 }
 
-// reads reports whether messages wait for a subscriber that is behind.
-func (a *pace) reads(written uint64) bool {
-	if a.patience == stopped && written != a.written {
-		a.patience = patient
+// isReading reports whether the publisher should wait for this subscriber. A stalled
+// subscriber is reading again once written has changed.
+func (p *pace) isReading(written uint64) bool {
+	if p.state == stalled && written != p.writtenAtStall {
+		p.state = reading
 	}
-	return a.patience == patient
+	return p.state == reading
 }
 
-// watch looks at the subscribers while messages wait for some of them, and gives
-// up waiting for those that have stopped, and for those that keep others waiting;
-// p.mu is held.
-func (p *Pub) watch(now time.Time) {
+// checkProgress runs on each tick while messages wait for subscribers. It marks
+// subscribers as stalled if they make no progress, and as slow if they block other
+// topics for too long. p.mu must be held.
+func (p *Pub) checkProgress(now time.Time) {
 	if p.backlog.len() == 0 {
 		return
 	}
-	p.clock.round++
+	p.pacing.round++
 	first := p.backlog.peek()
 	topic := p.config.Framing.FirstFrame(&first.message)
-	pause := p.clock.pause(now.Sub(p.clock.looked))
-	if p.clock.looked = now; pause >= p.clock.still/2 {
-		p.clock.resumed = now
+	pause := p.pacing.pausedFor(now.Sub(p.pacing.lastCheck))
+	if p.pacing.lastCheck = now; pause >= p.pacing.stallTimeout/2 {
+		p.pacing.resumed = now
 	}
-	late := min(now.Sub(first.at), now.Sub(p.clock.resumed)) >= p.clock.age && p.others(topic)
+	expired := min(now.Sub(first.queuedAt), now.Sub(p.pacing.resumed)) >= p.pacing.maxAge && p.hasOtherSubscribers(topic)
 	for _, s := range p.subscribers {
 		if n, _ := s.peer.Out.Depth(); n == 0 {
 			continue
 		}
-		still := s.pace.still(s.peer.Out.Progress(), p.clock.round, now, pause)
-		if s.pace.patience != patient {
+		stalledFor := s.pace.stalledFor(s.peer.Out.Progress(), p.pacing.round, now, pause)
+		if s.pace.state != reading {
 			continue
 		}
 		switch {
-		case still >= p.clock.still:
-			s.pace.patience, s.pace.written = stopped, s.peer.Out.Written()
-		case late && s.filter.matches(topic):
-			s.pace.patience = slow
+		case stalledFor >= p.pacing.stallTimeout:
+			s.pace.state, s.pace.writtenAtStall = stalled, s.peer.Out.Written()
+		case expired && s.filter.matches(topic):
+			s.pace.state = slow
 		}
 	}
 }
 
-// still enters how far a queue is and returns for how long that has not changed,
-// while it was looked at each time.
-func (a *pace) still(progress int64, round uint64, now time.Time, pause time.Duration) time.Duration {
-	if progress != a.progress || a.round+1 != round || a.since.IsZero() {
-		a.progress, a.since = progress, now
+// stalledFor records the queue's progress and returns how long it has been unchanged
+// over consecutive checks, excluding process pauses.
+func (p *pace) stalledFor(progress int64, round uint64, now time.Time, pause time.Duration) time.Duration {
+	if progress != p.progress || p.round+1 != round || p.progressAt.IsZero() {
+		p.progress, p.progressAt = progress, now
 	} else {
-		a.since = a.since.Add(pause)
+		p.progressAt = p.progressAt.Add(pause)
 	}
-	a.round = round
-	return now.Sub(a.since)
+	p.round = round
+	return now.Sub(p.progressAt)
 }
 
-// others reports whether there are subscribers that do not want a name; p.mu is
-// held.
-func (p *Pub) others(name string) bool {
+// hasOtherSubscribers reports whether any subscriber wants other topics but not name.
+// p.mu must be held.
+func (p *Pub) hasOtherSubscribers(name string) bool {
 	for _, s := range p.subscribers {
-		if s.heard && !s.filter.matches(name) {
+		if s.subscribed && !s.filter.matches(name) {
 			return true
 		}
 	}

@@ -143,8 +143,8 @@ func TestPubStoppedAlone(t *testing.T) {
 		const n, size = 3000, 1024 // three times its queue
 		start := time.Now()
 		burst(pub, "events", n, size)
-		if d := time.Since(start); d < stillAfter || d > 2*stillAfter {
-			t.Errorf("%d messages took %v, want one wait of %v", n, d, stillAfter)
+		if d := time.Since(start); d < stallTimeout || d > 2*stallTimeout {
+			t.Errorf("%d messages took %v, want one wait of %v", n, d, stallTimeout)
 		}
 		first, _ := pub.Totals()
 		if first == 0 {
@@ -186,7 +186,7 @@ func TestSlowerSubscriber(t *testing.T) {
 		if c := <-got; c != n {
 			t.Errorf("the fast one has %d of %d", c, n)
 		}
-		if d := time.Since(start); d > 2*stillAfter {
+		if d := time.Since(start); d > 2*stallTimeout {
 			t.Errorf("it took %v, and the slow one needs 40 s", d)
 		}
 		if dropped, _ := pub.Totals(); dropped < n/2 {
@@ -217,7 +217,7 @@ func TestPubOthersWaitBehind(t *testing.T) {
 		if c := <-got; c != n {
 			t.Errorf("the fast one has %d of %d", c, n)
 		}
-		if d := time.Since(start); d > 2*mostAge {
+		if d := time.Since(start); d > 2*maxBlockingAge {
 			t.Errorf("it took %v, and the slow one needs 40 s", d)
 		}
 		pub.Close(t.Context())

@@ -19,27 +19,27 @@ func TestOwnPauseDoesNotCountAgainstSubscribers(t *testing.T) {
 		defer out.Abort(outq.ErrClosed)
 		m := text("events", "x")
 		out.Push(m, m.Name, nil, outq.Ticket{})
-		s := &subscriber{peer: peering.NewPeer(nil, out, "lagging", -1), heard: true}
+		s := &subscriber{peer: peering.NewPeer(nil, out, "lagging", -1), subscribed: true}
 		s.filter.set(nil, true)
 		p := NewPub(Config{})
-		p.subscribers = []*subscriber{s, {peer: s.peer, heard: true}} // the second wants other topics
+		p.subscribers = []*subscriber{s, {peer: s.peer, subscribed: true}} // the second wants other topics
 		p.backlog.push(m, outq.Ticket{})
 
 		now := time.Now()
-		p.watch(now)
-		s.pace.hold(stillAfter, now)
-		s.stuck(now, stillAfter/2)
+		p.checkProgress(now)
+		s.pace.startDelay(stallTimeout, now)
+		s.stuckFor(now, stallTimeout/2)
 		now = now.Add(pause)
-		p.watch(now)
-		s.pace.charge(&p.clock, now)
-		if s.pace.patience != patient || !s.pace.hold(stillAfter, now) || s.stuck(now, stillAfter/2) >= stillAfter {
+		p.checkProgress(now)
+		s.pace.endDelay(&p.pacing, now)
+		if s.pace.state != reading || !s.pace.startDelay(stallTimeout, now) || s.stuckFor(now, stallTimeout/2) >= stallTimeout {
 			t.Errorf("gave up on the subscriber after a pause of %v: %+v", pause, s.pace)
 		}
-		for range stillAfter / p.clock.tick() {
-			now = now.Add(p.clock.tick())
-			p.watch(now)
+		for range stallTimeout / p.pacing.tick() {
+			now = now.Add(p.pacing.tick())
+			p.checkProgress(now)
 		}
-		if s.pace.patience != stopped {
+		if s.pace.state != stalled {
 			t.Error("still waiting for a subscriber that reads nothing")
 		}
 	}

@@ -14,77 +14,79 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Pub gives each message to every peer that has subscribed to a prefix of its
-// name (RFC 29, PUB). It is never faster than the fastest of them: while the
-// queues of all are more than half full, and one of them reads, messages wait, in
-// order. Nobody waits for those that are slower or read nothing: where a peer's
-// queue has no room the message is dropped for that peer alone, and counted.
+// Pub sends each message to every peer that has subscribed to a prefix of its name (RFC
+// 29, PUB). It is safe for concurrent use.
 //
-// An endpoint that dials knows its peers late: its messages wait until one of
-// them has subscribed, for Config.Wait at most. All methods may be called from
-// any goroutine.
+// Pub paces itself to the fastest subscriber. Messages wait, in order, while all
+// matching queues are more than half full and at least one subscriber is reading.
+// Slower subscribers cause at most a short delay. If a subscriber's queue is full, the
+// message is dropped for that subscriber only, and counted.
+//
+// If the endpoint dials, messages wait up to Config.PeerWait for the first
+// subscription.
 type Pub struct {
 	config Config
 
-	mu          sync.Mutex
-	subscribers []*subscriber
-	backlog     backlog
-	heard       map[int]bool  // of the dialed addresses: a subscription has come from there
-	ready       chan struct{} // closed once one has come from all of them
-	drained     chan struct{} // capacity 1: while closing, nothing waits any more
-	closing     bool
-	closed      bool
-	losses      losses
-	order       int // of the last message, as the queues know it
+	mu              sync.Mutex
+	subscribers     []*subscriber
+	backlog         backlog
+	subscribedAddrs map[int]bool  // by dial index: the address has sent a subscription
+	ready           chan struct{} // closed once every dialed address has subscribed
+	drained         chan struct{} // signaled during Close when the backlog is empty
+	closing         bool
+	closed          bool
+	losses          losses
+	sequence        int // number of the last message, used as its Ticket.Index
 
 	pumping bool
-	wake    chan struct{}  // capacity 1: the pump may go on
-	running sync.WaitGroup // of the pump
-	clock   clock
-	full    []*subscriber // of mayGo
+	wake    chan struct{}  // wakes the pump
+	running sync.WaitGroup // tracks the pump goroutine
+	pacing  pacing
+	full    []*subscriber // scratch list for canSend
 }
 
-// subscriber is a peer and what it wants.
+// subscriber is a peer and its subscriptions.
 type subscriber struct {
-	peer    *peering.Peer
-	filter  filter
-	heard   bool // a subscription has come
-	dropped uint64
-	untold  uint64 // of dropped, those that no log line has told of
-	pace    pace
-	held    struct { // of its progress, as asked for while memory is short
+	peer        *peering.Peer
+	filter      filter
+	subscribed  bool // it has sent at least one subscription
+	dropped     uint64
+	unlogged    uint64 // drops that have not been logged yet
+	pace        pace
+	memoryStall struct { // state of stuckFor
 		progress int64
 		asked    time.Time
-		stuck    time.Duration
+		stuckFor time.Duration
 	}
 }
 
 // NewPub returns a Pub without peers.
 func NewPub(c Config) *Pub {
 	p := &Pub{
-		config: c.withDefaults(), heard: make(map[int]bool),
+		config: c.withDefaults(), subscribedAddrs: make(map[int]bool),
 		ready: make(chan struct{}), drained: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		clock: clock{still: stillAfter, age: mostAge},
+		pacing: pacing{stallTimeout: stallTimeout, maxAge: maxBlockingAge},
 	}
-	p.backlog.wait, p.losses.counter = p.config.Wait, c.Lost
+	p.backlog.timeout, p.losses.counter = p.config.PeerWait, c.Lost
 	return p
 }
 
-// Serve attaches a peer, obeys its subscriptions until it ends, and detaches it.
+// Serve attaches a peer, applies its subscriptions until it disconnects, and detaches
+// it.
 func (p *Pub) Serve(peer *peering.Peer) error {
 	s := &subscriber{peer: peer}
 	peer.Out.OnRoom(func() { wake(p.wake) })
 	p.mu.Lock()
 	p.subscribers = append(p.subscribers, s)
 	p.mu.Unlock()
-	err := peer.Read(func(f *zmtp.Frames) error { return p.subscribe(s, f) }, func() { p.filled(s) })
+	err := peer.Read(func(f *zmtp.Frames) error { return p.subscribe(s, f) }, func() { p.markSubscribed(s) })
 	p.detach(s, causeOf(peer, err))
 	return err
 }
 
-// subscribe enters what a peer subscribes to.
+// subscribe applies f if it is a subscribe or unsubscribe request.
 func (p *Pub) subscribe(s *subscriber, f *zmtp.Frames) error {
-	prefix, on, ok := zmtp.Subscription(f)
+	prefix, on, ok := zmtp.ParseSubscription(f)
 	if !ok {
 		return nil
 	}
@@ -93,18 +95,19 @@ func (p *Pub) subscribe(s *subscriber, f *zmtp.Frames) error {
 	return s.filter.set(prefix, on)
 }
 
-// filled is called when all that came at once is entered: a peer sends its
-// subscriptions one after the other, and messages go out when the last is there.
-func (p *Pub) filled(s *subscriber) {
+// markSubscribed releases waiting messages after a peer's first subscriptions. It runs
+// after a whole read has been handled, because peers send several subscriptions in a
+// row.
+func (p *Pub) markSubscribed(s *subscriber) {
 	p.mu.Lock()
-	if s.heard || len(s.filter.counts) == 0 {
+	if s.subscribed || len(s.filter.counts) == 0 {
 		p.mu.Unlock()
 		return
 	}
-	s.heard = true
-	if dialed := s.peer.Dialed; dialed >= 0 && !p.heard[dialed] {
-		p.heard[dialed] = true
-		if len(p.heard) == p.config.Dials {
+	s.subscribed = true
+	if dialed := s.peer.DialIndex; dialed >= 0 && !p.subscribedAddrs[dialed] {
+		p.subscribedAddrs[dialed] = true
+		if len(p.subscribedAddrs) == p.config.Dials {
 			close(p.ready)
 		}
 	}
@@ -112,60 +115,60 @@ func (p *Pub) filled(s *subscriber) {
 	wake(p.wake)
 }
 
-// detach ends the queue of a peer that is gone.
+// detach removes a disconnected subscriber and aborts its queue.
 func (p *Pub) detach(s *subscriber, cause error) {
 	p.mu.Lock()
 	i := slices.Index(p.subscribers, s)
 	p.subscribers = slices.Delete(p.subscribers, i, i+1)
-	p.full = nil // it may hold it too
-	if !p.audience() {
-		p.backlog.since = time.Now()
+	p.full = nil // it may still refer to s
+	if !p.hasAudience() {
+		p.backlog.lastPeerLeft = time.Now()
 	}
 	p.mu.Unlock()
 	wake(p.wake)
-	s.peer.Out.Abort(cause) // its messages have their receipts
+	s.peer.Out.Abort(cause) // its queued messages are already confirmed
 	p.mu.Lock()
-	line := p.losses.leave(s, s.peer.Out.Lost(), cause)
+	line := p.losses.disconnected(s, s.peer.Out.Lost(), cause)
 	p.mu.Unlock()
 	line.log(p.config)
 }
 
-// audience reports whether messages need not wait: the endpoint binds, or a peer
-// has subscribed; p.mu is held.
-func (p *Pub) audience() bool {
+// hasAudience reports whether the endpoint binds or a peer has subscribed. Until then,
+// messages wait in the backlog. p.mu must be held.
+func (p *Pub) hasAudience() bool {
 	if p.config.Dials == 0 {
 		return true
 	}
 	for _, s := range p.subscribers {
-		if s.heard {
+		if s.subscribed {
 			return true
 		}
 	}
 	return false
 }
 
-// Publish gives a message to all that have subscribed to its name and answers
-// the ticket: confirmed when it is in their queues or dropped for those that have
-// no room, with Unrouted where nobody has subscribed to it. It never waits; the
-// answer comes later where the message does. The bytes of the message must stay
-// as they are until then.
+// Publish sends m to all matching subscribers. It never blocks, and may complete the
+// ticket later. m's bytes must not change until then.
+//
+// The ticket is confirmed once m is queued or dropped for each subscriber. The receipt
+// has Unrouted set if no subscriber matched.
 func (p *Pub) Publish(m *core.Message, t outq.Ticket) {
 	p.mu.Lock()
 	var f *core.Fault
 	switch {
 	case p.closing:
-		f = closed(m.Name)
-	case p.backlog.len() == 0 && p.audience() && p.mayGo(m):
-		routed := p.fan(m)
-		line := p.losses.take()
+		f = closedFault(m.Name)
+	case p.backlog.len() == 0 && p.hasAudience() && p.canSend(m):
+		routed := p.fanOut(m)
+		line := p.losses.takeLine()
 		p.mu.Unlock()
-		tell(t, queued(routed))
+		complete(t, queuedReceipt(routed))
 		line.log(p.config)
 		return
 	case !p.backlog.push(m, t):
-		f = tooMany(m.Name, p.backlog.len(), p.backlog.bytes)
+		f = backlogFullFault(m.Name, p.backlog.len(), p.backlog.bytes)
 	default:
-		p.pump()
+		p.startPump()
 	}
 	p.mu.Unlock()
 	if f != nil {
@@ -173,31 +176,31 @@ func (p *Pub) Publish(m *core.Message, t outq.Ticket) {
 	}
 }
 
-// fan puts a message into the queues of those that want it and reports whether
-// there is one; p.mu is held. It is encoded once, for the first that has room.
-func (p *Pub) fan(m *core.Message) bool {
+// fanOut queues m for all matching subscribers and reports whether there were any. It
+// encodes m once, and only if some queue has room. p.mu must be held.
+func (p *Pub) fanOut(m *core.Message) bool {
 	var shared *outq.Shared
 	routed := false
 	size, topic := p.config.Framing.Size(m, m.Name), p.config.Framing.FirstFrame(m)
-	tight := !p.fit(size)
-	p.order++
+	overLimit := !p.makeRoom(size)
+	p.sequence++
 	for _, s := range p.subscribers {
 		if !s.filter.matches(topic) {
 			continue
 		}
 		routed = true
-		if tight && s.waits() {
-			p.losses.drop(s, 1, lossMemory)
+		if overLimit && s.hasQueued() {
+			p.losses.drop(s, 1, msgTotalFull)
 			continue
 		}
-		if shared == nil && (s.easy(size) || s.peer.Out.Room()) {
-			shared = p.config.Memory.Share(size, func(dst []byte) []byte { return p.config.Framing.Append(dst, m, m.Name) })
+		if shared == nil && (s.underHalf(size) || s.peer.Out.HasRoom()) {
+			shared = p.config.Memory.NewShared(size, func(dst []byte) []byte { return p.config.Framing.Append(dst, m, m.Name) })
 		}
-		if shared == nil || !s.peer.Out.PushShared(shared, outq.Ticket{I: p.order}) {
-			p.losses.drop(s, 1, lossRoom)
+		if shared == nil || !s.peer.Out.PushShared(shared, outq.Ticket{Index: p.sequence}) {
+			p.losses.drop(s, 1, msgQueueFull)
 			continue
 		}
-		s.pace.took(size)
+		s.pace.recordPush(size)
 	}
 	if shared != nil {
 		shared.Release()
@@ -205,8 +208,8 @@ func (p *Pub) fan(m *core.Message) bool {
 	return routed
 }
 
-// queued is the receipt of a message that is in the queues of those that want
-// it, or that nobody wants.
-func queued(routed bool) pluginapi.Receipt {
+// queuedReceipt returns the receipt for a message that was queued, or that had no
+// subscriber if routed is false.
+func queuedReceipt(routed bool) pluginapi.Receipt {
 	return pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: !routed}
 }

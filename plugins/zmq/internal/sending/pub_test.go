@@ -27,7 +27,7 @@ func (p *Pub) heardFrom() (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.subscribers {
-		if s.heard {
+		if s.subscribed {
 			n++
 		}
 	}
@@ -97,8 +97,8 @@ func TestPubByPrefix(t *testing.T) {
 
 func TestOneSlowSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lines := &logged{}
-		pub := NewPub(Config{Address: at("tcp://here:1"), Log: lines.logger()})
+		lines := &logBuffer{}
+		pub := NewPub(Config{Address: fixedAddress("tcp://here:1"), Log: lines.logger()})
 		limits := outq.Limits{Bytes: 512 << 10}
 		slow := attach(t, pub, "tcp://there:2", limits, "")
 		got := attach(t, pub, "fast", limits, "").drain()
@@ -116,7 +116,7 @@ func TestOneSlowSubscriber(t *testing.T) {
 				}
 			}
 		}
-		if d := time.Since(start); d > 2*stillAfter {
+		if d := time.Since(start); d > 2*stallTimeout {
 			t.Errorf("the fast one has all after %v", d)
 		}
 		if c := r.count(pluginapi.ReceiptConfirmed); c != n {
@@ -210,7 +210,7 @@ func dialing(tb testing.TB, c Config, address string) *Pub {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	c.Dials, c.Address = 1, at(address)
+	c.Dials, c.Address = 1, fixedAddress(address)
 	pub := NewPub(c)
 	p, err := peering.Start(tb.Context(), peering.Config{
 		Connect: []peering.Address{a}, Handshake: zmtp.Options{Type: zmq4.Pub, MaxMessage: 1 << 20}, Serve: pub.Serve,
@@ -236,7 +236,7 @@ func TestPubThatDialsLosesNothingAtFirst(t *testing.T) {
 		p.Conn.Reader().Close()
 		return nil
 	})
-	pub := dialing(t, Config{Wait: time.Hour}, b.address)
+	pub := dialing(t, Config{PeerWait: time.Hour}, b.address)
 	r := newReceipts()
 	pub.Publish(text("events", "first"), r.ticket(0))
 	peer := <-peers
@@ -263,7 +263,7 @@ func TestPubThatDialsLosesNothingAtFirst(t *testing.T) {
 func TestPubThatDialsRefusesAfterWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const address = "tcp://there:1"
-		pub := NewPub(Config{Dials: 1, Address: at(address)})
+		pub := NewPub(Config{Dials: 1, Address: fixedAddress(address)})
 		defer pub.Close(t.Context())
 		receipts, start := make(chan pluginapi.Receipt, 1), time.Now()
 		pub.Publish(text("events", "x"), outq.Ticket{Done: func(_ int, r pluginapi.Receipt) { receipts <- r }})
@@ -286,11 +286,11 @@ func TestPrefixesAreBounded(t *testing.T) {
 	for ; err == nil && n <= maxPrefixes; n++ {
 		err = f.set(fmt.Appendf(nil, "p%d", n), true)
 	}
-	if !errors.Is(err, errPrefixes) || n != maxPrefixes+1 {
+	if !errors.Is(err, errTooManyPrefixes) || n != maxPrefixes+1 {
 		t.Errorf("%d prefixes: %v", n, err)
 	}
 	f = filter{}
-	if err := f.set(make([]byte, maxPrefixBytes+1), true); !errors.Is(err, errPrefixes) {
+	if err := f.set(make([]byte, maxPrefixBytes+1), true); !errors.Is(err, errTooManyPrefixes) {
 		t.Errorf("a long prefix: %v", err)
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// Ready waits, where the endpoint dials, until a subscription has come from
-// every address: what is published after that reaches them. It returns why not
-// at the end of ctx or after Config.Wait.
+// Ready waits until every dialed address has sent a subscription, so that later
+// messages reach all of them. It fails after Config.PeerWait or when ctx ends. If the
+// endpoint binds, it returns at once.
 func (p *Pub) Ready(ctx context.Context) error {
 	if p.config.Dials == 0 {
 		return nil
 	}
-	limit := time.NewTimer(p.config.Wait)
+	limit := time.NewTimer(p.config.PeerWait)
 	defer limit.Stop()
 	select {
 	case <-p.ready:
@@ -26,21 +26,20 @@ func (p *Pub) Ready(ctx context.Context) error {
 		return context.Cause(ctx)
 	case <-limit.C:
 		return fault.Passing(core.FaultUnavailable, "start the subscriber, or correct the address",
-			"no connected subscriber at %s after %v", p.config.Address(), p.config.Wait)
+			"no connected subscriber at %s after %v", p.config.Address(), p.config.PeerWait)
 	}
 }
 
-// Close takes nothing more and waits until all that waits is in the peers'
-// queues or dropped, for Config.Linger and within ctx at most; the rest is
-// refused. What is in the queues is written by outq's Finish.
+// Close stops accepting messages. It waits up to Config.Linger, or until ctx ends, for
+// the backlog to empty, and refuses the rest. It does not drain the peers' queues.
 func (p *Pub) Close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.config.Linger)
 	defer cancel()
 	p.mu.Lock()
 	p.closing = true
-	waits := p.pumping
+	pumping := p.pumping
 	p.mu.Unlock()
-	if waits {
+	if pumping {
 		select {
 		case <-p.drained:
 		case <-ctx.Done():
@@ -48,16 +47,16 @@ func (p *Pub) Close(ctx context.Context) {
 	}
 	p.mu.Lock()
 	p.closed = true
-	left := p.backlog.takeAll()
+	unsent := p.backlog.takeAll()
 	p.mu.Unlock()
 	wake(p.wake)
 	p.running.Wait()
-	refuseClosed(left)
+	refuseClosed(unsent)
 }
 
-// Totals returns how many messages were dropped for subscribers whose queue had
-// no room, and how many of those queued were not written before their peer was
-// gone; each counts once for each peer.
+// Totals returns the number of messages dropped for lack of room, and the number that
+// were still queued when their subscriber disconnected. A message counts once for each
+// subscriber that missed it.
 func (p *Pub) Totals() (dropped, lost uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,19 +8,19 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 )
 
-// turnMost is how many messages leave the backlog under one hold of the lock,
-// for which publishers wait.
-const turnMost = 32
+// pumpBatch limits the messages sent per lock acquisition, because the lock blocks
+// publishers.
+const pumpBatch = 32
 
-// answer is a receipt that is due.
-type answer struct {
+// dueReceipt is a receipt to deliver after unlocking.
+type dueReceipt struct {
 	ticket outq.Ticket
 	routed bool
 }
 
-// pump lets what waits go on; p.mu is held. The goroutine ends once nothing
-// waits.
-func (p *Pub) pump() {
+// startPump starts the goroutine that sends the backlog, unless it is running. The
+// goroutine exits when the backlog is empty. p.mu must be held.
+func (p *Pub) startPump() {
 	if p.pumping {
 		return
 	}
@@ -28,10 +28,10 @@ func (p *Pub) pump() {
 	p.running.Add(1)
 	go func() {
 		defer p.running.Done()
-		timer := time.NewTimer(p.clock.tick())
+		timer := time.NewTimer(p.pacing.tick())
 		defer timer.Stop()
 		for {
-			moved, more := p.turn()
+			moved, more := p.sendBatch()
 			if !more {
 				return
 			}
@@ -41,24 +41,24 @@ func (p *Pub) pump() {
 			select {
 			case <-p.wake:
 			case <-timer.C:
-				timer.Reset(p.look())
+				timer.Reset(p.onTick())
 			}
 		}
 	}()
 }
 
-// turn sends some of what waits, in order, and reports whether there was any and
-// whether there may be more.
-func (p *Pub) turn() (moved, more bool) {
-	var answers [turnMost]answer
+// sendBatch fans out up to pumpBatch messages from the backlog. It reports whether it
+// sent any and whether any remain.
+func (p *Pub) sendBatch() (moved, more bool) {
+	var receipts [pumpBatch]dueReceipt
 	n := 0
 	p.mu.Lock()
-	for n < turnMost && p.backlog.len() > 0 && p.audience() {
-		x := p.backlog.peek()
-		if !p.mayGo(&x.message) {
+	for n < pumpBatch && p.backlog.len() > 0 && p.hasAudience() {
+		next := p.backlog.peek()
+		if !p.canSend(&next.message) {
 			break
 		}
-		answers[n] = answer{x.ticket, p.fan(&x.message)}
+		receipts[n] = dueReceipt{next.ticket, p.fanOut(&next.message)}
 		n++
 		p.backlog.pop()
 	}
@@ -66,36 +66,35 @@ func (p *Pub) turn() (moved, more bool) {
 	if p.pumping = more; !more && p.closing {
 		wake(p.drained)
 	}
-	line := p.losses.take()
+	line := p.losses.takeLine()
 	p.mu.Unlock()
-	for _, a := range answers[:n] {
-		tell(a.ticket, queued(a.routed))
+	for _, a := range receipts[:n] {
+		complete(a.ticket, queuedReceipt(a.routed))
 	}
 	line.log(p.config)
 	return n > 0, more
 }
 
-// look lets go of messages that have waited for long enough, and returns when to
-// look again: for a subscriber where there is none, which are refused where no
-// peer is there and unrouted where those that are want nothing; or for those that
-// are behind.
-func (p *Pub) look() time.Duration {
+// onTick checks the subscribers' progress and returns the delay until the next tick. If
+// no peer has subscribed yet, it expires old messages instead. They are confirmed as
+// unrouted if a peer is connected, and refused otherwise.
+func (p *Pub) onTick() time.Duration {
 	p.mu.Lock()
 	now := time.Now()
-	if p.audience() {
-		p.watch(now)
+	if p.hasAudience() {
+		p.checkProgress(now)
 		p.mu.Unlock()
-		return p.clock.tick()
+		return p.pacing.tick()
 	}
-	late := p.backlog.takeDue(now)
-	there := len(p.subscribers) > 0
+	expired := p.backlog.takeExpired(now)
+	hasPeers := len(p.subscribers) > 0
 	p.mu.Unlock()
-	for i := range late {
-		if there {
-			tell(late[i].ticket, queued(false))
+	for i := range expired {
+		if hasPeers {
+			complete(expired[i].ticket, queuedReceipt(false))
 		} else {
-			refuse(late[i].ticket, noPeer("subscriber", p.config.Address(), late[i].name(), p.config.Wait))
+			refuse(expired[i].ticket, noPeerFault("subscriber", p.config.Address(), expired[i].name(), p.config.PeerWait))
 		}
 	}
-	return min(p.clock.tick(), p.config.Wait)
+	return min(p.pacing.tick(), p.config.PeerWait)
 }

@@ -16,47 +16,46 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Push shares messages out: each goes to one peer, the next one in turn whose
-// queue has room (RFC 30, PUSH). Where no peer has room messages wait until one
-// has; where there is none they wait for Config.Wait and are refused then.
+// Push sends each message to one peer, round-robin, skipping full queues (RFC 30,
+// PUSH). It is safe for concurrent use.
 //
-// What a peer has not been sent when it is lost goes to the others, before
-// everything that waits and in its order. All methods may be called from any
-// goroutine.
+// If all queues are full, messages wait for room. If no peer is connected, they wait
+// for Config.PeerWait and are then refused. When a peer disconnects, its unsent
+// messages go to the other peers, in order and ahead of the backlog.
 type Push struct {
 	config Config
 
-	mu      sync.Mutex
-	members []*member
-	next    int // of members, whose turn it is
-	backlog backlog
-	stall   stall
-	holding int // peers that are lost and have not handed back what they were not sent
-	closing bool
-	closed  bool
-	drained chan struct{} // capacity 1: while closing, nothing waits any more
-	changed chan struct{} // closed when there is a peer or room; nil while no Send waits
+	mu        sync.Mutex
+	members   []*member
+	next      int // index in members of the next peer to try
+	backlog   backlog
+	stall     stallTimer
+	detaching int // Detach calls still collecting unsent messages; sending pauses to keep order
+	closing   bool
+	closed    bool
+	drained   chan struct{} // signaled during Close when the backlog is empty
+	changed   chan struct{} // closed to wake Send calls; nil while none waits
 }
 
-// member is a peer that takes part in the rotation.
+// member is a peer in the round-robin rotation.
 type member struct {
 	peer *peering.Peer
-	full bool // its queue had no room, and has not said that it has some
+	full bool // skipped until its queue reports room
 
-	written uint64    // as its queue last said
-	moved   time.Time // when that has changed
+	written   uint64    // Queue.Written at the last stall check
+	writtenAt time.Time // when written last changed
 }
 
 // NewPush returns a Push without peers.
 func NewPush(c Config) *Push {
 	p := &Push{config: c.withDefaults(), drained: make(chan struct{}, 1)}
-	p.backlog.wait, p.backlog.due = p.config.Wait, p.expire
-	p.stall.after, p.stall.due = stallAfter, p.stalled
+	p.backlog.timeout, p.backlog.onTimeout = p.config.PeerWait, p.expire
+	p.stall.after, p.stall.check = reassignAfter, p.reassignStalled
 	return p
 }
 
-// Serve attaches a peer, reads it until it ends, and detaches it. What it sends
-// is ignored, but for its heartbeats.
+// Serve attaches a peer, reads from it until it disconnects, and detaches it. It
+// ignores all input except heartbeats.
 func (p *Push) Serve(peer *peering.Peer) error {
 	p.Attach(peer)
 	err := peer.Read(func(*zmtp.Frames) error { return nil }, func() {})
@@ -64,10 +63,10 @@ func (p *Push) Serve(peer *peering.Peer) error {
 	return err
 }
 
-// Attach lets a peer take part.
+// Attach adds a peer to the rotation.
 func (p *Push) Attach(peer *peering.Peer) {
 	m := &member{peer: peer}
-	peer.Out.OnRoom(func() { p.room(m) })
+	peer.Out.OnRoom(func() { p.onRoom(m) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.members = append(p.members, m)
@@ -75,31 +74,32 @@ func (p *Push) Attach(peer *peering.Peer) {
 	p.flush()
 }
 
-// Detach ends the peer's queue with a cause and gives what it has not been sent
-// to the others.
+// Detach removes a peer, aborts its queue with cause, and gives its unsent messages to
+// the other peers.
 func (p *Push) Detach(peer *peering.Peer, cause error) {
 	p.mu.Lock()
 	if !p.remove(peer) {
 		p.mu.Unlock()
 		return
 	}
-	p.holding++
+	p.detaching++
 	p.mu.Unlock()
-	unsent := peer.Out.Abort(cause) // waits for the writer, which may be in room
+	unsent := peer.Out.Abort(cause) // unlocked: waits for the writer, which may be in onRoom
 	p.mu.Lock()
-	p.holding--
-	p.backlog.before(unsent)
+	p.detaching--
+	p.backlog.pushFront(unsent)
 	if len(p.members) == 0 {
-		p.backlog.since = time.Now()
+		p.backlog.lastPeerLeft = time.Now()
 		p.backlog.disarm()
 	}
 	p.flush()
-	left := p.refused()
+	leftover := p.takeIfClosed()
 	p.mu.Unlock()
-	refuseClosed(left)
+	refuseClosed(leftover)
 }
 
-// remove ends a peer's part in the rotation; p.mu is held.
+// remove removes peer from the rotation and reports whether it was in it. p.mu must be
+// held.
 func (p *Push) remove(peer *peering.Peer) bool {
 	for i, m := range p.members {
 		if m.peer != peer {
@@ -114,10 +114,9 @@ func (p *Push) remove(peer *peering.Peer) bool {
 	return false
 }
 
-// Publish sends a message to one of the peers, now or when one has room, and
-// answers the ticket: confirmed when the operating system has all of it, refused
-// when nobody can have it. It never waits. The bytes of the message must stay as
-// they are until then.
+// Publish sends m to one peer, now or when one has room. It never blocks. The ticket is
+// confirmed once the operating system has the whole message, or refused if no peer can
+// take it. m's bytes must not change until then.
 func (p *Push) Publish(m *core.Message, t outq.Ticket) {
 	if f := p.publish(m, t); f != nil {
 		refuse(t, f)
@@ -129,40 +128,39 @@ func (p *Push) publish(m *core.Message, t outq.Ticket) *core.Fault {
 	defer p.mu.Unlock()
 	switch {
 	case p.closing:
-		return closed(m.Name)
-	case p.holding == 0 && p.backlog.len() == 0 && p.place(m, nil, t) != nil:
+		return closedFault(m.Name)
+	case p.detaching == 0 && p.backlog.len() == 0 && p.dispatch(m, nil, t) != nil:
 		return nil
 	case !p.backlog.push(m, t):
-		return tooMany(m.Name, p.backlog.len(), p.backlog.bytes)
+		return backlogFullFault(m.Name, p.backlog.len(), p.backlog.bytes)
 	}
-	p.watch()
+	p.armPeerTimeout()
 	return nil
 }
 
-// place gives a message to the next peer in turn that has room and returns it;
-// p.mu is held.
-func (p *Push) place(m *core.Message, u *outq.Unsent, t outq.Ticket) *peering.Peer {
+// dispatch queues u, or m if u is nil, for the next peer that has room. It returns that
+// peer, or nil. p.mu must be held.
+func (p *Push) dispatch(m *core.Message, u *outq.Unsent, t outq.Ticket) *peering.Peer {
 	for range p.members {
 		if p.next >= len(p.members) {
 			p.next = 0
 		}
-		x := p.members[p.next]
+		candidate := p.members[p.next]
 		p.next++
-		if x.full {
+		if candidate.full {
 			continue
 		}
-		if u != nil && x.peer.Out.PushUnsent(u) || u == nil && x.peer.Out.Push(m, m.Name, p.requestPrefix(x.peer), t) {
+		if u != nil && candidate.peer.Out.PushUnsent(u) || u == nil && candidate.peer.Out.Push(m, m.Name, p.requestPrefix(candidate.peer), t) {
 			p.stall.arm(len(p.members))
-			return x.peer
+			return candidate.peer
 		}
-		x.full = true
+		candidate.full = true
 	}
 	return nil
 }
 
-// requestPrefix is what comes before the name for this kind of peer: a REP socket
-// reads requests as REQ sends them, behind an empty frame (RFC 28). In a plain
-// framing the request has its envelope already.
+// requestPrefix returns the frames to send before the name. A REP peer expects an empty
+// delimiter frame (RFC 28). In a plain framing, the request already has its envelope.
 func (p *Push) requestPrefix(peer *peering.Peer) [][]byte {
 	if peer.Conn.PeerType() == zmq4.Rep && !p.config.Framing.Plain() {
 		return emptyFrame
@@ -172,56 +170,55 @@ func (p *Push) requestPrefix(peer *peering.Peer) [][]byte {
 
 var emptyFrame = [][]byte{{}}
 
-// room is called when a queue has room again.
-func (p *Push) room(m *member) {
+// onRoom is called when m's queue has room again.
+func (p *Push) onRoom(m *member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m.full = false
 	p.flush()
 }
 
-// flush sends what waits, as far as there is room, until the end of Close; p.mu
-// is held.
+// flush moves messages from the backlog to peers that have room. It sends nothing after
+// Close has finished waiting. p.mu must be held.
 func (p *Push) flush() {
-	for p.holding == 0 && p.backlog.len() > 0 && !p.closed {
-		x := p.backlog.peek()
-		if p.place(&x.message, x.unsent, x.ticket) == nil {
+	for p.detaching == 0 && p.backlog.len() > 0 && !p.closed {
+		next := p.backlog.peek()
+		if p.dispatch(&next.message, next.unsent, next.ticket) == nil {
 			break
 		}
 		p.backlog.pop()
 	}
-	p.watch()
-	p.tellSenders()
-	if p.closing && p.holding == 0 && p.backlog.len() == 0 {
+	p.armPeerTimeout()
+	p.wakeSenders()
+	if p.closing && p.detaching == 0 && p.backlog.len() == 0 {
 		wake(p.drained)
 	}
 }
 
-// watch lets the time run while there is no peer; p.mu is held.
-func (p *Push) watch() {
-	if len(p.members) == 0 && p.holding == 0 && !p.closed {
+// armPeerTimeout starts the backlog's timer if no peer is connected. p.mu must be held.
+func (p *Push) armPeerTimeout() {
+	if len(p.members) == 0 && p.detaching == 0 && !p.closed {
 		p.backlog.arm()
 	}
 }
 
-// expire refuses what has waited for a peer for long enough.
+// expire refuses the messages that have timed out waiting for a peer.
 func (p *Push) expire() {
 	p.mu.Lock()
 	p.backlog.timer = nil
-	var late []pending
-	if len(p.members) == 0 && p.holding == 0 && !p.closed {
-		late = p.backlog.takeDue(time.Now())
+	var expired []pending
+	if len(p.members) == 0 && p.detaching == 0 && !p.closed {
+		expired = p.backlog.takeExpired(time.Now())
 		p.flush()
 	}
 	p.mu.Unlock()
-	for i := range late {
-		refuse(late[i].ticket, noPeer("peer", p.config.Address(), late[i].name(), p.config.Wait))
+	for i := range expired {
+		refuse(expired[i].ticket, noPeerFault("peer", p.config.Address(), expired[i].name(), p.config.PeerWait))
 	}
 }
 
-// Close takes nothing more and waits until all that waits for a peer is in a
-// queue, for Config.Linger and within ctx at most; the rest is refused. What is
-// in a queue is written by outq's Finish.
+// Close stops accepting messages. It waits up to Config.Linger, or until ctx ends, for
+// the backlog to empty, and refuses the rest. It does not drain the peers' queues.
 func (p *Push) Close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.config.Linger)
 	defer cancel()
@@ -237,24 +234,24 @@ func (p *Push) Close(ctx context.Context) {
 	p.closed = true
 	p.backlog.disarm()
 	p.stall.disarm()
-	left := p.refused()
+	unsent := p.takeIfClosed()
 	p.mu.Unlock()
 	p.backlog.running.Wait()
 	p.stall.running.Wait()
-	refuseClosed(left)
+	refuseClosed(unsent)
 }
 
-// refused takes what is not sent any more once it is closed; p.mu is held.
-func (p *Push) refused() []pending {
+// takeIfClosed empties and returns the backlog if p is closed. p.mu must be held.
+func (p *Push) takeIfClosed() []pending {
 	if !p.closed {
 		return nil
 	}
 	return p.backlog.takeAll()
 }
 
-// refuseClosed answers what was not sent before the end.
-func refuseClosed(left []pending) {
-	for i := range left {
-		refuse(left[i].ticket, closed(left[i].name()))
+// refuseClosed refuses messages that were not sent before shutdown.
+func refuseClosed(unsent []pending) {
+	for i := range unsent {
+		refuse(unsent[i].ticket, closedFault(unsent[i].name()))
 	}
 }

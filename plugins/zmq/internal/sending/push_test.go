@@ -70,13 +70,13 @@ func TestPushTwoPeersFourMessages(t *testing.T) {
 // TestNoPeer has nobody there for the default of five seconds.
 func TestNoPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		push := NewPush(Config{Address: at("tcp://127.0.0.1:5901")})
+		push := NewPush(Config{Address: fixedAddress("tcp://127.0.0.1:5901")})
 		r := newReceipts()
 		start := time.Now()
 		push.Publish(text("jobs", "x"), r.ticket(0))
 		time.Sleep(2 * time.Second)
 		push.Publish(text("jobs", "y"), r.ticket(1))
-		time.Sleep(DefaultWait - 2*time.Second - time.Millisecond)
+		time.Sleep(DefaultPeerWait - 2*time.Second - time.Millisecond)
 		synctest.Wait()
 		if x := r.of(0); len(x) > 0 {
 			t.Fatalf("receipts after %v: %v", time.Since(start), x)
@@ -101,7 +101,7 @@ func TestNoPeer(t *testing.T) {
 }
 
 func TestWorksOnceAPeerAppears(t *testing.T) {
-	push := newPush(Config{Wait: 20 * time.Millisecond})
+	push := newPush(Config{PeerWait: 20 * time.Millisecond})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	r := newReceipts()
 	push.Publish(text("jobs", "lost"), r.ticket(0))
@@ -125,7 +125,7 @@ func TestWorksOnceAPeerAppears(t *testing.T) {
 }
 
 func TestPushWaitsForAPeerInOrder(t *testing.T) {
-	push := newPush(Config{Wait: time.Hour})
+	push := newPush(Config{PeerWait: time.Hour})
 	b := listen(t, zmq4.Push, outq.Limits{Messages: 2}, push.Serve)
 	r := newReceipts()
 	for i := range 100 {
@@ -143,7 +143,7 @@ func TestPushWaitsForAPeerInOrder(t *testing.T) {
 }
 
 func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
-	push := newPush(Config{Wait: time.Hour})
+	push := newPush(Config{PeerWait: time.Hour})
 	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
 	dead := join(t, b.address, zmq4.Pull, "")
 	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
@@ -184,7 +184,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 
 func TestPushCloseRefusesBacklogAfterLinger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		push := NewPush(Config{Wait: time.Hour, Linger: time.Second})
+		push := NewPush(Config{PeerWait: time.Hour, Linger: time.Second})
 		r := newReceipts()
 		push.Publish(text("jobs", "x"), r.ticket(0))
 		start := time.Now()
@@ -225,7 +225,7 @@ func TestCloseWithABlockedPeer(t *testing.T) {
 }
 
 func TestSend(t *testing.T) {
-	push := newPush(Config{Wait: 30 * time.Millisecond, Address: at("tcp://h:1")})
+	push := newPush(Config{PeerWait: 30 * time.Millisecond, Address: fixedAddress("tcp://h:1")})
 	b := listen(t, zmq4.Push, outq.Limits{Messages: 1}, push.Serve)
 	r := newReceipts()
 	if p, f := push.Send(t.Context(), text("rpc", "x"), r.ticket(0)); p != nil || f == nil || !strings.Contains(f.Message, "tcp://h:1") {

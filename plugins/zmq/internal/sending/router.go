@@ -19,37 +19,36 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// mintedIdentity is the length of an identity given to a peer that has none.
-const mintedIdentity = 16
+// generatedIdentityLen is the length of the random identity for a peer that has none.
+const generatedIdentityLen = 16
 
-// Router sends each message to the peer that is named (RFC 28, ROUTER). An
-// identity is at most one peer's at a time. All methods may be called from any
-// goroutine.
+// Router sends each reply to the peer with a given identity (RFC 28, ROUTER). An
+// identity belongs to at most one peer at a time. Router is safe for concurrent use.
 type Router struct {
 	config Config
 
-	mu     sync.Mutex
-	peers  map[string]*peering.Peer
-	names  map[*peering.Peer]string
-	closed bool
-	lost   uint64    // replies that were queued and not written whole
-	untold uint64    // of lost, those that no log line has told of
-	told   time.Time // of the last line
+	mu         sync.Mutex
+	peers      map[string]*peering.Peer
+	identities map[*peering.Peer]string
+	closed     bool
+	lost       uint64 // replies that were queued but not fully written
+	unlogged   uint64 // lost replies that have not been logged yet
+	lastLog    time.Time
 }
 
 // NewRouter returns a Router without peers.
 func NewRouter(c Config) *Router {
-	return &Router{config: c.withDefaults(), peers: make(map[string]*peering.Peer), names: make(map[*peering.Peer]string)}
+	return &Router{config: c.withDefaults(), peers: make(map[string]*peering.Peer), identities: make(map[*peering.Peer]string)}
 }
 
 // delimiter is the empty frame that REQ peers expect before a reply (RFC 28).
 var delimiter = zmtp.AppendHead(nil, 0, true)
 
-// IdentityError refuses a peer whose identity another one has.
+// IdentityError reports a peer that was rejected because its identity is in use.
 type IdentityError struct {
 	Identity []byte
-	Peer     string // that is refused
-	Holder   string // that has it
+	Peer     string // the rejected peer
+	Holder   string // the peer that has the identity
 }
 
 // Error names both peers.
@@ -57,37 +56,36 @@ func (e *IdentityError) Error() string {
 	return fmt.Sprintf("peer %s claims identity %x, which peer %s is using; give each peer a unique identity", e.Peer, e.Identity, e.Holder)
 }
 
-// Attach enters a peer and returns its identity: the one it has given, or a
-// random one of 16 bytes. One that another peer has is refused with an
-// *IdentityError, unless that peer has hung up: then the new one takes its place
-// and the former one is closed.
+// Attach registers a peer and returns its identity: the one that it announced, or 16
+// random bytes. If a connected peer has that identity, Attach returns an
+// *IdentityError. If that peer has hung up, it is closed and replaced.
 //
-// A REQ peer cannot tell a reply to an earlier connection from its own, so its
-// identity gets a random suffix for each connection.
+// A REQ peer cannot tell a reply to an earlier connection from its own, so its identity
+// gets a random suffix for each connection.
 func (r *Router) Attach(p *peering.Peer) (identity []byte, err error) {
 	identity = bytes.Clone(p.Conn.PeerIdentity())
 	r.mu.Lock()
 	if len(identity) == 0 || p.Conn.PeerType() == zmq4.Req {
-		identity = append(identity[:min(len(identity), zmtp.MaxIdentity-mintedIdentity)], r.mint()...)
+		identity = append(identity[:min(len(identity), zmtp.MaxIdentity-generatedIdentityLen)], r.newIdentity()...)
 	}
 	former := r.peers[string(identity)]
 	if former != nil && !former.HungUp() {
 		r.mu.Unlock()
 		return nil, &IdentityError{Identity: identity, Peer: p.Remote, Holder: former.Remote}
 	}
-	r.peers[string(identity)], r.names[p] = p, string(identity)
+	r.peers[string(identity)], r.identities[p] = p, string(identity)
 	r.mu.Unlock()
 	if former != nil {
-		former.Close(errHandedOver)
+		former.Close(errReplaced)
 	}
 	return identity, nil
 }
 
-var errHandedOver = fmt.Errorf("the peer reconnected: %w", peering.ErrLeft)
+var errReplaced = fmt.Errorf("the peer reconnected: %w", peering.ErrDisconnected)
 
-// mint returns an identity that no peer has; r.mu is held.
-func (r *Router) mint() []byte {
-	id := make([]byte, mintedIdentity)
+// newIdentity returns an unused random identity. r.mu must be held.
+func (r *Router) newIdentity() []byte {
+	id := make([]byte, generatedIdentityLen)
 	for {
 		_, _ = rand.Read(id) // it never fails
 		if _, taken := r.peers[string(id)]; !taken {
@@ -96,89 +94,88 @@ func (r *Router) mint() []byte {
 	}
 }
 
-// Detach ends the queue of a peer with a cause. What it was not sent is lost and
-// counted: no other peer has asked for it.
+// Detach removes a peer and aborts its queue with cause. Its unsent replies are counted
+// as lost, because no other peer can use them.
 func (r *Router) Detach(p *peering.Peer, cause error) {
 	r.mu.Lock()
-	identity, there := r.names[p]
-	delete(r.names, p)
-	if there && r.peers[identity] == p {
+	identity, attached := r.identities[p]
+	delete(r.identities, p)
+	if attached && r.peers[identity] == p {
 		delete(r.peers, identity)
 	}
 	r.mu.Unlock()
 	cause = causeOf(p, cause)
-	p.Out.Abort(cause) // its messages have their receipts
-	r.tellLost(p, uint64(p.Out.Lost()), cause)
+	p.Out.Abort(cause) // its queued replies are already confirmed
+	r.recordLost(p, uint64(p.Out.Lost()), cause)
 }
 
-// tellLost counts what a peer was not sent and logs it, at most once in
-// lossPause.
-func (r *Router) tellLost(p *peering.Peer, lost uint64, cause error) {
+// recordLost counts unsent replies and logs them, at most once per lossLogInterval.
+func (r *Router) recordLost(p *peering.Peer, lost uint64, cause error) {
 	if lost == 0 {
 		return
 	}
 	r.mu.Lock()
 	r.config.Lost.Add(int(lost))
 	r.lost += lost
-	r.untold += lost
-	untold, total, due := r.untold, r.lost, time.Since(r.told) >= lossPause
+	r.unlogged += lost
+	unlogged, total, due := r.unlogged, r.lost, time.Since(r.lastLog) >= lossLogInterval
 	if due {
-		r.untold, r.told = 0, time.Now()
+		r.unlogged, r.lastLog = 0, time.Now()
 	}
 	r.mu.Unlock()
 	if due {
 		r.config.Log.Warn("replies were not sent: the requester disconnected",
-			"address", r.config.Address(), "peer", p.Remote, "lost", untold, "total", total, "cause", cause)
+			"address", r.config.Address(), "peer", p.Remote, "lost", unlogged, "total", total, "cause", cause)
 	}
 }
 
-// Lost returns how many replies were queued and not written whole before their
-// peer was gone.
+// Lost returns the number of replies that were still queued when their peer
+// disconnected.
 func (r *Router) Lost() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lost
 }
 
-// Publish sends a reply, after its encoded envelope, to the peer with an identity
-// and answers the ticket: confirmed when it is in the peer's queue, for who asked
-// and does not read must not hold up the one that answers. A peer that is not
-// there is a FaultNotFound, one whose queue has no room a transient
-// FaultExhausted; both name m.Name, which is what the message is addressed to. It
-// never waits, and needs the bytes of the message no longer than it runs.
+// Publish sends the encoded envelope and the reply m to the peer with the given
+// identity. It never blocks and does not retain m.
+//
+// The ticket is confirmed as soon as the reply is queued, so that a requester that does
+// not read cannot block the responder. It is refused with FaultNotFound if the peer is
+// gone, or with a transient FaultExhausted if the queue is full. Both faults name
+// m.Name, the reply address.
 func (r *Router) Publish(identity, envelope []byte, m *core.Message, t outq.Ticket) {
 	r.mu.Lock()
-	p, shut := r.peers[string(identity)], r.closed
+	p, isClosed := r.peers[string(identity)], r.closed
 	r.mu.Unlock()
 	switch {
-	case shut:
-		refuse(t, closed(m.Name))
+	case isClosed:
+		refuse(t, closedFault(m.Name))
 	case p == nil:
-		refuse(t, peerGone(m.Name, r.config.Address()))
-	case p.Out.Room() && r.push(p, envelope, m):
-		tell(t, queued(true))
+		refuse(t, peerGoneFault(m.Name, r.config.Address()))
+	case p.Out.HasRoom() && r.push(p, envelope, m):
+		complete(t, queuedReceipt(true))
 	case p.Out.Err() != nil:
-		refuse(t, peerGone(m.Name, r.config.Address()))
+		refuse(t, peerGoneFault(m.Name, r.config.Address()))
 	default:
 		n, size := p.Out.Depth()
-		refuse(t, noRoom(m.Name, p.Remote, n, size))
+		refuse(t, queueFullFault(m.Name, p.Remote, n, size))
 	}
 }
 
-// push encodes a message for a peer and puts it into its queue, if there is room.
+// push encodes and queues a reply. It reports false if the queue does not accept it.
 func (r *Router) push(p *peering.Peer, envelope []byte, m *core.Message) bool {
 	if len(envelope) == 0 && p.Conn.PeerType() == zmq4.Req {
 		envelope = delimiter
 	}
-	shared := r.config.Memory.Share(r.config.Framing.Size(m, message.ReplyName)+len(envelope), func(dst []byte) []byte {
+	shared := r.config.Memory.NewShared(r.config.Framing.Size(m, message.ReplyName)+len(envelope), func(dst []byte) []byte {
 		return r.config.Framing.Append(append(dst, envelope...), m, message.ReplyName)
 	})
 	defer shared.Release()
 	return p.Out.PushShared(shared, outq.Ticket{})
 }
 
-// Close takes nothing more. Nothing waits outside of the peers' queues, which are
-// written by outq's Finish.
+// Close stops accepting replies. It does not wait, because a Router has no backlog.
 func (r *Router) Close(context.Context) {
 	r.mu.Lock()
 	r.closed = true

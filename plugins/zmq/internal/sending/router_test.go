@@ -22,7 +22,7 @@ import (
 // routed is a Router's endpoint, which remembers who came.
 type routed struct {
 	*Router
-	*bound
+	*server
 	mu      sync.Mutex
 	come    [][]byte
 	refused []error
@@ -30,8 +30,8 @@ type routed struct {
 }
 
 func newRouted(tb testing.TB, watch bool, limits outq.Limits) *routed {
-	r := &routed{Router: NewRouter(Config{Address: at("tcp://here:1")}), watch: watch}
-	r.bound = listen(tb, zmq4.Router, limits, func(p *peering.Peer) error {
+	r := &routed{Router: NewRouter(Config{Address: fixedAddress("tcp://here:1")}), watch: watch}
+	r.server = listen(tb, zmq4.Router, limits, func(p *peering.Peer) error {
 		id, err := r.Attach(p)
 		r.mu.Lock()
 		if err != nil {
@@ -177,7 +177,7 @@ func TestRouterFullQueue(t *testing.T) {
 // counted and told in one line that names it.
 func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	r := newRouted(t, true, outq.Limits{Messages: 10})
-	var log logged
+	var log logBuffer
 	r.config.Log = log.logger()
 	deaf, reader := join(t, r.address, zmq4.Dealer, "deaf"), join(t, r.address, zmq4.Dealer, "reader")
 	r.came(t, 1)

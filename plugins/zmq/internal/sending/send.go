@@ -11,52 +11,54 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 )
 
-// Send gives a message to the next peer in turn that has room and returns that
-// peer. It waits for one until ctx ends, and for Config.Wait while there is none
-// at all; then it returns why not, and the ticket is not answered. No other peer
-// gets the message: when this one is lost before anything of it is written, the
-// ticket is refused, before Detach returns.
+// Send queues m for the next peer that has room and returns that peer. It waits until
+// ctx ends, or for Config.PeerWait if no peer is connected. If it returns a fault, the
+// ticket is not completed.
+//
+// The message is pinned to the peer. If the peer disconnects before the message is
+// fully written, the ticket is refused before Detach returns.
 func (p *Push) Send(ctx context.Context, m *core.Message, t outq.Ticket) (*peering.Peer, *core.Fault) {
-	t.Bound = true
+	t.Pinned = true
 	start := time.Now()
-	limit := time.NewTimer(p.config.Wait)
+	limit := time.NewTimer(p.config.PeerWait)
 	defer limit.Stop()
 	for {
-		peer, changed, deadline, f := p.try(m, t, start)
+		peer, changed, deadline, f := p.trySend(m, t, start)
 		if peer != nil || f != nil {
 			return peer, f
 		}
-		var late <-chan time.Time
+		var expired <-chan time.Time
 		if !deadline.IsZero() {
 			limit.Reset(time.Until(deadline))
-			late = limit.C
+			expired = limit.C
 		}
 		select {
 		case <-changed:
-		case <-late:
+		case <-expired:
 		case <-ctx.Done():
-			return nil, canceled(m.Name, context.Cause(ctx))
+			return nil, canceledFault(m.Name, context.Cause(ctx))
 		}
 	}
 }
 
-// try gives the message to a peer, or returns what to wait for, and until when.
-func (p *Push) try(m *core.Message, t outq.Ticket, start time.Time) (*peering.Peer, <-chan struct{}, time.Time, *core.Fault) {
+// trySend queues m for a peer if it can. Otherwise it returns a fault, or a channel to
+// wait on and an optional deadline.
+func (p *Push) trySend(m *core.Message, t outq.Ticket, start time.Time) (*peering.Peer, <-chan struct{}, time.Time, *core.Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closing {
-		return nil, nil, time.Time{}, closed(m.Name)
+		return nil, nil, time.Time{}, closedFault(m.Name)
 	}
-	if p.holding == 0 && p.backlog.len() == 0 {
-		if peer := p.place(m, nil, t); peer != nil {
+	if p.detaching == 0 && p.backlog.len() == 0 {
+		if peer := p.dispatch(m, nil, t); peer != nil {
 			return peer, nil, time.Time{}, nil
 		}
 	}
 	var deadline time.Time
 	if len(p.members) == 0 {
-		deadline = p.backlog.deadline(&pending{at: start})
+		deadline = p.backlog.deadline(&pending{queuedAt: start})
 		if !deadline.After(time.Now()) {
-			return nil, nil, deadline, noPeer("peer", p.config.Address(), m.Name, p.config.Wait)
+			return nil, nil, deadline, noPeerFault("peer", p.config.Address(), m.Name, p.config.PeerWait)
 		}
 	}
 	if p.changed == nil {
@@ -65,8 +67,8 @@ func (p *Push) try(m *core.Message, t outq.Ticket, start time.Time) (*peering.Pe
 	return nil, p.changed, deadline, nil
 }
 
-// tellSenders lets those that wait in Send try again; p.mu is held.
-func (p *Push) tellSenders() {
+// wakeSenders makes blocked Send calls try again. p.mu must be held.
+func (p *Push) wakeSenders() {
 	if p.changed != nil {
 		close(p.changed)
 		p.changed = nil

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sending decides which of an endpoint's peers get a message: one after
-// the other (Push), all that have subscribed (Pub), or the one that is named
-// (Router). What waits for one connection is package outq's.
+// Package sending chooses the peers that get a message: one peer in turn ([Push]), all
+// matching subscribers ([Pub]), or the peer with a given identity ([Router]).
 //
-// Each kind goes through the same phases: peers come by Attach and go by Detach,
-// from the goroutines that read them; Close takes nothing more and sends what
-// waits; after it the connections are closed, and what Detach gets back then is
-// refused.
+// Publish puts a message into the send queues (package outq) of the chosen peers. If it
+// cannot do so yet, Push and Pub keep the message in a backlog.
+//
+// All three types have the same lifecycle:
+//
+//  1. Each peer's goroutine attaches and detaches the peer, directly or through Serve.
+//  2. Close stops accepting messages and sends the backlog.
+//  3. The caller closes the connections. Push refuses the messages that Detach recovers
+//     after that.
 package sending
 
 import (
@@ -23,31 +27,30 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 )
 
-// DefaultWait is how long a message waits for a peer where nothing else is said
-// (as in RustStream).
-const DefaultWait = 5 * time.Second
+// DefaultPeerWait is the default for Config.PeerWait, as in RustStream.
+const DefaultPeerWait = 5 * time.Second
 
-// DefaultMost is how many bytes wait for all peers of a Pub together where
-// nothing else is said: the queues of four that have stopped at different times.
-const DefaultMost = 4 * outq.DefaultBytes
+// DefaultTotalBytes is the default for Config.TotalBytes. It allows for the full queues
+// of four subscribers that stalled at different times.
+const DefaultTotalBytes = 4 * outq.DefaultBytes
 
-// Config is what all kinds are made of.
+// Config configures a Push, Pub or Router.
 type Config struct {
-	Address func() string // of the endpoint, as faults and log lines name it; nil = it has none
-	Wait    time.Duration // how long a message waits for a peer; 0 = DefaultWait
-	Linger  time.Duration // how long Close waits, within its context
-	Dials   int           // how many addresses are dialed, 0 = the endpoint binds
-	Memory  *outq.Memory  // of the endpoint's queues; nil = one of its own
-	Most    int64         // bytes that wait for all peers of a Pub together; 0 = DefaultMost
-	Log     *slog.Logger  // nil = none
+	Address    func() string // the endpoint's address, for faults and logs; may be nil
+	PeerWait   time.Duration // how long a message waits for a peer; 0 means DefaultPeerWait
+	Linger     time.Duration // how long Close waits for the backlog
+	Dials      int           // number of dialed addresses; 0 if the endpoint binds
+	Memory     *outq.Memory  // the pool that the peers' queues use; nil creates one
+	TotalBytes int64         // limit on the bytes in all of a Pub's queues; 0 means DefaultTotalBytes
+	Log        *slog.Logger  // nil disables logging
 
 	Framing message.Framing        // must match that of the peers' queues
 	Lost    *pluginapi.LossCounter // counts confirmed messages that are dropped
 }
 
 func (c Config) withDefaults() Config {
-	if c.Wait <= 0 {
-		c.Wait = DefaultWait
+	if c.PeerWait <= 0 {
+		c.PeerWait = DefaultPeerWait
 	}
 	if c.Memory == nil {
 		c.Memory = &outq.Memory{}
@@ -55,8 +58,8 @@ func (c Config) withDefaults() Config {
 	if c.Address == nil {
 		c.Address = func() string { return "" }
 	}
-	if c.Most <= 0 {
-		c.Most = DefaultMost
+	if c.TotalBytes <= 0 {
+		c.TotalBytes = DefaultTotalBytes
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -64,19 +67,19 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// causeOf is why a peer is gone, in words: what it was closed with, else what
-// the reading loop ended with.
+// causeOf returns why a peer disconnected: the cause passed to its Close, or else the
+// read loop's error.
 func causeOf(p *peering.Peer, err error) error {
 	switch {
 	case p.Cause() != nil:
 		return p.Cause()
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed):
-		return peering.ErrLeft
+		return peering.ErrDisconnected
 	}
 	return err
 }
 
-// wake sends to a channel of capacity 1 that somebody may wait for.
+// wake signals c, which has capacity 1, without blocking.
 func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

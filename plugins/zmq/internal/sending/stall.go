@@ -7,45 +7,46 @@ import (
 	"time"
 )
 
-// stallAfter is how long a peer may take nothing while messages wait for it,
-// before others get them: its share of the turns would fill the host's window of
-// 1024 messages and 8 MiB without a receipt, and hold up everybody.
-const stallAfter = time.Second
+// reassignAfter is how long a peer may accept no bytes before its queued messages go to
+// other peers. Otherwise its unconfirmed messages would fill the host's publish window
+// of 1024 messages and 8 MiB, and block all publishing.
+const reassignAfter = time.Second
 
-// stall is the clock by which peers that do not read are looked for. It runs
-// while messages wait for one of several. All but due is guarded by the owner's
-// lock.
-type stall struct {
+// stallTimer schedules the check for peers that have stopped reading. It runs while
+// messages are queued and there are at least two peers. The owner's mutex guards all
+// fields except check.
+type stallTimer struct {
 	after   time.Duration
-	due     func()
+	check   func()
 	timer   *time.Timer
-	off     bool
-	running sync.WaitGroup // of the timer's function
+	stopped bool
+	running sync.WaitGroup // tracks the timer's callback
 }
 
-// arm lets the clock run, once, where there are peers to choose from.
-func (s *stall) arm(peers int) {
-	if s.timer != nil || s.off || peers < 2 {
+// arm schedules one check if there are at least two peers.
+func (s *stallTimer) arm(peers int) {
+	if s.timer != nil || s.stopped || peers < 2 {
 		return
 	}
 	s.running.Add(1)
 	s.timer = time.AfterFunc(s.after/2, func() {
 		defer s.running.Done()
-		s.due()
+		s.check()
 	})
 }
 
-// disarm stops the clock for good.
-func (s *stall) disarm() {
-	s.off = true
+// disarm stops the timer permanently.
+func (s *stallTimer) disarm() {
+	s.stopped = true
 	if s.timer != nil && s.timer.Stop() {
 		s.running.Done()
 	}
 	s.timer = nil
 }
 
-// stalled gives what waits for peers that take nothing to the others.
-func (p *Push) stalled() {
+// reassignStalled moves queued messages from peers that have stopped reading to other
+// peers.
+func (p *Push) reassignStalled() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stall.timer = nil
@@ -53,12 +54,12 @@ func (p *Push) stalled() {
 	for _, m := range p.members {
 		n, _ := m.peer.Out.Depth()
 		busy = busy || n > 0
-		if w := m.peer.Out.Written(); n == 0 || w != m.written || m.moved.IsZero() {
-			m.written, m.moved = w, now
+		if w := m.peer.Out.Written(); n == 0 || w != m.written || m.writtenAt.IsZero() {
+			m.written, m.writtenAt = w, now
 			continue
 		}
-		if now.Sub(m.moved) >= p.stall.after && p.elsewhere(m) {
-			p.backlog.before(m.peer.Out.TakeBack())
+		if now.Sub(m.writtenAt) >= p.stall.after && p.otherHasRoom(m) {
+			p.backlog.pushFront(m.peer.Out.TakeBack())
 			m.full = true
 		}
 	}
@@ -68,10 +69,10 @@ func (p *Push) stalled() {
 	}
 }
 
-// elsewhere reports whether another peer than m has room; p.mu is held.
-func (p *Push) elsewhere(m *member) bool {
-	for _, x := range p.members {
-		if x != m && !x.full && x.peer.Out.Room() {
+// otherHasRoom reports whether any peer except m has room. p.mu must be held.
+func (p *Push) otherHasRoom(m *member) bool {
+	for _, other := range p.members {
+		if other != m && !other.full && other.peer.Out.HasRoom() {
 			return true
 		}
 	}

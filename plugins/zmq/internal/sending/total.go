@@ -7,66 +7,68 @@ import (
 	"time"
 )
 
-// errHolds is why a subscriber is closed that has stopped within a message.
-var errHolds = errors.New("the subscriber stalled mid-message and send_total_bytes is reached")
+// errStalledMidMessage is the cause for closing a subscriber whose stalled write holds
+// memory that others need.
+var errStalledMidMessage = errors.New("the subscriber stalled mid-message and send_total_bytes is reached")
 
-// fit makes room for size bytes more within what may wait for all subscribers
-// together, and reports whether there is: those that are the furthest behind lose
-// what waits for them; p.mu is held. What they are being written cannot be taken
-// back: who has stopped within it is closed.
-func (p *Pub) fit(size int) bool {
-	for p.over(size) {
-		s := p.furthest(false, func(*subscriber) bool { return true })
+// makeRoom tries to fit another size bytes within Config.TotalBytes, and reports
+// whether they fit. It drops the queued messages of the subscribers that are furthest
+// behind. Messages that are being written cannot be dropped, so as a last resort it
+// closes a subscriber that has stalled in a write. p.mu must be held.
+func (p *Pub) makeRoom(size int) bool {
+	for p.exceedsTotal(size) {
+		s := p.furthestBehind(false, func(*subscriber) bool { return true })
 		if s == nil {
 			break
 		}
-		p.losses.drop(s, s.peer.Out.Shed(), lossMemory)
+		p.losses.drop(s, s.peer.Out.DropShared(), msgTotalFull)
 	}
-	if !p.over(size) {
+	if !p.exceedsTotal(size) {
 		return true
 	}
 	now := time.Now()
-	if s := p.furthest(true, func(s *subscriber) bool { return s.stuck(now, p.clock.still/2) >= p.clock.still }); s != nil {
-		s.peer.Close(errHolds)
+	if s := p.furthestBehind(true, func(s *subscriber) bool { return s.stuckFor(now, p.pacing.stallTimeout/2) >= p.pacing.stallTimeout }); s != nil {
+		s.peer.Close(errStalledMidMessage)
 	}
 	return false
 }
 
-// over reports whether size bytes more are too many. One message is not.
-func (p *Pub) over(size int) bool {
+// exceedsTotal reports whether another size bytes would exceed Config.TotalBytes. A
+// single message of any size is allowed.
+func (p *Pub) exceedsTotal(size int) bool {
 	held := p.config.Memory.Held()
-	return held > 0 && held+int64(size) > p.config.Most
+	return held > 0 && held+int64(size) > p.config.TotalBytes
 }
 
-// furthest returns the subscriber whose oldest message is the oldest of all, of
-// those that its queue's writer has in work or of the others; nil where there is
-// none; p.mu is held.
-func (p *Pub) furthest(inWork bool, which func(*subscriber) bool) *subscriber {
+// furthestBehind returns the subscriber with the oldest queued message among those that
+// satisfy match, or nil. inFlight selects messages that are being written, or those
+// that are not. p.mu must be held.
+func (p *Pub) furthestBehind(inFlight bool, match func(*subscriber) bool) *subscriber {
 	var found *subscriber
 	oldest := 0
 	for _, s := range p.subscribers {
-		i, ok := s.peer.Out.Oldest(inWork)
-		if ok && (found == nil || i < oldest) && s.peer.Cause() == nil && which(s) {
+		i, ok := s.peer.Out.OldestShared(inFlight)
+		if ok && (found == nil || i < oldest) && s.peer.Cause() == nil && match(s) {
 			found, oldest = s, i
 		}
 	}
 	return found
 }
 
-// waits reports whether a subscriber's queue is not empty.
-func (s *subscriber) waits() bool {
+// hasQueued reports whether the subscriber's queue holds any messages.
+func (s *subscriber) hasQueued() bool {
 	n, _ := s.peer.Out.Depth()
 	return n > 0
 }
 
-// stuck returns how long a subscriber has made no progress. The time between two
-// calls counts up to step only, because this process may have been paused.
-func (s *subscriber) stuck(now time.Time, step time.Duration) time.Duration {
-	h := &s.held
-	h.stuck += min(now.Sub(h.asked), step)
+// stuckFor returns how long a subscriber has made no progress. The time between two
+// calls counts only up to step, because this process may have been paused.
+func (s *subscriber) stuckFor(now time.Time, step time.Duration) time.Duration {
+	h := &s.memoryStall
+	h.stuckFor += min(now.Sub(h.asked), step)
 	if progress := s.peer.Out.Progress(); progress != h.progress || h.asked.IsZero() {
-		h.progress, h.stuck = progress, 0
+		h.progress, h.stuckFor = progress, 0
 	}
 	h.asked = now
-	return h.stuck
+	return h.stuckFor
 }

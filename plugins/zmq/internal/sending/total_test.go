@@ -20,9 +20,9 @@ import (
 // different times, so that no two share what waits for them, and one that reads.
 func TestMemoryOfManyThatStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		memory, lines := &outq.Memory{}, &logged{}
+		memory, lines := &outq.Memory{}, &logBuffer{}
 		const stops, each, size, total = 20, 20, 256 << 10, 16 << 20
-		pub := NewPub(Config{Memory: memory, Most: total, Log: lines.logger()})
+		pub := NewPub(Config{Memory: memory, TotalBytes: total, Log: lines.logger()})
 		limits := outq.Limits{Memory: memory, Bytes: total / 4}
 		var before, m runtime.MemStats
 		runtime.GC()
@@ -61,7 +61,7 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 		if most > 2*total {
 			t.Errorf("%d MiB of heap", most>>20)
 		}
-		if !strings.Contains(lines.text(), lossMemory) && !strings.Contains(lines.text(), lossRoom) {
+		if !strings.Contains(lines.text(), msgTotalFull) && !strings.Contains(lines.text(), msgQueueFull) {
 			t.Errorf("log:\n%s", lines.text())
 		}
 		if newest < 10 {
@@ -93,7 +93,7 @@ func TestPubClosesThoseThatStopWithin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := &outq.Memory{}
 		const n, size = 3, 1 << 20
-		pub := NewPub(Config{Memory: memory, Most: size * 15 / 4})
+		pub := NewPub(Config{Memory: memory, TotalBytes: size * 15 / 4})
 		limits := outq.Limits{Memory: memory}
 		reader := attach(t, pub, "reader", limits, "").drain()
 		publish := func(m *core.Message) {
@@ -113,7 +113,7 @@ func TestPubClosesThoseThatStopWithin(t *testing.T) {
 		start := time.Now()
 		for pub.heardFrom() == n+1 && time.Since(start) < time.Minute {
 			publish(numbered("events", n, size))
-			time.Sleep(stillAfter / 4) // of the bubble
+			time.Sleep(stallTimeout / 4) // of the bubble
 		}
 		if pub.heardFrom() == n+1 {
 			t.Error("nobody was closed")
@@ -124,7 +124,7 @@ func TestPubClosesThoseThatStopWithin(t *testing.T) {
 		if n := memory.Held(); n != 0 {
 			t.Errorf("%d bytes are held after the end", n)
 		}
-		if errors.Is(errHolds, peering.ErrLeft) {
+		if errors.Is(errStalledMidMessage, peering.ErrDisconnected) {
 			t.Error("it is told as one that has left")
 		}
 	})

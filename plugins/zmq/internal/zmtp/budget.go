@@ -11,41 +11,41 @@ import (
 	"time"
 )
 
-// DefaultBudget is room for two of the largest messages at a time.
+// DefaultBudget has room for two messages of the maximum size.
 const DefaultBudget = 128 << 20
 
-// A peer whose large message others wait for may be silent for so long. In all it
-// may take slowGrace for it, and longer for what it has sent already at a rate
-// that any line has.
+// Limits for a peer that holds part of the budget while others wait for it. The peer
+// may be silent for maxSilence. In total it may take slowGrace, plus the time that its
+// claimed bytes need at minRate, which any network achieves.
 const (
-	silentGrace = 3 * time.Second
-	slowGrace   = 5 * time.Second
-	slowRate    = 1 << 20 // bytes a second
+	maxSilence = 3 * time.Second
+	slowGrace  = 5 * time.Second
+	minRate    = 1 << 20 // bytes per second
 )
 
-// budgetTick is how often one that waits looks for peers that are too slow, and
-// shows its own peer that we live.
+// budgetTick is how often a waiting reader checks for slow peers and calls OnWait to
+// keep its own peer alive.
 const budgetTick = 250 * time.Millisecond
 
 var errSlow = errors.New("the peer stalled in a large message while others needed its buffer")
 
-// Budget bounds the memory that large messages of several readers take which
-// have not arrived whole, or were not taken yet. Where it is used up, readers
-// wait; the one that holds a part of it for longest never does, so that somebody
-// always gets on, and all together take one message more than the budget at most.
-// A peer that is slow while others wait is ended. The zero value has no room;
-// make one with NewBudget.
+// Budget limits the memory that several readers use for large messages that are
+// incomplete or not yet taken. Create one with NewBudget.
+//
+// When the budget is used up, readers wait. The oldest holder never waits, which
+// guarantees progress, so the total can exceed the limit by one message. A peer that
+// sends too slowly while others wait is disconnected.
 type Budget struct {
-	most int64
+	limit int64
 
 	mu      sync.Mutex
 	held    int64
-	holders []*claim      // who came first is first
-	changed chan struct{} // closed when there may be room; nil while nobody waits
+	holders []*claim      // oldest first
+	changed chan struct{} // closed when memory is released; nil while no reader waits
 }
 
-// NewBudget returns a budget of so many bytes.
-func NewBudget(most int64) *Budget { return &Budget{most: most} }
+// NewBudget returns a budget of limit bytes.
+func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
 // Held returns how many bytes are in use.
 func (b *Budget) Held() int64 {
@@ -54,35 +54,35 @@ func (b *Budget) Held() int64 {
 	return b.held
 }
 
-// Sharing is what a reader does about the others that share its budget.
-type Sharing struct {
-	Budget *Budget
-	Done   <-chan struct{}     // ends a wait: the connection has ended
-	Stop   <-chan struct{}     // ends a wait: nothing is read any more; nil = never
-	End    func(error)         // ends the connection, of a peer that is slow
-	Held   func(time.Duration) // called periodically while the peer is not read, with the period; may be nil
+// BudgetOptions connects a reader to a shared Budget.
+type BudgetOptions struct {
+	Budget     *Budget
+	Done       <-chan struct{}     // cancels a wait when the connection ends
+	Stop       <-chan struct{}     // cancels a wait when reading stops; may be nil
+	Disconnect func(error)         // closes the connection of a slow peer
+	OnWait     func(time.Duration) // called with the period at each tick of a wait; may be nil
 }
 
-// claim is a reader's part of a budget, a [slab.Claim].
+// claim is one reader's share of a budget. It implements slab.Claim.
 type claim struct {
-	Sharing
-	bytes   int64
-	spent   time.Duration // in Fill
-	began   time.Time     // of the Fill that runs
-	reading bool
+	BudgetOptions
+	bytes     int64
+	readTime  time.Duration // total time spent in Fill
+	readStart time.Time     // start of the current Fill
+	reading   bool
 }
 
-// Take makes the claim one of n bytes, when there is room.
-func (c *claim) Take(n int64) error {
+// Acquire resizes the claim to n bytes, waiting until the budget has room.
+func (c *claim) Acquire(n int64) error {
 	b := c.Budget
 	var tick *time.Ticker
 	for {
-		changed, slow := b.try(c, n)
+		changed, disconnect := b.tryAcquire(c, n)
 		if changed == nil {
 			return nil
 		}
-		if slow != nil {
-			slow(errSlow)
+		if disconnect != nil {
+			disconnect(errSlow)
 		}
 		if tick == nil {
 			tick = time.NewTicker(budgetTick)
@@ -92,8 +92,8 @@ func (c *claim) Take(n int64) error {
 		select {
 		case <-changed:
 		case <-tick.C:
-			if c.Held != nil {
-				c.Held(budgetTick)
+			if c.OnWait != nil {
+				c.OnWait(budgetTick)
 			}
 		case <-c.Done:
 			return net.ErrClosed
@@ -111,21 +111,21 @@ func (b *Budget) restartClocks() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range b.holders {
-		c.began, c.spent = time.Now(), 0
+		c.readStart, c.readTime = time.Now(), 0
 	}
 }
 
-// try enters n bytes if there is room, or returns what tells of a change, and how
-// to end a peer that is slow.
-func (b *Budget) try(c *claim, n int64) (changed <-chan struct{}, slow func(error)) {
+// tryAcquire resizes c to n bytes if there is room. Otherwise it returns a channel to
+// wait on and, if a peer is too slow, the function that disconnects it.
+func (b *Budget) tryAcquire(c *claim, n int64) (changed <-chan struct{}, disconnect func(error)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := len(b.holders) == 0 || b.holders[0] == c
-	if !first && b.held-c.bytes+n > b.most {
+	if !first && b.held-c.bytes+n > b.limit {
 		if b.changed == nil {
 			b.changed = make(chan struct{})
 		}
-		return b.changed, b.slow()
+		return b.changed, b.findSlowPeer()
 	}
 	if c.bytes == 0 {
 		b.holders = append(b.holders, c)
@@ -135,39 +135,39 @@ func (b *Budget) try(c *claim, n int64) (changed <-chan struct{}, slow func(erro
 	return nil, nil
 }
 
-// slow is how to end the first peer that is too slow, nil = there is none; b.mu
-// is held.
-func (b *Budget) slow() func(error) {
+// findSlowPeer returns the Disconnect function of the first holder that is too slow, or
+// nil. b.mu must be held.
+func (b *Budget) findSlowPeer() func(error) {
 	for _, c := range b.holders {
 		if !c.reading {
-			continue // it waits itself, or its message does
+			continue // waiting for the budget or the consumer, not for its peer
 		}
-		silent := time.Since(c.began) // a Fill ends when something has come
-		if silent > silentGrace || c.spent+silent > slowGrace+time.Duration(c.bytes)*time.Second/slowRate {
-			return c.End
+		silent := time.Since(c.readStart) // Fill returns as soon as any byte arrives
+		if silent > maxSilence || c.readTime+silent > slowGrace+time.Duration(c.bytes)*time.Second/minRate {
+			return c.Disconnect
 		}
 	}
 	return nil
 }
 
-// Fills says that the reader waits for its peer from now on, or does not any
-// more.
-func (c *claim) Fills(on bool) {
+// SetReading starts or stops the clock that measures how long the reader waits for its
+// peer.
+func (c *claim) SetReading(on bool) {
 	if c.bytes == 0 {
 		return
 	}
 	c.Budget.mu.Lock()
 	defer c.Budget.mu.Unlock()
 	if on {
-		c.began = time.Now()
+		c.readStart = time.Now()
 	} else if c.reading {
-		c.spent += time.Since(c.began)
+		c.readTime += time.Since(c.readStart)
 	}
 	c.reading = on
 }
 
-// Drop gives everything back.
-func (c *claim) Drop() {
+// Release returns the whole claim to the budget.
+func (c *claim) Release() {
 	if c.bytes == 0 {
 		return
 	}
@@ -176,7 +176,7 @@ func (c *claim) Drop() {
 	defer b.mu.Unlock()
 	b.held -= c.bytes
 	b.holders = slices.DeleteFunc(b.holders, func(x *claim) bool { return x == c })
-	c.bytes, c.spent, c.reading = 0, 0, false
+	c.bytes, c.readTime, c.reading = 0, 0, false
 	if b.changed != nil {
 		close(b.changed)
 		b.changed = nil

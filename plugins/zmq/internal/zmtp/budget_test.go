@@ -31,7 +31,7 @@ func share(t *testing.T, b *zmtp.Budget) *sharer {
 	s := &sharer{peer: peer, got: make(chan int, 10), err: make(chan error, 1), ended: make(chan error, 1), stop: make(chan struct{})}
 	done := make(chan struct{})
 	r := zmtp.NewReader(nc, 8*mib)
-	r.Share(zmtp.Sharing{Budget: b, Done: done, Stop: s.stop, Held: func(time.Duration) { s.held.Add(1) }, End: func(err error) {
+	r.SetBudget(zmtp.BudgetOptions{Budget: b, Done: done, Stop: s.stop, OnWait: func(time.Duration) { s.held.Add(1) }, Disconnect: func(err error) {
 		s.ended <- err
 		close(done)
 		nc.Close()
@@ -45,7 +45,7 @@ func share(t *testing.T, b *zmtp.Budget) *sharer {
 				return
 			}
 			s.got <- f.Bytes
-			r.Spent()
+			r.Release()
 		}
 	}()
 	t.Cleanup(func() { peer.Close() })

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The commands. PING and PONG, and SUBSCRIBE and CANCEL in place of messages,
-// are of ZMTP 3.1 (RFC 37); libzmq sends the former to peers of 3.0 as well.
+// Command names. ZMTP 3.1 (RFC 37) added PING and PONG, and SUBSCRIBE and CANCEL as a
+// replacement for subscription messages. libzmq also sends PING and PONG to 3.0 peers.
 const (
 	commandReady     = "READY"
 	commandError     = "ERROR"
@@ -19,17 +19,17 @@ const (
 	CommandError     = commandError
 )
 
-// Heartbeats (RFC 37): a PING carries a time to live in tenths of a second and
-// a context of at most MaxContext bytes, which its PONG gives back.
+// A PING carries a time to live in tenths of a second, and a context of at most
+// MaxContext bytes that the PONG echoes (RFC 37).
 const (
 	MaxContext = 16
 	ttlLen     = 2
 	ttlUnit    = 100 * time.Millisecond
 )
 
-// AppendPing appends a PING frame. The peer may drop the connection when
-// nothing else arrives for ttl, 0 = it never does; ttl is cut to tenths of a
-// second, at most 6553.5 s.
+// AppendPing appends a PING frame. The peer may close the connection if nothing else
+// arrives within ttl; 0 means no timeout. ttl is rounded down to tenths of a second and
+// limited to 6553.5 s.
 func AppendPing(dst []byte, ttl time.Duration, context []byte) []byte {
 	tenths := min(max(ttl/ttlUnit, 0), 1<<16-1)
 	dst = appendCommandHead(dst, CommandPing, ttlLen+len(context))
@@ -42,8 +42,8 @@ func AppendPong(dst, context []byte) []byte {
 	return append(appendCommandHead(dst, CommandPong, len(context)), context...)
 }
 
-// ParsePing reads the body of a PING. It reports false for one that has no time
-// to live or a context of more than MaxContext bytes.
+// ParsePing parses the body of a PING. It reports false if the time to live is missing
+// or the context is longer than MaxContext.
 func ParsePing(body []byte) (ttl time.Duration, context []byte, ok bool) {
 	if len(body) < ttlLen || len(body) > ttlLen+MaxContext {
 		return 0, nil, false
@@ -56,42 +56,42 @@ func appendCommandHead(dst []byte, name string, size int) []byte {
 	return append(append(dst, byte(len(name))), name...)
 }
 
-// A subscription message is a byte and a prefix (RFC 23, "The Publish-Subscribe
-// Pattern").
+// A subscription message is one of these bytes followed by the prefix (RFC 23, "The
+// Publish-Subscribe Pattern").
 const (
-	subscribeOff = 0
-	subscribeOn  = 1
+	unsubscribeByte = 0
+	subscribeByte   = 1
 )
 
-// AppendSubscribe appends the message that subscribes to a prefix of the first
-// frame, or ends that. Peers of 3.0 and 3.1 understand it.
+// AppendSubscribe appends a message that subscribes to prefix, or unsubscribes if on is
+// false. Both ZMTP 3.0 and 3.1 peers understand it.
 func AppendSubscribe(dst []byte, prefix string, on bool) []byte {
 	dst = AppendHead(dst, 1+len(prefix), false)
 	if on {
-		dst = append(dst, subscribeOn)
+		dst = append(dst, subscribeByte)
 	} else {
-		dst = append(dst, subscribeOff)
+		dst = append(dst, unsubscribeByte)
 	}
 	return append(dst, prefix...)
 }
 
-// Subscription reads a subscription or its end, as a message or as a command.
-// It reports false for everything else. The prefix lies in the reader's memory.
-func Subscription(f *Frames) (prefix []byte, on, ok bool) {
+// ParseSubscription parses a subscribe or unsubscribe request, sent as a message or as
+// a command. ok is false if f is neither. prefix points into the reader's buffer.
+func ParseSubscription(f *Frames) (prefix []byte, on, ok bool) {
 	switch f.Command {
 	case CommandSubscribe:
 		return f.Body, true, true
 	case CommandCancel:
 		return f.Body, false, true
 	case "":
-		if len(f.List) == 1 && len(f.List[0]) > 0 && f.List[0][0] <= subscribeOn {
-			return f.List[0][1:], f.List[0][0] == subscribeOn, true
+		if len(f.List) == 1 && len(f.List[0]) > 0 && f.List[0][0] <= subscribeByte {
+			return f.List[0][1:], f.List[0][0] == subscribeByte, true
 		}
 	}
 	return nil, false, false
 }
 
-// commandName returns the name of a command, without memory for known ones.
+// commandName converts b to a string, without allocating for known commands.
 func commandName(b []byte) string {
 	switch string(b) {
 	case CommandPing:

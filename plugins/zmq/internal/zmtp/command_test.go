@@ -36,7 +36,7 @@ func TestSubscription(t *testing.T) {
 			if err := next(zmtp.NewReader(bytes.NewReader(tt.in), mib), &f); err != nil {
 				t.Fatal(err)
 			}
-			prefix, on, ok := zmtp.Subscription(&f)
+			prefix, on, ok := zmtp.ParseSubscription(&f)
 			if string(prefix) != tt.prefix || on != tt.on || ok == tt.none {
 				t.Errorf("%q, %v, %v", prefix, on, ok)
 			}

@@ -27,8 +27,8 @@ func HeadSize(size int) int {
 	return shortHead
 }
 
-// AppendHead appends the head of a message frame of size bytes, which more
-// frames of its message follow or none.
+// AppendHead appends the flags and length of a message frame with a body of size bytes.
+// more is true if another frame of the message follows.
 func AppendHead(dst []byte, size int, more bool) []byte {
 	if more {
 		return appendHead(dst, flagMore, size)

@@ -10,21 +10,21 @@ import (
 	"os"
 )
 
-// Stage is a part of a handshake.
+// Stage is a step of the handshake.
 type Stage string
 
 // The stages, in their order.
 const (
-	StageOptions   Stage = "options"     // our own, before anything is sent
-	StageGreeting  Stage = "greeting"    // signature and version: is it ZMTP 3 at all?
+	StageOptions   Stage = "options"     // checking our options, before anything is sent
+	StageGreeting  Stage = "greeting"    // the peer's signature and version
 	StageMechanism Stage = "mechanism"   // the security mechanism of the greeting
 	StageReady     Stage = "READY"       // the command with the peer's socket type
-	StageType      Stage = "socket type" // of the peer, which must fit ours
+	StageType      Stage = "socket type" // checking that the socket types are compatible
 )
 
-// A HandshakeError says where and why a handshake failed. It wraps
-// context.DeadlineExceeded, context.Canceled or io.EOF where the peer was
-// silent, we gave up, or the peer hung up.
+// A HandshakeError reports at which stage and why a handshake failed. It wraps
+// context.DeadlineExceeded after a timeout, context.Canceled after cancellation, and
+// io.EOF if the peer closed the connection.
 type HandshakeError struct {
 	Stage Stage
 	Err   error
@@ -38,12 +38,12 @@ func (e *HandshakeError) Error() string {
 // Unwrap returns the reason.
 func (e *HandshakeError) Unwrap() error { return e.Err }
 
-// failure is the error of a handshake that the library ended with err: what the
-// guard has found comes first, then what has become of ctx.
-func (g *guard) failure(ctx context.Context, err error) *HandshakeError {
+// handshakeError explains an error from zmq4. It prefers a violation that the guard
+// found, then the cause of ctx, then err itself.
+func (g *handshakeGuard) handshakeError(ctx context.Context, err error) *HandshakeError {
 	switch cause := context.Cause(ctx); {
-	case g.refused != nil:
-		return &HandshakeError{Stage: g.stage, Err: g.refused}
+	case g.violation != nil:
+		return &HandshakeError{Stage: g.stage, Err: g.violation}
 	case cause != nil:
 		return &HandshakeError{Stage: g.stage, Err: cause}
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -55,14 +55,14 @@ func (g *guard) failure(ctx context.Context, err error) *HandshakeError {
 	}
 }
 
-// A ProtocolError says that a peer sent what is not ZMTP, or more than the
-// limits allow. Nothing behind it can be read: the connection must go.
+// A ProtocolError reports that a peer violated ZMTP or exceeded a limit. The rest of
+// the stream cannot be parsed, so the caller must close the connection.
 type ProtocolError struct {
 	Reason string
-	Limit  int64 // the limit that was passed, 0 = none was
+	Limit  int64 // the limit that was exceeded, or 0
 }
 
-// Error names the reason, and the limit where one was passed.
+// Error returns the reason and any exceeded limit.
 func (e *ProtocolError) Error() string {
 	if e.Limit == 0 {
 		return "ZMTP: " + e.Reason

@@ -2,5 +2,5 @@
 
 package zmtp
 
-// Holds reports whether a reader holds memory.
-func Holds(r *Reader) bool { return r.buf.Holds() }
+// HasSlab reports whether a reader holds memory.
+func HasSlab(r *Reader) bool { return r.buf.HasSlab() }

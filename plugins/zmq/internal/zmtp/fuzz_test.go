@@ -52,12 +52,12 @@ func FuzzReader(f *testing.F) {
 		const most = 1 << 16
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		want := told(zmtp.NewReader(bytes.NewReader(data), most))
+		want := describe(zmtp.NewReader(bytes.NewReader(data), most))
 		runtime.ReadMemStats(&after)
 		if got := after.TotalAlloc - before.TotalAlloc; got > 2*mib+uint64(50*len(data)) {
 			t.Errorf("%d bytes were taken for %d", got, len(data))
 		}
-		got := toldByLoans(t, zmtp.NewReader(&chunks{rest: data, sizes: sizes}, most))
+		got := describeViaLoans(t, zmtp.NewReader(&chunks{rest: data, sizes: sizes}, most))
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Error(diff)
 		}
@@ -67,8 +67,8 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// toldByLoans is as told, with memory that is lent and given back later.
-func toldByLoans(t *testing.T, r *zmtp.Reader) []string {
+// describeViaLoans is as told, with memory that is lent and given back later.
+func describeViaLoans(t *testing.T, r *zmtp.Reader) []string {
 	type lent struct {
 		loan zmtp.Loan
 		f    zmtp.Frames
@@ -135,8 +135,8 @@ func FuzzHandshake(f *testing.F) {
 			t.Errorf("a %s called %q", c.PeerType(), c.PeerIdentity())
 		}
 		size := 64 + readyLen(data[64:])
-		want := told(zmtp.NewReader(bytes.NewReader(data[size:]), mib))
-		if got := told(c.Reader()); !slices.Equal(got, want) {
+		want := describe(zmtp.NewReader(bytes.NewReader(data[size:]), mib))
+		if got := describe(c.Reader()); !slices.Equal(got, want) {
 			t.Errorf("behind the handshake: %q, want %q", got, want)
 		}
 		_ = ours.Close()

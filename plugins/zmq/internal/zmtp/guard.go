@@ -17,8 +17,8 @@ import (
 	"github.com/go-zeromq/zmq4"
 )
 
-// The greeting (RFC 23, "The Greeting"): signature of ten bytes, version of
-// two, mechanism of twenty, as-server, padding.
+// The layout of the greeting (RFC 23, "The Greeting"): a 10-byte signature, a 2-byte
+// version, a 20-byte mechanism name, the as-server flag and padding.
 const (
 	greetingLen    = 64
 	signatureLen   = 10
@@ -32,39 +32,39 @@ const (
 	versionMajor   = 3
 )
 
-// guard is the connection as the library sees it during the handshake. It
-// reads no byte ahead, hands on what was checked alone, and writes what the
-// library writes in pieces at once.
-type guard struct {
+// handshakeGuard wraps the connection while zmq4 performs the handshake. It validates
+// the peer's bytes before zmq4 sees them, never reads past the handshake, and batches
+// zmq4's small writes.
+type handshakeGuard struct {
 	net.Conn
-	own     zmq4.SocketType
-	stage   Stage
-	refused error // what the peer did wrong
+	localType zmq4.SocketType
+	stage     Stage
+	violation error // why the peer was rejected
 
-	ctx       context.Context //nolint:containedctx // of Open, whose call this is
-	accepted  bool            // the peer dialed us
-	impatient bool            // nothing waits for the peer any more
-	sent      int             // bytes
+	ctx      context.Context //nolint:containedctx // scoped to one call of Open
+	accepted bool            // the peer dialed us
+	sendAll  bool            // stop holding back output for the peer to speak first
+	sent     int             // bytes written to the connection
 
-	out     []byte // written by the library and not yet sent
-	checked []byte // read from the peer and not yet taken by the library
-	ready   ready  // what the peer's READY says
-	pongs   bool   // the peer's version is 3.1 or later
+	out          []byte       // written by zmq4 and not yet sent
+	checked      []byte       // validated input that zmq4 has not read yet
+	ready        readyCommand // the peer's READY
+	acceptsPongs bool         // the peer's version is 3.1 or later
 }
 
-// Write keeps what the library writes until it reads.
-func (g *guard) Write(p []byte) (int, error) {
+// Write buffers p until the next Read.
+func (g *handshakeGuard) Write(p []byte) (int, error) {
 	g.out = append(g.out, p...)
 	return len(p), nil
 }
 
-// Read sends what was written and gives what was checked.
-func (g *guard) Read(p []byte) (int, error) {
+// Read flushes buffered output and returns validated input.
+func (g *handshakeGuard) Read(p []byte) (int, error) {
 	if err := g.flush(); err != nil {
 		return 0, err
 	}
 	if len(g.checked) == 0 {
-		if err := g.next(); err != nil {
+		if err := g.readStage(); err != nil {
 			return 0, err
 		}
 	}
@@ -73,96 +73,98 @@ func (g *guard) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// patience is how long what we say waits for what the peer says. None that we
-// know of waits for us, but RFC 23 does not say who is first.
-const patience = 200 * time.Millisecond
+// peerFirstTimeout is how long we hold back output so that the peer can speak first. No
+// known peer waits for us, but RFC 23 does not define the order.
+const peerFirstTimeout = 200 * time.Millisecond
 
-// flush sends what the library has written, as far as it is due. Who accepts a
-// connection says at first only that it speaks ZMTP 3 (RFC 23, "The Greeting"):
-// libzmq answers with its whole greeting then, and to that with its READY. Where
-// it finds another mechanism or type in ours before, it says nothing and hangs up,
-// and all that could be told is that somebody did.
-func (g *guard) flush() error {
-	most := len(g.out)
+// flush sends as much buffered output as the current stage allows.
+//
+// The accepting side first sends only its signature and major version (RFC 23, "The
+// Greeting"). libzmq answers with its whole greeting, and answers our whole greeting
+// with its READY. If libzmq saw a mismatched mechanism or socket type first, it would
+// disconnect silently, and we could not report the reason.
+func (g *handshakeGuard) flush() error {
+	limit := len(g.out)
 	switch {
-	case !g.accepted || g.impatient:
+	case !g.accepted || g.sendAll:
 	case g.stage == StageGreeting:
-		most = min(most, mechanismAt-1-g.sent)
+		limit = min(limit, mechanismAt-1-g.sent)
 	case g.stage == StageReady:
-		most = min(most, greetingLen-g.sent)
+		limit = min(limit, greetingLen-g.sent)
 	}
-	if most == 0 {
+	if limit == 0 {
 		return nil
 	}
-	n, err := g.Conn.Write(g.out[:most])
+	n, err := g.Conn.Write(g.out[:limit])
 	g.out, g.sent = g.out[n:], g.sent+n
 	return err
 }
 
-// finish sends all that is left.
-func (g *guard) finish() error {
-	g.impatient = true
+// flushAll sends all buffered output, whatever the stage.
+func (g *handshakeGuard) flushAll() error {
+	g.sendAll = true
 	return g.flush()
 }
 
-// patient reads what the peer says. One that waits for us gets what it waits for.
-type patient struct{ *guard }
+// peerReader reads from the peer. If the peer is silent for peerFirstTimeout, it sends
+// the output that was held back, in case the peer is waiting for it.
+type peerReader struct{ *handshakeGuard }
 
 // Read implements io.Reader.
-func (g patient) Read(b []byte) (int, error) {
+func (g peerReader) Read(b []byte) (int, error) {
 	if len(g.out) == 0 {
 		return g.Conn.Read(b)
 	}
-	_ = g.SetReadDeadline(time.Now().Add(patience))
+	_ = g.SetReadDeadline(time.Now().Add(peerFirstTimeout))
 	n, err := g.Conn.Read(b)
-	deadline, _ := g.ctx.Deadline() // without one it is zero, which is none
+	deadline, _ := g.ctx.Deadline() // the zero time clears the deadline
 	_ = g.SetReadDeadline(deadline)
 	if g.ctx.Err() != nil {
 		return n, context.Cause(g.ctx)
 	}
 	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) {
-		return 0, g.finish()
+		return 0, g.flushAll()
 	}
 	return n, err
 }
 
-// next reads the greeting, then READY.
-func (g *guard) next() error {
+// readStage reads the peer's input for the current stage: the greeting, then READY.
+func (g *handshakeGuard) readStage() error {
 	switch g.stage {
 	case StageGreeting:
-		return g.greeting()
+		return g.readGreeting()
 	case StageReady:
-		return g.command()
+		return g.readReady()
 	default:
 		return io.ErrUnexpectedEOF
 	}
 }
 
-// refuse ends the handshake for what the peer sent.
-func (g *guard) refuse(stage Stage, format string, args ...any) error {
-	g.stage, g.refused = stage, fmt.Errorf(format, args...)
-	return g.refused
+// refuse records a violation by the peer and returns it as an error.
+func (g *handshakeGuard) refuse(stage Stage, format string, args ...any) error {
+	g.stage, g.violation = stage, fmt.Errorf(format, args...)
+	return g.violation
 }
 
-// greeting reads and checks a greeting as it comes: peers of other protocols
-// and of older versions send less than a whole one and then wait.
-func (g *guard) greeting() error {
+// readGreeting reads the greeting and validates it after every read. Peers with another
+// protocol or an older version send less than a whole greeting and then wait.
+func (g *handshakeGuard) readGreeting() error {
 	b := make([]byte, greetingLen)
 	got := 0
 	for got < greetingLen {
-		n, err := patient{g}.Read(b[got:])
+		n, err := peerReader{g}.Read(b[got:])
 		got += n
-		if fault := g.looksWrong(b[:got]); fault != nil {
+		if fault := g.checkGreetingPrefix(b[:got]); fault != nil {
 			return fault
 		}
 		switch {
 		case err == nil || got == greetingLen:
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-			// libzmq says no more than its signature, if that, where it finds another
-			// mechanism than its own.
+			// On a mechanism mismatch, libzmq disconnects after sending at most its
+			// signature.
 			stage := StageMechanism
 			if got == 0 {
-				stage = StageGreeting // as it is with who looks whether the port is open
+				stage = StageGreeting // probably a port probe
 			}
 			return g.refuse(stage, "the peer hung up during the greeting: it does not speak ZMTP, or requires a mechanism other than NULL (PLAIN, CURVE), which is not supported: %w", io.EOF)
 		default:
@@ -176,18 +178,18 @@ func (g *guard) greeting() error {
 		return g.refuse(StageGreeting, "as-server is %d: the peer does not speak ZMTP", b[serverAt])
 	}
 	g.stage, g.checked = StageReady, b
-	g.pongs = b[majorAt] > versionMajor || b[minorAt] > 0
+	g.acceptsPongs = b[majorAt] > versionMajor || b[minorAt] > 0
 	return nil
 }
 
-// looksWrong checks the beginning of a greeting.
-func (g *guard) looksWrong(b []byte) error {
+// checkGreetingPrefix returns an error if b cannot be the start of a ZMTP 3 greeting.
+func (g *handshakeGuard) checkGreetingPrefix(b []byte) error {
 	switch {
 	case len(b) > 0 && b[0] != signatureFirst && looksLikeHTTP(b):
 		return g.refuse(StageGreeting, "the peer speaks HTTP, not ZMTP: it began with %q", b)
 	case len(b) >= 2 && b[0] == 1 && b[1] <= 1, len(b) >= signatureLen && b[0] == signatureFirst && b[signatureLen-1]&1 == 0:
-		// A frame with an identity: a length, then flags whose lowest bit says
-		// that no other follows (RFC 13).
+		// ZMTP 1 starts with an identity frame: a length, then flags with the MORE bit
+		// clear (RFC 13).
 		return g.refuse(StageGreeting, "the peer speaks ZMTP 1: version 3 is needed, ZeroMQ 4.0 or later")
 	case len(b) > 0 && b[0] != signatureFirst, len(b) >= signatureLen && b[signatureLen-1] != signatureLast:
 		return g.refuse(StageGreeting, "the peer does not speak ZMTP: it began with %q", b)
@@ -197,7 +199,7 @@ func (g *guard) looksWrong(b []byte) error {
 	return nil
 }
 
-// looksLikeHTTP reports whether b begins as a request or an answer does.
+// looksLikeHTTP reports whether b starts like an HTTP request or response.
 func looksLikeHTTP(b []byte) bool {
 	for _, word := range []string{"GET ", "POST ", "PUT ", "HEAD ", "OPTIONS ", "DELETE ", "CONNECT ", "PATCH ", "PRI ", "HTTP/"} {
 		if bytes.HasPrefix(b, []byte(word)) {
@@ -207,20 +209,20 @@ func looksLikeHTTP(b []byte) bool {
 	return false
 }
 
-// mechanismName is the mechanism of a greeting, up to the first zero.
+// mechanismName returns the greeting's mechanism without its zero padding.
 func mechanismName(greeting []byte) string {
 	name, _, _ := bytes.Cut(greeting[mechanismAt:mechanismEnd], []byte{0})
 	return string(name)
 }
 
-// maxReady bounds the peer's READY: socket type, identity and a few resources
-// and X- properties.
+// maxReady limits the size of the peer's READY. It leaves room for the socket type, the
+// identity and a few Resource and X- properties.
 const maxReady = 4 << 10
 
-// command reads the peer's READY. The library is given one of our own making
-// that says the same.
-func (g *guard) command() error {
-	body, err := g.frame()
+// readReady reads and validates the peer's READY. zmq4 gets a re-encoded copy with only
+// the socket type and identity.
+func (g *handshakeGuard) readReady() error {
+	body, err := g.readCommandFrame()
 	if err != nil {
 		return err
 	}
@@ -237,25 +239,25 @@ func (g *guard) command() error {
 	if g.ready, err = parseReady(rest); err != nil {
 		return g.refuse(StageReady, "%w", err)
 	}
-	if !known(g.ready.socket) || !g.ready.socket.IsCompatible(g.own) {
-		_ = g.finish() // so that the peer can name both types as well
-		return g.refuse(StageType, "the peer is a %q socket, which is incompatible with our %s; it must be %s", g.ready.socket, g.own, partners(g.own))
+	if !isKnownType(g.ready.socketType) || !g.ready.socketType.IsCompatible(g.localType) {
+		_ = g.flushAll() // lets the peer report both socket types too
+		return g.refuse(StageType, "the peer is a %q socket, which is incompatible with our %s; it must be %s", g.ready.socketType, g.localType, compatibleTypes(g.localType))
 	}
-	g.checked = g.ready.frame()
+	g.checked = g.ready.encode()
 	return nil
 }
 
-// frame reads one command frame.
-func (g *guard) frame() ([]byte, error) {
+// readCommandFrame reads one command frame and returns its body.
+func (g *handshakeGuard) readCommandFrame() ([]byte, error) {
 	var head [longHead]byte
-	if _, err := io.ReadFull(patient{g}, head[:shortHead]); err != nil {
+	if _, err := io.ReadFull(peerReader{g}, head[:shortHead]); err != nil {
 		return nil, err
 	}
 	size := uint64(head[1])
 	switch head[0] {
 	case flagCommand:
 	case flagCommand | flagLong:
-		if _, err := io.ReadFull(patient{g}, head[shortHead:]); err != nil {
+		if _, err := io.ReadFull(peerReader{g}, head[shortHead:]); err != nil {
 			return nil, err
 		}
 		size = binary.BigEndian.Uint64(head[1:])
@@ -266,7 +268,7 @@ func (g *guard) frame() ([]byte, error) {
 		return nil, g.refuse(StageReady, "a command of %d bytes: the limit is %d", size, maxReady)
 	}
 	body := make([]byte, size)
-	_, err := io.ReadFull(patient{g}, body)
+	_, err := io.ReadFull(peerReader{g}, body)
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}

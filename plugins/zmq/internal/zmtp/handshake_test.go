@@ -23,7 +23,7 @@ import (
 func TestHandshake(t *testing.T) {
 	for own, other := range socketTypes {
 		t.Run(string(own), func(t *testing.T) {
-			a, b := opened(t, zmtp.Options{Type: own, Identity: []byte("me\x00")}, zmtp.Options{Type: other})
+			a, b := openPair(t, zmtp.Options{Type: own, Identity: []byte("me\x00")}, zmtp.Options{Type: other})
 			if a.PeerType() != other || b.PeerType() != own {
 				t.Errorf("types %s and %s", a.PeerType(), b.PeerType())
 			}
@@ -89,7 +89,7 @@ func TestHandshakeRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ends := tt.want == "hung up"
-			_, _, err := against(t, tt.send, ends, pull)
+			_, _, err := openAgainst(t, tt.send, ends, pull)
 			var fault *zmtp.HandshakeError
 			if !errors.As(err, &fault) {
 				t.Fatalf("error %v", err)
@@ -122,7 +122,7 @@ func TestHandshakeMetadataThatPanicsTheLibrary(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			send := append(greeting(3, 0, "NULL"), command(body)...)
-			_, _, err := against(t, send, false, zmtp.Options{Type: zmq4.Pull})
+			_, _, err := openAgainst(t, send, false, zmtp.Options{Type: zmq4.Pull})
 			var fault *zmtp.HandshakeError
 			if !errors.As(err, &fault) {
 				t.Fatalf("error %v", err)
@@ -148,7 +148,7 @@ func TestHandshakeTolerates(t *testing.T) {
 		"long READY":       {hello("Socket-Type", "PUSH", "X-A", strings.Repeat("x", 3000)), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, _, err := against(t, tt.send, true, zmtp.Options{Type: zmq4.Pull})
+			c, _, err := openAgainst(t, tt.send, true, zmtp.Options{Type: zmq4.Pull})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const mib = 1 << 20
 
-// pair is two ends of a TCP connection.
+// pair returns both ends of a TCP connection.
 func pair(t testing.TB) (a, b net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -57,8 +57,8 @@ func open(nc net.Conn, o zmtp.Options) (*zmtp.Conn, error) {
 	return zmtp.Open(ctx, nc, o)
 }
 
-// opened is two ends of a connection with its handshake done.
-func opened(t testing.TB, own, other zmtp.Options) (a, b *zmtp.Conn) {
+// openPair returns both ends of a connection after the handshake.
+func openPair(t testing.TB, own, other zmtp.Options) (a, b *zmtp.Conn) {
 	t.Helper()
 	na, nb := pair(t)
 	done := make(chan error, 1)
@@ -74,9 +74,9 @@ func opened(t testing.TB, own, other zmtp.Options) (a, b *zmtp.Conn) {
 	return a, b
 }
 
-// against opens a connection of our own whose peer sends fixed bytes, ends its
-// side or not, and reads to the end. It returns what the peer read.
-func against(t *testing.T, send []byte, ends bool, o zmtp.Options) (c *zmtp.Conn, heard []byte, err error) {
+// openAgainst performs a handshake with a peer that sends fixed bytes, and then
+// half-closes if ends is set. It also returns the bytes that the peer read.
+func openAgainst(t *testing.T, send []byte, ends bool, o zmtp.Options) (c *zmtp.Conn, heard []byte, err error) {
 	t.Helper()
 	ours, peer := pair(t)
 	done := make(chan struct{})
@@ -118,8 +118,7 @@ func sample(t testing.TB, side string) []byte {
 	return b
 }
 
-// hello is a greeting and a READY with these properties, names and values in
-// turn.
+// hello returns a greeting and a READY. properties alternates names and values.
 func hello(properties ...string) []byte {
 	return append(greeting(3, 0, "NULL"), command("READY"+metadata(properties...))...)
 }
@@ -152,7 +151,7 @@ func command(body string) []byte {
 	return append([]byte{6, 0, 0, 0, 0, 0, 0, byte(len(b) >> 8), byte(len(b))}, b...)
 }
 
-// socketTypes are the sockets and one that each goes with.
+// socketTypes maps each socket type to a compatible one.
 var socketTypes = map[zmq4.SocketType]zmq4.SocketType{
 	zmq4.Push: zmq4.Pull, zmq4.Pull: zmq4.Push, zmq4.Pub: zmq4.Sub, zmq4.Sub: zmq4.Pub,
 	zmq4.Dealer: zmq4.Router, zmq4.Router: zmq4.Dealer, zmq4.Req: zmq4.Rep, zmq4.Rep: zmq4.Req,

@@ -11,107 +11,108 @@ import (
 // inlineFrames is the number of frames that Frames holds without allocating.
 const inlineFrames = 8
 
-// Frames is one message or one command, in memory of its Reader. It is not
-// copied, for it refers to itself; one is used again and again.
+// Frames holds one message or command. Its slices point into the Reader's buffer. Reuse
+// a Frames across calls, and do not copy it, because List points into it.
 type Frames struct {
-	Command string   // PING, PONG, SUBSCRIBE, CANCEL, ERROR or another; "" = a message
-	Body    []byte   // of the command
+	Command string   // the command's name, such as PING; empty for a message
+	Body    []byte   // the command's body
 	List    [][]byte // the message's frames
-	Bytes   int      // of all frames of the message
+	Bytes   int      // total size of the message's frames
 
 	inline [inlineFrames][]byte
 }
 
-// maxCommand bounds a command: the longest prefix that a peer subscribes to by
-// one; and all commands between the frames of one message, which stay in memory
-// with them. A message is bounded by the reader's limit.
+// maxCommand limits the size of a command, and so the prefix in a SUBSCRIBE. It also
+// limits the total size of commands between the frames of one message, which stay in
+// memory with it.
 const maxCommand = 64 << 10
 
-// part is what is known of the message at the start of what was read.
-type part struct {
-	at       int // of the next frame, from the start
-	count    int // of frames before it
-	bytes    int // of their bodies
-	commands int // bytes of the commands among them
+// partialMessage is the parser's progress through the first buffered message.
+type partialMessage struct {
+	offset   int // offset of the next frame in the buffered bytes
+	count    int // frames parsed so far
+	bytes    int // total size of their bodies
+	commands int // total size of the commands between them
 }
 
-// frame is the head of a frame.
-type frame struct {
-	flags byte
-	head  int
-	size  int
+// frameHead is the parsed flags and length of a frame.
+type frameHead struct {
+	flags   byte
+	headLen int
+	size    int
 }
 
-// Next takes a whole message or command into f and reports true, or false where
-// none has arrived whole. It never waits, and allocates only for unknown commands
-// and long lists of frames. The error is a *ProtocolError: the connection must go.
+// Next parses the next complete message or command into f. It reports false if it needs
+// more input. It never blocks, and allocates only for unknown commands and messages
+// with many frames. Any error is a *ProtocolError, after which the caller must close
+// the connection.
 //
-// A command between the frames of a message, where RFC 23 has none, comes
-// first: libzmq puts its heartbeats there.
+// RFC 23 allows no commands between the frames of a message, but libzmq sends
+// heartbeats there. Next returns such a command before the message.
 func (r *Reader) Next(f *Frames) (bool, error) {
 	for {
 		data := r.buf.Bytes()
-		fr, ok, err := r.head(data[r.part.at:])
+		fr, ok, err := r.parseHead(data[r.partial.offset:])
 		if err != nil || !ok {
 			return false, err
 		}
-		end := r.part.at + fr.head + fr.size
+		end := r.partial.offset + fr.headLen + fr.size
 		if r.buf.Need(end); len(data) < end {
 			return false, nil
 		}
 		if fr.flags&flagCommand != 0 {
-			err := r.command(f, data, fr)
+			err := r.takeCommand(f, data, fr)
 			return err == nil, err
 		}
-		r.part.at = end
-		r.part.count++
-		r.part.bytes += fr.size
+		r.partial.offset = end
+		r.partial.count++
+		r.partial.bytes += fr.size
 		if fr.flags&flagMore == 0 {
-			r.message(f, data)
+			r.takeMessage(f, data)
 			return true, nil
 		}
 	}
 }
 
-// head reads the head of a frame, which is checked before anything else of the
-// frame has arrived.
-func (r *Reader) head(b []byte) (frame, bool, error) {
+// parseHead parses a frame's flags and length. It enforces the limits before the body
+// arrives.
+func (r *Reader) parseHead(b []byte) (frameHead, bool, error) {
 	if len(b) < shortHead {
-		return frame{}, false, nil
+		return frameHead{}, false, nil
 	}
-	fr := frame{flags: b[0], head: shortHead, size: int(b[1])}
+	fr := frameHead{flags: b[0], headLen: shortHead, size: int(b[1])}
 	if fr.flags&^flagsKnown != 0 {
-		return frame{}, false, &ProtocolError{Reason: fmt.Sprintf("a frame with reserved flags (%#02x)", fr.flags)}
+		return frameHead{}, false, &ProtocolError{Reason: fmt.Sprintf("a frame with reserved flags (%#02x)", fr.flags)}
 	}
 	if fr.flags&(flagCommand|flagMore) == flagCommand|flagMore {
-		return frame{}, false, &ProtocolError{Reason: "a command with the MORE flag"}
+		return frameHead{}, false, &ProtocolError{Reason: "a command with the MORE flag"}
 	}
 	size := uint64(fr.size)
 	if fr.flags&flagLong != 0 {
 		if len(b) < longHead {
-			return frame{}, false, nil
+			return frameHead{}, false, nil
 		}
-		fr.head, size = longHead, binary.BigEndian.Uint64(b[1:])
+		fr.headLen, size = longHead, binary.BigEndian.Uint64(b[1:])
 	}
 	switch {
 	case fr.flags&flagCommand != 0:
 		if size > maxCommand {
-			return frame{}, false, &ProtocolError{Reason: fmt.Sprintf("a command of %d bytes", size), Limit: maxCommand}
+			return frameHead{}, false, &ProtocolError{Reason: fmt.Sprintf("a command of %d bytes", size), Limit: maxCommand}
 		}
-	case size > uint64(r.maxMessage)-uint64(r.part.bytes):
-		return frame{}, false, &ProtocolError{Reason: fmt.Sprintf("a message with a frame of %d bytes after %d bytes", size, r.part.bytes), Limit: r.maxMessage}
-	case r.part.count == MaxFrames:
-		return frame{}, false, &ProtocolError{Reason: "a message with too many frames", Limit: MaxFrames}
+	case size > uint64(r.maxMessage)-uint64(r.partial.bytes):
+		return frameHead{}, false, &ProtocolError{Reason: fmt.Sprintf("a message with a frame of %d bytes after %d bytes", size, r.partial.bytes), Limit: r.maxMessage}
+	case r.partial.count == MaxFrames:
+		return frameHead{}, false, &ProtocolError{Reason: "a message with too many frames", Limit: MaxFrames}
 	}
 	fr.size = int(size)
 	return fr, true, nil
 }
 
-// message takes the message that ends where part does.
-func (r *Reader) message(f *Frames, data []byte) {
+// takeMessage consumes the message that r.partial describes and stores its frames in f.
+func (r *Reader) takeMessage(f *Frames, data []byte) {
 	f.Command, f.Body = "", nil
-	f.List, f.Bytes = slices.Grow(f.inline[:0], r.part.count), r.part.bytes
-	for at := 0; at < r.part.at; {
+	f.List, f.Bytes = slices.Grow(f.inline[:0], r.partial.count), r.partial.bytes
+	for at := 0; at < r.partial.offset; {
 		size := uint64(data[at+1])
 		head := shortHead
 		if data[at]&flagLong != 0 {
@@ -123,25 +124,26 @@ func (r *Reader) message(f *Frames, data []byte) {
 		}
 		at = end
 	}
-	r.buf.Take(r.part.at)
-	r.part = part{}
+	r.buf.Take(r.partial.offset)
+	r.partial = partialMessage{}
 }
 
-// command takes the command at part. One between the frames of a message stays
-// where it is: to close the gap could cost far more than a command does.
-func (r *Reader) command(f *Frames, data []byte, fr frame) error {
-	at, end := r.part.at, r.part.at+fr.head+fr.size
-	name, rest, ok := cutShort(data[at+fr.head : end : end])
+// takeCommand stores the command at r.partial.offset in f. A command between the frames
+// of a message stays in the buffer, because removing it could mean moving a large
+// amount of data.
+func (r *Reader) takeCommand(f *Frames, data []byte, fr frameHead) error {
+	at, end := r.partial.offset, r.partial.offset+fr.headLen+fr.size
+	name, rest, ok := cutShort(data[at+fr.headLen : end : end])
 	if !ok || len(name) == 0 {
 		return &ProtocolError{Reason: "a command without a name"}
 	}
 	if at == 0 {
 		r.buf.Take(end)
 	} else {
-		if r.part.commands += end - at; r.part.commands > maxCommand {
-			return &ProtocolError{Reason: fmt.Sprintf("%d bytes of commands within a message", r.part.commands), Limit: maxCommand}
+		if r.partial.commands += end - at; r.partial.commands > maxCommand {
+			return &ProtocolError{Reason: fmt.Sprintf("%d bytes of commands within a message", r.partial.commands), Limit: maxCommand}
 		}
-		r.part.at = end
+		r.partial.offset = end
 	}
 	f.Command, f.Body = commandName(name), rest
 	f.List, f.Bytes = nil, 0

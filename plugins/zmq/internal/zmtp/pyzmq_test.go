@@ -168,7 +168,7 @@ hear()
 		if err := next(c.Reader(), &f); err != nil {
 			t.Fatal(err)
 		}
-		if prefix, on, ok := zmtp.Subscription(&f); string(prefix) != "events" || on != want || !ok {
+		if prefix, on, ok := zmtp.ParseSubscription(&f); string(prefix) != "events" || on != want || !ok {
 			t.Errorf("%q, %v, %v", prefix, on, ok)
 		}
 		if i == 0 {

@@ -9,67 +9,64 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/slab"
 )
 
-// MaxFrames is the most frames of one message: three are read, two more may
-// stand before them, and the rest is skipped.
+// MaxFrames limits the frames in one message, including routing frames.
 const MaxFrames = 1024
 
-// A Loan is memory of a Reader that is lent out.
+// A Loan keeps messages from a Reader valid until it is released.
 type Loan = slab.Loan
 
-// A Reader reads messages and commands of one connection into pooled memory.
-// One goroutine uses it at a time.
+// A Reader reads messages and commands from one connection into pooled memory. It is
+// not safe for concurrent use.
 //
-// Fill reads what is there, Next takes messages off it until it reports false.
-// What Next handed out is good until Spent, or belongs to the loan of Lend.
+// Call Fill to read from the connection, then Next until it reports false. The results
+// stay valid until Release. To keep them longer, move them to a [Loan] with Lend.
 type Reader struct {
 	buf        *slab.Buffer
 	maxMessage int64
-	part       part // of the message at the start of buf
+	partial    partialMessage
 }
 
-// NewReader returns a reader of nc behind its handshake. Messages of more than
-// maxMessage bytes are refused. Where nc is a TCP or Unix connection, nothing
-// is held while it waits.
+// NewReader returns a reader for nc, whose handshake must be complete. It rejects
+// messages larger than maxMessage bytes. On a TCP or Unix connection, an idle reader
+// holds no memory.
 func NewReader(nc io.Reader, maxMessage int64) *Reader {
 	return &Reader{buf: slab.NewBuffer(nc), maxMessage: min(maxMessage, math.MaxInt-1<<20)}
 }
 
-// Most bounds the memory that is read into from now on, by default 256 KiB. At
-// least 4 KiB are used, and what a message needs.
-func (r *Reader) Most(n int) { r.buf.Most(n) }
+// SetMaxRead limits the size of future read buffers to n, clamped between 4 KiB and the
+// default, 256 KiB. A buffer still grows to hold a larger message.
+func (r *Reader) SetMaxRead(n int) { r.buf.SetMaxSize(n) }
 
-// Share makes the reader take the memory of large messages out of a budget that it
-// shares, from now on. It is called where nothing is read yet, or no large
-// message.
-func (r *Reader) Share(s Sharing) { r.buf.Share(&claim{Sharing: s}) }
+// SetBudget charges the memory for large messages to a shared budget. Call it only
+// while no large message is buffered.
+func (r *Reader) SetBudget(o BudgetOptions) { r.buf.SetClaim(&claim{BudgetOptions: o}) }
 
 // Buffered returns how many bytes were read and not taken yet.
 func (r *Reader) Buffered() int { return r.buf.Buffered() }
 
-// Wait waits until something can be read or the connection has ended, without
-// holding memory unless a part of a message is in it. Deadlines of the
-// connection count, and the reader is as before after one. Where the source
-// cannot be waited for, it returns at once.
+// Wait blocks until the connection is readable or has ended. It holds memory only for a
+// partial message. It obeys the connection's deadline, and the reader stays usable
+// after a timeout. If the source cannot be polled, Wait returns at once.
 func (r *Reader) Wait() error { return r.buf.Wait() }
 
-// Fill waits until something can be read, and reads it. It is called after Next
-// has reported false. The error is io.EOF where the peer ended behind a whole
-// message, io.ErrUnexpectedEOF within one, net.ErrClosed, or what the
-// connection says; deadlines of the connection count. Where the budget of Share is
-// used up it waits for that first.
+// Fill waits for input and reads once. Call it after Next reports false. If the shared
+// budget is used up, Fill first waits for that. Reads obey the connection's deadline.
+//
+// It returns io.EOF if the peer closed the connection between messages, and
+// io.ErrUnexpectedEOF if it did so mid-message. Other errors, such as net.ErrClosed,
+// come from the connection.
 func (r *Reader) Fill() error { return r.buf.Fill() }
 
-// Lend makes l keep the memory of everything that Next handed out since the
-// last Lend or Spent. What l has kept already stays with it.
+// Lend adds everything that Next returned since the last Lend or Release to l. It stays
+// valid until l is released.
 func (r *Reader) Lend(l *Loan) { r.buf.Lend(l) }
 
-// Spent says that nothing that Next handed out since the last Lend is used any
-// more.
-func (r *Reader) Spent() { r.buf.Spent() }
+// Release frees everything that Next returned since the last Lend or Release.
+func (r *Reader) Release() { r.buf.Release() }
 
-// Close gives the memory back that the reader itself holds, also what was
-// handed out and not lent. The connection is not closed.
+// Close frees the reader's memory, including messages that were returned but not lent.
+// It does not close the connection.
 func (r *Reader) Close() {
 	r.buf.Close()
-	r.part = part{}
+	r.partial = partialMessage{}
 }

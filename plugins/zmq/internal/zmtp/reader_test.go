@@ -19,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// told is what a reader hands out, as text: messages with their frames,
+// describe is what a reader hands out, as text: messages with their frames,
 // commands with their bodies, and the error in the end.
-func told(r *zmtp.Reader) []string {
+func describe(r *zmtp.Reader) []string {
 	var (
 		all []string
 		f   zmtp.Frames
@@ -31,7 +31,7 @@ func told(r *zmtp.Reader) []string {
 			return append(all, err.Error())
 		}
 		all = append(all, text(&f))
-		r.Spent()
+		r.Release()
 	}
 }
 
@@ -87,7 +87,7 @@ func TestReader(t *testing.T) {
 			for way, source := range map[string]io.Reader{
 				"at once": bytes.NewReader(tt.in), "by bytes": iotest.OneByteReader(bytes.NewReader(tt.in)), "with its end": iotest.DataErrReader(bytes.NewReader(tt.in)),
 			} {
-				if diff := cmp.Diff(tt.want, told(zmtp.NewReader(source, mib))); diff != "" {
+				if diff := cmp.Diff(tt.want, describe(zmtp.NewReader(source, mib))); diff != "" {
 					t.Errorf("%s: %s", way, diff)
 				}
 			}

@@ -11,60 +11,60 @@ import (
 	"github.com/go-zeromq/zmq4"
 )
 
-// The properties of READY that count here, as the library writes them.
+// The READY properties that this package uses, spelled as zmq4 spells them.
 const (
 	propertyType     = "Socket-Type"
 	propertyIdentity = "Identity"
 )
 
-// ready is what a READY command says.
-type ready struct {
-	socket   zmq4.SocketType
-	identity []byte
+// readyCommand holds the properties of a READY command.
+type readyCommand struct {
+	socketType zmq4.SocketType
+	identity   []byte
 }
 
-// parseReady reads metadata (RFC 23: "metadata = *property", a name of 1 to 255
-// bytes, a value whose length takes four). Names ignore case. Everything that
-// is not asked for is skipped.
-func parseReady(b []byte) (ready, error) {
-	var r ready
-	typed, named := false, false
+// parseReady parses the properties of a READY command (RFC 23). Each has a name of 1 to
+// 255 bytes and a value with a 4-byte length. Names are case-insensitive, and unknown
+// properties are skipped.
+func parseReady(b []byte) (readyCommand, error) {
+	var r readyCommand
+	hasType, hasIdentity := false, false
 	for len(b) > 0 {
 		name, rest, ok := cutShort(b)
 		if !ok || len(name) == 0 {
-			return ready{}, errors.New("metadata with a truncated or empty name")
+			return readyCommand{}, errors.New("metadata with a truncated or empty name")
 		}
 		value, rest, ok := cutLong(rest)
 		if !ok {
-			return ready{}, fmt.Errorf("metadata: the value of %q is truncated", name)
+			return readyCommand{}, fmt.Errorf("metadata: the value of %q is truncated", name)
 		}
 		b = rest
 		switch {
 		case strings.EqualFold(string(name), propertyType):
-			if typed {
-				return ready{}, fmt.Errorf("metadata with two %s", propertyType)
+			if hasType {
+				return readyCommand{}, fmt.Errorf("metadata with two %s", propertyType)
 			}
-			typed, r.socket = true, zmq4.SocketType(value)
+			hasType, r.socketType = true, zmq4.SocketType(value)
 		case strings.EqualFold(string(name), propertyIdentity):
-			if named {
-				return ready{}, fmt.Errorf("metadata with two %s", propertyIdentity)
+			if hasIdentity {
+				return readyCommand{}, fmt.Errorf("metadata with two %s", propertyIdentity)
 			}
 			if len(value) > MaxIdentity {
-				return ready{}, fmt.Errorf("an identity of %d bytes: the limit is %d", len(value), MaxIdentity)
+				return readyCommand{}, fmt.Errorf("an identity of %d bytes: the limit is %d", len(value), MaxIdentity)
 			}
-			named, r.identity = true, value
+			hasIdentity, r.identity = true, value
 		}
 	}
-	if !typed {
-		return ready{}, fmt.Errorf("metadata without %s", propertyType)
+	if !hasType {
+		return readyCommand{}, fmt.Errorf("metadata without %s", propertyType)
 	}
 	return r, nil
 }
 
-// frame is the command frame that says r.
-func (r ready) frame() []byte {
+// encode returns r as a command frame.
+func (r readyCommand) encode() []byte {
 	body := append([]byte{byte(len(commandReady))}, commandReady...)
-	body = appendProperty(body, propertyType, []byte(r.socket))
+	body = appendProperty(body, propertyType, []byte(r.socketType))
 	body = appendProperty(body, propertyIdentity, r.identity)
 	return append(appendHead(nil, flagCommand, len(body)), body...)
 }
@@ -76,7 +76,7 @@ func appendProperty(dst []byte, name string, value []byte) []byte {
 	return append(dst, value...)
 }
 
-// cutShort takes a length of one byte and what it counts off b.
+// cutShort splits a field with a 1-byte length from the start of b.
 func cutShort(b []byte) (part, rest []byte, ok bool) {
 	if len(b) == 0 || int(b[0]) > len(b)-1 {
 		return nil, nil, false
@@ -85,7 +85,7 @@ func cutShort(b []byte) (part, rest []byte, ok bool) {
 	return b[1:n:n], b[n:], true
 }
 
-// cutLong takes a length of four bytes and what it counts off b.
+// cutLong splits a field with a 4-byte length from the start of b.
 func cutLong(b []byte) (part, rest []byte, ok bool) {
 	const size = 4
 	if len(b) < size {

@@ -30,7 +30,7 @@ func sampleMessages() []core.Message {
 // RustStream's PUSH is read from its greeting to its second message, and
 // answered with the bytes that its PULL answers.
 func TestSampleRead(t *testing.T) {
-	c, heard, err := against(t, sample(t, "push"), true, zmtp.Options{Type: zmq4.Pull})
+	c, heard, err := openAgainst(t, sample(t, "push"), true, zmtp.Options{Type: zmq4.Pull})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func TestReaderLends(t *testing.T) {
 		}
 		l.body = f.List[0]
 		if i%5 == 0 {
-			r.Spent()
+			r.Release()
 			if poison.On && l.body[0] != poison.Byte {
 				t.Fatal("spent memory is not poisoned")
 			}
@@ -162,7 +162,7 @@ func TestReaderLends(t *testing.T) {
 func TestReaderIdleHoldsNothing(t *testing.T) {
 	ours, peer := pair(t)
 	r := zmtp.NewReader(ours, mib)
-	held := func() bool { return zmtp.Holds(r) }
+	held := func() bool { return zmtp.HasSlab(r) }
 	var f zmtp.Frames
 	for i := range 3 {
 		if _, err := peer.Write(frames("a")); err != nil {
@@ -171,7 +171,7 @@ func TestReaderIdleHoldsNothing(t *testing.T) {
 		if err := next(r, &f); err != nil {
 			t.Fatal(err)
 		}
-		r.Spent()
+		r.Release()
 		_ = ours.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
 		wait := r.Wait
 		if i == 1 {

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zmtp speaks ZMTP 3 (RFC 23) on one connection: the handshake, which
-// go-zeromq/zmq4 does behind a guard that lets no unchecked byte of the peer
-// through to it; and after that the frames, which this package reads into
-// pooled memory itself, with limits that count before memory is taken.
+// Package zmtp implements ZMTP 3 (RFC 23), the ZeroMQ wire protocol, for one
+// connection.
+//
+// [Open] performs the handshake and returns a [Conn]. It uses go-zeromq/zmq4, but
+// validates the peer's bytes before that library sees them. After the handshake, a
+// [Reader] parses messages and commands into [Frames], checking size limits before it
+// allocates. Readers can share a [Budget] for large messages. The Append functions
+// encode outgoing frames.
 //
 // # Caveats
 //
-// What a [Reader] hands out lies in its own memory: it is good until
-// [Reader.Spent], or until the [Loan] that [Reader.Lend] filled is released.
+// Frames point into the reader's pooled memory. They are valid until [Reader.Release],
+// or until the [Loan] passed to [Reader.Lend] is released.
 package zmtp
 
 import (
@@ -25,31 +29,31 @@ import (
 // MaxIdentity is the longest identity of a socket (RFC 23: 0*255OCTET).
 const MaxIdentity = 255
 
-// Options say how a connection is opened.
+// Options configures the handshake and the reader.
 type Options struct {
-	Type       zmq4.SocketType // our own
-	Identity   []byte          // of at most MaxIdentity bytes, empty = none is told to the peer
+	Type       zmq4.SocketType // our socket type
+	Identity   []byte          // at most MaxIdentity bytes; not sent if empty
 	Accepted   bool            // the peer dialed us, and speaks first
-	MaxMessage int64           // bytes of all frames of one message, required
+	MaxMessage int64           // limit on the total size of a message's frames; required
 }
 
 // Conn is a connection whose handshake is done.
 type Conn struct {
-	nc       net.Conn
-	peer     zmq4.SocketType
-	identity []byte
-	reader   *Reader
-	pongs    bool
+	nc           net.Conn
+	peerType     zmq4.SocketType
+	identity     []byte
+	reader       *Reader
+	acceptsPongs bool
 }
 
-// PeerType returns the socket type that the peer said it has.
-func (c *Conn) PeerType() zmq4.SocketType { return c.peer }
+// PeerType returns the socket type that the peer announced.
+func (c *Conn) PeerType() zmq4.SocketType { return c.peerType }
 
-// PeerIdentity returns the identity that the peer gave itself, empty = none.
+// PeerIdentity returns the identity that the peer announced, which may be empty.
 func (c *Conn) PeerIdentity() []byte { return c.identity }
 
 // AcceptsPongs reports whether the peer announced ZMTP 3.1, which added heartbeats.
-func (c *Conn) AcceptsPongs() bool { return c.pongs }
+func (c *Conn) AcceptsPongs() bool { return c.acceptsPongs }
 
 // NetConn returns the connection itself, for writing and closing.
 func (c *Conn) NetConn() net.Conn { return c.nc }
@@ -57,12 +61,11 @@ func (c *Conn) NetConn() net.Conn { return c.nc }
 // Reader returns the connection's only reader.
 func (c *Conn) Reader() *Reader { return c.reader }
 
-// Open does the whole handshake (RFC 23: greeting, NULL mechanism, READY) on nc
-// until ctx ends, whose deadline it obeys. What the peer sends is checked
-// before the library sees it. On failure nc is closed and the error is a
-// *HandshakeError. Nothing behind the peer's READY is read.
+// Open performs the handshake on nc: greeting, NULL mechanism and READY (RFC 23). It
+// obeys the deadline and cancellation of ctx, and reads nothing past the peer's READY.
+// On failure it closes nc and returns a *HandshakeError.
 func Open(ctx context.Context, nc net.Conn, o Options) (*Conn, error) {
-	if err := check(o); err != nil {
+	if err := checkOptions(o); err != nil {
 		_ = nc.Close()
 		return nil, &HandshakeError{Stage: StageOptions, Err: err}
 	}
@@ -70,10 +73,10 @@ func Open(ctx context.Context, nc net.Conn, o Options) (*Conn, error) {
 		_ = nc.SetDeadline(deadline)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
-	g := &guard{Conn: nc, own: o.Type, stage: StageGreeting, ctx: ctx, accepted: o.Accepted}
-	_, err := zmq4.Open(g, mechanism{null.Security()}, o.Type, zmq4.SocketIdentity(o.Identity), false, nil)
+	g := &handshakeGuard{Conn: nc, localType: o.Type, stage: StageGreeting, ctx: ctx, accepted: o.Accepted}
+	_, err := zmq4.Open(g, nullMechanism{null.Security()}, o.Type, zmq4.SocketIdentity(o.Identity), false, nil)
 	if err == nil {
-		err = g.finish()
+		err = g.flushAll()
 	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
@@ -83,15 +86,16 @@ func Open(ctx context.Context, nc net.Conn, o Options) (*Conn, error) {
 	}
 	if err != nil {
 		_ = nc.Close()
-		return nil, g.failure(ctx, err)
+		return nil, g.handshakeError(ctx, err)
 	}
-	return &Conn{nc: nc, peer: g.ready.socket, identity: g.ready.identity, pongs: g.pongs, reader: NewReader(nc, o.MaxMessage)}, nil
+	return &Conn{nc: nc, peerType: g.ready.socketType, identity: g.ready.identity, acceptsPongs: g.acceptsPongs, reader: NewReader(nc, o.MaxMessage)}, nil
 }
 
-// check refuses what the library panics at, cuts off, or cannot mean.
-func check(o Options) error {
+// checkOptions rejects invalid options, including those that zmq4 would truncate or
+// panic on.
+func checkOptions(o Options) error {
 	switch {
-	case !known(o.Type):
+	case !isKnownType(o.Type):
 		return fmt.Errorf("unknown socket type %q", o.Type)
 	case len(o.Identity) > MaxIdentity:
 		return fmt.Errorf("identity of %d bytes: the limit is %d", len(o.Identity), MaxIdentity)
@@ -101,21 +105,22 @@ func check(o Options) error {
 	return nil
 }
 
-// mechanism is the library's NULL mechanism. It leaves an empty identity out of
-// READY, as libzmq and RustStream do.
-type mechanism struct{ zmq4.Security }
+// nullMechanism wraps zmq4's NULL mechanism to omit an empty identity from READY, as
+// libzmq and RustStream do.
+type nullMechanism struct{ zmq4.Security }
 
 // Handshake implements [zmq4.Security].
-func (m mechanism) Handshake(c *zmq4.Conn, server bool) error {
+func (m nullMechanism) Handshake(c *zmq4.Conn, server bool) error {
 	if c.Meta[propertyIdentity] == "" {
 		delete(c.Meta, propertyIdentity)
 	}
 	return m.Security.Handshake(c, server)
 }
 
-// partners names the types that go with ours.
-func partners(own zmq4.SocketType) string {
-	switch own {
+// compatibleTypes names the socket types that can talk to localType, for error
+// messages.
+func compatibleTypes(localType zmq4.SocketType) string {
+	switch localType {
 	case zmq4.Pull:
 		return "PUSH"
 	case zmq4.Push:
@@ -133,8 +138,8 @@ func partners(own zmq4.SocketType) string {
 	}
 }
 
-// known reports whether the library knows a socket type: it panics at others.
-func known(t zmq4.SocketType) bool {
+// isKnownType reports whether zmq4 supports t. It panics on other types.
+func isKnownType(t zmq4.SocketType) bool {
 	switch t {
 	case zmq4.Pair, zmq4.Pub, zmq4.Sub, zmq4.Req, zmq4.Rep, zmq4.Dealer, zmq4.Router, zmq4.Pull, zmq4.Push, zmq4.XPub, zmq4.XSub:
 		return true
