@@ -39,8 +39,8 @@ type intake struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the reader goroutine exits
 
-	decoder  envelope.Decoder // used only by the reader goroutine
-	skipHint sync.Once
+	decoder      envelope.Decoder // used only by the reader goroutine
+	warnSkipOnce sync.Once
 
 	mu         sync.Mutex
 	wake       chan struct{} // wakes the reader when there is credit, or at shutdown

@@ -11,7 +11,6 @@ import (
 // them.
 const broadcast = "broadcast"
 
-// keyFault returns the fault for an invalid stream key.
 func keyFault(op, key string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultInvalid,

@@ -49,7 +49,6 @@ func MaxLine() int {
 	return maxLinePrefix + len("rs1:") + base64.StdEncoding.EncodedLen(MaxMessage+8*MaxHeaders+4)
 }
 
-// version is the plugin's version.
 const version = "0.1.0"
 
 // Option configures a Transport.

@@ -18,7 +18,6 @@ import (
 // sent in tenths of a second.
 const minHeartbeat = 100 * time.Millisecond
 
-// addressFix is the advice for a missing or invalid address.
 const addressFix = "use a tcp or ipc address, such as tcp://127.0.0.1:5555 or ipc:///run/jobs.sock"
 
 // check parses the addresses into e and returns the problems that the settings schema
@@ -62,7 +61,6 @@ func (e *endpoint) check() []core.Diagnostic {
 	return problems
 }
 
-// addressDiagnostic describes an invalid address.
 func addressDiagnostic(path, text string, err error) core.Diagnostic {
 	d := core.Diagnostic{Path: path, Message: displayName(text) + " is not a valid address: " + err.Error(), Fix: addressFix}
 	if e, ok := errors.AsType[*peering.AddressError](err); ok {

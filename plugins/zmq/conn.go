@@ -157,7 +157,6 @@ func (c *conn) reopen(ctx context.Context, subName string) error {
 	return c.open(ctx, subName)
 }
 
-// removeSubscription records that s has closed.
 func (c *conn) removeSubscription(s *subscription) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
 // Publish sends messages in order. It never blocks; a message that waits for a peer
@@ -21,7 +21,7 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	for i := range msgs {
 		f := c.checkSocket(s, fault.PublishTo(msgs[i].Message.Name))
 		if f == nil {
-			f = s.publish(&msgs[i], outq.Ticket{Done: done, Index: i})
+			f = s.publish(&msgs[i], sendqueue.Ticket{Done: done, Index: i})
 		}
 		if f != nil {
 			done(i, pluginapi.Refused(f))
@@ -30,7 +30,7 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 }
 
 // publish sends one message. If it returns a fault, the ticket is not completed.
-func (s *socket) publish(m *pluginapi.Outgoing, t outq.Ticket) *core.Fault {
+func (s *socket) publish(m *pluginapi.Outgoing, t sendqueue.Ticket) *core.Fault {
 	via, refused := s.endpoint.routeFor(s.subName, m.Message.Name)
 	if refused == nil && via == routeRequest {
 		refused = requestsOnly(m.Message.Name)

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -110,7 +110,7 @@ func (d *dealer) send(ctx context.Context, r *request, m *core.Message) (<-chan 
 	ctx, cancel := sendContext(ctx)
 	defer cancel()
 	failed := make(chan pluginapi.Receipt, 1)
-	p, f := d.push.Send(ctx, m, outq.Ticket{Done: func(_ int, r pluginapi.Receipt) {
+	p, f := d.push.Send(ctx, m, sendqueue.Ticket{Done: func(_ int, r pluginapi.Receipt) {
 		if r.Status != pluginapi.ReceiptConfirmed {
 			failed <- r
 		}
@@ -184,9 +184,9 @@ func contextFault(ctx context.Context) *core.Fault {
 // connected, it reports that, whichever timeout expired first.
 func (d *dealer) unsentFault(f *core.Fault) *core.Fault {
 	d.mu.Lock()
-	nobody := len(d.peers) == 0 && !d.closed
+	noPeers := len(d.peers) == 0 && !d.closed
 	d.mu.Unlock()
-	if !nobody || f.Code == core.FaultClosed || f.Code == core.FaultCanceled {
+	if !noPeers || f.Code == core.FaultClosed || f.Code == core.FaultCanceled {
 		return f
 	}
 	return fault.Passing(core.FaultNotFound, "start the responder, or correct the address",

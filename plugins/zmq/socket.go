@@ -14,9 +14,9 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sending"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -52,14 +52,14 @@ const minReceiverLinger = 200 * time.Millisecond
 // waits for their subscriptions.
 func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte, link func(bool, string)) (*socket, error) {
 	s := &socket{endpoint: e, subName: subName}
-	memory := &outq.Memory{}
+	memory := &sendqueue.Memory{}
 	s.build(memory)
 	c := peering.Config{
 		Bind: e.bind, Connect: e.connect, Dial: e.dial, Resume: resume,
 		Handshake:        zmtp.Options{Type: s.kind, MaxMessage: s.readLimit()},
 		HandshakeTimeout: time.Duration(e.settings.HandshakeTimeout),
 		MaxPeers:         e.settings.MaxPeers,
-		Limits:           outq.Limits{Messages: e.settings.SendQueue, Bytes: e.settings.SendQueueBytes, Memory: memory, Framing: e.framing},
+		Limits:           sendqueue.Limits{Messages: e.settings.SendQueue, Bytes: e.settings.SendQueueBytes, Memory: memory, Framing: e.framing},
 		Linger:           time.Duration(e.settings.Linger),
 		Heartbeat:        time.Duration(e.settings.Heartbeat),
 		Log:              e.log, Serve: s.serve, OnLink: link,
@@ -100,7 +100,7 @@ func (s *socket) address() string {
 }
 
 // build chooses the socket type and creates the components that it needs.
-func (s *socket) build(memory *outq.Memory) {
+func (s *socket) build(memory *sendqueue.Memory) {
 	e := s.endpoint
 	c := sending.Config{
 		Address: s.address, PeerWait: time.Duration(e.settings.PeerWait), Linger: time.Duration(e.settings.Linger),
@@ -268,14 +268,14 @@ func (s *socket) logUnsent() {
 // logUndelivered counts and logs the received and loopback messages that were never
 // delivered.
 func (s *socket) logUndelivered() {
-	left := s.intake.Undelivered()
-	if left.Messages == 0 && left.Loopback == 0 {
+	undelivered := s.intake.Undelivered()
+	if undelivered.Messages == 0 && undelivered.Loopback == 0 {
 		return
 	}
-	s.endpoint.lost.Add(left.Messages + left.Loopback)
-	args := []any{"subscription", s.subName, "read", left.Messages, "bytes", left.Bytes, "own", left.Loopback}
-	if left.CutOff > 0 {
-		args = append(args, "cut_off", left.CutOff)
+	s.endpoint.lost.Add(undelivered.Messages + undelivered.Loopback)
+	args := []any{"subscription", s.subName, "read", undelivered.Messages, "bytes", undelivered.Bytes, "own", undelivered.Loopback}
+	if undelivered.CutOff > 0 {
+		args = append(args, "cut_off", undelivered.CutOff)
 	}
 	s.endpoint.log.Warn("messages are lost: the subscription closed before handling them; stop senders first", args...)
 }

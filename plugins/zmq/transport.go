@@ -15,10 +15,10 @@
 //   - message converts between frames and messages.
 //   - intake merges incoming messages into batches for the subscription.
 //   - sending chooses the peers for an outgoing message.
-//   - outq queues and writes the messages for one peer.
+//   - sendqueue queues and writes the messages for one peer.
 //
 // An incoming message passes through zmtp, intake and message to Receive. Publish picks
-// a route: through sending and outq to peers, or into intake's loopback queue if the
+// a route: through sending and sendqueue to peers, or into intake's loopback queue if the
 // message is for the endpoint's own subscription.
 //
 // # Caveats
@@ -37,7 +37,6 @@ import (
 // Name is the transport's name.
 const Name = "zmq"
 
-// version is the plugin's version.
 const version = "0.1.0"
 
 // The limits of one message.

@@ -138,7 +138,6 @@ func isSimpleASCII[T string | []byte](text T) bool {
 	return len(text) == 0 || text[0] != ' ' && text[len(text)-1] != ' '
 }
 
-// hasOuterSpace reports whether b starts or ends with Unicode whitespace.
 func hasOuterSpace(b []byte) bool {
 	first, _ := utf8.DecodeRune(b)
 	last, _ := utf8.DecodeLastRune(b)

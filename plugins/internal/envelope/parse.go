@@ -62,7 +62,6 @@ func (d *Decoder) parseLines(block []byte) (core.Headers, error) {
 	return d.headerSlab.commit(len(headers) + 1)[:len(headers)], nil
 }
 
-// cutLine splits b at the first newline.
 func cutLine(b []byte) (line, rest []byte) {
 	if i := bytes.IndexByte(b, '\n'); i >= 0 {
 		return b[:i], b[i+1:]
@@ -82,7 +81,6 @@ func trim(value []byte) []byte {
 	return value
 }
 
-// isVisibleASCII reports whether c is an ASCII character above the space.
 func isVisibleASCII(c byte) bool { return ' ' < c && c < utf8.RuneSelf }
 
 // parseBinary parses an rs2 block of length-prefixed names and values. It reports false

@@ -49,7 +49,6 @@ func getSlab(n int) *slab {
 	return s
 }
 
-// unref drops one reference.
 func (s *slab) unref() {
 	if s.refs.Add(-1) == 0 && s.class < classes {
 		pools[s.class].Put(s)

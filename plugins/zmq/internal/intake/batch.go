@@ -77,7 +77,6 @@ func (m *batchMemory) nextLoan() *zmtp.Loan {
 	return m.loans[m.loansUsed-1]
 }
 
-// minCopyBuffer is the minimum size of the buffer for copied frames.
 const minCopyBuffer = 1 << 10
 
 // reserve makes room for n bytes to be copied.
@@ -122,14 +121,13 @@ func (b *batch) end() (pluginapi.Batch, bool) {
 	return ds, len(b.out) > 0
 }
 
-// addLoopback adds a message from the loopback queue.
 func (b *batch) addLoopback(m core.Message) {
 	b.out = append(b.out, pluginapi.Delivery{Message: m})
 	b.in.counters.loopback.Add(1)
-	b.count(&m)
+	b.addSize(&m)
 }
 
-func (b *batch) count(m *core.Message) {
+func (b *batch) addSize(m *core.Message) {
 	n := m.Size()
 	b.bytes += int64(n)
 	b.lastSize = n + len(m.Name) + messageOverhead
@@ -214,7 +212,7 @@ func (b *batch) add(f *feed, copyFrames bool) {
 	if d.Undecodable != nil {
 		b.in.counters.undecodable.Add(1)
 	}
-	b.count(&d.Message)
+	b.addSize(&d.Message)
 }
 
 // rejectOversize marks d as undecodable and drops its payload and headers if they
@@ -239,7 +237,7 @@ func (f *feed) rejectOversize(d *pluginapi.Delivery, limit int64) {
 func (f *feed) splitRequest(frames [][]byte) (replyTo core.Header, body [][]byte) {
 	envelope, body := f.in.opts.Framing.SplitEnvelope(frames, f.isREQ)
 	replyTo = f.replyTo
-	if !f.isREQ || len(envelope) > 1 { // the router adds a REQ peer's lone delimiter
+	if !f.isREQ || len(envelope) > 1 { // Router.push adds a REQ peer's lone delimiter
 		replyTo.Value = message.AppendEnvelope(replyTo.Value, envelope)
 	}
 	return replyTo, body

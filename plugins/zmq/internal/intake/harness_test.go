@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -77,7 +77,7 @@ func (b *fixture) serve(nc net.Conn, own zmq4.SocketType, n int, loop func(*peer
 		b.t.Errorf("handshake: %v", err)
 		return
 	}
-	out := outq.New(nc, outq.Limits{})
+	out := sendqueue.New(nc, sendqueue.Limits{})
 	p := peering.NewPeer(conn, out, nc.RemoteAddr().String(), -1)
 	b.mu.Lock()
 	b.peers = append(b.peers, p)

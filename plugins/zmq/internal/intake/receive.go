@@ -72,7 +72,6 @@ func (in *Intake) takeFairShare(b *batch) {
 	}
 }
 
-// takeCopies fills b with loopback copies.
 func (in *Intake) takeCopies(b *batch) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -60,7 +60,6 @@ func (in *Intake) Stop() {
 	in.loopback.copies, in.loopback.published = fifo{}, fifo{}
 }
 
-// isStopping reports whether Stop was called.
 func (in *Intake) isStopping() bool {
 	select {
 	case <-in.stopping:
@@ -70,7 +69,6 @@ func (in *Intake) isStopping() bool {
 	}
 }
 
-// removeFeed unregisters f.
 func (in *Intake) removeFeed(f *feed) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -169,7 +169,6 @@ func undecodable(m *core.Message, reason string) *core.Fault {
 	return &core.Fault{Code: core.FaultInvalid, Message: fmt.Sprintf("read a message named %.200q: %s", m.Name, reason)}
 }
 
-// cutLine splits b at the first newline.
 func cutLine(b []byte) (line, rest []byte) {
 	if i := bytes.IndexByte(b, '\n'); i >= 0 {
 		return b[:i], b[i+1:]

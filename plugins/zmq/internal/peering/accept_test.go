@@ -92,7 +92,7 @@ func TestMaxPeers(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0", func(c *Config) { c.MaxPeers = 3 }))
 	address := s.Addresses()[0]
 	began := time.Now()
-	after := func(d time.Duration) { // handshakes are lazy
+	after := func(d time.Duration) { // sets the age at which handshakes are evicted
 		s.slots.mu.Lock()
 		defer s.slots.mu.Unlock()
 		s.slots.evictAfter = d

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
 // What is queued is written before the end, where there is time to linger.
@@ -27,7 +27,7 @@ func TestCloseLingers(t *testing.T) {
 	s := serve(t, zmq4.Push, func(c *Config) {
 		withConnect(t, other.Addresses()[0])(c)
 		c.Linger = time.Hour // Close must return as soon as the peer hangs up
-		c.Limits = outq.Limits{Messages: 10_000}
+		c.Limits = sendqueue.Limits{Messages: 10_000}
 	})
 	s.peers(t, 1)
 	const messages = 1000
@@ -60,7 +60,7 @@ func TestCloseWaitsLingerForPeerThatDoesNotRead(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, _ := piped(t, func(x *Config) { x.Linger = c.linger })
 				var got []pluginapi.ReceiptStatus
-				push(s.Peers()[0], "x", outq.Ticket{Done: func(_ int, r pluginapi.Receipt) { got = append(got, r.Status) }})
+				push(s.Peers()[0], "x", sendqueue.Ticket{Done: func(_ int, r pluginapi.Receipt) { got = append(got, r.Status) }})
 				ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
 				defer cancel()
 				began := time.Now()

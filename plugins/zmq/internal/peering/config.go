@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -24,12 +24,12 @@ type Config struct {
 	Connect []Address // each is dialed, and redialed after a disconnect
 	Resume  []byte    // the result of an earlier Peering's Resume
 
-	Handshake        zmtp.Options  // Accepted is set per connection
-	HandshakeTimeout time.Duration // includes the dial; 0 means DefaultHandshakeTimeout
-	MaxPeers         int           // limit on accepted connections, including handshakes; 0 means DefaultMaxPeers
-	Limits           outq.Limits   // for each peer's send queue
-	Linger           time.Duration // how long Close waits for queues to drain and peers to disconnect
-	Heartbeat        time.Duration // PING interval, or 0 for none; a peer that is silent for three is closed
+	Handshake        zmtp.Options     // Accepted is set per connection
+	HandshakeTimeout time.Duration    // includes the dial; 0 means DefaultHandshakeTimeout
+	MaxPeers         int              // limit on accepted connections, including handshakes; 0 means DefaultMaxPeers
+	Limits           sendqueue.Limits // for each peer's send queue
+	Linger           time.Duration    // how long Close waits for queues to drain and peers to disconnect
+	Heartbeat        time.Duration    // PING interval, or 0 for none; a peer that is silent for three is closed
 
 	Log *slog.Logger // nil disables logging
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
 // alone runs a test in a process of its own, where it may change what a process
@@ -125,7 +125,7 @@ func TestMachinesThatAreGone(t *testing.T) {
 	if s.Counters().Peers != 1 {
 		t.Fatal("a peer that was sent nothing is gone")
 	}
-	push(s.Peers()[0], "m1", outq.Ticket{})
+	push(s.Peers()[0], "m1", sendqueue.Ticket{})
 	began := time.Now()
 	s.peers(t, 0)
 	if took := time.Since(began); took < limit {

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -230,7 +230,7 @@ func closesWithin(nc net.Conn, within time.Duration) bool {
 }
 
 // push queues a message for a peer.
-func push(p *Peer, payload string, t outq.Ticket) bool {
+func push(p *Peer, payload string, t sendqueue.Ticket) bool {
 	return p.Out.Push(&core.Message{Name: "jobs", Payload: []byte(payload)}, "jobs", nil, t)
 }
 
@@ -254,8 +254,8 @@ func startFault(t *testing.T, change func(*Config)) *core.Fault {
 }
 
 // ticket returns a ticket that must be confirmed.
-func ticket(t *testing.T) outq.Ticket {
-	return outq.Ticket{Done: func(_ int, r pluginapi.Receipt) {
+func ticket(t *testing.T) sendqueue.Ticket {
+	return sendqueue.Ticket{Done: func(_ int, r pluginapi.Receipt) {
 		if r.Status != pluginapi.ReceiptConfirmed {
 			t.Errorf("a message was not sent: %+v", r)
 		}

@@ -71,7 +71,6 @@ func listenTCP(ctx context.Context, a Address) (*listener, *core.Fault) {
 	return &listener{Listener: l, address: a, ephemeral: ephemeral}, nil
 }
 
-// resumeFormat is the format of the resume state.
 const resumeFormat = "zmq 1 port %d"
 
 // resume encodes the port if the system chose it, and returns nil otherwise.
@@ -104,7 +103,6 @@ func (l *listener) close(log *slog.Logger) {
 	})
 }
 
-// listenFault returns the fault for an address that cannot be listened on.
 func listenFault(a Address, err error) *core.Fault {
 	f := &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("listen on %s: %v", a, unwrapNetError(err))}
 	fix := "check the operating system's error"

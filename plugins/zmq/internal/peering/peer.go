@@ -8,14 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
 // Peer is a connection whose handshake is complete. Its exported fields do not change.
 type Peer struct {
 	Conn      *zmtp.Conn
-	Out       *outq.Queue
+	Out       *sendqueue.Queue
 	Remote    string // the peer's address, for logs
 	DialIndex int    // index in Config.Connect, or -1 if accepted
 
@@ -31,7 +31,7 @@ type Peer struct {
 
 // NewPeer returns a peer that is not watched: it is sent no PINGs and its TTL is not
 // enforced.
-func NewPeer(conn *zmtp.Conn, out *outq.Queue, remote string, dialIndex int) *Peer {
+func NewPeer(conn *zmtp.Conn, out *sendqueue.Queue, remote string, dialIndex int) *Peer {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	return &Peer{Conn: conn, Out: out, Remote: remote, DialIndex: dialIndex, ctx: ctx, cancel: cancel, connectedAt: time.Now()}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
 // Limits on the backlog, far above the host's publish window of 1024 messages and 8
@@ -20,8 +20,8 @@ const (
 // pending is a message in the backlog.
 type pending struct {
 	message  core.Message
-	unsent   *outq.Unsent // set instead of message if it was taken back from a peer's queue
-	ticket   outq.Ticket
+	unsent   *sendqueue.Unsent // set instead of message if it was taken back from a peer's queue
+	ticket   sendqueue.Ticket
 	size     int64
 	queuedAt time.Time
 }
@@ -58,7 +58,7 @@ func (b *backlog) fits(size int64) bool {
 }
 
 // push appends a message. It reports false if the backlog is full.
-func (b *backlog) push(m *core.Message, t outq.Ticket) bool {
+func (b *backlog) push(m *core.Message, t sendqueue.Ticket) bool {
 	size := int64(m.Size())
 	if !b.fits(size) {
 		return false
@@ -70,7 +70,7 @@ func (b *backlog) push(m *core.Message, t outq.Ticket) bool {
 
 // pushFront inserts messages taken back from a peer at the front. It ignores the
 // limits, because they were already accepted.
-func (b *backlog) pushFront(unsent []outq.Unsent) {
+func (b *backlog) pushFront(unsent []sendqueue.Unsent) {
 	if len(unsent) == 0 {
 		return
 	}
@@ -87,7 +87,6 @@ func (b *backlog) pushFront(unsent []outq.Unsent) {
 // peek returns the first message.
 func (b *backlog) peek() *pending { return &b.list[b.first] }
 
-// pop removes the first message.
 func (b *backlog) pop() {
 	p := &b.list[b.first]
 	b.bytes -= p.size
@@ -101,7 +100,6 @@ func (b *backlog) pop() {
 	}
 }
 
-// takeAll empties the backlog.
 func (b *backlog) takeAll() []pending {
 	all := b.list[b.first:]
 	b.list, b.first, b.bytes = nil, 0, 0

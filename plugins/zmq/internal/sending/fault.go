@@ -10,45 +10,40 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
 // complete passes r to the ticket's callback, if it has one.
-func complete(t outq.Ticket, r pluginapi.Receipt) {
+func complete(t sendqueue.Ticket, r pluginapi.Receipt) {
 	if t.Done != nil {
 		t.Done(t.Index, r)
 	}
 }
 
 // refuse completes the ticket of a message that was not sent.
-func refuse(t outq.Ticket, why *core.Fault) { complete(t, pluginapi.Refused(why)) }
+func refuse(t sendqueue.Ticket, why *core.Fault) { complete(t, pluginapi.Refused(why)) }
 
-// noPeerFault returns the fault for a message that timed out waiting for a peer.
 func noPeerFault(peerKind, address, name string, wait time.Duration) *core.Fault {
 	return fault.Passing(core.FaultUnavailable, "start the peer, or correct the address; reconnection is automatic",
 		"%s: no connected %s at %s after %v", fault.PublishTo(name), peerKind, address, wait)
 }
 
-// closedFault returns the fault for a message that was not sent before shutdown.
 func closedFault(name string) *core.Fault {
 	f := fault.Closed(fault.PublishTo(name))
 	f.Message += "; the message was not sent"
 	return f
 }
 
-// backlogFullFault returns the fault for a message that does not fit in the backlog.
 func backlogFullFault(name string, messages int, bytes int64) *core.Fault {
 	return fault.Passing(core.FaultExhausted, "publish more slowly, or start more readers",
 		"%s: %d messages (%d bytes) are already waiting for a peer", fault.PublishTo(name), messages, bytes)
 }
 
-// queueFullFault returns the fault for a reply to a peer whose send queue is full.
 func queueFullFault(name, peer string, messages int, bytes int64) *core.Fault {
 	return fault.Passing(core.FaultExhausted, "make the peer read its replies, or send fewer requests at a time",
 		"%s: the send queue of peer %s is full (%d messages, %d bytes)", fault.PublishTo(name), peer, messages, bytes)
 }
 
-// peerGoneFault returns the fault for a reply to a peer that has disconnected.
 func peerGoneFault(name, address string) *core.Fault {
 	f := fault.Refusal(core.FaultNotFound, "%s: the requester disconnected from %s", fault.PublishTo(name), address)
 	f.Diagnostics = []core.Diagnostic{{Fix: "raise the requester's timeout, or reply sooner"}}

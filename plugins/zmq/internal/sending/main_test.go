@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -44,7 +44,7 @@ func (r *receipts) done(i int, x pluginapi.Receipt) {
 	r.n++
 }
 
-func (r *receipts) ticket(i int) outq.Ticket { return outq.Ticket{Done: r.done, Index: i} }
+func (r *receipts) ticket(i int) sendqueue.Ticket { return sendqueue.Ticket{Done: r.done, Index: i} }
 
 func (r *receipts) count(s pluginapi.ReceiptStatus) (n int) {
 	r.mu.Lock()
@@ -102,13 +102,13 @@ type server struct {
 	address string
 }
 
-func listen(tb testing.TB, kind zmq4.SocketType, limits outq.Limits, serve func(*peering.Peer) error) *server {
+func listen(tb testing.TB, kind zmq4.SocketType, limits sendqueue.Limits, serve func(*peering.Peer) error) *server {
 	tb.Helper()
 	return listenFor(tb, 100*time.Millisecond, kind, limits, serve)
 }
 
 // listenFor is listen with the given linger.
-func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits outq.Limits, serve func(*peering.Peer) error) *server {
+func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits sendqueue.Limits, serve func(*peering.Peer) error) *server {
 	tb.Helper()
 	a, err := peering.ParseAddress("tcp://127.0.0.1:0", true)
 	if err != nil {
@@ -265,7 +265,7 @@ func (w *hostWindow) publish(p *Pub, m *core.Message) {
 	w.messages++
 	w.bytes += size
 	w.mu.Unlock()
-	p.Publish(m, outq.Ticket{Done: func(_ int, r pluginapi.Receipt) {
+	p.Publish(m, sendqueue.Ticket{Done: func(_ int, r pluginapi.Receipt) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.messages--

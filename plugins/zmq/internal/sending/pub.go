@@ -9,8 +9,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -54,9 +54,9 @@ type subscriber struct {
 	unlogged    uint64 // drops that have not been logged yet
 	pace        pace
 	memoryStall struct { // state of stuckFor
-		progress int64
-		asked    time.Time
-		stuckFor time.Duration
+		progress  int64
+		checkedAt time.Time
+		stuckFor  time.Duration
 	}
 }
 
@@ -152,7 +152,7 @@ func (p *Pub) hasAudience() bool {
 //
 // The ticket is confirmed once m is queued or dropped for each subscriber. The receipt
 // has Unrouted set if no subscriber matched.
-func (p *Pub) Publish(m *core.Message, t outq.Ticket) {
+func (p *Pub) Publish(m *core.Message, t sendqueue.Ticket) {
 	p.mu.Lock()
 	var f *core.Fault
 	switch {
@@ -179,7 +179,7 @@ func (p *Pub) Publish(m *core.Message, t outq.Ticket) {
 // fanOut queues m for all matching subscribers and reports whether there were any. It
 // encodes m once, and only if some queue has room. p.mu must be held.
 func (p *Pub) fanOut(m *core.Message) bool {
-	var shared *outq.Shared
+	var shared *sendqueue.Shared
 	routed := false
 	size, topic := p.config.Framing.Size(m, m.Name), p.config.Framing.FirstFrame(m)
 	overLimit := !p.makeRoom(size)
@@ -196,7 +196,7 @@ func (p *Pub) fanOut(m *core.Message) bool {
 		if shared == nil && (s.underHalf(size) || s.peer.Out.HasRoom()) {
 			shared = p.config.Memory.NewShared(size, func(dst []byte) []byte { return p.config.Framing.Append(dst, m, m.Name) })
 		}
-		if shared == nil || !s.peer.Out.PushShared(shared, outq.Ticket{Index: p.sequence}) {
+		if shared == nil || !s.peer.Out.PushShared(shared, sendqueue.Ticket{Index: p.sequence}) {
 			p.losses.drop(s, 1, msgQueueFull)
 			continue
 		}

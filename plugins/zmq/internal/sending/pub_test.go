@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -59,7 +59,7 @@ func subscriberOf(tb testing.TB, p *Pub, address string, prefixes ...string) *re
 
 func TestPubByPrefix(t *testing.T) {
 	pub := NewPub(Config{})
-	b := listen(t, zmq4.Pub, outq.Limits{}, pub.Serve)
+	b := listen(t, zmq4.Pub, sendqueue.Limits{}, pub.Serve)
 	all := subscriberOf(t, pub, b.address, "")
 	eu := subscriberOf(t, pub, b.address, "events.eu", "events.eu", "news")
 	r := newReceipts()
@@ -99,7 +99,7 @@ func TestOneSlowSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines := &logBuffer{}
 		pub := NewPub(Config{Address: fixedAddress("tcp://here:1"), Log: lines.logger()})
-		limits := outq.Limits{Bytes: 512 << 10}
+		limits := sendqueue.Limits{Bytes: 512 << 10}
 		slow := attach(t, pub, "tcp://there:2", limits, "")
 		got := attach(t, pub, "fast", limits, "").drain()
 		body := strings.Repeat("x", 64<<10)
@@ -148,7 +148,7 @@ func TestOneSlowSubscriber(t *testing.T) {
 
 func TestMemoryOfAStoppedSubscriber(t *testing.T) {
 	pub := NewPub(Config{})
-	b := listen(t, zmq4.Pub, outq.Limits{}, pub.Serve)
+	b := listen(t, zmq4.Pub, sendqueue.Limits{}, pub.Serve)
 	stopped := subscriberOf(t, pub, b.address, "")
 	const n = 300
 	body := make([]byte, 1<<20)
@@ -174,12 +174,12 @@ func TestMemoryOfAStoppedSubscriber(t *testing.T) {
 
 func TestPubCloseWritesWhatIsQueued(t *testing.T) {
 	pub := NewPub(Config{Linger: waittest.Timeout})
-	b := listenFor(t, waittest.Timeout, zmq4.Pub, outq.Limits{}, pub.Serve)
+	b := listenFor(t, waittest.Timeout, zmq4.Pub, sendqueue.Limits{}, pub.Serve)
 	sub := subscriberOf(t, pub, b.address, "")
 	const n = 500
 	body := strings.Repeat("x", 50_000)
 	for range n {
-		pub.Publish(text("events", body), outq.Ticket{})
+		pub.Publish(text("events", body), sendqueue.Ticket{})
 	}
 	closed := make(chan struct{})
 	go func() {
@@ -196,7 +196,7 @@ func TestPubCloseWritesWhatIsQueued(t *testing.T) {
 	if _, lost := pub.Totals(); c != n || lost != 0 {
 		t.Errorf("%d of %d came, %d counted lost", c, n, lost)
 	}
-	pub.Publish(text("events", "late"), outq.Ticket{Done: func(_ int, x pluginapi.Receipt) {
+	pub.Publish(text("events", "late"), sendqueue.Ticket{Done: func(_ int, x pluginapi.Receipt) {
 		if x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultClosed {
 			t.Errorf("behind Close: %v", x)
 		}
@@ -230,7 +230,7 @@ func dialing(tb testing.TB, c Config, address string) *Pub {
 // TestPubThatDialsLosesNothingAtFirst has a subscriber that subscribes late.
 func TestPubThatDialsLosesNothingAtFirst(t *testing.T) {
 	peers := make(chan *peering.Peer, 1)
-	b := listen(t, zmq4.Sub, outq.Limits{}, func(p *peering.Peer) error {
+	b := listen(t, zmq4.Sub, sendqueue.Limits{}, func(p *peering.Peer) error {
 		peers <- p
 		<-p.Context().Done()
 		p.Conn.Reader().Close()
@@ -266,7 +266,7 @@ func TestPubThatDialsRefusesAfterWait(t *testing.T) {
 		pub := NewPub(Config{Dials: 1, Address: fixedAddress(address)})
 		defer pub.Close(t.Context())
 		receipts, start := make(chan pluginapi.Receipt, 1), time.Now()
-		pub.Publish(text("events", "x"), outq.Ticket{Done: func(_ int, r pluginapi.Receipt) { receipts <- r }})
+		pub.Publish(text("events", "x"), sendqueue.Ticket{Done: func(_ int, r pluginapi.Receipt) { receipts <- r }})
 		if x := <-receipts; x.Status != pluginapi.ReceiptRefused || !x.Fault.Transient || !strings.Contains(x.Fault.Message, address) ||
 			!strings.Contains(x.Fault.Message, `"events"`) || time.Since(start) != 5*time.Second {
 			t.Errorf("receipt %v after %v, want a refusal after 5s", x, time.Since(start))

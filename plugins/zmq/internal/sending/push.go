@@ -11,8 +11,8 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -117,13 +117,13 @@ func (p *Push) remove(peer *peering.Peer) bool {
 // Publish sends m to one peer, now or when one has room. It never blocks. The ticket is
 // confirmed once the operating system has the whole message, or refused if no peer can
 // take it. m's bytes must not change until then.
-func (p *Push) Publish(m *core.Message, t outq.Ticket) {
+func (p *Push) Publish(m *core.Message, t sendqueue.Ticket) {
 	if f := p.publish(m, t); f != nil {
 		refuse(t, f)
 	}
 }
 
-func (p *Push) publish(m *core.Message, t outq.Ticket) *core.Fault {
+func (p *Push) publish(m *core.Message, t sendqueue.Ticket) *core.Fault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -140,7 +140,7 @@ func (p *Push) publish(m *core.Message, t outq.Ticket) *core.Fault {
 
 // dispatch queues u, or m if u is nil, for the next peer that has room. It returns that
 // peer, or nil. p.mu must be held.
-func (p *Push) dispatch(m *core.Message, u *outq.Unsent, t outq.Ticket) *peering.Peer {
+func (p *Push) dispatch(m *core.Message, u *sendqueue.Unsent, t sendqueue.Ticket) *peering.Peer {
 	for range p.members {
 		if p.next >= len(p.members) {
 			p.next = 0

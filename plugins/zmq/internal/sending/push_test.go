@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
 func (p *Push) peers() int {
@@ -36,7 +36,7 @@ func newPush(c Config) *Push {
 
 func TestPushTwoPeersFourMessages(t *testing.T) {
 	push := newPush(Config{})
-	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	one, two := join(t, b.address, zmq4.Pull, ""), join(t, b.address, zmq4.Pull, "")
 	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
 	r := newReceipts()
@@ -102,7 +102,7 @@ func TestNoPeer(t *testing.T) {
 
 func TestWorksOnceAPeerAppears(t *testing.T) {
 	push := newPush(Config{PeerWait: 20 * time.Millisecond})
-	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	r := newReceipts()
 	push.Publish(text("jobs", "lost"), r.ticket(0))
 	if x := r.one(t, 0); x.Status != pluginapi.ReceiptRefused {
@@ -126,7 +126,7 @@ func TestWorksOnceAPeerAppears(t *testing.T) {
 
 func TestPushWaitsForAPeerInOrder(t *testing.T) {
 	push := newPush(Config{PeerWait: time.Hour})
-	b := listen(t, zmq4.Push, outq.Limits{Messages: 2}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{Messages: 2}, push.Serve)
 	r := newReceipts()
 	for i := range 100 {
 		push.Publish(text("jobs", fmt.Sprint(i)), r.ticket(i))
@@ -144,7 +144,7 @@ func TestPushWaitsForAPeerInOrder(t *testing.T) {
 
 func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 	push := newPush(Config{PeerWait: time.Hour})
-	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	dead := join(t, b.address, zmq4.Pull, "")
 	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	r := newReceipts()
@@ -200,7 +200,7 @@ func TestPushCloseRefusesBacklogAfterLinger(t *testing.T) {
 
 func TestCloseWithABlockedPeer(t *testing.T) {
 	push := NewPush(Config{Linger: 50 * time.Millisecond})
-	b := listen(t, zmq4.Push, outq.Limits{Messages: 20}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{Messages: 20}, push.Serve)
 	join(t, b.address, zmq4.Pull, "") // and never reads
 	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
 	r := newReceipts()
@@ -226,7 +226,7 @@ func TestCloseWithABlockedPeer(t *testing.T) {
 
 func TestSend(t *testing.T) {
 	push := newPush(Config{PeerWait: 30 * time.Millisecond, Address: fixedAddress("tcp://h:1")})
-	b := listen(t, zmq4.Push, outq.Limits{Messages: 1}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{Messages: 1}, push.Serve)
 	r := newReceipts()
 	if p, f := push.Send(t.Context(), text("rpc", "x"), r.ticket(0)); p != nil || f == nil || !strings.Contains(f.Message, "tcp://h:1") {
 		t.Fatalf("without a peer: %v, %v", p, f)
@@ -258,10 +258,10 @@ func TestSend(t *testing.T) {
 
 func TestEmptyMessages(t *testing.T) {
 	push := newPush(Config{})
-	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	peer := join(t, b.address, zmq4.Pull, "")
 	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
-	push.Publish(&core.Message{}, outq.Ticket{})
+	push.Publish(&core.Message{}, sendqueue.Ticket{})
 	m, err := peer.next()
 	if err != nil || m.Name != "" || len(m.Headers) != 0 || len(m.Payload) != 0 {
 		t.Errorf("%v came, %v", m, err)
@@ -274,7 +274,7 @@ func TestEmptyMessages(t *testing.T) {
 func TestPushStoppedPeerHoldsNothingUp(t *testing.T) {
 	push := newPush(Config{})
 	push.stall.after = 50 * time.Millisecond
-	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	join(t, b.address, zmq4.Pull, "") // and never reads
 	got := join(t, b.address, zmq4.Pull, "").drain()
 	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
@@ -302,14 +302,14 @@ func TestPushStoppedPeerHoldsNothingUp(t *testing.T) {
 // TestPushAllocations publishes in windows as a host does.
 func TestPushAllocations(t *testing.T) {
 	push := newPush(Config{})
-	b := listen(t, zmq4.Push, outq.Limits{}, push.Serve)
+	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	for range 2 {
 		go io.Copy(io.Discard, join(t, b.address, zmq4.Pull, "").conn.NetConn())
 	}
 	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
 	const batch = 500
 	done := make(chan struct{}, batch)
-	ticket := outq.Ticket{Done: func(int, pluginapi.Receipt) { done <- struct{}{} }}
+	ticket := sendqueue.Ticket{Done: func(int, pluginapi.Receipt) { done <- struct{}{} }}
 	m := text("jobs", strings.Repeat("x", 512))
 	if n := testing.AllocsPerRun(50, func() {
 		for range batch {

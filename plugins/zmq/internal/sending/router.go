@@ -14,8 +14,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -144,7 +144,7 @@ func (r *Router) Lost() uint64 {
 // not read cannot block the responder. It is refused with FaultNotFound if the peer is
 // gone, or with a transient FaultExhausted if the queue is full. Both faults name
 // m.Name, the reply address.
-func (r *Router) Publish(identity, envelope []byte, m *core.Message, t outq.Ticket) {
+func (r *Router) Publish(identity, envelope []byte, m *core.Message, t sendqueue.Ticket) {
 	r.mu.Lock()
 	p, isClosed := r.peers[string(identity)], r.closed
 	r.mu.Unlock()
@@ -172,7 +172,7 @@ func (r *Router) push(p *peering.Peer, envelope []byte, m *core.Message) bool {
 		return r.config.Framing.Append(append(dst, envelope...), m, message.ReplyName)
 	})
 	defer shared.Release()
-	return p.Out.PushShared(shared, outq.Ticket{})
+	return p.Out.PushShared(shared, sendqueue.Ticket{})
 }
 
 // Close stops accepting replies. It does not wait, because a Router has no backlog.

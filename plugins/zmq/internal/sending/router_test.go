@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -29,7 +29,7 @@ type routed struct {
 	watch   bool // peers' ends are seen; else the reader waits for Close
 }
 
-func newRouted(tb testing.TB, watch bool, limits outq.Limits) *routed {
+func newRouted(tb testing.TB, watch bool, limits sendqueue.Limits) *routed {
 	r := &routed{Router: NewRouter(Config{Address: fixedAddress("tcp://here:1")}), watch: watch}
 	r.server = listen(tb, zmq4.Router, limits, func(p *peering.Peer) error {
 		id, err := r.Attach(p)
@@ -70,7 +70,7 @@ func (r *routed) came(tb testing.TB, n int) (id []byte) {
 func (r *routed) names(id []byte) string { return "zmq-reply:" + hex.EncodeToString(id) }
 
 func TestRouterByIdentity(t *testing.T) {
-	r := newRouted(t, true, outq.Limits{})
+	r := newRouted(t, true, sendqueue.Limits{})
 	named := join(t, r.address, zmq4.Dealer, "worker")
 	if id := r.came(t, 0); string(id) != "worker" {
 		t.Fatalf("identity %q", id)
@@ -116,7 +116,7 @@ func TestRouterByIdentity(t *testing.T) {
 }
 
 func TestRouterRefusesASecondOfOneIdentity(t *testing.T) {
-	r := newRouted(t, true, outq.Limits{})
+	r := newRouted(t, true, sendqueue.Limits{})
 	first := join(t, r.address, zmq4.Dealer, "same")
 	r.came(t, 0)
 	second := join(t, r.address, zmq4.Dealer, "same")
@@ -131,13 +131,13 @@ func TestRouterRefusesASecondOfOneIdentity(t *testing.T) {
 		t.Errorf("refused %v", r.refused)
 	}
 	r.mu.Unlock()
-	r.Publish([]byte("same"), nil, text("zmq-reply:1", "x"), outq.Ticket{})
+	r.Publish([]byte("same"), nil, text("zmq-reply:1", "x"), sendqueue.Ticket{})
 	first.expect(t, "x")
 }
 
 // TestRouterHandsOver has a reader that does not see the former peer's end.
 func TestRouterHandsOver(t *testing.T) {
-	r := newRouted(t, false, outq.Limits{})
+	r := newRouted(t, false, sendqueue.Limits{})
 	former := join(t, r.address, zmq4.Dealer, "same")
 	r.came(t, 0)
 	former.close()
@@ -159,7 +159,7 @@ func TestRouterHandsOver(t *testing.T) {
 }
 
 func TestRouterFullQueue(t *testing.T) {
-	r := newRouted(t, true, outq.Limits{Messages: 1})
+	r := newRouted(t, true, sendqueue.Limits{Messages: 1})
 	join(t, r.address, zmq4.Dealer, "busy")
 	r.came(t, 0)
 	got := newReceipts()
@@ -176,7 +176,7 @@ func TestRouterFullQueue(t *testing.T) {
 // receipt at once, until its queue is full. What it was not sent when it goes is
 // counted and told in one line that names it.
 func TestRouterPeerThatDoesNotRead(t *testing.T) {
-	r := newRouted(t, true, outq.Limits{Messages: 10})
+	r := newRouted(t, true, sendqueue.Limits{Messages: 10})
 	var log logBuffer
 	r.config.Log = log.logger()
 	deaf, reader := join(t, r.address, zmq4.Dealer, "deaf"), join(t, r.address, zmq4.Dealer, "reader")
@@ -209,12 +209,12 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 }
 
 func TestRouterRepliesAreTheCallersAgain(t *testing.T) {
-	r := newRouted(t, true, outq.Limits{})
+	r := newRouted(t, true, sendqueue.Limits{})
 	p := join(t, r.address, zmq4.Req, "p")
 	id := r.came(t, 0)
 	for _, size := range []int{10, 1000, 3000, 20_000, 3 << 20} {
 		m := core.Message{Name: "zmq-reply:70", Payload: []byte(strings.Repeat("x", size))}
-		r.Publish(id, nil, &m, outq.Ticket{})
+		r.Publish(id, nil, &m, sendqueue.Ticket{})
 		clear(m.Payload)
 		p.expect(t, strings.Repeat("x", size))
 	}

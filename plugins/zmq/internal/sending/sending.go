@@ -3,7 +3,7 @@
 // Package sending chooses the peers that get a message: one peer in turn ([Push]), all
 // matching subscribers ([Pub]), or the peer with a given identity ([Router]).
 //
-// Publish puts a message into the send queues (package outq) of the chosen peers. If it
+// Publish puts a message into the send queues (package sendqueue) of the chosen peers. If it
 // cannot do so yet, Push and Pub keep the message in a backlog.
 //
 // All three types have the same lifecycle:
@@ -23,8 +23,8 @@ import (
 
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
-	"github.com/longshore-go/longshore/plugins/zmq/internal/outq"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
 // DefaultPeerWait is the default for Config.PeerWait, as in RustStream.
@@ -32,17 +32,17 @@ const DefaultPeerWait = 5 * time.Second
 
 // DefaultTotalBytes is the default for Config.TotalBytes. It allows for the full queues
 // of four subscribers that stalled at different times.
-const DefaultTotalBytes = 4 * outq.DefaultBytes
+const DefaultTotalBytes = 4 * sendqueue.DefaultBytes
 
 // Config configures a Push, Pub or Router.
 type Config struct {
-	Address    func() string // the endpoint's address, for faults and logs; may be nil
-	PeerWait   time.Duration // how long a message waits for a peer; 0 means DefaultPeerWait
-	Linger     time.Duration // how long Close waits for the backlog
-	Dials      int           // number of dialed addresses; 0 if the endpoint binds
-	Memory     *outq.Memory  // the pool that the peers' queues use; nil creates one
-	TotalBytes int64         // limit on the bytes in all of a Pub's queues; 0 means DefaultTotalBytes
-	Log        *slog.Logger  // nil disables logging
+	Address    func() string     // the endpoint's address, for faults and logs; may be nil
+	PeerWait   time.Duration     // how long a message waits for a peer; 0 means DefaultPeerWait
+	Linger     time.Duration     // how long Close waits for the backlog
+	Dials      int               // number of dialed addresses; 0 if the endpoint binds
+	Memory     *sendqueue.Memory // the pool that the peers' queues use; nil creates one
+	TotalBytes int64             // limit on the bytes in all of a Pub's queues; 0 means DefaultTotalBytes
+	Log        *slog.Logger      // nil disables logging
 
 	Framing message.Framing        // must match that of the peers' queues
 	Lost    *pluginapi.LossCounter // counts confirmed messages that are dropped
@@ -53,7 +53,7 @@ func (c Config) withDefaults() Config {
 		c.PeerWait = DefaultPeerWait
 	}
 	if c.Memory == nil {
-		c.Memory = &outq.Memory{}
+		c.Memory = &sendqueue.Memory{}
 	}
 	if c.Address == nil {
 		c.Address = func() string { return "" }

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slab
+
+// reserve makes room for the next read.
+func (b *Buffer) reserve() error {
+	if b.slab == nil {
+		b.useSlab(getSlab(b.nextSize))
+		return nil
+	}
+	exclusive := b.takenFrom == b.start && b.slab.refs.Load() == 1
+	if exclusive && b.start > 0 {
+		b.end = copy(b.slab.data, b.slab.data[b.start:b.end])
+		b.start, b.takenFrom = 0, 0
+	}
+	if b.canReadInPlace(exclusive) {
+		return nil
+	}
+	return b.switchSlab()
+}
+
+// canReadInPlace reports whether the next read should use the current slab. exclusive
+// is true if no taken bytes refer to that slab.
+func (b *Buffer) canReadInPlace(exclusive bool) bool {
+	size, pending := len(b.slab.data), b.Buffered()
+	room := size - b.end
+	switch {
+	case size > MaxSize && b.needed <= MaxSize:
+		return false // the message that needed this large slab has been taken
+	case exclusive && size < b.nextSize && pending <= size/GrowthFactor:
+		return false // the peer sends enough to justify a larger slab
+	default:
+		return room >= size/GrowthFactor || b.missing() <= room && pending > size/GrowthFactor
+	}
+}
+
+// missing returns the number of needed bytes that have not arrived, and at least 1.
+func (b *Buffer) missing() int { return max(b.needed-b.Buffered(), 1) }
+
+// minGrowthDivisor makes a new slab at least 1/8 larger than the data copied into it.
+// Otherwise small frames that follow a large one would copy it on every read.
+const minGrowthDivisor = 8
+
+// switchSlab copies the buffered bytes to a new slab. An unpooled slab is at most
+// GrowthFactor times the size of the data received, so a peer cannot use up memory just
+// by announcing a large length.
+func (b *Buffer) switchSlab() error {
+	pending := b.slab.data[b.start:b.end]
+	more := min(b.missing(), (GrowthFactor-1)*max(len(pending), MinSize))
+	size := max(b.nextSize, len(pending)+max(more, len(pending)/minGrowthDivisor))
+	if size <= MaxSize {
+		b.claim.Release()
+	} else if err := b.claim.Acquire(int64(size)); err != nil {
+		return err
+	}
+	s := getSlab(size)
+	n := copy(s.data, pending)
+	b.retire()
+	b.useSlab(s)
+	b.end = n
+	return nil
+}
+
+func (b *Buffer) useSlab(s *slab) {
+	b.slab, b.start, b.end, b.takenFrom = s, 0, 0, 0
+}
+
+// retire gives up the current slab. Bytes taken from it stay valid.
+func (b *Buffer) retire() {
+	if b.takenFrom < b.start {
+		b.retired = append(b.retired, span{b.slab, b.takenFrom, b.start})
+	} else {
+		b.slab.unref()
+	}
+	b.slab = nil
+}
+
+// retireIfEmpty gives up the current slab if it has no buffered bytes.
+func (b *Buffer) retireIfEmpty() {
+	if b.slab != nil && b.start == b.end {
+		b.retire()
+		b.claim.Release()
+		b.start, b.end, b.takenFrom = 0, 0, 0
+	}
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sending
+
+import (
+	"errors"
+	"time"
+)
+
+// errStalledMidMessage is the cause for closing a subscriber whose stalled write holds
+// memory that others need.
+var errStalledMidMessage = errors.New("the subscriber stalled mid-message and send_total_bytes is reached")
+
+// makeRoom tries to fit another size bytes within Config.TotalBytes, and reports
+// whether they fit. It drops the queued messages of the subscribers that are furthest
+// behind. Messages that are being written cannot be dropped, so as a last resort it
+// closes a subscriber that has stalled in a write. p.mu must be held.
+func (p *Pub) makeRoom(size int) bool {
+	for p.exceedsTotal(size) {
+		s := p.furthestBehind(false, func(*subscriber) bool { return true })
+		if s == nil {
+			break
+		}
+		p.losses.drop(s, s.peer.Out.DropShared(), msgTotalFull)
+	}
+	if !p.exceedsTotal(size) {
+		return true
+	}
+	now := time.Now()
+	if s := p.furthestBehind(true, func(s *subscriber) bool { return s.stuckFor(now, p.pacing.stallTimeout/2) >= p.pacing.stallTimeout }); s != nil {
+		s.peer.Close(errStalledMidMessage)
+	}
+	return false
+}
+
+// exceedsTotal reports whether another size bytes would exceed Config.TotalBytes. A
+// single message of any size is allowed.
+func (p *Pub) exceedsTotal(size int) bool {
+	held := p.config.Memory.Held()
+	return held > 0 && held+int64(size) > p.config.TotalBytes
+}
+
+// furthestBehind returns the subscriber with the oldest queued message among those that
+// satisfy match, or nil. inFlight selects messages that are being written, or those
+// that are not. p.mu must be held.
+func (p *Pub) furthestBehind(inFlight bool, match func(*subscriber) bool) *subscriber {
+	var found *subscriber
+	oldest := 0
+	for _, s := range p.subscribers {
+		i, ok := s.peer.Out.OldestShared(inFlight)
+		if ok && (found == nil || i < oldest) && s.peer.Cause() == nil && match(s) {
+			found, oldest = s, i
+		}
+	}
+	return found
+}
+
+func (s *subscriber) hasQueued() bool {
+	n, _ := s.peer.Out.Depth()
+	return n > 0
+}
+
+// stuckFor returns how long a subscriber has made no progress. The time between two
+// calls counts only up to step, because this process may have been paused.
+func (s *subscriber) stuckFor(now time.Time, step time.Duration) time.Duration {
+	h := &s.memoryStall
+	h.stuckFor += min(now.Sub(h.checkedAt), step)
+	if progress := s.peer.Out.Progress(); progress != h.progress || h.checkedAt.IsZero() {
+		h.progress, h.stuckFor = progress, 0
+	}
+	h.checkedAt = now
+	return h.stuckFor
+}

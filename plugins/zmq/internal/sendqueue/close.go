@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sendqueue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+)
+
+// ErrClosed is the cause used when Abort is called with nil.
+var ErrClosed = errors.New("the endpoint is closed")
+
+// CloseWrite stops accepting messages and returns at once. The writer half-closes the
+// connection after writing the queued messages. The caller must still call Abort.
+func (q *Queue) CloseWrite() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.closing = true
+	q.wake()
+}
+
+// Drain calls CloseWrite and waits until the queue is written and the peer has
+// disconnected, which the reader signals by calling Abort. It returns early if a write
+// fails or ctx ends.
+func (q *Queue) Drain(ctx context.Context) {
+	q.CloseWrite()
+	select {
+	case <-q.done:
+	case <-ctx.Done():
+		return
+	}
+	if q.Err() != nil {
+		return
+	}
+	select {
+	case <-q.aborted:
+	case <-ctx.Done():
+	}
+}
+
+// Err returns the write error or Abort cause that ended the queue, or nil.
+func (q *Queue) Err() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.cause
+}
+
+// Lost returns the number of shared messages that were not fully written when the queue
+// was aborted.
+func (q *Queue) Lost() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.lost
+}
+
+// Abort stops the writer at once, even in the middle of a write. cause becomes the
+// queue's error unless a write has already failed.
+//
+// It returns the messages that were not fully written, in order and with their tickets
+// still open, so that they can be sent elsewhere. The first may be partly written, but
+// peers discard partial messages (RFC 23). Pinned messages are refused instead, and
+// shared ones are counted as lost. Later calls return nil.
+func (q *Queue) Abort(cause error) []Unsent {
+	q.mu.Lock()
+	first := true
+	select {
+	case <-q.aborted:
+		first = false
+	default:
+		close(q.aborted)
+		q.ended = true
+		q.cause = cmp.Or(q.cause, cause, ErrClosed)
+		q.wake()
+	}
+	q.mu.Unlock()
+	if first {
+		_ = q.nc.SetWriteDeadline(time.Unix(1, 0)) // fails only if the connection is closed, which also ends the write
+	}
+	<-q.done
+	if !first {
+		return nil
+	}
+	return q.takeUnsent()
+}
+
+// takeUnsent empties the queue after the writer has exited.
+func (q *Queue) takeUnsent() []Unsent {
+	q.mu.Lock()
+	var unsent []Unsent
+	var refusals []func()
+	for i := range q.waiting.len() {
+		e, cause := *q.waiting.at(i), q.cause
+		if e.fromShared {
+			q.lost++
+		}
+		switch {
+		case e.fromShared:
+		case e.ticket.Pinned:
+			refusals = append(refusals, func() { e.ticket.complete(pluginapi.Refused(unwrittenFault(&e, cause))) })
+		default:
+			unsent = append(unsent, e.unsent())
+		}
+		q.release(&e)
+	}
+	q.waiting.truncate(0)
+	q.bytes, q.partial, q.inFlight, q.commands = 0, 0, 0, nil
+	q.flushFreed()
+	q.trimMemory()
+	q.mu.Unlock()
+	for _, refuse := range refusals {
+		refuse()
+	}
+	return unsent
+}
+
+// TakeBack removes and returns the messages that are not being written, in order, so
+// that they can be sent elsewhere. It takes only those after the last pinned or shared
+// message. Use it for a peer that has stopped reading; the OnRoom callback runs when
+// the peer reads again.
+func (q *Queue) TakeBack() []Unsent {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.ended || q.closing {
+		return nil
+	}
+	keep := q.waiting.len()
+	for keep > q.inFlight && !q.waiting.at(keep-1).fromShared && !q.waiting.at(keep-1).ticket.Pinned {
+		keep--
+	}
+	var unsent []Unsent
+	for i := keep; i < q.waiting.len(); i++ {
+		e := q.waiting.at(i)
+		unsent = append(unsent, e.unsent())
+		q.bytes -= int64(e.size)
+		q.release(e)
+	}
+	q.waiting.truncate(keep)
+	q.full = true
+	return unsent
+}
+
+// OldestShared returns the Ticket.Index of the first message that is being written, or
+// of the first that is not if inFlight is false. It reports false if that message does
+// not exist or is not shared.
+func (q *Queue) OldestShared(inFlight bool) (i int, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	at := 0
+	if !inFlight {
+		at = q.inFlight
+	}
+	if at >= q.waiting.len() || inFlight && q.inFlight == 0 || !q.waiting.at(at).fromShared {
+		return 0, false
+	}
+	return q.waiting.at(at).ticket.Index, true
+}
+
+// DropShared drops the shared messages that are not being written and returns their
+// number.
+func (q *Queue) DropShared() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	keep := q.waiting.len()
+	for keep > q.inFlight && q.waiting.at(keep-1).fromShared {
+		keep--
+		e := q.waiting.at(keep)
+		q.bytes -= int64(e.size)
+		q.release(e)
+	}
+	n := q.waiting.len() - keep
+	q.waiting.truncate(keep)
+	q.flushFreed()
+	return n
+}
+
+// Progress returns a number that changes whenever the peer, or its kernel, accepts more
+// bytes.
+func (q *Queue) Progress() int64 {
+	unacked := 0
+	if q.raw != nil {
+		_ = q.raw.Control(func(fd uintptr) { unacked = unacknowledged(int(fd)) }) // fails only if the connection is closed
+	}
+	return int64(q.Written()) - int64(unacked)
+}
+
+// Written returns the total number of message bytes written.
+func (q *Queue) Written() uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.written
+}
+
+// unwrittenFault returns the fault for a pinned message that was not fully written.
+func unwrittenFault(e *entry, cause error) *core.Fault {
+	return fault.Passing(core.FaultUnavailable, "send it again",
+		"%s: the connection closed before the write finished (%v); the message was not sent", fault.PublishTo(e.name), cause)
+}
+
+// fail ends the queue after a write error. It also closes the read side to wake the
+// connection's reader, because the peer may keep its own side open.
+func (q *Queue) fail(err error) {
+	q.mu.Lock()
+	q.ended = true
+	q.cause = cmp.Or(q.cause, err)
+	q.mu.Unlock()
+	if h, ok := q.nc.(interface{ CloseRead() error }); ok {
+		_ = h.CloseRead() // fails only if it is already closed
+	}
+}
+
+// confirmWritten confirms the messages that have been fully written.
+func (q *Queue) confirmWritten() {
+	for i, t := range q.toConfirm {
+		t.complete(pluginapi.Confirmed())
+		q.toConfirm[i] = Ticket{}
+	}
+	q.toConfirm = q.toConfirm[:0]
+}

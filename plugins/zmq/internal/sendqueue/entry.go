@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sendqueue
+
+import "unsafe"
+
+// entry is one queued message. On the wire it is head followed by tail.
+type entry struct {
+	head       []byte  // the bytes copied into chunk
+	chunk      *chunk  // nil if nothing was copied
+	offset     int     // offset of head in chunk
+	tail       []byte  // the bytes written without copying
+	shared     *Shared // the owner of tail, if any
+	fromShared bool    // added by PushShared; dropped, not rerouted, if unwritten
+	size       int     // bytes on the wire
+	name       string
+	ticket     Ticket
+}
+
+// entryOverhead is the memory of one entry in a ring, which may be half empty.
+const entryOverhead = 2 * int64(unsafe.Sizeof(entry{}))
+
+// cost returns the memory that a shared message uses in this queue, excluding the
+// shared buffer.
+func (e *entry) cost() int64 {
+	if e.shared != nil {
+		return entryOverhead
+	}
+	return entryOverhead + int64(len(e.head))
+}
+
+// Unsent is a message that was not fully written. Pass it to PushUnsent of another
+// queue.
+type Unsent struct {
+	head    []byte
+	payload []byte // the publisher's slice, not a copy
+	name    string
+	ticket  Ticket
+}
+
+// Name returns the name that the message was published under.
+func (u *Unsent) Name() string { return u.name }
+
+// Ticket returns the message's ticket.
+func (u *Unsent) Ticket() Ticket { return u.ticket }
+
+// Size returns the size of the message on the wire.
+func (u *Unsent) Size() int { return len(u.head) + len(u.payload) }
+
+// unsent converts e to an Unsent, copying head out of its chunk.
+func (e *entry) unsent() Unsent {
+	return Unsent{head: append([]byte(nil), e.head...), payload: e.tail, name: e.name, ticket: e.ticket}
+}
+
+// minRingSize is a ring's initial capacity, and the most that it keeps when idle.
+const minRingSize = 64
+
+// ring is a growable ring buffer of entries.
+type ring struct {
+	slots []entry // its length is a power of two
+	first int
+	n     int
+}
+
+func (r *ring) len() int { return r.n }
+
+// at returns the i-th entry.
+func (r *ring) at(i int) *entry { return &r.slots[(r.first+i)&(len(r.slots)-1)] }
+
+func (r *ring) push(e entry) {
+	if r.n == len(r.slots) {
+		slots := make([]entry, max(minRingSize, 2*r.n))
+		for i := range r.n {
+			slots[i] = *r.at(i)
+		}
+		r.slots, r.first = slots, 0
+	}
+	r.n++
+	*r.at(r.n - 1) = e
+}
+
+func (r *ring) pop() {
+	*r.at(0) = entry{}
+	r.first = (r.first + 1) & (len(r.slots) - 1)
+	r.n--
+}
+
+// truncate keeps only the first n entries.
+func (r *ring) truncate(n int) {
+	for i := n; i < r.n; i++ {
+		*r.at(i) = entry{}
+	}
+	r.n = n
+}
+
+// shrink frees the slots of an empty ring that has grown.
+func (r *ring) shrink() {
+	if r.n == 0 && len(r.slots) > minRingSize {
+		*r = ring{}
+	}
+}

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sendqueue is the send queue of one connection.
+//
+// [Queue.Push] encodes a message into pooled [Memory] and queues it. A writer goroutine
+// writes many messages per system call, and confirms each [Ticket] once the operating
+// system has the whole message. When the connection ends, [Queue.Abort] returns the
+// remaining messages as [Unsent] values for another queue. A [Shared] message is
+// encoded once for several queues.
+package sendqueue
+
+import (
+	"net"
+	"sync"
+	"syscall"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
+)
+
+// Defaults for zero Limits fields.
+const (
+	DefaultMessages = 1000
+	DefaultBytes    = 64 << 20
+)
+
+// maxPayloadCopy is the size up to which a payload is copied next to its headers. For a
+// larger payload, a separate writev segment is cheaper than the copy.
+const maxPayloadCopy = 16 << 10
+
+// maxCommandBytes limits the queued commands. They pile up only for a peer that sends
+// PINGs and does not read, so the limit is small.
+const maxCommandBytes = 64 << 10
+
+// Limits configures one queue.
+type Limits struct {
+	// Messages limits the queued messages, including those being written. The default
+	// is 1000.
+	Messages int
+	// Bytes limits their total size on the wire. An empty queue accepts a message of
+	// any size. The default is 64 MiB.
+	Bytes int64
+	// Memory is the buffer pool that an endpoint's queues share. If nil, the queue
+	// creates its own.
+	Memory *Memory
+	// Framing is how Push encodes messages.
+	Framing message.Framing
+}
+
+// Ticket is the callback for a message's receipt.
+type Ticket struct {
+	// Done, if not nil, is called once with Index and the receipt. It may run on any
+	// goroutine, without the queue's lock, and must not call Abort.
+	Done  func(i int, r pluginapi.Receipt)
+	Index int
+	// Pinned ties the message to this peer. If it was not fully written, Abort refuses
+	// it instead of returning it.
+	Pinned bool
+}
+
+// complete passes r to Done, if it is set.
+func (t Ticket) complete(r pluginapi.Receipt) {
+	if t.Done != nil {
+		t.Done(t.Index, r)
+	}
+}
+
+// Queue writes messages to one connection, in order. It never reads. It is safe for
+// concurrent use.
+//
+// It has three phases:
+//
+//  1. It accepts messages.
+//  2. After CloseWrite or Drain, it writes the remaining messages and half-closes the
+//     connection.
+//  3. Abort ends it.
+//
+// A failed write also ends it, and closes the connection's read side so that the reader
+// notices.
+type Queue struct {
+	nc     net.Conn
+	raw    syscall.RawConn // nil if nc has no file descriptor
+	limits Limits
+	memory *Memory
+
+	mu       sync.Mutex
+	work     sync.Cond // wakes the writer
+	idle     bool      // the writer waits for work
+	waiting  ring
+	bytes    int64  // total size of the waiting messages
+	current  *chunk // the chunk that new messages are encoded into
+	commands []byte // encoded commands, written before the next message
+	full     bool   // a message was rejected; call onRoom when there is room
+	overHalf bool   // call onRoom when the queue is half empty again
+	onRoom   func()
+	partial  int // bytes already written of the first waiting message
+	written  uint64
+	inFlight int // messages in the writer's current batch
+	closing  bool
+	ended    bool
+	cause    error // why the queue ended
+	lost     int   // shared messages that were not fully written
+	freed    int64 // released bytes not yet subtracted from memory.held
+
+	aborted chan struct{} // closed by Abort
+	done    chan struct{} // closed when the writer exits
+
+	// Used only by the writer goroutine.
+	batch     writeBatch
+	toConfirm []Ticket
+}
+
+// New returns a queue for nc and starts its writer, which runs until Abort. The queue
+// does not close the connection.
+func New(nc net.Conn, l Limits) *Queue {
+	if l.Messages <= 0 {
+		l.Messages = DefaultMessages
+	}
+	if l.Bytes <= 0 {
+		l.Bytes = DefaultBytes
+	}
+	if l.Memory == nil {
+		l.Memory = &Memory{}
+	}
+	q := &Queue{nc: nc, limits: l, memory: l.Memory, aborted: make(chan struct{}), done: make(chan struct{})}
+	q.work.L = &q.mu
+	if sc, ok := nc.(syscall.Conn); ok {
+		q.raw, _ = sc.SyscallConn()
+	}
+	q.batch.init()
+	go q.run()
+	return q
+}
+
+// Push queues m under name, after the prefix frames. It never blocks. If the queue is
+// full or closed, it reports false and does not complete the ticket.
+//
+// A payload of up to 16 KiB is copied. A larger one must not be modified until the
+// ticket is completed.
+func (q *Queue) Push(m *core.Message, name string, prefix [][]byte, t Ticket) bool {
+	size := encodedSize(q.limits.Framing, m, name, prefix)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.admit(int64(size)) {
+		return false
+	}
+	e := entry{size: size, name: m.Name, ticket: t}
+	head := size
+	if len(m.Payload) > maxPayloadCopy {
+		e.tail = m.Payload
+		head -= len(m.Payload)
+	}
+	q.encode(&e, head, func(dst []byte) []byte { return appendMessage(dst, q.limits.Framing, m, name, prefix, e.tail == nil) })
+	q.enqueue(e)
+	return true
+}
+
+// PushUnsent is like Push, for a message that another queue did not write.
+func (q *Queue) PushUnsent(u *Unsent) bool {
+	size := len(u.head) + len(u.payload)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.admit(int64(size)) {
+		return false
+	}
+	e := entry{size: size, name: u.name, tail: u.payload, ticket: u.ticket}
+	q.encode(&e, len(u.head), func(dst []byte) []byte { return append(dst, u.head...) })
+	q.enqueue(e)
+	return true
+}
+
+// PushShared is like Push, for an already encoded message. The queue keeps its own
+// reference to s, or a copy. OldestShared reports t.Index.
+func (q *Queue) PushShared(s *Shared, t Ticket) bool {
+	size := len(s.bytes)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.admit(int64(size)) {
+		return false
+	}
+	e := entry{size: size, ticket: t, fromShared: true}
+	if size <= maxSharedCopy {
+		q.encode(&e, size, func(dst []byte) []byte { return append(dst, s.bytes...) })
+	} else {
+		s.retain()
+		e.shared, e.tail = s, s.bytes
+	}
+	q.memory.held.Add(e.cost())
+	q.enqueue(e)
+	return true
+}
+
+// PushCommand queues an encoded command, ahead of all messages that are not being
+// written yet. It reports false if too many commands are queued, in which case the
+// caller should close the peer.
+func (q *Queue) PushCommand(frame []byte) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.ended || q.closing {
+		return true // the connection is ending, so drop the command
+	}
+	if len(q.commands)+len(frame) > maxCommandBytes {
+		return false
+	}
+	q.commands = append(q.commands, frame...)
+	q.wake()
+	return true
+}
+
+// HasRoom reports whether the queue is open and below its limits. If it is full, the
+// OnRoom callback runs when there is room again.
+func (q *Queue) HasRoom() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.admit(0)
+}
+
+// Level describes how full a queue is.
+type Level int
+
+// The levels of a queue.
+const (
+	UnderHalf Level = iota // at most half full
+	OverHalf               // more than half full
+	Full                   // the message does not fit
+	Ended                  // the queue accepts no more messages
+)
+
+// Free is the space left until a queue is full, and until it is half full. The values
+// may be negative.
+type Free struct {
+	Messages, HalfMessages int
+	Bytes, HalfBytes       int64
+}
+
+// Level returns how full the queue would be with another size bytes. It also returns
+// the current free space and the value of Written. If the level is OverHalf or Full,
+// the OnRoom callback runs when it drops.
+func (q *Queue) Level(size int) (Level, Free, uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := q.waiting.len()
+	free := Free{
+		Messages: q.limits.Messages - n, HalfMessages: q.limits.Messages/2 - n,
+		Bytes: q.limits.Bytes - q.bytes, HalfBytes: q.limits.Bytes/2 - q.bytes,
+	}
+	switch {
+	case q.ended || q.closing:
+		return Ended, free, q.written
+	case q.fitsInHalf(int64(size)):
+		return UnderHalf, free, q.written
+	}
+	q.overHalf = true
+	if q.admit(int64(size)) {
+		return OverHalf, free, q.written
+	}
+	return Full, free, q.written
+}
+
+// OnRoom sets a callback for when a full queue has room again, or a queue reported as
+// OverHalf is half empty again. f runs on the writer goroutine, without the queue's
+// lock, and must not call Abort.
+func (q *Queue) OnRoom(f func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.onRoom = f
+}
+
+// Depth returns how many messages and bytes are not written yet.
+func (q *Queue) Depth() (messages int, bytes int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.waiting.len(), q.bytes
+}
+
+// admit reports whether the queue accepts another size bytes, and sets q.full if they
+// do not fit. q.mu must be held.
+func (q *Queue) admit(size int64) bool {
+	if q.ended || q.closing {
+		return false
+	}
+	if !q.fits(size) {
+		q.full = true
+		return false
+	}
+	return true
+}
+
+// fits reports whether another size bytes are within the limits. q.mu must be held.
+func (q *Queue) fits(size int64) bool {
+	n := q.waiting.len()
+	return n == 0 || n < q.limits.Messages && q.bytes < q.limits.Bytes && q.bytes+size <= q.limits.Bytes
+}
+
+func (q *Queue) fitsInHalf(size int64) bool {
+	n := q.waiting.len()
+	return n == 0 || n < q.limits.Messages/2 && q.bytes+size <= q.limits.Bytes/2
+}
+
+// encode stores the size bytes that appendTo produces in a chunk, as e.head. q.mu must
+// be held.
+func (q *Queue) encode(e *entry, size int, appendTo func(dst []byte) []byte) {
+	c := q.current
+	if c == nil || cap(c.buf)-len(c.buf) < size {
+		if c != nil && c.refs == 0 {
+			q.memory.putChunk(c)
+		}
+		c = q.memory.getChunk(size)
+		q.current = c
+	}
+	e.chunk, e.offset = c, len(c.buf)
+	c.buf = appendTo(c.buf)
+	e.head = c.buf[e.offset:]
+	c.refs++
+}
+
+// enqueue adds e and wakes the writer. q.mu must be held.
+func (q *Queue) enqueue(e entry) {
+	q.waiting.push(e)
+	q.bytes += int64(e.size)
+	q.wake()
+}
+
+// wake wakes the writer if it is idle. q.mu must be held.
+func (q *Queue) wake() {
+	if q.idle {
+		q.idle = false
+		q.work.Signal()
+	}
+}
