@@ -12,21 +12,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// The bounds of settings.
+// Limits on settings.
 const (
-	// beaconUnit is what the format wants an interval to be a multiple of.
+	// beaconUnit is the granularity of beacon_interval, in bytes.
 	beaconUnit = 1024
-	// maxBase is how long the last part of the path may be: the names of rotated
-	// files and of those beside it are longer, and 255 is the limit of all of
-	// them.
+	// maxBase is the maximum length of the file name. It leaves room for the suffixes
+	// of rotated and auxiliary files within the usual 255-byte limit.
 	maxBase = 255 - len(".groups") - len(".000001")
 )
 
-// check says what is wrong with settings beyond their schema.
-func check(s *settings.Settings) []core.Diagnostic {
-	var wrong []core.Diagnostic
+// validateSettings runs the checks that the settings schema cannot express.
+func validateSettings(s *settings.Settings) []core.Diagnostic {
+	var problems []core.Diagnostic
 	add := func(path, fix, format string, args ...any) {
-		wrong = append(wrong, core.Diagnostic{Path: path, Message: fmt.Sprintf(format, args...), Fix: fix})
+		problems = append(problems, core.Diagnostic{Path: path, Message: fmt.Sprintf(format, args...), Fix: fix})
 	}
 	base := filepath.Base(s.Path)
 	switch {
@@ -47,5 +46,5 @@ func check(s *settings.Settings) []core.Diagnostic {
 	if s.Rotate.Keep > 0 && s.Rotate.Bytes == 0 && s.Rotate.Age == 0 {
 		add("rotate.keep", "set rotate.bytes or rotate.age too", "has no effect without rotation")
 	}
-	return wrong
+	return problems
 }

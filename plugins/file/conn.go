@@ -17,22 +17,23 @@ import (
 
 // conn is the connected endpoint.
 type conn struct {
-	path    string // without symbolic links
-	groups  string // the folder of the groups' positions
-	log     *slog.Logger
-	lost    *pluginapi.LossCounter
-	output  *output
-	places  *places
-	replays replays
+	path      string // without symbolic links
+	groupsDir string // directory of the group position files
+	log       *slog.Logger
+	lost      *pluginapi.LossCounter
+	output    *output
+	resume    *resumeState
+	replays   replays
 
-	reader atomic.Pointer[reader.Reader] // nil: nothing is read yet
+	reader atomic.Pointer[reader.Reader] // nil until first needed
 
 	mu     sync.Mutex // held while the reader is opened
 	closed bool
 }
 
-// read returns the reader that all subscriptions share.
-func (c *conn) read() (*reader.Reader, error) {
+// sharedReader returns the reader that all subscriptions share, opening it on first
+// use.
+func (c *conn) sharedReader() (*reader.Reader, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -49,43 +50,44 @@ func (c *conn) read() (*reader.Reader, error) {
 	return r, nil
 }
 
-// written wakes the reader: what this endpoint writes its own subscriptions see
-// without waiting for a notification.
-func (c *conn) written() {
+// notifyReader wakes this endpoint's subscriptions after a write, so that they need not
+// wait for a file system notification.
+func (c *conn) notifyReader() {
 	if r := c.reader.Load(); r != nil {
-		r.Poke()
+		r.Notify()
 	}
 }
 
-// Subscribe opens a key or a pattern.
+// Subscribe opens a subscription to a key or pattern.
 func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
-	if message, fix := badPattern(r.Name); message != "" {
+	if message, fix := checkPattern(r.Name); message != "" {
 		return nil, keyFault("subscribe", message, fix)
 	}
 	var o settings.Subscription
 	if err := r.Options.Bind(&o); err != nil {
 		return nil, err
 	}
-	from, err := c.read()
+	rd, err := c.sharedReader()
 	if err != nil {
 		return nil, err
 	}
 	if o.Group != "" {
-		return c.subscribeGroup(ctx, from, &r, o)
+		return c.subscribeGroup(ctx, rd, &r, o)
 	}
-	return c.subscribe(from, &r, o)
+	return c.subscribe(rd, &r, o)
 }
 
-// Publish appends messages in order. A receipt is confirmed when the record is
-// with the operating system, with fsync: each when it is on the disk.
+// Publish appends messages in order. A receipt is confirmed when the write returns or,
+// with fsync set to "each", when the record is on disk.
 func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
-	c.output.publish(ctx, msgs, c.replays.watch(msgs, done))
+	c.output.publish(ctx, msgs, c.replays.wrapDone(msgs, done))
 }
 
-// ReportResume hands over where the subscriptions stand, at every change.
-func (c *conn) ReportResume(keep func([]byte)) { c.places.report(keep) }
+// ReportResume registers save to receive the subscriptions' positions as they change.
+func (c *conn) ReportResume(save func([]byte)) { c.resume.setSaver(save) }
 
-// Close ends reading, writes what was accepted and lets go of the path.
+// Close finishes pending writes, releases the lock and stops the reader. It returns the
+// final resume state.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
 	c.closed = true
@@ -100,5 +102,5 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		err = faultOf("close "+c.path, err)
 	}
-	return c.places.close(), err
+	return c.resume.close(), err
 }

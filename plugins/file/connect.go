@@ -21,37 +21,36 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/writer"
 )
 
-// Connect opens the file. Where something is sure to be published it locks the
-// path at once; else a missing file is created under the lock and the path left
-// to whoever writes it.
+// Connect opens the file. An endpoint that is certain to publish locks the path
+// immediately. Any other endpoint locks it only briefly, to create a missing file.
 func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
-	doing := "open " + e.settings.Path + " for endpoint " + e.name
+	op := "open " + e.settings.Path + " for endpoint " + e.name
 	path, err := segment.Resolve(e.settings.Path)
 	if err != nil {
-		return nil, unresolved(doing, e.settings.Path, err)
+		return nil, resolveFault(op, e.settings.Path, err)
 	}
-	c := &conn{path: path, groups: path + groupsSuffix, log: e.log, lost: e.lost, places: newPlaces(resume, e.log)}
+	c := &conn{path: path, groupsDir: path + groupsSuffix, log: e.log, lost: e.lost, resume: newResumeState(resume, e.log)}
 	if e.settings.Groups != "" {
-		if c.groups, err = filepath.Abs(e.settings.Groups); err != nil {
-			return nil, faultOf(doing, err)
+		if c.groupsDir, err = filepath.Abs(e.settings.Groups); err != nil {
+			return nil, faultOf(op, err)
 		}
 	}
-	c.output = newOutput(e, path, c.written)
+	c.output = newOutput(e, path, c.notifyReader)
 	if err := e.open(ctx, c); err != nil {
 		_, _ = c.Close(context.WithoutCancel(ctx)) // nothing was written that could be lost
-		f := faultOf(doing, err)
-		if f.Code == core.FaultConflict && len(f.Diagnostics) > 0 && !says(e.usage) {
-			f.Diagnostics[0].Fix = readsOnly
+		f := faultOf(op, err)
+		if f.Code == core.FaultConflict && len(f.Diagnostics) > 0 && !publishesOwnMessages(e.usage) {
+			f.Diagnostics[0].Fix = readerLockedFix
 		}
 		return nil, f
 	}
 	return c, nil
 }
 
-// unresolved is the fault of a path whose folder is not there, or cannot be looked
-// into. What a shell or a library would make a path of is not made here.
-func unresolved(doing, path string, err error) *core.Fault {
-	f := faultOf(doing, err)
+// resolveFault returns the fault for a path whose directory is missing or inaccessible.
+// It adds a hint if the path looks like a URL or needs shell expansion.
+func resolveFault(op, path string, err error) *core.Fault {
+	f := faultOf(op, err)
 	if !errors.Is(err, fs.ErrNotExist) || len(f.Diagnostics) == 0 {
 		return f
 	}
@@ -64,41 +63,43 @@ func unresolved(doing, path string, err error) *core.Fault {
 	return f
 }
 
-// open opens what the endpoint is used for.
+// open opens the writer and the reader, if the service's usage needs them.
 func (e *endpoint) open(ctx context.Context, c *conn) error {
 	var err error
-	if publishes(e.usage) {
+	if alwaysPublishes(e.usage) {
 		err = c.output.open(ctx)
 	} else {
-		err = e.ensure(ctx, c.path)
+		err = e.ensureFile(ctx, c.path)
 	}
 	if err == nil && len(e.usage.Registrations) > 0 {
-		_, err = c.read()
+		_, err = c.sharedReader()
 	}
 	return err
 }
 
-// readsOnly is what to do where the path is locked and the service has nothing to
-// say of its own.
-const readsOnly = "dead letters and retry copies also write to the file: send them to another path with DeadLetterTo and RetryTo; a group retries without writing copies"
+// readerLockedFix is the advice for a locked path when the service publishes only retry
+// copies and dead letters.
+const readerLockedFix = "dead letters and retry copies also write to the file: send them to another path with DeadLetterTo and RetryTo; a group retries without writing copies"
 
-// says reports whether a service publishes more than what comes of failures.
-func says(u pluginapi.Usage) bool {
+// publishesOwnMessages reports whether the service publishes anything besides retry
+// copies and dead letters.
+func publishesOwnMessages(u pluginapi.Usage) bool {
 	return slices.ContainsFunc(u.Destinations, func(t pluginapi.Target) bool {
 		return t.Purpose != pluginapi.PurposeRetry && t.Purpose != pluginapi.PurposeDeadLetter
 	})
 }
 
-// groupsSuffix is what the folder of the groups' positions has behind the path.
+// groupsSuffix is appended to the path to name the default directory for group
+// positions.
 const groupsSuffix = ".groups"
 
-// ensure sees to it that there is a file to read, which may be without records.
-func (e *endpoint) ensure(ctx context.Context, path string) error {
-	pause := time.NewTicker(lockPause)
+// ensureFile creates an empty stream file if necessary, so that readers can open it.
+func (e *endpoint) ensureFile(ctx context.Context, path string) error {
+	pause := time.NewTicker(lockRetryInterval)
 	defer pause.Stop()
 	for {
-		there, err := e.there(path)
-		if there || err != nil {
+		ready, err := e.fileReady(path)
+		if ready || err != nil {
 			return err
 		}
 		o := writerOptions(e, nil)
@@ -111,15 +112,15 @@ func (e *endpoint) ensure(ctx context.Context, path string) error {
 			return err
 		}
 		select {
-		case <-pause.C: // it is there in a moment, or the path is free
+		case <-pause.C: // the lock holder will soon create the file or release the lock
 		case <-ctx.Done():
 			return err
 		}
 	}
 }
 
-// there reports whether the file can be read as it is.
-func (e *endpoint) there(path string) (bool, error) {
+// fileReady reports whether readers can open the stream without creating it first.
+func (e *endpoint) fileReady(path string) (bool, error) {
 	fi, err := os.Stat(path)
 	switch {
 	case err == nil && fi.IsDir():
@@ -133,13 +134,13 @@ func (e *endpoint) there(path string) (bool, error) {
 		if list, err := segment.List(path); err == nil && len(list) > 0 {
 			return true, nil
 		}
-		return false, missing(path)
+		return false, missingFileFault(path)
 	}
 	return false, nil
 }
 
-// missing is the fault of a file that is not there and may not be created.
-func missing(path string) *core.Fault {
+// missingFileFault returns the fault for a missing file when existing_only is set.
+func missingFileFault(path string) *core.Fault {
 	return &core.Fault{
 		Code:    core.FaultNotFound,
 		Message: "open " + path,

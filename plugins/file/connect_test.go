@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// reads is the usage of a service that only reads keys.
-func reads(keys ...string) pluginapi.Usage {
+// matchesKey is the usage of a service that only reads keys.
+func matchesKey(keys ...string) pluginapi.Usage {
 	var u pluginapi.Usage
 	for i, k := range keys {
 		u.Registrations = append(u.Registrations, pluginapi.Registration{ID: uint32(i), Name: k})
@@ -37,7 +37,7 @@ func TestManyReadersOfOneWriter(t *testing.T) {
 	var readers []*bench
 	var subs []pluginapi.Subscription
 	for range 3 {
-		b := open(t, settings.Settings{Path: path}, reads("k"))
+		b := open(t, settings.Settings{Path: path}, matchesKey("k"))
 		readers, subs = append(readers, b), append(subs, b.subscribe("k", settings.Subscription{}))
 	}
 	w := open(t, settings.Settings{Path: path}, writes("k"))
@@ -80,7 +80,7 @@ func TestFileIsCreatedOnce(t *testing.T) {
 	var all sync.WaitGroup
 	for range 8 {
 		e := configure(t, settings.Settings{Path: path, EndWithEOS: true}, nil)
-		e.Inspect(reads("k"))
+		e.Inspect(matchesKey("k"))
 		all.Go(func() {
 			c, err := e.Connect(t.Context(), nil)
 			if err != nil {
@@ -111,7 +111,7 @@ func TestFileInTheMaking(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	e := configure(t, settings.Settings{Path: path}, nil)
-	e.Inspect(reads("k"))
+	e.Inspect(matchesKey("k"))
 	_, err := e.Connect(ctx, nil)
 	if f := faulted(err); f == nil || f.Code != core.FaultConflict {
 		t.Errorf("connected with %v", err)
@@ -138,7 +138,7 @@ func TestConnectRefuses(t *testing.T) {
 		{"a directory", dir, core.FaultInvalid},
 		{"no folder", filepath.Join(dir, "none", "orders.ss"), core.FaultNotFound},
 	} {
-		for use, u := range map[string]pluginapi.Usage{"to read": reads("k"), "to write": writes("k")} {
+		for use, u := range map[string]pluginapi.Usage{"to read": matchesKey("k"), "to write": writes("k")} {
 			t.Run(tt.name+" "+use, func(t *testing.T) {
 				before, _ := os.ReadFile(tt.path)
 				_, err := connect(t, settings.Settings{Path: tt.path}, u)
@@ -174,7 +174,7 @@ func TestConnectTellsOfPathsThatAreTakenAsWritten(t *testing.T) {
 		"$HOME/orders.ss":      "${env:NAME}",
 		"file:///tmp/order.ss": "not a URL",
 	} {
-		_, err := connect(t, settings.Settings{Path: path}, reads("k"))
+		_, err := connect(t, settings.Settings{Path: path}, matchesKey("k"))
 		f := faulted(err)
 		if f == nil || f.Code != core.FaultNotFound || len(f.Diagnostics) != 1 {
 			t.Errorf("%s: connected with %v", path, err)
@@ -204,7 +204,7 @@ func TestTornTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	open(t, settings.Settings{Path: path, TornTail: settings.TornTailRefuse}, reads("k")).end()
+	open(t, settings.Settings{Path: path, TornTail: settings.TornTailRefuse}, matchesKey("k")).end()
 	_, err = connect(t, settings.Settings{Path: path, TornTail: settings.TornTailRefuse}, writes("k"))
 	if f := faulted(err); f == nil || f.Diagnostics[0].Path != "torn_tail" || !strings.Contains(f.Error(), "offset") {
 		t.Errorf("connected with %v", err)
@@ -226,7 +226,7 @@ func TestEndMark(t *testing.T) {
 	w.put("k", "1")
 	w.end()
 	servicetest.Expect(t, "file", contents(t, path), "k 1", "END")
-	b := open(t, settings.Settings{Path: path}, reads("k"))
+	b := open(t, settings.Settings{Path: path}, matchesKey("k"))
 	s := b.subscribe("k", settings.Subscription{}) // the mark stood there already
 	defer closeSub(t, s)
 	b.quiet(s)
@@ -258,7 +258,7 @@ func TestTwoEndpointsCannotWriteOnePath(t *testing.T) {
 }
 
 func TestExistingOnlyCreatesNothing(t *testing.T) {
-	for name, u := range map[string]pluginapi.Usage{"read": reads("k"), "write": writes("k")} {
+	for name, u := range map[string]pluginapi.Usage{"read": matchesKey("k"), "write": writes("k")} {
 		path := newPath(t)
 		_, err := connect(t, settings.Settings{Path: path, ExistingOnly: true}, u)
 		f := faulted(err)

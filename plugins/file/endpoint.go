@@ -17,7 +17,7 @@ type endpoint struct {
 	settings  settings.Settings
 	log       *slog.Logger
 	lost      *pluginapi.LossCounter
-	usage     pluginapi.Usage // of the last Inspect
+	usage     pluginapi.Usage // set by the last Inspect
 }
 
 func newEndpoint(t *Transport, name string, set settings.Settings, log *slog.Logger) *endpoint {
@@ -27,13 +27,13 @@ func newEndpoint(t *Transport, name string, set settings.Settings, log *slog.Log
 	return &endpoint{transport: t, name: name, settings: set, log: log}
 }
 
-// publishes reports whether something is sure to be published, so that the
-// writer is opened at once. Copies that a handler alone may ask for (a delayed
-// retry without any policy) are not: many services may read a file that another
+// alwaysPublishes reports whether the endpoint should open the writer at startup. A
+// retry destination counts only if a subscription's policy uses it. Copies that only a
+// handler can request do not count, so that many services can read a file that another
 // process writes.
-func publishes(u pluginapi.Usage) bool {
+func alwaysPublishes(u pluginapi.Usage) bool {
 	return slices.ContainsFunc(u.Destinations, func(t pluginapi.Target) bool {
-		if t.Purpose != pluginapi.PurposeRetry || len(t.For) == 0 { // or for another endpoint
+		if t.Purpose != pluginapi.PurposeRetry || len(t.For) == 0 { // an empty For means retries of another endpoint's subscriptions
 			return true
 		}
 		return slices.ContainsFunc(t.For, func(id uint32) bool {
@@ -42,8 +42,8 @@ func publishes(u pluginapi.Usage) bool {
 	})
 }
 
-// hasPolicy reports whether a registration declares what can lead to a publish. A
-// retry of a group is no copy, unless it is to go elsewhere.
+// hasPolicy reports whether a subscription's retry policy can cause a publish. A group
+// retries without copies, unless RetryTo is set.
 func hasPolicy(r *pluginapi.Registration) bool {
 	var o settings.Subscription
 	if err := r.Options.Bind(&o); err == nil && o.Group != "" {

@@ -18,21 +18,21 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/writer"
 )
 
-// faultOf classifies what went wrong with files. A fault stays as it is.
-func faultOf(doing string, err error) *core.Fault {
+// faultOf converts a file error to a fault for the operation op. It returns an existing
+// *core.Fault unchanged.
+func faultOf(op string, err error) *core.Fault {
 	if f, ok := errors.AsType[*core.Fault](err); ok {
 		return f
 	}
-	f := &core.Fault{Code: core.FaultUnavailable, Message: doing + ": " + err.Error()}
+	f := &core.Fault{Code: core.FaultUnavailable, Message: op + ": " + err.Error()}
 	if d := classify(f, err); d != (core.Diagnostic{}) {
-		f.Message, d.Message = doing, cmp.Or(d.Message, err.Error())
+		f.Message, d.Message = op, cmp.Or(d.Message, err.Error())
 		f.Diagnostics = []core.Diagnostic{d}
 	}
 	return f
 }
 
-// classify sets a fault's class and returns the option concerned and what to do,
-// as far as they are known.
+// classify sets f.Code from err. It returns the relevant setting and a fix, if known.
 func classify(f *core.Fault, err error) core.Diagnostic {
 	switch {
 	case is[*reader.PositionError](err):
@@ -41,12 +41,12 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	case is[*reader.Problem](err):
 		p, _ := errors.AsType[*reader.Problem](err)
 		f.Code = problemCode(p)
-	case is[*segment.KindError](err):
+	case is[*segment.NotStreamError](err):
 		f.Code = core.FaultInvalid
 		return core.Diagnostic{Path: "path", Fix: "give the path of a stream file; nothing was written to this one"}
 	case is[*segment.LockedError](err):
 		f.Code = core.FaultConflict
-		return locked(err)
+		return lockedDiagnostic(err)
 	case is[*writer.LimitError](err):
 		f.Code = core.FaultExhausted
 		return core.Diagnostic{Path: "max_bytes", Fix: "raise it, set rotate, or use another file"}
@@ -56,10 +56,10 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	case is[*writer.ExhaustedError](err):
 		f.Code = core.FaultExhausted
 		return core.Diagnostic{Path: "path", Fix: "use another file"}
-	case is[*writer.ForeignError](err):
+	case is[*writer.ExternalChangeError](err):
 		f.Code = core.FaultConflict
 		return core.Diagnostic{Path: "path", Fix: "stop the other writer and restart"}
-	case is[*writer.InTheWayError](err):
+	case is[*writer.NameTakenError](err):
 		f.Code = core.FaultConflict
 		return core.Diagnostic{Path: "path", Fix: "move that file away"}
 	case is[*writer.TornError](err):
@@ -93,8 +93,8 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	return core.Diagnostic{}
 }
 
-// locked says who has the path.
-func locked(err error) core.Diagnostic {
+// lockedDiagnostic describes the holder of the path's lock.
+func lockedDiagnostic(err error) core.Diagnostic {
 	e, _ := errors.AsType[*segment.LockedError](err)
 	holder := cmp.Or(e.Owner, "another owner")
 	if e.PID != 0 {
@@ -113,7 +113,7 @@ func is[T error](err error) bool {
 	return ok
 }
 
-// reportOf tells of something that was found in a file and passed.
+// reportOf converts a problem that the reader found to a report for the host.
 func reportOf(p *reader.Problem) pluginapi.Report {
 	return pluginapi.Report{
 		Fault:    &core.Fault{Code: problemCode(p), Message: p.Error()},
@@ -121,7 +121,7 @@ func reportOf(p *reader.Problem) pluginapi.Report {
 	}
 }
 
-// problemCode is the class of something found in a file.
+// problemCode returns the fault code for a reader problem.
 func problemCode(p *reader.Problem) core.FaultCode {
 	if p.Kind == reader.Gone {
 		return core.FaultNotFound

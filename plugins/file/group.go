@@ -15,66 +15,66 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// group is a key or a pattern that is read with a group. One goroutine calls
-// Receive and Seek, another one Settle and Release.
+// group is a subscription with a consumer group. One goroutine calls Receive and Seek,
+// and another calls Settle and Release.
 type group struct {
-	name     string
-	attempts uint32 // the cap of the registration, 0 = none
-	settings settings.Subscription
-	log      *slog.Logger
-	lost     *pluginapi.LossCounter
-	tracker  *position.Tracker
-	cursor   *reader.Cursor
-	replays  *replays
+	name        string
+	maxAttempts uint32 // the policy's attempt limit; 0 = none
+	settings    settings.Subscription
+	log         *slog.Logger
+	lost        *pluginapi.LossCounter
+	tracker     *position.Tracker
+	cursor      *reader.Cursor
+	replays     *replays
 
-	// Of the goroutine that receives.
-	batcher batcher
-	records []reader.Record // read again
-	marks   []position.Mark
-	entries []*position.Entry
-	caught  bool        // told, and nothing handed out since
-	end     bool        // an end mark stands where the cursor is
-	fresh   bool        // the position is begun with the first record
-	full    bool        // told that the position cannot hold more
-	failed  *core.Fault // why the subscription has ended
+	// Owned by the goroutine that calls Receive.
+	batcher       batcher
+	records       []reader.Record // scratch space for redeliveries
+	refs          []position.RecordRef
+	entries       []*position.Entry
+	caughtUp      bool        // CaughtUp was reported and nothing has been delivered since
+	atEndMark     bool        // the cursor is at a final end mark
+	awaitingStart bool        // a new group's start time has matched no record yet, so no position is saved
+	fullReported  bool        // the MaxUnsettled overflow was reported
+	failed        *core.Fault // the error that ended the subscription
 
-	verdicts []position.Verdict // of the goroutine that settles
-	settled  []int              // their places among the verdicts given
+	verdicts       []position.Verdict // scratch space for Settle
+	verdictIndexes []int              // index of each verdict in Settle's argument
 
-	read    atomic.Bool   // all there is, for now
-	copied  atomic.Bool   // a retry copy was appended since Receive last looked
-	wake    chan struct{} // something to hand out again, or to tell
-	mu      sync.Mutex
-	recall  context.CancelFunc // of a wait for new records, nil = none
-	reports []pluginapi.Report
-	broken  bool // the position cannot be written, which was told
+	atEOF        atomic.Bool   // the cursor has read all current records
+	copyAppended atomic.Bool   // a retry copy was appended since Receive last checked
+	wake         chan struct{} // signals a pending redelivery or report
+	mu           sync.Mutex
+	cancelWait   context.CancelFunc // interrupts the wait for new records; nil if not waiting
+	reports      []pluginapi.Report
+	saveFailing  bool // the last save failed, and the failure was reported
 }
 
-// Profiles say that deliveries are settled one by one and counted.
+// Profiles reports individual acks and native delivery counts.
 func (g *group) Profiles() []core.Capabilities {
 	return []core.Capabilities{capabilitiesOf(g.name, &g.settings)}
 }
 
-// signal lets Receive look again.
+// signal wakes Receive so that it checks the group's state again.
 func (g *group) signal() {
 	select {
 	case g.wake <- struct{}{}:
 	default:
 	}
 	g.mu.Lock()
-	if g.recall != nil {
-		g.recall()
+	if g.cancelWait != nil {
+		g.cancelWait()
 	}
 	g.mu.Unlock()
 }
 
-// Settle notes what is settled, in memory and on disk, and queues what is to be
-// handed out again. An ack that cannot be written is accepted: it is written as
-// soon as that works, and what is acked until then comes again after a crash.
+// Settle saves acks and queues requeued records for redelivery. An ack succeeds even if
+// the save fails. It is then written with the next successful save, and a crash before
+// that redelivers the record.
 func (g *group) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	out := make([]pluginapi.Result, len(vs))
-	g.verdicts, g.settled = g.verdicts[:0], g.settled[:0]
-	again := false
+	g.verdicts, g.verdictIndexes = g.verdicts[:0], g.verdictIndexes[:0]
+	anyRequeued := false
 	for i := range vs {
 		e, ok := vs[i].Handle.(*position.Entry)
 		requeue := vs[i].Kind == core.VerdictRequeue
@@ -82,58 +82,57 @@ func (g *group) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Re
 			out[i].Status = pluginapi.ResultUnsupported
 			continue
 		}
-		again = again || requeue
+		anyRequeued = anyRequeued || requeue
 		g.verdicts = append(g.verdicts, position.Verdict{Entry: e, Requeue: requeue})
-		g.settled = append(g.settled, i)
+		g.verdictIndexes = append(g.verdictIndexes, i)
 	}
-	g.saved(g.tracker.Settle(g.verdicts))
+	g.reportSave(g.tracker.Settle(g.verdicts))
 	for k := range g.verdicts {
-		out[g.settled[k]].Status = pluginapi.ResultDone
+		out[g.verdictIndexes[k]].Status = pluginapi.ResultDone
 		if g.verdicts[k].Outcome == position.Stale {
-			out[g.settled[k]].Status = pluginapi.ResultStale
+			out[g.verdictIndexes[k]].Status = pluginapi.ResultStale
 		}
 	}
 	clear(g.verdicts)
-	if again || g.read.Load() {
+	if anyRequeued || g.atEOF.Load() {
 		g.signal()
 	}
 	return out
 }
 
-// Release leaves deliveries where they are: they come again when the group reads
-// anew.
+// Release leaves deliveries unacked. They are redelivered when the group is reopened.
 func (g *group) Release(handles []any) {
 	for _, h := range handles {
 		if e, ok := h.(*position.Entry); ok {
 			g.tracker.Release(e)
 		}
 	}
-	if g.read.Load() {
+	if g.atEOF.Load() {
 		g.signal()
 	}
 }
 
-// saved takes note of whether the position could be written. That it could not
-// is told once, until it can again; that it was removed is told each time.
-func (g *group) saved(err error) {
-	renewed := is[*position.RenewedError](err)
+// reportSave reports the result of a position save to the host. A run of failures is
+// reported once. A recreated position file is reported every time.
+func (g *group) reportSave(err error) {
+	recreated := is[*position.RecreatedError](err)
 	g.mu.Lock()
-	tell := renewed || err != nil && !g.broken
-	g.broken = err != nil && !renewed
-	if tell {
+	report := recreated || err != nil && !g.saveFailing
+	g.saveFailing = err != nil && !recreated
+	if report {
 		f := positionFault("save the position of group "+g.settings.Group, g.tracker.Path(), err)
-		if g.broken {
+		if g.saveFailing {
 			f.Message += "; until a save succeeds, a crash redelivers the messages acked since the last one"
 		}
 		g.reports = append(g.reports, pluginapi.Report{Fault: f, Position: g.tracker.Path()})
 	}
 	g.mu.Unlock()
-	if tell {
+	if report {
 		g.signal()
 	}
 }
 
-// Seek moves the group. What is unsettled is given up.
+// Seek moves the group's position and forgets its unacked deliveries.
 func (g *group) Seek(ctx context.Context, to pluginapi.Position) error {
 	if err := seek(ctx, g.cursor, g.name, to); err != nil {
 		f := faultOf("seek", err)
@@ -142,30 +141,30 @@ func (g *group) Seek(ctx context.Context, to pluginapi.Position) error {
 		}
 		return f
 	}
-	g.read.Store(false)
-	g.caught, g.end, g.fresh, g.full = false, false, false, false
-	g.saved(g.tracker.Begin(position.Place(g.cursor.Place())))
+	g.atEOF.Store(false)
+	g.caughtUp, g.atEndMark, g.awaitingStart, g.fullReported = false, false, false, false
+	g.reportSave(g.tracker.Reset(position.Place(g.cursor.Place())))
 	return nil
 }
 
-// Finish takes back the counts of what no handler has begun. A delivery whose
-// delayed requeue is held has had its handler, and counts.
+// Finish refunds the attempts of deliveries that no handler started. The deliveries in
+// held wait for a delayed requeue, so they were handled and still count.
 func (g *group) Finish(_ context.Context, held []any) {
-	var begun []*position.Entry
+	var handled []*position.Entry
 	for _, h := range held {
 		if e, ok := h.(*position.Entry); ok {
-			begun = append(begun, e)
+			handled = append(handled, e)
 		}
 	}
-	if err := g.tracker.TakeBack(begun...); err != nil {
+	if err := g.tracker.RefundAttempts(handled...); err != nil {
 		g.log.Warn("failed to save group position", "group", g.settings.Group, "error", err)
 	}
 }
 
-// Close saves the position and lets others read with the group.
+// Close saves and unlocks the group's position.
 func (g *group) Close(context.Context) error {
-	if !g.fresh {
-		g.tracker.Moved(position.Place(g.cursor.Place()))
+	if !g.awaitingStart {
+		g.tracker.Advance(position.Place(g.cursor.Place()))
 	}
 	g.replays.remove(g)
 	g.cursor.Close()

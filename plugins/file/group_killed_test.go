@@ -32,21 +32,21 @@ const groupChild = "LONGSHORE_TEST_GROUP_CHILD"
 func readUntilKilled(path string) {
 	ctx := context.Background()
 	raw, err := pluginapi.EncodeSettings(settings.Settings{Path: path})
-	check(err)
+	validateSettings(err)
 	endpoint, err := file.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions(raw), Endpoint: "child", Generation: 1})
-	check(err)
+	validateSettings(err)
 	endpoint.Inspect(pluginapi.Usage{})
 	conn, err := endpoint.Connect(ctx, nil)
-	check(err)
+	validateSettings(err)
 	options, err := pluginapi.EncodeOptions(settings.Subscription{Group: "billing", Replay: true})
-	check(err)
+	validateSettings(err)
 	sub, err := conn.Subscribe(ctx, pluginapi.Registration{Name: "orders", Options: options})
-	check(err)
+	validateSettings(err)
 	random := rand.New(rand.NewPCG(uint64(os.Getpid()), 7))
 	var hand []pluginapi.Delivery // not settled yet
 	for {
 		got, err := sub.Receive(ctx, pluginapi.Room{Messages: 1 + random.IntN(50), Bytes: 1 << 20})
-		check(err)
+		validateSettings(err)
 		hand = append(hand, got.Deliveries...)
 		say("got", got.Deliveries)
 		if got.CaughtUp {
@@ -78,12 +78,12 @@ func readUntilKilled(path string) {
 		hand = append(hand[:0], hand[n:]...)
 	}
 	fmt.Println("done")
-	check(sub.Close(ctx))
+	validateSettings(sub.Close(ctx))
 	_, err = conn.Close(ctx)
-	check(err)
+	validateSettings(err)
 }
 
-func check(err error) {
+func validateSettings(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func say(what string, ds []pluginapi.Delivery) {
 		fmt.Fprintf(&b, "%s %s %d\n", what, d.Message.Payload, d.Attempt)
 	}
 	_, err := os.Stdout.Write(b.Bytes())
-	check(err)
+	validateSettings(err)
 }
 
 // witness is what a parent knows of what its children have read.

@@ -17,20 +17,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// subscribeGroup opens a key or a pattern at the position of a group.
-func (c *conn) subscribeGroup(ctx context.Context, from *reader.Reader, r *pluginapi.Registration, o settings.Subscription) (pluginapi.Subscription, error) {
-	doing := fmt.Sprintf("subscribe to %s in the group %s", r.Name, o.Group)
+// subscribeGroup opens a subscription at its group's position.
+func (c *conn) subscribeGroup(ctx context.Context, rd *reader.Reader, r *pluginapi.Registration, o settings.Subscription) (pluginapi.Subscription, error) {
+	op := fmt.Sprintf("subscribe to %s in the group %s", r.Name, o.Group)
 	t, err := c.openPosition(ctx, o.Group, r.Name)
 	if err != nil {
-		return nil, positionFault(doing, c.groups, err)
+		return nil, positionFault(op, c.groupsDir, err)
 	}
-	g := &group{name: r.Name, attempts: r.Attempts, settings: o, log: c.log, lost: c.lost, tracker: t, replays: &c.replays, wake: make(chan struct{}, 1)}
-	if err := g.begin(ctx, from); err != nil {
+	g := &group{name: r.Name, maxAttempts: r.Attempts, settings: o, log: c.log, lost: c.lost, tracker: t, replays: &c.replays, wake: make(chan struct{}, 1)}
+	if err := g.openCursor(ctx, rd); err != nil {
 		if g.cursor != nil {
 			g.cursor.Close()
 		}
-		_ = t.Close() // it is as it was, and the first error says why
-		return nil, groupFault(doing, err)
+		_ = t.Close() // the position is unchanged, and err is the relevant error
+		return nil, groupFault(op, err)
 	}
 	if o.Replay {
 		c.replays.add(g)
@@ -38,47 +38,50 @@ func (c *conn) subscribeGroup(ctx context.Context, from *reader.Reader, r *plugi
 	return pluginapi.Held(g, 0), nil
 }
 
-// openPosition opens a position, which a former reader may be about to close.
+// openPosition opens a group's position. It waits briefly for a previous reader to
+// release the lock.
 func (c *conn) openPosition(ctx context.Context, group, name string) (t *position.Tracker, err error) {
-	whileLocked(ctx, func() bool {
-		t, err = position.Open(c.groups, group, name, c.output.options.Owner)
+	retryWhileLocked(ctx, func() bool {
+		t, err = position.Open(c.groupsDir, group, name, c.output.options.Owner)
 		return is[*position.LockedError](err)
 	})
 	return t, err
 }
 
-// begin puts the cursor where the group stands, or where a new one is to begin.
-func (g *group) begin(ctx context.Context, from *reader.Reader) (err error) {
+// openCursor opens the cursor at the saved position, or at the configured start for a
+// new group.
+func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 	match := reader.Pattern(g.name)
-	if g.tracker.Fresh() {
+	if g.tracker.IsNew() {
 		g.log.Info("starting new group", "group", g.settings.Group, "subscription", g.name,
 			"begins_at", cmp.Or(g.settings.Start, settings.Beginning()).String(), "position", g.tracker.Path())
-		if g.cursor, err = from.Cursor(match, startOf(g.settings.Start, reader.Beginning), g.settings.Replay); err != nil {
+		if g.cursor, err = rd.Cursor(match, startOf(g.settings.Start, reader.Beginning), g.settings.Replay); err != nil {
 			return err
 		}
-		// A time holds until there is a record behind it.
-		if g.fresh = g.settings.Start.Kind() == settings.StartTime; g.fresh {
+		// A start time can be in the future, so save no position until a record matches
+		// it.
+		if g.awaitingStart = g.settings.Start.Kind() == settings.StartTime; g.awaitingStart {
 			return nil
 		}
-		if err := g.tracker.Begin(position.Place(g.cursor.Place())); err != nil {
+		if err := g.tracker.Reset(position.Place(g.cursor.Place())); err != nil {
 			return positionFault("create group "+g.settings.Group, g.tracker.Path(), err)
 		}
 		return nil
 	}
 	next := g.tracker.Next()
-	g.cursor, err = from.Cursor(match, reader.Start{Kind: reader.At, At: reader.Place(next)}, g.settings.Replay)
+	g.cursor, err = rd.Cursor(match, reader.Start{Kind: reader.At, At: reader.Place(next)}, g.settings.Replay)
 	if is[*reader.Problem](err) || is[*reader.PositionError](err) {
-		return &misplaced{path: g.tracker.Path(), next: next, cause: err}
+		return &positionMismatchError{path: g.tracker.Path(), next: next, cause: err}
 	}
 	if err != nil {
 		return err
 	}
-	return g.verify(ctx, next)
+	return g.verifyLastRecord(ctx, next)
 }
 
-// verify looks whether the file is the one that was read: a copy of an older
-// state, or one that was written anew, has other records there.
-func (g *group) verify(ctx context.Context, next position.Place) error {
+// verifyLastRecord checks that the last delivered record is still in the file. This
+// detects a file that was recreated or restored from an older backup.
+func (g *group) verifyLastRecord(ctx context.Context, next position.Place) error {
 	last, ok := g.tracker.Last()
 	if !ok {
 		return nil
@@ -87,39 +90,39 @@ func (g *group) verify(ctx context.Context, next position.Place) error {
 	p, problem := errors.AsType[*reader.Problem](err)
 	switch {
 	case problem && p.Kind == reader.Gone && last.Created != next.Created, problem && p.Kind == reader.Damage:
-		return nil // what is behind it is what counts
+		return nil // the record cannot be compared, but later records are still readable
 	case problem, is[*reader.PositionError](err):
-		return &misplaced{path: g.tracker.Path(), next: next, cause: err}
+		return &positionMismatchError{path: g.tracker.Path(), next: next, cause: err}
 	case err != nil:
 		return err
 	case r.Sequence != last.Sequence || r.Time != last.Time:
-		return &misplaced{path: g.tracker.Path(), next: next, cause: fmt.Errorf("the last record that was read, sequence %d at %v, has been replaced", last.Sequence, last.Place)}
+		return &positionMismatchError{path: g.tracker.Path(), next: next, cause: fmt.Errorf("the last record that was read, sequence %d at %v, has been replaced", last.Sequence, last.Place)}
 	}
 	return nil
 }
 
-// misplaced says that a position does not belong to what is there.
-type misplaced struct {
+// positionMismatchError reports that a saved position does not match the stream files.
+type positionMismatchError struct {
 	path  string
 	next  position.Place
 	cause error
 }
 
-func (e *misplaced) Error() string {
+func (e *positionMismatchError) Error() string {
 	return fmt.Sprintf("the group's position, %v, does not match the stream files: %v", e.next, e.cause)
 }
 
-func (e *misplaced) Unwrap() error { return e.cause }
+func (e *positionMismatchError) Unwrap() error { return e.cause }
 
-// groupFault is faultOf for what concerns positions.
-func groupFault(doing string, err error) *core.Fault {
-	f := &core.Fault{Code: core.FaultConflict, Message: doing + ": " + err.Error()}
+// groupFault extends faultOf with the errors of group positions.
+func groupFault(op string, err error) *core.Fault {
+	f := &core.Fault{Code: core.FaultConflict, Message: op + ": " + err.Error()}
 	var fix string
-	var lost *misplaced
+	var mismatch *positionMismatchError
 	var corrupt *position.CorruptError
 	switch {
-	case errors.As(err, &lost):
-		fix = "restore the original stream files, or remove " + lost.path + " to reset the group"
+	case errors.As(err, &mismatch):
+		fix = "restore the original stream files, or remove " + mismatch.path + " to reset the group"
 	case is[*position.LockedError](err):
 		fix = "stop the other reader, or use another group"
 	case errors.As(err, &corrupt):
@@ -127,23 +130,23 @@ func groupFault(doing string, err error) *core.Fault {
 	case is[*position.NameError](err):
 		f.Code, fix = core.FaultInvalid, groupFix
 	default:
-		return faultOf(doing, err)
+		return faultOf(op, err)
 	}
 	f.Diagnostics = []core.Diagnostic{{Path: "group", Fix: fix}}
 	return f
 }
 
-// positionFault is groupFault for what goes wrong with the files of positions, at
-// a path.
-func positionFault(doing, path string, err error) *core.Fault {
-	f := groupFault(doing, err)
-	if len(f.Diagnostics) > 0 && f.Diagnostics[0].Path == "group" || is[*position.RenewedError](err) {
+// positionFault is like groupFault, but attributes file system errors at path to the
+// groups setting.
+func positionFault(op, path string, err error) *core.Fault {
+	f := groupFault(op, err)
+	if len(f.Diagnostics) > 0 && f.Diagnostics[0].Path == "group" || is[*position.RecreatedError](err) {
 		return f
 	}
 	if errors.Is(err, unix.ENOTDIR) {
 		f.Code = core.FaultInvalid
 	}
-	f.Message = doing
+	f.Message = op
 	f.Diagnostics = []core.Diagnostic{{
 		Path: "settings.groups", Message: err.Error(),
 		Fix: "let this user create directories and files at " + path + " and check for free disk space, or set groups to another directory",

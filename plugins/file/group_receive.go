@@ -16,31 +16,31 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// movePause is how long the position may stay behind where there is nothing for
-// the group: files in between may be removed.
-const movePause = time.Second
+// idleSaveInterval is how often a group saves its position while no records match.
+// Otherwise the position could stay in a rotated file that is later removed.
+const idleSaveInterval = time.Second
 
-// Receive hands out what came back, then what is new. A replay has caught up,
-// and a stream with an end mark has ended, when nothing of it is with the host
-// any more: what is handed back until then comes in this run.
+// Receive returns redeliveries first, then new records. It reports the end of a replay
+// or an end mark only when no delivery is in flight, so that requeued records are
+// retried in the same run.
 func (g *group) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	if g.failed != nil {
 		return pluginapi.Batch{}, g.failed
 	}
 	for {
-		if g.copied.Swap(false) {
+		if g.copyAppended.Swap(false) {
 			g.cursor.Resume()
-			g.read.Store(false)
-			g.caught = false
+			g.atEOF.Store(false)
+			g.caughtUp = false
 		}
-		b, err := g.again(ctx, room)
+		b, err := g.redeliver(ctx, room)
 		if err == nil && len(b.Deliveries)+len(b.Reports) == 0 {
-			if g.read.Load() && g.tracker.Idle() && (g.end || !g.caught) {
-				return g.done()
+			if g.atEOF.Load() && g.tracker.Idle() && (g.atEndMark || !g.caughtUp) {
+				return g.finalBatch()
 			}
-			err = g.more(ctx, room, &b)
+			err = g.receiveNew(ctx, room, &b)
 		}
-		b.Reports = append(b.Reports, g.told()...)
+		b.Reports = append(b.Reports, g.takeReports()...)
 		switch {
 		case ctx.Err() != nil:
 			return b, context.Cause(ctx)
@@ -52,17 +52,18 @@ func (g *group) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Bat
 	}
 }
 
-// done says that all there is was handed out and settled.
-func (g *group) done() (pluginapi.Batch, error) {
-	if g.end {
+// finalBatch reports that all records are delivered and settled: io.EOF at an end mark,
+// and CaughtUp otherwise.
+func (g *group) finalBatch() (pluginapi.Batch, error) {
+	if g.atEndMark {
 		return pluginapi.Batch{}, io.EOF
 	}
-	g.caught = true
+	g.caughtUp = true
 	return pluginapi.Batch{CaughtUp: true}, nil
 }
 
-// told takes the reports of what happened meanwhile.
-func (g *group) told() []pluginapi.Report {
+// takeReports returns and clears the pending reports.
+func (g *group) takeReports() []pluginapi.Report {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	rs := g.reports
@@ -70,43 +71,43 @@ func (g *group) told() []pluginapi.Report {
 	return rs
 }
 
-// again hands out what came back, each record from its place.
-func (g *group) again(ctx context.Context, room pluginapi.Room) (b pluginapi.Batch, err error) {
-	most, bytes := min(room.Messages, maxBatch), min(room.Bytes, maxBatchBytes)
+// redeliver rereads queued records from the file and returns them as a batch.
+func (g *group) redeliver(ctx context.Context, room pluginapi.Room) (b pluginapi.Batch, err error) {
+	limit, bytes := min(room.Messages, maxBatch), min(room.Bytes, maxBatchBytes)
 	g.records, g.entries = g.records[:0], g.entries[:0]
-	for len(g.records) < most && bytes > 0 && len(b.Reports) < maxBatch {
-		e := g.tracker.Waiting()
+	for len(g.records) < limit && bytes > 0 && len(b.Reports) < maxBatch {
+		e := g.tracker.PeekRedelivery()
 		if e == nil {
 			break
 		}
 		r, rerr := g.cursor.Read(ctx, reader.Place(e.Place))
-		if rerr != nil || !reads(g.name, r.Key) {
-			report, gone := lost(e.Place, &r, rerr)
+		if rerr != nil || !matchesKey(g.name, r.Key) {
+			report, gone := lostRecordReport(e.Place, &r, rerr)
 			if !gone {
 				err = rerr
 				break
 			}
 			b.Reports = append(b.Reports, report)
-			g.tracker.Drop()
+			g.tracker.DropRedelivery()
 			g.lost.Add(1)
 			continue
 		}
 		bytes -= int64(len(r.Payload))
 		g.records = append(g.records, r)
-		g.entries = append(g.entries, g.tracker.Again())
+		g.entries = append(g.entries, g.tracker.Redeliver())
 	}
 	if len(g.records) > 0 {
-		g.saved(g.tracker.Save())
+		g.reportSave(g.tracker.Save())
 		b.Deliveries, _, _ = g.batcher.deliveries(g.records)
-		g.handed(b.Deliveries)
+		g.attachEntries(b.Deliveries)
 		clear(g.records)
 	}
 	return b, err
 }
 
-// lost reports a record that was to come again and is not there any more, or
-// not whole. It reports false where reading failed for another reason.
-func lost(at position.Place, r *reader.Record, err error) (pluginapi.Report, bool) {
+// lostRecordReport returns the report for a queued record that is missing, damaged or
+// replaced. It returns false for any other read error.
+func lostRecordReport(at position.Place, r *reader.Record, err error) (pluginapi.Report, bool) {
 	if p, ok := errors.AsType[*reader.Problem](err); ok {
 		return reportOf(p), true
 	}
@@ -122,47 +123,47 @@ func lost(at position.Place, r *reader.Record, err error) (pluginapi.Report, boo
 	return pluginapi.Report{}, false
 }
 
-// more waits for new records, problems, the end, or for something to hand out
-// again.
-func (g *group) more(ctx context.Context, room pluginapi.Room, b *pluginapi.Batch) error {
-	if room.Messages <= 0 || room.Bytes <= 0 || g.caught {
+// receiveNew waits for new records, problems or the end of the stream, and adds them to
+// b. It returns early if signal is called.
+func (g *group) receiveNew(ctx context.Context, room pluginapi.Room, b *pluginapi.Batch) error {
+	if room.Messages <= 0 || room.Bytes <= 0 || g.caughtUp {
 		select {
 		case <-g.wake:
 		case <-ctx.Done():
 		}
 		return nil
 	}
-	got, err := g.next(ctx, room)
+	got, err := g.readNext(ctx, room)
 	switch {
 	case len(got.Records) > 0:
-		g.deliver(got.Records)
-		g.saved(g.tracker.Save())
-		b.Deliveries, b.Memory = g.batcher.read(g.cursor, got.Records)
-		g.handed(b.Deliveries)
-	case !g.fresh:
-		g.tracker.Moved(position.Place(g.cursor.Place()))
-		g.saved(g.tracker.Save())
+		g.trackDeliveries(got.Records)
+		g.reportSave(g.tracker.Save())
+		b.Deliveries, b.Memory = g.batcher.fromCursor(g.cursor, got.Records)
+		g.attachEntries(b.Deliveries)
+	case !g.awaitingStart:
+		g.tracker.Advance(position.Place(g.cursor.Place()))
+		g.reportSave(g.tracker.Save())
 	}
 	for _, p := range got.Problems {
 		b.Reports = append(b.Reports, reportOf(p))
 	}
 	if got.CaughtUp || got.Ended {
-		g.end = got.Ended
-		g.read.Store(true)
+		g.atEndMark = got.Ended
+		g.atEOF.Store(true)
 	}
 	return err
 }
 
-// next waits for the reader, unless Receive is to look again.
-func (g *group) next(ctx context.Context, room pluginapi.Room) (reader.Batch, error) {
-	waiting, cancel := context.WithTimeout(ctx, movePause)
+// readNext calls the cursor's Next, but returns after signal or idleSaveInterval.
+func (g *group) readNext(ctx context.Context, room pluginapi.Room) (reader.Batch, error) {
+	waiting, cancel := context.WithTimeout(ctx, idleSaveInterval)
 	defer cancel()
 	g.mu.Lock()
-	g.recall = cancel
+	g.cancelWait = cancel
 	g.mu.Unlock()
 	defer func() {
 		g.mu.Lock()
-		g.recall = nil
+		g.cancelWait = nil
 		g.mu.Unlock()
 	}()
 	select {
@@ -170,29 +171,29 @@ func (g *group) next(ctx context.Context, room pluginapi.Room) (reader.Batch, er
 		return reader.Batch{}, nil
 	default:
 	}
-	got, err := g.cursor.Next(waiting, g.batcher.room(room.Messages), min(room.Bytes, maxBatchBytes))
+	got, err := g.cursor.Next(waiting, g.batcher.limit(room.Messages), min(room.Bytes, maxBatchBytes))
 	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
-		return got, nil // called back by signal, or to note how far it is
+		return got, nil // interrupted by signal or idleSaveInterval
 	}
 	return got, err
 }
 
-// deliver notes records that are handed out for the first time.
-func (g *group) deliver(records []reader.Record) {
-	if g.fresh {
-		g.fresh = false
-		g.saved(g.tracker.Begin(position.Place(records[0].At)))
+// trackDeliveries adds first deliveries to the tracker.
+func (g *group) trackDeliveries(records []reader.Record) {
+	if g.awaitingStart {
+		g.awaitingStart = false
+		g.reportSave(g.tracker.Reset(position.Place(records[0].At)))
 	}
-	g.marks = g.marks[:0]
+	g.refs = g.refs[:0]
 	for i := range records {
 		r := &records[i]
-		g.marks = append(g.marks, position.Mark{Place: position.Place(r.At), Sequence: r.Sequence, Time: r.Time})
+		g.refs = append(g.refs, position.RecordRef{Place: position.Place(r.At), Sequence: r.Sequence, Time: r.Time})
 	}
-	g.entries = g.tracker.Deliver(g.entries[:0], g.marks, position.Place(g.cursor.Place()))
-	g.read.Store(false)
-	g.end = false
-	if g.tracker.Full() && !g.full {
-		g.full = true
+	g.entries = g.tracker.Deliver(g.entries[:0], g.refs, position.Place(g.cursor.Place()))
+	g.atEOF.Store(false)
+	g.atEndMark = false
+	if g.tracker.Full() && !g.fullReported {
+		g.fullReported = true
 		g.mu.Lock()
 		g.reports = append(g.reports, pluginapi.Report{
 			Fault: fault.Refusal(core.FaultExhausted, "group %s has %d unacked records, more than its position file can track; later records are redelivered after a restart even if acked",
@@ -203,25 +204,25 @@ func (g *group) deliver(records []reader.Record) {
 	}
 }
 
-// handed completes the deliveries of entries, once the position says that they
-// are handed out.
-func (g *group) handed(ds []pluginapi.Delivery) {
+// attachEntries sets each delivery's handle, identity and attempt from g.entries. Call
+// it after saving the position.
+func (g *group) attachEntries(ds []pluginapi.Delivery) {
 	for i := range ds {
 		d := &ds[i]
 		d.Handle, d.Identity = g.entries[i], d.Position
 		d.Attempt = g.attempt(g.entries[i].Attempt, d.Message.Headers)
 	}
-	g.caught = false
+	g.caughtUp = false
 }
 
-// attempt is the number of a delivery. A record that is a copy itself, of a run
-// without a group, counts the deliveries that its header tells of, but is at its
-// cap at most when it is handed out for the first time: a dead letter with a
-// count of its own is handled once, as without a group.
-func (g *group) attempt(handed uint32, hs core.Headers) uint32 {
+// attempt returns a delivery's attempt number: the group's delivery count plus the
+// count header of a retry copy. The header's share is capped so that the first delivery
+// never exceeds maxAttempts. A dead letter with a high count is then handled once, as
+// it is without a group.
+func (g *group) attempt(delivered uint32, hs core.Headers) uint32 {
 	copies, _ := hs.Count()
-	if g.attempts > 0 {
-		copies = min(copies, uint64(g.attempts)-1)
+	if g.maxAttempts > 0 {
+		copies = min(copies, uint64(g.maxAttempts)-1)
 	}
-	return uint32(min(uint64(handed)+min(copies, math.MaxUint32), math.MaxUint32))
+	return uint32(min(uint64(delivered)+min(copies, math.MaxUint32), math.MaxUint32))
 }

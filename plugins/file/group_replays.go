@@ -29,8 +29,8 @@ func (r *replays) remove(g *group) {
 	r.groups = slices.DeleteFunc(r.groups, func(other *group) bool { return other == g })
 }
 
-// watch wraps the receipt callback of msgs, so that a copy wakes the groups that read it.
-func (r *replays) watch(msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) func(int, pluginapi.Receipt) {
+// wrapDone wraps the receipt callback of msgs, so that a copy wakes the groups that read it.
+func (r *replays) wrapDone(msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) func(int, pluginapi.Receipt) {
 	var keys []string // a receipt can arrive after msgs is reused
 	for i := range msgs {
 		if msgs[i].Purpose == pluginapi.PurposeRetry {
@@ -55,8 +55,8 @@ func (r *replays) wake(key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, g := range r.groups {
-		if reads(g.name, key) {
-			g.copied.Store(true)
+		if matchesKey(g.name, key) {
+			g.copyAppended.Store(true)
 			g.signal()
 		}
 	}

@@ -154,7 +154,7 @@ func serveUntilKilled(path string) {
 		fmt.Println("received")
 		select {}
 	})
-	check(h.Run(context.Background()))
+	validateSettings(h.Run(context.Background()))
 }
 
 // Killing the host counts an attempt for every delivered message. The default window

@@ -19,16 +19,16 @@ func TestGroupThatCannotBeSaved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := tracker.Begin(position.Place{Created: 1, Offset: 128}); err != nil {
+	if err := tracker.Reset(position.Place{Created: 1, Offset: 128}); err != nil {
 		t.Fatal(err)
 	}
 	if err := tracker.Close(); err != nil { // no write works any more
 		t.Fatal(err)
 	}
 	g := &group{name: "orders", settings: settings.Subscription{Group: "billing"}, tracker: tracker, wake: make(chan struct{}, 1)}
-	marks := []position.Mark{{Place: position.Place{Created: 1, Offset: 128}}, {Place: position.Place{Created: 1, Offset: 200}}}
+	marks := []position.RecordRef{{Place: position.Place{Created: 1, Offset: 128}}, {Place: position.Place{Created: 1, Offset: 200}}}
 	es := tracker.Deliver(nil, marks, position.Place{Created: 1, Offset: 300})
-	g.saved(tracker.Save())
+	g.reportSave(tracker.Save())
 	for _, e := range es {
 		if r := g.Settle(t.Context(), []pluginapi.Verdict{{Handle: e, Kind: core.VerdictAck}}); r[0].Status != pluginapi.ResultDone {
 			t.Errorf("ack: %+v", r)
@@ -38,9 +38,9 @@ func TestGroupThatCannotBeSaved(t *testing.T) {
 	if err != nil || len(got.Reports) != 1 || got.Reports[0].Position != tracker.Path() {
 		t.Fatalf("received %+v, %v", got, err)
 	}
-	g.saved(nil)
-	g.saved(tracker.Save())
-	if rs := g.told(); len(rs) != 1 {
+	g.reportSave(nil)
+	g.reportSave(tracker.Save())
+	if rs := g.takeReports(); len(rs) != 1 {
 		t.Errorf("%d reports of the second time", len(rs))
 	}
 	if r := g.Settle(t.Context(), []pluginapi.Verdict{{Handle: es[0], Kind: core.VerdictReject}, {Handle: 7, Kind: core.VerdictAck}}); r[0].Status != pluginapi.ResultUnsupported || r[1].Status != pluginapi.ResultUnsupported {
@@ -57,10 +57,10 @@ func TestGroupWhosePositionIsRemoved(t *testing.T) {
 	}
 	g := &group{name: "orders", settings: settings.Subscription{Group: "billing"}, tracker: tracker, wake: make(chan struct{}, 1)}
 	for range 2 {
-		g.saved(&position.RenewedError{Path: tracker.Path()})
+		g.reportSave(&position.RecreatedError{Path: tracker.Path()})
 	}
-	rs := g.told()
-	if len(rs) != 2 || g.broken || strings.Contains(rs[0].Fault.Error(), "redelivers") || !strings.Contains(rs[0].Fault.Error(), "recreated") {
+	rs := g.takeReports()
+	if len(rs) != 2 || g.saveFailing || strings.Contains(rs[0].Fault.Error(), "redelivers") || !strings.Contains(rs[0].Fault.Error(), "recreated") {
 		t.Errorf("reports %+v", rs)
 	}
 	if err := tracker.Close(); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// Inspect says what each subscription and destination can do, and refuses names
-// and options that cannot work.
+// Inspect reports the capabilities of each subscription and destination, and rejects
+// invalid names and options.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	e.usage = u
 	var in pluginapi.Inspection
@@ -27,14 +27,14 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// inspectRegistration says what one subscription can do. taken holds the
-// positions of those before it.
+// inspectRegistration checks one subscription and reports its capabilities. taken holds
+// the group positions that earlier subscriptions use.
 func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) pluginapi.RegistrationReport {
 	var report pluginapi.RegistrationReport
 	add := func(option, message, fix string) {
 		report.Findings = append(report.Findings, pluginapi.Finding{Option: option, Message: message, Fix: fix})
 	}
-	if message, fix := badPattern(r.Name); message != "" {
+	if message, fix := checkPattern(r.Name); message != "" {
 		add("name", message, fix)
 	}
 	var o settings.Subscription
@@ -50,14 +50,14 @@ func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) plugi
 	if len(report.Findings) > 0 {
 		return report
 	}
-	if o.Start.Kind() == settings.StartSequence && !exact(r.Name) {
-		add("start", "sequences are counted per key, and "+shown(r.Name)+" reads several",
+	if o.Start.Kind() == settings.StartSequence && !isExactKey(r.Name) {
+		add("start", "sequences are counted per key, and "+quoteName(r.Name)+" reads several",
 			"start at a timestamp, or subscribe to one key")
 	}
 	switch position := o.Group + "/" + r.Name; {
 	case o.Group == "":
-	case badGroup(o.Group) != "":
-		add("group", badGroup(o.Group), groupFix)
+	case checkGroup(o.Group) != "":
+		add("group", checkGroup(o.Group), groupFix)
 	case taken[position]:
 		add("group", fmt.Sprintf("another subscription here reads %s in the group %s: a group position allows only one reader", r.Name, o.Group),
 			"give one of them another group, or handle its messages in one subscription")
@@ -71,7 +71,7 @@ func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) plugi
 			Fix:     "choose another start, or remove replay to read new records",
 		})
 	}
-	if grows(r, &o) {
+	if replayAppendsCopies(r, &o) {
 		report.Findings = append(report.Findings, pluginapi.Finding{
 			Warning: true, Option: "replay",
 			Message: "a failed message is appended as a copy, so the next replay reads both the original and the copy",
@@ -82,57 +82,58 @@ func inspectRegistration(r *pluginapi.Registration, taken map[string]bool) plugi
 	return report
 }
 
-// grows reports whether each replay of what fails makes the file longer by copies
-// under the key that it reads.
-func grows(r *pluginapi.Registration, o *settings.Subscription) bool {
+// replayAppendsCopies reports whether r is a replay whose retries append copies to the
+// key that it reads. Each such replay can grow the file.
+func replayAppendsCopies(r *pluginapi.Registration, o *settings.Subscription) bool {
 	copies := r.Attempts > 1 || r.Attempts == 0 && (r.Elapsed > 0 || r.Backoff > 0 && r.DeadLetter == "")
 	return o.Replay && o.Group == "" && r.RetryTo == "" && copies
 }
 
-// groupFix is what to do about a bad group name.
+// groupFix is the advice for an invalid group name.
 const groupFix = "use up to 249 letters, digits, dots, underscores and hyphens, and not only dots"
 
-// badGroup says why a group cannot have a name, "" when it can: it is the name
-// of a folder.
-func badGroup(name string) string {
-	if message, _ := badKey(name); message != "" || strings.Trim(name, ".") == "" {
-		return shown(name) + " is not a valid group name"
+// checkGroup returns an error message for an invalid group name, or "". The name must
+// also be usable as a directory name.
+func checkGroup(name string) string {
+	if message, _ := checkKey(name); message != "" || strings.Trim(name, ".") == "" {
+		return quoteName(name) + " is not a valid group name"
 	}
 	return ""
 }
 
-// inspectTarget says what one destination can do and which subscriptions read
-// it. A replay does not in this run; the next one does.
+// inspectTarget reports a destination's capabilities and the subscriptions that read
+// it. That includes replays, which might read the new records only in their next run.
 func (e *endpoint) inspectTarget(t *pluginapi.Target, rs []pluginapi.Registration) pluginapi.TargetReport {
 	report := pluginapi.TargetReport{Publishing: publishing(e.settings.Fsync)}
-	if message, fix := badKey(t.Name); message != "" {
+	if message, fix := checkKey(t.Name); message != "" {
 		report.Findings = []pluginapi.Finding{{Option: "name", Message: message, Fix: fix}}
 		return report
 	}
 	for i := range rs {
 		r := &rs[i]
-		if message, _ := badPattern(r.Name); message != "" || !reads(r.Name, t.Name) {
+		if message, _ := checkPattern(r.Name); message != "" || !matchesKey(r.Name, t.Name) {
 			continue
 		}
 		report.ReturnsTo = append(report.ReturnsTo, r.ID)
-		if exact(r.Name) {
+		if isExactKey(r.Name) {
 			report.Exactly = append(report.Exactly, r.ID)
 		}
 	}
 	return report
 }
 
-// capabilitiesOf are those of a subscription by its name and options.
+// capabilitiesOf returns the capabilities of a subscription with the given name and
+// options.
 func capabilitiesOf(name string, o *settings.Subscription) core.Capabilities {
 	address := ""
-	if exact(name) {
+	if isExactKey(name) {
 		address = name
 	}
 	return capabilities(address, o.Group != "")
 }
 
-// capabilities are those of a subscription with an address, as its source can do
-// by itself: with a group what is handed back comes again at once.
+// capabilities returns a subscription's native capabilities, before pluginapi.Held adds
+// delayed requeues. Only a group supports acks and requeues.
 func capabilities(address string, group bool) core.Capabilities {
 	if !group {
 		return core.Capabilities{Address: address, Order: core.OrderTotal}
@@ -143,7 +144,7 @@ func capabilities(address string, group bool) core.Capabilities {
 	}
 }
 
-// publishing is what every destination can do.
+// publishing returns the capabilities that all destinations share.
 func publishing(fsync string) core.Publishing {
 	p := core.Publishing{
 		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true,

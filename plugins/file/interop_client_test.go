@@ -145,15 +145,15 @@ func TestFilesAreTheClients(t *testing.T) {
 					if seed == 0 { // ends at a beacon's place
 						entries = append(entries[:0], writer.Entry{Key: "k", Payload: make([]byte, 1024-128-52-33)})
 					}
-					same(t, interval, endMark, entries)
+					sameMemory(t, interval, endMark, entries)
 				})
 			}
 		}
 	}
 }
 
-// same writes entries by the client and, with its clock, by longshore.
-func same(t *testing.T, interval uint32, endMark bool, entries []writer.Entry) {
+// sameMemory writes entries by the client and, with its clock, by longshore.
+func sameMemory(t *testing.T, interval uint32, endMark bool, entries []writer.Entry) {
 	t.Helper()
 	theirs := filepath.Join(t.TempDir(), "orders.ss")
 	interop.Write(t, theirs, interop.WriteOptions{Interval: interval, EndMark: endMark}, append([]interop.Record{primer}, asRecords(entries)...)...)

@@ -313,7 +313,7 @@ func TestTornHeader(t *testing.T) {
 	if err := os.Truncate(path, 60); err != nil {
 		t.Fatal(err)
 	}
-	var kind *segment.KindError
+	var kind *segment.NotStreamError
 	if _, err := writer.Open(t.Context(), path, writer.Options{}); !errors.As(err, &kind) || kind.Path != path {
 		t.Errorf("got %v, want a *segment.KindError", err)
 	}

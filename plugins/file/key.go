@@ -12,64 +12,65 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/streamkey"
 )
 
-// The fixes of bad names.
+// Advice for invalid names.
 const (
-	keyFix     = streamkey.Fix
-	patternFix = keyFix + "; a trailing * matches all keys with that prefix"
-	ownFix     = "use another key"
+	keyFix         = streamkey.Fix
+	patternFix     = keyFix + "; a trailing * matches all keys with that prefix"
+	reservedKeyFix = "use another key"
 )
 
-// badKey says why nothing can be published under a name, "" when it can.
-func badKey(name string) (message, fix string) {
+// checkKey validates a destination name. It returns empty strings if the name is valid.
+func checkKey(name string) (message, fix string) {
 	switch {
 	case !format.ValidKey(name):
-		return shown(name) + " is not a valid stream key", keyFix
+		return quoteName(name) + " is not a valid stream key", keyFix
 	case name == format.PrimeKey || name == format.EndKey:
-		return name + " is reserved by the file format", ownFix
+		return name + " is reserved by the file format", reservedKeyFix
 	}
 	return "", ""
 }
 
-// badPattern says why a name cannot be read, "" when it can.
-func badPattern(name string) (message, fix string) {
+// checkPattern validates a subscription name. It returns empty strings if the name is
+// valid.
+func checkPattern(name string) (message, fix string) {
 	prefix, pattern := strings.CutSuffix(name, "*")
 	switch {
 	case !pattern:
-		if message, fix = badKey(name); fix == keyFix {
+		if message, fix = checkKey(name); fix == keyFix {
 			fix = patternFix
 		}
 		return message, fix
 	case prefix != "" && !format.ValidKey(prefix):
-		return shown(name) + " is not a valid stream key pattern", patternFix
+		return quoteName(name) + " is not a valid stream key pattern", patternFix
 	}
 	return "", ""
 }
 
-// exact reports whether a legal name stands for one key.
-func exact(name string) bool { return !strings.HasSuffix(name, "*") }
+// isExactKey reports whether a valid subscription name is a single key, not a pattern.
+func isExactKey(name string) bool { return !strings.HasSuffix(name, "*") }
 
-// reads reports whether a subscription with a legal name reads a key.
-func reads(name, key string) bool {
+// matchesKey reports whether the subscription with the valid name reads key.
+func matchesKey(name, key string) bool {
 	if prefix, pattern := strings.CutSuffix(name, "*"); pattern {
 		return strings.HasPrefix(key, prefix) && key != format.PrimeKey && key != format.EndKey
 	}
 	return name == key
 }
 
-// shown is a name in a message, cut where it is long.
-func shown(name string) string {
-	const most = 300
-	if len(name) > most {
-		return fmt.Sprintf("%q... (%d bytes)", name[:most], len(name))
+// quoteName quotes a name for an error message, truncating a long one.
+func quoteName(name string) string {
+	const limit = 300
+	if len(name) > limit {
+		return fmt.Sprintf("%q... (%d bytes)", name[:limit], len(name))
 	}
 	return strconv.Quote(name)
 }
 
-// keyFault is the fault of a bad name.
-func keyFault(doing, message, fix string) *core.Fault {
+// keyFault returns the fault for an invalid key or pattern.
+func keyFault(op, message, fix string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultInvalid,
-		Message:     doing,
+		Message:     op,
 		Diagnostics: []core.Diagnostic{{Path: "name", Message: message, Fix: fix}},
 	}
 }

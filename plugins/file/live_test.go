@@ -31,7 +31,7 @@ func TestKeysAndPatterns(t *testing.T) {
 		var got []string
 		for _, d := range ds {
 			got = append(got, d.Message.Name+" "+string(d.Message.Payload))
-			if d.PublishedAt.UnixMilli() <= formattest.Born || len(d.Position) == 0 {
+			if d.PublishedAt.UnixMilli() <= formattest.CreatedAt || len(d.Position) == 0 {
 				t.Errorf("%s: delivery %+v", name, d)
 			}
 		}
@@ -156,7 +156,7 @@ func TestReplacedFileIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := formattest.New(format.DefaultInterval)
-	f.Header.Created = formattest.Born + 1000
+	f.Header.Created = formattest.CreatedAt + 1000
 	f.Prime()
 	f.Add("k", "new")
 	if err := os.WriteFile(path+".new", f.Bytes, 0o600); err != nil {

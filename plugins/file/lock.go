@@ -9,20 +9,20 @@ import (
 
 const (
 	// lockWait outlasts the plugin of a killed host, which exits within a second.
-	lockWait  = 2 * time.Second
-	lockPause = 5 * time.Millisecond
+	lockWait          = 2 * time.Second
+	lockRetryInterval = 5 * time.Millisecond
 )
 
-// whileLocked calls try until it reports false, for at most lockWait. It uses at most half
+// retryWhileLocked calls try until it reports false, for at most lockWait. It uses at most half
 // of the time that ctx has left, so that the caller can still report who holds the lock.
-func whileLocked(ctx context.Context, try func() (locked bool)) {
+func retryWhileLocked(ctx context.Context, try func() (locked bool)) {
 	wait := lockWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
 	}
-	pause := time.NewTicker(lockPause)
+	pause := time.NewTicker(lockRetryInterval)
 	defer pause.Stop()
-	// The last try starts after the end, in case this process was stalled.
+	// Make the last attempt after the deadline, in case this process was stalled.
 	for end, last := time.Now().Add(wait), false; try() && !last; last = !time.Now().Before(end) {
 		select {
 		case <-pause.C:

@@ -129,7 +129,7 @@ func TestReaderStartsDuringRotation(t *testing.T) {
 	})
 	defer all.Wait()
 	for n := 0; ctx.Err() == nil; n++ {
-		b := open(t, settings.Settings{Path: path, ExistingOnly: n%2 == 0}, reads("k"))
+		b := open(t, settings.Settings{Path: path, ExistingOnly: n%2 == 0}, matchesKey("k"))
 		b.closeSub(b.subscribe("k", []settings.Subscription{{}, {Replay: true}, billing}[n%3]))
 		b.end()
 	}
@@ -137,10 +137,10 @@ func TestReaderStartsDuringRotation(t *testing.T) {
 
 func TestExistingOnlyReadsBetweenTheRenamesOfARotation(t *testing.T) {
 	path := written(t, "k 1")
-	if err := os.Rename(path, segment.Rotated(path, 1)); err != nil {
+	if err := os.Rename(path, segment.RotatedPath(path, 1)); err != nil {
 		t.Fatal(err)
 	}
-	b := open(t, settings.Settings{Path: path, ExistingOnly: true}, reads("k"))
+	b := open(t, settings.Settings{Path: path, ExistingOnly: true}, matchesKey("k"))
 	s := b.subscribe("k", settings.Subscription{Replay: true})
 	defer b.closeSub(s)
 	ds, _ := b.take(s, 1)

@@ -23,22 +23,22 @@ type output struct {
 	options writer.Options
 	retried atomic.Bool // a retry copy was published
 
-	turn   chan struct{} // held by whoever uses what follows
-	writer *writer.Writer
-	closed bool
-	rival  segment.LockedError // the holder that outlasted the last wait; later publishes do not wait for it
+	sem        chan struct{} // a cancelable mutex that guards the fields below
+	writer     *writer.Writer
+	closed     bool
+	lastHolder segment.LockedError // the holder that outlasted the last wait; later publishes do not wait for it
 
-	entries []writer.Entry // of the last batch, used again
+	entries []writer.Entry // scratch space, reused between batches
 }
 
-// newOutput returns an output that has no writer yet. written is called behind
-// every batch.
-func newOutput(e *endpoint, path string, written func()) *output {
-	return &output{path: path, options: writerOptions(e, written), turn: make(chan struct{}, 1)}
+// newOutput returns an output that has no writer yet. onWrite is called after every
+// write.
+func newOutput(e *endpoint, path string, onWrite func()) *output {
+	return &output{path: path, options: writerOptions(e, onWrite), sem: make(chan struct{}, 1)}
 }
 
-// writerOptions are the settings as the writer takes them.
-func writerOptions(e *endpoint, written func()) writer.Options {
+// writerOptions converts the endpoint's settings to writer options.
+func writerOptions(e *endpoint, onWrite func()) writer.Options {
 	s := &e.settings
 	o := writer.Options{
 		Existing: s.ExistingOnly, EndMark: s.EndWithEOS,
@@ -46,7 +46,7 @@ func writerOptions(e *endpoint, written func()) writer.Options {
 		Sync: writer.SyncNone, SyncEvery: time.Duration(s.FsyncInterval),
 		RotateBytes: s.Rotate.Bytes, RotateAge: time.Duration(s.Rotate.Age), Keep: s.Rotate.Keep,
 		RefuseTorn: s.TornTail == settings.TornTailRefuse,
-		Owner:      "endpoint " + e.name, Now: e.transport.now, Logger: e.log, Written: written,
+		Owner:      "endpoint " + e.name, Now: e.transport.now, Logger: e.log, OnWrite: onWrite,
 	}
 	switch s.Fsync {
 	case settings.FsyncInterval:
@@ -57,24 +57,24 @@ func writerOptions(e *endpoint, written func()) writer.Options {
 	return o
 }
 
-// take waits for the turn.
-func (o *output) take(ctx context.Context) error {
+// lock acquires o.sem, or fails if ctx ends while it waits.
+func (o *output) lock(ctx context.Context) error {
 	select {
-	case o.turn <- struct{}{}:
+	case o.sem <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case o.turn <- struct{}{}:
+	case o.sem <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func (o *output) give() { <-o.turn }
+func (o *output) unlock() { <-o.sem }
 
-// open opens the writer, if that is not done; the turn is held.
+// open opens the writer if it is not open yet. The caller holds o.sem, or is Connect.
 func (o *output) open(ctx context.Context) error {
 	if o.closed {
 		return fault.Closed("publish")
@@ -84,7 +84,7 @@ func (o *output) open(ctx context.Context) error {
 	}
 	w, err := o.openWriter(ctx)
 	if errors.Is(err, fs.ErrNotExist) && o.options.Existing {
-		return missing(o.path)
+		return missingFileFault(o.path)
 	}
 	if err != nil {
 		return faultOf("open "+o.path+" to write for "+o.options.Owner, err)
@@ -97,26 +97,26 @@ func (o *output) open(ctx context.Context) error {
 // a reader that creates the file, a one-off publisher, the plugin of a killed host.
 func (o *output) openWriter(ctx context.Context) (w *writer.Writer, err error) {
 	var held *segment.LockedError
-	whileLocked(ctx, func() bool {
+	retryWhileLocked(ctx, func() bool {
 		w, err = writer.Open(ctx, o.path, o.options)
 		held, _ = errors.AsType[*segment.LockedError](err)
-		return held != nil && *held != o.rival
+		return held != nil && *held != o.lastHolder
 	})
-	o.rival = segment.LockedError{}
+	o.lastHolder = segment.LockedError{}
 	if held != nil {
-		o.rival = *held
+		o.lastHolder = *held
 	}
 	return w, err
 }
 
-// close writes what was accepted, syncs, writes the end mark where that is
-// wanted, and gives the lock back.
+// close waits for a running publish and closes the writer, which syncs the file and
+// releases the lock.
 func (o *output) close(ctx context.Context, log *slog.Logger) error {
-	if err := o.take(ctx); err != nil {
+	if err := o.lock(ctx); err != nil {
 		log.Error("cannot close the stream file: a write is blocked", "path", o.path)
 		return err
 	}
-	defer o.give()
+	defer o.unlock()
 	o.closed = true
 	if o.writer == nil {
 		return nil

@@ -12,16 +12,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// A position is a version, the creation time of the record's file, the record's
-// offset there, and its sequence. A position may also be the text of a start,
-// such as "sequence 7".
+// A delivery's position is a version byte, the creation time of the record's file, its
+// offset and its sequence. Seek also accepts a start string, such as "sequence 7".
 const (
 	positionVersion = 1
 	positionLen     = 1 + 3*8
 )
 
-// recordAt is where one record stands.
-type recordAt struct {
+// recordPosition is a decoded delivery position.
+type recordPosition struct {
 	at       reader.Place
 	sequence uint64
 }
@@ -34,11 +33,11 @@ func appendPosition(dst []byte, r *reader.Record) []byte {
 }
 
 // parsePosition reads what appendPosition wrote.
-func parsePosition(b []byte) (recordAt, bool) {
+func parsePosition(b []byte) (recordPosition, bool) {
 	if len(b) != positionLen || b[0] != positionVersion {
-		return recordAt{}, false
+		return recordPosition{}, false
 	}
-	p := recordAt{
+	p := recordPosition{
 		at: reader.Place{
 			Created: int64(binary.BigEndian.Uint64(b[1:])),
 			Offset:  int64(binary.BigEndian.Uint64(b[9:])),
@@ -48,9 +47,9 @@ func parsePosition(b []byte) (recordAt, bool) {
 	return p, p.at.Created >= 0 && p.at.Offset >= 0
 }
 
-// startOf turns a start of the settings into the reader's. otherwise is what the
-// default means.
-func startOf(s settings.Start, otherwise reader.StartKind) reader.Start {
+// startOf converts a configured start to a reader.Start, using defaultKind if it is
+// unset.
+func startOf(s settings.Start, defaultKind reader.StartKind) reader.Start {
 	switch s.Kind() {
 	case settings.StartBeginning:
 		return reader.Start{Kind: reader.Beginning}
@@ -61,13 +60,13 @@ func startOf(s settings.Start, otherwise reader.StartKind) reader.Start {
 	case settings.StartTime:
 		return reader.Start{Kind: reader.Time, Time: s.Millis()}
 	default:
-		return reader.Start{Kind: otherwise}
+		return reader.Start{Kind: defaultKind}
 	}
 }
 
-// seekStart turns a position to seek to into a start, and says which record a
-// former delivery's position names, to be looked at before.
-func seekStart(to pluginapi.Position, name string) (reader.Start, *recordAt, error) {
+// seekStart converts a seek target to a reader.Start. If the target is a delivery's
+// position, it also returns that position for the caller to verify.
+func seekStart(to pluginapi.Position, name string) (reader.Start, *recordPosition, error) {
 	switch to.Kind {
 	case pluginapi.PositionBeginning:
 		return reader.Start{Kind: reader.Beginning}, nil, nil
@@ -83,13 +82,13 @@ func seekStart(to pluginapi.Position, name string) (reader.Start, *recordAt, err
 	switch {
 	case err != nil:
 		return reader.Start{}, nil, badPosition("it is neither the position of a delivery nor a start", "use the position of a delivery, or a start such as \"sequence 7\"")
-	case s.Kind() == settings.StartSequence && !exact(name):
-		return reader.Start{}, nil, badPosition("sequences are counted per key, and "+shown(name)+" reads several", "seek to a time")
+	case s.Kind() == settings.StartSequence && !isExactKey(name):
+		return reader.Start{}, nil, badPosition("sequences are counted per key, and "+quoteName(name)+" reads several", "seek to a time")
 	}
 	return startOf(s, reader.Beginning), nil, nil
 }
 
-// badPosition is the fault of a position that nothing can be read from.
+// badPosition returns the fault for an invalid seek target.
 func badPosition(message, fix string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultInvalid,
@@ -98,7 +97,7 @@ func badPosition(message, fix string) *core.Fault {
 	}
 }
 
-// String shows it to people.
-func (p recordAt) String() string {
+// String formats the position for error messages.
+func (p recordPosition) String() string {
 	return fmt.Sprintf("sequence %d at offset %d", p.sequence, p.at.Offset)
 }

@@ -25,7 +25,7 @@ func FuzzSeekPosition(f *testing.F) {
 			if string(again) != string(value) || start != (reader.Start{Kind: reader.At, At: record.at}) {
 				t.Errorf("%x reads as %v, %+v", value, record, start)
 			}
-		case start.Kind == reader.Sequence && !exact(name):
+		case start.Kind == reader.Sequence && !isExactKey(name):
 			t.Errorf("%q: %+v", name, start)
 		}
 	})
@@ -33,20 +33,20 @@ func FuzzSeekPosition(f *testing.F) {
 
 // So do the places of another process.
 func FuzzResume(f *testing.F) {
-	p := newPlaces(nil, slog.New(slog.DiscardHandler))
+	p := newResumeState(nil, slog.New(slog.DiscardHandler))
 	r := &pluginapi.Registration{ID: 3, Name: "k"}
-	p.moved(r, string(r.Options.JSON()), reader.Place{Created: 1700000000000, Offset: 128}, true)
+	p.update(r, string(r.Options.JSON()), reader.Place{Created: 1700000000000, Offset: 128}, true)
 	f.Add(p.close())
 	f.Add([]byte(`{"3":null}`))
 	f.Add([]byte(`[]`))
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, resume []byte) {
-		p := newPlaces(resume, slog.New(slog.DiscardHandler))
+		p := newResumeState(resume, slog.New(slog.DiscardHandler))
 		r := &pluginapi.Registration{ID: 3, Name: "k"}
-		if at, ok := p.of(r); ok && !at.Caught && at.start().At != (reader.Place{Created: at.Created, Offset: at.Offset}) {
+		if at, ok := p.lookup(r); ok && !at.Caught && at.start().At != (reader.Place{Created: at.Created, Offset: at.Offset}) {
 			t.Errorf("%s: %+v", resume, at)
 		}
-		p.moved(r, "{}", reader.Place{Created: 1, Offset: 128}, false)
+		p.update(r, "{}", reader.Place{Created: 1, Offset: 128}, false)
 		if len(p.close()) == 0 {
 			t.Error("nothing is handed over")
 		}

@@ -12,66 +12,67 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
-// The bounds of how often places are handed over: every placesPause and once
-// more for each placesPart bytes of them. maxPlaces bounds what is handed over.
+// Saves of the resume state are at least resumeMinInterval apart, plus the same again
+// for every resumeBytesPerInterval of state. A state larger than maxResumeBytes is not
+// saved.
 const (
-	placesPause = time.Millisecond
-	placesPart  = 1 << 10
-	maxPlaces   = 1 << 20
+	resumeMinInterval      = time.Millisecond
+	resumeBytesPerInterval = 1 << 10
+	maxResumeBytes         = 1 << 20
 )
 
-// place is where one subscription stands.
-type place struct {
+// resumePoint is the position of one subscription.
+type resumePoint struct {
 	Name    string `json:"name"`
 	Options string `json:"options"`
 	Created int64  `json:"created"`
 	Offset  int64  `json:"offset"`
-	Caught  bool   `json:"caught_up,omitempty"` // it has: what came since is not for it
+	Caught  bool   `json:"caught_up,omitempty"` // the replay has finished and must not read later records
 }
 
-// places are where the subscriptions without a group stand, by registration. A
-// start option holds for a start of the service; a process that replaces one
-// that crashed goes on where that was.
-type places struct {
+// resumeState tracks the positions of subscriptions without a group, by registration
+// id. The host stores it, so that a restarted plugin continues where the crashed one
+// stopped. The start option therefore applies only at service startup.
+type resumeState struct {
 	log *slog.Logger
 
-	mu      sync.Mutex
-	at      map[uint32]place
-	keep    func([]byte)
-	last    time.Time     // of the last hand-over
-	pause   time.Duration // between two
-	pending *time.Timer   // the next one waits
-	closed  bool
-	over    bool // too many to be handed over, which is said once
+	mu         sync.Mutex
+	points     map[uint32]resumePoint
+	save       func([]byte)
+	lastSave   time.Time
+	interval   time.Duration // minimum time between saves
+	timer      *time.Timer   // set while a delayed save is scheduled
+	closed     bool
+	sizeWarned bool // the maxResumeBytes warning was logged
 }
 
-// newPlaces reads what the last process handed over.
-func newPlaces(resume []byte, log *slog.Logger) *places {
-	p := &places{log: log, at: make(map[uint32]place), pause: placesPause}
+// newResumeState decodes the state that the previous plugin process saved.
+func newResumeState(resume []byte, log *slog.Logger) *resumeState {
+	rs := &resumeState{log: log, points: make(map[uint32]resumePoint), interval: resumeMinInterval}
 	if len(resume) > 0 {
-		var at map[uint32]place
+		var at map[uint32]resumePoint
 		if err := json.Unmarshal(resume, &at); err != nil {
 			log.Warn("cannot read saved subscription positions; using the configured starts", "error", err)
 		} else if at != nil {
-			p.at = at
+			rs.points = at
 		}
 	}
-	return p
+	return rs
 }
 
-// of returns where a registration stood.
-func (p *places) of(r *pluginapi.Registration) (place, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	at, ok := p.at[r.ID]
+// lookup returns the saved position of r, if its name and options are unchanged.
+func (rs *resumeState) lookup(r *pluginapi.Registration) (resumePoint, bool) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	at, ok := rs.points[r.ID]
 	return at, ok && at.Name == r.Name && at.Options == string(r.Options.JSON())
 }
 
 // finished returns where each replay reached the end of the file.
-func (p *places) finished() (ends []place) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, at := range p.at {
+func (rs *resumeState) finished() (ends []resumePoint) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for _, at := range rs.points {
 		if at.Caught {
 			ends = append(ends, at)
 		}
@@ -79,80 +80,82 @@ func (p *places) finished() (ends []place) {
 	return ends
 }
 
-// moved takes note of where a registration stands. options are its own, as
-// JSON.
-func (p *places) moved(r *pluginapi.Registration, options string, at reader.Place, caught bool) {
-	p.mu.Lock()
-	p.at[r.ID] = place{Name: r.Name, Options: options, Created: at.Created, Offset: at.Offset, Caught: caught}
-	var hand []byte
-	keep := p.keep
-	switch wait := p.pause - time.Since(p.last); {
-	case keep == nil || p.pending != nil || p.closed:
+// update records the position of r and saves the state, now or after a delay. options
+// is r's options as JSON.
+func (rs *resumeState) update(r *pluginapi.Registration, options string, at reader.Place, caughtUp bool) {
+	rs.mu.Lock()
+	rs.points[r.ID] = resumePoint{Name: r.Name, Options: options, Created: at.Created, Offset: at.Offset, Caught: caughtUp}
+	var data []byte
+	save := rs.save
+	switch wait := rs.interval - time.Since(rs.lastSave); {
+	case save == nil || rs.timer != nil || rs.closed:
 	case wait > 0:
-		p.pending = time.AfterFunc(wait, p.late)
+		rs.timer = time.AfterFunc(wait, rs.saveDelayed)
 	default:
-		hand = p.encode()
+		data = rs.encode()
 	}
-	p.mu.Unlock()
-	if hand != nil {
-		keep(hand)
-	}
-}
-
-// late hands over what had to wait.
-func (p *places) late() {
-	p.mu.Lock()
-	p.pending = nil
-	var hand []byte
-	if !p.closed {
-		hand = p.encode()
-	}
-	keep := p.keep
-	p.mu.Unlock()
-	if hand != nil {
-		keep(hand)
+	rs.mu.Unlock()
+	if data != nil {
+		save(data)
 	}
 }
 
-// encode returns what is handed over, nil where it is too much; p.mu is held.
-func (p *places) encode() []byte {
-	b, err := json.Marshal(p.at)
-	p.last, p.pause = time.Now(), placesPause*time.Duration(1+len(b)/placesPart)
-	if err == nil && len(b) <= maxPlaces {
+// saveDelayed runs a save that update postponed.
+func (rs *resumeState) saveDelayed() {
+	rs.mu.Lock()
+	rs.timer = nil
+	var data []byte
+	if !rs.closed {
+		data = rs.encode()
+	}
+	save := rs.save
+	rs.mu.Unlock()
+	if data != nil {
+		save(data)
+	}
+}
+
+// encode returns the state as JSON, or nil if it is too large. It also sets the time of
+// the next save. The caller holds rs.mu.
+func (rs *resumeState) encode() []byte {
+	b, err := json.Marshal(rs.points)
+	rs.lastSave, rs.interval = time.Now(), resumeMinInterval*time.Duration(1+len(b)/resumeBytesPerInterval)
+	if err == nil && len(b) <= maxResumeBytes {
 		return b
 	}
-	if !p.over {
-		p.over = true
-		p.log.Warn("too many subscriptions to save their positions; after a plugin crash they use their configured starts", "bytes", len(b), "limit", maxPlaces)
+	if !rs.sizeWarned {
+		rs.sizeWarned = true
+		rs.log.Warn("too many subscriptions to save their positions; after a plugin crash they use their configured starts", "bytes", len(b), "limit", maxResumeBytes)
 	}
 	return nil
 }
 
-// report says whom to tell.
-func (p *places) report(keep func([]byte)) {
-	p.mu.Lock()
-	p.keep = keep
-	var hand []byte
-	if len(p.at) > 0 {
-		hand = p.encode()
+// setSaver sets the callback that sends the state to the host, and saves any existing
+// positions.
+func (rs *resumeState) setSaver(save func([]byte)) {
+	rs.mu.Lock()
+	rs.save = save
+	var data []byte
+	if len(rs.points) > 0 {
+		data = rs.encode()
 	}
-	p.mu.Unlock()
-	if hand != nil {
-		keep(hand)
+	rs.mu.Unlock()
+	if data != nil {
+		save(data)
 	}
 }
 
-// close ends the handing over and returns the last of it.
-func (p *places) close() []byte {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.closed = true
-	if p.pending != nil {
-		p.pending.Stop()
-		p.pending = nil
+// close stops further saves and returns the final state.
+func (rs *resumeState) close() []byte {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.closed = true
+	if rs.timer != nil {
+		rs.timer.Stop()
+		rs.timer = nil
 	}
-	if len(p.at) == 0 {
+	if len(rs.points) == 0 {
 		return nil
 	}
-	return p.encode()
+	return rs.encode()
 }

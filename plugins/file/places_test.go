@@ -48,7 +48,7 @@ func TestResume(t *testing.T) {
 			if name != "live" {
 				w.put("k", "1", "2", "3")
 			}
-			b := open(t, settings.Settings{Path: path}, reads("k"))
+			b := open(t, settings.Settings{Path: path}, matchesKey("k"))
 			var k kept
 			b.conn.(pluginapi.Resumer).ReportResume(k.keep)
 			s := b.subscribe("k", o)
@@ -59,7 +59,7 @@ func TestResume(t *testing.T) {
 			closeSub(t, s)
 			state := b.end()
 			w.put("k", "4")
-			next, err := resume(t, settings.Settings{Path: path}, reads("k"), state)
+			next, err := resume(t, settings.Settings{Path: path}, matchesKey("k"), state)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -74,12 +74,12 @@ func TestResume(t *testing.T) {
 // A replay that has caught up has, in the next process too.
 func TestResumeOfReplayThatHasCaughtUp(t *testing.T) {
 	path := written(t, "k 1", "k 2")
-	b := open(t, settings.Settings{Path: path}, reads("k"))
+	b := open(t, settings.Settings{Path: path}, matchesKey("k"))
 	s := b.subscribe("k", settings.Subscription{Replay: true})
 	b.toEnd(s)
 	closeSub(t, s)
 	b.put("k", "3")
-	next, err := resume(t, settings.Settings{Path: path}, reads("k"), b.end())
+	next, err := resume(t, settings.Settings{Path: path}, matchesKey("k"), b.end())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestResumeOfReplayThatHasCaughtUp(t *testing.T) {
 // does one whose file is not there any more, or whose place is not readable.
 func TestResumeOfAnother(t *testing.T) {
 	path := written(t, "k 1", "k 2")
-	b := open(t, settings.Settings{Path: path}, reads("k"))
+	b := open(t, settings.Settings{Path: path}, matchesKey("k"))
 	s := b.subscribe("k", settings.Subscription{Start: settings.Beginning()})
 	b.take(s, 2)
 	closeSub(t, s)
@@ -110,7 +110,7 @@ func TestResumeOfAnother(t *testing.T) {
 		{"rubbish", path, []byte("{"), settings.Subscription{Start: settings.Beginning()}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			next, err := resume(t, settings.Settings{Path: tt.path}, reads("k"), tt.state)
+			next, err := resume(t, settings.Settings{Path: tt.path}, matchesKey("k"), tt.state)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -133,7 +133,7 @@ func TestPlacesAreHandedOver(t *testing.T) {
 	for i := range records {
 		records[i] = fmt.Sprintf("k %d", i)
 	}
-	b := open(t, settings.Settings{Path: written(t, records...)}, reads("k"))
+	b := open(t, settings.Settings{Path: written(t, records...)}, matchesKey("k"))
 	var k kept
 	b.conn.(pluginapi.Resumer).ReportResume(k.keep)
 	s := b.subscribe("k", settings.Subscription{Start: settings.Beginning()})

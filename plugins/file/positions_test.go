@@ -30,7 +30,7 @@ func numbered(n int) (records []string) {
 
 // bornAt is the time of record i of the key k in a file of numbered; the record
 // before them is the file's own.
-func bornAt(i int) time.Time { return time.UnixMilli(formattest.Born + int64(2*i)) }
+func bornAt(i int) time.Time { return time.UnixMilli(formattest.CreatedAt + int64(2*i)) }
 
 // Positions through a real host: no number is off by one, and the header
 // says the true one.

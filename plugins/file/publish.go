@@ -16,30 +16,30 @@ import (
 
 // publish appends messages in order.
 func (o *output) publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(i int, r pluginapi.Receipt)) {
-	if err := o.take(ctx); err != nil {
+	if err := o.lock(ctx); err != nil {
 		refuseAll(len(msgs), faultOf("publish", err), done)
 		return
 	}
-	defer o.give()
+	defer o.unlock()
 	if err := o.open(ctx); err != nil {
 		refuseAll(len(msgs), faultOf("publish", err), done)
 		return
 	}
 	o.entries = o.entries[:0]
-	var at []int // of the entries among the messages, where some were refused
+	var msgIndexes []int // maps entry indexes to msgs indexes; nil until a message is refused
 	for i := range msgs {
-		if f := refuses(&msgs[i]); f != nil {
-			if at == nil {
-				at = make([]int, 0, len(msgs))
+		if f := checkOutgoing(&msgs[i]); f != nil {
+			if msgIndexes == nil {
+				msgIndexes = make([]int, 0, len(msgs))
 				for k := range i {
-					at = append(at, k)
+					msgIndexes = append(msgIndexes, k)
 				}
 			}
 			done(i, pluginapi.Refused(f))
 			continue
 		}
-		if at != nil {
-			at = append(at, i)
+		if msgIndexes != nil {
+			msgIndexes = append(msgIndexes, i)
 		}
 		if msgs[i].Purpose == pluginapi.PurposeRetry {
 			o.retried.Store(true)
@@ -47,8 +47,8 @@ func (o *output) publish(ctx context.Context, msgs []pluginapi.Outgoing, done fu
 		o.entries = append(o.entries, entryOf(&msgs[i]))
 	}
 	o.writer.Append(o.entries, func(k int, sequence uint64, err error) {
-		if at != nil {
-			k = at[k]
+		if msgIndexes != nil {
+			k = msgIndexes[k]
 		}
 		done(k, receiptOf(sequence, err))
 	})
@@ -61,10 +61,10 @@ func refuseAll(n int, f *core.Fault, done func(int, pluginapi.Receipt)) {
 	}
 }
 
-// refuses says why a message cannot be written.
-func refuses(m *pluginapi.Outgoing) *core.Fault {
+// checkOutgoing returns a fault if m cannot be published.
+func checkOutgoing(m *pluginapi.Outgoing) *core.Fault {
 	name := m.Message.Name
-	if message, fix := badKey(name); message != "" {
+	if message, fix := checkKey(name); message != "" {
 		return keyFault("publish", message, fix)
 	}
 	switch n := m.Message.Size(); {
@@ -78,10 +78,9 @@ func refuses(m *pluginapi.Outgoing) *core.Fault {
 	return nil
 }
 
-// entryOf is a message as it is written. What an application publishes leaves
-// the number behind that this transport put onto the delivery: the reader
-// numbers it anew, and a message without headers of its own stays a plain
-// record. Copies and dead letters keep it, as in RustStream.
+// entryOf converts a message to a writer entry. It strips the sequence header from
+// application messages: the reader adds a new one, and a message without other headers
+// then needs no envelope. Copies and dead letters keep the header, as in RustStream.
 func entryOf(m *pluginapi.Outgoing) writer.Entry {
 	e := writer.Entry{Key: m.Message.Name, Headers: m.Message.Headers, Payload: m.Message.Payload}
 	if m.Purpose == pluginapi.PurposeApplication {
@@ -90,7 +89,7 @@ func entryOf(m *pluginapi.Outgoing) writer.Entry {
 	return e
 }
 
-// receiptOf says what became of a message.
+// receiptOf converts the writer's result to a receipt.
 func receiptOf(sequence uint64, err error) pluginapi.Receipt {
 	if err != nil {
 		f := faultOf("publish", err)
@@ -106,7 +105,7 @@ func receiptOf(sequence uint64, err error) pluginapi.Receipt {
 		return pluginapi.Refused(f)
 	}
 	r := pluginapi.Confirmed()
-	const word = "sequence " // of a start
+	const word = "sequence " // the position uses the syntax of settings.Start
 	r.Position = strconv.AppendUint(append(make([]byte, 0, len(word)+envelope.MaxDigits), word...), sequence, 10)
 	return r
 }

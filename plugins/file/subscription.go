@@ -13,67 +13,66 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// The bounds of one batch, whatever room there is: deliveries are on their way
-// while the next ones are taken apart.
+// Limits on one batch, regardless of the host's credit. Small batches let the host work
+// while the next records are decoded.
 const (
 	maxBatch      = 256
 	maxBatchBytes = 1 << 20
 )
 
-// subscription is a key or a pattern without a group. One goroutine calls
-// Receive and Seek.
+// subscription is a subscription without a group. One goroutine calls Receive and Seek.
 type subscription struct {
 	registration pluginapi.Registration
-	options      string // of the registration, as JSON
+	options      string // the registration's options, as JSON
 	settings     settings.Subscription
-	places       *places
+	resume       *resumeState
 	cursor       *reader.Cursor
 	batcher      batcher
 	reports      []pluginapi.Report
-	failed       *core.Fault // why it has ended
+	failed       *core.Fault // the error that ended the subscription
 }
 
-// subscribe opens a subscription without a group, where the process before this
-// one was, else where its options say.
-func (c *conn) subscribe(from *reader.Reader, r *pluginapi.Registration, o settings.Subscription) (pluginapi.Subscription, error) {
-	s := &subscription{registration: *r, options: string(r.Options.JSON()), settings: o, places: c.places}
+// subscribe opens a subscription without a group. It resumes from the previous plugin
+// process's position if there is one, and otherwise uses the start option.
+func (c *conn) subscribe(rd *reader.Reader, r *pluginapi.Registration, o settings.Subscription) (pluginapi.Subscription, error) {
+	s := &subscription{registration: *r, options: string(r.Options.JSON()), settings: o, resume: c.resume}
 	match := reader.Pattern(r.Name)
-	if at, ok := c.places.of(r); ok {
-		cursor, err := from.Cursor(match, at.start(), o.Replay)
+	if at, ok := c.resume.lookup(r); ok {
+		cursor, err := rd.Cursor(match, at.start(), o.Replay)
 		if err == nil {
 			s.cursor = cursor
 			return s, nil
 		}
 		c.log.Warn("cannot find the subscription's previous position; using its configured start", "subscription", r.Name, "error", err)
 	}
-	otherwise := reader.End
+	defaultKind := reader.End
 	if o.Replay {
-		otherwise = reader.Beginning
+		defaultKind = reader.Beginning
 	}
-	cursor, err := from.Cursor(match, startOf(o.Start, otherwise), o.Replay)
+	cursor, err := rd.Cursor(match, startOf(o.Start, defaultKind), o.Replay)
 	if err != nil {
 		return nil, faultOf("subscribe to "+r.Name, err)
 	}
 	s.cursor = cursor
-	s.moved(false)
+	s.savePosition(false)
 	return s, nil
 }
 
-// start is where a subscription goes on that stood here.
-func (p *place) start() reader.Start {
+// start returns the reader.Start at which the subscription resumes.
+func (p *resumePoint) start() reader.Start {
 	if p.Caught {
 		return reader.Start{Kind: reader.End}
 	}
 	return reader.Start{Kind: reader.At, At: reader.Place{Created: p.Created, Offset: p.Offset}}
 }
 
-// Profiles say that nothing is acknowledged.
+// Profiles reports that the subscription has no acks.
 func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{capabilitiesOf(s.registration.Name, &s.settings)}
 }
 
-// Receive reads on, as far as there is room. Nothing is read ahead of it, so
-// what has not been returned is still to come for whoever reads next.
+// Receive returns the next records, up to room. It does not prefetch, so the saved
+// position never passes an undelivered record.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	if s.failed != nil {
 		return pluginapi.Batch{}, s.failed
@@ -82,16 +81,16 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 		<-ctx.Done()
 		return pluginapi.Batch{}, context.Cause(ctx)
 	}
-	got, err := s.cursor.Next(ctx, s.batcher.room(room.Messages), min(room.Bytes, maxBatchBytes))
+	got, err := s.cursor.Next(ctx, s.batcher.limit(room.Messages), min(room.Bytes, maxBatchBytes))
 	b := pluginapi.Batch{CaughtUp: got.CaughtUp}
-	b.Deliveries, b.Memory = s.batcher.read(s.cursor, got.Records)
+	b.Deliveries, b.Memory = s.batcher.fromCursor(s.cursor, got.Records)
 	s.reports = s.reports[:0]
 	for _, p := range got.Problems {
 		s.reports = append(s.reports, reportOf(p))
 	}
 	b.Reports = s.reports
 	if len(got.Records) > 0 || got.CaughtUp {
-		s.moved(got.CaughtUp)
+		s.savePosition(got.CaughtUp)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -104,16 +103,17 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	return b, nil
 }
 
-// moved takes note of where the subscription stands.
-func (s *subscription) moved(caught bool) {
-	s.places.moved(&s.registration, s.options, s.cursor.Place(), caught)
+// savePosition records the cursor's position in the resume state.
+func (s *subscription) savePosition(caughtUp bool) {
+	s.resume.update(&s.registration, s.options, s.cursor.Place(), caughtUp)
 }
 
-// Seek moves the subscription. A live one that is to move beyond the end ends.
+// Seek moves the subscription. Seeking past the end fails, and ends a live
+// subscription.
 func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
 	err := seek(ctx, s.cursor, s.registration.Name, to)
 	if err == nil {
-		s.moved(false)
+		s.savePosition(false)
 		return nil
 	}
 	f := faultOf("seek", err)
@@ -123,8 +123,8 @@ func (s *subscription) Seek(ctx context.Context, to pluginapi.Position) error {
 	return f
 }
 
-// seek puts the cursor of a subscription with a name at a position. One of a
-// former delivery must be that of a record that the subscription reads.
+// seek moves the cursor of the subscription name. A delivery's position must refer to a
+// record that the subscription reads.
 func seek(ctx context.Context, cursor *reader.Cursor, name string, to pluginapi.Position) error {
 	start, record, err := seekStart(to, name)
 	if err != nil {
@@ -135,14 +135,14 @@ func seek(ctx context.Context, cursor *reader.Cursor, name string, to pluginapi.
 		if err != nil {
 			return err
 		}
-		if r.Sequence != record.sequence || !reads(name, r.Key) {
+		if r.Sequence != record.sequence || !matchesKey(name, r.Key) {
 			return badPosition("there is another record at "+record.String(), "use the position of a delivery of this subscription")
 		}
 	}
 	return cursor.Seek(ctx, start)
 }
 
-// Settle refuses: a file takes no verdict.
+// Settle rejects all verdicts, because only groups support them.
 func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	return slices.Repeat([]pluginapi.Result{{Status: pluginapi.ResultUnsupported}}, len(vs))
 }

@@ -16,7 +16,7 @@ import (
 // may be that a path or a name is misspelt.
 func TestWhatIsNewIsTold(t *testing.T) {
 	path := newPath(t)
-	b := open(t, settings.Settings{Path: path}, reads("orders"))
+	b := open(t, settings.Settings{Path: path}, matchesKey("orders"))
 	b.put("orders", "a", "b")
 	b.closeSub(b.subscribe("orders", billing))
 	b.closeSub(b.subscribe("orders", billing))
@@ -57,7 +57,7 @@ func failuresOfReadersNeedAnotherPath(t *testing.T) {
 		"copies":             {pluginapi.PurposeRetry, "a group retries without writing copies"},
 		"what is to be said": {pluginapi.PurposeApplication, "let one endpoint write the path"},
 	} {
-		u := reads("orders")
+		u := matchesKey("orders")
 		u.Destinations = []pluginapi.Target{{Name: "orders", Purpose: tt.purpose}}
 		_, err := connect(t, settings.Settings{Path: path}, u)
 		f := faulted(err)

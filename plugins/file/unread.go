@@ -18,7 +18,7 @@ const countTimeout = 2 * time.Second
 func (c *conn) logUnreadCopies(ctx context.Context, r *reader.Reader) {
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
-	for _, at := range c.places.finished() {
+	for _, at := range c.resume.finished() {
 		switch n, err := countCopies(ctx, r, at); {
 		case err != nil:
 			c.log.Warn("cannot count the retry copies that the replay left unread", "subscription", at.Name, "at_least", n, "error", err)
@@ -29,8 +29,9 @@ func (c *conn) logUnreadCopies(ctx context.Context, r *reader.Reader) {
 	}
 }
 
-// countCopies counts a subscription's records after at that have a retry count.
-func countCopies(ctx context.Context, r *reader.Reader, at place) (n int, err error) {
+// countCopies counts the subscription's records that follow the resume point and have a
+// retry count header.
+func countCopies(ctx context.Context, r *reader.Reader, at resumePoint) (n int, err error) {
 	at.Caught = false
 	cursor, err := r.Cursor(reader.Pattern(at.Name), at.start(), true)
 	if err != nil {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command longshore-transport-file is the stream file transport as a plugin:
-// `.ss` files that are read and written.
+// Command longshore-transport-file is the plugin that reads and writes stream files
+// (.ss).
 package main
 
 import (

@@ -38,9 +38,9 @@ type Settings struct {
 	// do all later ones. Default 16 GiB.
 	MaxBytes int64 `json:"max_bytes,omitempty" default:"17179869184" min:"1024" doc:"Maximum file size in bytes; publishing beyond it fails."`
 	// Fsync selects when records are synced to disk: FsyncNone (the default),
-	// FsyncInterval is the time between syncs in interval mode. Default 1 s.
+	// FsyncInterval or FsyncEach.
 	Fsync string `json:"fsync,omitempty" default:"none" enum:"none,interval,each" doc:"When to sync to disk: none (on close), interval, or each (before confirming a publish)."`
-	// FsyncInterval is how often FsyncInterval does it. Default 1 s.
+	// FsyncInterval is the time between syncs in interval mode. Default 1 s.
 	FsyncInterval core.Duration `json:"fsync_interval,omitempty" default:"1s" min:"1ms" doc:"Time between syncs when fsync is interval."`
 	// TornTail selects how a writer handles an incomplete last record left by a
 	// crash. TornTailCut (the default) truncates it. TornTailRefuse fails with an

@@ -14,13 +14,13 @@ import (
 // StartKind identifies the kind of a Start.
 type StartKind uint8
 
-// The kinds of starts. The zero value leaves it to the subscription.
+// The kinds of start position. StartDefault selects the subscription's default.
 const (
 	StartDefault   StartKind = iota
 	StartBeginning           // the first record of the oldest file
 	StartEnd                 // new records only
 	StartSequence            // the record with this sequence, included
-	StartTime                // the records strictly later
+	StartTime                // the first record strictly later than this time
 )
 
 // Start is where a subscription begins. In settings it is a string: "beginning",
@@ -67,7 +67,7 @@ func (s Start) String() string {
 		return wordSequence + " " + strconv.FormatUint(s.sequence, 10)
 	case StartTime:
 		t := time.UnixMilli(s.millis).UTC()
-		if t.Year() > lastYear {
+		if t.Year() > maxYear {
 			return wordTimestamp + " " + strconv.FormatInt(s.millis, 10)
 		}
 		return wordTimestamp + " " + t.Format(time.RFC3339Nano)
@@ -76,10 +76,10 @@ func (s Start) String() string {
 	}
 }
 
-// lastYear is the last one that has a text in RFC 3339.
-const lastYear = 9999
+// maxYear is the last year that RFC 3339 can represent.
+const maxYear = 9999
 
-// The words of a start.
+// Keywords of the start position syntax.
 const (
 	wordBeginning = "beginning"
 	wordEnd       = "end"
@@ -102,38 +102,38 @@ func (s *Start) UnmarshalText(text []byte) error {
 // ParseStart parses the syntax described at [Start]. Errors are of type
 // *core.Fault and include a fix.
 func ParseStart(text string) (Start, error) {
-	word, value, valued := strings.Cut(text, " ")
+	word, value, hasValue := strings.Cut(text, " ")
 	switch {
-	case word == wordBeginning && !valued:
+	case word == wordBeginning && !hasValue:
 		return Beginning(), nil
-	case word == wordEnd && !valued:
+	case word == wordEnd && !hasValue:
 		return End(), nil
-	case word == wordSequence && valued:
+	case word == wordSequence && hasValue:
 		n, err := strconv.ParseUint(value, 10, 64)
 		if err != nil {
-			return Start{}, unread(fmt.Sprintf("%q is not a sequence number", value), "give a whole number, as in %q", wordSequence+" 7")
+			return Start{}, invalidStart(fmt.Sprintf("%q is not a sequence number", value), "give a whole number, as in %q", wordSequence+" 7")
 		}
 		return Sequence(n), nil
-	case word == wordTimestamp && valued:
+	case word == wordTimestamp && hasValue:
 		return parseTimestamp(value)
 	}
-	return Start{}, unread(fmt.Sprintf("%q is not a valid start position", text), "give %s, %s, %q or %q",
+	return Start{}, invalidStart(fmt.Sprintf("%q is not a valid start position", text), "give %s, %s, %q or %q",
 		wordBeginning, wordEnd, wordSequence+" 7", wordTimestamp+" 2026-11-30T00:00:00Z")
 }
 
-// A number from leastSeconds on and below mostSeconds is a time of 2001 to 5138 in
-// seconds, and one of the early seventies in milliseconds, when there were no
-// stream files.
+// Timestamps in [minSeconds, maxSeconds) are rejected as probably being seconds. As
+// seconds they cover the years 2001 to 5138. As milliseconds they fall in the early
+// 1970s, before any stream file existed.
 const (
-	leastSeconds = 1_000_000_000
-	mostSeconds  = 100_000_000_000
+	minSeconds = 1_000_000_000
+	maxSeconds = 100_000_000_000
 )
 
-// parseTimestamp reads a time or milliseconds since 1970.
+// parseTimestamp parses an RFC 3339 time or milliseconds since 1970.
 func parseTimestamp(value string) (Start, error) {
 	if n, err := strconv.ParseInt(value, 10, 64); err == nil && n >= 0 {
-		if n >= leastSeconds && n < mostSeconds {
-			return Start{}, unread(fmt.Sprintf("%q looks like a time in seconds", value),
+		if n >= minSeconds && n < maxSeconds {
+			return Start{}, invalidStart(fmt.Sprintf("%q looks like a time in seconds", value),
 				"give milliseconds, as in %q, or a time as in 2026-11-30T00:00:00Z", wordTimestamp+" "+value+"000")
 		}
 		return Start{kind: StartTime, millis: n}, nil
@@ -144,15 +144,15 @@ func parseTimestamp(value string) (Start, error) {
 	}
 	for _, layout := range []string{"2006-01-02T15:04:05", time.DateTime, "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.Parse(layout, value); err == nil {
-			return Start{}, unread(fmt.Sprintf("%q has no time zone", value), "add one, as in %q; an offset such as +02:00 can replace the Z",
+			return Start{}, invalidStart(fmt.Sprintf("%q has no time zone", value), "add one, as in %q; an offset such as +02:00 can replace the Z",
 				wordTimestamp+" "+t.Format(time.RFC3339))
 		}
 	}
-	return Start{}, unread(fmt.Sprintf("%q is not a valid time since 1970", value), "give it as in 2026-11-30T00:00:00Z, or in milliseconds")
+	return Start{}, invalidStart(fmt.Sprintf("%q is not a valid time since 1970", value), "give it as in 2026-11-30T00:00:00Z, or in milliseconds")
 }
 
-// unread is the fault of a text that is no start.
-func unread(message, fix string, args ...any) *core.Fault {
+// invalidStart returns the fault for an unparsable start position.
+func invalidStart(message, fix string, args ...any) *core.Fault {
 	return &core.Fault{
 		Code: core.FaultInvalid, Message: "parse start position",
 		Diagnostics: []core.Diagnostic{{Message: message, Fix: fmt.Sprintf(fix, args...)}},

@@ -10,81 +10,82 @@ import (
 )
 
 const (
-	// beaconMin is the length of a beacon without markers; what comes before its
-	// markers is all but the closing byte.
-	beaconMin  = 1 + 4 + 1 + 1
-	beaconHead = beaconMin - 1
-	// markerRest is what follows a marker's key: shard, sequence, time, running
-	// checksum.
-	markerRest = 8 + 8 + 8 + 2
-	// slotLen is what the format reckons for a marker.
-	slotLen = 282
-	// maxMarkers is what a count of one byte can say.
+	// minBeaconLen is the length of a beacon without markers. All of it except the
+	// closing delimiter precedes the markers.
+	minBeaconLen  = 1 + 4 + 1 + 1
+	beaconHeadLen = minBeaconLen - 1
+	// markerFixedLen covers the fields after a marker's key: shard, sequence, time and
+	// running checksum.
+	markerFixedLen = 8 + 8 + 8 + 2
+	// maxMarkerLen is the size that the format assumes for each marker.
+	maxMarkerLen = 282
+	// maxMarkers is the limit of the one-byte marker count.
 	maxMarkers = 255
 )
 
-// Marker names the latest record of a key, the one that the beacon cuts
-// included, and the key's running checksum after it.
+// Marker describes the latest record of a key, which can be the record that the beacon
+// splits. Checksum is the key's running checksum after that record.
 //
-// A running checksum is informative: it begins anew with the last record's
-// checksum when a file is opened again.
+// The running checksum is only informative. When a file is reopened, it restarts from
+// the last record's checksum.
 type Marker struct {
 	Head
 	Checksum uint16
 }
 
-// Beacon stands at a multiple of the beacon interval.
+// Beacon is an index entry. Writers insert one at every multiple of the beacon
+// interval.
 type Beacon struct {
-	Remaining uint32 // bytes of the record it cuts that come behind it, further beacons not counted
+	Remaining uint32 // bytes of the split record that follow, excluding later beacons
 	Markers   []Marker
 }
 
-// BeaconError says why bytes are no beacon.
+// BeaconError reports a malformed beacon.
 type BeaconError struct{ Reason string }
 
-// Error gives the reason.
+// Error implements error.
 func (e *BeaconError) Error() string { return "invalid beacon: " + e.Reason }
 
-// Slots is how many markers a beacon holds at most in files with the interval
-// given. Where there are more keys, they take turns.
-func Slots(interval uint32) int {
-	if interval < beaconMin {
+// MarkerCapacity returns the maximum number of markers per beacon for a beacon
+// interval. If a file has more keys, successive beacons rotate through them.
+func MarkerCapacity(interval uint32) int {
+	if interval < minBeaconLen {
 		return 0
 	}
-	return min(maxMarkers, int((interval-beaconMin)/slotLen)) / 2
+	return min(maxMarkers, int((interval-minBeaconLen)/maxMarkerLen)) / 2
 }
 
-// Len is how many bytes the beacon takes.
+// Len returns the encoded length of the beacon.
 func (b Beacon) Len() int {
-	n := beaconMin
+	n := minBeaconLen
 	for _, m := range b.Markers {
-		n += 1 + len(m.Key) + markerRest
+		n += 1 + len(m.Key) + markerFixedLen
 	}
 	return n
 }
 
-// AppendBeacon appends a beacon. It has no more markers than Slots allows, each
-// with a valid key.
+// AppendBeacon appends the encoding of b. The markers must have valid keys and must not
+// exceed [MarkerCapacity].
 func AppendBeacon(dst []byte, b Beacon) []byte {
-	dst = append(dst, closing)
+	dst = append(dst, delimiter)
 	dst = binary.BigEndian.AppendUint32(dst, b.Remaining)
 	dst = append(dst, byte(len(b.Markers)))
 	for _, m := range b.Markers {
 		dst = appendHead(dst, m.Head)
 		dst = binary.BigEndian.AppendUint16(dst, m.Checksum)
 	}
-	return append(dst, closing)
+	return append(dst, delimiter)
 }
 
-// ParseBeacon takes the beacon at the beginning of b apart and says how long it
-// is. The error is a *ShortError or a *BeaconError.
+// ParseBeacon decodes the beacon at the start of b and returns its length. The error is
+// a *ShortError or a *BeaconError.
 func ParseBeacon(b []byte) (Beacon, int, error) {
 	size, err := beaconLen(b)
 	if err != nil {
 		return Beacon{}, 0, err
 	}
-	out := Beacon{Remaining: remaining(b), Markers: make([]Marker, 0, b[beaconHead-1])}
-	for at := beaconHead; at < size-1; {
+	out := Beacon{Remaining: beaconRemaining(b), Markers: make([]Marker, 0, b[beaconHeadLen-1])}
+	for at := beaconHeadLen; at < size-1; {
 		k := int(b[at])
 		key, fixed := b[at+1:at+1+k], b[at+1+k:]
 		if !streamkey.Legal(key) {
@@ -99,43 +100,43 @@ func ParseBeacon(b []byte) (Beacon, int, error) {
 			},
 			Checksum: binary.BigEndian.Uint16(fixed[24:]),
 		})
-		at += 1 + k + markerRest
+		at += 1 + k + markerFixedLen
 	}
 	return out, size, nil
 }
 
-// remaining reads the number of a beacon whose length is known.
-func remaining(b []byte) uint32 { return binary.BigEndian.Uint32(b[1:]) }
+// beaconRemaining returns the Remaining field of a beacon that beaconLen has accepted.
+func beaconRemaining(b []byte) uint32 { return binary.BigEndian.Uint32(b[1:]) }
 
-// beaconLen finds out how long the beacon at the beginning of b is, looking at
-// its lengths and ends alone: a beacon with a damaged marker can be passed.
+// beaconLen returns the length of the beacon at the start of b. It checks only lengths
+// and delimiters, so callers can skip a beacon with a damaged marker.
 func beaconLen(b []byte) (int, error) {
 	if len(b) == 0 {
-		return 0, &ShortError{Need: beaconMin}
+		return 0, &ShortError{Need: minBeaconLen}
 	}
-	if b[0] != closing {
-		return 0, &BeaconError{Reason: fmt.Sprintf("it begins with %02x, not with %02x", b[0], closing)}
+	if b[0] != delimiter {
+		return 0, &BeaconError{Reason: fmt.Sprintf("it begins with %02x, not with %02x", b[0], delimiter)}
 	}
-	if len(b) < beaconMin {
-		return 0, &ShortError{Need: beaconMin}
+	if len(b) < minBeaconLen {
+		return 0, &ShortError{Need: minBeaconLen}
 	}
-	markers := int(b[beaconHead-1])
-	at := beaconHead
+	markers := int(b[beaconHeadLen-1])
+	at := beaconHeadLen
 	for i := range markers {
 		if len(b) <= at {
-			return 0, &ShortError{Need: at + (markers-i)*(1+1+markerRest) + 1}
+			return 0, &ShortError{Need: at + (markers-i)*(1+1+markerFixedLen) + 1}
 		}
 		k := int(b[at])
 		if k == 0 || k > MaxKey {
 			return 0, &BeaconError{Reason: fmt.Sprintf("a marker with a key of %d bytes", k)}
 		}
-		at += 1 + k + markerRest
+		at += 1 + k + markerFixedLen
 	}
 	if len(b) <= at {
 		return 0, &ShortError{Need: at + 1}
 	}
-	if b[at] != closing {
-		return 0, &BeaconError{Reason: fmt.Sprintf("it closes with %02x, not with %02x", b[at], closing)}
+	if b[at] != delimiter {
+		return 0, &BeaconError{Reason: fmt.Sprintf("it closes with %02x, not with %02x", b[at], delimiter)}
 	}
 	return at + 1, nil
 }

@@ -7,24 +7,24 @@ import (
 	"fmt"
 )
 
-// Beacon is the length of the beacon that b begins with, and what it says of the
-// record it cuts. What its markers say is not looked at. The error is a
-// *ShortError or a *BeaconError.
-func (p *Parser) Beacon(b []byte) (size int, left uint32, err error) {
-	if len(b) >= beaconHead && b[0] == closing {
-		if n, most := int(b[beaconHead-1]), Slots(p.Interval); n > most {
-			return 0, 0, &BeaconError{Reason: fmt.Sprintf("%d markers, at most %d fit", n, most)}
+// MeasureBeacon returns the length and the Remaining field of the beacon at the start
+// of b, without decoding its markers. The error is a *ShortError or a *BeaconError.
+func (p *Parser) MeasureBeacon(b []byte) (size int, left uint32, err error) {
+	if len(b) >= beaconHeadLen && b[0] == delimiter {
+		if n, limit := int(b[beaconHeadLen-1]), MarkerCapacity(p.Interval); n > limit {
+			return 0, 0, &BeaconError{Reason: fmt.Sprintf("%d markers, at most %d fit", n, limit)}
 		}
 	}
 	if size, err = beaconLen(b); err != nil {
 		return 0, 0, err
 	}
-	return size, remaining(b), nil
+	return size, beaconRemaining(b), nil
 }
 
-// pass is the length of the beacon at the boundary off.
-func (p *Parser) pass(b []byte, off int64) (int, error) {
-	size, left, err := p.Beacon(b)
+// skipBeacon returns the length of the beacon at off, which must lie between two
+// records.
+func (p *Parser) skipBeacon(b []byte, off int64) (int, error) {
+	size, left, err := p.MeasureBeacon(b)
 	if err != nil {
 		return 0, beaconDamage(err, off)
 	}
@@ -37,8 +37,8 @@ func (p *Parser) pass(b []byte, off int64) (int, error) {
 	return size, nil
 }
 
-// beaconDamage is the error of a beacon at the offset given; a *ShortError
-// stays what it is.
+// beaconDamage converts a *BeaconError to a *DamageError at off. It returns other
+// errors unchanged.
 func beaconDamage(err error, off int64) error {
 	if bad, ok := errors.AsType[*BeaconError](err); ok {
 		return &DamageError{Offset: off, Reason: bad.Error()}
@@ -46,25 +46,25 @@ func beaconDamage(err error, off int64) error {
 	return err
 }
 
-// NextPlace is the first place of a beacon at or behind the file offset off.
-func NextPlace(off int64, interval uint32) int64 {
+// NextBeaconOffset returns the first beacon offset at or after the file offset off.
+func NextBeaconOffset(off int64, interval uint32) int64 {
 	n := int64(interval)
 	return max(n, (off+n-1)/n*n)
 }
 
-// Boundary says where reading goes on at a beacon, after damage. b begins at
-// the file offset place, which is a beacon's ([NextPlace] of the damage). The
-// result is the file offset of a record's beginning, or of the next beacon's
-// place if a record ends there, for [Parser.Next].
+// BoundaryAfterBeacon returns the first record boundary after a beacon, where
+// [Parser.Next] can resume after damage. b starts at the file offset beaconOff, which
+// callers get from [NextBeaconOffset]. The result can be the offset of the next beacon,
+// if a record ends exactly there.
 //
-// ok is false where no record begins before the next beacon's place: look
-// there. The error is a *ShortError, or a *DamageError where no beacon stands
-// at place: look at the next one then, too.
-func (p *Parser) Boundary(b []byte, place int64) (off int64, ok bool, err error) {
-	size, left, err := p.Beacon(b)
+// ok is false if the split record extends past the next beacon. The error is a
+// *ShortError, or a *DamageError if the beacon is invalid. If ok is false or the beacon
+// is invalid, try the next beacon.
+func (p *Parser) BoundaryAfterBeacon(b []byte, beaconOff int64) (off int64, ok bool, err error) {
+	size, left, err := p.MeasureBeacon(b)
 	if err != nil {
-		return 0, false, beaconDamage(err, place)
+		return 0, false, beaconDamage(err, beaconOff)
 	}
-	off = place + int64(size) + int64(left)
-	return off, off <= place+int64(p.Interval), nil
+	off = beaconOff + int64(size) + int64(left)
+	return off, off <= beaconOff+int64(p.Interval), nil
 }

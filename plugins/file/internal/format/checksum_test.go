@@ -26,11 +26,11 @@ func TestChecksumIsTheDefinition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		crc := rapid.Uint16().Draw(t, "crc")
 		p := rapid.SliceOfN(rapid.Byte(), 0, 500).Draw(t, "p")
-		if got, want := Extend(crc, p), bitwise(crc, p); got != want {
+		if got, want := UpdateChecksum(crc, p), bitwise(crc, p); got != want {
 			t.Errorf("got %04x, want %04x", got, want)
 		}
 		cut := rapid.IntRange(0, len(p)).Draw(t, "cut")
-		if got, want := Extend(Extend(crc, p[:cut]), p[cut:]), Extend(crc, p); got != want {
+		if got, want := UpdateChecksum(UpdateChecksum(crc, p[:cut]), p[cut:]), UpdateChecksum(crc, p); got != want {
 			t.Errorf("in two parts: got %04x, want %04x", got, want)
 		}
 	})
@@ -44,7 +44,7 @@ func TestChecksumLengths(t *testing.T) {
 	}
 	for n := range 4097 {
 		at := n % 17
-		if got, want := Extend(uint16(n*257), p[at:at+n]), bitwise(uint16(n*257), p[at:at+n]); got != want {
+		if got, want := UpdateChecksum(uint16(n*257), p[at:at+n]), bitwise(uint16(n*257), p[at:at+n]); got != want {
 			t.Fatalf("%d bytes: got %04x, want %04x", n, got, want)
 		}
 	}

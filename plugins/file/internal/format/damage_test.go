@@ -55,7 +55,7 @@ func TestTruncatedCut(t *testing.T) {
 func TestNeedComesNear(t *testing.T) {
 	const interval = 4096
 	record := AppendRecord(nil, Head{Key: "k", Sequence: 1}, make([]byte, 1<<20))
-	markers := make([]Marker, Slots(interval))
+	markers := make([]Marker, MarkerCapacity(interval))
 	for i := range markers {
 		markers[i].Key = strings.Repeat("k", MaxKey)
 	}
@@ -226,16 +226,16 @@ func TestBoundary(t *testing.T) {
 		{"a record ends at the next place", 1017, 3072, true},
 		{"a record goes on behind it", 1018, 3073, false},
 	} {
-		got, ok, err := p.Boundary(AppendBeacon(nil, Beacon{Remaining: test.remaining}), 2048)
+		got, ok, err := p.BoundaryAfterBeacon(AppendBeacon(nil, Beacon{Remaining: test.remaining}), 2048)
 		if got != test.want || ok != test.ok || err != nil {
 			t.Errorf("%s: got %d, %t and error %v, want %d, %t", test.name, got, ok, err, test.want, test.ok)
 		}
 	}
-	if _, _, err := p.Boundary(small, 2048); err == nil || !strings.Contains(err.Error(), "damaged at offset 2048: invalid beacon") {
+	if _, _, err := p.BoundaryAfterBeacon(small, 2048); err == nil || !strings.Contains(err.Error(), "damaged at offset 2048: invalid beacon") {
 		t.Errorf("invalid beacon: got error %v", err)
 	}
 	for off, want := range map[int64]int64{0: 1024, 128: 1024, 1024: 1024, 1025: 2048, 2048: 2048} {
-		if got := NextPlace(off, 1024); got != want {
+		if got := NextBeaconOffset(off, 1024); got != want {
 			t.Errorf("place behind %d: got %d, want %d", off, got, want)
 		}
 	}
@@ -244,12 +244,12 @@ func TestBoundary(t *testing.T) {
 func TestEndRest(t *testing.T) {
 	mark := AppendEnd(nil, born)
 	for n := range len(mark) + 1 {
-		if got, want := EndRest(mark[n:]), n > 0 && n < len(mark); got != want {
+		if got, want := IsEndRemnant(mark[n:]), n > 0 && n < len(mark); got != want {
 			t.Errorf("without its first %d bytes: got %t, want %t", n, got, want)
 		}
 	}
 	for _, no := range [][]byte{small[10:], mark[1:55], append(mark[1:len(mark):len(mark)], 0)} {
-		if EndRest(no) {
+		if IsEndRemnant(no) {
 			t.Errorf("%x is taken for what is left of a mark", no)
 		}
 	}
@@ -257,18 +257,18 @@ func TestEndRest(t *testing.T) {
 
 func TestBeaconRest(t *testing.T) {
 	b := AppendBeacon(nil, Beacon{Markers: []Marker{{Head: Head{Key: "orders", Sequence: 7}}, {Head: Head{Key: "k", Time: born}}}})
-	for n := beaconMin; n <= len(b); n++ {
+	for n := minBeaconLen; n <= len(b); n++ {
 		want := 0 // whole markers of 33 and 28 bytes
-		if n <= beaconHead+33 {
+		if n <= beaconHeadLen+33 {
 			want = 1
 		}
-		if got, ok := BeaconRest(b[n:]); got != want || !ok {
+		if got, ok := MatchBeaconRemnant(b[n:]); got != want || !ok {
 			t.Errorf("without its first %d bytes: got %d markers, %t, want %d", n, got, ok, want)
 		}
 	}
 	text := []byte(strings.Repeat("text", 200) + "\r")
 	for _, no := range [][]byte{b[7 : len(b)-1], append(make([]byte, 300), b[10:]...), make([]byte, 40), text} {
-		if n, ok := BeaconRest(no); ok {
+		if n, ok := MatchBeaconRemnant(no); ok {
 			t.Errorf("%x is taken for what is left of a beacon, with %d markers", no, n)
 		}
 	}

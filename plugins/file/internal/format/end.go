@@ -17,14 +17,14 @@ func (r *Record) IsEnd() bool {
 	return string(r.Key) == EndKey && string(r.Payload) == EndPayload
 }
 
-// EndRest reports whether b, the last bytes of a file, is what remains of an end
-// mark without its beginning: RustStream writes the next record over a mark
-// and does not cut off what a shorter record leaves of it.
-func EndRest(b []byte) bool {
+// IsEndRemnant reports whether b, the last bytes of a file, is a proper suffix of an
+// end mark. RustStream writes the next record over an end mark without truncating the
+// file, so a shorter record leaves such a remnant.
+func IsEndRemnant(b []byte) bool {
 	if len(b) == 0 || len(b) >= EndLen {
 		return false
 	}
-	// The time may be any; what stands behind it is longer than it.
+	// Any timestamp is valid, so copy the timestamp bytes from b before comparing.
 	const timeEnd = EndLen - TailLen - len(EndPayload) - 4
 	mark := AppendEnd(make([]byte, 0, EndLen), 0)
 	cut := EndLen - len(b)
@@ -35,22 +35,23 @@ func EndRest(b []byte) bool {
 	return bytes.Equal(mark[cut:], b)
 }
 
-// BeaconRest reports whether b may be what remains of a beacon without its
-// beginning: part of a marker, whole markers, the closing byte. It counts the
-// whole markers, all of shard 0: one is proof enough, none is hardly any.
-func BeaconRest(b []byte) (markers int, ok bool) {
-	if len(b) == 0 || b[len(b)-1] != closing {
+// MatchBeaconRemnant reports whether b could be a proper suffix of a beacon: part of a
+// marker, then complete markers of shard 0, then the delimiter. It also counts the
+// complete markers. A match with one or more is reliable, but a match with none is weak
+// evidence.
+func MatchBeaconRemnant(b []byte) (markers int, ok bool) {
+	if len(b) == 0 || b[len(b)-1] != delimiter {
 		return 0, len(b) == 0
 	}
 	var shard [8]byte
-	for part := range min(len(b), 1+MaxKey+markerRest) {
+	for part := range min(len(b), 1+MaxKey+markerFixedLen) {
 		at, n := part, 0
 		for at < len(b)-1 {
 			key := at + 1 + int(b[at])
-			if key+markerRest >= len(b) || !ValidKey(b[at+1:key]) || !bytes.HasPrefix(b[key:], shard[:]) {
+			if key+markerFixedLen >= len(b) || !ValidKey(b[at+1:key]) || !bytes.HasPrefix(b[key:], shard[:]) {
 				break
 			}
-			at, n = key+markerRest, n+1
+			at, n = key+markerFixedLen, n+1
 		}
 		if at == len(b)-1 {
 			return n, true

@@ -8,32 +8,32 @@ import (
 	"strconv"
 )
 
-// ShortError says that what was given ends within a record or beacon which is
-// possible so far. It wraps io.ErrUnexpectedEOF.
+// ShortError reports that the input ends inside a record or beacon that is valid so
+// far. It wraps io.ErrUnexpectedEOF.
 type ShortError struct {
-	// Need is how many bytes must be given at the least. It comes from lengths
-	// that the file claims: look whether the file has so many before making room.
+	// Need is the minimum input length. It comes from unverified length fields, so
+	// compare it with the file size before allocating.
 	Need int
 }
 
-// Error says how much is needed.
+// Error implements error.
 func (e *ShortError) Error() string { return fmt.Sprintf("%d bytes are needed", e.Need) }
 
-// Unwrap is io.ErrUnexpectedEOF.
+// Unwrap returns io.ErrUnexpectedEOF.
 func (e *ShortError) Unwrap() error { return io.ErrUnexpectedEOF }
 
-// DamageError says that bytes cannot have been written as they are.
+// DamageError reports a corrupt record or beacon.
 type DamageError struct {
-	Offset   int64  // in the file, of the record or beacon
-	Key      string // of the record, where it could be read
-	Sequence uint64 // of the record, 0 = unknown
+	Offset   int64  // file offset of the record or beacon
+	Key      string // record key, if readable
+	Sequence uint64 // record sequence, or 0 if unknown
 	Reason   string
-	// Resume is where in the bytes given the next record or beacon begins: the
-	// payload alone is damaged. 0 = unknown, see [Parser.Boundary].
+	// Resume is the input index of the next record or beacon, if only the payload is
+	// damaged. Otherwise it is 0; use [Parser.BoundaryAfterBeacon].
 	Resume int
 }
 
-// Error names the offset, the record and the reason.
+// Error implements error.
 func (e *DamageError) Error() string {
 	if e.Key == "" {
 		return fmt.Sprintf("damaged at offset %d: %s", e.Offset, e.Reason)
@@ -41,11 +41,11 @@ func (e *DamageError) Error() string {
 	return fmt.Sprintf("damaged at offset %d, record %d of %q: %s", e.Offset, e.Sequence, e.Key, e.Reason)
 }
 
-// quote shows foreign bytes, which are no longer than a key can say.
+// quote quotes untrusted bytes for an error message, truncating long input.
 func quote(b []byte) string {
-	const most = 40
-	if len(b) > most {
-		return strconv.Quote(string(b[:most])) + "..."
+	const limit = 40
+	if len(b) > limit {
+		return strconv.Quote(string(b[:limit])) + "..."
 	}
 	return strconv.Quote(string(b))
 }

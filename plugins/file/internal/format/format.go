@@ -1,18 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package format takes the bytes of SeaStreamer stream files (.ss) apart and
-// puts them together. It does no input or output.
+// Package format encodes and decodes SeaStreamer stream files (.ss). It does no I/O.
 //
-// A file is a header of 128 bytes and records behind it. At every multiple of
-// the header's beacon interval stands a beacon, within a record if one is being
-// written there: the record's bytes go on behind it. All integers are big
-// endian. The end mark is a record of the key EndKey.
+// A file is a 128-byte [Header] followed by records. A [Record] has a head (key, shard,
+// sequence, time and payload length), a payload and a tail (checksum and delimiter).
+// Integers are big endian. Writers build records with [AppendRecord], and readers
+// decode them with [Parser.Next].
+//
+// The packages of the file transport share these terms:
+//
+//   - A [Beacon] is an index entry at every multiple of the header's beacon interval.
+//     If that offset falls inside a record, the beacon splits the record. Each [Marker]
+//     in a beacon describes the latest record of one key.
+//   - A record boundary is an offset between two records, where parsing can start.
+//   - The priming record is the first record of a file. Its key is [PrimeKey].
+//   - An end mark is a record that ends the stream. Its key is [EndKey].
+//   - A torn record is an incomplete last record, left by an interrupted write.
 //
 // # Caveats
 //
-// The checksum of a record covers its payload alone. Key, sequence, time and
-// length are guarded by nothing but their being possible, the closing byte and
-// the beacons.
+// A record's checksum covers only its payload. The head is checked only for
+// plausibility and against the delimiter and the beacons.
 package format
 
 import (
@@ -21,33 +29,32 @@ import (
 )
 
 const (
-	// MaxKey is how long a key may be.
+	// MaxKey is the maximum key length.
 	MaxKey = streamkey.Max
-	// DefaultInterval is the beacon interval of files that choose none.
+	// DefaultInterval is the default beacon interval, in bytes.
 	DefaultInterval = 1 << 20
-	// RecordOverhead is what a record takes besides its key and its payload.
+	// RecordOverhead is the length of a record without its key and payload.
 	RecordOverhead = fixedLen + 1 + TailLen
-	// TailLen is what of it follows the payload: checksum and closing byte.
+	// TailLen is the length of the checksum and delimiter after the payload.
 	TailLen = 2 + 1
-	// MaxRecord is the length of the longest record, beacons not counted.
+	// MaxRecord is the maximum record length, excluding beacons.
 	MaxRecord = RecordOverhead + MaxKey + MaxPayload
-	// MaxPayload is the longest payload of a record: the envelope of the largest
-	// message (64 MiB) with the most headers. A record that claims a longer one is
-	// damaged.
+	// MaxPayload is the maximum payload length: the envelope of a 64 MiB message with
+	// the maximum number of headers. A record that claims more is damaged.
 	MaxPayload = len("rs1:") + (maxMessage+8*envelope.MaxHeaders+4+2)/3*4
 
 	maxMessage = 64 << 20
-	// fixedLen is what follows the key: shard, sequence, time and the payload's
+	// fixedLen covers the fields after the key: shard, sequence, time and payload
 	// length.
 	fixedLen = 8 + 8 + 8 + 4
-	// closing ends headers, records and beacons, and begins beacons.
-	closing = 0x0d
+	// delimiter ends each header, record and beacon. It also starts each beacon.
+	delimiter = 0x0d
 )
 
-// The records that are no messages.
+// Reserved records, which are not delivered as messages.
 const (
-	// PrimeKey is the key of the record that other writers put first into every
-	// file.
+	// PrimeKey is the key of the priming record, which RustStream expects at the start
+	// of every file.
 	PrimeKey = "ruststream-internal"
 	// EndKey is the key of the record that ends a stream. Its sequence is 0.
 	EndKey = "SEA_STREAMER_INTERNAL"
@@ -55,7 +62,7 @@ const (
 	EndPayload = "EOS"
 )
 
-// Head is what a record says besides its payload.
+// Head holds a record's metadata.
 type Head struct {
 	Key      string
 	Shard    uint64

@@ -36,7 +36,7 @@ func FuzzBeacon(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		b, n, err := ParseBeacon(in)
 		if short, ok := errors.AsType[*ShortError](err); ok {
-			if short.Need <= len(in) || short.Need > beaconMin+maxMarkers*slotLen {
+			if short.Need <= len(in) || short.Need > minBeaconLen+maxMarkers*maxMarkerLen {
 				t.Errorf("%d bytes needed, %d given", short.Need, len(in))
 			}
 			return
@@ -65,7 +65,7 @@ func FuzzParser(f *testing.F) {
 		for off = off & 0xffff_ffff; ; {
 			var rec Record
 			n, err := p.Next(in, off, &rec)
-			if len(p.Spill) > len(in) || cap(p.Spill) > 2*len(in)+leastSpill {
+			if len(p.Spill) > len(in) || cap(p.Spill) > 2*len(in)+minSpill {
 				t.Fatalf("%d bytes made a spill of %d", len(in), cap(p.Spill))
 			}
 			if short, ok := errors.AsType[*ShortError](err); ok {
@@ -102,7 +102,7 @@ func checkRecord(t *testing.T, rec *Record, from []byte) {
 	if len(again) > len(from) || len(again) != RecordLen(rec.Key, len(rec.Payload)) {
 		t.Fatalf("written again it has %d bytes, %d were read", len(again), len(from))
 	}
-	if !bytes.HasPrefix(again, []byte{from[0]}) && from[0] != closing {
+	if !bytes.HasPrefix(again, []byte{from[0]}) && from[0] != delimiter {
 		t.Fatalf("it began with %02x, written again with %02x", from[0], again[0])
 	}
 	if len(again) == len(from) && !bytes.Equal(again, from) {

@@ -13,34 +13,33 @@ const (
 	HeaderSize = 128
 	// MaxName is the longest file name a header holds.
 	MaxName = HeaderSize - len(magic) - 1 - 1 - 8 - 4 - 1
-	// IntervalUnit is what a beacon interval is a multiple of.
+	// IntervalUnit is the granularity of beacon intervals, in bytes.
 	IntervalUnit = 1024
 
 	magic   = "Ss"
 	version = 1
 )
 
-// Header begins a file.
+// Header is the fixed-size block at the start of a stream file.
 type Header struct {
 	Name     string // base name at the time of creation
 	Created  int64  // ms since the epoch
-	Interval uint32 // of beacons, a positive multiple of IntervalUnit
+	Interval uint32 // bytes between beacons, a positive multiple of IntervalUnit
 }
 
-// HeaderError says why bytes are not the header of a stream file.
+// HeaderError reports an invalid stream file header.
 type HeaderError struct {
-	Offset int // of the field
+	Offset int // offset of the invalid field
 	Reason string
 }
 
-// Error names the offset and the reason.
+// Error implements error.
 func (e *HeaderError) Error() string {
 	return fmt.Sprintf("not a stream file: header, offset %d: %s", e.Offset, e.Reason)
 }
 
-// Append appends the header. A name longer than MaxName bytes is cut to that,
-// or to up to three bytes less where that would split a character: nothing
-// depends on the name.
+// Append appends the encoded header. The name is only informative, so a long one is
+// truncated to at most MaxName bytes, at a character boundary.
 func (h Header) Append(dst []byte) []byte {
 	name := h.Name
 	if len(name) > MaxName {
@@ -57,29 +56,29 @@ func (h Header) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(h.Created))
 	dst = binary.BigEndian.AppendUint32(dst, h.Interval)
 	dst = append(dst, make([]byte, HeaderSize-1-(len(dst)-begin))...)
-	return append(dst, closing)
+	return append(dst, delimiter)
 }
 
-// ParseHeader takes the header at the beginning of b apart. What pads it is not
-// looked at. The error is a *HeaderError.
+// ParseHeader decodes the header at the start of b, ignoring its padding. The error is
+// a *HeaderError.
 func ParseHeader(b []byte) (Header, error) {
-	refuse := func(at int, format string, args ...any) (Header, error) {
+	invalid := func(at int, format string, args ...any) (Header, error) {
 		return Header{}, &HeaderError{Offset: at, Reason: fmt.Sprintf(format, args...)}
 	}
 	if n := min(len(b), len(magic)); string(b[:n]) != magic[:n] {
-		return refuse(0, "it begins with %q, not with %q", b[:n], magic)
+		return invalid(0, "it begins with %q, not with %q", b[:n], magic)
 	}
 	if len(b) < HeaderSize {
-		return refuse(len(b), "unexpected end of file, a header has %d bytes", HeaderSize)
+		return invalid(len(b), "unexpected end of file, a header has %d bytes", HeaderSize)
 	}
 	at := len(magic)
 	if b[at] != version {
-		return refuse(at, "version %d, only %d is supported", b[at], version)
+		return invalid(at, "version %d, only %d is supported", b[at], version)
 	}
 	at++
 	name := int(b[at])
 	if name > MaxName {
-		return refuse(at, "a name of %d bytes, at most %d fit", name, MaxName)
+		return invalid(at, "a name of %d bytes, at most %d fit", name, MaxName)
 	}
 	at++
 	h := Header{Name: string(b[at : at+name])}
@@ -88,10 +87,10 @@ func ParseHeader(b []byte) (Header, error) {
 	at += 8
 	h.Interval = binary.BigEndian.Uint32(b[at:])
 	if h.Interval == 0 || h.Interval%IntervalUnit != 0 {
-		return refuse(at, "beacon interval %d is not a positive multiple of %d", h.Interval, IntervalUnit)
+		return invalid(at, "beacon interval %d is not a positive multiple of %d", h.Interval, IntervalUnit)
 	}
-	if end := b[HeaderSize-1]; end != closing {
-		return refuse(HeaderSize-1, "it closes with %02x, not with %02x", end, closing)
+	if end := b[HeaderSize-1]; end != delimiter {
+		return invalid(HeaderSize-1, "it closes with %02x, not with %02x", end, delimiter)
 	}
 	return h, nil
 }

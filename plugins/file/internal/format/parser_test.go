@@ -16,8 +16,8 @@ import (
 )
 
 // read reads all records of b, which begins at off, and where they end.
-func read(p *format.Parser, b []byte, off int64) ([]formattest.Placed, error) {
-	var out []formattest.Placed
+func read(p *format.Parser, b []byte, off int64) ([]formattest.AddedRecord, error) {
+	var out []formattest.AddedRecord
 	for at := 0; at < len(b); {
 		var r format.Record
 		n, err := p.Next(b[at:], off+int64(at), &r)
@@ -25,7 +25,7 @@ func read(p *format.Parser, b []byte, off int64) ([]formattest.Placed, error) {
 			return out, err
 		}
 		at += n
-		out = append(out, formattest.Placed{
+		out = append(out, formattest.AddedRecord{
 			Head:    format.Head{Key: string(r.Key), Shard: r.Shard, Sequence: r.Sequence, Time: r.Time},
 			Payload: r.Payload, End: off + int64(at),
 		})
@@ -34,8 +34,8 @@ func read(p *format.Parser, b []byte, off int64) ([]formattest.Placed, error) {
 }
 
 // written is what read finds in a whole file.
-func written(b *formattest.Builder) []formattest.Placed {
-	var out []formattest.Placed
+func written(b *formattest.Builder) []formattest.AddedRecord {
+	var out []formattest.AddedRecord
 	for _, r := range b.Records {
 		r.At = 0
 		out = append(out, r)
@@ -82,8 +82,8 @@ func TestEveryFileReads(t *testing.T) {
 			t.Fatalf("got -, want +:\n%s", cmp.Diff(got, want))
 		}
 		size := int64(len(trimmed(b)))
-		for place := format.NextPlace(0, p.Interval); place < size; place += int64(p.Interval) {
-			off, ok, err := p.Boundary(b.Bytes[place:], place)
+		for place := format.NextBeaconOffset(0, p.Interval); place < size; place += int64(p.Interval) {
+			off, ok, err := p.BoundaryAfterBeacon(b.Bytes[place:], place)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -156,15 +156,15 @@ func TestOneBadByte(t *testing.T) {
 }
 
 // goOn is where reading goes on after damage.
-func goOn(t *rapid.T, p *format.Parser, file []byte, off int64, got []formattest.Placed, bad *format.DamageError) int64 {
+func goOn(t *rapid.T, p *format.Parser, file []byte, off int64, got []formattest.AddedRecord, bad *format.DamageError) int64 {
 	if len(got) > 0 {
 		off = got[len(got)-1].End
 	}
 	if bad.Resume > 0 {
 		return off + int64(bad.Resume)
 	}
-	for place := format.NextPlace(bad.Offset, p.Interval); place < int64(len(file)); place += int64(p.Interval) {
-		next, ok, err := p.Boundary(file[place:], place)
+	for place := format.NextBeaconOffset(bad.Offset, p.Interval); place < int64(len(file)); place += int64(p.Interval) {
+		next, ok, err := p.BoundaryAfterBeacon(file[place:], place)
 		if err == nil && ok {
 			if next <= off {
 				t.Fatalf("damage at %d leads from %d back to %d", bad.Offset, off, next)
@@ -178,7 +178,7 @@ func goOn(t *rapid.T, p *format.Parser, file []byte, off int64, got []formattest
 // whole reports whether r is not the end of a chain of records that hides the
 // changed byte: a record that begins before the changed byte's next two beacons
 // and goes on behind them.
-func whole(b *formattest.Builder, at int64, r formattest.Placed) bool {
+func whole(b *formattest.Builder, at int64, r formattest.AddedRecord) bool {
 	for _, o := range b.Records {
 		if o.At <= at+2*int64(b.Header.Interval) && o.End > r.At {
 			return false

@@ -4,18 +4,18 @@ package format
 
 import "encoding/binary"
 
-// Record is a record as it was read. Key and Payload share memory with what it
-// was read from, or with the parser's Spill where beacons cut it.
+// Record is a decoded record. Key and Payload refer to the parser's input, or to
+// Parser.Spill if a beacon splits the record.
 type Record struct {
 	Key      []byte
 	Shard    uint64
 	Sequence uint64
 	Time     int64 // ms since the epoch
 	Payload  []byte
-	Checksum uint16 // as the record says it
+	Checksum uint16 // as stored in the file
 }
 
-// RecordLen is the length of a record, beacons not counted.
+// RecordLen returns the length of a record, excluding beacons.
 func RecordLen[T string | []byte](key T, payload int) int {
 	return RecordOverhead + len(key) + payload
 }
@@ -28,27 +28,25 @@ func AppendRecord(dst []byte, h Head, payload []byte) []byte {
 	return AppendTail(dst, Checksum(payload))
 }
 
-// AppendHead appends what stands before a record's payload, whose length is
-// given.
+// AppendHead appends the head of a record with the given payload length.
 func AppendHead(dst []byte, h Head, payload int) []byte {
 	return binary.BigEndian.AppendUint32(appendHead(dst, h), uint32(payload))
 }
 
-// AppendTail appends what stands behind a record's payload, whose checksum is
-// given.
+// AppendTail appends the checksum and delimiter that follow a payload.
 func AppendTail(dst []byte, checksum uint16) []byte {
-	return append(dst, byte(checksum>>8), byte(checksum), closing)
+	return append(dst, byte(checksum>>8), byte(checksum), delimiter)
 }
 
-// ParseTail takes the TailLen bytes behind a payload apart. It is false where
-// the closing byte is wrong.
+// ParseTail decodes the TailLen bytes after a payload. ok is false if the delimiter is
+// wrong.
 func ParseTail(b []byte) (checksum uint16, ok bool) {
-	return binary.BigEndian.Uint16(b), b[TailLen-1] == closing
+	return binary.BigEndian.Uint16(b), b[TailLen-1] == delimiter
 }
 
-// Closes reports whether records close with b, and beacons begin and close with
-// it.
-func Closes(b byte) bool { return b == closing }
+// IsDelimiter reports whether b is the byte that ends records and that starts and ends
+// beacons.
+func IsDelimiter(b byte) bool { return b == delimiter }
 
 func appendHead(dst []byte, h Head) []byte {
 	dst = append(dst, byte(len(h.Key)))
@@ -58,9 +56,9 @@ func appendHead(dst []byte, h Head) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(h.Time))
 }
 
-// read fills the record from its head, whose key is k bytes long and stands
-// behind one byte, and says how long its payload is.
-func (r *Record) read(head []byte, k int) (payload int64) {
+// decodeHead fills r from an encoded head with a key of k bytes. It returns the payload
+// length.
+func (r *Record) decodeHead(head []byte, k int) (payload int64) {
 	fixed := head[1+k : 1+k+fixedLen]
 	r.Key = head[1 : 1+k : 1+k]
 	r.Shard = binary.BigEndian.Uint64(fixed)

@@ -169,9 +169,9 @@ func TestSampleBeacons(t *testing.T) {
 	for i := range recs {
 		key := string(recs[i].Key)
 		if _, ok := running[key]; !ok {
-			running[key] = NoChecksum
+			running[key] = InitialChecksum
 		}
-		running[key] = Running(running[key], recs[i].Checksum)
+		running[key] = UpdateRunning(running[key], recs[i].Checksum)
 		if key == "orders" {
 			byNumber[recs[i].Sequence] = running[key]
 		}

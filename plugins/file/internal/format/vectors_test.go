@@ -24,14 +24,14 @@ func unhex(t testing.TB, s string) []byte {
 
 func TestChecksumVectors(t *testing.T) {
 	for in, want := range map[string]uint16{
-		"": NoChecksum, "123456789": 0x4c06, "hello, world": 0x8028, `{"id":7}`: 0x8fbb, "EOS": 0xed7c, "1": 0xcd4f,
+		"": InitialChecksum, "123456789": 0x4c06, "hello, world": 0x8028, `{"id":7}`: 0x8fbb, "EOS": 0xed7c, "1": 0xcd4f,
 		strings.Repeat("A", 1000): 0xe54b,
 	} {
 		if got := Checksum([]byte(in)); got != want {
 			t.Errorf("checksum of %.20q: got %04x, want %04x", in, got, want)
 		}
 	}
-	if got := Running(NoChecksum, 0x8fbb); got != 0x1035 {
+	if got := UpdateRunning(InitialChecksum, 0x8fbb); got != 0x1035 {
 		t.Errorf("running checksum: got %04x, want 1035", got)
 	}
 }
@@ -84,7 +84,7 @@ func TestVectors(t *testing.T) {
 
 func TestSlots(t *testing.T) {
 	for interval, want := range map[uint32]int{0: 0, 1024: 1, 4096: 7, 1 << 20: 127, 1 << 30: 127} {
-		if got := Slots(interval); got != want {
+		if got := MarkerCapacity(interval); got != want {
 			t.Errorf("slots at %d: got %d, want %d", interval, got, want)
 		}
 	}
@@ -112,7 +112,7 @@ func TestCutVector(t *testing.T) {
 	if diff := cmp.Diff(got, want); diff != "" {
 		t.Errorf("got -, want +:\n%s", diff)
 	}
-	if got := Running(NoChecksum, got.Checksum); got != 0x5d9b {
+	if got := UpdateRunning(InitialChecksum, got.Checksum); got != 0x5d9b {
 		t.Errorf("running checksum: got %04x, want 5d9b", got)
 	}
 }

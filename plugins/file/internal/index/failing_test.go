@@ -43,12 +43,18 @@ func TestReadErrors(t *testing.T) {
 	for name, call := range map[string]func(io.ReaderAt) error{
 		"the end": func(r io.ReaderAt) error { _, err := index.FindTail(r, size, b.Header); return err },
 		"all": func(r io.ReaderAt) error {
-			_, err := index.ReadAll(r, size, b.Header, format.HeaderSize, nil)
+			_, err := index.ScanHeads(r, size, b.Header, format.HeaderSize, nil)
 			return err
 		},
-		"sequence": func(r io.ReaderAt) error { _, err := index.Sequence(r, size, b.Header, "orders", 9); return err },
-		"time":     func(r io.ReaderAt) error { _, err := index.Time(r, size, b.Header, nil, formattest.Born+9); return err },
-		"torn":     func(r io.ReaderAt) error { _, err := index.Torn(r, size, b.Header, int64(len(b.Bytes))); return err },
+		"sequence": func(r io.ReaderAt) error { _, err := index.FindSequence(r, size, b.Header, "orders", 9); return err },
+		"time": func(r io.ReaderAt) error {
+			_, err := index.FindTime(r, size, b.Header, nil, formattest.CreatedAt+9)
+			return err
+		},
+		"torn": func(r io.ReaderAt) error {
+			_, err := index.CheckTail(r, size, b.Header, int64(len(b.Bytes)))
+			return err
+		},
 	} {
 		for reads := 0; ; reads++ {
 			from := &failing{bytes.NewReader(file), reads}
@@ -89,7 +95,7 @@ func TestLargeRecords(t *testing.T) {
 			file[test.at] ^= 0x40
 			size := int64(len(file))
 			var got []uint64
-			all, err := index.ReadAll(bytes.NewReader(file), size, b.Header, format.HeaderSize, func(_ int64, rec *format.Record) {
+			all, err := index.ScanHeads(bytes.NewReader(file), size, b.Header, format.HeaderSize, func(_ int64, rec *format.Record) {
 				got = append(got, rec.Sequence)
 			})
 			if diff := cmp.Diff(got, test.want); diff != "" || err != nil {

@@ -25,7 +25,7 @@ func linear(h format.Header, file []byte) (keys map[string]index.KeyState, mark 
 		n, err := p.Next(file[at:], at, &rec)
 		if err != nil {
 			// A beacon at the very end is none of a record.
-			size, left, err := p.Beacon(file[at:])
+			size, left, err := p.MeasureBeacon(file[at:])
 			return keys, mark, err == nil && left == 0 && at%int64(h.Interval) == 0 && at+int64(size) == int64(len(file))
 		}
 		if mark = -1; rec.IsEnd() {
@@ -54,7 +54,7 @@ func FuzzFindTail(f *testing.F) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		tail := findTail(t, h, file)
-		all, err := index.ReadAll(bytes.NewReader(file), int64(len(file)), h, format.HeaderSize, nil)
+		all, err := index.ScanHeads(bytes.NewReader(file), int64(len(file)), h, format.HeaderSize, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +63,7 @@ func FuzzFindTail(f *testing.F) {
 			t.Errorf("%d bytes made it allocate %d", len(file), grown)
 		}
 		for _, key := range []string{"orders", "other"} {
-			for _, n := range []int64{0, 3, formattest.Born} {
+			for _, n := range []int64{0, 3, formattest.CreatedAt} {
 				search(t, h, file, key, n)
 			}
 		}
@@ -71,13 +71,13 @@ func FuzzFindTail(f *testing.F) {
 		if !sound {
 			return
 		}
-		if all.Damage != nil || all.Torn != 0 || (all.Mark >= 0) != (mark >= 0) || mark < 0 && all.End != int64(len(file)) {
+		if all.Damage != nil || all.TornBytes != 0 || (all.EndMark >= 0) != (mark >= 0) || mark < 0 && all.End != int64(len(file)) {
 			t.Errorf("all of a sound file: got %+v", *all)
 		}
 		if diff := cmp.Diff(all.Keys, keys); diff != "" {
 			t.Errorf("all of a sound file: got -, want +:\n%s", diff)
 		}
-		if tail.Damage != nil || tail.Torn != 0 || tail.End != all.End || tail.Mark != all.Mark {
+		if tail.Damage != nil || tail.TornBytes != 0 || tail.End != all.End || tail.EndMark != all.EndMark {
 			t.Errorf("the end of a sound file: got %+v, want %+v", *tail, *all)
 		}
 	})
@@ -85,7 +85,7 @@ func FuzzFindTail(f *testing.F) {
 
 func search(t *testing.T, h format.Header, file []byte, key string, n int64) {
 	from := bytes.NewReader(file)
-	got, err := index.Sequence(from, int64(len(file)), h, key, uint64(n))
+	got, err := index.FindSequence(from, int64(len(file)), h, key, uint64(n))
 	if err != nil || got.Offset < format.HeaderSize || got.Offset > int64(len(file)) {
 		t.Errorf("sequence %d of %s: got %+v and error %v", n, key, got, err)
 	}
@@ -93,11 +93,11 @@ func search(t *testing.T, h format.Header, file []byte, key string, n int64) {
 		p := format.Parser{Interval: h.Interval}
 		var rec format.Record
 		b, _ := io.ReadAll(io.NewSectionReader(from, got.Offset, int64(len(file))))
-		if _, _, err := p.Head(b, got.Offset, &rec); err != nil || string(rec.Key) != key || rec.Sequence < uint64(n) {
+		if _, _, err := p.ReadHead(b, got.Offset, &rec); err != nil || string(rec.Key) != key || rec.Sequence < uint64(n) {
 			t.Errorf("sequence %d of %s: at %d stands record %d of %s, error %v", n, key, got.Offset, rec.Sequence, rec.Key, err)
 		}
 	}
-	if got, err = index.Time(from, int64(len(file)), h, nil, n); err != nil || got.Offset < format.HeaderSize || got.Offset > int64(len(file)) {
+	if got, err = index.FindTime(from, int64(len(file)), h, nil, n); err != nil || got.Offset < format.HeaderSize || got.Offset > int64(len(file)) {
 		t.Errorf("later than %d: got %+v and error %v", n, got, err)
 	}
 }

@@ -34,10 +34,10 @@ func findTail(t testing.TB, h format.Header, file []byte) *index.Tail {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if tail.Read != from.n {
-		t.Errorf("it says that it read %d bytes, it read %d", tail.Read, from.n)
+	if tail.BytesRead != from.n {
+		t.Errorf("it says that it read %d bytes, it read %d", tail.BytesRead, from.n)
 	}
-	if tail.End+tail.Torn > int64(len(file)) || tail.End < format.HeaderSize {
+	if tail.End+tail.TornBytes > int64(len(file)) || tail.End < format.HeaderSize {
 		t.Fatalf("impossible: %+v of %d bytes", tail, len(file))
 	}
 	return tail

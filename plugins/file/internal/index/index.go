@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package index finds places in stream files without reading them whole: their
-// end, the latest record of each key, and records by sequence or time. It goes
-// by the beacons, and reads records only between two of them.
+// Package index searches a stream file without reading all of it. [FindTail] finds the
+// end of the file and the latest record of each key. [FindSequence] and [FindTime] find
+// a record. Each function uses the beacons to get close, and then scans records from
+// there. [CheckTail] distinguishes a torn record from damage. See package format for
+// the terms.
 //
-// What stands in files is believed as far as package format believes it:
-// markers and the heads of records are guarded by no checksum. Payloads of large
-// records are not read, so that damage in them is not seen here.
+// Markers and record heads have no checksum, so this package trusts them if they are
+// plausible. It does not read large payloads and cannot detect damage in them.
 package index
 
 import (
@@ -18,49 +19,49 @@ import (
 )
 
 const (
-	// ahead is how much is read at a time where records follow one another.
-	ahead = 64 << 10
-	// probe is how much is read to see one beacon or head.
-	probe = 4 << 10
-	// large is the record whose payload is not read.
-	large = 256 << 10
+	// readAhead is the read size for sequential scans.
+	readAhead = 64 << 10
+	// probeSize is the read size for a single beacon or record head.
+	probeSize = 4 << 10
+	// largeRecord is the record length above which scans skip the payload.
+	largeRecord = 256 << 10
 )
 
-// file is a stream file being looked at. What lies at size or behind it does not
-// exist, even if the file grows meanwhile.
+// file is a buffered view of the first size bytes of a stream file. It ignores data
+// appended later.
 type file struct {
-	from   io.ReaderAt
-	size   int64
-	parser format.Parser
-	buf    []byte
-	at     int64 // where buf begins
-	read   int64 // bytes read so far
+	src       io.ReaderAt
+	size      int64
+	parser    format.Parser
+	buf       []byte
+	bufOff    int64 // file offset of buf
+	bytesRead int64
 }
 
 func open(from io.ReaderAt, size int64, h format.Header) *file {
-	return &file{from: from, size: size, parser: format.Parser{Interval: h.Interval}}
+	return &file{src: from, size: size, parser: format.Parser{Interval: h.Interval}}
 }
 
 func (f *file) interval() int64 { return int64(f.parser.Interval) }
 
-// bytes gives need bytes from off on, or all there are, and more where they are
-// at hand. It reads atOnce bytes where it has to read. The result is good until
+// peek returns at least need bytes starting at off, or fewer at the end of the file. If
+// they are not buffered, it reads at least readSize bytes. The result is valid until
 // the next call.
-func (f *file) bytes(off int64, need, atOnce int) ([]byte, error) {
+func (f *file) peek(off int64, need, readSize int) ([]byte, error) {
 	if off >= f.size {
 		return nil, nil
 	}
 	need = int(min(int64(need), f.size-off))
-	if off >= f.at && off+int64(need) <= f.at+int64(len(f.buf)) {
-		return f.buf[off-f.at : min(int64(len(f.buf)), f.size-f.at)], nil
+	if off >= f.bufOff && off+int64(need) <= f.bufOff+int64(len(f.buf)) {
+		return f.buf[off-f.bufOff : min(int64(len(f.buf)), f.size-f.bufOff)], nil
 	}
-	n := int(min(int64(max(need, atOnce)), f.size-off))
+	n := int(min(int64(max(need, readSize)), f.size-off))
 	if cap(f.buf) < n {
 		f.buf = make([]byte, n)
 	}
-	f.buf, f.at = f.buf[:n], off
-	got, err := f.from.ReadAt(f.buf, off)
-	f.read += int64(got)
+	f.buf, f.bufOff = f.buf[:n], off
+	got, err := f.src.ReadAt(f.buf, off)
+	f.bytesRead += int64(got)
 	if got < n {
 		f.buf = f.buf[:0]
 		if err == nil || errors.Is(err, io.EOF) {
@@ -71,15 +72,15 @@ func (f *file) bytes(off int64, need, atOnce int) ([]byte, error) {
 	return f.buf, nil
 }
 
-// parse calls take with bytes from off on, with more of them as long as take
-// says that it needs more and the file has them.
-func (f *file) parse(off int64, atOnce int, take func(b []byte) error) error {
+// parse calls parseFn with the bytes at off. While parseFn returns a *format.ShortError
+// and the file is long enough, it retries with more bytes.
+func (f *file) parse(off int64, readSize int, parseFn func(b []byte) error) error {
 	for need := 1; ; {
-		b, err := f.bytes(off, need, atOnce)
+		b, err := f.peek(off, need, readSize)
 		if err != nil {
 			return err
 		}
-		err = take(b)
+		err = parseFn(b)
 		short, ok := errors.AsType[*format.ShortError](err)
 		if !ok || int64(short.Need) > f.size-off {
 			return err
@@ -88,35 +89,35 @@ func (f *file) parse(off int64, atOnce int, take func(b []byte) error) error {
 	}
 }
 
-// beacon reads the beacon at place, with its markers. ok is false where none can
-// be read.
-func (f *file) beacon(place int64) (b format.Beacon, end int64, ok bool, err error) {
-	atOnce := probe
-	if f.interval() < ahead { // the next one is close, too
-		atOnce = ahead
+// readBeacon decodes the beacon at beaconOff and returns its end offset. ok is false if
+// the beacon is incomplete or invalid.
+func (f *file) readBeacon(beaconOff int64) (b format.Beacon, end int64, ok bool, err error) {
+	readSize := probeSize
+	if f.interval() < readAhead { // one read also covers the next beacons
+		readSize = readAhead
 	}
-	first, err := f.bytes(place, 1, atOnce)
-	if err != nil || len(first) == 0 || !format.Closes(first[0]) {
+	first, err := f.peek(beaconOff, 1, readSize)
+	if err != nil || len(first) == 0 || !format.IsDelimiter(first[0]) {
 		return format.Beacon{}, 0, false, err
 	}
-	err = f.parse(place, atOnce, func(in []byte) error {
-		if _, _, err := f.parser.Beacon(in); err != nil {
+	err = f.parse(beaconOff, readSize, func(in []byte) error {
+		if _, _, err := f.parser.MeasureBeacon(in); err != nil {
 			return err
 		}
 		var n int
 		b, n, err = format.ParseBeacon(in)
-		end = place + int64(n)
+		end = beaconOff + int64(n)
 		return err
 	})
-	if unreadable(err) {
+	if isFormatError(err) {
 		return format.Beacon{}, 0, false, nil
 	}
 	return b, end, err == nil, err
 }
 
-// unreadable reports whether the error is about what stands in the file, not
-// about reading it.
-func unreadable(err error) bool {
+// isFormatError reports whether err describes bad file contents, as opposed to an I/O
+// failure.
+func isFormatError(err error) bool {
 	return errors.As(err, new(*format.ShortError)) || errors.As(err, new(*format.BeaconError)) ||
 		errors.As(err, new(*format.DamageError))
 }

@@ -70,7 +70,7 @@ func checkClientsFile(t *testing.T, path string) int64 {
 	}
 	var seen int
 	places := map[string]int64{}
-	all, err := index.ReadAll(from, size, h, format.HeaderSize, func(at int64, rec *format.Record) {
+	all, err := index.ScanHeads(from, size, h, format.HeaderSize, func(at int64, rec *format.Record) {
 		if rec.IsEnd() {
 			return
 		}
@@ -85,7 +85,7 @@ func checkClientsFile(t *testing.T, path string) int64 {
 		t.Fatalf("got %+v and error %v after %d records, want %d", all, err, seen, len(written))
 	}
 	tail := findTail(t, h, file)
-	if tail.Damage != nil || tail.End != all.End || tail.Mark != all.Mark || tail.Torn != all.Torn {
+	if tail.Damage != nil || tail.End != all.End || tail.EndMark != all.EndMark || tail.TornBytes != all.TornBytes {
 		t.Fatalf("got %+v, want %+v", *tail, *all)
 	}
 	for k, s := range tail.Keys {
@@ -97,8 +97,8 @@ func checkClientsFile(t *testing.T, path string) int64 {
 		t.Errorf("all keys are said to be %v, want %v", tail.Keys, all.Keys)
 	}
 	for _, w := range written {
-		got, err := index.Sequence(from, size, h, w.Key, w.Sequence)
-		if want := (index.Found{Offset: places[fmt.Sprint(w.Key, w.Sequence)], OK: true, Sequence: w.Sequence}); got != want || err != nil {
+		got, err := index.FindSequence(from, size, h, w.Key, w.Sequence)
+		if want := (index.SearchResult{Offset: places[fmt.Sprint(w.Key, w.Sequence)], OK: true, Sequence: w.Sequence}); got != want || err != nil {
 			t.Errorf("record %d of %s: got %+v and error %v, want %+v", w.Sequence, w.Key, got, err, want)
 		}
 	}

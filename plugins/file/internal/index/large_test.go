@@ -22,39 +22,39 @@ func TestSixteenGiB(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if tail.End != s.Size() || !tail.Complete || tail.Keys["orders"].Sequence != 128 || tail.Keys["other"].Sequence != 128 || tail.Read > most {
+	if tail.End != s.Size() || !tail.Complete || tail.Keys["orders"].Sequence != 128 || tail.Keys["other"].Sequence != 128 || tail.BytesRead > most {
 		t.Errorf("got %+v, want the end %d", *tail, s.Size())
 	}
-	t.Logf("the end: %d bytes read", tail.Read)
+	t.Logf("the end: %d bytes read", tail.BytesRead)
 
 	torn := s.Size() - 1000
 	if tail, err = index.FindTail(s, torn, h); err != nil {
 		t.Fatal(err)
 	}
-	if tail.End != at[255] || tail.Torn != torn-at[255] || tail.Keys["other"].Sequence != 127 || tail.Read > most {
+	if tail.End != at[255] || tail.TornBytes != torn-at[255] || tail.Keys["other"].Sequence != 127 || tail.BytesRead > most {
 		t.Errorf("a torn record: got %+v, want the end %d", *tail, at[255])
 	}
-	t.Logf("the end, torn: %d bytes read", tail.Read)
+	t.Logf("the end, torn: %d bytes read", tail.BytesRead)
 
 	from := &counting{ReaderAt: s}
-	got, err := index.Sequence(from, s.Size(), h, "other", 50)
-	if want := (index.Found{Offset: at[99], OK: true, Sequence: 50}); got != want || err != nil || from.n > most {
+	got, err := index.FindSequence(from, s.Size(), h, "other", 50)
+	if want := (index.SearchResult{Offset: at[99], OK: true, Sequence: 50}); got != want || err != nil || from.n > most {
 		t.Errorf("a sequence: got %+v and error %v, %d bytes read, want %+v", got, err, from.n, want)
 	}
 	t.Logf("a sequence: %d bytes read", from.n)
 
 	from = &counting{ReaderAt: s}
-	got, err = index.Time(from, s.Size(), h, nil, formattest.Born+200)
-	if want := (index.Found{Offset: at[201], OK: true, Sequence: 101}); got != want || err != nil || from.n > most {
+	got, err = index.FindTime(from, s.Size(), h, nil, formattest.CreatedAt+200)
+	if want := (index.SearchResult{Offset: at[201], OK: true, Sequence: 101}); got != want || err != nil || from.n > most {
 		t.Errorf("a time: got %+v and error %v, %d bytes read, want %+v", got, err, from.n, want)
 	}
 	t.Logf("a time: %d bytes read", from.n)
 
-	all, err := index.ReadAll(s, s.Size(), h, format.HeaderSize, nil)
-	if err != nil || all.End != s.Size() || all.Keys["other"].Sequence != 128 || all.Read > 16*most {
+	all, err := index.ScanHeads(s, s.Size(), h, format.HeaderSize, nil)
+	if err != nil || all.End != s.Size() || all.Keys["other"].Sequence != 128 || all.BytesRead > 16*most {
 		t.Errorf("all heads: got %+v and error %v", *all, err)
 	}
-	t.Logf("all heads: %d bytes read", all.Read)
+	t.Logf("all heads: %d bytes read", all.BytesRead)
 }
 
 // BenchmarkFindTail is the first thing that opening a file costs.

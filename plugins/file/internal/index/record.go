@@ -9,18 +9,18 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// errLarge ends the parsing of a record that is not to be read whole.
+// errLarge stops the parsing of a record whose payload should be skipped.
 var errLarge = errors.New("large record")
 
-// next reads the record that begins at off and says where it ends. Of a large
-// one the payload is not read. A *format.ShortError says that the record is
-// possible and reaches beyond the end of the file; of damage that tells where to
-// go on, the end is that.
-func (f *file) next(off int64, rec *format.Record) (end int64, err error) {
+// readRecord decodes the record at off and returns its end offset. It skips a large
+// payload. A *format.ShortError means that a plausible record extends past the end of
+// the file. With a *format.DamageError that has Resume set, end is the offset at which
+// to resume.
+func (f *file) readRecord(off int64, rec *format.Record) (end int64, err error) {
 	f.parser.Spill = f.parser.Spill[:0]
-	err = f.parse(off, ahead, func(b []byte) error {
+	err = f.parse(off, readAhead, func(b []byte) error {
 		n, err := f.parser.Next(b, off, rec)
-		if short, ok := errors.AsType[*format.ShortError](err); ok && short.Need > max(large, len(b)) {
+		if short, ok := errors.AsType[*format.ShortError](err); ok && short.Need > max(largeRecord, len(b)) {
 			return errLarge
 		}
 		if bad, ok := errors.AsType[*format.DamageError](err); ok {
@@ -35,89 +35,89 @@ func (f *file) next(off int64, rec *format.Record) (end int64, err error) {
 	return end, err
 }
 
-// skim reads the head of the record that begins at off, the beacons that cut it
-// and its end, and says how many of the beacons agreed. Errors are as those of
-// next.
-func (f *file) skim(off int64, rec *format.Record) (end int64, agreed int, err error) {
+// skim reads the record at off without its payload: only the head, the beacons inside
+// it and the tail. confirmations counts the beacons that agree with the record's
+// length. Errors are the same as for readRecord.
+func (f *file) skim(off int64, rec *format.Record) (end int64, confirmations int, err error) {
 	var payload int
-	err = f.parse(off, probe, func(b []byte) (err error) {
-		_, payload, err = f.parser.Head(b, off, rec)
+	err = f.parse(off, probeSize, func(b []byte) (err error) {
+		_, payload, err = f.parser.ReadHead(b, off, rec)
 		return err
 	})
 	if err != nil {
 		return 0, 0, err
 	}
 	rec.Key = append([]byte(nil), rec.Key...)
-	s := skimmer{f: f, rec: rec, begin: off, at: off, left: int64(format.RecordLen(rec.Key, payload))}
+	s := skimmer{f: f, rec: rec, begin: off, off: off, remaining: int64(format.RecordLen(rec.Key, payload))}
 	var last [format.TailLen]byte
-	err = s.advance(s.left-int64(len(last)), nil)
+	err = s.advance(s.remaining-int64(len(last)), nil)
 	for i := 0; err == nil && i < len(last); i++ {
 		err = s.advance(1, last[i:])
 	}
 	if err != nil {
-		return 0, s.agreed, err
+		return 0, s.confirmations, err
 	}
 	var ok bool
 	if rec.Checksum, ok = format.ParseTail(last[:]); !ok {
-		return 0, s.agreed, s.damaged(fmt.Sprintf("it closes with %02x", last[len(last)-1]))
+		return 0, s.confirmations, s.damageError(fmt.Sprintf("it closes with %02x", last[len(last)-1]))
 	}
-	return s.at, s.agreed, nil
+	return s.off, s.confirmations, nil
 }
 
-// skimmer goes through a record from beacon to beacon.
+// skimmer steps through one record from beacon to beacon.
 type skimmer struct {
-	f      *file
-	rec    *format.Record
-	begin  int64
-	at     int64 // where in the file it is
-	left   int64 // bytes of the record to come
-	agreed int   // beacons that say the same
+	f             *file
+	rec           *format.Record
+	begin         int64
+	off           int64 // current file offset
+	remaining     int64 // unread bytes of the record
+	confirmations int   // beacons that agree with the record's length
 }
 
-func (s *skimmer) damaged(reason string) error {
+func (s *skimmer) damageError(reason string) error {
 	return &format.DamageError{Offset: s.begin, Key: string(s.rec.Key), Sequence: s.rec.Sequence, Reason: reason}
 }
 
-// advance goes n bytes of the record on, over the beacons before them. The byte
-// it comes to at last is put into dst.
+// advance moves forward by n record bytes, skipping beacons. If dst is not empty, it
+// stores the last of those bytes in dst[0].
 func (s *skimmer) advance(n int64, dst []byte) error {
 	for n > 0 {
-		if s.at%s.f.interval() == 0 && s.at > s.begin {
-			if err := s.beacon(); err != nil {
+		if s.off%s.f.interval() == 0 && s.off > s.begin {
+			if err := s.skipBeacon(); err != nil {
 				return err
 			}
 		}
-		part := min(n, s.f.interval()-s.at%s.f.interval())
-		if s.at+part > s.f.size {
-			return &format.ShortError{Need: int(s.at + s.left - s.begin)}
+		part := min(n, s.f.interval()-s.off%s.f.interval())
+		if s.off+part > s.f.size {
+			return &format.ShortError{Need: int(s.off + s.remaining - s.begin)}
 		}
-		s.at, s.left, n = s.at+part, s.left-part, n-part
+		s.off, s.remaining, n = s.off+part, s.remaining-part, n-part
 	}
 	if len(dst) == 0 {
 		return nil
 	}
-	b, err := s.f.bytes(s.at-1, 1, probe)
+	b, err := s.f.peek(s.off-1, 1, probeSize)
 	if err == nil {
 		dst[0] = b[0]
 	}
 	return err
 }
 
-// beacon passes the beacon where the skimmer is.
-func (s *skimmer) beacon() error {
-	return s.f.parse(s.at, probe, func(b []byte) error {
-		size, left, err := s.f.parser.Beacon(b)
+// skipBeacon checks the beacon at the current offset and moves past it.
+func (s *skimmer) skipBeacon() error {
+	return s.f.parse(s.off, probeSize, func(b []byte) error {
+		size, left, err := s.f.parser.MeasureBeacon(b)
 		if bad, ok := errors.AsType[*format.BeaconError](err); ok {
-			return s.damaged(fmt.Sprintf("%v at offset %d, within the record", bad, s.at))
+			return s.damageError(fmt.Sprintf("%v at offset %d, within the record", bad, s.off))
 		}
 		if err != nil {
 			return err
 		}
-		if int64(left) != s.left {
-			return s.damaged(fmt.Sprintf("%d bytes of it follow the beacon at offset %d, which says %d", s.left, s.at, left))
+		if int64(left) != s.remaining {
+			return s.damageError(fmt.Sprintf("%d bytes of it follow the beacon at offset %d, which says %d", s.remaining, s.off, left))
 		}
-		s.at += int64(size)
-		s.agreed++
+		s.off += int64(size)
+		s.confirmations++
 		return nil
 	})
 }

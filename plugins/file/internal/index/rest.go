@@ -9,65 +9,65 @@ import (
 )
 
 const (
-	// longestRest is more than a beacon and an end mark can be.
-	longestRest = 1 << 17
-	// markTell is how much of an end mark's end is its own: payload, checksum and
-	// closing byte.
-	markTell = len(format.EndPayload) + format.TailLen
+	// maxRemnant exceeds the combined maximum length of a beacon and an end mark.
+	maxRemnant = 1 << 17
+	// endSignatureLen is the length of the suffix that identifies an end mark: payload,
+	// checksum and delimiter.
+	endSignatureLen = len(format.EndPayload) + format.TailLen
 )
 
-// rest reports whether what stands from begin on to the end of the file is what
-// a writer left that does not cut off what it writes over. RustStream writes
-// the next records over an end mark, and over a beacon within or before it,
-// anew and with fewer markers than the old one. Less than a record is taken for
-// such a rest, too.
-func (f *file) rest(begin int64) (bool, error) {
-	if f.size-begin > longestRest {
+// isRemnant reports whether the bytes from begin to the end of the file are leftovers
+// of overwritten data. RustStream writes new records over an end mark without
+// truncating the file. It also rewrites a beacon inside or before the mark, and the new
+// beacon can be shorter. Anything shorter than a record also counts as a remnant.
+func (f *file) isRemnant(begin int64) (bool, error) {
+	if f.size-begin > maxRemnant {
 		return false, nil
 	}
-	region, err := f.bytes(begin, longestRest, ahead)
+	region, err := f.peek(begin, maxRemnant, readAhead)
 	if err != nil {
 		return false, err
 	}
 	region = region[:min(int64(len(region)), f.size-begin)]
-	if len(region) < format.RecordOverhead || format.EndRest(region) || f.cutRest(region, begin) {
+	if len(region) < format.RecordOverhead || format.IsEndRemnant(region) || f.isSplitEndRemnant(region, begin) {
 		return true, nil
 	}
 	region = slices.Clone(region)
-	place := begin / f.interval() * f.interval()
-	if place == 0 || f.size-place > f.interval() {
+	beaconOff := begin / f.interval() * f.interval()
+	if beaconOff == 0 || f.size-beaconOff > f.interval() {
 		return false, nil
 	}
 	for n := 0; n <= min(len(region), format.EndLen); n++ {
 		beacon, mark := region[:len(region)-n], region[len(region)-n:]
-		if n > 0 && !format.EndRest(mark) && !whole(mark) {
+		if n > 0 && !format.IsEndRemnant(mark) && !isEndMark(mark) {
 			continue
 		}
-		if markers, ok := format.BeaconRest(beacon); ok && (markers > 0 || n >= markTell) {
+		if markers, ok := format.MatchBeaconRemnant(beacon); ok && (markers > 0 || n >= endSignatureLen) {
 			return true, nil
 		}
 	}
-	b, _, ok, err := f.beacon(place)
+	b, _, ok, err := f.readBeacon(beaconOff)
 	if !ok || len(b.Markers) > 0 || b.Remaining > 0 {
 		return false, err
 	}
-	_, ok = format.BeaconRest(region)
+	_, ok = format.MatchBeaconRemnant(region)
 	return ok, nil
 }
 
-// cutRest is EndRest for a mark with a whole beacon in it or behind it.
-func (f *file) cutRest(region []byte, begin int64) bool {
-	place := int(format.NextPlace(begin, f.parser.Interval) - begin)
-	if place >= min(len(region), format.EndLen) {
+// isSplitEndRemnant is like format.IsEndRemnant for an end mark with a complete beacon
+// inside or after it.
+func (f *file) isSplitEndRemnant(region []byte, begin int64) bool {
+	beaconOff := int(format.NextBeaconOffset(begin, f.parser.Interval) - begin)
+	if beaconOff >= min(len(region), format.EndLen) {
 		return false
 	}
-	size, left, err := f.parser.Beacon(region[place:])
-	return err == nil && int64(left) == int64(len(region)-place-size) &&
-		format.EndRest(slices.Concat(region[:place], region[place+size:]))
+	size, left, err := f.parser.MeasureBeacon(region[beaconOff:])
+	return err == nil && int64(left) == int64(len(region)-beaconOff-size) &&
+		format.IsEndRemnant(slices.Concat(region[:beaconOff], region[beaconOff+size:]))
 }
 
-// whole reports whether b is an end mark.
-func whole(b []byte) bool {
+// isEndMark reports whether b is exactly one end mark.
+func isEndMark(b []byte) bool {
 	p := format.Parser{Interval: format.DefaultInterval}
 	var rec format.Record
 	n, err := p.Next(b, format.HeaderSize, &rec)

@@ -30,10 +30,10 @@ func TestWrittenOverBeacon(t *testing.T) {
 		for n := range uint64(4) {
 			file := append(bytes.Clone(over), old[min(len(old), len(over)):]...)
 			tail := findTail(t, b.Header, file)
-			if tail.Damage != nil || tail.End != int64(end) || tail.Torn != int64(len(file)-end) {
+			if tail.Damage != nil || tail.End != int64(end) || tail.TornBytes != int64(len(file)-end) {
 				t.Errorf("%d records written over the end of %d bytes: got %+v, want the end %d", n, len(old), *tail, end)
 			}
-			over = format.AppendRecord(over, format.Head{Key: "k", Sequence: n + 1, Time: formattest.Born}, []byte("y"))
+			over = format.AppendRecord(over, format.Head{Key: "k", Sequence: n + 1, Time: formattest.CreatedAt}, []byte("y"))
 			end = len(over)
 		}
 	}
@@ -64,7 +64,7 @@ func TestWrittenOverMark(t *testing.T) {
 			}
 			file := append(bytes.Clone(over.Bytes), old.Bytes[len(over.Bytes):]...)
 			tail := findTail(t, old.Header, file)
-			if tail.Damage != nil || tail.End != int64(len(over.Bytes)) || tail.Torn != int64(len(file)-len(over.Bytes)) || tail.Mark != -1 {
+			if tail.Damage != nil || tail.End != int64(len(over.Bytes)) || tail.TornBytes != int64(len(file)-len(over.Bytes)) || tail.EndMark != -1 {
 				t.Errorf("a mark from %d to %d, %d records over it: got %+v, want the end %d of %d",
 					mark.At, mark.End, records, *tail, len(over.Bytes), len(file))
 			}

@@ -8,128 +8,131 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// scan goes through the records of a file from a boundary on.
-type scan struct {
+// scanner iterates over the records of a file, skipping damage.
+type scanner struct {
 	f   *file
-	end int64 // behind the last whole record, and the beacon at its end
+	end int64 // offset after the last complete record and any beacon that follows it
 
-	// each is called with every whole record, also with one whose payload is
-	// damaged, and stops the scan with false.
-	each func(at int64, rec *format.Record) bool
-	// passed is called with the beacons at which the scan went on after damage, once
-	// a whole record stands behind them.
-	passed func(format.Beacon)
+	// onRecord is called for every complete record, even one with a damaged payload.
+	// Returning false stops the scan.
+	onRecord func(at int64, rec *format.Record) bool
+	// onResync is called for each beacon that the scan used to skip damage, but only
+	// after a complete record has been found beyond it.
+	onResync func(format.Beacon)
 
-	damage  *format.DamageError // passed over, with no whole record behind it yet
-	before  int64               // end before that
-	beacons []format.Beacon     // since
+	damage          *format.DamageError // first damage skipped since the last complete record
+	endBeforeDamage int64               // value of end when that damage was found
+	resyncBeacons   []format.Beacon     // beacons used since then
 }
 
-// run ends with what it met behind the last whole record: nil where nothing
-// stands there, or the *format.ShortError or *format.DamageError.
-func (s *scan) run(from int64) (met, err error) {
-	if s.end, err = s.f.behindBeacon(from); err != nil {
+// run scans from the record boundary from. parseErr is the *format.ShortError or
+// *format.DamageError for the bytes after the last complete record, or nil if the file
+// ends cleanly. err is an I/O error.
+func (s *scanner) run(from int64) (parseErr, err error) {
+	if s.end, err = s.f.skipBeacon(from); err != nil {
 		return nil, err
 	}
-	for met == nil && s.end < s.f.size {
+	for parseErr == nil && s.end < s.f.size {
 		var rec format.Record
-		end, err := s.f.next(s.end, &rec)
+		end, err := s.f.readRecord(s.end, &rec)
 		if bad, ok := errors.AsType[*format.DamageError](err); ok && bad.Resume == 0 {
-			if met, err = s.pass(bad); err != nil {
+			if parseErr, err = s.skipDamage(bad); err != nil {
 				return nil, err
 			}
 			continue
 		} else if errors.As(err, new(*format.ShortError)) {
-			met = err
+			parseErr = err
 			break
 		} else if err != nil && !ok {
 			return nil, err
 		}
-		s.reached()
-		if !s.each(s.end, &rec) {
+		s.confirmResync()
+		if !s.onRecord(s.end, &rec) {
 			return nil, nil
 		}
-		if s.end, err = s.f.behindBeacon(end); err != nil {
+		if s.end, err = s.f.skipBeacon(end); err != nil {
 			return nil, err
 		}
 	}
 	if s.damage != nil {
-		s.end, met = s.before, s.damage
+		s.end, parseErr = s.endBeforeDamage, s.damage
 	}
-	return met, nil
+	return parseErr, nil
 }
 
-// pass goes on at the beacon behind damage, or gives the damage back where there
-// is none.
-func (s *scan) pass(bad *format.DamageError) (met, err error) {
-	b, on, err := s.goOn(bad)
+// skipDamage moves the scan to the first record boundary that a later beacon
+// identifies. If there is no such beacon, it returns bad as parseErr.
+func (s *scanner) skipDamage(bad *format.DamageError) (parseErr, err error) {
+	b, resumeAt, err := s.findResyncPoint(bad)
 	if err != nil {
 		return nil, err
 	}
-	if on == 0 {
+	if resumeAt == 0 {
 		return bad, nil
 	}
 	if s.damage == nil {
-		s.damage, s.before = bad, s.end
+		s.damage, s.endBeforeDamage = bad, s.end
 	}
-	s.end, s.beacons = on, append(s.beacons, b)
+	s.end, s.resyncBeacons = resumeAt, append(s.resyncBeacons, b)
 	return nil, nil
 }
 
-// reached takes note of a whole record.
-func (s *scan) reached() {
-	for _, b := range s.beacons {
-		if s.passed != nil {
-			s.passed(b)
+// confirmResync reports the pending beacons and clears the damage, because a complete
+// record has been found.
+func (s *scanner) confirmResync() {
+	for _, b := range s.resyncBeacons {
+		if s.onResync != nil {
+			s.onResync(b)
 		}
 	}
-	s.damage, s.beacons = nil, s.beacons[:0]
+	s.damage, s.resyncBeacons = nil, s.resyncBeacons[:0]
 }
 
-// behindBeacon is the boundary off, or the one behind the whole beacon there.
-func (f *file) behindBeacon(off int64) (int64, error) {
+// skipBeacon returns the offset after the beacon at the record boundary off. It returns
+// off if no valid beacon starts there.
+func (f *file) skipBeacon(off int64) (int64, error) {
 	if off%f.interval() != 0 {
 		return off, nil
 	}
 	end := off
-	err := f.parse(off, ahead, func(b []byte) error {
-		size, left, err := f.parser.Beacon(b)
+	err := f.parse(off, readAhead, func(b []byte) error {
+		size, left, err := f.parser.MeasureBeacon(b)
 		if err == nil && left == 0 {
 			end = off + int64(size)
 		}
 		return err
 	})
-	if err != nil && !unreadable(err) {
+	if err != nil && !isFormatError(err) {
 		return 0, err
 	}
 	return end, nil
 }
 
-// goOn finds the beacon behind damage at which a record begins, and the
-// record. It is 0 where the file has none.
-func (s *scan) goOn(bad *format.DamageError) (format.Beacon, int64, error) {
-	for place := format.NextPlace(bad.Offset, s.f.parser.Interval); place < s.f.size; place += s.f.interval() {
-		b, off, err := s.f.boundary(place)
+// findResyncPoint returns the first usable beacon after the damage, and the offset of
+// the next record. The offset is 0 if there is no such beacon.
+func (s *scanner) findResyncPoint(bad *format.DamageError) (format.Beacon, int64, error) {
+	for beaconOff := format.NextBeaconOffset(bad.Offset, s.f.parser.Interval); beaconOff < s.f.size; beaconOff += s.f.interval() {
+		b, off, err := s.f.boundaryAfterBeacon(beaconOff)
 		if err != nil {
 			return b, 0, err
 		}
 		if off != 0 && off < s.f.size && off > s.end {
-			off, err = s.f.behindBeacon(off)
+			off, err = s.f.skipBeacon(off)
 			return b, off, err
 		}
 	}
 	return format.Beacon{}, 0, nil
 }
 
-// boundary is the beacon at place and the offset at which a record ends that it
-// cuts, or its own end. The offset is 0 where there is no beacon, or the record
-// goes on behind the next beacon.
-func (f *file) boundary(place int64) (b format.Beacon, off int64, err error) {
-	b, end, ok, err := f.beacon(place)
+// boundaryAfterBeacon returns the beacon at beaconOff and the first record boundary
+// after it. The offset is 0 if the beacon is invalid or the split record extends past
+// the next beacon.
+func (f *file) boundaryAfterBeacon(beaconOff int64) (b format.Beacon, off int64, err error) {
+	b, end, ok, err := f.readBeacon(beaconOff)
 	if err != nil || !ok {
 		return b, 0, err
 	}
-	if off = end + int64(b.Remaining); off > place+f.interval() {
+	if off = end + int64(b.Remaining); off > beaconOff+f.interval() {
 		return b, 0, nil
 	}
 	return b, off, nil

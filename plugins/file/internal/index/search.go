@@ -8,32 +8,32 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// Found is where a search ended.
-type Found struct {
-	// Offset is where the record begins. Where there is none it is the end of the
-	// last whole record.
+// SearchResult is the result of FindSequence or FindTime.
+type SearchResult struct {
+	// Offset is the start of the matching record. Without a match, it is the end of the
+	// last complete record.
 	Offset int64
-	OK     bool // there is one
-	// Sequence is that of the record.
+	OK     bool // a record matched
+	// Sequence is the sequence of the matching record.
 	Sequence uint64
-	// Last is the key's last sequence where there is no record, 0 if it has none at
-	// all. Searches by time leave it 0.
+	// Last is the key's last sequence if no record matched, or 0 if the key has no
+	// records. FindTime does not set it.
 	Last uint64
 }
 
-// Sequence finds the first record of key whose sequence is seq or higher, by
-// bisection over the beacons that name the key. Where beacons do not, because
-// more keys than fit take turns or the writer forgot those of an earlier run,
-// their neighbours are asked; where none does, the heads of records are read.
-func Sequence(from io.ReaderAt, size int64, h format.Header, key string, seq uint64) (Found, error) {
+// FindSequence finds the first record of key with a sequence of at least seq, by binary
+// search over the beacons that list the key. A beacon can omit the key if the file has
+// too many keys or RustStream reopened it. The search then tries the following beacons,
+// and falls back to scanning record heads.
+func FindSequence(from io.ReaderAt, size int64, h format.Header, key string, seq uint64) (SearchResult, error) {
 	f := open(from, size, h)
 	var last uint64
-	start, err := f.bisect(func(place int64) (before, ok bool, err error) {
-		b, _, ok, err := f.beacon(place)
+	start, err := f.bisect(func(beaconOff int64) (before, ok bool, err error) {
+		b, _, ok, err := f.readBeacon(beaconOff)
 		if err != nil || !ok {
 			return false, false, err
 		}
-		// The highest of the key's shards, as in FindTail.
+		// Use the highest sequence of all shards, as FindTail does.
 		var highest uint64
 		named := false
 		for _, m := range b.Markers {
@@ -47,9 +47,9 @@ func Sequence(from io.ReaderAt, size int64, h format.Header, key string, seq uin
 		return highest < seq, named, nil
 	})
 	if err != nil {
-		return Found{}, err
+		return SearchResult{}, err
 	}
-	found, err := f.first(start, func(rec *format.Record) bool {
+	found, err := f.findFirst(start, func(rec *format.Record) bool {
 		if string(rec.Key) != key {
 			return false
 		}
@@ -62,46 +62,46 @@ func Sequence(from io.ReaderAt, size int64, h format.Header, key string, seq uin
 	return found, err
 }
 
-// Time finds the first record that is later than ms (milliseconds since the
-// epoch) and whose key match accepts (nil: any), by bisection over the first
-// records behind beacons. Records are taken to be in the order of their times.
-// Where the writer's clock went back, the search may end at any record that is
-// later and follows one that is not, or at the first of all.
-func Time(from io.ReaderAt, size int64, h format.Header, match func(key []byte) bool, ms int64) (Found, error) {
+// FindTime finds the first record later than ms (milliseconds since the epoch) whose
+// key match accepts. A nil match accepts all keys. The search is a binary search over
+// the first record after each beacon, so it assumes that timestamps never decrease. If
+// the writer's clock went back, it can stop at any point where the timestamps cross ms,
+// or at the first record.
+func FindTime(from io.ReaderAt, size int64, h format.Header, match func(key []byte) bool, ms int64) (SearchResult, error) {
 	f := open(from, size, h)
-	start, err := f.bisect(func(place int64) (before, ok bool, err error) {
-		_, off, err := f.boundary(place)
+	start, err := f.bisect(func(beaconOff int64) (before, ok bool, err error) {
+		_, off, err := f.boundaryAfterBeacon(beaconOff)
 		if err != nil || off == 0 || off >= f.size {
 			return false, false, err
 		}
 		var rec format.Record
-		err = f.parse(off, probe, func(b []byte) error {
-			_, _, err := f.parser.Head(b, off, &rec)
+		err = f.parse(off, probeSize, func(b []byte) error {
+			_, _, err := f.parser.ReadHead(b, off, &rec)
 			return err
 		})
-		if unreadable(err) {
+		if isFormatError(err) {
 			return false, false, nil
 		}
 		return rec.Time <= ms, err == nil, err
 	})
 	if err != nil {
-		return Found{}, err
+		return SearchResult{}, err
 	}
-	return f.first(start, func(rec *format.Record) bool {
+	return f.findFirst(start, func(rec *format.Record) bool {
 		return rec.Time > ms && (match == nil || match(rec.Key))
 	})
 }
 
-// bisect finds a boundary before which no record is that is searched for. ask
-// says whether all records before a beacon come before what is searched for, and
-// false at last where the beacon does not tell.
-func (f *file) bisect(ask func(place int64) (before, ok bool, err error)) (int64, error) {
-	low, high := int64(0), max(0, f.size-1)/f.interval()+1 // numbers of beacons; 0 is the header
+// bisect returns a record boundary at or before the search target. compare reports
+// whether all records before a beacon precede the target. It returns ok == false if
+// that beacon cannot decide.
+func (f *file) bisect(compare func(beaconOff int64) (before, ok bool, err error)) (int64, error) {
+	low, high := int64(0), max(0, f.size-1)/f.interval()+1 // beacon numbers; 0 is the header
 	for high-low > 1 {
 		middle := low + (high-low)/2
 		at := middle
 		for ; at < high; at++ {
-			before, ok, err := ask(at * f.interval())
+			before, ok, err := compare(at * f.interval())
 			if err != nil {
 				return 0, err
 			}
@@ -113,11 +113,11 @@ func (f *file) bisect(ask func(place int64) (before, ok bool, err error)) (int64
 			}
 		}
 		if low < middle {
-			high = middle // no beacon from there on is known to come before it
+			high = middle // no beacon from middle on is known to precede the target
 		}
 	}
 	for ; low > 0; low-- {
-		_, off, err := f.boundary(low * f.interval())
+		_, off, err := f.boundaryAfterBeacon(low * f.interval())
 		if err != nil {
 			return 0, err
 		}
@@ -128,18 +128,18 @@ func (f *file) bisect(ask func(place int64) (before, ok bool, err error)) (int64
 	return format.HeaderSize, nil
 }
 
-// first finds the first record from start on that want accepts.
-func (f *file) first(start int64, want func(rec *format.Record) bool) (Found, error) {
-	var found Found
-	s := scan{f: f}
-	s.each = func(at int64, rec *format.Record) bool {
+// findFirst returns the first record at or after start that want accepts.
+func (f *file) findFirst(start int64, want func(rec *format.Record) bool) (SearchResult, error) {
+	var found SearchResult
+	s := scanner{f: f}
+	s.onRecord = func(at int64, rec *format.Record) bool {
 		if want(rec) {
-			found = Found{Offset: at, OK: true, Sequence: rec.Sequence}
+			found = SearchResult{Offset: at, OK: true, Sequence: rec.Sequence}
 		}
 		return !found.OK
 	}
 	if _, err := s.run(start); err != nil {
-		return Found{}, err
+		return SearchResult{}, err
 	}
 	if !found.OK {
 		found.Offset = s.end

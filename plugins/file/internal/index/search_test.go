@@ -16,47 +16,47 @@ import (
 )
 
 // bySequence is the answer by looking at every record.
-func bySequence(b *formattest.Builder, key string, seq uint64) index.Found {
+func bySequence(b *formattest.Builder, key string, seq uint64) index.SearchResult {
 	var last uint64
 	for _, r := range b.Records {
 		if r.Key != key {
 			continue
 		}
 		if last = max(last, r.Sequence); r.Sequence >= seq {
-			return index.Found{Offset: r.At, OK: true, Sequence: r.Sequence}
+			return index.SearchResult{Offset: r.At, OK: true, Sequence: r.Sequence}
 		}
 	}
-	return index.Found{Offset: int64(len(b.Bytes)), Last: last}
+	return index.SearchResult{Offset: int64(len(b.Bytes)), Last: last}
 }
 
 // byTime is the answer by looking at every record.
-func byTime(b *formattest.Builder, key string, ms int64) index.Found {
+func byTime(b *formattest.Builder, key string, ms int64) index.SearchResult {
 	for _, r := range b.Records {
 		if (key == "" || r.Key == key) && r.Time > ms {
-			return index.Found{Offset: r.At, OK: true, Sequence: r.Sequence}
+			return index.SearchResult{Offset: r.At, OK: true, Sequence: r.Sequence}
 		}
 	}
-	return index.Found{Offset: int64(len(b.Bytes))}
+	return index.SearchResult{Offset: int64(len(b.Bytes))}
 }
 
-func sequence(t testing.TB, b *formattest.Builder, key string, seq uint64) (index.Found, int64) {
+func sequence(t testing.TB, b *formattest.Builder, key string, seq uint64) (index.SearchResult, int64) {
 	t.Helper()
 	from := &counting{ReaderAt: bytes.NewReader(b.Bytes)}
-	got, err := index.Sequence(from, int64(len(b.Bytes)), b.Header, key, seq)
+	got, err := index.FindSequence(from, int64(len(b.Bytes)), b.Header, key, seq)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return got, from.n
 }
 
-func moment(t testing.TB, b *formattest.Builder, key string, ms int64) (index.Found, int64) {
+func moment(t testing.TB, b *formattest.Builder, key string, ms int64) (index.SearchResult, int64) {
 	t.Helper()
 	match := func(k []byte) bool { return string(k) == key }
 	if key == "" {
 		match = nil
 	}
 	from := &counting{ReaderAt: bytes.NewReader(b.Bytes)}
-	got, err := index.Time(from, int64(len(b.Bytes)), b.Header, match, ms)
+	got, err := index.FindTime(from, int64(len(b.Bytes)), b.Header, match, ms)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestSearch(t *testing.T) {
 	}
 	large := formattest.New(1024)
 	for i := range 10 {
-		large.Put(format.Head{Key: "large", Sequence: uint64(i + 1), Time: formattest.Born + int64(i)}, make([]byte, 20_000))
+		large.Put(format.Head{Key: "large", Sequence: uint64(i + 1), Time: formattest.CreatedAt + int64(i)}, make([]byte, 20_000))
 	}
 	for _, test := range []struct {
 		name string
@@ -97,10 +97,10 @@ func TestSearch(t *testing.T) {
 				}
 			}
 			for _, key := range append(test.keys, "") {
-				for ms := int64(formattest.Born - 1); ms < formattest.Born+int64(len(test.b.Records))+3; ms++ {
+				for ms := int64(formattest.CreatedAt - 1); ms < formattest.CreatedAt+int64(len(test.b.Records))+3; ms++ {
 					got, _ := moment(t, test.b, key, ms)
 					if want := byTime(test.b, key, ms); got != want {
-						t.Errorf("later than %d, key %q: got %+v, want %+v", ms-formattest.Born, key, got, want)
+						t.Errorf("later than %d, key %q: got %+v, want %+v", ms-formattest.CreatedAt, key, got, want)
 					}
 				}
 			}
@@ -116,7 +116,7 @@ func TestSearchAfterReopen(t *testing.T) {
 	for range 50 {
 		b.Add("other", "a record of another key, in a later run of the writer")
 	}
-	b.Put(format.Head{Key: "orders", Sequence: 51, Time: formattest.Born + 500}, nil)
+	b.Put(format.Head{Key: "orders", Sequence: 51, Time: formattest.CreatedAt + 500}, nil)
 	for seq := range uint64(53) {
 		got, _ := sequence(t, b, "orders", seq)
 		if diff := cmp.Diff(got, bySequence(b, "orders", seq)); diff != "" {
@@ -135,8 +135,8 @@ func TestSearchReadsLittle(t *testing.T) {
 		}
 	}
 	for _, n := range []int64{0, 777, 39_999, 50_000} {
-		got, read := moment(t, b, "", formattest.Born+n)
-		if got != byTime(b, "", formattest.Born+n) || read > size/20 {
+		got, read := moment(t, b, "", formattest.CreatedAt+n)
+		if got != byTime(b, "", formattest.CreatedAt+n) || read > size/20 {
 			t.Errorf("time %d: %+v, %d of %d bytes read", n, got, read, size)
 		}
 	}
@@ -150,7 +150,7 @@ func TestSearchBehindDamage(t *testing.T) {
 	for _, at := range []int64{b.Records[2].At + 3, 2048, 4096 + 5, b.Records[40].End - 1} {
 		file := bytes.Clone(b.Bytes)
 		file[at] ^= 0xff
-		got, err := index.Sequence(bytes.NewReader(file), int64(len(file)), b.Header, "orders", 55)
+		got, err := index.FindSequence(bytes.NewReader(file), int64(len(file)), b.Header, "orders", 55)
 		if got != want || err != nil {
 			t.Errorf("byte %d damaged: got %+v and error %v, want %+v", at, got, err, want)
 		}
@@ -162,10 +162,10 @@ func TestSearchBehindDamage(t *testing.T) {
 func TestSearchProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := formattest.New(uint32(rapid.IntRange(1, 4).Draw(t, "interval")) * 1024)
-		b.Slots = min(b.Slots, rapid.IntRange(0, 3).Draw(t, "slots"))
+		b.MaxMarkers = min(b.MaxMarkers, rapid.IntRange(0, 3).Draw(t, "slots"))
 		keys := []string{"a", "b", "c", "d", "e"}
 		sequences := map[string]uint64{}
-		when := int64(formattest.Born)
+		when := int64(formattest.CreatedAt)
 		for range rapid.IntRange(0, 60).Draw(t, "records") {
 			if rapid.IntRange(0, 20).Draw(t, "opened again") == 0 {
 				b.Reopen()
@@ -180,16 +180,16 @@ func TestSearchProperty(t *testing.T) {
 		torn := append(bytes.Clone(b.Bytes), "\x06orders"...)
 		k := rapid.SampledFrom(keys).Draw(t, "searched key")
 		seq := uint64(rapid.IntRange(0, 70).Draw(t, "searched sequence"))
-		got, err := index.Sequence(bytes.NewReader(torn), size+int64(rapid.IntRange(0, 7).Draw(t, "torn")), b.Header, k, seq)
+		got, err := index.FindSequence(bytes.NewReader(torn), size+int64(rapid.IntRange(0, 7).Draw(t, "torn")), b.Header, k, seq)
 		if want := bySequence(b, k, seq); got != want || err != nil {
 			t.Errorf("sequence %d of %s: got %+v and error %v, want %+v", seq, k, got, err, want)
 		}
-		ms := formattest.Born + int64(rapid.IntRange(-1, 130).Draw(t, "searched time"))
-		got, err = index.Time(bytes.NewReader(b.Bytes), size, b.Header, func(key []byte) bool { return string(key) == k }, ms)
+		ms := formattest.CreatedAt + int64(rapid.IntRange(-1, 130).Draw(t, "searched time"))
+		got, err = index.FindTime(bytes.NewReader(b.Bytes), size, b.Header, func(key []byte) bool { return string(key) == k }, ms)
 		if want := byTime(b, k, ms); got != want || err != nil {
 			t.Errorf("later than %d: got %+v and error %v, want %+v", ms, got, err, want)
 		}
-		got, err = index.Time(bytes.NewReader(b.Bytes), size, b.Header, nil, ms)
+		got, err = index.FindTime(bytes.NewReader(b.Bytes), size, b.Header, nil, ms)
 		if want := byTime(b, "", ms); got != want || err != nil {
 			t.Errorf("any later than %d: got %+v and error %v, want %+v", ms, got, err, want)
 		}

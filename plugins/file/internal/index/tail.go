@@ -8,97 +8,94 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// KeyState is what is known of the latest record of a key.
+// KeyState describes the latest record of a key.
 type KeyState struct {
 	Sequence uint64
 	Time     int64 // ms since the epoch
-	// Checksum is the record's own where the record was read, and the key's running
-	// checksum where only a beacon spoke of it.
+	// Checksum is the record's checksum. If the state comes from a beacon, it is the
+	// key's running checksum instead.
 	Checksum uint16
 }
 
-// Tail is the end of a file.
+// Tail describes the end of a file.
 type Tail struct {
-	// End is where the next record is written: behind the last whole record, and
-	// behind the beacon at its end where that is whole. An end mark that is the last
-	// whole record is not counted in.
+	// End is the offset for the next record. It follows the last complete record and
+	// any complete beacon after it. If that record is an end mark, End equals EndMark.
 	End int64
-	// Mark is the offset of that end mark, or -1.
-	Mark int64
-	// Torn is how many bytes behind the last whole record, or behind the end mark,
-	// are the beginning of a record or beacon, zeros, or the rest of an end mark that
-	// a record was written over.
-	Torn int64
-	// Damage says why what stands behind the last whole record is not understood.
-	// Nothing must be written to the file then.
+	// EndMark is the offset of a final end mark, or -1.
+	EndMark int64
+	// TornBytes counts the trailing bytes that are safe to truncate: an incomplete
+	// record or beacon, zeros, or the remnant of an overwritten end mark.
+	TornBytes int64
+	// Damage is set if the bytes after the last complete record are corrupt. Callers
+	// must not append to such a file.
 	Damage *format.DamageError
-	// Keys has the latest record of each key as far as known. The end mark is none.
+	// Keys holds the latest known record of each key, except format.EndKey.
 	Keys map[string]KeyState
-	// Complete is whether Keys has all keys of the file.
+	// Complete reports whether Keys has every key of the file.
 	Complete bool
-	// Read is how many bytes were read to find this out.
-	Read int64
+	// BytesRead is the number of bytes that the search read.
+	BytesRead int64
 }
 
-// FindTail finds the end of a file of size bytes with the header given. It reads
-// from the last good beacon on. Keys are those of that beacon and of the records
-// behind it. They are all there are where it has room for more and names the
-// priming record: writers that forget what an earlier run wrote never name it
-// again.
+// FindTail finds the end of a file by scanning from the last valid beacon. It collects
+// keys from that beacon and the records after it. The keys are complete if the beacon
+// has spare capacity and lists the priming record. A writer that forgets earlier keys
+// when it reopens a file never lists that record again.
 func FindTail(from io.ReaderAt, size int64, h format.Header) (*Tail, error) {
 	f := open(from, size, h)
-	start, place, b, err := f.lastBoundary(size)
+	start, beaconOff, b, err := f.lastBoundary(size)
 	if err != nil {
 		return nil, err
 	}
 	t := newTail()
 	t.Complete = start == format.HeaderSize ||
-		t.noteAll(b.Markers) && len(b.Markers) < format.Slots(h.Interval)
-	whole, err := t.find(f, start, nil)
-	if err == nil && whole == 0 && place > 0 && t.Damage == nil {
-		err = t.lookBack(f, place)
+		t.updateKeys(b.Markers) && len(b.Markers) < format.MarkerCapacity(h.Interval)
+	records, err := t.scanToEnd(f, start, nil)
+	if err == nil && records == 0 && beaconOff > 0 && t.Damage == nil {
+		err = t.scanBeforeBeacon(f, beaconOff)
 	}
 	return t, err
 }
 
-// lookBack reads what stands before the beacon at place, where no whole record
-// stands behind it: the last one may be an end mark.
-func (t *Tail) lookBack(f *file, place int64) error {
-	start, _, _, err := f.lastBoundary(place)
+// scanBeforeBeacon rescans from the beacon before beaconOff. It is needed when no
+// complete record follows the last beacon, because the last record could be an end
+// mark.
+func (t *Tail) scanBeforeBeacon(f *file, beaconOff int64) error {
+	start, _, _, err := f.lastBoundary(beaconOff)
 	if err != nil {
 		return err
 	}
 	before := newTail()
-	_, err = before.find(f, start, nil)
-	t.Read = before.Read
+	_, err = before.scanToEnd(f, start, nil)
+	t.BytesRead = before.BytesRead
 	if err != nil || before.Damage != nil {
 		return err
 	}
 	for k, s := range before.Keys {
-		t.note(k, s)
+		t.updateKey(k, s)
 	}
-	t.End, t.Mark, t.Torn = before.End, before.Mark, before.Torn
+	t.End, t.EndMark, t.TornBytes = before.End, before.EndMark, before.TornBytes
 	return nil
 }
 
-// ReadAll finds the end of a file reading every head from the boundary start on
-// (format.HeaderSize: from the beginning, then Keys is complete). Payloads are
-// not read where they are large. Records that damage hides are passed over; what
-// the next beacon says of their keys is taken in. each may be nil; its record is
-// good until it returns.
-func ReadAll(from io.ReaderAt, size int64, h format.Header, start int64, each func(at int64, rec *format.Record)) (*Tail, error) {
+// ScanHeads is like FindTail but reads every record head from the record boundary
+// start. Keys is complete if start is format.HeaderSize. It skips large payloads. After
+// damage, it takes the keys of unreadable records from the next beacon. If each is not
+// nil, it is called for every record and must not retain rec.
+func ScanHeads(from io.ReaderAt, size int64, h format.Header, start int64, each func(at int64, rec *format.Record)) (*Tail, error) {
 	f := open(from, size, h)
 	t := newTail()
 	t.Complete = start == format.HeaderSize
-	_, err := t.find(f, start, each)
+	_, err := t.scanToEnd(f, start, each)
 	return t, err
 }
 
-func newTail() *Tail { return &Tail{Mark: -1, Keys: map[string]KeyState{}} }
+func newTail() *Tail { return &Tail{EndMark: -1, Keys: map[string]KeyState{}} }
 
-// note takes in what a record or a beacon says of a key. The highest sequence
-// counts, also over shards: sequences are to go on rising.
-func (t *Tail) note(key string, s KeyState) {
+// updateKey records a key's state. The highest sequence of all shards wins, so that new
+// sequences keep increasing.
+func (t *Tail) updateKey(key string, s KeyState) {
 	if key == format.EndKey {
 		return
 	}
@@ -107,84 +104,84 @@ func (t *Tail) note(key string, s KeyState) {
 	}
 }
 
-// noteAll takes in what a beacon says and reports whether it names the priming
+// updateKeys records a beacon's markers and reports whether they include the priming
 // record.
-func (t *Tail) noteAll(markers []format.Marker) (primed bool) {
+func (t *Tail) updateKeys(markers []format.Marker) (primed bool) {
 	for _, m := range markers {
-		t.note(m.Key, KeyState{Sequence: m.Sequence, Time: m.Time, Checksum: m.Checksum})
+		t.updateKey(m.Key, KeyState{Sequence: m.Sequence, Time: m.Time, Checksum: m.Checksum})
 		primed = primed || m.Key == format.PrimeKey
 	}
 	return primed
 }
 
-// find scans from start to the end of the file and says how many whole records
-// it met.
-func (t *Tail) find(f *file, start int64, each func(at int64, rec *format.Record)) (whole int, err error) {
-	s := scan{f: f}
-	s.each = func(at int64, rec *format.Record) bool {
-		whole++
-		t.Mark = -1
+// scanToEnd fills t by scanning from start to the end of the file. It returns the
+// number of complete records.
+func (t *Tail) scanToEnd(f *file, start int64, each func(at int64, rec *format.Record)) (records int, err error) {
+	s := scanner{f: f}
+	s.onRecord = func(at int64, rec *format.Record) bool {
+		records++
+		t.EndMark = -1
 		if rec.IsEnd() {
-			t.Mark = at
+			t.EndMark = at
 		}
-		t.note(string(rec.Key), KeyState{Sequence: rec.Sequence, Time: rec.Time, Checksum: rec.Checksum})
+		t.updateKey(string(rec.Key), KeyState{Sequence: rec.Sequence, Time: rec.Time, Checksum: rec.Checksum})
 		if each != nil {
 			each(at, rec)
 		}
 		return true
 	}
-	s.passed = func(b format.Beacon) {
-		t.Mark = -1
-		t.noteAll(b.Markers)
+	s.onResync = func(b format.Beacon) {
+		t.EndMark = -1
+		t.updateKeys(b.Markers)
 	}
-	met, err := s.run(start)
+	parseErr, err := s.run(start)
 	if err != nil {
-		return whole, err
+		return records, err
 	}
 	t.End = s.end
-	if met != nil {
-		if t.Damage, err = f.judge(s.end, met); err != nil {
-			return whole, err
+	if parseErr != nil {
+		if t.Damage, err = f.classifyTail(s.end, parseErr); err != nil {
+			return records, err
 		}
 	}
 	if t.Damage == nil {
-		t.Torn = f.size - s.end
+		t.TornBytes = f.size - s.end
 	}
-	if t.Mark >= 0 {
-		t.End = t.Mark
+	if t.EndMark >= 0 {
+		t.End = t.EndMark
 	}
-	t.Read = f.read
-	return whole, nil
+	t.BytesRead = f.bytesRead
+	return records, nil
 }
 
-// lastBoundary is the last offset that a good beacon before the offset before
-// says is the boundary of a record, with the beacon and its place. A record that
-// it cuts must close there. Where there is none it is the end of the header, and
-// the place is 0.
-func (f *file) lastBoundary(before int64) (off, place int64, b format.Beacon, err error) {
-	for place = (before - 1) / f.interval() * f.interval(); place > 0; place -= f.interval() {
-		if place < f.at && f.interval() < ahead { // those before it are close, too
-			from := max(0, place+f.interval()-ahead)
-			if _, err := f.bytes(from, int(place+f.interval()-from), 0); err != nil {
+// lastBoundary finds the last usable beacon below the offset before, and returns it
+// with its offset and the record boundary after it. A beacon is usable if the record
+// that it splits ends with a delimiter. If no beacon is usable, off is the end of the
+// header and beaconOff is 0.
+func (f *file) lastBoundary(before int64) (off, beaconOff int64, b format.Beacon, err error) {
+	for beaconOff = (before - 1) / f.interval() * f.interval(); beaconOff > 0; beaconOff -= f.interval() {
+		if beaconOff < f.bufOff && f.interval() < readAhead { // buffer the preceding beacons with the same read
+			from := max(0, beaconOff+f.interval()-readAhead)
+			if _, err := f.peek(from, int(beaconOff+f.interval()-from), 0); err != nil {
 				return 0, 0, b, err
 			}
 		}
-		if b, off, err = f.boundary(place); err != nil {
+		if b, off, err = f.boundaryAfterBeacon(beaconOff); err != nil {
 			return 0, 0, b, err
 		}
 		if off == 0 || off > f.size {
 			continue
 		}
 		if b.Remaining > 0 {
-			last, err := f.bytes(off-1, 1, probe)
+			last, err := f.peek(off-1, 1, probeSize)
 			if err != nil {
 				return 0, 0, b, err
 			}
-			if !format.Closes(last[0]) {
+			if !format.IsDelimiter(last[0]) {
 				continue
 			}
 		}
-		return off, place, b, nil
+		return off, beaconOff, b, nil
 	}
 	return format.HeaderSize, 0, format.Beacon{}, nil
 }

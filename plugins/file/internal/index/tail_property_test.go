@@ -35,7 +35,7 @@ func drawFile(t *rapid.T) *formattest.Builder {
 			size = max(0, room+rapid.IntRange(-2, 2).Draw(t, "beside the place"))
 		}
 		fill := rapid.SampledFrom([]byte{0, 'x', 0x0d}).Draw(t, "fill")
-		head := format.Head{Key: key, Sequence: uint64(len(b.Records) + 1), Time: formattest.Born + int64(len(b.Records))}
+		head := format.Head{Key: key, Sequence: uint64(len(b.Records) + 1), Time: formattest.CreatedAt + int64(len(b.Records))}
 		b.Put(head, bytes.Repeat([]byte{fill}, size))
 	}
 	return b
@@ -61,7 +61,7 @@ func TestTailProperty(t *testing.T) {
 				mark = r.At
 			}
 		}
-		all, err := index.ReadAll(bytes.NewReader(file), size, b.Header, format.HeaderSize, nil)
+		all, err := index.ScanHeads(bytes.NewReader(file), size, b.Header, format.HeaderSize, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,10 +69,10 @@ func TestTailProperty(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if tail.Damage != nil || tail.Mark != mark || tail.End != all.End || tail.Mark != all.Mark || tail.Torn != all.Torn {
+		if tail.Damage != nil || tail.EndMark != mark || tail.End != all.End || tail.EndMark != all.EndMark || tail.TornBytes != all.TornBytes {
 			t.Fatalf("cut at %d: got %+v and %+v, want the mark %d", cut, *tail, *all, mark)
 		}
-		if mark < 0 && (tail.End < end || tail.End+tail.Torn != size || tail.End > end && end%int64(b.Header.Interval) != 0) {
+		if mark < 0 && (tail.End < end || tail.End+tail.TornBytes != size || tail.End > end && end%int64(b.Header.Interval) != 0) {
 			t.Fatalf("cut at %d: got %+v, want the end %d", cut, *tail, end)
 		}
 		want := states(whole)
@@ -107,13 +107,13 @@ func TestNothingGoodIsCutOff(t *testing.T) {
 			t.Fatal(err)
 		}
 		if tail.Damage != nil {
-			if tail.Torn != 0 {
-				t.Errorf("%d bytes are torn although damaged: %v", tail.Torn, tail.Damage)
+			if tail.TornBytes != 0 {
+				t.Errorf("%d bytes are torn although damaged: %v", tail.TornBytes, tail.Damage)
 			}
 			return
 		}
 		for _, r := range b.Records {
-			if r.End <= size && (bad < r.At || bad >= r.End) && r.End > size-tail.Torn {
+			if r.End <= size && (bad < r.At || bad >= r.End) && r.End > size-tail.TornBytes {
 				t.Errorf("byte %d of %d is damaged: %+v loses the record from %d to %d", bad, size, *tail, r.At, r.End)
 			}
 		}

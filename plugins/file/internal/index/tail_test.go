@@ -34,7 +34,7 @@ func TestTailOfSamples(t *testing.T) {
 		t.Run(test.file, func(t *testing.T) {
 			h, file := sample(t, test.file)
 			tail := findTail(t, h, file)
-			if tail.End != test.end || tail.Mark != test.mark || tail.Torn != 0 || tail.Damage != nil || tail.Complete != test.complete {
+			if tail.End != test.end || tail.EndMark != test.mark || tail.TornBytes != 0 || tail.Damage != nil || tail.Complete != test.complete {
 				t.Errorf("got %+v, want end %d, mark %d, complete %t", *tail, test.end, test.mark, test.complete)
 			}
 			keys := map[string]uint64{}
@@ -47,7 +47,7 @@ func TestTailOfSamples(t *testing.T) {
 		})
 	}
 	h, file := sample(t, "with-beacons.ss")
-	all, err := index.ReadAll(bytes.NewReader(file), int64(len(file)), h, format.HeaderSize, nil)
+	all, err := index.ScanHeads(bytes.NewReader(file), int64(len(file)), h, format.HeaderSize, nil)
 	if err != nil || !all.Complete || all.Keys["other"].Sequence != 1 || all.Keys["orders"].Sequence != 17 {
 		t.Errorf("all: got %+v and error %v", all, err)
 	}
@@ -84,10 +84,10 @@ func TestTornAnywhere(t *testing.T) {
 				continue
 			}
 			tail := findTail(t, b.Header, b.Bytes[:n])
-			if tail.Damage != nil || tail.Mark != -1 || tail.End+tail.Torn != n {
+			if tail.Damage != nil || tail.EndMark != -1 || tail.End+tail.TornBytes != n {
 				t.Fatalf("payloads of %d, %d of %d bytes: got %+v", payload, n, len(b.Bytes), *tail)
 			}
-			if tail.End != want && (tail.End < want || want%1024 != 0 || tail.Torn != 0) {
+			if tail.End != want && (tail.End < want || want%1024 != 0 || tail.TornBytes != 0) {
 				t.Fatalf("payloads of %d, %d of %d bytes: the end is %d, want %d", payload, n, len(b.Bytes), tail.End, want)
 			}
 			got := withoutChecksums(tail.Keys)
@@ -135,18 +135,18 @@ func TestTornTails(t *testing.T) {
 			if tail.End != int64(sound) {
 				t.Errorf("the end is %d, want %d", tail.End, sound)
 			}
-			bad, err := index.Torn(bytes.NewReader(file), int64(len(file)), b.Header, int64(sound))
+			bad, err := index.CheckTail(bytes.NewReader(file), int64(len(file)), b.Header, int64(sound))
 			if err != nil || (bad == nil) != (tail.Damage == nil) {
 				t.Errorf("judged alone: %v and error %v", bad, err)
 			}
 			if test.damage == "" {
-				if tail.Damage != nil || tail.Torn != int64(len(test.behind)) {
-					t.Errorf("got %d bytes and damage %v, want %d bytes torn", tail.Torn, tail.Damage, len(test.behind))
+				if tail.Damage != nil || tail.TornBytes != int64(len(test.behind)) {
+					t.Errorf("got %d bytes and damage %v, want %d bytes torn", tail.TornBytes, tail.Damage, len(test.behind))
 				}
 				return
 			}
-			if tail.Damage == nil || tail.Torn != 0 || tail.Damage.Offset != int64(sound) || !strings.Contains(tail.Damage.Error(), test.damage) {
-				t.Errorf("got %d bytes torn and damage %v, want %s", tail.Torn, tail.Damage, test.damage)
+			if tail.Damage == nil || tail.TornBytes != 0 || tail.Damage.Offset != int64(sound) || !strings.Contains(tail.Damage.Error(), test.damage) {
+				t.Errorf("got %d bytes torn and damage %v, want %s", tail.TornBytes, tail.Damage, test.damage)
 			}
 		})
 	}
@@ -176,7 +176,7 @@ func TestTornLargeRecord(t *testing.T) {
 func TestDamageWithinTheLastInterval(t *testing.T) {
 	b := several(1024, 30, 100, "orders")
 	lastPlace := len(b.Bytes) / 1024 * 1024
-	var inner formattest.Placed // whole, behind the last beacon, not the last
+	var inner formattest.AddedRecord // whole, behind the last beacon, not the last
 	for _, r := range b.Records[:len(b.Records)-1] {
 		if r.At > int64(lastPlace) {
 			inner = r
@@ -193,7 +193,7 @@ func TestDamageWithinTheLastInterval(t *testing.T) {
 		t.Errorf("a damaged payload: got %+v", *tail)
 	}
 	tail = findTail(t, b.Header, flip(inner.End-1))
-	if tail.Damage == nil || tail.End != inner.At || tail.Torn != 0 {
+	if tail.Damage == nil || tail.End != inner.At || tail.TornBytes != 0 {
 		t.Errorf("a damaged closing byte: got %+v, want damage at %d", *tail, inner.At)
 	}
 	tail = findTail(t, b.Header, flip(int64(lastPlace)))
@@ -204,7 +204,7 @@ func TestDamageWithinTheLastInterval(t *testing.T) {
 	if tail.Damage != nil || tail.End != int64(len(b.Bytes)) {
 		t.Errorf("damage before the last beacon: got %+v", *tail)
 	}
-	all, err := index.ReadAll(bytes.NewReader(flip(500)), int64(len(b.Bytes)), b.Header, format.HeaderSize, nil)
+	all, err := index.ScanHeads(bytes.NewReader(flip(500)), int64(len(b.Bytes)), b.Header, format.HeaderSize, nil)
 	if err != nil || all.Damage != nil || all.End != int64(len(b.Bytes)) || all.Keys["orders"].Sequence != 30 {
 		t.Errorf("all, with damage in the middle: got %+v and error %v", all, err)
 	}
@@ -219,15 +219,15 @@ func TestEndMarks(t *testing.T) {
 		behind := b.Add("orders", "behind")
 		for n := mark.End; n <= int64(len(b.Bytes)); n++ {
 			tail := findTail(t, b.Header, b.Bytes[:n])
-			want := index.Tail{End: mark.At, Mark: mark.At, Torn: n - mark.End, Read: tail.Read, Complete: true}
+			want := index.Tail{End: mark.At, EndMark: mark.At, TornBytes: n - mark.End, BytesRead: tail.BytesRead, Complete: true}
 			switch {
 			case n >= behind.End:
-				want.End, want.Mark, want.Torn = behind.End, -1, n-behind.End
+				want.End, want.EndMark, want.TornBytes = behind.End, -1, n-behind.End
 				if n == int64(len(b.Bytes)) {
-					want.End, want.Torn = n, 0
+					want.End, want.TornBytes = n, 0
 				}
 			case mark.End%1024 == 0 && n >= behind.At:
-				want.Torn = n - behind.At
+				want.TornBytes = n - behind.At
 			}
 			if _, ok := tail.Keys[format.EndKey]; ok {
 				t.Errorf("the mark is a key")
@@ -263,7 +263,7 @@ func TestComplete(t *testing.T) {
 			if test.reopened {
 				b.Reopen()
 				for i := range 100 {
-					b.Put(format.Head{Key: "key-0", Sequence: uint64(21 + i), Time: formattest.Born}, make([]byte, 200))
+					b.Put(format.Head{Key: "key-0", Sequence: uint64(21 + i), Time: formattest.CreatedAt}, make([]byte, 200))
 				}
 			}
 			tail := findTail(t, b.Header, b.Bytes)
@@ -277,7 +277,7 @@ func TestComplete(t *testing.T) {
 				}
 			}
 			var seen int
-			all, err := index.ReadAll(bytes.NewReader(b.Bytes), int64(len(b.Bytes)), b.Header, format.HeaderSize,
+			all, err := index.ScanHeads(bytes.NewReader(b.Bytes), int64(len(b.Bytes)), b.Header, format.HeaderSize,
 				func(int64, *format.Record) { seen++ })
 			if err != nil || seen != len(b.Records) {
 				t.Fatalf("%d records and error %v, want %d", seen, err, len(b.Records))
@@ -293,7 +293,7 @@ func TestReadAllFromABoundary(t *testing.T) {
 	b := several(1024, 10, 100, "orders", "other")
 	from := b.Records[12].At
 	var got []int64
-	tail, err := index.ReadAll(bytes.NewReader(b.Bytes), int64(len(b.Bytes)), b.Header, from,
+	tail, err := index.ScanHeads(bytes.NewReader(b.Bytes), int64(len(b.Bytes)), b.Header, from,
 		func(at int64, _ *format.Record) { got = append(got, at) })
 	var want []int64
 	for _, r := range b.Records[12:] {

@@ -11,74 +11,73 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// budget is how many bytes of payloads are checksummed at most in the search for
-// whole records within a torn one.
-const budget = 1 << 30
+// checksumBudget limits the payload bytes that findCompleteRecord checksums.
+const checksumBudget = 1 << 30
 
-// Torn judges the last bytes of a file, from the boundary off on, where no whole
-// record could be read. It is nil where they are what a write that was cut off
-// leaves, or what remains of an end mark (format.EndRest); otherwise they are
-// damaged: whole records stand behind off, or something that no writer wrote.
-func Torn(from io.ReaderAt, size int64, h format.Header, off int64) (*format.DamageError, error) {
+// CheckTail classifies the unparsable bytes from the record boundary off to the end of
+// the file. It returns nil for a torn record or the remnant of an end mark. It returns
+// damage if complete records follow off, or if no writer could have produced the bytes.
+func CheckTail(from io.ReaderAt, size int64, h format.Header, off int64) (*format.DamageError, error) {
 	f := open(from, size, h)
-	begin, err := f.behindBeacon(off)
+	begin, err := f.skipBeacon(off)
 	if err != nil || begin >= size {
 		return nil, err
 	}
-	_, met := f.next(begin, new(format.Record))
-	if met == nil {
+	_, parseErr := f.readRecord(begin, new(format.Record))
+	if parseErr == nil {
 		return nil, nil
 	}
-	if !unreadable(met) {
-		return nil, met
+	if !isFormatError(parseErr) {
+		return nil, parseErr
 	}
-	return f.judge(begin, met)
+	return f.classifyTail(begin, parseErr)
 }
 
-// judge says what stands from begin on to the end of the file, where met was
-// met: nil for a torn tail.
-func (f *file) judge(begin int64, met error) (*format.DamageError, error) {
-	if rest, err := f.rest(begin); rest || err != nil {
+// classifyTail implements CheckTail for the bytes at begin, which failed to parse with
+// parseErr.
+func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, error) {
+	if remnant, err := f.isRemnant(begin); remnant || err != nil {
 		return nil, err
 	}
-	written, err := f.beforeZeros(begin)
+	written, err := f.trailingZerosStart(begin)
 	if err != nil || written == begin {
 		return nil, err
 	}
-	// What was written may be the beginning of a record although there is damage, if
-	// zeros stand behind it: the file had its new length before it had the bytes.
+	// A crash can extend a file before its data reaches the disk. A torn record
+	// followed by zeros then looks damaged, so parse it again without the zeros.
 	size := f.size
 	f.size = written
-	_, agreed, err := f.skim(begin, new(format.Record))
+	_, confirmations, err := f.skim(begin, new(format.Record))
 	f.size = size
-	if err != nil && !unreadable(err) {
+	if err != nil && !isFormatError(err) {
 		return nil, err
 	}
-	damaged, _ := errors.AsType[*format.DamageError](met)
+	damaged, _ := errors.AsType[*format.DamageError](parseErr)
 	if damaged != nil && !errors.As(err, new(*format.ShortError)) {
 		return damaged, nil
 	}
-	if agreed > 0 {
-		return nil, nil // a beacon within the record says the same of its length
+	if confirmations > 0 {
+		return nil, nil // a beacon inside the record confirms its length
 	}
-	whole, err := f.wholeBehind(begin, written)
-	if err != nil || whole == 0 {
+	recordOff, err := f.findCompleteRecord(begin, written)
+	if err != nil || recordOff == 0 {
 		return nil, err
 	}
 	if damaged == nil {
 		damaged = &format.DamageError{Offset: begin}
 	}
-	damaged.Reason = fmt.Sprintf("an incomplete record is followed by a complete one at offset %d", whole)
+	damaged.Reason = fmt.Sprintf("an incomplete record is followed by a complete one at offset %d", recordOff)
 	return damaged, nil
 }
 
-var zeros [ahead]byte
+var zeros [readAhead]byte
 
-// beforeZeros is where the zeros begin that end the file, begin at the least.
-func (f *file) beforeZeros(begin int64) (int64, error) {
+// trailingZerosStart returns the offset of the zeros that end the file. The result is
+// at least begin.
+func (f *file) trailingZerosStart(begin int64) (int64, error) {
 	for end := f.size; end > begin; {
-		from := max(begin, end-ahead)
-		b, err := f.bytes(from, int(end-from), 0)
+		from := max(begin, end-readAhead)
+		b, err := f.peek(from, int(end-from), 0)
 		if err != nil {
 			return 0, err
 		}
@@ -90,22 +89,22 @@ func (f *file) beforeZeros(begin int64) (int64, error) {
 	return begin, nil
 }
 
-// wholeBehind is the offset of the first whole record that begins behind begin
-// and ends before end; 0 = there is none. It gives up at a budget, as if there
-// was one.
-func (f *file) wholeBehind(begin, end int64) (int64, error) {
-	region, err := f.bytes(begin, int(end-begin), 0)
+// findCompleteRecord returns the offset of the first complete record that starts after
+// begin and fits before end, or 0 if there is none. When checksumBudget runs out, it
+// assumes that it has found one.
+func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
+	region, err := f.peek(begin, int(end-begin), 0)
 	if err != nil {
 		return 0, err
 	}
 	region = region[:min(int64(len(region)), end-begin)]
 	checked := 0
 	for i := 1; i < len(region); i++ {
-		payload, ok := f.mayBegin(region[i:], begin+int64(i))
+		payload, ok := f.plausibleRecord(region[i:], begin+int64(i))
 		if !ok {
 			continue
 		}
-		if checked += payload; checked > budget {
+		if checked += payload; checked > checksumBudget {
 			return begin + int64(i), nil
 		}
 		f.parser.Spill = f.parser.Spill[:0]
@@ -116,9 +115,10 @@ func (f *file) wholeBehind(begin, end int64) (int64, error) {
 	return 0, nil
 }
 
-// mayBegin reports cheaply whether a record that b holds whole may begin at off,
-// with the length of its payload, 0 where a beacon cuts its head.
-func (f *file) mayBegin(b []byte, off int64) (payload int, ok bool) {
+// plausibleRecord is a cheap test of whether b, at the file offset off, could start
+// with a complete record. It also returns the payload length, or 0 if a beacon splits
+// the head.
+func (f *file) plausibleRecord(b []byte, off int64) (payload int, ok bool) {
 	k := int(b[0])
 	if k == 0 || k > format.MaxKey || len(b) < format.RecordOverhead+k || off%f.interval() == 0 {
 		return 0, false

@@ -15,7 +15,7 @@ func TestHolesAreBounded(t *testing.T) {
 	const more = 500
 	s, d := stream(MaxUnsettled+more+1), &memory{}
 	tr := mustOpen(t, d)
-	if err := tr.Begin(s[0].Place); err != nil {
+	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
 	}
 	var es []*Entry
@@ -37,15 +37,15 @@ func TestHolesAreBounded(t *testing.T) {
 	if err := tr.Settle([]Verdict{{Entry: beyond[0], Requeue: true}}); err != nil {
 		t.Fatal(err)
 	}
-	if e := tr.Waiting(); e == nil || e.Place != beyond[0].Place {
+	if e := tr.PeekRedelivery(); e == nil || e.Place != beyond[0].Place {
 		t.Fatalf("waiting: %v", e)
 	}
-	if e := tr.Again(); e.Attempt != 2 {
+	if e := tr.Redeliver(); e.Attempt != 2 {
 		t.Errorf("attempt %d, want 2", e.Attempt)
 	} else if err := tr.Settle(acks(append(beyond[1:], e)...)); err != nil {
 		t.Fatal(err)
 	}
-	tr.Moved(s[MaxUnsettled+more].Place)
+	tr.Advance(s[MaxUnsettled+more].Place)
 	if err := tr.Settle(acks(es[1:MaxUnsettled]...)); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestHolesAreBounded(t *testing.T) {
 	if again.Unsettled() != 1 || again.Next() != s[MaxUnsettled].Place || again.Full() {
 		t.Errorf("%d unsettled, next %v, full %v", again.Unsettled(), again.Next(), again.Full())
 	}
-	if n := len(d.bytes); n > slotsAt+2*slotSize {
+	if n := len(d.bytes); n > slotsOffset+2*slotSize {
 		t.Errorf("%d bytes", n)
 	}
 }
@@ -65,7 +65,7 @@ func TestWidestState(t *testing.T) {
 	for i := range MaxUnsettled {
 		tr.list.push(&Entry{Place: Place{Created: int64(i%2) << 62, Offset: int64(i%2) << 62}, Attempt: 1<<32 - 1})
 	}
-	if n := len(tr.encode()); n > slotSize {
+	if n := len(tr.encodeSnapshot()); n > slotSize {
 		t.Errorf("%d bytes, a slot has %d", n, slotSize)
 	}
 }
@@ -74,7 +74,7 @@ func TestWidestState(t *testing.T) {
 func TestSizeIsBounded(t *testing.T) {
 	s, d := stream(2001), &memory{}
 	tr := mustOpen(t, d)
-	if err := tr.Begin(s[0].Place); err != nil {
+	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
 	}
 	used := 0
@@ -88,7 +88,7 @@ func TestSizeIsBounded(t *testing.T) {
 			if err := tr.Settle([]Verdict{{Entry: es[0], Requeue: true}}); err != nil {
 				t.Fatal(err)
 			}
-			es[0] = tr.Again()
+			es[0] = tr.Redeliver()
 			if err := tr.Save(); err != nil {
 				t.Fatal(err)
 			}
@@ -98,8 +98,8 @@ func TestSizeIsBounded(t *testing.T) {
 		}
 		used = max(used, tr.store.end)
 	}
-	if used > minLog+4096 {
-		t.Errorf("a slot took %d bytes, with %d for changes", used, minLog)
+	if used > minLogSize+4096 {
+		t.Errorf("a slot took %d bytes, with %d for changes", used, minLogSize)
 	}
 	if again := mustOpen(t, d.again()); again.Unsettled() != 0 || again.Next() != s[2000].Place {
 		t.Errorf("%d unsettled, next %v", again.Unsettled(), again.Next())
@@ -115,7 +115,7 @@ func benchmarkTracker(b *testing.B, holes int) {
 		b.Fatal(err)
 	}
 	defer tr.Close()
-	if err := tr.Begin(s[0].Place); err != nil {
+	if err := tr.Reset(s[0].Place); err != nil {
 		b.Fatal(err)
 	}
 	for range holes {

@@ -8,37 +8,37 @@ import (
 	"math"
 )
 
-// slot is a slot as it was found.
+// slot is a decoded slot of a position file.
 type slot struct {
 	counter uint64
-	end     int    // behind the last change,
-	sum     uint32 // whose checksum this is
+	end     int    // offset after the last valid change
+	sum     uint32 // checksum of that change, or of the snapshot if there is none
 	state   state
 }
 
-// decodeSlot reads a slot. It returns nil where none is, or where it is torn, and
-// an error where its checksums fit and it makes no sense.
+// decodeSlot decodes a slot. It returns nil for an unused or partly written slot, and
+// an error if the checksums match but the contents are invalid.
 func decodeSlot(b []byte) (*slot, error) {
-	if len(b) < slotHead || [4]byte(b) != slotMagic {
+	if len(b) < slotHeadLen || [4]byte(b) != slotMagic {
 		return nil, nil
 	}
 	n := binary.BigEndian.Uint32(b[12:])
-	if uint64(n) > uint64(len(b)-slotHead) {
+	if uint64(n) > uint64(len(b)-slotHeadLen) {
 		return nil, nil
 	}
-	s := &slot{counter: binary.BigEndian.Uint64(b[4:]), end: slotHead + int(n), sum: binary.BigEndian.Uint32(b[16:])}
+	s := &slot{counter: binary.BigEndian.Uint64(b[4:]), end: slotHeadLen + int(n), sum: binary.BigEndian.Uint32(b[16:])}
 	if slotSum(b[:s.end]) != s.sum {
 		return nil, nil
 	}
-	d := decoder{rest: b[slotHead:s.end]}
-	d.state()
+	d := decoder{rest: b[slotHeadLen:s.end]}
+	d.readState()
 	for d.reason == "" {
-		body := s.change(b)
+		body := s.nextChange(b)
 		if body == nil {
 			break
 		}
 		d.rest = body
-		d.change()
+		d.applyChange()
 	}
 	if d.reason != "" {
 		return nil, fmt.Errorf("slot %d, before offset %d: %s", s.counter, s.end, d.reason)
@@ -47,33 +47,33 @@ func decodeSlot(b []byte) (*slot, error) {
 	return s, nil
 }
 
-// change goes on behind the next change and returns it, nil if there is no whole
-// one.
-func (s *slot) change(b []byte) []byte {
-	if len(b)-s.end < changeHead+1 {
+// nextChange consumes and returns the body of the next change. It returns nil if no
+// valid change follows.
+func (s *slot) nextChange(b []byte) []byte {
+	if len(b)-s.end < changeHeadLen+1 {
 		return nil
 	}
 	n := binary.BigEndian.Uint32(b[s.end:])
-	if n == 0 || uint64(n) > uint64(len(b)-s.end-changeHead) {
+	if n == 0 || uint64(n) > uint64(len(b)-s.end-changeHeadLen) {
 		return nil
 	}
-	body := b[s.end+changeHead:][:n]
+	body := b[s.end+changeHeadLen:][:n]
 	sum := binary.BigEndian.Uint32(b[s.end+4:])
 	if changeSum(body, s.sum) != sum {
 		return nil
 	}
-	s.sum, s.end = sum, s.end+changeHead+int(n)
+	s.sum, s.end = sum, s.end+changeHeadLen+int(n)
 	return body
 }
 
-// decoder carries out what a slot says.
+// decoder rebuilds a state from a slot's snapshot and changes.
 type decoder struct {
-	rest    []byte
-	reason  string // why it cannot be understood
-	to      state
-	settled []bool // of to.unsettled
-	live    int
-	from    Place // the last entry
+	rest      []byte
+	reason    string // first decoding error, or ""
+	decoded   state
+	settled   []bool // parallel to decoded.unsettled
+	unsettled int
+	prev      Place // location of the previous entry, the base for deltas
 }
 
 func (d *decoder) fail(reason string) {
@@ -103,79 +103,79 @@ func (d *decoder) int() int64 {
 	return v
 }
 
-func (d *decoder) distance(from Place) Place {
+func (d *decoder) readDelta(from Place) Place {
 	return Place{Created: from.Created + d.int(), Offset: from.Offset + d.int()}
 }
 
-func (d *decoder) state() {
-	d.to.next = d.distance(Place{})
-	if d.to.hasLast = d.uint(1) == 1; d.to.hasLast {
-		d.to.last.Place = d.distance(Place{})
-		d.to.last.Sequence = d.uint(math.MaxUint64)
-		d.to.last.Time = d.int()
+func (d *decoder) readState() {
+	d.decoded.next = d.readDelta(Place{})
+	if d.decoded.hasLast = d.uint(1) == 1; d.decoded.hasLast {
+		d.decoded.last.Place = d.readDelta(Place{})
+		d.decoded.last.Sequence = d.uint(math.MaxUint64)
+		d.decoded.last.Time = d.int()
 	}
-	d.from = d.to.next
-	d.entries()
-	d.end()
+	d.prev = d.decoded.next
+	d.readEntries()
+	d.expectEnd()
 }
 
-func (d *decoder) end() {
+func (d *decoder) expectEnd() {
 	if len(d.rest) > 0 {
 		d.fail("unexpected trailing data")
 	}
 }
 
-// entries reads a list of unsettled records.
-func (d *decoder) entries() {
+// readEntries reads a list of unsettled records.
+func (d *decoder) readEntries() {
 	n := d.uint(MaxUnsettled)
-	if d.live += int(n); d.live > MaxUnsettled {
+	if d.unsettled += int(n); d.unsettled > MaxUnsettled {
 		d.fail("there are too many unsettled records")
 	}
 	for ; n > 0 && d.reason == ""; n-- {
 		head := d.uint(math.MaxUint32<<1 | 1)
-		p := d.from
+		p := d.prev
 		if head&1 != 0 {
 			p.Created += d.int()
 		}
 		p.Offset += d.int()
-		d.from = p
-		d.to.unsettled = append(d.to.unsettled, saved{place: p, count: uint32(head >> 1)})
+		d.prev = p
+		d.decoded.unsettled = append(d.decoded.unsettled, savedEntry{place: p, count: uint32(head >> 1)})
 		d.settled = append(d.settled, false)
 	}
 }
 
-func (d *decoder) change() {
+func (d *decoder) applyChange() {
 	kind := d.rest[0]
 	d.rest = d.rest[1:]
 	switch kind {
 	case changeDeliver:
-		d.deliver()
-	case changeAgain:
-		d.runs(func(i uint64) { d.to.unsettled[i].count = more(d.to.unsettled[i].count) })
+		d.applyDeliver()
+	case changeRedeliver:
+		d.readRuns(func(i uint64) { d.decoded.unsettled[i].count = saturatingInc(d.decoded.unsettled[i].count) })
 	case changeSettled:
-		d.runs(func(i uint64) { d.settled[i] = true; d.live-- })
+		d.readRuns(func(i uint64) { d.settled[i] = true; d.unsettled-- })
 	case changeMoved:
-		d.to.next = d.distance(d.from)
+		d.decoded.next = d.readDelta(d.prev)
 	default:
 		d.fail(fmt.Sprintf("a change of the unknown kind %d", kind))
 	}
-	d.end()
+	d.expectEnd()
 }
 
-func (d *decoder) deliver() {
-	before := len(d.to.unsettled)
-	d.entries()
-	if len(d.to.unsettled) == before {
+func (d *decoder) applyDeliver() {
+	oldLen := len(d.decoded.unsettled)
+	d.readEntries()
+	if len(d.decoded.unsettled) == oldLen {
 		d.fail("an empty delivery entry")
 	}
-	d.to.hasLast = true
-	d.to.last = Mark{Place: d.from, Sequence: d.uint(math.MaxUint64), Time: d.int()}
-	d.to.next = d.distance(d.from)
+	d.decoded.hasLast = true
+	d.decoded.last = RecordRef{Place: d.prev, Sequence: d.uint(math.MaxUint64), Time: d.int()}
+	d.decoded.next = d.readDelta(d.prev)
 }
 
-// runs calls each for the numbers of unsettled records.
-func (d *decoder) runs(each func(i uint64)) {
-	at, all := uint64(0), uint64(len(d.to.unsettled))
+// readRuns decodes run-length encoded record ids and calls each for every id.
+func (d *decoder) readRuns(each func(i uint64)) {
+	at, all := uint64(0), uint64(len(d.decoded.unsettled))
 	for n := d.uint(all); n > 0 && d.reason == ""; n-- {
 		at += d.uint(all)
 		for k := d.uint(all); k > 0 && d.reason == ""; k-- {
@@ -189,20 +189,20 @@ func (d *decoder) runs(each func(i uint64)) {
 	}
 }
 
-// result returns the state without what is settled.
+// result returns the decoded state without the settled records.
 func (d *decoder) result() state {
-	live := d.to.unsettled[:0]
-	for i, u := range d.to.unsettled {
+	live := d.decoded.unsettled[:0]
+	for i, u := range d.decoded.unsettled {
 		if !d.settled[i] {
 			live = append(live, u)
 		}
 	}
-	d.to.unsettled = live
-	return d.to
+	d.decoded.unsettled = live
+	return d.decoded
 }
 
-// more counts one more.
-func more(count uint32) uint32 {
+// saturatingInc returns count+1, stopping at math.MaxUint32.
+func saturatingInc(count uint32) uint32 {
 	if count == math.MaxUint32 {
 		return count
 	}

@@ -17,7 +17,7 @@ func TestFormat(t *testing.T) {
 	d := &memory{}
 	tr := mustOpen(t, d)
 	s := stream(4)
-	if err := tr.Begin(s[0].Place); err != nil {
+	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
 	}
 	es := tr.Deliver(nil, s[:3], s[3].Place)
@@ -27,8 +27,8 @@ func TestFormat(t *testing.T) {
 	if err := tr.Settle([]Verdict{{Entry: es[0]}, {Entry: es[2]}, {Entry: es[1], Requeue: true}}); err != nil {
 		t.Fatal(err)
 	}
-	tr.Again()
-	tr.Moved(Place{Created: s[3].Created, Offset: 1000})
+	tr.Redeliver()
+	tr.Advance(Place{Created: s[3].Created, Offset: 1000})
 	if err := tr.Save(); err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestFormat(t *testing.T) {
 			"00000006" + "4facfab5" + "03" + "02" + "0001" + "0101" + // 0 and 2 are settled
 			"00000004" + "385fc5b0" + "02" + "01" + "0101" + // 1 is handed out again
 			"00000004" + "0152aea2" + "04" + "00" + "ae0c", // moved
-			hex.EncodeToString(d.bytes[slotsAt:])},
+			hex.EncodeToString(d.bytes[slotsOffset:])},
 	} {
 		if tt.got != tt.want {
 			t.Errorf("%s\n got %s\nwant %s", tt.part, tt.got, tt.want)
@@ -52,11 +52,11 @@ func TestRuns(t *testing.T) {
 	for _, ids := range [][]uint32{{}, {0}, {5, 3, 4}, {0, 2, 4, 6}, {900, 1, 0, 901, 17}} {
 		b := appendRuns(nil, slices.Clone(ids))
 		d := decoder{rest: b}
-		d.to.unsettled = make([]saved, 1000)
+		d.decoded.unsettled = make([]savedEntry, 1000)
 		d.settled = make([]bool, 1000)
 		var got []uint32
-		d.runs(func(i uint64) { got = append(got, uint32(i)) })
-		d.end()
+		d.readRuns(func(i uint64) { got = append(got, uint32(i)) })
+		d.expectEnd()
 		slices.Sort(ids)
 		if !slices.Equal(got, ids) || d.reason != "" {
 			t.Errorf("%v became %v (%s)", ids, got, d.reason)
@@ -70,19 +70,19 @@ func FuzzDecode(f *testing.F) {
 	d := &memory{}
 	tr := mustOpen(f, d)
 	s := stream(300)
-	if err := tr.Begin(s[0].Place); err != nil {
+	if err := tr.Reset(s[0].Place); err != nil {
 		f.Fatal(err)
 	}
 	es := tr.Deliver(nil, s[:250], s[250].Place)
 	tr.Settle(acks(es[3:200]...))
 	tr.Settle([]Verdict{{Entry: es[0], Requeue: true}})
-	tr.Again()
-	tr.Moved(s[260].Place)
+	tr.Redeliver()
+	tr.Advance(s[260].Place)
 	if err := tr.Save(); err != nil {
 		f.Fatal(err)
 	}
-	f.Add(d.bytes[slotsAt:], true)
-	f.Add(d.bytes[slotsAt:], false)
+	f.Add(d.bytes[slotsOffset:], true)
+	f.Add(d.bytes[slotsOffset:], false)
 	f.Add([]byte("lsps"), false)
 	f.Fuzz(func(t *testing.T, b []byte, mend bool) {
 		if mend {
@@ -95,7 +95,7 @@ func FuzzDecode(f *testing.F) {
 		if got.end > len(b) || len(got.state.unsettled) > MaxUnsettled {
 			t.Fatalf("end %d of %d, %d unsettled", got.end, len(b), len(got.state.unsettled))
 		}
-		disk := &memory{bytes: append(make([]byte, slotsAt), b...)}
+		disk := &memory{bytes: append(make([]byte, slotsOffset), b...)}
 		tr, err := open(disk, "fuzz.pos")
 		if err != nil {
 			t.Fatal(err)
@@ -108,10 +108,10 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(tr.stored, again.stored, cmp.AllowUnexported(state{}, saved{})); diff != "" {
+		if diff := cmp.Diff(tr.stored, again.stored, cmp.AllowUnexported(state{}, savedEntry{})); diff != "" {
 			t.Fatalf("state (-first +second):\n%s", diff)
 		}
-		if diff := cmp.Diff(pending(tr), pending(again), cmp.AllowUnexported(saved{})); diff != "" {
+		if diff := cmp.Diff(pending(tr), pending(again), cmp.AllowUnexported(savedEntry{})); diff != "" {
 			t.Fatalf("unsettled (-first +second):\n%s", diff)
 		}
 	})
@@ -120,16 +120,16 @@ func FuzzDecode(f *testing.F) {
 // mended gives a slot and its changes checksums that fit.
 func mended(b []byte) []byte {
 	b = bytes.Clone(b)
-	if len(b) < slotHead {
+	if len(b) < slotHeadLen {
 		return b
 	}
-	n := min(int(binary.BigEndian.Uint32(b[12:])), len(b)-slotHead)
-	end := slotHead + n
+	n := min(int(binary.BigEndian.Uint32(b[12:])), len(b)-slotHeadLen)
+	end := slotHeadLen + n
 	sum := sealSlot(b[:end], 1)
-	for len(b)-end > changeHead {
-		n := min(int(binary.BigEndian.Uint32(b[end:])), len(b)-end-changeHead)
-		sum = sealChange(b[end:end+changeHead+n], sum)
-		end += changeHead + n
+	for len(b)-end > changeHeadLen {
+		n := min(int(binary.BigEndian.Uint32(b[end:])), len(b)-end-changeHeadLen)
+		sum = sealChange(b[end:end+changeHeadLen+n], sum)
+		end += changeHeadLen + n
 	}
 	return b
 }

@@ -8,25 +8,67 @@ import (
 	"slices"
 )
 
-// The kinds of changes.
+// Layout of a position file. Integers are big endian and checksums are CRC-32C.
+// "u" is an unsigned varint and "z" a zigzag varint, as in encoding/binary.
+//
+//	0     8    "lspos" 0 0 1; the last byte is the version
+//	8     2+n  length and name of the group
+//	      2+n  length and name of the subscription
+//	      4    checksum of all preceding bytes
+//	2048  2+n  length and "pid owner" of the latest holder, for error messages
+//	4096       slot A, at most 2 MiB
+//	2101248    slot B, at most 2 MiB
+//
+// A slot is a snapshot followed by changes:
+//
+//	4    "lsps"
+//	8    counter; the valid slot with the higher counter is current
+//	4    length of the snapshot
+//	4    checksum of counter, length and snapshot
+//	     snapshot: z z      read position: segment creation time and offset
+//	               u        1 if the last delivered record follows, otherwise 0
+//	               z z u z  that record's creation time, offset, sequence and time
+//	               u        number of unsettled records
+//	               entry    one per unsettled record, in stream order
+//	     any number of changes, each:
+//	4    length
+//	4    checksum of the previous checksum and this change
+//	1    kind
+//	     1 deliver: u n; n entries; u z sequence and time of the last; z z delta to the read position
+//	     2 redeliver: runs
+//	     3 settled: runs
+//	     4 moved: z z delta to the read position
+//
+// The changes end at the first checksum mismatch.
+//
+// An entry starts with u: twice its delivery count, plus one if its segment
+// differs from the previous entry's. The count excludes refunded attempts, so it
+// can be 0. Next come z, the creation time delta (only if the segment differs),
+// and z, the offset delta. A slot's first entry is relative to the read position.
+// Other deltas are relative to the previous entry.
+//
+// Unsettled records have ids from 0 in the order of their entries. "Runs" is u,
+// the number of runs, then for each run u ids to skip and u ids to include.
+
+// The kinds of change.
 const (
-	changeDeliver = 1
-	changeAgain   = 2
-	changeSettled = 3
-	changeMoved   = 4
+	changeDeliver   = 1
+	changeRedeliver = 2
+	changeSettled   = 3
+	changeMoved     = 4
 )
 
-// Sizes of the format.
+// Lengths of the fixed fields that precede a snapshot and a change.
 const (
-	slotHead   = 20
-	changeHead = 8
+	slotHeadLen   = 20
+	changeHeadLen = 8
 )
 
 var slotMagic = [4]byte{'l', 's', 'p', 's'}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendEntry writes an unsettled record, measured from the one before.
+// appendEntry encodes an unsettled record at p as a delta from the previous entry.
 func appendEntry(b []byte, from, p Place, count uint32) []byte {
 	head := uint64(count) << 1
 	if p.Created != from.Created {
@@ -38,13 +80,13 @@ func appendEntry(b []byte, from, p Place, count uint32) []byte {
 	return binary.AppendVarint(b, p.Offset-from.Offset)
 }
 
-// appendDistance writes where to is, seen from from.
-func appendDistance(b []byte, from, to Place) []byte {
+// appendDelta encodes the difference between two places.
+func appendDelta(b []byte, from, to Place) []byte {
 	b = binary.AppendVarint(b, to.Created-from.Created)
 	return binary.AppendVarint(b, to.Offset-from.Offset)
 }
 
-// appendRuns writes numbers, which it sorts.
+// appendRuns sorts ids in place and run-length encodes them.
 func appendRuns(b []byte, ids []uint32) []byte {
 	slices.Sort(ids)
 	runs := 0
@@ -68,12 +110,13 @@ func appendRuns(b []byte, ids []uint32) []byte {
 	return b
 }
 
-// appendState writes a state but for its entries, of which there are n.
+// appendState encodes a snapshot up to its entry count, n. The caller appends the
+// entries.
 func appendState(b []byte, s *state, n int) []byte {
-	b = appendDistance(b, Place{}, s.next)
+	b = appendDelta(b, Place{}, s.next)
 	if s.hasLast {
 		b = append(b, 1)
-		b = appendDistance(b, Place{}, s.last.Place)
+		b = appendDelta(b, Place{}, s.last.Place)
 		b = binary.AppendUvarint(b, s.last.Sequence)
 		b = binary.AppendVarint(b, s.last.Time)
 	} else {
@@ -82,33 +125,32 @@ func appendState(b []byte, s *state, n int) []byte {
 	return binary.AppendUvarint(b, uint64(n))
 }
 
-// sealSlot fills in the head of a slot, whose state follows it in b, and returns
-// its checksum.
+// sealSlot fills in the slot head at the start of b and returns the checksum. The
+// snapshot must follow the head.
 func sealSlot(b []byte, counter uint64) uint32 {
 	copy(b, slotMagic[:])
 	binary.BigEndian.PutUint64(b[4:], counter)
-	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-slotHead))
+	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-slotHeadLen))
 	sum := slotSum(b)
 	binary.BigEndian.PutUint32(b[16:], sum)
 	return sum
 }
 
 func slotSum(b []byte) uint32 {
-	return crc32.Update(crc32.Checksum(b[4:16], castagnoli), castagnoli, b[slotHead:])
+	return crc32.Update(crc32.Checksum(b[4:16], castagnoli), castagnoli, b[slotHeadLen:])
 }
 
-// sealChange fills in the head of a change, which follows it in b, and returns
-// its checksum. That covers the one before, so that no change is taken for one of
-// another state.
-func sealChange(b []byte, before uint32) uint32 {
-	sum := changeSum(b[changeHead:], before)
-	binary.BigEndian.PutUint32(b, uint32(len(b)-changeHead))
+// sealChange fills in the change head at the start of b and returns the checksum. The
+// checksum covers prevSum, so stale changes from an older snapshot never validate.
+func sealChange(b []byte, prevSum uint32) uint32 {
+	sum := changeSum(b[changeHeadLen:], prevSum)
+	binary.BigEndian.PutUint32(b, uint32(len(b)-changeHeadLen))
 	binary.BigEndian.PutUint32(b[4:], sum)
 	return sum
 }
 
-func changeSum(body []byte, before uint32) uint32 {
+func changeSum(body []byte, prevSum uint32) uint32 {
 	var seed [4]byte
-	binary.BigEndian.PutUint32(seed[:], before)
+	binary.BigEndian.PutUint32(seed[:], prevSum)
 	return crc32.Update(crc32.Checksum(seed[:], castagnoli), castagnoli, body)
 }

@@ -2,35 +2,35 @@
 
 package position
 
-// Entry is one delivery of a record. Its exported fields are not written again
-// before TakeBack.
+// Entry is one delivery of a record. Its exported fields do not change until
+// RefundAttempts is called.
 type Entry struct {
 	Place   Place
-	Attempt uint32 // how often the record was handed out, this time included
+	Attempt uint32 // number of deliveries of the record, including this one
 
 	stage      stage
-	untracked  bool   // beyond MaxUnsettled: not in the file
-	id         uint32 // in the active slot
-	prev, next *Entry // in the order of the stream
+	untracked  bool   // exceeds MaxUnsettled, so it is not saved
+	id         uint32 // record id in the active slot
+	prev, next *Entry // neighbors in stream order
 }
 
-// stage is what has become of a delivery.
+// stage is the lifecycle state of a delivery.
 type stage uint8
 
 const (
-	out      stage = iota // with the host
-	released              // the host has let go of it; it comes back when the group is opened again
-	waiting               // to be handed out again
-	over                  // settled, handed out again as another one, or void
+	inFlight stage = iota // delivered to the host
+	released              // released by the host; redelivered when the group is reopened
+	queued                // waiting for redelivery
+	finished              // settled, superseded by a redelivery, or voided
 )
 
-// entries is a list.
-type entries struct {
-	first, last *Entry
-	all, n      int // n are tracked
+// entryList is a doubly linked list of entries.
+type entryList struct {
+	first, last    *Entry
+	total, tracked int // tracked excludes untracked entries
 }
 
-func (l *entries) push(e *Entry) {
+func (l *entryList) push(e *Entry) {
 	e.prev, e.next = l.last, nil
 	if l.last != nil {
 		l.last.next = e
@@ -38,48 +38,48 @@ func (l *entries) push(e *Entry) {
 		l.first = e
 	}
 	l.last = e
-	l.all++
+	l.total++
 	if !e.untracked {
-		l.n++
+		l.tracked++
 	}
 }
 
-func (l *entries) remove(e *Entry) {
+func (l *entryList) remove(e *Entry) {
 	l.relink(e, e.next, e.prev)
 	e.prev, e.next = nil, nil
-	l.all--
+	l.total--
 	if !e.untracked {
-		l.n--
+		l.tracked--
 	}
 }
 
 // replace puts a new entry in the place of an old one.
-func (l *entries) replace(old, e *Entry) {
+func (l *entryList) replace(old, e *Entry) {
 	e.prev, e.next = old.prev, old.next
 	l.relink(old, e, e)
 	old.prev, old.next = nil, nil
 }
 
-// relink lets e's neighbours, or the ends of the list, point to others: the one
-// before to after, the one behind to before.
-func (l *entries) relink(e, after, before *Entry) {
+// relink points e's predecessor to after and e's successor to before. It updates the
+// list's ends if e is first or last.
+func (l *entryList) relink(e, after, prevSum *Entry) {
 	if e.prev != nil {
 		e.prev.next = after
 	} else {
 		l.first = after
 	}
 	if e.next != nil {
-		e.next.prev = before
+		e.next.prev = prevSum
 	} else {
-		l.last = before
+		l.last = prevSum
 	}
 }
 
-// slab makes entries some at a time: few enough that one which stays for long
-// does not keep much memory with it.
+// slab allocates entries in blocks. The blocks are small, so that a long-lived entry
+// pins little memory.
 type slab []Entry
 
-func (s *slab) take() *Entry {
+func (s *slab) alloc() *Entry {
 	if len(*s) == 0 {
 		*s = make([]Entry, 16)
 	}

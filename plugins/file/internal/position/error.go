@@ -34,7 +34,7 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("the group's position %s cannot be used: %s", e.Path, e.Reason)
 }
 
-func damaged(path, reason string) *CorruptError {
+func corruptError(path, reason string) *CorruptError {
 	return &CorruptError{Path: path, Reason: reason, Fix: "remove it to reset the group"}
 }
 
@@ -48,8 +48,8 @@ func (e *NameError) Error() string {
 	return fmt.Sprintf("%s %q %s", e.Field, e.Value, e.Reason)
 }
 
-// failed says what could not be done with a position, and names it once.
-func failed(doing, path string, err error) error {
+// ioError says what could not be done with a position, and names it once.
+func ioError(doing, path string, err error) error {
 	if e, ok := err.(*fs.PathError); ok { //nolint:errorlint // what is around it says more
 		err = e.Err
 	}

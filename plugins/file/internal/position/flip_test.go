@@ -17,7 +17,7 @@ func TestFlippedBits(t *testing.T) {
 	all := stream(40)
 	shown := func(tr *Tracker) string {
 		last, ok := tr.Last()
-		return fmt.Sprint(tr.Fresh(), tr.Next(), last, ok, pending(tr))
+		return fmt.Sprint(tr.IsNew(), tr.Next(), last, ok, pending(tr))
 	}
 	known := map[string]bool{}
 	note := func(err error) {
@@ -26,17 +26,17 @@ func TestFlippedBits(t *testing.T) {
 		}
 		known[shown(mustOpen(t, d.again()))] = true
 	}
-	note(tr.Begin(all[0].Place))
+	note(tr.Reset(all[0].Place))
 	es := tr.Deliver(nil, all[:10], all[10].Place)
 	note(tr.Save())
 	note(tr.Settle(acks(es[1], es[2], es[9])))
 	note(tr.Settle([]Verdict{{Entry: es[0], Requeue: true}, {Entry: es[4], Requeue: true}}))
 	for range 2 {
-		tr.Waiting()
-		tr.Again()
+		tr.PeekRedelivery()
+		tr.Redeliver()
 	}
 	note(tr.Save())
-	tr.Moved(all[20].Place)
+	tr.Advance(all[20].Place)
 	note(tr.Save())
 	es = append(es, tr.Deliver(nil, all[20:30], all[30].Place)...)
 	note(tr.Save())
@@ -45,7 +45,7 @@ func TestFlippedBits(t *testing.T) {
 	for at := range d.bytes {
 		// Most of the file is empty. Sample the bytes that are far from any data.
 		near := d.bytes[max(at-16, 0):min(at+16, len(d.bytes))]
-		if at%256 != 0 && (slices.Max(near) == 0 || d.bytes[at] == 0 && at > holderAt) {
+		if at%256 != 0 && (slices.Max(near) == 0 || d.bytes[at] == 0 && at > holderOffset) {
 			continue
 		}
 		for bit := range 8 {

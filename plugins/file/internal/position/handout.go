@@ -4,23 +4,23 @@ package position
 
 import "slices"
 
-// Deliver notes records that are handed out for the first time, in the order of
-// the stream, and where reading goes on behind them. It appends their entries to
-// dst. They are to be handed out after Save.
-func (t *Tracker) Deliver(dst []*Entry, records []Mark, next Place) []*Entry {
+// Deliver records first deliveries and appends their entries to dst. The records must
+// be in stream order, and next is the read position after them. Call Save before
+// passing them to the host.
+func (t *Tracker) Deliver(dst []*Entry, records []RecordRef, next Place) []*Entry {
 	if len(records) == 0 {
 		return dst
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.prepare()
+	t.encodeBatched()
 	tracked := t.track(records, next)
 	for i, r := range records {
-		e := t.slab.take()
+		e := t.slab.alloc()
 		*e = Entry{Place: r.Place, Attempt: 1, untracked: i >= tracked}
 		if i < tracked {
-			e.id = t.ids
-			t.ids++
+			e.id = t.nextID
+			t.nextID++
 		}
 		t.list.push(e)
 		dst = append(dst, e)
@@ -28,63 +28,64 @@ func (t *Tracker) Deliver(dst []*Entry, records []Mark, next Place) []*Entry {
 	return dst
 }
 
-// track moves on behind as many records as there is place for, and returns how
-// many.
-func (t *Tracker) track(records []Mark, next Place) int {
+// track advances the stored position over as many records as MaxUnsettled allows, and
+// returns their number.
+func (t *Tracker) track(records []RecordRef, next Place) int {
 	if t.frozen {
 		return 0
 	}
-	n := min(len(records), MaxUnsettled-t.list.n)
+	n := min(len(records), MaxUnsettled-t.list.tracked)
 	if n < len(records) {
 		t.frozen, next = true, records[n].Place
 	}
 	t.stored.next, t.moved, t.dirty = next, n == 0, true
 	if n > 0 {
 		t.stored.last, t.stored.hasLast = records[n-1], true
-		t.changeDeliver(records[:n])
+		t.addDeliverChange(records[:n])
 	}
 	return n
 }
 
-// Waiting is the delivery that is to be handed out again before all others, nil
-// if there is none. It stays so until Again or Drop.
-func (t *Tracker) Waiting() *Entry {
+// PeekRedelivery returns the first entry of the redelivery queue, or nil. The entry
+// stays queued until Redeliver or DropRedelivery.
+func (t *Tracker) PeekRedelivery() *Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.queue.head()
 }
 
-// Again notes that what Waiting returned is handed out again, and returns it as
-// the delivery that it is now. It is to be handed out after Save.
-func (t *Tracker) Again() *Entry {
+// Redeliver dequeues the first redelivery and returns a new entry for it, with the next
+// attempt number. Call Save before passing it to the host.
+func (t *Tracker) Redeliver() *Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.queue.pop()
-	e := t.slab.take()
+	e := t.slab.alloc()
 	*e = *old
-	e.Attempt, e.stage = more(old.Attempt), out
+	e.Attempt, e.stage = saturatingInc(old.Attempt), inFlight
 	t.list.replace(old, e)
-	old.stage = over
+	old.stage = finished
 	if !e.untracked {
-		t.again = append(t.again, e.id)
+		t.redelivered = append(t.redelivered, e.id)
 		t.dirty = true
 	}
 	return e
 }
 
-// Drop settles what Waiting returned, since it cannot be read any more.
-func (t *Tracker) Drop() {
+// DropRedelivery dequeues and settles the first redelivery, for a record that is no
+// longer readable.
+func (t *Tracker) DropRedelivery() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e := t.queue.pop()
-	e.stage = over
+	e.stage = finished
 	t.list.remove(e)
-	t.settle(e)
+	t.recordSettled(e)
 }
 
-// Settle carries out verdicts, fills in their outcomes and writes what is
-// settled. Where that fails it is settled all the same and written with the next
-// change, or comes again after a crash.
+// Settle applies the verdicts, sets their outcomes and saves the position. If the save
+// fails, the verdicts still apply and are saved with the next change. A crash before
+// that redelivers the records.
 func (t *Tracker) Settle(vs []Verdict) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,30 +93,30 @@ func (t *Tracker) Settle(vs []Verdict) error {
 		v := &vs[i]
 		v.Outcome = Done
 		switch e := v.Entry; {
-		case e.stage != out:
+		case e.stage != inFlight:
 			v.Outcome = Stale
 		case v.Requeue:
-			e.stage = waiting
+			e.stage = queued
 			t.queue.push(e)
 		default:
-			e.stage = over
+			e.stage = finished
 			t.list.remove(e)
-			t.settle(e)
+			t.recordSettled(e)
 		}
 	}
 	return t.flush()
 }
 
-// settle notes that e is settled.
-func (t *Tracker) settle(e *Entry) {
+// recordSettled adds e to the settled records of the next save.
+func (t *Tracker) recordSettled(e *Entry) {
 	if !e.untracked {
 		t.settled = append(t.settled, e.id)
 		t.dirty = true
 	}
 }
 
-// Release notes that no verdict follows on deliveries. They come again when the
-// group is opened again.
+// Release marks deliveries that will get no verdict. They are redelivered when the
+// group is reopened.
 func (t *Tracker) Release(es ...*Entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -125,59 +126,61 @@ func (t *Tracker) Release(es ...*Entry) {
 }
 
 func (t *Tracker) release(e *Entry) {
-	if e.stage == out {
+	if e.stage == inFlight {
 		e.stage = released
 		t.released++
 	}
 }
 
-// TakeBack counts as none what is still with the host, but for what was released
-// and what is named: nobody has begun it. No delivery and no verdict may follow.
-// It is written at Close, as a new state beside the one that holds, so that
-// whatever goes wrong on the way leaves it counted. What is not written yet is
-// written before: that is shorter, and may succeed where Close fails.
-func (t *Tracker) TakeBack(but ...*Entry) error {
+// RefundAttempts uncounts the attempt of each in-flight delivery, because no handler
+// started it. Released deliveries and those in except stay counted. The caller must not
+// deliver or settle afterwards.
+//
+// Close saves the refund as a new snapshot, so a failed write leaves the attempts
+// counted. Pending changes are saved first, because that smaller write can succeed even
+// if Close fails.
+func (t *Tracker) RefundAttempts(except ...*Entry) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	err := t.flush()
-	for _, e := range but {
+	for _, e := range except {
 		t.release(e)
 	}
 	for e := t.list.first; e != nil; e = e.next {
-		if e.stage != out {
+		if e.stage != inFlight {
 			continue
 		}
-		e.stage = over
+		e.stage = finished
 		e.Attempt--
 		if !e.untracked {
-			t.whole, t.dirty = true, true
+			t.needSnapshot, t.dirty = true, true
 		}
 	}
 	return err
 }
 
-// queue is what is to be handed out again, in that order.
+// queue is the FIFO queue of entries that wait for redelivery.
 type queue struct {
-	waits []*Entry
-	begin int
+	items []*Entry
+	first int
 }
 
-func (q *queue) push(e *Entry) { q.waits = append(q.waits, e) }
+func (q *queue) push(e *Entry) { q.items = append(q.items, e) }
 
 func (q *queue) head() *Entry {
-	if q.begin == len(q.waits) {
+	if q.first == len(q.items) {
 		return nil
 	}
-	return q.waits[q.begin]
+	return q.items[q.first]
 }
 
 func (q *queue) pop() *Entry {
-	e := q.waits[q.begin]
-	q.waits[q.begin] = nil
-	q.begin++
-	if q.begin > len(q.waits)/2 {
-		q.waits = slices.Delete(q.waits, 0, q.begin)
-		q.begin = 0
+	e := q.items[q.first]
+	q.items[q.first] = nil
+	q.first++
+	if q.first > len(q.items)/2 {
+		q.items = slices.Delete(q.items, 0, q.first)
+		q.first = 0
 	}
 	return e
 }

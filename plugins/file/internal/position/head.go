@@ -11,20 +11,22 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// Where the parts of a position file begin.
+// Offsets and sizes within a position file.
 const (
-	holderAt = 2048
-	slotsAt  = 4096
-	slotSize = 2 << 20 // holds any state of MaxUnsettled records, which take at most 23 bytes each
+	holderOffset = 2048
+	slotsOffset  = 4096
+	slotSize     = 2 << 20 // fits a snapshot of MaxUnsettled records, at up to 23 bytes each
 )
 
-// maxName is the longest group, and the longest subscription but for its "*".
+// maxName is the maximum length of a group name, and of a subscription name without its
+// "*".
 const maxName = format.MaxKey
 
 var headMagic = [8]byte{'l', 's', 'p', 'o', 's', 0, 0, 1}
 
-// fileName is where a subscription's position lies in its group's folder. No key
-// holds a "+", and the ending keeps keys of dots from being folders.
+// fileName returns the name of a subscription's position file. Keys cannot contain "+",
+// so names never collide. The extension keeps the keys "." and ".." from naming
+// directories.
 func fileName(name string) string { return strings.ReplaceAll(name, "*", "+") + ".pos" }
 
 func checkNames(group, name string) error {
@@ -39,12 +41,12 @@ func checkNames(group, name string) error {
 	return nil
 }
 
-func appendText(b []byte, s string) []byte {
+func appendString(b []byte, s string) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(s))), s...)
 }
 
-// cutText takes a text off b.
-func cutText(b []byte) (s string, rest []byte, ok bool) {
+// cutString splits a length-prefixed string off the start of b.
+func cutString(b []byte) (s string, rest []byte, ok bool) {
 	if len(b) < 2 {
 		return "", nil, false
 	}
@@ -55,15 +57,15 @@ func cutText(b []byte) (s string, rest []byte, ok bool) {
 	return string(b[2 : 2+n]), b[2+n:], true
 }
 
-// appendHead writes whose position a file is.
+// appendHead encodes the file head, which names the group and subscription.
 func appendHead(b []byte, group, name string) []byte {
 	start := len(b)
 	b = append(b, headMagic[:]...)
-	b = appendText(appendText(b, group), name)
+	b = appendString(appendString(b, group), name)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// readHead reads whose position a file is, or why it is none.
+// readHead decodes the file head. If the head is invalid, reason explains why.
 func readHead(b []byte) (group, name, reason string) {
 	if len(b) < len(headMagic) || string(b[:5]) != string(headMagic[:5]) {
 		return "", "", "it is not a position file"
@@ -71,18 +73,18 @@ func readHead(b []byte) (group, name, reason string) {
 	if [8]byte(b) != headMagic {
 		return "", "", "its version is not supported"
 	}
-	group, rest, ok := cutText(b[len(headMagic):])
-	name, rest, ok2 := cutText(rest)
+	group, rest, ok := cutString(b[len(headMagic):])
+	name, rest, ok2 := cutString(rest)
 	if !ok || !ok2 || len(rest) < 4 || binary.BigEndian.Uint32(rest) != crc32.Checksum(b[:len(b)-len(rest)], castagnoli) {
 		return "", "", "header checksum mismatch"
 	}
 	return group, name, ""
 }
 
-// readHolder returns who a file says has it open.
+// readHolder returns the lock holder recorded in the file.
 func readHolder(f io.ReaderAt) string {
 	var b [512]byte
-	n, _ := f.ReadAt(b[:], holderAt)
-	s, _, _ := cutText(b[:n])
+	n, _ := f.ReadAt(b[:], holderOffset)
+	s, _, _ := cutString(b[:n])
 	return s
 }

@@ -94,11 +94,11 @@ func mustOpen(t interface {
 }
 
 // stream is made of records that begin at these places.
-func stream(n int) []Mark {
-	s := make([]Mark, n)
+func stream(n int) []RecordRef {
+	s := make([]RecordRef, n)
 	p := Place{Created: 1_790_000_000_000, Offset: 128}
 	for i := range s {
-		s[i] = Mark{Place: p, Sequence: uint64(i + 1), Time: p.Created + int64(i)}
+		s[i] = RecordRef{Place: p, Sequence: uint64(i + 1), Time: p.Created + int64(i)}
 		p.Offset += int64(40 + i*i%5000)
 		if i%97 == 96 {
 			p = Place{Created: p.Created + 3_600_000, Offset: 128}
@@ -109,10 +109,10 @@ func stream(n int) []Mark {
 
 // pending is what a reopened tracker hands out again, with the attempt that each
 // record had.
-func pending(t *Tracker) []saved {
-	var all []saved
+func pending(t *Tracker) []savedEntry {
+	var all []savedEntry
 	for e := t.list.first; e != nil; e = e.next {
-		all = append(all, saved{e.Place, e.Attempt})
+		all = append(all, savedEntry{e.Place, e.Attempt})
 	}
 	return all
 }

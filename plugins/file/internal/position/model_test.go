@@ -23,7 +23,7 @@ func (t truth) clone() truth { return truth{counts: maps.Clone(t.counts), next: 
 // model compares a tracker with the plain truth, through crashes and writes that
 // fail.
 type model struct {
-	records []Mark
+	records []RecordRef
 	disk    *memory
 	tracker *Tracker
 	now     truth  // in memory
@@ -69,7 +69,7 @@ func (m *model) deliver(t *rapid.T) {
 
 func (m *model) again(t *rapid.T) {
 	for range rapid.IntRange(1, 5).Draw(t, "n") {
-		e := m.tracker.Waiting()
+		e := m.tracker.PeekRedelivery()
 		if (e == nil) != (len(m.queued) == 0) {
 			t.Fatalf("waiting %v, want %v", e, m.queued)
 		}
@@ -82,12 +82,12 @@ func (m *model) again(t *rapid.T) {
 			t.Fatalf("place %v is handed out again, want %v", e.Place, m.records[i].Place)
 		}
 		if rapid.IntRange(0, 9).Draw(t, "drop") == 0 {
-			m.tracker.Drop()
+			m.tracker.DropRedelivery()
 			delete(m.now.counts, i)
 			continue
 		}
 		m.now.counts[i]++
-		e = m.tracker.Again()
+		e = m.tracker.Redeliver()
 		m.out[i] = e
 		if e.Attempt != m.now.counts[i] {
 			t.Fatalf("attempt %d, want %d", e.Attempt, m.now.counts[i])
@@ -142,7 +142,7 @@ func (m *model) seek(t *rapid.T) {
 	to := rapid.IntRange(0, m.now.next).Draw(t, "to")
 	old := slices.Collect(maps.Values(m.out))
 	m.now, m.out, m.queued = truth{counts: map[int]uint32{}, next: to}, map[int]*Entry{}, nil
-	m.wrote(m.tracker.Begin(m.records[to].Place))
+	m.wrote(m.tracker.Reset(m.records[to].Place))
 	vs := acks(old...)
 	m.wrote(m.tracker.Settle(vs))
 	if slices.ContainsFunc(vs, func(v Verdict) bool { return v.Outcome != Stale }) {
@@ -193,7 +193,7 @@ func (m *model) finish(t *rapid.T) {
 			kept = append(kept, e)
 		}
 	}
-	m.wrote(m.tracker.TakeBack(kept...))
+	m.wrote(m.tracker.RefundAttempts(kept...))
 	for i := range m.out {
 		if i%3 != 0 {
 			m.now.counts[i]--
@@ -261,7 +261,7 @@ func TestModel(t *testing.T) {
 			records: records, index: index, disk: d, tracker: mustOpen(t, d),
 			now: truth{counts: map[int]uint32{}}, out: map[int]*Entry{},
 		}
-		m.wrote(m.tracker.Begin(records[0].Place))
+		m.wrote(m.tracker.Reset(records[0].Place))
 		t.Repeat(map[string]func(*rapid.T){
 			"": func(t *rapid.T) {
 				if m.tracker.Idle() != (len(m.out)+len(m.queued) == 0) {

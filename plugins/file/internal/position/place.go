@@ -4,34 +4,34 @@ package position
 
 import "fmt"
 
-// Place is where a record begins: an offset in the file that was created then.
+// Place locates a record by its segment's creation time and its offset in that segment.
 type Place struct {
-	Created int64 // ms since the epoch, as the file's header says
+	Created int64 // from the segment header, in ms since the epoch
 	Offset  int64
 }
 
-// String shows the place to people.
+// String formats the place for messages.
 func (p Place) String() string {
 	return fmt.Sprintf("offset %d of the file created at %d", p.Offset, p.Created)
 }
 
-// Mark is a record that was handed out.
-type Mark struct {
+// RecordRef identifies a delivered record.
+type RecordRef struct {
 	Place
 	Sequence uint64
 	Time     int64 // ms since the epoch
 }
 
-// saved is an unsettled record of a state.
-type saved struct {
+// savedEntry is the stored form of an unsettled record.
+type savedEntry struct {
 	place Place
-	count uint32 // how often it was handed out, but for what was taken back
+	count uint32 // number of deliveries, excluding refunded attempts
 }
 
-// state is a position as it is stored.
+// state is the stored form of a position.
 type state struct {
-	next      Place // where reading goes on
-	last      Mark  // the last record handed out,
-	hasLast   bool  // if any
-	unsettled []saved
+	next      Place     // where reading continues
+	last      RecordRef // the last delivered record
+	hasLast   bool      // last is set
+	unsettled []savedEntry
 }

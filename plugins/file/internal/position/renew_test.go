@@ -14,7 +14,7 @@ import (
 // due makes the next write look at the path.
 func due(tr *Tracker) {
 	if f, ok := tr.store.disk.(*file); ok {
-		f.looked = time.Time{}
+		f.lastCheck = time.Time{}
 	}
 }
 
@@ -47,7 +47,7 @@ func TestPositionIsRemoved(t *testing.T) {
 			}
 			spoil(t, tr.Path())
 			due(tr)
-			var renewed *RenewedError
+			var renewed *RecreatedError
 			if err := tr.Settle(acks(es[1], es[3])); !errors.As(err, &renewed) || renewed.Path != tr.Path() {
 				t.Fatalf("settle: %v", err)
 			}
@@ -66,7 +66,7 @@ func TestPositionIsRemoved(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, want := pending(again), []saved{{all[2].Place, 1}}; !slices.Equal(got, want) || again.Next() != all[5].Place {
+			if got, want := pending(again), []savedEntry{{all[2].Place, 1}}; !slices.Equal(got, want) || again.Next() != all[5].Place {
 				t.Errorf("found %v at %v", got, again.Next())
 			}
 			if err := again.Close(); err != nil {
@@ -98,7 +98,7 @@ func TestPositionIsTakenOver(t *testing.T) {
 	if err := other.Close(); err != nil {
 		t.Fatal(err)
 	}
-	var renewed *RenewedError
+	var renewed *RecreatedError
 	if err := tr.Close(); !errors.As(err, &renewed) {
 		t.Errorf("close: %v", err)
 	}
@@ -110,7 +110,7 @@ func begun(t *testing.T, folder string) *Tracker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := tr.Begin(stream(1)[0].Place); err != nil {
+	if err := tr.Reset(stream(1)[0].Place); err != nil {
 		t.Fatal(err)
 	}
 	return tr

@@ -14,11 +14,10 @@ import (
 	"syscall"
 )
 
-// minLog is how much of a slot is filled with changes at least before the other
-// one is begun.
-const minLog = 64 << 10
+// minLogSize is the minimum space, in bytes, for changes after a snapshot.
+const minLogSize = 64 << 10
 
-// disk is a position file.
+// disk is the storage for a position. Tests replace it with a fake.
 type disk interface {
 	io.ReaderAt
 	io.WriterAt
@@ -26,19 +25,19 @@ type disk interface {
 	Truncate(size int64) error
 }
 
-// store writes states and changes to a position file.
+// store writes snapshots and changes to a position file.
 type store struct {
 	disk    disk
 	path    string
-	active  int    // the newer slot
-	counter uint64 // of the active slot, 0 = there is none
-	end     int    // of the active slot's changes, 0 before the first write
-	limit   int    // where changes end
+	active  int    // index of the newer slot
+	counter uint64 // counter of the active slot; 0 if nothing is saved
+	end     int    // bytes used in the active slot
+	limit   int    // capacity of the active slot; 0 until this store writes a snapshot
 }
 
-// openFile opens and locks the file of a position, and makes it if need be.
-func openFile(folder, group, name, owner string) (*os.File, error) {
-	dir := filepath.Join(folder, group)
+// openFile opens and locks a position file, creating it if necessary.
+func openFile(groupsDir, group, name, owner string) (*os.File, error) {
+	dir := filepath.Join(groupsDir, group)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create group position directory: %w", err)
 	}
@@ -47,32 +46,32 @@ func openFile(folder, group, name, owner string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open position: %w", err)
 	}
-	if err := take(f, group, name, owner); err != nil {
+	if err := claimFile(f, group, name, owner); err != nil {
 		f.Close() //nolint:errcheck // nothing was written
 		return nil, err
 	}
 	return f, nil
 }
 
-// take locks a file, checks whose it is and says who has it now.
-func take(f *os.File, group, name, owner string) error {
+// claimFile locks f, checks its head and records this process as the holder.
+func claimFile(f *os.File, group, name, owner string) error {
 	switch err := lock(f); {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		return &LockedError{Path: f.Name(), Group: group, Name: name, Holder: readHolder(f)}
 	case err != nil:
 		return fmt.Errorf("lock position %s: %w", f.Name(), err)
 	}
-	if err := begin(f, f.Name(), group, name); err != nil {
+	if err := initHead(f, f.Name(), group, name); err != nil {
 		return err
 	}
 	holder := strconv.Itoa(os.Getpid()) + " " + owner
-	if _, err := f.WriteAt(appendText(nil, holder[:min(len(holder), 500)]), holderAt); err != nil {
-		return failed("write", f.Name(), err)
+	if _, err := f.WriteAt(appendString(nil, holder[:min(len(holder), 500)]), holderOffset); err != nil {
+		return ioError("write", f.Name(), err)
 	}
 	return nil
 }
 
-// lock takes the whole file. The kernel gives it back when the process ends.
+// lock locks f without blocking. The kernel releases the lock when the process exits.
 func lock(f *os.File) error {
 	for {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
@@ -82,50 +81,51 @@ func lock(f *os.File) error {
 	}
 }
 
-// begin checks the head of a file, or writes it where no state was ever saved.
-func begin(f *os.File, path, group, name string) error {
-	head := make([]byte, slotsAt+1)
+// initHead writes the head of a new file, or checks that an existing head matches group
+// and name.
+func initHead(f *os.File, path, group, name string) error {
+	head := make([]byte, slotsOffset+1)
 	n, err := f.ReadAt(head, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return failed("read", path, err)
+		return ioError("read", path, err)
 	}
-	head = head[:min(n, holderAt)]
-	if n <= slotsAt && allZero(head) {
+	head = head[:min(n, holderOffset)]
+	if n <= slotsOffset && allZero(head) {
 		if _, err := f.WriteAt(appendHead(nil, group, name), 0); err != nil {
-			if cut := f.Truncate(0); cut != nil {
-				err = errors.Join(err, cut)
+			if truncErr := f.Truncate(0); truncErr != nil {
+				err = errors.Join(err, truncErr)
 			}
-			return failed("write", path, err)
+			return ioError("write", path, err)
 		}
 		return nil
 	}
-	hisGroup, hisName, reason := readHead(head)
+	storedGroup, storedName, reason := readHead(head)
 	switch {
 	case reason != "":
-		return damaged(path, reason)
-	case hisGroup != group || hisName != name:
+		return corruptError(path, reason)
+	case storedGroup != group || storedName != name:
 		return &CorruptError{
 			Path:   path,
-			Reason: fmt.Sprintf("it is the position of group %q and subscription %q", hisGroup, hisName),
+			Reason: fmt.Sprintf("it is the position of group %q and subscription %q", storedGroup, storedName),
 			Fix:    "the file system is case-insensitive; use names that differ in more than case",
 		}
 	}
 	return nil
 }
 
-// load reads the newer sound slot. It returns nil where no state was saved yet.
+// load returns the state in the newer valid slot, or nil if nothing has been saved.
 func (s *store) load() (*state, error) {
 	var best *slot
 	empty := true
 	for i := range 2 {
-		b, err := s.read(i)
+		b, err := s.readSlot(i)
 		if err != nil {
-			return nil, failed("read", s.path, err)
+			return nil, ioError("read", s.path, err)
 		}
-		empty = empty && allZero(b) // zeros: the power went before they were written
+		empty = empty && allZero(b) // a power failure can leave zeros instead of the first snapshot
 		found, err := decodeSlot(b)
 		if err != nil {
-			return nil, damaged(s.path, err.Error())
+			return nil, corruptError(s.path, err.Error())
 		}
 		if found != nil && (best == nil || found.counter > best.counter) {
 			best, s.active, s.counter, s.end = found, i, found.counter, found.end
@@ -135,37 +135,37 @@ func (s *store) load() (*state, error) {
 		return nil, nil
 	}
 	if best == nil {
-		return nil, damaged(s.path, "checksum mismatch in both slots")
+		return nil, corruptError(s.path, "checksum mismatch in both slots")
 	}
 	return &best.state, nil
 }
 
-// read reads what a slot can be, as its head says how large it is.
-func (s *store) read(i int) ([]byte, error) {
-	at := int64(slotsAt + i*slotSize)
-	b := make([]byte, slotHead)
+// readSlot reads slot i up to its capacity, which follows from the snapshot length in
+// its head.
+func (s *store) readSlot(i int) ([]byte, error) {
+	at := int64(slotsOffset + i*slotSize)
+	b := make([]byte, slotHeadLen)
 	for {
 		n, err := s.disk.ReadAt(b, at)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
-		if n < slotHead || len(b) > slotHead {
+		if n < slotHeadLen || len(b) > slotHeadLen {
 			return b[:n], nil
 		}
-		b = make([]byte, slotLimit(slotHead+int(min(slotSize, binary.BigEndian.Uint32(b[12:])))))
+		b = make([]byte, slotLimit(slotHeadLen+int(min(slotSize, binary.BigEndian.Uint32(b[12:])))))
 	}
 }
 
-// slotLimit is how long a slot becomes that begins with so many bytes of head and
-// state.
-func slotLimit(n int) int { return min(slotSize, n+max(minLog, n)) }
+// slotLimit returns the capacity of a slot whose head and snapshot take n bytes.
+func slotLimit(n int) int { return min(slotSize, n+max(minLogSize, n)) }
 
 func allZero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 
-// fits reports whether n bytes of changes have their place in the active slot.
+// fits reports whether the active slot has room for n more bytes.
 func (s *store) fits(n int) bool { return s.counter > 0 && s.end+n <= s.limit }
 
-// append writes changes, which are sealed.
+// append writes sealed changes to the active slot.
 func (s *store) append(b []byte) error {
 	if err := s.write(b, s.active, s.end); err != nil {
 		return err
@@ -174,9 +174,9 @@ func (s *store) append(b []byte) error {
 	return nil
 }
 
-// replace begins the other slot with a state, in front of which b has the place
-// of a slot's head, and returns its checksum.
-func (s *store) replace(b []byte) (sum uint32, err error) {
+// switchSlot writes a snapshot to the inactive slot, makes that slot active and returns
+// its checksum. b holds space for the slot head, followed by the snapshot.
+func (s *store) switchSlot(b []byte) (sum uint32, err error) {
 	to := 0
 	if s.counter > 0 {
 		to = 1 - s.active
@@ -184,8 +184,9 @@ func (s *store) replace(b []byte) (sum uint32, err error) {
 	sum = sealSlot(b, s.counter+1)
 	if err := s.write(b, to, 0); err != nil {
 		if s.counter == 0 {
-			// Without any state a group is new, which half a state is not.
-			err = errors.Join(err, s.disk.Truncate(slotsAt))
+			// Remove a partial first snapshot, so that the group loads as new, not as
+			// corrupt.
+			err = errors.Join(err, s.disk.Truncate(slotsOffset))
 		}
 		return 0, err
 	}
@@ -195,8 +196,8 @@ func (s *store) replace(b []byte) (sum uint32, err error) {
 }
 
 func (s *store) write(b []byte, slot, at int) error {
-	if _, err := s.disk.WriteAt(b, int64(slotsAt+slot*slotSize+at)); err != nil {
-		return failed("write", s.path, err)
+	if _, err := s.disk.WriteAt(b, int64(slotsOffset+slot*slotSize+at)); err != nil {
+		return ioError("write", s.path, err)
 	}
 	return nil
 }

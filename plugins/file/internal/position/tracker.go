@@ -8,69 +8,69 @@ import (
 	"time"
 )
 
-// MaxUnsettled is how many unsettled records a position holds. With more of them
-// it stays where it is: records behind it are handed out and settled as ever,
-// and come again when the group is opened again.
+// MaxUnsettled is the maximum number of unsettled records in a saved position. Beyond
+// it, the position stops advancing. Later records are still delivered and settled, but
+// are redelivered when the group is reopened.
 const MaxUnsettled = 1 << 16
 
-// Tracker is the position of one group in one stream. Its methods may be called
-// from any goroutine; Waiting, Again and Drop belong to one that hands out.
+// Tracker is the position of one group in one stream. It is safe for concurrent use,
+// except that only one goroutine can use PeekRedelivery, Redeliver and DropRedelivery.
 type Tracker struct {
-	// mu is held over writes, which are to be in the order of what they say. It
-	// is shared by the two goroutines of one subscription alone.
+	// mu is held during file writes to keep changes in order. Only the two goroutines
+	// of one subscription contend for it.
 	mu    sync.Mutex
 	store store
-	fresh bool
+	isNew bool
 
-	stored state // but for the unsettled ones
-	list   entries
+	stored state // its unsettled records are kept in list instead
+	list   entryList
 	queue  queue
 	slab   slab
-	frozen bool // more unsettled ones than MaxUnsettled
+	frozen bool // MaxUnsettled was exceeded, so stored.next no longer advances
 
-	released int // of the list
+	released int // number of released entries in list
 
-	whole   bool     // the next write is a state
-	dirty   bool     // there is something to write
-	moved   bool     // of that, stored.next alone
-	again   []uint32 // handed out again,
-	settled []uint32 // settled
-	pending []byte   // changes
-	sum     uint32   // of the last change
-	ids     uint32   // given in the active slot
-	from    Place    // the last entry in it
+	needSnapshot bool     // the next write must be a full snapshot
+	dirty        bool     // there are unsaved changes
+	moved        bool     // stored.next changed without a delivery
+	redelivered  []uint32 // ids redelivered but not yet encoded
+	settled      []uint32 // ids settled but not yet encoded
+	pending      []byte   // changes encoded but not yet written
+	sum          uint32   // checksum of the last change
+	nextID       uint32   // next record id in the active slot
+	prev         Place    // last entry in the active slot, the base for deltas
 }
 
-// Outcome is what became of a verdict.
+// Outcome is the result of applying a verdict.
 type Outcome uint8
 
-// The outcomes.
+// Verdict outcomes.
 const (
 	Done  Outcome = iota
-	Stale         // the delivery is not there any more
+	Stale         // the delivery is no longer in flight
 )
 
 // Verdict settles one delivery.
 type Verdict struct {
 	Entry   *Entry
-	Requeue bool // handed out again; else settled for good
+	Requeue bool // redeliver the record instead of acking it
 	Outcome Outcome
 }
 
-// Open opens the position of a group for a subscription: a key, a prefix with
-// "*", or "*". It lies in a folder of the group's name in folder. owner is told
-// to others who try. Errors are *NameError, *LockedError, *CorruptError and those
-// of the file system.
-func Open(folder, group, name, owner string) (*Tracker, error) {
+// Open opens and locks the position of group for the subscription name, which is a key
+// or a pattern. The file is in groupsDir/group. Other readers see owner in their
+// *LockedError. Open can also return a *NameError, a *CorruptError or a file system
+// error.
+func Open(groupsDir, group, name, owner string) (*Tracker, error) {
 	if err := checkNames(group, name); err != nil {
 		return nil, err
 	}
-	f, err := openFile(folder, group, name, owner)
+	f, err := openFile(groupsDir, group, name, owner)
 	if err != nil {
 		return nil, err
 	}
-	again := func() (*os.File, error) { return openFile(folder, group, name, owner) }
-	t, err := open(&file{File: f, open: again, looked: time.Now()}, f.Name())
+	reopen := func() (*os.File, error) { return openFile(groupsDir, group, name, owner) }
+	t, err := open(&file{File: f, reopen: reopen, lastCheck: time.Now()}, f.Name())
 	if err != nil {
 		f.Close() //nolint:errcheck // nothing was written
 		return nil, err
@@ -79,18 +79,18 @@ func Open(folder, group, name, owner string) (*Tracker, error) {
 }
 
 func open(d disk, path string) (*Tracker, error) {
-	t := &Tracker{store: store{disk: d, path: path}, whole: true}
+	t := &Tracker{store: store{disk: d, path: path}, needSnapshot: true}
 	s, err := t.store.load()
 	if err != nil {
 		return nil, err
 	}
 	if s == nil {
-		t.fresh = true
+		t.isNew = true
 		return t, nil
 	}
 	for _, u := range s.unsettled {
-		e := t.slab.take()
-		*e = Entry{Place: u.place, Attempt: u.count, stage: waiting}
+		e := t.slab.alloc()
+		*e = Entry{Place: u.place, Attempt: u.count, stage: queued}
 		t.list.push(e)
 		t.queue.push(e)
 	}
@@ -99,71 +99,71 @@ func open(d disk, path string) (*Tracker, error) {
 	return t, nil
 }
 
-// Path is the position's file.
+// Path returns the path of the position file.
 func (t *Tracker) Path() string { return t.store.path }
 
-// Fresh reports whether the group has no position yet.
-func (t *Tracker) Fresh() bool {
+// IsNew reports whether the group has no position yet.
+func (t *Tracker) IsNew() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.fresh
+	return t.isNew
 }
 
-// Next is where reading goes on for records that were not handed out yet.
+// Next returns the place at which to read new records.
 func (t *Tracker) Next() Place {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.stored.next
 }
 
-// Last is the last record that was handed out, false if none was since the
-// position was begun or moved.
-func (t *Tracker) Last() (Mark, bool) {
+// Last returns the last delivered record. It reports false if there has been no
+// delivery since Reset.
+func (t *Tracker) Last() (RecordRef, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.stored.last, t.stored.hasLast
 }
 
-// Unsettled is how many records before Next are not settled.
+// Unsettled returns the number of unsettled records before Next.
 func (t *Tracker) Unsettled() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.list.n
+	return t.list.tracked
 }
 
-// Idle reports whether nothing is with the host and nothing is to be handed out
-// again. What was released is neither.
+// Idle reports whether no delivery is in flight or queued for redelivery. Released
+// deliveries do not count.
 func (t *Tracker) Idle() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.list.all == t.released
+	return t.list.total == t.released
 }
 
-// Full reports whether the position stays where it is, see MaxUnsettled.
+// Full reports whether the position has stopped advancing; see MaxUnsettled.
 func (t *Tracker) Full() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.frozen
 }
 
-// Begin sets where reading goes on and forgets what is unsettled: verdicts on it
-// are stale from now on. It is written at once; where that fails it holds all the
-// same and is written with the next change.
-func (t *Tracker) Begin(at Place) error {
+// Reset moves the position to at and forgets all unsettled deliveries, so their
+// verdicts become stale. It saves immediately. If the save fails, the reset still
+// applies and is saved with the next change.
+func (t *Tracker) Reset(at Place) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for e := t.list.first; e != nil; e = e.next {
-		e.stage = over
+		e.stage = finished
 	}
-	t.list, t.queue, t.released, t.frozen, t.fresh = entries{}, queue{}, 0, false, false
+	t.list, t.queue, t.released, t.frozen, t.isNew = entryList{}, queue{}, 0, false, false
 	t.stored = state{next: at}
-	t.whole, t.dirty = true, true
+	t.needSnapshot, t.dirty = true, true
 	return t.flush()
 }
 
-// Moved says where reading goes on although nothing was handed out. It is written
-// with the next change or at Save.
-func (t *Tracker) Moved(next Place) {
+// Advance moves the read position without delivering records. It is written with the
+// next change or Save.
+func (t *Tracker) Advance(next Place) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.frozen && next != t.stored.next {
@@ -171,14 +171,14 @@ func (t *Tracker) Moved(next Place) {
 	}
 }
 
-// Save writes what is not written yet.
+// Save writes any unsaved changes.
 func (t *Tracker) Save() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.flush()
 }
 
-// Close writes the rest and lets go of the file.
+// Close saves the position and unlocks the file.
 func (t *Tracker) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

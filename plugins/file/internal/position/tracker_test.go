@@ -29,15 +29,15 @@ func closed(t *testing.T, tr *Tracker) {
 
 func takeBack(t *testing.T, tr *Tracker, but ...*Entry) {
 	t.Helper()
-	if err := tr.TakeBack(but...); err != nil {
+	if err := tr.RefundAttempts(but...); err != nil {
 		t.Error(err)
 	}
 }
 
 func attempts(tr *Tracker) []uint32 {
 	var ns []uint32
-	for tr.Waiting() != nil {
-		ns = append(ns, tr.Again().Attempt)
+	for tr.PeekRedelivery() != nil {
+		ns = append(ns, tr.Redeliver().Attempt)
 	}
 	return ns
 }
@@ -45,11 +45,11 @@ func attempts(tr *Tracker) []uint32 {
 func TestAttempts(t *testing.T) {
 	folder, s := t.TempDir(), stream(10)
 	tr := opened(t, folder, "billing", "orders")
-	if !tr.Fresh() {
+	if !tr.IsNew() {
 		t.Error("a new group is not fresh")
 	}
-	if err := tr.Begin(s[0].Place); err != nil || tr.Fresh() {
-		t.Fatalf("begin: %v, fresh %v", err, tr.Fresh())
+	if err := tr.Reset(s[0].Place); err != nil || tr.IsNew() {
+		t.Fatalf("begin: %v, fresh %v", err, tr.IsNew())
 	}
 	es := tr.Deliver(nil, s[:4], s[4].Place)
 	if err := tr.Settle([]Verdict{{Entry: es[1]}, {Entry: es[2], Requeue: true}}); err != nil {
@@ -59,8 +59,8 @@ func TestAttempts(t *testing.T) {
 	closed(t, tr)
 
 	tr = opened(t, folder, "billing", "orders")
-	if tr.Fresh() || tr.Next() != s[4].Place || tr.Unsettled() != 3 {
-		t.Errorf("fresh %v, next %v, %d unsettled", tr.Fresh(), tr.Next(), tr.Unsettled())
+	if tr.IsNew() || tr.Next() != s[4].Place || tr.Unsettled() != 3 {
+		t.Errorf("fresh %v, next %v, %d unsettled", tr.IsNew(), tr.Next(), tr.Unsettled())
 	}
 	if last, ok := tr.Last(); !ok || last != s[3] {
 		t.Errorf("last %v, %v, want %v", last, ok, s[3])
@@ -85,14 +85,14 @@ func TestAttempts(t *testing.T) {
 func TestTakeBack(t *testing.T) {
 	folder, s := t.TempDir(), stream(20)
 	tr := opened(t, folder, "billing", "orders")
-	if err := tr.Begin(s[0].Place); err != nil {
+	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
 	}
 	es := tr.Deliver(nil, s[:6], s[6].Place)
 	if err := tr.Settle([]Verdict{{Entry: es[0]}, {Entry: es[1], Requeue: true}, {Entry: es[2], Requeue: true}}); err != nil {
 		t.Fatal(err)
 	}
-	again := tr.Again()
+	again := tr.Redeliver()
 	tr.Release(es[3])
 	takeBack(t, tr, es[4], es[2], es[0])
 	if again.Attempt != 1 || es[5].Attempt != 0 {
@@ -125,7 +125,7 @@ func TestTakeBack(t *testing.T) {
 func TestTakeBackOnAFullDisk(t *testing.T) {
 	s, d := stream(10), &memory{}
 	tr := mustOpen(t, d)
-	if err := tr.Begin(s[0].Place); err != nil {
+	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
 	}
 	tr.Deliver(nil, s[:3], s[3].Place)
@@ -188,7 +188,7 @@ func TestNames(t *testing.T) {
 func TestFilesThatAreNoPositions(t *testing.T) {
 	folder := t.TempDir()
 	tr := opened(t, folder, "g", "orders")
-	if err := tr.Begin(Place{Created: 1, Offset: 128}); err != nil {
+	if err := tr.Reset(Place{Created: 1, Offset: 128}); err != nil {
 		t.Fatal(err)
 	}
 	closed(t, tr)
@@ -200,10 +200,10 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 		"text":           func([]byte) []byte { return []byte("orders at 128") },
 		"version":        func(b []byte) []byte { b[7]++; return b },
 		"head":           func(b []byte) []byte { b[11] ^= 1; return b },
-		"state":          func(b []byte) []byte { b[slotsAt+slotHead] ^= 1; return b },
+		"state":          func(b []byte) []byte { b[slotsOffset+slotHeadLen] ^= 1; return b },
 		"cut":            func(b []byte) []byte { return b[:len(b)-1] },
 		"another name":   func(b []byte) []byte { copy(b, appendHead(nil, "g", "Orders")); return b },
-		"too much":       func(b []byte) []byte { b = append(b, 7); sealSlot(b[slotsAt:], 9); return b },
+		"too much":       func(b []byte) []byte { b = append(b, 7); sealSlot(b[slotsOffset:], 9); return b },
 		"unknown change": func(b []byte) []byte { return withChange(b, 99, 1) },
 		"no such record": func(b []byte) []byte { return withChange(b, changeSettled, 1, 0, 1) },
 	} {
@@ -222,7 +222,7 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 		t.Fatal(err)
 	}
 	tr = opened(t, folder, "g", "orders")
-	if err := tr.Begin(Place{Created: 1, Offset: 999}); err != nil {
+	if err := tr.Reset(Place{Created: 1, Offset: 999}); err != nil {
 		t.Fatal(err)
 	}
 	closed(t, tr)
@@ -230,7 +230,7 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte{0xff}, slotsAt+slotSize+5); err != nil {
+	if _, err := f.WriteAt([]byte{0xff}, slotsOffset+slotSize+5); err != nil {
 		t.Fatal(err)
 	}
 	f.Close()
@@ -243,13 +243,13 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 
 // withChange adds a change to the position that b is.
 func withChange(b []byte, body ...byte) []byte {
-	s, err := decodeSlot(b[slotsAt:])
+	s, err := decodeSlot(b[slotsOffset:])
 	if err != nil {
 		panic(err)
 	}
-	c := append(make([]byte, changeHead), body...)
+	c := append(make([]byte, changeHeadLen), body...)
 	sealChange(c, s.sum)
-	return append(b[:slotsAt+s.end], c...)
+	return append(b[:slotsOffset+s.end], c...)
 }
 
 // The disk being full loses nothing: what could not be written is written later,
@@ -258,10 +258,10 @@ func TestWritesThatFail(t *testing.T) {
 	s, d := stream(10), &memory{}
 	tr := mustOpen(t, d)
 	d.fail, d.short = 1, 30
-	if err := tr.Begin(s[0].Place); !errors.Is(err, errFull) {
+	if err := tr.Reset(s[0].Place); !errors.Is(err, errFull) {
 		t.Fatalf("begin: %v", err)
 	}
-	if again := mustOpen(t, d.again()); !again.Fresh() {
+	if again := mustOpen(t, d.again()); !again.IsNew() {
 		t.Error("half a state makes a position")
 	}
 	es := tr.Deliver(nil, s[:4], s[4].Place)
@@ -279,8 +279,8 @@ func TestWritesThatFail(t *testing.T) {
 	if err := tr.Save(); err != nil {
 		t.Fatal(err)
 	}
-	want := []saved{{s[1].Place, 1}, {s[2].Place, 1}, {s[3].Place, 1}}
-	if diff := cmp.Diff(want, pending(mustOpen(t, d.again())), cmp.AllowUnexported(saved{})); diff != "" {
+	want := []savedEntry{{s[1].Place, 1}, {s[2].Place, 1}, {s[3].Place, 1}}
+	if diff := cmp.Diff(want, pending(mustOpen(t, d.again())), cmp.AllowUnexported(savedEntry{})); diff != "" {
 		t.Errorf("unsettled (-want +got):\n%s", diff)
 	}
 }

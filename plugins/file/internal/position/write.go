@@ -7,85 +7,85 @@ import (
 	"slices"
 )
 
-// flush writes what is not written yet: changes, or the whole state where the
-// slot is full, the last write failed or the file is a new one. t.mu is held.
+// flush appends the unsaved changes. It writes a snapshot instead if the slot is full,
+// the last write failed or the file was just opened. The caller holds t.mu.
 func (t *Tracker) flush() error {
 	if !t.dirty {
 		return nil
 	}
-	renewed, err := t.renew()
+	recreated, err := t.recreateIfDetached()
 	if err != nil {
 		return err
 	}
-	t.prepare()
+	t.encodeBatched()
 	if t.moved {
-		t.change(changeMoved, func(b []byte) []byte { return appendDistance(b, t.from, t.stored.next) })
+		t.addChange(changeMoved, func(b []byte) []byte { return appendDelta(b, t.prev, t.stored.next) })
 	}
-	if !t.whole && t.store.fits(len(t.pending)) {
+	if !t.needSnapshot && t.store.fits(len(t.pending)) {
 		err = t.store.append(t.pending)
 	} else {
-		t.sum, err = t.store.replace(t.encode())
+		t.sum, err = t.store.switchSlot(t.encodeSnapshot())
 	}
 	t.pending, t.moved = t.pending[:0], false
-	t.whole, t.dirty = err != nil, err != nil
-	if err == nil && renewed {
-		err = &RenewedError{Path: t.store.path}
+	t.needSnapshot, t.dirty = err != nil, err != nil
+	if err == nil && recreated {
+		err = &RecreatedError{Path: t.store.path}
 	}
 	return err
 }
 
-// prepare makes changes of what is gathered.
-func (t *Tracker) prepare() {
+// encodeBatched turns the collected settled and redelivered ids into pending changes.
+func (t *Tracker) encodeBatched() {
 	if len(t.settled) > 0 {
-		t.change(changeSettled, func(b []byte) []byte { return appendRuns(b, t.settled) })
+		t.addChange(changeSettled, func(b []byte) []byte { return appendRuns(b, t.settled) })
 		t.settled = t.settled[:0]
 	}
-	if len(t.again) > 0 {
-		t.change(changeAgain, func(b []byte) []byte { return appendRuns(b, t.again) })
-		t.again = t.again[:0]
+	if len(t.redelivered) > 0 {
+		t.addChange(changeRedeliver, func(b []byte) []byte { return appendRuns(b, t.redelivered) })
+		t.redelivered = t.redelivered[:0]
 	}
 }
 
-// change adds a change, unless the next write is a whole state.
-func (t *Tracker) change(kind byte, body func(b []byte) []byte) {
-	if t.whole {
+// addChange appends a change to t.pending, unless the next write is a snapshot.
+func (t *Tracker) addChange(kind byte, body func(b []byte) []byte) {
+	if t.needSnapshot {
 		return
 	}
 	at := len(t.pending)
-	t.pending = append(t.pending, make([]byte, changeHead)...)
+	t.pending = append(t.pending, make([]byte, changeHeadLen)...)
 	t.pending = body(append(t.pending, kind))
 	t.sum = sealChange(t.pending[at:], t.sum)
 }
 
-func (t *Tracker) changeDeliver(records []Mark) {
-	t.change(changeDeliver, func(b []byte) []byte {
+func (t *Tracker) addDeliverChange(records []RecordRef) {
+	t.addChange(changeDeliver, func(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(len(records)))
 		for _, r := range records {
-			b = appendEntry(b, t.from, r.Place, 1)
-			t.from = r.Place
+			b = appendEntry(b, t.prev, r.Place, 1)
+			t.prev = r.Place
 		}
 		last := records[len(records)-1]
 		b = binary.AppendUvarint(b, last.Sequence)
 		b = binary.AppendVarint(b, last.Time)
-		return appendDistance(b, t.from, t.stored.next)
+		return appendDelta(b, t.prev, t.stored.next)
 	})
 }
 
-// encode writes the whole state behind the place of a slot's head, and numbers
-// the entries anew.
-func (t *Tracker) encode() []byte {
-	b := append(t.pending[:0], make([]byte, slotHead)...)
-	b = appendState(b, &t.stored, t.list.n)
-	t.from, t.ids = t.stored.next, 0
-	b = slices.Grow(b, 4*t.list.n)
+// encodeSnapshot encodes the whole state, leaving space for the slot head. It renumbers
+// the entries.
+func (t *Tracker) encodeSnapshot() []byte {
+	b := append(t.pending[:0], make([]byte, slotHeadLen)...)
+	b = appendState(b, &t.stored, t.list.tracked)
+	t.prev, t.nextID = t.stored.next, 0
+	b = slices.Grow(b, 4*t.list.tracked)
 	for e := t.list.first; e != nil; e = e.next {
 		if e.untracked {
 			continue
 		}
-		b = appendEntry(b, t.from, e.Place, e.Attempt)
-		t.from = e.Place
-		e.id = t.ids
-		t.ids++
+		b = appendEntry(b, t.prev, e.Place, e.Attempt)
+		t.prev = e.Place
+		e.id = t.nextID
+		t.nextID++
 	}
 	t.pending = b
 	return b

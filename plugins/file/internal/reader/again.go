@@ -10,25 +10,25 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// usualRecord is how much is read for one record at first.
-const usualRecord = 8 << 10
+// initialReadSize is the size of the first read for a single record.
+const initialReadSize = 8 << 10
 
-// Read returns the record at a place once more. It may be called beside Next.
-// A record that is damaged or whose file is gone is a *[Problem], a place behind
-// the end a *[PositionError].
+// Read returns the record at a place without moving the cursor. It is safe to call
+// concurrently with Next. It returns a *[Problem] if the record is damaged or its file
+// is gone, and a *[PositionError] if the place is past the end.
 func (c *Cursor) Read(ctx context.Context, at Place) (Record, error) {
-	if err := c.usable(ctx); err != nil {
+	if err := c.checkOpen(ctx); err != nil {
 		return Record{}, err
 	}
-	s, err := c.r.created(at.Created)
+	s, err := c.r.openByCreated(at.Created)
 	if err != nil {
 		return Record{}, err
 	}
-	defer c.r.leave(s)
-	if rec, ok := c.r.kept(s, at.Offset); ok {
+	defer c.r.release(s)
+	if rec, ok := c.r.cachedRecord(s, at.Offset); ok {
 		return rec, nil
 	}
-	size, change, err := s.examine()
+	size, change, err := s.stat()
 	switch {
 	case err != nil:
 		return Record{}, err
@@ -37,14 +37,14 @@ func (c *Cursor) Read(ctx context.Context, at Place) (Record, error) {
 	case at.Offset < format.HeaderSize || at.Offset >= size:
 		return Record{}, &PositionError{Path: s.file.Path, Offset: at.Offset, Size: size}
 	}
-	return s.single(at, size)
+	return s.readRecord(at, size)
 }
 
-// kept returns a record that is in the cache.
-func (r *Reader) kept(s *source, off int64) (Record, bool) {
+// cachedRecord returns the record at off if a cached chunk has it.
+func (r *Reader) cachedRecord(s *source, off int64) (Record, bool) {
 	r.cache.mu.Lock()
 	defer r.cache.mu.Unlock()
-	ch := s.covering(off)
+	ch := s.chunkAt(off)
 	if ch == nil {
 		return Record{}, false
 	}
@@ -53,15 +53,15 @@ func (r *Reader) kept(s *source, off int64) (Record, bool) {
 	if i == len(ch.entries) || ch.entries[i].at != at {
 		return Record{}, false
 	}
-	ch.shared = true
+	ch.escaped = true
 	return ch.record(&ch.entries[i]), true
 }
 
-// single reads one record without a chunk.
-func (s *source) single(at Place, size int64) (Record, error) {
+// readRecord reads one record from the file, bypassing the cache.
+func (s *source) readRecord(at Place, size int64) (Record, error) {
 	p := format.Parser{Interval: s.header.Interval}
 	var rec format.Record
-	for n := min(usualRecord, size-at.Offset); ; {
+	for n := min(initialReadSize, size-at.Offset); ; {
 		buf := make([]byte, n)
 		if err := s.readFull(buf, at.Offset); err != nil {
 			return Record{}, err
@@ -69,14 +69,14 @@ func (s *source) single(at Place, size int64) (Record, error) {
 		used, err := p.Next(buf, at.Offset, &rec)
 		if err == nil {
 			b := builder{parser: p}
-			e := b.entry(buf, at.Offset, 0, used, &rec)
+			e := b.makeEntry(buf, at.Offset, 0, used, &rec)
 			return Record{
 				Key: s.r.intern(rec.Key), Sequence: rec.Sequence, Time: rec.Time, Payload: rec.Payload,
 				At: Place{Created: at.Created, Offset: at.Offset + int64(e.at)},
 			}, nil
 		}
 		if damage, ok := errors.AsType[*format.DamageError](err); ok {
-			return Record{}, s.damage(damage)
+			return Record{}, s.damageProblem(damage)
 		}
 		short, ok := errors.AsType[*format.ShortError](err)
 		if !ok || at.Offset+int64(short.Need) > size {

@@ -2,28 +2,27 @@
 
 package reader
 
-// Place is the start of a record: the segment by the creation time in its
-// header, which rises from segment to segment of a path, and the offset in it.
+// Place locates a record by its segment's creation time and its offset in that segment.
 type Place struct {
 	Created int64 // ms since the epoch
 	Offset  int64
 }
 
-// StartKind says how a [Start] names its place.
+// StartKind selects which field of a [Start] applies.
 type StartKind int
 
-// The kinds of starts.
+// The kinds of start position.
 const (
-	// Beginning is the first record of the oldest segment there is.
+	// Beginning is the first record of the oldest segment.
 	Beginning StartKind = iota
-	// End is behind everything that stands in the file now.
+	// End is the current end of the active file.
 	End
-	// Sequence is the record of the key with that sequence or the first
-	// later one. 0 and 1 are the beginning; the one behind the last waits.
+	// Sequence is the key's first record with at least that sequence. 0 and 1 mean the
+	// beginning. One past the last sequence waits for the next record.
 	Sequence
-	// Time is the first record strictly later.
+	// Time is the first record strictly later than Start.Time.
 	Time
-	// At is a place.
+	// At is the record at Start.At.
 	At
 )
 
@@ -35,8 +34,9 @@ type Start struct {
 	At       Place
 }
 
-// Record is one record that matches. The payload is not written again unless it
-// is spent, so it may be kept; it is as it stands in the file, with its envelope.
+// Record is a record returned by a cursor. Payload is the stored payload, including any
+// envelope. It stays valid until the caller releases it with [Cursor.ReleaseBatch] or
+// [Loan.Release].
 type Record struct {
 	Key      string
 	Sequence uint64
@@ -45,18 +45,17 @@ type Record struct {
 	At       Place
 }
 
-// Batch is what [Cursor.Next] found. Its slices are used again at the next
-// call.
+// Batch is the result of [Cursor.Next]. The next call reuses its slices.
 type Batch struct {
 	Records  []Record
-	Problems []*Problem // found behind Records
-	// CaughtUp says that a replay has delivered what there was.
+	Problems []*Problem // found after Records in the file
+	// CaughtUp means that a replay has reached the end of the stream.
 	CaughtUp bool
-	// Ended says that an end mark stands here, with nothing behind it.
+	// Ended means that a live cursor has reached an end mark with nothing after it.
 	Ended bool
 }
 
-// empty reports whether there is nothing to tell.
+// empty reports whether the batch has no records, problems or flags.
 func (b *Batch) empty() bool {
 	return len(b.Records) == 0 && len(b.Problems) == 0 && !b.CaughtUp && !b.Ended
 }

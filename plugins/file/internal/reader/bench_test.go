@@ -78,7 +78,7 @@ func BenchmarkTail(b *testing.B) {
 					b.Fatal(err)
 				}
 				if poke {
-					r.Poke()
+					r.Notify()
 				}
 				if _, err := c.Next(b.Context(), 1000, 0); err != nil {
 					b.Fatal(err)

@@ -9,31 +9,31 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// builder makes a chunk's index while it is parsed. What it needs for that is
-// used again for the next chunk.
+// builder parses a buffer and builds the index of a chunk. Its scratch space is reused
+// between chunks.
 type builder struct {
 	entries []entry
 	keys    []string
 	firsts  []uint32
 	lasts   []uint32
 	table   map[string]uint32
-	cuts    [][]byte
-	flaws   []flaw
+	joined  [][]byte
+	damaged []damagedRange
 	parser  format.Parser
 }
 
 // reset makes the builder ready for another chunk.
 func (b *builder) reset(interval uint32) {
-	b.entries, b.firsts, b.lasts, b.flaws = b.entries[:0], b.firsts[:0], b.lasts[:0], nil
+	b.entries, b.firsts, b.lasts, b.damaged = b.entries[:0], b.firsts[:0], b.lasts[:0], nil
 	clear(b.keys)
-	clear(b.cuts)
-	b.keys, b.cuts = b.keys[:0], b.cuts[:0]
+	clear(b.joined)
+	b.keys, b.joined = b.keys[:0], b.joined[:0]
 	b.table = nil
 	b.parser.Interval, b.parser.Spill = interval, nil
 }
 
-// key returns the index of a key, which is entered if it is new.
-func (b *builder) key(name []byte, intern func([]byte) string) (k uint32, known bool) {
+// keyIndex returns the index of a key in b.keys, adding the key if it is new.
+func (b *builder) keyIndex(name []byte, intern func([]byte) string) (k uint32, known bool) {
 	if n := len(b.entries); n > 0 {
 		if k = b.entries[n-1].key; b.keys[k] == string(name) {
 			return k, true
@@ -56,8 +56,8 @@ func (b *builder) key(name []byte, intern func([]byte) string) (k uint32, known 
 	switch {
 	case b.table != nil:
 		b.table[key] = k
-	case len(b.keys) > fewKeys:
-		b.table = make(map[string]uint32, 4*fewKeys)
+	case len(b.keys) > maxLinearKeys:
+		b.table = make(map[string]uint32, 4*maxLinearKeys)
 		for i, key := range b.keys {
 			b.table[key] = uint32(i)
 		}
@@ -65,10 +65,10 @@ func (b *builder) key(name []byte, intern func([]byte) string) (k uint32, known 
 	return k, false
 }
 
-// add enters a record.
+// add appends a record and links it to the previous record of its key.
 func (b *builder) add(e entry, name []byte, intern func([]byte) string) {
 	i := uint32(len(b.entries))
-	k, known := b.key(name, intern)
+	k, known := b.keyIndex(name, intern)
 	e.key = k
 	if known {
 		b.entries[b.lasts[k]].next = i
@@ -80,120 +80,121 @@ func (b *builder) add(e entry, name []byte, intern func([]byte) string) {
 	b.entries = append(b.entries, e)
 }
 
-// chunk returns what was entered as a chunk of its own. held is how much memory
-// its bytes keep.
-func (b *builder) chunk(s *source, off, next int64, buf []byte, held int) *chunk {
-	c := &chunk{src: s, off: off, next: next, buf: buf, held: held, table: b.table, flaws: b.flaws}
-	if len(b.cuts) > 0 {
-		c.cuts = slices.Clone(b.cuts)
+// build copies the parsed index into a new chunk. retained is the amount of memory that
+// buf pins.
+func (b *builder) build(s *source, off, next int64, buf []byte, retained int) *chunk {
+	c := &chunk{src: s, off: off, next: next, buf: buf, retained: retained, table: b.table, damaged: b.damaged}
+	if len(b.joined) > 0 {
+		c.joined = slices.Clone(b.joined)
 	}
-	c.entries = append(c.one.entries[:0:1], b.entries...)
-	c.keys = append(c.one.keys[:0:1], b.keys...)
-	c.firsts = append(c.one.firsts[:0:1], b.firsts...)
+	c.entries = append(c.inline.entries[:0:1], b.entries...)
+	c.keys = append(c.inline.keys[:0:1], b.keys...)
+	c.firsts = append(c.inline.firsts[:0:1], b.firsts...)
 	return c
 }
 
-// stop is where parsing a piece ended, and why: at is behind the last whole
-// thing, and the others are about what stands there.
-type stop struct {
-	at     int
-	short  int // so many bytes are needed from at on
-	damage *format.DamageError
-	mark   bool
+// parseEnd describes where and why parsing stopped. at is the index after the last
+// complete record, and the other fields describe the bytes there.
+type parseEnd struct {
+	at      int
+	need    int // minimum length of the incomplete record at that index
+	damage  *format.DamageError
+	endMark bool
 }
 
-// parse enters the records of buf, which begins at the boundary off of a file
-// of the size given.
-func (b *builder) parse(buf []byte, off, size int64, intern func([]byte) string) stop {
+// parse indexes the records in buf, which starts at the record boundary off. size is
+// the file size.
+func (b *builder) parse(buf []byte, off, size int64, intern func([]byte) string) parseEnd {
 	var rec format.Record
 	at := 0
 	for at < len(buf) {
 		n, err := b.parser.Next(buf[at:], off+int64(at), &rec)
 		if err != nil {
-			s := b.refused(err, len(buf)-at, off+int64(at), size)
+			s := b.classifyError(err, len(buf)-at, off+int64(at), size)
 			s.at = at
 			if s.damage == nil || s.damage.Resume == 0 {
 				return s
 			}
-			b.flaws = append(b.flaws, flaw{at: uint32(at), end: uint32(at + s.damage.Resume), problem: passed(s.damage)})
+			b.damaged = append(b.damaged, damagedRange{at: uint32(at), end: uint32(at + s.damage.Resume), problem: skippedRecord(s.damage)})
 			at += s.damage.Resume
 			continue
 		}
 		if len(rec.Key) == len(format.EndKey) && string(rec.Key) == format.EndKey {
-			if rec.IsEnd() && b.nothing(buf, at+n, off, size) {
-				return stop{at: at, mark: true}
+			if rec.IsEnd() && b.atEOF(buf, at+n, off, size) {
+				return parseEnd{at: at, endMark: true}
 			}
 			at += n
 			continue
 		}
-		b.add(b.entry(buf, off, at, n, &rec), rec.Key, intern)
+		b.add(b.makeEntry(buf, off, at, n, &rec), rec.Key, intern)
 		at += n
 	}
-	return stop{at: at}
+	return parseEnd{at: at}
 }
 
-// nothing reports whether nothing follows the boundary at in buf, but a beacon
-// that stands there already.
-func (b *builder) nothing(buf []byte, at int, off, size int64) bool {
-	place := off + int64(at)
-	if place == size {
+// atEOF reports whether the file ends at the record boundary buf[at], ignoring a final
+// beacon.
+func (b *builder) atEOF(buf []byte, at int, off, size int64) bool {
+	fileOff := off + int64(at)
+	if fileOff == size {
 		return true
 	}
-	if place%int64(b.parser.Interval) != 0 || at >= len(buf) {
+	if fileOff%int64(b.parser.Interval) != 0 || at >= len(buf) {
 		return false
 	}
-	next, _, err := b.parser.Boundary(buf[at:], place)
+	next, _, err := b.parser.BoundaryAfterBeacon(buf[at:], fileOff)
 	return err == nil && next == size
 }
 
-// entry makes an entry of a record that Next read from buf[at:at+n].
-func (b *builder) entry(buf []byte, off int64, at, n int, rec *format.Record) entry {
+// makeEntry builds the entry for rec, which was parsed from buf[at:at+n].
+func (b *builder) makeEntry(buf []byte, off int64, at, n int, rec *format.Record) entry {
 	size := len(rec.Payload)
 	e := entry{
 		sequence: rec.Sequence, time: rec.Time,
-		at: uint32(at), end: uint32(at + n), from: uint32(at + n - recordTail - size), size: uint32(size),
+		at: uint32(at), end: uint32(at + n), payloadAt: uint32(at + n - recordTail - size), size: uint32(size),
 	}
 	if (off+int64(at))%int64(b.parser.Interval) == 0 {
-		// The record begins behind the beacon that stands at its boundary.
-		if next, _, err := b.parser.Boundary(buf[at:], off+int64(at)); err == nil {
+		// A beacon precedes the record, so the record starts after it.
+		if next, _, err := b.parser.BoundaryAfterBeacon(buf[at:], off+int64(at)); err == nil {
 			e.at = uint32(next - off)
 		}
 	}
 	if int(e.end-e.at) != format.RecordLen(rec.Key, size) {
-		e.from = uint32(len(b.cuts)) | isCut
-		b.cuts = append(b.cuts, rec.Payload)
+		e.payloadAt = uint32(len(b.joined)) | joinedFlag
+		b.joined = append(b.joined, rec.Payload)
 	}
 	return e
 }
 
-// recordTail is what follows a record's payload: checksum and closing byte.
+// recordTail is the length of the checksum and delimiter after a payload.
 const recordTail = 3
 
-// refused says why a record could not be read, of which the rest of a piece,
-// have bytes, was given. Where damage at the end of a piece or of the file
-// looks smaller than it may be, more is needed or it is held back.
-func (b *builder) refused(err error, have int, off, size int64) stop {
+// classifyError converts a parse error at the file offset off to a parseEnd. have is
+// the number of bytes that the parser was given. A record with a bad checksum is safe
+// to skip only if a plausible record follows. So classifyError asks for more bytes at
+// the end of the buffer, and clears Resume at the end of the file.
+func (b *builder) classifyError(err error, have int, off, size int64) parseEnd {
 	if short, ok := errors.AsType[*format.ShortError](err); ok {
-		return stop{short: short.Need}
+		return parseEnd{need: short.Need}
 	}
 	damage, ok := errors.AsType[*format.DamageError](err)
 	if !ok {
-		return stop{damage: &format.DamageError{Offset: off, Reason: err.Error()}}
+		return parseEnd{damage: &format.DamageError{Offset: off, Reason: err.Error()}}
 	}
 	if damage.Resume == 0 {
-		return stop{damage: damage}
+		return parseEnd{damage: damage}
 	}
-	const look = 1 + format.MaxKey // of what follows
+	const lookahead = 1 + format.MaxKey // enough to check the next record's key
 	switch {
 	case off+int64(damage.Resume) >= size:
 		damage.Resume = 0
-	case have-damage.Resume < look && off+int64(have) < size:
-		return stop{short: min(damage.Resume+look, int(size-off))}
+	case have-damage.Resume < lookahead && off+int64(have) < size:
+		return parseEnd{need: min(damage.Resume+lookahead, int(size-off))}
 	}
-	return stop{damage: damage}
+	return parseEnd{damage: damage}
 }
 
-// passed makes a problem of a record that is passed alone.
-func passed(d *format.DamageError) *Problem {
+// skippedRecord returns the problem for a single skipped record.
+func skippedRecord(d *format.DamageError) *Problem {
 	return &Problem{Kind: Damage, Offset: d.Offset, Key: d.Key, Sequence: d.Sequence, Skipped: int64(d.Resume), Reason: d.Reason + "; the record is skipped"}
 }

@@ -10,75 +10,75 @@ import (
 	"sync"
 )
 
-// standing is what a look behind a place finds when there is no record to give
-// out.
-type standing int
+// probeKind classifies the contents of a file at an offset.
+type probeKind int
 
 const (
-	// something: a chunk.
-	something standing = iota
-	// nothing stands there, or what is left of a mark that was written over.
-	nothing
-	// partial is the beginning of a record, or zeros.
-	partial
-	// damaged is something else, with no beacon behind it to go on at.
-	damaged
-	// marked is an end mark that is the last thing of the file.
-	marked
-	// changed is another file, or a shorter one.
-	changed
+	// foundChunk means that the probe returned a chunk.
+	foundChunk probeKind = iota
+	// foundEOF is the end of the file, or the remnant of an overwritten end mark.
+	foundEOF
+	// foundPartial is an incomplete record, or zeros.
+	foundPartial
+	// foundDamage is corrupt data with no later beacon to resume from.
+	foundDamage
+	// foundEndMark is an end mark at the end of the file.
+	foundEndMark
+	// foundChange means that the file was rewritten or truncated.
+	foundChange
 )
 
-// found is what stands at a place.
-type found struct {
-	standing standing
-	chunk    *chunk
-	gen      uint64   // what the look knew of at least
-	final    bool     // it cannot become more
-	off      int64    // of the look
-	size     int64    // of the file then
-	problem  *Problem // of what is partial or damaged
-	change   *change
+// probeResult describes the contents of a file at an offset.
+type probeResult struct {
+	kind    probeKind
+	chunk   *chunk
+	gen     uint64   // watcher generation before the read
+	final   bool     // the segment was sealed, so it cannot grow
+	off     int64    // probed offset
+	size    int64    // file size at the time of the read
+	problem *Problem // set for foundPartial and foundDamage
+	change  *change
 }
 
-// flight is a chunk being read, for everybody who wants it.
-type flight struct {
-	done  chan struct{} // nil while nobody waits for it
-	found found
-	err   error
+// sharedRead is an in-flight read that all cursors at the same offset share.
+type sharedRead struct {
+	done   chan struct{} // created by the first waiter
+	result probeResult
+	err    error
 }
 
-// cache keeps the chunks used last within a number of bytes, the very last one
-// whatever its size.
+// cache is an LRU cache of chunks with a byte limit. It always keeps the newest chunk,
+// even one that exceeds the limit.
 type cache struct {
 	limit int64
 
 	mu    sync.Mutex
 	used  int64
-	spare [][]byte // memory to read into
-	// newest and oldest end the order of use.
+	spare [][]byte // recycled read buffers
+	// newest and oldest are the ends of the LRU list.
 	newest, oldest *chunk
 }
 
-// anew is later than every generation: only a look that begins now will do.
-const anew = math.MaxUint64
+// forceRead is a generation higher than any real one. It makes probe ignore a
+// remembered end of file and read again.
+const forceRead = math.MaxUint64
 
-// at returns what stands at off as of the generation gen or later, reading it
-// once for everybody who asks at the same time.
-func (r *Reader) at(ctx context.Context, s *source, off int64, gen uint64) (found, error) {
+// probe returns the contents of s at off, as of watcher generation gen or later. It
+// uses the cache if possible, and concurrent callers share one read.
+func (r *Reader) probe(ctx context.Context, s *source, off int64, gen uint64) (probeResult, error) {
 	c := &r.cache
 	c.mu.Lock()
 	for {
-		if ch := s.covering(off); ch != nil {
+		if ch := s.chunkAt(off); ch != nil {
 			c.touch(ch)
 			c.mu.Unlock()
-			return found{chunk: ch}, nil
+			return probeResult{chunk: ch}, nil
 		}
-		if m := s.memo; m.standing != something && m.off == off && m.gen >= gen && (m.final || !s.sealed) {
+		if m := s.lastProbe; m.kind != foundChunk && m.off == off && m.gen >= gen && (m.final || !s.sealed) {
 			c.mu.Unlock()
 			return m, nil
 		}
-		f := s.flights[off]
+		f := s.reads[off]
 		if f == nil {
 			break
 		}
@@ -89,52 +89,52 @@ func (r *Reader) at(ctx context.Context, s *source, off int64, gen uint64) (foun
 		select {
 		case <-f.done:
 		case <-ctx.Done():
-			return found{}, ctx.Err()
+			return probeResult{}, ctx.Err()
 		}
-		if f.err != nil || f.found.chunk != nil || f.found.gen >= gen {
-			return f.found, f.err
+		if f.err != nil || f.result.chunk != nil || f.result.gen >= gen {
+			return f.result, f.err
 		}
 		c.mu.Lock()
 	}
-	f := new(flight)
-	s.flights[off] = f
-	final, limit := s.sealed, s.following(off)
+	f := new(sharedRead)
+	s.reads[off] = f
+	final, limit := s.sealed, s.nextChunkOffset(off)
 	c.mu.Unlock()
-	if gen == anew {
-		gen = r.watch.generation()
+	if gen == forceRead {
+		gen = r.watcher.generation()
 	}
 
-	f.found, f.err = s.fill(off, limit)
-	f.found.gen, f.found.final, f.found.off = gen, final, off
+	f.result, f.err = s.fill(off, limit)
+	f.result.gen, f.result.final, f.result.off = gen, final, off
 
 	c.mu.Lock()
-	delete(s.flights, off)
+	delete(s.reads, off)
 	if f.err == nil {
-		s.size = f.found.size
-		if ch := f.found.chunk; ch != nil {
-			c.enter(ch)
-			if ch.next == f.found.size {
-				s.memo = found{standing: nothing, gen: gen, final: final, off: ch.next, size: ch.next}
+		s.size = f.result.size
+		if ch := f.result.chunk; ch != nil {
+			c.insert(ch)
+			if ch.next == f.result.size {
+				s.lastProbe = probeResult{kind: foundEOF, gen: gen, final: final, off: ch.next, size: ch.next}
 			}
 		} else {
-			s.memo = f.found
+			s.lastProbe = f.result
 		}
 	}
 	if f.done != nil {
 		close(f.done)
 	}
 	c.mu.Unlock()
-	if f.found.chunk != nil && !final {
-		r.watch.progress()
+	if f.result.chunk != nil && !final {
+		r.watcher.resetBackoff()
 	}
-	return f.found, f.err
+	return f.result, f.err
 }
 
-// compareChunk orders a chunk against a place.
+// compareChunk compares a chunk's start with a file offset.
 func compareChunk(c *chunk, off int64) int { return cmp.Compare(c.off, off) }
 
-// covering returns the chunk in which off lies.
-func (s *source) covering(off int64) *chunk {
+// chunkAt returns the cached chunk that contains off, or nil.
+func (s *source) chunkAt(off int64) *chunk {
 	i, ok := slices.BinarySearchFunc(s.chunks, off, compareChunk)
 	if ok {
 		return s.chunks[i]
@@ -145,9 +145,9 @@ func (s *source) covering(off int64) *chunk {
 	return nil
 }
 
-// following returns where the next chunk behind off begins, which a new one is
-// to meet; 0 = there is none.
-func (s *source) following(off int64) int64 {
+// nextChunkOffset returns the start of the first cached chunk at or after off, or 0 if
+// there is none.
+func (s *source) nextChunkOffset(off int64) int64 {
 	i, _ := slices.BinarySearchFunc(s.chunks, off, compareChunk)
 	if i < len(s.chunks) {
 		return s.chunks[i].off
@@ -155,22 +155,22 @@ func (s *source) following(off int64) int64 {
 	return 0
 }
 
-// enter takes a chunk in and lets those used longest ago go.
-func (c *cache) enter(ch *chunk) {
+// insert adds a chunk and evicts the least recently used chunks over the limit.
+func (c *cache) insert(ch *chunk) {
 	s := ch.src
-	i, there := slices.BinarySearchFunc(s.chunks, ch.off, compareChunk)
-	if there {
+	i, exists := slices.BinarySearchFunc(s.chunks, ch.off, compareChunk)
+	if exists {
 		c.remove(s.chunks[i])
 	}
 	s.chunks = slices.Insert(s.chunks, i, ch)
 	c.used += ch.bytes()
-	c.front(ch)
+	c.pushFront(ch)
 	for c.used > c.limit && c.oldest != ch {
 		c.remove(c.oldest)
 	}
 }
 
-// remove lets a chunk go.
+// remove evicts a chunk.
 func (c *cache) remove(ch *chunk) {
 	s := ch.src
 	switch i, ok := slices.BinarySearchFunc(s.chunks, ch.off, compareChunk); {
@@ -184,15 +184,15 @@ func (c *cache) remove(ch *chunk) {
 	c.unlink(ch)
 }
 
-// touch makes a chunk the one used last.
+// touch marks a chunk as the most recently used.
 func (c *cache) touch(ch *chunk) {
 	if c.newest != ch {
 		c.unlink(ch)
-		c.front(ch)
+		c.pushFront(ch)
 	}
 }
 
-func (c *cache) front(ch *chunk) {
+func (c *cache) pushFront(ch *chunk) {
 	ch.older, ch.newer = c.newest, nil
 	if c.newest != nil {
 		c.newest.newer = ch
@@ -216,12 +216,12 @@ func (c *cache) unlink(ch *chunk) {
 	ch.newer, ch.older = nil, nil
 }
 
-// drop lets all chunks of a source go.
+// drop evicts all chunks of a source.
 func (c *cache) drop(s *source) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(s.chunks) > 0 {
 		c.remove(s.chunks[len(s.chunks)-1])
 	}
-	s.memo = found{}
+	s.lastProbe = probeResult{}
 }

@@ -12,108 +12,111 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// changed leaves a source whose file has become another one, or shorter.
-func (c *Cursor) changed(f *found, b *Batch) error {
+// handleChange reports that the cursor's file was rewritten or truncated, and
+// repositions the cursor.
+func (c *Cursor) handleChange(f *probeResult, b *Batch) error {
 	s := c.src
-	c.r.kill(s)
+	c.r.invalidate(s)
 	p := &Problem{Kind: f.change.kind, Path: s.file.Path, Offset: c.off, Reason: f.change.reason}
 	b.Problems = append(b.Problems, p)
-	c.from = filter{}
-	sealed, _, err := c.r.seal(s, anew)
+	c.filter = startFilter{}
+	sealed, _, err := c.r.checkSealed(s, forceRead)
 	if err != nil {
 		return err
 	}
 	if sealed {
-		next, missing, err := c.r.after(s, c.off)
+		next, missing, err := c.r.openSuccessor(s, c.off)
 		if err != nil {
 			return err
 		}
 		b.Problems = append(b.Problems, missing...)
 		p.Reason += "; reading continues in the next file"
-		c.stand(next, format.HeaderSize)
+		c.moveTo(next, format.HeaderSize)
 		return nil
 	}
 	if f.change.kind == Shrunk && f.size >= format.HeaderSize {
-		kept, err := c.r.cut(s)
+		resume, err := c.r.resumeAfterTruncation(s)
 		if err != nil {
 			return err
 		}
-		if kept.src != nil {
+		if resume.src != nil {
 			p.Reason += "; reading continues at its end"
-			c.begin(kept)
+			c.startAt(resume)
 			return nil
 		}
 	}
 	p.Reason += "; reading continues at the beginning"
-	c.stand(nil, c.off)
+	c.moveTo(nil, c.off)
 	return nil
 }
 
-// rejoin waits for a file to stand at the path, and goes on at its beginning.
-func (c *Cursor) rejoin(ctx context.Context, gen uint64, b *Batch) error {
-	s, err := c.r.active()
+// reopen moves the cursor to the start of the active file, or waits for that file to
+// appear.
+func (c *Cursor) reopen(ctx context.Context, gen uint64, b *Batch) error {
+	s, err := c.r.openActive()
 	if err == nil {
-		c.stand(s, format.HeaderSize)
+		c.moveTo(s, format.HeaderSize)
 		return nil
 	}
-	kind, ok := errors.AsType[*segment.KindError](err)
+	kind, ok := errors.AsType[*segment.NotStreamError](err)
 	switch {
-	case ok && !kind.Short && c.told != 0:
-		c.told = 0
+	case ok && !kind.Short && c.reportedDamage != 0:
+		c.reportedDamage = 0
 		b.Problems = append(b.Problems, &Problem{Kind: Replaced, Path: c.r.path, Offset: kind.Offset, Reason: kind.Reason + "; reading waits for a stream file"})
 	case !ok && !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	return c.lull(ctx, gen, b)
+	return c.waitForFile(ctx, gen, b)
 }
 
-// cut begins at the end of a file that lost its last bytes and is the same
-// before them. Otherwise it returns nothing.
-func (r *Reader) cut(s *source) (beginning, error) {
-	now, err := r.active()
-	if errors.Is(err, fs.ErrNotExist) || errors.As(err, new(*segment.KindError)) {
-		return beginning{}, nil
+// resumeAfterTruncation returns the new end of a truncated file, if its remaining
+// contents are unchanged. Otherwise it returns a zero startPoint.
+func (r *Reader) resumeAfterTruncation(s *source) (startPoint, error) {
+	current, err := r.openActive()
+	if errors.Is(err, fs.ErrNotExist) || errors.As(err, new(*segment.NotStreamError)) {
+		return startPoint{}, nil
 	}
 	if err != nil {
-		return beginning{}, err
+		return startPoint{}, err
 	}
-	same, err := r.same(s, now)
+	same, err := r.samePrefix(s, current)
 	if err != nil || !same {
-		r.leave(now)
-		return beginning{}, err
+		r.release(current)
+		return startPoint{}, err
 	}
-	off, err := r.known(now)
+	off, err := r.boundaryNearEnd(current)
 	if err != nil {
-		r.leave(now)
-		return beginning{}, err
+		r.release(current)
+		return startPoint{}, err
 	}
-	return r.behind(now, off)
+	return r.skipToEnd(current, off)
 }
 
-// same compares what is kept of a source with what its file has now.
-func (r *Reader) same(s, now *source) (bool, error) {
-	if now.key() != s.key() {
+// samePrefix reports whether current is the same file as s and still matches the last
+// cached chunk of s that starts within it.
+func (r *Reader) samePrefix(s, current *source) (bool, error) {
+	if current.key() != s.key() {
 		return false, nil
 	}
-	size, change, err := now.examine()
+	size, change, err := current.stat()
 	if err != nil || change != nil {
 		return false, err
 	}
 	r.cache.mu.Lock()
-	var kept *chunk
+	var cached *chunk
 	for _, c := range s.chunks {
 		if c.off < size && len(c.buf) > 0 {
-			kept = c
+			cached = c
 		}
 	}
 	r.cache.mu.Unlock()
-	if kept == nil {
+	if cached == nil {
 		return true, nil
 	}
-	had := kept.buf[:min(int64(len(kept.buf)), size-kept.off)]
-	has := make([]byte, len(had))
-	if err := now.readFull(has, kept.off); err != nil {
+	want := cached.buf[:min(int64(len(cached.buf)), size-cached.off)]
+	got := make([]byte, len(want))
+	if err := current.readFull(got, cached.off); err != nil {
 		return false, err
 	}
-	return bytes.Equal(has, had), nil
+	return bytes.Equal(got, want), nil
 }

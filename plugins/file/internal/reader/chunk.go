@@ -8,78 +8,79 @@ import (
 	"sync/atomic"
 )
 
-// entry is a record of a chunk, without pointers.
+// entry indexes one record of a chunk. It contains no pointers.
 type entry struct {
-	sequence uint64
-	time     int64
-	at, end  uint32 // in the file, from the chunk's place
-	from     uint32 // of the payload in buf, or its index in cuts with isCut set
-	size     uint32 // of the payload
-	key      uint32 // index in keys
-	next     uint32 // index of the next entry of the key; 0 = none
+	sequence  uint64
+	time      int64
+	at, end   uint32 // byte range, relative to chunk.off
+	payloadAt uint32 // payload offset in chunk.buf, or joinedFlag plus an index in chunk.joined
+	size      uint32 // payload length
+	key       uint32 // index in keys
+	next      uint32 // index of the next entry of the key; 0 = none
 }
 
-// isCut marks a payload that beacons cut: it was put together elsewhere. No
-// chunk is as large as this.
-const isCut = 1 << 31
+// joinedFlag marks a payload that beacons split, so that it is stored in chunk.joined.
+// Offsets within a chunk never reach this bit.
+const joinedFlag = 1 << 31
 
-// entrySize is what an entry takes, for the cache's account.
+// entrySize is the size of an entry, for cache accounting.
 const entrySize = 40
 
-// flaw is a problem and where it was met.
-type flaw struct {
-	at, end uint32 // from the chunk's place; end 0 = it is all there is of the chunk
+// damagedRange is a skipped part of a chunk and the problem to report for it.
+type damagedRange struct {
+	at, end uint32 // relative to chunk.off; end is 0 if the range is the whole chunk
 	problem *Problem
 }
 
-// chunk is a piece of a segment, read and parsed once for all cursors. Nothing
-// that is read changes once it is made.
+// chunk is a range of a segment that is read and parsed once for all cursors. Its
+// records are immutable.
 type chunk struct {
 	src       *source
-	off, next int64 // where it begins and what follows begins, both boundaries
+	off, next int64 // file range; both are record boundaries
 	entries   []entry
 	buf       []byte
-	held      int      // bytes of memory that buf keeps
-	cuts      [][]byte // payloads that beacons cut
+	retained  int      // bytes of memory that buf pins
+	joined    [][]byte // reassembled payloads that beacons split
 	keys      []string
 	firsts    []uint32          // index of each key's first entry
-	table     map[string]uint32 // index of a key, where there are many
-	flaws     []flaw
+	table     map[string]uint32 // maps a key to its index; nil up to maxLinearKeys keys
+	damaged   []damagedRange
 
-	memory []byte       // of buf, where it can be used again
-	holds  atomic.Int32 // batches with payloads of it that are not spent
-	shared bool         // payloads of it are elsewhere
-	passed bool         // by the one cursor there was; nobody finds it any more
+	memory  []byte       // backing array of buf, if it can be recycled
+	loans   atomic.Int32 // unreleased batches that refer to buf
+	escaped bool         // Cursor.Read returned a payload, so buf is never recycled
+	evicted bool         // removed from the cache after the only cursor consumed it
 
-	newer, older *chunk // in the cache's order of use, which owns them
+	newer, older *chunk // LRU links, owned by the cache
 
-	// one is where the slices lie that have one element.
-	one struct {
+	// inline backs the slices of a single-record chunk, to save allocations.
+	inline struct {
 		entries [1]entry
 		keys    [1]string
 		firsts  [1]uint32
 	}
 }
 
-// fewKeys is how many keys are searched one by one.
-const fewKeys = 8
+// maxLinearKeys is the number of keys up to which a chunk uses linear search instead of
+// a map.
+const maxLinearKeys = 8
 
-// perChunk is what a chunk counts in the cache besides its bytes: so much that
-// the many small ones of a tail do not fill it.
-const perChunk = 2 << 10
+// chunkOverhead is the fixed cache cost of a chunk. It is high to limit the number of
+// tiny chunks that live cursors create.
+const chunkOverhead = 2 << 10
 
-// bytes is what the cache accounts for the chunk.
+// bytes returns the chunk's size for cache accounting.
 func (c *chunk) bytes() int64 {
 	const perKey = 64
-	n := perChunk + c.held + len(c.entries)*entrySize + len(c.keys)*perKey
-	for _, p := range c.cuts {
+	n := chunkOverhead + c.retained + len(c.entries)*entrySize + len(c.keys)*perKey
+	for _, p := range c.joined {
 		n += len(p)
 	}
 	return int64(n)
 }
 
-// key returns the index of a key.
-func (c *chunk) key(key string) (uint32, bool) {
+// keyIndex returns the index of key in c.keys.
+func (c *chunk) keyIndex(key string) (uint32, bool) {
 	if c.table != nil {
 		k, ok := c.table[key]
 		return k, ok
@@ -88,8 +89,8 @@ func (c *chunk) key(key string) (uint32, bool) {
 	return uint32(k), k >= 0
 }
 
-// search returns the index of the first entry at or behind a place given from
-// the chunk's.
+// search returns the index of the first entry that starts at or after the relative
+// offset at.
 func (c *chunk) search(at uint32) int {
 	i, _ := slices.BinarySearchFunc(c.entries, at, func(e entry, at uint32) int { return cmp.Compare(e.at, at) })
 	return i
@@ -97,13 +98,13 @@ func (c *chunk) search(at uint32) int {
 
 // payload returns an entry's payload. It cannot be appended to in place.
 func (c *chunk) payload(e *entry) []byte {
-	if e.from&isCut != 0 {
-		return c.cuts[e.from&^isCut]
+	if e.payloadAt&joinedFlag != 0 {
+		return c.joined[e.payloadAt&^joinedFlag]
 	}
-	return c.buf[e.from : e.from+e.size : e.from+e.size]
+	return c.buf[e.payloadAt : e.payloadAt+e.size : e.payloadAt+e.size]
 }
 
-// record returns an entry as cursors give it out.
+// record converts an entry to a Record.
 func (c *chunk) record(e *entry) Record {
 	return Record{
 		Key: c.keys[e.key], Sequence: e.sequence, Time: e.time, Payload: c.payload(e),

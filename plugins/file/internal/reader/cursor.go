@@ -8,10 +8,9 @@ import (
 	"time"
 )
 
-// Cursor delivers the records that match, in the order of the file. One
-// goroutine at a time calls Next or Seek; Place, Read and Close may be called
-// beside it. Seek, and Place, wait for a Next that is under way: cancel its
-// context first.
+// Cursor returns matching records in file order. Only one goroutine at a time can call
+// Next or Seek. Place, Read and Close are safe to call concurrently with them. Seek and
+// Place block while Next runs, so cancel its context first.
 type Cursor struct {
 	r      *Reader
 	match  Match
@@ -19,71 +18,71 @@ type Cursor struct {
 	closed chan struct{}
 	once   sync.Once
 
-	mu       sync.Mutex
-	src      *source // nil while there is no file to read
-	off      int64   // a boundary: what is read next begins there or later
-	created  int64   // of src, and of the last one while there is none
-	from     filter
-	quiet    bool  // a replay that has caught up
-	ended    int64 // offset of an end mark that has been told of, or -1
-	told     int64 // boundary of damage that has been told of, or -1
-	unrest   unrest
-	absence  absence
-	pending  []*Problem // to be told first
-	keys     []bool     // of a chunk, that match
-	records  []Record
-	problems []*Problem
-	given    []*chunk // with payloads in the last batch
-	passed   []*chunk // that the last batch ends behind
+	mu             sync.Mutex
+	src            *source // nil while there is no file to read
+	off            int64   // record boundary at which reading continues
+	created        int64   // creation time of src, or of the previous source if src is nil
+	filter         startFilter
+	paused         bool  // the replay has caught up and waits for Resume or Seek
+	reportedEnd    int64 // offset of the end mark already reported, or -1
+	reportedDamage int64 // offset of the damage already reported, or -1
+	tailWait       tailWait
+	missingWait    missingWait
+	pending        []*Problem // problems for the next batch
+	keyMatches     []bool     // scratch: whether each key of the current chunk matches
+	records        []Record
+	problems       []*Problem
+	borrowed       []*chunk // chunks that the last batch's payloads refer to
+	consumed       []*chunk // chunks that the last batch read to their end
 }
 
-// unrest is an end of file that may be in the making.
-type unrest struct {
+// tailWait tracks the grace period for an incomplete record at the end of the file.
+type tailWait struct {
 	off, size int64
 	until     time.Time
 }
 
-// absence is that no file stands at the path.
-type absence struct {
-	until time.Time // then it is told
-	told  bool
+// missingWait tracks the grace period for a missing active file.
+type missingWait struct {
+	until    time.Time // when to report the missing file
+	reported bool
 }
 
-// filter holds back what comes before the start.
-type filter struct {
-	sequence uint64 // at least
-	time     int64  // later than this, if timed
-	timed    bool
-	floor    int64 // offset at least, in the segment created then
-	created  int64
+// startFilter skips the records before a cursor's start position.
+type startFilter struct {
+	sequence  uint64 // minimum sequence
+	time      int64  // if timed, records must be later than this
+	timed     bool
+	minOffset int64 // applies only to the segment identified by created
+	created   int64
 }
 
-// passes reports whether a record is at or behind the start. The first that
-// is ends the filtering.
-func (f *filter) passes(s *source, off int64, e *entry) bool {
-	if *f == (filter{}) {
+// passes reports whether a record is at or after the start position. The first such
+// record disables the filter.
+func (f *startFilter) passes(s *source, off int64, e *entry) bool {
+	if *f == (startFilter{}) {
 		return true
 	}
 	if e.sequence < f.sequence || f.timed && e.time <= f.time ||
-		f.floor > 0 && s.header.Created == f.created && off+int64(e.at) < f.floor {
+		f.minOffset > 0 && s.header.Created == f.created && off+int64(e.at) < f.minOffset {
 		return false
 	}
-	*f = filter{}
+	*f = startFilter{}
 	return true
 }
 
-// Next returns what comes next: records, at most most of them and hardly more
-// than bytes of payload, or a problem, or that the end was reached. It waits
-// until there is one of these. 0 is no limit.
-func (c *Cursor) Next(ctx context.Context, most int, bytes int64) (Batch, error) {
+// Next blocks until it has records, a problem or the end of the stream to report. It
+// returns at most maxRecords records, and stops after the record that reaches maxBytes
+// of payload. A limit of 0 means unlimited.
+func (c *Cursor) Next(ctx context.Context, maxRecords int, maxBytes int64) (Batch, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.forget()
-	clear(c.records) // payloads given out earlier are not kept for this
+	c.dropLastBatch()
+	clear(c.records) // do not pin the previous batch's payloads
 	clear(c.problems)
 	b := Batch{Records: c.records[:0], Problems: c.problems[:0]}
 	for b.empty() {
-		if err := c.usable(ctx); err != nil {
+		if err := c.checkOpen(ctx); err != nil {
 			return Batch{}, err
 		}
 		if len(c.pending) > 0 {
@@ -91,21 +90,21 @@ func (c *Cursor) Next(ctx context.Context, most int, bytes int64) (Batch, error)
 			c.pending = nil
 			break
 		}
-		if err := c.step(ctx, limits{most, bytes}, &b); err != nil {
+		if err := c.step(ctx, limits{maxRecords, maxBytes}, &b); err != nil {
 			return Batch{}, err
 		}
 	}
-	c.further(ctx, limits{most, bytes}, &b)
+	c.extendBatch(ctx, limits{maxRecords, maxBytes}, &b)
 	c.records, c.problems = b.Records, b.Problems
 	if c.replay && len(b.Records) > 0 && len(b.Problems) == 0 {
-		b.CaughtUp = c.caughtUp(ctx)
+		b.CaughtUp = c.pauseIfCaughtUp(ctx)
 	}
 	return b, nil
 }
 
-// further fills a batch with what is known to stand behind its records.
-func (c *Cursor) further(ctx context.Context, l limits, b *Batch) {
-	for n := len(b.Records); n > 0 && n < l.records && len(b.Problems) == 0 && c.far(); n = len(b.Records) {
+// extendBatch adds records from the following chunks while more data is known to exist.
+func (c *Cursor) extendBatch(ctx context.Context, l limits, b *Batch) {
+	for n := len(b.Records); n > 0 && n < l.records && len(b.Problems) == 0 && c.hasMoreData(); n = len(b.Records) {
 		rest := limits{l.records - n, l.bytes}
 		if l.bytes > 0 {
 			for i := range b.Records {
@@ -115,22 +114,22 @@ func (c *Cursor) further(ctx context.Context, l limits, b *Batch) {
 				return
 			}
 		}
-		f, err := c.r.at(ctx, c.src, c.off, c.r.watch.generation())
+		f, err := c.r.probe(ctx, c.src, c.off, c.r.watcher.generation())
 		if err != nil || f.chunk == nil {
-			return // which the next call meets again
+			return // the next call handles the error or end of file
 		}
-		c.take(f.chunk, rest, b)
+		c.readChunk(f.chunk, rest, b)
 	}
 }
 
-// limits of a batch.
+// limits bounds the size of a batch.
 type limits struct {
 	records int
 	bytes   int64
 }
 
-// usable says why the cursor cannot go on.
-func (c *Cursor) usable(ctx context.Context) error {
+// checkOpen returns an error if the cursor is closed or ctx is done.
+func (c *Cursor) checkOpen(ctx context.Context) error {
 	select {
 	case <-c.closed:
 		return ErrClosed
@@ -139,46 +138,45 @@ func (c *Cursor) usable(ctx context.Context) error {
 	}
 }
 
-// step goes one step on: over a chunk, over the end of a file, or to the next
-// change.
+// step reads one chunk, moves to the next segment or waits for the file to change.
 func (c *Cursor) step(ctx context.Context, l limits, b *Batch) error {
-	if c.quiet {
-		return c.sleep(ctx)
+	if c.paused {
+		return c.waitForClose(ctx)
 	}
-	gen := c.r.watch.generation()
+	gen := c.r.watcher.generation()
 	if c.src == nil {
-		return c.rejoin(ctx, gen, b)
+		return c.reopen(ctx, gen, b)
 	}
-	look := gen
+	minGen := gen
 	if c.replay {
-		look = anew // what was written before the call is there, heard of or not
+		minGen = forceRead // a replay must see earlier writes even if no notification has arrived
 	}
-	f, err := c.r.at(ctx, c.src, c.off, look)
+	f, err := c.r.probe(ctx, c.src, c.off, minGen)
 	switch {
 	case err != nil:
 		return err
 	case f.chunk != nil:
-		c.take(f.chunk, l, b)
+		c.readChunk(f.chunk, l, b)
 		return nil
-	case f.standing == changed:
-		return c.changed(&f, b)
+	case f.kind == foundChange:
+		return c.handleChange(&f, b)
 	case f.final:
-		return c.advance(ctx, gen, &f, b)
+		return c.nextSegment(ctx, gen, &f, b)
 	}
-	sealed, missing, err := c.r.seal(c.src, look)
+	sealed, missing, err := c.r.checkSealed(c.src, minGen)
 	switch {
 	case sealed || err != nil:
-		return err // what was written last is looked for first
+		return err // the next step probes again for the segment's last records
 	case !missing:
-		c.absence = absence{}
-	case !c.replay && !c.absence.told:
-		return c.absent(ctx, gen, b)
+		c.missingWait = missingWait{}
+	case !c.replay && !c.missingWait.reported:
+		return c.handleMissing(ctx, gen, b)
 	}
-	return c.end(ctx, gen, &f, b)
+	return c.handleEOF(ctx, gen, &f, b)
 }
 
-// sleep waits for the end of the context or the cursor.
-func (c *Cursor) sleep(ctx context.Context) error {
+// waitForClose blocks until ctx is done or the cursor is closed.
+func (c *Cursor) waitForClose(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -187,45 +185,45 @@ func (c *Cursor) sleep(ctx context.Context) error {
 	}
 }
 
-// Place returns where the cursor stands: what it reads next begins there or
-// later.
+// Place returns the cursor's position. The next record starts at or after it.
 func (c *Cursor) Place() Place {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Place{Created: c.created, Offset: c.off}
 }
 
-// Resume makes a replay that has caught up read on to the new end of the file.
+// Resume lets a replay that has caught up continue to the new end of the file.
 func (c *Cursor) Resume() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.quiet = false
+	c.paused = false
 }
 
-// Close ends a Next that is under way and all later calls with [ErrClosed].
+// Close makes a running Next and all later calls return [ErrClosed].
 func (c *Cursor) Close() {
 	c.once.Do(func() { close(c.closed) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stand(nil, c.off)
-	clear(c.passed) // others may have come to them, and this one counts no more
-	c.passed = c.passed[:0]
+	c.moveTo(nil, c.off)
+	clear(c.consumed) // do not evict: this cursor is no longer counted, so another could be using them
+	c.consumed = c.consumed[:0]
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
 	if _, ok := c.r.cursors[c]; ok {
 		delete(c.r.cursors, c)
-		c.r.reading.Add(-1)
+		c.r.cursorCount.Add(-1)
 	}
 }
 
-// stand puts the cursor at a boundary of a source it has a part in.
-func (c *Cursor) stand(s *source, off int64) {
+// moveTo moves the cursor to a record boundary of s. It takes over the caller's
+// reference to s and releases the previous source.
+func (c *Cursor) moveTo(s *source, off int64) {
 	old := c.src
-	c.src, c.off, c.told, c.ended = s, off, -1, -1
+	c.src, c.off, c.reportedDamage, c.reportedEnd = s, off, -1, -1
 	if s != nil {
 		c.created = s.header.Created
 	}
 	if old != nil {
-		c.r.leave(old)
+		c.r.release(old)
 	}
 }

@@ -66,7 +66,7 @@ func TestDamagedLength(t *testing.T) {
 			binary.BigEndian.PutUint32(s.b[at+1+6+24:], c.length)
 			// The first record that begins behind the next beacon.
 			next := uint64(101)
-			place := format.NextPlace(at+1, c.interval)
+			place := format.NextBeaconOffset(at+1, c.interval)
 			for i, start := range s.starts {
 				if start > place {
 					next = uint64(i) + 1

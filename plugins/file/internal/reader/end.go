@@ -13,99 +13,100 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// settle is how long bytes at the end of a file that are no whole record must
-// stay as they are before they are called torn or damaged: a write may be
-// under way.
-const settle = 50 * time.Millisecond
+// tailGrace is how long an incomplete record must stay unchanged before it is reported
+// as torn or damaged. It allows for a write in progress.
+const tailGrace = 50 * time.Millisecond
 
-// removed is for how long no file must stand at the path before that is told: a
-// rotation is quicker.
-const removed = time.Second
+// missingGrace is how long the active file must be missing before that is reported. It
+// outlasts a rotation.
+const missingGrace = time.Second
 
-// caughtUp reports whether nothing at all is behind the records that a replay
-// is about to give out: then they are told to be the last ones, and what is
-// written because of them is not read by it any more.
-func (c *Cursor) caughtUp(ctx context.Context) bool {
-	if c.far() {
+// pauseIfCaughtUp pauses a replay and reports true if no records follow the current
+// batch. Deciding this before the batch is delivered keeps the replay from reading
+// records that the batch's handlers publish.
+func (c *Cursor) pauseIfCaughtUp(ctx context.Context) bool {
+	if c.hasMoreData() {
 		return false
 	}
-	f, err := c.r.at(ctx, c.src, c.off, anew)
-	if err != nil || f.final || f.standing != nothing && f.standing != marked {
+	f, err := c.r.probe(ctx, c.src, c.off, forceRead)
+	if err != nil || f.final || f.kind != foundEOF && f.kind != foundEndMark {
 		return false
 	}
-	sealed, _, err := c.r.seal(c.src, anew)
-	c.quiet = err == nil && !sealed
-	return c.quiet
+	sealed, _, err := c.r.checkSealed(c.src, forceRead)
+	c.paused = err == nil && !sealed
+	return c.paused
 }
 
-// far reports whether more than an end mark is known to stand behind the
-// cursor.
-func (c *Cursor) far() bool {
+// hasMoreData reports whether the last known file size leaves room for more than an end
+// mark after the cursor.
+func (c *Cursor) hasMoreData() bool {
 	c.r.cache.mu.Lock()
 	defer c.r.cache.mu.Unlock()
 	return c.src.size-c.off > int64(format.EndLen)
 }
 
-// end is at the end of the active file, where nothing whole stands.
-func (c *Cursor) end(ctx context.Context, gen uint64, f *found, b *Batch) error {
-	if f.standing == damaged && c.told != c.off || f.standing == partial && c.replay {
-		if wait, err := c.unsettled(ctx, gen, f); wait || err != nil {
+// handleEOF handles the end of the active file. It reports a bad tail, an end mark or
+// the end of a replay, and otherwise waits for a change.
+func (c *Cursor) handleEOF(ctx context.Context, gen uint64, f *probeResult, b *Batch) error {
+	if f.kind == foundDamage && c.reportedDamage != c.off || f.kind == foundPartial && c.replay {
+		if wait, err := c.waitForStableTail(ctx, gen, f); wait || err != nil {
 			return err
 		}
 	}
 	switch {
-	case f.standing == damaged, f.standing == partial && c.replay:
-		if err := c.tell(f, b); err != nil {
+	case f.kind == foundDamage, f.kind == foundPartial && c.replay:
+		if err := c.reportTail(f, b); err != nil {
 			return err
 		}
-	case f.standing == marked && !c.replay && c.ended != c.off:
-		c.ended = c.off
+	case f.kind == foundEndMark && !c.replay && c.reportedEnd != c.off:
+		c.reportedEnd = c.off
 		b.Ended = true
 	}
 	if c.replay {
-		b.CaughtUp, c.quiet = true, true
+		b.CaughtUp, c.paused = true, true
 	}
 	if b.empty() {
-		return c.r.watch.wait(ctx, c.closed, gen)
+		return c.r.watcher.wait(ctx, c.closed, gen)
 	}
 	return nil
 }
 
-// unsettled waits for a change of what stands at the end of the file, and
-// reports false when there has been none for long enough.
-func (c *Cursor) unsettled(ctx context.Context, gen uint64, f *found) (bool, error) {
+// waitForStableTail waits for an incomplete or damaged tail to change. It returns false
+// without waiting once the tail has been unchanged for tailGrace.
+func (c *Cursor) waitForStableTail(ctx context.Context, gen uint64, f *probeResult) (bool, error) {
 	now := time.Now()
-	if u := &c.unrest; u.off != c.off || u.size != f.size {
-		*u = unrest{off: c.off, size: f.size, until: now.Add(c.r.settle)}
+	if u := &c.tailWait; u.off != c.off || u.size != f.size {
+		*u = tailWait{off: c.off, size: f.size, until: now.Add(c.r.tailGrace)}
 	}
-	if !now.Before(c.unrest.until) {
+	if !now.Before(c.tailWait.until) {
 		return false, nil
 	}
-	return true, c.pause(ctx, gen, c.unrest.until)
+	return true, c.waitUntil(ctx, gen, c.tailWait.until)
 }
 
-// pause waits for a change, but not for longer than until: then the next look
-// is a new one.
-func (c *Cursor) pause(ctx context.Context, gen uint64, until time.Time) error {
+// waitUntil waits for a file change or the deadline. At the deadline it starts a new
+// generation, so that the next probe rereads the file.
+func (c *Cursor) waitUntil(ctx context.Context, gen uint64, until time.Time) error {
 	short, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	err := c.r.watch.wait(short, c.closed, gen)
+	err := c.r.watcher.wait(short, c.closed, gen)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		c.r.watch.wake()
+		c.r.watcher.wake()
 		return nil
 	}
 	return err
 }
 
-// tell adds the problem of what stands at the end of a file, once. What a
-// writer leaves there and writes over again is none for those who wait.
-func (c *Cursor) tell(f *found, b *Batch) error {
-	if c.told == c.off || f.problem == nil {
+// reportTail adds a problem for a torn or damaged tail to b, once per offset. A live
+// cursor does not report a torn tail of the active file, because a writer can still
+// complete or replace it.
+func (c *Cursor) reportTail(f *probeResult, b *Batch) error {
+	if c.reportedDamage == c.off || f.problem == nil {
 		return nil
 	}
-	damage, err := index.Torn(c.src.file, f.size, c.src.header, c.off)
+	damage, err := index.CheckTail(c.src.file, f.size, c.src.header, c.off)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil // cut off since
+		return nil // the file was truncated after the probe
 	}
 	if err != nil {
 		return fmt.Errorf("check the end of %s: %w", c.src.file.Path, err)
@@ -118,13 +119,13 @@ func (c *Cursor) tell(f *found, b *Batch) error {
 	switch {
 	case damage == nil:
 		p.Kind = TornTail
-	case f.standing == partial:
+	case f.kind == foundPartial:
 		p.Kind, p.Reason = Damage, damage.Reason
 	}
 	if last {
 		p.Skipped = f.size - p.Offset
 	}
-	c.told = c.off
+	c.reportedDamage = c.off
 	b.Problems = append(b.Problems, &p)
 	return nil
 }

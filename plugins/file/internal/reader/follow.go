@@ -15,19 +15,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// seal finds out, once a generation, whether a source is no longer the active
-// file: then nobody writes it any more. There may be no active file.
-func (r *Reader) seal(s *source, gen uint64) (sealed, missing bool, err error) {
+// checkSealed reports whether s is sealed, which means that another file has become the
+// active one and s cannot grow. missing reports that the path has no file. It checks at
+// most once per generation.
+func (r *Reader) checkSealed(s *source, gen uint64) (sealed, missing bool, err error) {
 	c := &r.cache
 	c.mu.Lock()
 	sealed, missing = s.sealed, s.missing
-	checked := s.checked > gen
+	checked := s.checkedGen > gen
 	c.mu.Unlock()
 	if sealed || checked {
 		return sealed, missing, nil
 	}
-	if gen == anew {
-		gen = r.watch.generation()
+	if gen == forceRead {
+		gen = r.watcher.generation()
 	}
 	id, err := segment.IdentifyPath(r.path)
 	missing = errors.Is(err, fs.ErrNotExist)
@@ -37,64 +38,63 @@ func (r *Reader) seal(s *source, gen uint64) (sealed, missing bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.sealed = s.sealed || !missing && id != s.file.ID
-	s.missing, s.checked = missing, gen+1
+	s.missing, s.checkedGen = missing, gen+1
 	return s.sealed, missing, nil
 }
 
-// absent is at the end of a file that stands at the path no more, with no other
-// one in its place.
-func (c *Cursor) absent(ctx context.Context, gen uint64, b *Batch) error {
+// handleMissing reports a removed active file once missingGrace has passed.
+func (c *Cursor) handleMissing(ctx context.Context, gen uint64, b *Batch) error {
 	now := time.Now()
-	if c.absence.until.IsZero() {
-		c.absence.until = now.Add(removed)
+	if c.missingWait.until.IsZero() {
+		c.missingWait.until = now.Add(missingGrace)
 	}
-	if now.Before(c.absence.until) {
-		return c.pause(ctx, gen, c.absence.until)
+	if now.Before(c.missingWait.until) {
+		return c.waitUntil(ctx, gen, c.missingWait.until)
 	}
-	c.absence.told = true
+	c.missingWait.reported = true
 	b.Problems = append(b.Problems, &Problem{
 		Kind: Gone, Path: c.r.path, Offset: c.off, Reason: "the file was removed or renamed; the next one at its path is read from its beginning",
 	})
 	return nil
 }
 
-// advance leaves a segment that nobody writes any more and that has been read
-// to its end.
-func (c *Cursor) advance(ctx context.Context, gen uint64, f *found, b *Batch) error {
-	if err := c.tell(f, b); err != nil {
+// nextSegment moves the cursor from the end of a sealed segment to the following one.
+func (c *Cursor) nextSegment(ctx context.Context, gen uint64, f *probeResult, b *Batch) error {
+	if err := c.reportTail(f, b); err != nil {
 		return err
 	}
-	next, problems, err := c.r.after(c.src, c.off)
+	next, problems, err := c.r.openSuccessor(c.src, c.off)
 	if err != nil {
 		return err
 	}
 	b.Problems = append(b.Problems, problems...)
 	if next != nil {
-		if next.header.Created != c.from.created {
-			c.from.floor = 0
+		if next.header.Created != c.filter.created {
+			c.filter.minOffset = 0
 		}
-		c.stand(next, format.HeaderSize)
+		c.moveTo(next, format.HeaderSize)
 		return nil
 	}
-	return c.lull(ctx, gen, b)
+	return c.waitForFile(ctx, gen, b)
 }
 
-// lull is where there is no file to go on with: a replay has caught up.
-func (c *Cursor) lull(ctx context.Context, gen uint64, b *Batch) error {
+// waitForFile handles the lack of a file to read. A replay has then caught up, and a
+// live cursor waits for a change.
+func (c *Cursor) waitForFile(ctx context.Context, gen uint64, b *Batch) error {
 	if c.replay {
-		b.CaughtUp, c.quiet = true, true
+		b.CaughtUp, c.paused = true, true
 	}
 	if b.empty() {
-		return c.r.watch.wait(ctx, c.closed, gen)
+		return c.r.watcher.wait(ctx, c.closed, gen)
 	}
 	return nil
 }
 
-// after joins the segment that follows s, of which off bytes have been read.
-// There may be none yet. The problems say what is missing in between or cannot
-// be read, or that another file stands in the place of s.
-func (r *Reader) after(s *source, off int64) (*source, []*Problem, error) {
-	if next := r.neighbour(s); next != nil {
+// openSuccessor acquires the segment after s, or returns nil if none exists yet. The
+// problems describe missing or unreadable segments in between, or the replacement of s.
+// off is the cursor's offset in s, for those reports.
+func (r *Reader) openSuccessor(s *source, off int64) (*source, []*Problem, error) {
+	if next := r.openNextByName(s); next != nil {
 		return next, nil, nil
 	}
 	list, err := segment.List(r.path)
@@ -102,9 +102,9 @@ func (r *Reader) after(s *source, off int64) (*source, []*Problem, error) {
 		return nil, nil, err
 	}
 	var problems []*Problem
-	number := r.number(s)
-	rest := from(list, number)
-	if i, there := place(list, number, s.file.ID); there {
+	number := r.segmentNumber(s)
+	rest := segmentsFrom(list, number)
+	if i, listed := indexOfFile(list, number, s.file.ID); listed {
 		number, rest = list[i].Number, list[i+1:]
 	} else if len(rest) > 0 && rest[0].Number == number || len(rest) == 0 && len(list) > 0 {
 		if len(rest) == 0 {
@@ -115,11 +115,11 @@ func (r *Reader) after(s *source, off int64) (*source, []*Problem, error) {
 	}
 	for _, seg := range rest {
 		if missing := seg.Number - number - 1; missing > 0 {
-			problems = append(problems, gone(r.path, number+1, missing))
+			problems = append(problems, goneProblem(r.path, number+1, missing))
 		}
 		number = seg.Number
-		next, err := r.enter(seg)
-		if p := unreadable(seg, err); p != nil {
+		next, err := r.openListed(seg)
+		if p := unreadableProblem(seg, err); p != nil {
 			problems = append(problems, p)
 			continue
 		}
@@ -131,30 +131,32 @@ func (r *Reader) after(s *source, off int64) (*source, []*Problem, error) {
 	return nil, nil, nil
 }
 
-// neighbour joins the segment with the next number by its name, where s has the
-// name of its number: the folder of a path may be large. Otherwise it is nil.
-func (r *Reader) neighbour(s *source) *source {
-	number := r.number(s)
-	id, err := segment.IdentifyPath(segment.Rotated(r.path, number))
+// openNextByName acquires the next rotated segment without listing the directory, which
+// can be large. It returns nil if s is not at its expected rotated path or the next
+// segment cannot be opened.
+func (r *Reader) openNextByName(s *source) *source {
+	number := r.segmentNumber(s)
+	id, err := segment.IdentifyPath(segment.RotatedPath(r.path, number))
 	if err != nil || id != s.file.ID {
 		return nil
 	}
-	next, err := r.join(segment.Segment{Number: number + 1, Path: segment.Rotated(r.path, number+1)})
+	next, err := r.acquire(segment.Segment{Number: number + 1, Path: segment.RotatedPath(r.path, number+1)})
 	if err != nil {
-		return nil // the list says why
+		return nil // the caller falls back to listing the directory
 	}
 	return next
 }
 
-// place returns where in a list a file stands, whose number is known as a rule.
-func place(list []segment.Segment, number uint64, id segment.ID) (int, bool) {
+// indexOfFile returns the index in list of the file with the given id. It tries the
+// expected segment number first.
+func indexOfFile(list []segment.Segment, number uint64, id segment.ID) (int, bool) {
 	is := func(seg segment.Segment) bool {
-		there, err := segment.IdentifyPath(seg.Path)
-		return err == nil && there == id
+		current, err := segment.IdentifyPath(seg.Path)
+		return err == nil && current == id
 	}
-	usual := len(list) - len(from(list, number))
-	if usual < len(list) && is(list[usual]) {
-		return usual, true
+	expected := len(list) - len(segmentsFrom(list, number))
+	if expected < len(list) && is(list[expected]) {
+		return expected, true
 	}
 	for i, seg := range slices.Backward(list) {
 		if is(seg) {
@@ -164,39 +166,39 @@ func place(list []segment.Segment, number uint64, id segment.ID) (int, bool) {
 	return 0, false
 }
 
-// unreadable makes a problem of the error of opening a rotated segment that is
-// no stream file: it will be none. Otherwise it is nil.
-func unreadable(seg segment.Segment, err error) *Problem {
-	kind, ok := errors.AsType[*segment.KindError](err)
+// unreadableProblem returns a Problem if err means that a rotated segment is not a
+// stream file, which is permanent. Otherwise it returns nil.
+func unreadableProblem(seg segment.Segment, err error) *Problem {
+	kind, ok := errors.AsType[*segment.NotStreamError](err)
 	if !ok || seg.Active {
 		return nil
 	}
 	return &Problem{Kind: Damage, Path: seg.Path, Offset: kind.Offset, Reason: kind.Reason + "; reading continues in the next file"}
 }
 
-// enter joins a segment of a list, unless it has another name by now or is in
-// the making.
-func (r *Reader) enter(seg segment.Segment) (*source, error) {
-	join := r.join
+// openListed acquires a segment from a directory listing. It returns nil, nil if the
+// segment has since been renamed or is still being created.
+func (r *Reader) openListed(seg segment.Segment) (*source, error) {
+	join := r.acquire
 	if seg.Active {
-		join = func(segment.Segment) (*source, error) { return r.active() }
+		join = func(segment.Segment) (*source, error) { return r.openActive() }
 	}
 	s, err := join(seg)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	if kind, ok := errors.AsType[*segment.KindError](err); ok && kind.Short && seg.Active {
+	if kind, ok := errors.AsType[*segment.NotStreamError](err); ok && kind.Short && seg.Active {
 		return nil, nil
 	}
-	if err == nil && r.number(s) != seg.Number {
-		r.leave(s)
+	if err == nil && r.segmentNumber(s) != seg.Number {
+		r.release(s)
 		return nil, nil
 	}
 	return s, err
 }
 
-// from returns the segments of a number or later ones.
-func from(list []segment.Segment, number uint64) []segment.Segment {
+// segmentsFrom returns the segments of list whose number is at least number.
+func segmentsFrom(list []segment.Segment, number uint64) []segment.Segment {
 	for i, seg := range list {
 		if seg.Number >= number {
 			return list[i:]
@@ -205,16 +207,17 @@ func from(list []segment.Segment, number uint64) []segment.Segment {
 	return nil
 }
 
-// gone says that segments are missing.
-func gone(path string, first, count uint64) *Problem {
+// goneProblem reports that count segments are missing, starting with number first.
+func goneProblem(path string, first, count uint64) *Problem {
 	return &Problem{
-		Kind: Gone, Path: segment.Rotated(path, first),
+		Kind: Gone, Path: segment.RotatedPath(path, first),
 		Reason: fmt.Sprintf("%d files, starting with this one, were removed before they were read; reading continues in the next one", count),
 	}
 }
 
-// active joins the active file, with its number as it is while it is open.
-func (r *Reader) active() (*source, error) {
+// openActive acquires the newest segment. It retries if a rotation happens meanwhile,
+// so that the segment number is correct.
+func (r *Reader) openActive() (*source, error) {
 	for range math.MaxInt8 {
 		list, err := segment.List(r.path)
 		if err != nil {
@@ -224,16 +227,16 @@ func (r *Reader) active() (*source, error) {
 			return nil, &fs.PathError{Op: "open", Path: r.path, Err: fs.ErrNotExist}
 		}
 		seg := list[len(list)-1]
-		s, err := r.join(seg)
+		s, err := r.acquire(seg)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		again, listErr := segment.List(r.path)
-		if listErr == nil && err == nil && len(again) > 0 && again[len(again)-1] == seg {
+		relisted, listErr := segment.List(r.path)
+		if listErr == nil && err == nil && len(relisted) > 0 && relisted[len(relisted)-1] == seg {
 			return s, nil
 		}
 		if err == nil {
-			r.leave(s)
+			r.release(s)
 		}
 		if listErr != nil {
 			return nil, listErr

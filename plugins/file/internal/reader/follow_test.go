@@ -18,7 +18,7 @@ func rotate(t testing.TB, s *stream, path string, number uint64) *stream {
 	n.seqs = s.seqs
 	tmp := path + ".next"
 	n.write(t, tmp)
-	if err := os.Rename(path, segment.Rotated(path, number)); err != nil {
+	if err := os.Rename(path, segment.RotatedPath(path, number)); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Rename(tmp, path); err != nil {
@@ -87,13 +87,13 @@ func TestRotationRemoves(t *testing.T) {
 		s.more(t, path, 10)
 	}
 	for number := range uint64(3) {
-		if err := os.Remove(segment.Rotated(path, number+1)); err != nil {
+		if err := os.Remove(segment.RotatedPath(path, number+1)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	g := count(t, live, 20)
 	check(t, g, 100, numbers(31, 50))
-	if len(g.problems) != 1 || g.problems[0].Kind != Gone || g.problems[0].Path != segment.Rotated(path, 2) {
+	if len(g.problems) != 1 || g.problems[0].Kind != Gone || g.problems[0].Path != segment.RotatedPath(path, 2) {
 		t.Errorf("problems %v, want that 2 and 3 are gone", g.problems)
 	}
 }

@@ -36,11 +36,11 @@ func linear(b []byte, interval uint32) (out []Record) {
 			continue
 		}
 		next := int64(0)
-		for place := format.NextPlace(damage.Offset+1, interval); place < size && next == 0; place += int64(interval) {
-			to, ok, err := p.Boundary(b[place:], place)
+		for place := format.NextBeaconOffset(damage.Offset+1, interval); place < size && next == 0; place += int64(interval) {
+			to, ok, err := p.BoundaryAfterBeacon(b[place:], place)
 			if err == nil && ok && to <= size {
 				next = to
-			} else if err == nil && ok || errors.Is(err, io.ErrUnexpectedEOF) && size-place < min(int64(interval), mostBeacon) {
+			} else if err == nil && ok || errors.Is(err, io.ErrUnexpectedEOF) && size-place < min(int64(interval), maxBeaconLen) {
 				break
 			}
 		}
@@ -74,7 +74,7 @@ func FuzzReplay(f *testing.F) {
 			t.Fatal(err)
 		}
 		r := open(t, path, Options{Chunk: 1 << 10, Cache: 4 << 10, NoNotify: true})
-		r.settle = time.Microsecond
+		r.tailGrace = time.Microsecond
 		want := linear(b, 1024)
 		for name, wanted := range map[string][]Record{
 			"*":      slices.DeleteFunc(slices.Clone(want), func(r Record) bool { return r.Key == format.PrimeKey }),
@@ -105,7 +105,7 @@ func FuzzFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		r.settle = time.Microsecond
+		r.tailGrace = time.Microsecond
 		defer r.Close(t.Context())
 		for _, start := range []Start{{}, {Kind: End}, {Kind: Time, Time: created + 5}, {Kind: Sequence, Sequence: 3}, {Kind: At, At: Place{created, 300}}} {
 			c, err := r.Cursor(Pattern("orders"), start, true)

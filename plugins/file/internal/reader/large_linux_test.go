@@ -30,7 +30,7 @@ func TestStartsInSixteenGiB(t *testing.T) {
 		want  uint64
 		at    int64
 	}{
-		{"a time", "orders", Start{Kind: Time, Time: formattest.Born + 199}, 101, at[200]},
+		{"a time", "orders", Start{Kind: Time, Time: formattest.CreatedAt + 199}, 101, at[200]},
 		{"the last one", "other", Start{Kind: Sequence, Sequence: 128}, 128, at[255]},
 	} {
 		t.Run(c.name, func(t *testing.T) {

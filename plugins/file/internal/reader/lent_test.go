@@ -79,14 +79,14 @@ func TestLentMemoryUnderLoad(t *testing.T) {
 			if held = append(held, l); len(held) > 40 {
 				k := rand.IntN(len(held))
 				intact(t, "lent", held[k].records)
-				held[k].loan.Spent()
+				held[k].loan.Release()
 				held[k] = held[len(held)-1]
 				held = held[:len(held)-1]
 			}
 		}
 		for _, l := range held {
 			intact(t, "lent at the end", l.records)
-			l.loan.Spent()
+			l.loan.Release()
 		}
 	})
 	for k := range cursors {
@@ -127,7 +127,7 @@ func wander(t *testing.T, r *Reader, name string, starts []int64, back chan<- le
 		case 0:
 			kept = append(kept, b.Records...)
 		case 1, 2:
-			c.Spent()
+			c.ReleaseBatch()
 		default:
 			l := lentBatch{slices.Clone(b.Records), new(Loan)}
 			c.Lend(l.loan)
@@ -187,7 +187,7 @@ func TestSpentMemoryIsOverwritten(t *testing.T) {
 	if bytes.Count(first, []byte{poison.Byte}) == len(first) {
 		t.Fatal("overwritten while lent")
 	}
-	loan.Spent()
+	loan.Release()
 	if bytes.Count(first, []byte{poison.Byte}) != len(first) {
 		t.Errorf("not overwritten once spent: %.40q", first)
 	}
@@ -203,8 +203,8 @@ func TestNextOfAClosedCursorLetsNothingGo(t *testing.T) {
 	if _, err := a.Next(t.Context(), 400, 0); err != nil {
 		t.Fatal(err)
 	}
-	a.Spent()
-	if len(a.passed) == 0 {
+	a.ReleaseBatch()
+	if len(a.consumed) == 0 {
 		t.Fatal("no chunk was passed")
 	}
 	before := len(b.src.chunks)

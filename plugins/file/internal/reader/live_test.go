@@ -28,9 +28,9 @@ func appendTo(t testing.TB, path string, b []byte) {
 func waiting(t testing.TB, r *Reader) {
 	t.Helper()
 	waittest.Until(t, "a cursor waits", func() bool {
-		r.watch.mu.Lock()
-		defer r.watch.mu.Unlock()
-		return r.watch.changed != nil
+		r.watcher.mu.Lock()
+		defer r.watcher.mu.Unlock()
+		return r.watcher.changed != nil
 	})
 }
 
@@ -157,7 +157,7 @@ func TestEndMark(t *testing.T) {
 		if _, err := f.WriteAt(rec, at); err != nil {
 			t.Fatal(err)
 		}
-		r.Poke()
+		r.Notify()
 		for _, c := range []*Cursor{live, tail} {
 			g := count(t, c, 1)
 			healthy(t, g)

@@ -8,17 +8,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// Match says which keys a cursor delivers.
+// Match selects the keys that a cursor delivers.
 type Match struct {
 	text   string
-	prefix bool // text without its star is a prefix
+	prefix bool // text is a key prefix, without the "*"
 }
 
-// Pattern reads a subscription's name: a key, a prefix followed by a star, or
-// a star alone. Stars elsewhere are no pattern: keys have none.
+// Pattern parses a subscription name: a key, a prefix followed by "*", or "*" alone. A
+// "*" elsewhere is literal and matches no valid key.
 //
-// A pattern leaves out the records a file has for its own use, which are those
-// of [format.PrimeKey]. No match delivers end marks.
+// Prefix patterns exclude [format.PrimeKey]. Cursors never deliver end marks.
 func Pattern(name string) Match {
 	if p, ok := strings.CutSuffix(name, "*"); ok {
 		return Match{text: p, prefix: true}
@@ -29,7 +28,7 @@ func Pattern(name string) Match {
 // Exact reports whether the match is one key.
 func (m Match) Exact() bool { return !m.prefix }
 
-// String returns the name the match was made of.
+// String returns the name that was passed to Pattern.
 func (m Match) String() string {
 	if m.prefix {
 		return m.text + "*"
@@ -37,7 +36,7 @@ func (m Match) String() string {
 	return m.text
 }
 
-// Has reports whether key is delivered.
+// Has reports whether key matches.
 func (m Match) Has(key string) bool {
 	if !m.prefix {
 		return key == m.text

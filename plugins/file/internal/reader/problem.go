@@ -10,23 +10,22 @@ import (
 // ErrClosed is returned by the calls of a closed cursor or reader.
 var ErrClosed = errors.New("the reader of the file is closed")
 
-// Kind says what a [Problem] is about.
+// Kind classifies a [Problem].
 type Kind int
 
 // The kinds of problems.
 const (
 	_ Kind = iota
-	// Damage is bytes that are no record: passed alone when the record's
-	// bounds hold, else up to the next readable beacon.
+	// Damage is corrupt data. The cursor skips one record if the framing is intact, and
+	// otherwise skips to the next readable beacon.
 	Damage
-	// TornTail is the beginning of a record at the end of a file that nobody
-	// goes on writing.
+	// TornTail is an incomplete last record that is no longer being written.
 	TornTail
-	// Shrunk is a file that became shorter than what was read of it.
+	// Shrunk means that the file was truncated to before the read position.
 	Shrunk
-	// Replaced is another file in the place of the one that was read.
+	// Replaced means that the file was replaced or rewritten.
 	Replaced
-	// Gone is a segment that was to be read and is not there any more.
+	// Gone means that a needed segment was removed.
 	Gone
 )
 
@@ -48,19 +47,19 @@ func (k Kind) String() string {
 	}
 }
 
-// Problem is something found in a file that reading goes on behind, or waits
-// at.
+// Problem describes a defect in a stream's files. It does not stop the cursor, which
+// skips the defect or waits.
 type Problem struct {
 	Kind     Kind
 	Path     string
 	Offset   int64
-	Key      string // of the record concerned, as far as known
-	Sequence uint64 // of the record concerned; 0 = unknown
-	Skipped  int64  // bytes passed over; 0 = none, or the end is not known yet
-	Reason   string // what is wrong and where reading goes on
+	Key      string // key of the affected record, if known
+	Sequence uint64 // sequence of the affected record, or 0 if unknown
+	Skipped  int64  // bytes skipped; 0 if none or not yet known
+	Reason   string // the defect, and where reading continues
 }
 
-// Error names the path, the offset, what is wrong and what was skipped.
+// Error implements error.
 func (p *Problem) Error() string {
 	s := fmt.Sprintf("%s: %v at offset %d", p.Path, p.Kind, p.Offset)
 	if p.Key != "" {
@@ -76,18 +75,18 @@ func (p *Problem) Error() string {
 	return s
 }
 
-// PositionError refuses a position that lies beyond what may come next.
+// PositionError reports a start position that is past the end or otherwise unusable.
 type PositionError struct {
 	Path     string
-	Key      string // as the subscription names it
-	Sequence uint64 // asked for; 0 when a place was
+	Key      string // the subscription's key or pattern
+	Sequence uint64 // requested sequence, or 0 if a Place was requested
 	Last     uint64 // the newest sequence of the key; 0 = none
-	Offset   int64  // asked for, when a place was
-	Size     int64  // of the file, when a place was asked for
-	Reason   string // when neither says it
+	Offset   int64  // requested offset, for a Place
+	Size     int64  // file size, for a Place
+	Reason   string // if set, replaces the default explanation
 }
 
-// Error names the path, the key, the position and the last one there is.
+// Error implements error.
 func (e *PositionError) Error() string {
 	switch {
 	case e.Reason != "":

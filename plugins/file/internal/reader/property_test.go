@@ -127,7 +127,7 @@ type follower struct {
 
 // lookAll has every cursor see what there is.
 func lookAll(t *rapid.T, r *Reader, all []*follower) {
-	r.watch.wake()
+	r.watcher.wake()
 	for _, f := range all {
 		for f.step(t) {
 		}

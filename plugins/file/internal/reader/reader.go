@@ -1,20 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reader reads the stream files of one path: the rotated ones and the
-// active one behind them as one sequence of records.
+// Package reader reads the rotated and active files of a stream as one sequence of
+// records. See package format for the terms.
 //
-// A [Cursor] delivers the records of a key or pattern from a place on, either
-// what there is (a replay) or what comes, too (live). Files are read in chunks
-// which are parsed once and shared by all cursors that pass them; each cursor
-// goes at its own pace, and what is kept for them is bounded.
+// A [Reader] owns the state that all subscriptions of a path share:
 //
-// Damaged records are never delivered: a [Problem] says which bytes were
-// passed. So it does where a file shrank, was replaced or is missing.
+//   - A source is an open, reference-counted segment. It is sealed once another file
+//     has become the active one.
+//   - A chunk is a parsed range of a source. Chunks are kept in a bounded LRU cache, so
+//     that cursors can read at different speeds without blocking each other.
+//   - The watcher wakes waiting cursors when a file changes. Each wake starts a new
+//     generation, which invalidates the remembered end of the file.
+//
+// A [Cursor] returns the records of one key or pattern. A replay stops at the end of
+// the stream, and a live cursor waits for more. [Cursor.Next] probes its source at the
+// current offset. On a cache miss, source.fill reads and parses a new chunk. The cursor
+// then adds the matching records to a [Batch], without copying their payloads.
+//
+// Damaged records are never delivered. A [Problem] reports skipped bytes, and files
+// that were truncated, replaced or removed.
 //
 // # Caveats
 //
-// Payloads that are kept keep the chunk they came in, [Options].Chunk bytes or
-// one larger record.
+// A retained payload pins its whole chunk in memory: [Options].Chunk bytes, or one
+// larger record.
 package reader
 
 import (
@@ -33,55 +42,55 @@ import (
 const (
 	defaultChunk = 256 << 10
 	defaultCache = 32 << 20
-	// leastChunk holds a record's head and a beacon.
-	leastChunk = 1 << 10
-	// mostKeys is how many keys are kept to be named again.
-	mostKeys = 1 << 16
+	// minChunk is large enough for a record head and a beacon.
+	minChunk = 1 << 10
+	// maxInternedKeys bounds the table of interned keys.
+	maxInternedKeys = 1 << 16
 )
 
 // Options tune a [Reader]. The zero value has the defaults.
 type Options struct {
-	// Poll is how often the file is looked at while a cursor waits. The default
-	// is 1 s behind notifications; without them 1 ms after progress, doubling up
-	// to 1,024 ms.
+	// Poll is a fixed polling interval for waiting cursors. By default the reader polls
+	// every second as a backup to notifications. Without notifications, it backs off
+	// from 1 ms to 1,024 ms while the file is idle.
 	Poll time.Duration
-	// NoNotify does without notifications of the file system.
+	// NoNotify disables file system notifications.
 	NoNotify bool
 	// Chunk is how many bytes are read at a time. The default is 256 KiB.
 	Chunk int
-	// Cache is how many bytes of chunks are kept at most, the last one whatever
-	// its size. The default is 32 MiB.
+	// Cache is the chunk cache limit in bytes. The newest chunk is kept even if it is
+	// larger. The default is 32 MiB.
 	Cache int64
-	// Logger gets what concerns the reader and not the file. The default is
-	// none.
+	// Logger receives the reader's own failures. Defects in files are returned as a
+	// [Problem] instead. The default discards logs.
 	Logger *slog.Logger
 }
 
 // Reader reads the files of one path. It is safe for concurrent use.
 type Reader struct {
-	path  string
-	chunk int
-	log   *slog.Logger
-	watch *watch
-	cache cache
-	slab  slab
+	path    string
+	chunk   int
+	log     *slog.Logger
+	watcher *watcher
+	cache   cache
+	slab    slab
 
-	settle time.Duration // the constant, but in tests
-	parsed atomic.Int64  // bytes, for tests
-	loaded atomic.Int64  // bytes read from files to be parsed, for tests
+	tailGrace time.Duration // the constant tailGrace, unless a test overrides it
+	parsed    atomic.Int64  // bytes parsed, for tests
+	loaded    atomic.Int64  // bytes read for chunks, for tests
 
-	mu      sync.Mutex
-	closed  bool
-	sources map[sourceKey]*source
-	cursors map[*Cursor]struct{}
-	reading atomic.Int32 // how many there are
+	mu          sync.Mutex
+	closed      bool
+	sources     map[sourceKey]*source
+	cursors     map[*Cursor]struct{}
+	cursorCount atomic.Int32 // len(cursors), readable without mu
 
 	keysMu sync.Mutex
 	keys   map[string]string
 }
 
-// New returns a reader of the files of path, of which one must exist. It has a
-// goroutine until Close.
+// New returns a reader for the stream at path, which must have at least one file. It
+// starts a goroutine that runs until Close.
 func New(path string, o Options) (*Reader, error) {
 	full, err := segment.Resolve(path)
 	if err != nil {
@@ -113,15 +122,15 @@ func New(path string, o Options) (*Reader, error) {
 		o.Cache = defaultCache
 	}
 	return &Reader{
-		path: full, chunk: max(o.Chunk, leastChunk), log: o.Logger, watch: newWatch(full, o),
-		cache: cache{limit: o.Cache}, settle: settle,
+		path: full, chunk: max(o.Chunk, minChunk), log: o.Logger, watcher: newWatcher(full, o),
+		cache: cache{limit: o.Cache}, tailGrace: tailGrace,
 		sources: make(map[sourceKey]*source), cursors: make(map[*Cursor]struct{}), keys: make(map[string]string),
 	}, nil
 }
 
-// Poke tells the reader that the file was written, which waiting cursors then
-// look at without waiting for the file system to say so.
-func (r *Reader) Poke() { r.watch.nudge() }
+// Notify wakes waiting cursors after a write, without waiting for a file system
+// notification.
+func (r *Reader) Notify() { r.watcher.requestWake() }
 
 // Close closes all cursors, whose calls return [ErrClosed], and waits for the
 // reader's goroutine.
@@ -137,7 +146,7 @@ func (r *Reader) Close(ctx context.Context) error {
 		cursors = append(cursors, c)
 	}
 	r.mu.Unlock()
-	r.watch.close()
+	r.watcher.close()
 	for _, c := range cursors {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("close the reader of %s: %w", r.path, err)
@@ -147,8 +156,9 @@ func (r *Reader) Close(ctx context.Context) error {
 	return nil
 }
 
-// join opens a segment, or takes part in it where it is open.
-func (r *Reader) join(seg segment.Segment) (*source, error) {
+// acquire returns a reference to the source for seg, sharing an existing source if
+// possible. The caller must release it.
+func (r *Reader) acquire(seg segment.Segment) (*source, error) {
 	f, err := segment.Open(seg)
 	if err != nil {
 		return nil, err
@@ -159,25 +169,25 @@ func (r *Reader) join(seg segment.Segment) (*source, error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if there := r.sources[s.key()]; there != nil {
-		there.refs++
-		there.number = s.number // it is another one once those before it were removed
-		return there, f.Close()
+	if existing := r.sources[s.key()]; existing != nil {
+		existing.refs++
+		existing.number = s.number // the number changes if the earlier segments were removed
+		return existing, f.Close()
 	}
 	s.refs = 1
 	r.sources[s.key()] = s
 	return s, nil
 }
 
-// number returns the number that the segment of a source was last seen with.
-func (r *Reader) number(s *source) uint64 {
+// segmentNumber returns the last known segment number of s.
+func (r *Reader) segmentNumber(s *source) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return s.number
 }
 
-// kill keeps others from joining a source whose file has changed.
-func (r *Reader) kill(s *source) {
+// invalidate stops acquire from sharing s, because its file has changed.
+func (r *Reader) invalidate(s *source) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.sources[s.key()] == s {
@@ -185,8 +195,8 @@ func (r *Reader) kill(s *source) {
 	}
 }
 
-// leave gives up a part in a source, which is closed after the last one.
-func (r *Reader) leave(s *source) {
+// release drops a reference to s. The last release closes the file.
+func (r *Reader) release(s *source) {
 	r.mu.Lock()
 	s.refs--
 	last := s.refs == 0
@@ -203,14 +213,14 @@ func (r *Reader) leave(s *source) {
 	}
 }
 
-// intern returns a key as a string that is shared.
+// intern returns key as a string, reusing an earlier allocation if possible.
 func (r *Reader) intern(key []byte) string {
 	r.keysMu.Lock()
 	defer r.keysMu.Unlock()
 	if s, ok := r.keys[string(key)]; ok {
 		return s
 	}
-	if len(r.keys) >= mostKeys {
+	if len(r.keys) >= maxInternedKeys {
 		clear(r.keys)
 	}
 	s := string(key)

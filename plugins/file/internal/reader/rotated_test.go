@@ -52,7 +52,7 @@ func TestRotatedFilesThatCannotBeRead(t *testing.T) {
 		for _, tt := range tests {
 			t.Run(kind.name+"/"+tt.name, func(t *testing.T) {
 				path := rotations(t)
-				bad := segment.Rotated(path, tt.bad)
+				bad := segment.RotatedPath(path, tt.bad)
 				if err := os.WriteFile(bad, []byte(kind.bytes), 0o600); err != nil {
 					t.Fatal(err)
 				}
@@ -80,7 +80,7 @@ func TestAllRotatedFilesRemoved(t *testing.T) {
 	slow := cursor(t, r, "orders", Start{}, false)
 	cursor(t, r, "orders", Start{Kind: End}, false)
 	for number := range uint64(2) {
-		if err := os.Remove(segment.Rotated(path, number+1)); err != nil {
+		if err := os.Remove(segment.RotatedPath(path, number+1)); err != nil {
 			t.Fatal(err)
 		}
 	}

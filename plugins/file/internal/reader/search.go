@@ -12,32 +12,33 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// search looks for the first record that is wanted through the segments of a
-// path, the newest first, for positions as a rule are recent.
+// search finds a start position across the segments of a stream. It visits the newest
+// first, because most positions are recent.
 type search struct {
 	r     *Reader
-	found beginning // the oldest hit so far
-	end   beginning // behind what the active file had when it was searched
-	// passed are files older than the hit that cannot be read.
-	passed []*Problem
+	match startPoint // the oldest match so far
+	end   startPoint // the end of the active file, used if nothing matches
+	// skipped lists the unreadable segments older than the match.
+	skipped []*Problem
 }
 
-// look is how one segment is searched. It reports whether older ones cannot
-// have what is wanted.
-type look func(s *source, size int64) (index.Found, bool, error)
+// searchFunc searches one segment. Its boolean result reports that older segments need
+// no search.
+type searchFunc func(s *source, size int64) (index.SearchResult, bool, error)
 
-// run searches until look says it is enough.
-func (h *search) run(look look) error {
-	s, err := h.r.active()
+// run calls find for each segment, newest first, until find reports that the search is
+// complete.
+func (sr *search) run(find searchFunc) error {
+	s, err := sr.r.openActive()
 	if err != nil {
 		return err
 	}
-	number := h.r.number(s)
-	enough, err := h.visit(s, look)
+	number := sr.r.segmentNumber(s)
+	enough, err := sr.visit(s, find)
 	if enough || err != nil {
 		return err
 	}
-	list, err := segment.List(h.r.path)
+	list, err := segment.List(sr.r.path)
 	if err != nil {
 		return err
 	}
@@ -45,91 +46,92 @@ func (h *search) run(look look) error {
 		if list[i].Number >= number {
 			continue
 		}
-		s, err := h.r.join(list[i])
+		s, err := sr.r.acquire(list[i])
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // removed, and so are those before it
+			return nil // this segment and all older ones were removed
 		}
-		if p := unreadable(list[i], err); p != nil {
-			h.passed = append(h.passed, p)
+		if p := unreadableProblem(list[i], err); p != nil {
+			sr.skipped = append(sr.skipped, p)
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		if enough, err = h.visit(s, look); err != nil {
+		if enough, err = sr.visit(s, find); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// visit searches one segment and keeps its part in it where it is needed.
-func (h *search) visit(s *source, look look) (bool, error) {
-	defer h.r.leave(s)
-	size, change, err := s.examine()
+// visit searches s and releases the caller's reference. It keeps its own reference if s
+// becomes sr.match or sr.end.
+func (sr *search) visit(s *source, find searchFunc) (bool, error) {
+	defer sr.r.release(s)
+	size, change, err := s.stat()
 	if err != nil {
 		return false, err
 	}
 	if change != nil {
 		return false, &Problem{Kind: change.kind, Path: s.file.Path, Reason: change.reason}
 	}
-	var found index.Found
+	var found index.SearchResult
 	var enough bool
-	err = s.steady(size, func(size int64) error {
-		found, enough, err = look(s, size)
+	err = s.retryIfShrunk(size, func(size int64) error {
+		found, enough, err = find(s, size)
 		return err
 	})
 	if err != nil {
 		return false, fmt.Errorf("search %s: %w", s.file.Path, err)
 	}
-	keep := &h.found
+	keep := &sr.match
 	if !found.OK {
-		if keep = &h.end; keep.src != nil {
+		if keep = &sr.end; keep.src != nil {
 			return enough, nil
 		}
 	} else {
-		h.passed = nil // the cursor comes to them
+		sr.skipped = nil // the cursor will reach and report the newer segments itself
 	}
-	h.drop(keep)
-	h.r.share(s)
-	*keep = beginning{src: s, off: found.Offset}
+	sr.release(keep)
+	sr.r.retain(s)
+	*keep = startPoint{src: s, off: found.Offset}
 	return enough, nil
 }
 
-// drop gives up a part that is not needed.
-func (h *search) drop(b *beginning) {
+// release drops b's source reference, if any, and clears b.
+func (sr *search) release(b *startPoint) {
 	if b.src != nil {
-		h.r.leave(b.src)
-		*b = beginning{}
+		sr.r.release(b.src)
+		*b = startPoint{}
 	}
 }
 
-// share takes one more part in a source.
-func (r *Reader) share(s *source) {
+// retain adds a reference to s.
+func (r *Reader) retain(s *source) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.refs++
 }
 
-// sequence begins at the first record of a key with a sequence or a later one.
-func (r *Reader) sequence(m Match, seq uint64) (beginning, error) {
+// findSequence locates the key's first record with a sequence of at least seq.
+func (r *Reader) findSequence(m Match, seq uint64) (startPoint, error) {
 	switch {
 	case !m.Exact():
-		return beginning{}, &PositionError{Path: r.path, Key: m.String(), Sequence: seq, Reason: "sequences are counted per key: name one key, or start at a time"}
+		return startPoint{}, &PositionError{Path: r.path, Key: m.String(), Sequence: seq, Reason: "sequences are counted per key: name one key, or start at a time"}
 	case seq <= 1:
-		return r.find(m, Start{})
+		return r.findStart(m, Start{})
 	}
 	var last uint64
-	h := &search{r: r}
-	err := h.run(func(s *source, size int64) (index.Found, bool, error) {
-		found, err := index.Sequence(s.file, size, s.header, m.text, seq)
+	sr := &search{r: r}
+	err := sr.run(func(s *source, size int64) (index.SearchResult, bool, error) {
+		found, err := index.FindSequence(s.file, size, s.header, m.text, seq)
 		if err != nil || !found.OK {
 			last = max(last, found.Last)
 			return found, found.Last > 0, err
 		}
 		return found, found.Sequence == seq, nil
 	})
-	return h.beginning(err, filter{sequence: seq}, func() error {
+	return sr.result(err, startFilter{sequence: seq}, func() error {
 		if seq == last+1 {
 			return nil
 		}
@@ -137,39 +139,40 @@ func (r *Reader) sequence(m Match, seq uint64) (beginning, error) {
 	})
 }
 
-// time begins at the first record later than a time.
-func (r *Reader) time(m Match, ms int64) (beginning, error) {
-	h := &search{r: r}
-	err := h.run(func(s *source, size int64) (index.Found, bool, error) {
-		found, err := index.Time(s.file, size, s.header, func(key []byte) bool { return m.Has(string(key)) }, ms)
+// findTime locates the first matching record later than ms.
+func (r *Reader) findTime(m Match, ms int64) (startPoint, error) {
+	sr := &search{r: r}
+	err := sr.run(func(s *source, size int64) (index.SearchResult, bool, error) {
+		found, err := index.FindTime(s.file, size, s.header, func(key []byte) bool { return m.Has(string(key)) }, ms)
 		return found, s.header.Created <= ms, err
 	})
-	return h.beginning(err, filter{time: ms, timed: true}, func() error { return nil })
+	return sr.result(err, startFilter{time: ms, timed: true}, func() error { return nil })
 }
 
-// beginning returns what was found, else the end if that may be waited at.
-func (h *search) beginning(err error, from filter, beyond func() error) (beginning, error) {
-	if err == nil && h.found.src == nil {
-		err = beyond()
+// result returns the match. Without a match it returns the end of the stream, unless
+// checkPastEnd returns an error.
+func (sr *search) result(err error, from startFilter, checkPastEnd func() error) (startPoint, error) {
+	if err == nil && sr.match.src == nil {
+		err = checkPastEnd()
 	}
 	if err != nil {
-		h.drop(&h.found)
-		h.drop(&h.end)
-		return beginning{}, err
+		sr.release(&sr.match)
+		sr.release(&sr.end)
+		return startPoint{}, err
 	}
-	b := h.found
+	b := sr.match
 	if b.src != nil {
-		h.drop(&h.end)
+		sr.release(&sr.end)
 	} else {
-		b = h.end
-		f, err := h.r.at(context.Background(), b.src, b.off, anew)
+		b = sr.end
+		f, err := sr.r.probe(context.Background(), b.src, b.off, forceRead)
 		if err != nil {
-			h.r.leave(b.src)
-			return beginning{}, err
+			sr.r.release(b.src)
+			return startPoint{}, err
 		}
-		// It ends nothing, as with a start at the end.
-		b.mark = f.standing == marked
+		// As with the End start, an existing end mark does not end the cursor.
+		b.atEndMark = f.kind == foundEndMark
 	}
-	b.from, b.problems = from, h.passed
+	b.filter, b.problems = from, sr.skipped
 	return b, nil
 }

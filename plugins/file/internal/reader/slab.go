@@ -4,23 +4,23 @@ package reader
 
 import "sync"
 
-// Small pieces, which tails are read in, share slabs. What stands in a slab is
-// not written again, for payloads handed out may be kept.
+// Small reads, typical of live cursors, share slabs. Used slab space is never
+// overwritten, because callers can retain payloads.
 const (
-	slabSize = 64 << 10
-	slabMost = slabSize / 4 // larger pieces have memory of their own
+	slabSize     = 64 << 10
+	maxSlabAlloc = slabSize / 4 // larger buffers are allocated separately
 )
 
-// slab gives out memory for small pieces.
+// slab is a bump allocator for small read buffers.
 type slab struct {
 	mu   sync.Mutex
 	buf  []byte
 	used int
 }
 
-// take returns n bytes that nobody else has.
-func (s *slab) take(n int) []byte {
-	if n > slabMost {
+// alloc returns an unused buffer of n bytes.
+func (s *slab) alloc(n int) []byte {
+	if n > maxSlabAlloc {
 		return make([]byte, n)
 	}
 	s.mu.Lock()
@@ -32,12 +32,12 @@ func (s *slab) take(n int) []byte {
 	return s.buf[s.used-n : s.used : s.used]
 }
 
-// trim returns the first n bytes of what take gave, and how much memory they
-// keep. It takes the rest back if nothing was taken since.
-func (s *slab) trim(b []byte, n int) (kept []byte, held int) {
+// trim shortens a buffer from alloc to n bytes, and returns how much memory it still
+// pins. If b was the latest allocation, the rest goes back to the slab.
+func (s *slab) trim(b []byte, n int) (kept []byte, retained int) {
 	b = b[:cap(b)]
 	kept = b[:n:n]
-	if len(b) > slabMost || n == len(b) {
+	if len(b) > maxSlabAlloc || n == len(b) {
 		return kept, len(b)
 	}
 	s.mu.Lock()

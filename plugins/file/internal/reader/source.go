@@ -13,43 +13,45 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// anchorSize is how many bytes of the last record read are compared with what
-// stands there later: its time is among them.
+// anchorSize is the maximum length of an anchor. It covers the timestamp of a record
+// with a typical key.
 const anchorSize = 96
 
-// source is an open segment, shared by the cursors that stand in it.
+// source is an open segment, shared by the cursors that read it.
 type source struct {
-	r      *Reader
-	file   *segment.File
-	header format.Header
-	raw    [format.HeaderSize]byte
+	r         *Reader
+	file      *segment.File
+	header    format.Header
+	rawHeader [format.HeaderSize]byte
 
 	// Guarded by Reader.mu.
 	refs   int
-	number uint64 // of the segment, when it was last opened
+	number uint64 // segment number when last acquired
 
 	// Guarded by cache.mu.
-	chunks  []*chunk // by place
-	flights map[int64]*flight
-	size    int64  // of the file at the last look
-	memo    found  // the last look behind which nothing was
-	sealed  bool   // nobody writes it any more: it is not the active one
-	missing bool   // nor is there another one
-	checked uint64 // generation up to which both were looked up, plus one
+	chunks     []*chunk // sorted by offset
+	reads      map[int64]*sharedRead
+	size       int64       // file size at the last probe
+	lastProbe  probeResult // the latest result without a chunk, usually the end of the file
+	sealed     bool        // no longer the active file, so it cannot grow
+	missing    bool        // the path has no active file
+	checkedGen uint64      // 1 + the generation in which sealed and missing were last checked
 
-	mu      sync.Mutex
-	anchor  anchor
-	pending pending
-	wary    int // how often the size of chunks is halved
+	mu        sync.Mutex
+	anchor    anchor
+	partial   partialRecord
+	readShift int // number of times the read size is halved
 }
 
-// anchor is how the furthest record that was read begins.
+// anchor holds the first bytes of the furthest record read. Comparing them with the
+// file detects a rewrite.
 type anchor struct {
 	off  int64
 	head []byte
 }
 
-// key tells sources apart. A file rewritten in place is another one.
+// sourceKey identifies a source. It includes the creation time, so a file rewritten in
+// place gets a new key.
 type sourceKey struct {
 	id      segment.ID
 	created int64
@@ -57,28 +59,28 @@ type sourceKey struct {
 
 func (s *source) key() sourceKey { return sourceKey{s.file.ID, s.header.Created} }
 
-// newSource takes over an open file.
+// newSource wraps an open segment and reads its header.
 func newSource(r *Reader, f *segment.File) (*source, error) {
-	s := &source{r: r, file: f, flights: make(map[int64]*flight), sealed: !f.Active, number: f.Number}
-	if err := s.readFull(s.raw[:], 0); err != nil {
+	s := &source{r: r, file: f, reads: make(map[int64]*sharedRead), sealed: !f.Active, number: f.Number}
+	if err := s.readFull(s.rawHeader[:], 0); err != nil {
 		return nil, err
 	}
 	var err error
-	if s.header, err = format.ParseHeader(s.raw[:]); err != nil {
-		return nil, segment.NewKindError(f.Path, err, true)
+	if s.header, err = format.ParseHeader(s.rawHeader[:]); err != nil {
+		return nil, segment.NewNotStreamError(f.Path, err, true)
 	}
 	return s, nil
 }
 
-// change says that a file is not what it was.
+// change describes how a file was truncated or rewritten.
 type change struct {
 	kind   Kind
 	reason string
 }
 
-// examine returns the size of the file, and a change that makes what was read
-// of it worthless.
-func (s *source) examine() (int64, *change, error) {
+// stat returns the file size. It also returns a change if the header or the anchor no
+// longer matches, which invalidates the cached chunks.
+func (s *source) stat() (int64, *change, error) {
 	info, err := s.file.Stat()
 	if err != nil {
 		return 0, nil, fmt.Errorf("stat %s: %w", s.file.Path, err)
@@ -91,12 +93,12 @@ func (s *source) examine() (int64, *change, error) {
 	if err := s.readFull(raw[:], 0); err != nil {
 		return 0, nil, err
 	}
-	if raw != s.raw {
+	if raw != s.rawHeader {
 		return size, &change{Replaced, "the file was rewritten: it has another header"}, nil
 	}
 	s.mu.Lock()
-	var held [anchorSize]byte
-	a := anchor{s.anchor.off, append(held[:0], s.anchor.head...)}
+	var anchorBuf [anchorSize]byte
+	a := anchor{s.anchor.off, append(anchorBuf[:0], s.anchor.head...)}
 	s.mu.Unlock()
 	if len(a.head) == 0 || size < a.off+int64(len(a.head)) {
 		return size, nil, nil
@@ -111,7 +113,8 @@ func (s *source) examine() (int64, *change, error) {
 	return size, nil, nil
 }
 
-// readFull fills b. A file that ends earlier leaves zeros, which fit nothing.
+// readFull fills b from off. It pads with zeros past the end of the file, which makes
+// later comparisons fail.
 func (s *source) readFull(b []byte, off int64) error {
 	n, err := s.file.ReadAt(b, off)
 	clear(b[n:])
@@ -121,8 +124,9 @@ func (s *source) readFull(b []byte, off int64) error {
 	return nil
 }
 
-// hold remembers the last record of a chunk, if none behind it is.
-func (s *source) hold(c *chunk) {
+// updateAnchor moves the anchor to the last record of c, unless the anchor is already
+// further on.
+func (s *source) updateAnchor(c *chunk) {
 	if len(c.entries) == 0 {
 		return
 	}
@@ -135,43 +139,43 @@ func (s *source) hold(c *chunk) {
 	}
 }
 
-// pending is a record in the making: it is not read again before there is
-// enough of it, or its head has changed.
-type pending struct {
+// partialRecord remembers a large incomplete record. The source does not reread it
+// until the file size reaches until or the record's head changes.
+type partialRecord struct {
 	off, until int64
 	head       []byte
 	problem    *Problem
 }
 
-// leastPending is from which size on a record in the making is remembered, and
-// headPending how much of it is compared.
+// An incomplete record is remembered once minPartialSize bytes of it exist. Its first
+// partialHeadSize bytes are compared to detect changes.
 const (
-	leastPending = 4 << 10
-	headPending  = 512
+	minPartialSize  = 4 << 10
+	partialHeadSize = 512
 )
 
-// awaited returns what is known of a record in the making at off that cannot
-// be complete yet.
-func (s *source) awaited(off, size int64) *Problem {
+// stillPartial returns the remembered problem if the record at off is unchanged and
+// cannot be complete yet. Otherwise it returns nil.
+func (s *source) stillPartial(off, size int64) *Problem {
 	s.mu.Lock()
-	p := s.pending
+	p := s.partial
 	s.mu.Unlock()
 	if p.head == nil || p.off != off || size >= p.until || size-off < int64(len(p.head)) {
 		return nil
 	}
-	var now [headPending]byte
+	var now [partialHeadSize]byte
 	if err := s.readFull(now[:], off); err == nil && bytes.Equal(now[:], p.head) {
 		return p.problem
 	}
 	return nil
 }
 
-// await remembers a record in the making of which buf is the beginning.
-func (s *source) await(off, until int64, buf []byte, problem *Problem) {
-	if len(buf) < leastPending {
+// rememberPartial remembers the incomplete record at off, whose first bytes are buf.
+func (s *source) rememberPartial(off, until int64, buf []byte, problem *Problem) {
+	if len(buf) < minPartialSize {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending = pending{off: off, until: until, head: bytes.Clone(buf[:headPending]), problem: problem}
+	s.partial = partialRecord{off: off, until: until, head: bytes.Clone(buf[:partialHeadSize]), problem: problem}
 }

@@ -8,32 +8,32 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// A file that one cursor alone reads is not worth keeping in the cache, and what
-// nobody kept of it is memory to read on into: it is near, and needs neither be
-// cleared nor collected.
+// With a single cursor, caching consumed chunks has no benefit. Their buffers are
+// recycled instead, once all payloads are released. A recycled buffer is likely to be
+// in the CPU cache, and needs no zeroing or garbage collection.
 
-// mostSpare is how many chunks' memory waits to be used again.
-const mostSpare = 4
+// maxSpare is the maximum number of recycled buffers kept.
+const maxSpare = 4
 
-// Loan is the payloads of a batch in the hands of others. The zero value is
-// none.
+// Loan keeps the payloads of one batch valid until Release. The zero value is an empty
+// loan.
 type Loan struct {
 	r      *Reader
 	chunks []*chunk
 }
 
-// Lend leaves the payloads of the last batch to l, whose last ones are spent,
-// instead of keeping them for good.
+// Lend transfers the last batch's payloads to l, so that they can be released after
+// later calls to Next. l must be empty or released.
 func (c *Cursor) Lend(l *Loan) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.r = c.r
-	l.chunks, c.given = append(l.chunks[:0], c.given...), c.given[:0]
+	l.chunks, c.borrowed = append(l.chunks[:0], c.borrowed...), c.borrowed[:0]
 }
 
-// Spent says that nothing of the payloads is kept any more. It may be called
-// beside anything that the cursor does, and behind its end.
-func (l *Loan) Spent() {
+// Release allows the payloads' memory to be recycled. It is safe to call concurrently
+// with the cursor's methods, and after the cursor is closed.
+func (l *Loan) Release() {
 	if len(l.chunks) == 0 {
 		return
 	}
@@ -41,66 +41,66 @@ func (l *Loan) Spent() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, ch := range l.chunks {
-		ch.holds.Add(-1)
-		k.reuse(ch)
+		ch.loans.Add(-1)
+		k.recycle(ch)
 	}
 	clear(l.chunks)
 	l.chunks = l.chunks[:0]
 }
 
-// Spent says that nothing of the payloads of the last batch is kept.
-func (c *Cursor) Spent() {
+// ReleaseBatch allows the memory of the last batch's payloads to be recycled.
+func (c *Cursor) ReleaseBatch() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, ch := range c.given {
-		ch.holds.Add(-1)
+	for _, ch := range c.borrowed {
+		ch.loans.Add(-1)
 	}
-	clear(c.given)
-	c.given = c.given[:0]
+	clear(c.borrowed)
+	c.borrowed = c.borrowed[:0]
 }
 
-// forget lets go of the last batch and of the chunks that were passed with it.
-func (c *Cursor) forget() {
-	clear(c.given) // not spent: their memory is kept for good
-	c.given = c.given[:0]
-	for _, ch := range c.passed {
-		c.r.passed(ch)
+// dropLastBatch forgets the last batch and evicts the chunks that it consumed.
+func (c *Cursor) dropLastBatch() {
+	clear(c.borrowed) // never released, so these buffers are left to the garbage collector
+	c.borrowed = c.borrowed[:0]
+	for _, ch := range c.consumed {
+		c.r.evictConsumed(ch)
 	}
-	clear(c.passed)
-	c.passed = c.passed[:0]
+	clear(c.consumed)
+	c.consumed = c.consumed[:0]
 }
 
-// passed lets go of a chunk that a cursor has passed, if there is no other one.
-// Cursors are counted before they take payloads out of the cache, and until they
-// are closed.
-func (r *Reader) passed(ch *chunk) {
+// evictConsumed evicts a fully read chunk, unless another cursor is open. The check is
+// safe because cursorCount includes a cursor from before its first read until Close.
+func (r *Reader) evictConsumed(ch *chunk) {
 	k := &r.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	i, ok := slices.BinarySearchFunc(ch.src.chunks, ch.off, compareChunk)
-	if !ok || ch.src.chunks[i] != ch || r.reading.Load() > 1 {
+	if !ok || ch.src.chunks[i] != ch || r.cursorCount.Load() > 1 {
 		return
 	}
 	k.remove(ch)
-	ch.passed = true
-	k.reuse(ch)
+	ch.evicted = true
+	k.recycle(ch)
 }
 
-// reuse keeps the memory of a chunk that nobody has any more; k.mu is held.
-func (k *cache) reuse(ch *chunk) {
-	if !ch.passed || ch.memory == nil || ch.shared || ch.holds.Load() > 0 {
+// recycle moves the buffer of an evicted, unreferenced chunk to the spare list. The
+// caller holds c.mu.
+func (c *cache) recycle(ch *chunk) {
+	if !ch.evicted || ch.memory == nil || ch.escaped || ch.loans.Load() > 0 {
 		return
 	}
 	poison.Bytes(ch.memory)
-	if len(k.spare) < mostSpare {
-		k.spare = append(k.spare, ch.memory)
+	if len(c.spare) < maxSpare {
+		c.spare = append(c.spare, ch.memory)
 	}
 	ch.memory, ch.buf = nil, nil
 }
 
-// memory returns n bytes to read into, which nobody else has.
-func (r *Reader) memory(n int) []byte {
-	if n == r.chunk && n > slabMost {
+// allocBuffer returns an unused buffer of n bytes, recycled if possible.
+func (r *Reader) allocBuffer(n int) []byte {
+	if n == r.chunk && n > maxSlabAlloc {
 		k := &r.cache
 		k.mu.Lock()
 		defer k.mu.Unlock()
@@ -111,5 +111,5 @@ func (r *Reader) memory(n int) []byte {
 			return b
 		}
 	}
-	return r.slab.take(n)
+	return r.slab.alloc(n)
 }

@@ -30,7 +30,7 @@ func TestSpentMemoryIsUsedAgain(t *testing.T) {
 				}
 				tasks.Wait()
 			}
-			if n := r.reading.Load(); n != 0 {
+			if n := r.cursorCount.Load(); n != 0 {
 				t.Errorf("%d cursors are counted after all were closed", n)
 			}
 			if cursors == 1 && len(r.cache.spare) == 0 {
@@ -64,9 +64,9 @@ func spend(t *testing.T, r *Reader, n, size, kind int) {
 				return
 			}
 			kept = append(kept, rec)
-			c.Spent()
+			c.ReleaseBatch()
 		default:
-			c.Spent()
+			c.ReleaseBatch()
 		}
 		if b.CaughtUp {
 			break

@@ -14,21 +14,21 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// Cursor returns a cursor that delivers what matches from a start on. A replay
-// ends with what there is, a live cursor goes on. A position beyond the end is
-// a *[PositionError].
+// Cursor opens a cursor for the keys of m, positioned at s. A replay stops at the end
+// of the stream, and a live cursor waits for new records. A start past the end is a
+// *[PositionError].
 func (r *Reader) Cursor(m Match, s Start, replay bool) (*Cursor, error) {
 	c := &Cursor{r: r, match: m, replay: replay, closed: make(chan struct{})}
-	at, err := r.find(m, s)
+	at, err := r.findStart(m, s)
 	if err != nil {
 		return nil, err
 	}
-	c.begin(at)
+	c.startAt(at)
 	r.mu.Lock()
 	closed := r.closed
 	if !closed {
 		r.cursors[c] = struct{}{}
-		r.reading.Add(1)
+		r.cursorCount.Add(1)
 	}
 	r.mu.Unlock()
 	if closed {
@@ -38,76 +38,76 @@ func (r *Reader) Cursor(m Match, s Start, replay bool) (*Cursor, error) {
 	return c, nil
 }
 
-// Seek puts the cursor at another start; a replay that has caught up reads
-// again. Where that is refused the cursor stays where it was.
+// Seek moves the cursor to s and resumes a replay that has caught up. On error the
+// cursor does not move.
 func (c *Cursor) Seek(ctx context.Context, s Start) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.usable(ctx); err != nil {
+	if err := c.checkOpen(ctx); err != nil {
 		return err
 	}
-	at, err := c.r.find(c.match, s)
+	at, err := c.r.findStart(c.match, s)
 	if err != nil {
 		return err
 	}
-	c.begin(at)
+	c.startAt(at)
 	return nil
 }
 
-// beginning is where a start is: a boundary in a source that the holder has a
-// part in.
-type beginning struct {
-	src      *source
-	off      int64
-	from     filter
-	mark     bool       // an end mark stands there and ends nothing
-	problems []*Problem // to be told first
+// startPoint is a resolved Start: a record boundary in a source. It owns a reference to
+// the source.
+type startPoint struct {
+	src       *source
+	off       int64
+	filter    startFilter
+	atEndMark bool       // an end mark is at off, and must not end the cursor
+	problems  []*Problem // reported before any records
 }
 
-// begin puts the cursor at a beginning.
-func (c *Cursor) begin(b beginning) {
-	c.stand(b.src, b.off)
-	c.from, c.quiet, c.pending, c.unrest = b.from, false, b.problems, unrest{}
-	if b.mark {
-		c.ended = b.off
+// startAt moves the cursor to b and takes over its source reference.
+func (c *Cursor) startAt(b startPoint) {
+	c.moveTo(b.src, b.off)
+	c.filter, c.paused, c.pending, c.tailWait = b.filter, false, b.problems, tailWait{}
+	if b.atEndMark {
+		c.reportedEnd = b.off
 	}
 }
 
-// find finds out where a start is.
-func (r *Reader) find(m Match, s Start) (beginning, error) {
+// findStart resolves a Start.
+func (r *Reader) findStart(m Match, s Start) (startPoint, error) {
 	switch s.Kind {
 	case Beginning:
-		return r.oldest()
+		return r.findOldest()
 	case End:
-		return r.newest()
+		return r.findEnd()
 	case Sequence:
-		return r.sequence(m, s.Sequence)
+		return r.findSequence(m, s.Sequence)
 	case Time:
-		return r.time(m, s.Time)
+		return r.findTime(m, s.Time)
 	case At:
-		return r.place(m, s.At)
+		return r.findPlace(m, s.At)
 	}
-	return beginning{}, fmt.Errorf("start of kind %d", s.Kind)
+	return startPoint{}, fmt.Errorf("start of kind %d", s.Kind)
 }
 
-// oldest begins with the first segment there is that can be read.
-func (r *Reader) oldest() (beginning, error) {
+// findOldest returns the start of the oldest readable segment.
+func (r *Reader) findOldest() (startPoint, error) {
 	for {
-		b := beginning{off: format.HeaderSize}
+		b := startPoint{off: format.HeaderSize}
 		list, err := segment.List(r.path)
 		if err != nil {
 			return b, err
 		}
 		for len(list) > 0 && !list[0].Active {
-			b.src, err = r.join(list[0])
-			p := unreadable(list[0], err)
+			b.src, err = r.acquire(list[0])
+			p := unreadableProblem(list[0], err)
 			if p == nil {
 				break
 			}
 			b.problems, list = append(b.problems, p), list[1:]
 		}
 		if len(list) == 0 || list[0].Active {
-			b.src, err = r.active()
+			b.src, err = r.openActive()
 			return b, err
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -116,34 +116,34 @@ func (r *Reader) oldest() (beginning, error) {
 	}
 }
 
-// newest begins behind all that stands in the active file.
-func (r *Reader) newest() (beginning, error) {
-	s, err := r.active()
+// findEnd returns the current end of the active file.
+func (r *Reader) findEnd() (startPoint, error) {
+	s, err := r.openActive()
 	if err != nil {
-		return beginning{}, err
+		return startPoint{}, err
 	}
-	off, err := r.known(s)
+	off, err := r.boundaryNearEnd(s)
 	if err != nil {
-		r.leave(s)
-		return beginning{}, err
+		r.release(s)
+		return startPoint{}, err
 	}
-	return r.behind(s, off)
+	return r.skipToEnd(s, off)
 }
 
-// known returns a boundary near the end of a file.
-func (r *Reader) known(s *source) (int64, error) {
-	size, change, err := s.examine()
+// boundaryNearEnd returns a record boundary near the end of s.
+func (r *Reader) boundaryNearEnd(s *source) (int64, error) {
+	size, change, err := s.stat()
 	if err != nil || change != nil {
 		return format.HeaderSize, err
 	}
 	r.cache.mu.Lock()
-	m := s.memo
+	m := s.lastProbe
 	r.cache.mu.Unlock()
-	if near := size - m.off; m.standing != something && m.standing != changed && 0 <= near && near <= int64(s.header.Interval) {
+	if near := size - m.off; m.kind != foundChunk && m.kind != foundChange && 0 <= near && near <= int64(s.header.Interval) {
 		return m.off, nil
 	}
 	var t *index.Tail
-	err = s.steady(size, func(size int64) error {
+	err = s.retryIfShrunk(size, func(size int64) error {
 		t, err = index.FindTail(s.file, size, s.header)
 		return err
 	})
@@ -153,83 +153,82 @@ func (r *Reader) known(s *source) (int64, error) {
 	return t.End, nil
 }
 
-// steady calls look with the size of a file, again if that has become less
-// meanwhile: a writer that starts cuts off what the one before it left.
-func (s *source) steady(size int64, look func(size int64) error) error {
-	err := look(size)
+// retryIfShrunk calls read with the file size, and retries if the file shrank
+// meanwhile. That happens when a new writer truncates a torn record.
+func (s *source) retryIfShrunk(size int64, read func(size int64) error) error {
+	err := read(size)
 	for errors.Is(err, io.ErrUnexpectedEOF) {
-		now, change, examined := s.examine()
-		if examined != nil || change != nil || now >= size {
+		now, change, statErr := s.stat()
+		if statErr != nil || change != nil || now >= size {
 			return err
 		}
 		size = now
-		err = look(size)
+		err = read(size)
 	}
 	return err
 }
 
-// behind begins behind what stands in a source now, going there from a
-// boundary. An end mark there does not end the cursor, and a record in the
-// making is its first.
-func (r *Reader) behind(s *source, off int64) (beginning, error) {
+// skipToEnd reads from the record boundary off to the current end of s. A final end
+// mark will not end the cursor, and an incomplete record will be its first record. On
+// error it releases s.
+func (r *Reader) skipToEnd(s *source, off int64) (startPoint, error) {
 	for {
-		f, err := r.at(context.Background(), s, off, anew)
+		f, err := r.probe(context.Background(), s, off, forceRead)
 		if err != nil {
-			r.leave(s)
-			return beginning{}, err
+			r.release(s)
+			return startPoint{}, err
 		}
 		if f.chunk != nil {
 			off = f.chunk.next
 			continue
 		}
-		b := beginning{src: s, off: off, mark: f.standing == marked}
-		if f.standing == damaged {
-			b.from = filter{floor: f.size, created: s.header.Created}
+		b := startPoint{src: s, off: off, atEndMark: f.kind == foundEndMark}
+		if f.kind == foundDamage {
+			b.filter = startFilter{minOffset: f.size, created: s.header.Created}
 		}
 		return b, nil
 	}
 }
 
-// place begins at a place, or with the first record behind it where none
-// begins there.
-func (r *Reader) place(m Match, p Place) (beginning, error) {
-	s, err := r.created(p.Created)
+// findPlace returns the first record boundary at or after p.
+func (r *Reader) findPlace(m Match, p Place) (startPoint, error) {
+	s, err := r.openByCreated(p.Created)
 	if err != nil {
-		return beginning{}, err
+		return startPoint{}, err
 	}
-	b, err := r.aligned(m, s, max(p.Offset, format.HeaderSize))
+	b, err := r.alignToRecord(m, s, max(p.Offset, format.HeaderSize))
 	if err != nil {
-		r.leave(s)
+		r.release(s)
 	}
 	return b, err
 }
 
-func (r *Reader) aligned(m Match, s *source, off int64) (beginning, error) {
-	size, _, err := s.examine()
+func (r *Reader) alignToRecord(m Match, s *source, off int64) (startPoint, error) {
+	size, _, err := s.stat()
 	if err != nil {
-		return beginning{}, err
+		return startPoint{}, err
 	}
 	if size < off {
-		return beginning{}, &PositionError{Path: s.file.Path, Key: m.String(), Offset: off, Size: size}
+		return startPoint{}, &PositionError{Path: s.file.Path, Key: m.String(), Offset: off, Size: size}
 	}
-	b := beginning{src: s, off: off}
-	f, err := r.at(context.Background(), s, off, anew)
-	if err != nil || f.standing != damaged && (f.chunk == nil || f.chunk.off != off || len(f.chunk.flaws) == 0 || f.chunk.flaws[0].at > 0) {
+	b := startPoint{src: s, off: off}
+	f, err := r.probe(context.Background(), s, off, forceRead)
+	if err != nil || f.kind != foundDamage && (f.chunk == nil || f.chunk.off != off || len(f.chunk.damaged) == 0 || f.chunk.damaged[0].at > 0) {
 		return b, err
 	}
 	t, err := index.FindTail(s.file, off, s.header)
 	if err != nil {
-		return beginning{}, fmt.Errorf("find the record at offset %d of %s: %w", off, s.file.Path, err)
+		return startPoint{}, fmt.Errorf("find the record at offset %d of %s: %w", off, s.file.Path, err)
 	}
 	if t.End < off && t.Damage == nil {
-		b.off, b.from = t.End, filter{floor: off, created: s.header.Created}
+		b.off, b.filter = t.End, startFilter{minOffset: off, created: s.header.Created}
 	}
 	return b, nil
 }
 
-// created joins the segment created then. A segment that is not there any more
-// is a *Problem.
-func (r *Reader) created(at int64) (*source, error) {
+// openByCreated acquires the segment with the given creation time. It returns a
+// *Problem if that segment no longer exists.
+func (r *Reader) openByCreated(at int64) (*source, error) {
 	r.mu.Lock()
 	for key, s := range r.sources {
 		if key.created == at {
@@ -244,9 +243,9 @@ func (r *Reader) created(at int64) (*source, error) {
 		return nil, err
 	}
 	for i := len(list) - 1; i >= 0; i-- {
-		s, err := r.join(list[i])
+		s, err := r.acquire(list[i])
 		switch {
-		case err != nil && errors.Is(err, fs.ErrNotExist), unreadable(list[i], err) != nil:
+		case err != nil && errors.Is(err, fs.ErrNotExist), unreadableProblem(list[i], err) != nil:
 			continue
 		case err != nil:
 			return nil, err
@@ -254,7 +253,7 @@ func (r *Reader) created(at int64) (*source, error) {
 			return s, nil
 		}
 		older := s.header.Created < at
-		r.leave(s)
+		r.release(s)
 		if older {
 			break
 		}

@@ -22,7 +22,7 @@ func positions(t *testing.T, interval uint32, segments int) (string, *stream, []
 	for i := range 20 {
 		if i > 0 && i%(20/segments) == 0 && i/(20/segments) < segments {
 			s.write(t, path)
-			if err := os.Rename(path, segment.Rotated(path, uint64(i/(20/segments)))); err != nil {
+			if err := os.Rename(path, segment.RotatedPath(path, uint64(i/(20/segments)))); err != nil {
 				t.Fatal(err)
 			}
 			n := newStream(interval, s.now+1)
@@ -290,7 +290,7 @@ func TestNewRefuses(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, 200), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := New(path, Options{}); !errors.As(err, new(*segment.KindError)) {
+	if _, err := New(path, Options{}); !errors.As(err, new(*segment.NotStreamError)) {
 		t.Errorf("another kind of file: %v", err)
 	}
 	h := format.Header{Name: "orders.ss", Created: created, Interval: 1024}

@@ -60,7 +60,7 @@ func (s *stream) put(rec []byte, markers ...format.Marker) {
 	for started := false; len(rec) > 0; started = true {
 		room := interval - len(s.b)%interval
 		if room == interval {
-			b := format.Beacon{Markers: markers[:min(len(markers), format.Slots(s.header.Interval))]}
+			b := format.Beacon{Markers: markers[:min(len(markers), format.MarkerCapacity(s.header.Interval))]}
 			if started {
 				b.Remaining = uint32(len(rec))
 			}
@@ -176,7 +176,7 @@ func count(t testing.TB, c *Cursor, n int) got {
 // none fails if anything comes while the cursor is woken a few times.
 func none(t testing.TB, c *Cursor) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*settle)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*tailGrace)
 	defer cancel()
 	if b, err := c.Next(ctx, 1, 0); err == nil {
 		t.Fatalf("got %d records, problems %v, caught up %v, ended %v; want nothing", len(b.Records), b.Problems, b.CaughtUp, b.Ended)

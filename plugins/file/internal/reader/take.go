@@ -4,9 +4,10 @@ package reader
 
 import "math"
 
-// take moves the cursor over a chunk, or as far in it as the limits allow. A
-// problem ends the batch: what comes behind it is for the next one.
-func (c *Cursor) take(ch *chunk, l limits, b *Batch) {
+// readChunk adds the matching records of ch to b, up to the limits, and advances the
+// cursor. It stops after a damaged range, so that problems follow the records of their
+// batch.
+func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 	if l.records <= 0 {
 		l.records = math.MaxInt
 	}
@@ -14,13 +15,13 @@ func (c *Cursor) take(ch *chunk, l limits, b *Batch) {
 		l.bytes = math.MaxInt64
 	}
 	at := uint32(c.off - ch.off)
-	flaw, until := ch.flaw(at)
+	damage, until := ch.nextDamage(at)
 	before := len(b.Records)
-	defer func() { c.took(ch, len(b.Records)-before) }()
-	walk := c.walk(ch, at, until)
-	for i, ok := walk.next(); ok; i, ok = walk.next() {
+	defer func() { c.trackChunk(ch, len(b.Records)-before) }()
+	it := c.iterate(ch, at, until)
+	for i, ok := it.next(); ok; i, ok = it.next() {
 		e := &ch.entries[i]
-		if !c.from.passes(ch.src, ch.off, e) {
+		if !c.filter.passes(ch.src, ch.off, e) {
 			continue
 		}
 		b.Records = append(b.Records, ch.record(e))
@@ -31,116 +32,117 @@ func (c *Cursor) take(ch *chunk, l limits, b *Batch) {
 			return
 		}
 	}
-	if flaw == nil {
+	if damage == nil {
 		c.off = ch.next
 		return
 	}
-	c.off = ch.off + int64(flaw.end)
-	if flaw.end == 0 {
+	c.off = ch.off + int64(damage.end)
+	if damage.end == 0 {
 		c.off = ch.next
 	}
-	if p := flaw.problem; c.told != ch.off+int64(flaw.at) && (flaw.end == 0 || p.Key == "" || c.match.Has(p.Key)) {
+	if p := damage.problem; c.reportedDamage != ch.off+int64(damage.at) && (damage.end == 0 || p.Key == "" || c.match.Has(p.Key)) {
 		b.Problems = append(b.Problems, p)
 	}
 }
 
-// took takes note of a chunk that a batch has n records of.
-func (c *Cursor) took(ch *chunk, n int) {
+// trackChunk records that the batch borrows n payloads from ch, and whether the cursor
+// has consumed ch.
+func (c *Cursor) trackChunk(ch *chunk, n int) {
 	if n > 0 {
-		ch.holds.Add(1)
-		c.given = append(c.given, ch)
+		ch.loans.Add(1)
+		c.borrowed = append(c.borrowed, ch)
 	}
 	if c.off == ch.next {
-		c.passed = append(c.passed, ch)
+		c.consumed = append(c.consumed, ch)
 	}
 }
 
-// flaw returns the first flaw at or behind a place, and where it begins: the
-// entries before come first.
-func (c *chunk) flaw(at uint32) (*flaw, uint32) {
-	for i := range c.flaws {
-		if f := &c.flaws[i]; f.at >= at {
+// nextDamage returns the first damaged range at or after the relative offset at, and
+// its start. Without one it returns nil and math.MaxUint32.
+func (c *chunk) nextDamage(at uint32) (*damagedRange, uint32) {
+	for i := range c.damaged {
+		if f := &c.damaged[i]; f.at >= at {
 			return f, f.at
 		}
 	}
 	return nil, math.MaxUint32
 }
 
-// walk visits the entries of a chunk that match.
-type walk struct {
+// entryIter iterates over the matching entries of a chunk.
+type entryIter struct {
 	ch    *chunk
 	index int
-	until uint32 // place of the first entry not visited
-	exact bool   // by the links of one key
+	until uint32 // relative offset at which to stop
+	exact bool   // follow the entry.next links of a single key
 	done  bool
-	keys  []bool // that match; nil = all
+	keys  []bool // whether each key of the chunk matches; nil = all
 }
 
-// walk begins at the first entry at or behind a place.
-func (c *Cursor) walk(ch *chunk, at, until uint32) walk {
-	w := walk{ch: ch, until: until}
+// iterate returns an iterator over the matching entries that start in [at, until).
+func (c *Cursor) iterate(ch *chunk, at, until uint32) entryIter {
+	it := entryIter{ch: ch, until: until}
 	if c.match.Exact() {
-		key, ok := ch.key(c.match.text)
-		if w.exact, w.done = true, !ok; ok {
-			w.begin(key, at)
+		key, ok := ch.keyIndex(c.match.text)
+		if it.exact, it.done = true, !ok; ok {
+			it.seekKey(key, at)
 		}
-		return w
+		return it
 	}
 	if at > 0 {
-		w.index = ch.search(at)
+		it.index = ch.search(at)
 	}
 	all := true
-	c.keys = c.keys[:0]
+	c.keyMatches = c.keyMatches[:0]
 	for _, key := range ch.keys {
 		has := c.match.Has(key)
 		all = all && has
-		c.keys = append(c.keys, has)
+		c.keyMatches = append(c.keyMatches, has)
 	}
 	if !all {
-		w.keys = c.keys
+		it.keys = c.keyMatches
 	}
-	return w
+	return it
 }
 
-// begin goes to the first entry of a key at or behind a place.
-func (w *walk) begin(key, at uint32) {
-	entries := w.ch.entries
-	w.index = int(w.ch.firsts[key])
-	if entries[w.index].at >= at {
+// seekKey moves to the key's first entry at or after the relative offset at.
+func (it *entryIter) seekKey(key, at uint32) {
+	entries := it.ch.entries
+	it.index = int(it.ch.firsts[key])
+	if entries[it.index].at >= at {
 		return
 	}
-	for w.index = w.ch.search(at); w.index < len(entries); w.index++ {
-		if entries[w.index].key == key {
+	for it.index = it.ch.search(at); it.index < len(entries); it.index++ {
+		if entries[it.index].key == key {
 			return
 		}
 	}
-	w.done = true
+	it.done = true
 }
 
-// follow goes to the next entry of the key.
-func (w *walk) follow() {
-	next := w.ch.entries[w.index].next
-	w.index, w.done = int(next), next == 0
+// nextOfKey moves to the next entry with the same key.
+func (it *entryIter) nextOfKey() {
+	next := it.ch.entries[it.index].next
+	it.index, it.done = int(next), next == 0
 }
 
 // next returns the index of the next entry.
-func (w *walk) next() (int, bool) {
-	if w.exact {
-		if w.done || w.ch.entries[w.index].at >= w.until {
+func (it *entryIter) next() (int, bool) {
+	if it.exact {
+		if it.done || it.ch.entries[it.index].at >= it.until {
 			return 0, false
 		}
-		i := w.index
-		w.follow()
+		i := it.index
+		it.nextOfKey()
 		return i, true
 	}
-	for ; w.index < len(w.ch.entries); w.index++ {
-		e := &w.ch.entries[w.index]
-		if e.at >= w.until {
+	for ; it.index < len(it.ch.entries); it.index++ {
+		e := &it.ch.entries[it.index]
+		if e.at >= it.until {
 			return 0, false
 		}
-		if w.keys == nil || w.keys[e.key] {
-			w.index++
-			return w.index - 1, true
+		if it.keys == nil || it.keys[e.key] {
+			it.index++
+			return it.index - 1, true
 		}
 	}
 	return 0, false

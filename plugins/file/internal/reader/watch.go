@@ -14,65 +14,66 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Polling without notifications begins with leastPoll after progress and
-// doubles up to mostPoll; with them it is only there for file systems that
-// lose some.
+// Without notifications, polling starts at minPoll after new data and doubles up to
+// maxPoll. With them, backupPoll covers file systems that lose events.
 const (
-	leastPoll  = time.Millisecond
-	mostPoll   = 1024 * time.Millisecond
-	behindPoll = time.Second
+	minPoll    = time.Millisecond
+	maxPoll    = 1024 * time.Millisecond
+	backupPoll = time.Second
 )
 
-// perWaiter is for how long no further wake follows one, for each of those it
-// woke: a thousand cursors that wait are not all woken for every write.
-const perWaiter = 5 * time.Microsecond
+// wakeDelayPerWaiter throttles wakes. After waking n cursors, the watcher delays the
+// next wake by n times this, so that many cursors are not all woken for every write.
+const wakeDelayPerWaiter = 5 * time.Microsecond
 
-// watch wakes those who wait for a change of the files of a path. A generation
-// counts the wakes: who looked at the files after reading it misses nothing by
-// waiting for the next one.
-type watch struct {
-	base, stem string // "orders.ss", "orders."
-	notify     *fsnotify.Watcher
-	least      time.Duration // of the polling
-	most       time.Duration
-	log        *slog.Logger
-	stop       chan struct{}
-	stopped    chan struct{}
-	arm        chan struct{} // capacity 1: somebody waits and the timer is to be set
-	nudged     chan struct{} // capacity 1: somebody knows of a change
+// watcher wakes the cursors that wait for a stream's files to change. Each wake
+// increments the generation. A cursor gets the generation before it reads the file and
+// then waits for a later one, so it cannot miss a change.
+type watcher struct {
+	base, stem   string // "orders.ss", "orders."
+	notify       *fsnotify.Watcher
+	minInterval  time.Duration // bounds of the polling interval
+	maxInterval  time.Duration
+	log          *slog.Logger
+	stop         chan struct{}
+	stopped      chan struct{}
+	arm          chan struct{} // capacity 1; asks run to start the poll timer
+	wakeRequests chan struct{} // capacity 1; asks run to wake the waiters
 
 	mu       sync.Mutex
 	gen      uint64
 	changed  chan struct{} // closed by the next wake; nil while nobody waits
 	waiters  int
-	interval time.Duration // of the next poll
-	armed    time.Duration // the timer runs with this; 0 = it does not
+	interval time.Duration // delay before the next poll
+	armed    time.Duration // duration of the running poll timer, or 0
 }
 
-// newWatch watches the folder of path, as far as that can be had.
-func newWatch(path string, o Options) *watch {
+// newWatcher watches the directory of path. It falls back to polling if notifications
+// are unavailable.
+func newWatcher(path string, o Options) *watcher {
 	base := filepath.Base(path)
-	w := &watch{
+	w := &watcher{
 		base: base, stem: strings.TrimSuffix(base, filepath.Ext(base)) + ".",
-		log: o.Logger, least: leastPoll, most: mostPoll,
-		stop: make(chan struct{}), stopped: make(chan struct{}), arm: make(chan struct{}, 1), nudged: make(chan struct{}, 1),
+		log: o.Logger, minInterval: minPoll, maxInterval: maxPoll,
+		stop: make(chan struct{}), stopped: make(chan struct{}), arm: make(chan struct{}, 1), wakeRequests: make(chan struct{}, 1),
 	}
 	if !o.NoNotify {
-		w.notify = w.folder(filepath.Dir(path))
+		w.notify = w.watchDir(filepath.Dir(path))
 	}
 	if w.notify != nil {
-		w.least, w.most = behindPoll, behindPoll
+		w.minInterval, w.maxInterval = backupPoll, backupPoll
 	}
 	if o.Poll > 0 {
-		w.least, w.most = o.Poll, o.Poll
+		w.minInterval, w.maxInterval = o.Poll, o.Poll
 	}
-	w.interval = w.least
+	w.interval = w.minInterval
 	go w.run()
 	return w
 }
 
-// folder returns a watcher of dir, or nil where there is none to be had.
-func (w *watch) folder(dir string) *fsnotify.Watcher {
+// watchDir subscribes to notifications for dir. On failure it logs a warning and
+// returns nil.
+func (w *watcher) watchDir(dir string) *fsnotify.Watcher {
 	n, err := fsnotify.NewWatcher()
 	if err == nil {
 		if err = n.Add(dir); err == nil {
@@ -84,36 +85,36 @@ func (w *watch) folder(dir string) *fsnotify.Watcher {
 	return nil
 }
 
-// close stops the watching and waits for its goroutine.
-func (w *watch) close() {
+// close stops the watcher and waits for its goroutine.
+func (w *watcher) close() {
 	close(w.stop)
 	<-w.stopped
 }
 
 // run turns notifications and polls into wakes.
-func (w *watch) run() {
+func (w *watcher) run() {
 	defer close(w.stopped)
 	var events chan fsnotify.Event
-	var faults chan error
+	var errs chan error
 	if w.notify != nil {
 		defer func() {
 			if err := w.notify.Close(); err != nil {
 				w.log.Warn("failed to close the directory watcher", "path", w.base, "error", err)
 			}
 		}()
-		events, faults = w.notify.Events, w.notify.Errors
+		events, errs = w.notify.Events, w.notify.Errors
 	}
-	timer, hold := stoppedTimer(), stoppedTimer()
+	timer, throttle := stoppedTimer(), stoppedTimer()
 	defer timer.Stop()
-	defer hold.Stop()
-	var next time.Time // no wake for a change before
-	hear := func() {
+	defer throttle.Stop()
+	var next time.Time // earliest time of the next throttled wake
+	onChange := func() {
 		now := time.Now()
 		if wait := next.Sub(now); wait > 0 {
-			hold.Reset(wait)
+			throttle.Reset(wait)
 			return
 		}
-		next = now.Add(time.Duration(w.wake()) * perWaiter)
+		next = now.Add(time.Duration(w.wake()) * wakeDelayPerWaiter)
 	}
 	for {
 		select {
@@ -122,36 +123,36 @@ func (w *watch) run() {
 		case e, ok := <-events:
 			if !ok {
 				events = nil
-			} else if w.concerns(e) {
-				hear()
+			} else if w.isRelevant(e) {
+				onChange()
 			}
-		case <-w.nudged:
-			hear()
-		case <-hold.C:
-			hear()
-		case err, ok := <-faults:
+		case <-w.wakeRequests:
+			onChange()
+		case <-throttle.C:
+			onChange()
+		case err, ok := <-errs:
 			if !ok {
-				faults = nil
+				errs = nil
 			} else if w.wake(); !errors.Is(err, fsnotify.ErrEventOverflow) {
 				w.log.Warn("directory watcher failed; polling continues", "path", w.base, "error", err)
 			}
 		case <-w.arm:
-			timer.Reset(w.set())
+			timer.Reset(w.armTimer())
 		case <-timer.C:
-			w.polled()
+			w.onPoll()
 		}
 	}
 }
 
 // stoppedTimer returns a timer that does not run.
 func stoppedTimer() *time.Timer {
-	t := time.NewTimer(mostPoll)
+	t := time.NewTimer(maxPoll)
 	t.Stop()
 	return t
 }
 
-// concerns reports whether an event is about one of the segments.
-func (w *watch) concerns(e fsnotify.Event) bool {
+// isRelevant reports whether an event concerns one of the stream's segments.
+func (w *watcher) isRelevant(e fsnotify.Event) bool {
 	if e.Op == fsnotify.Chmod {
 		return false
 	}
@@ -160,28 +161,28 @@ func (w *watch) concerns(e fsnotify.Event) bool {
 }
 
 // generation returns the count of wakes so far.
-func (w *watch) generation() uint64 {
+func (w *watcher) generation() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.gen
 }
 
-// nudge has the goroutine wake those who wait.
-func (w *watch) nudge() {
+// requestWake asks run to wake the waiters, subject to throttling.
+func (w *watcher) requestWake() {
 	select {
-	case w.nudged <- struct{}{}:
+	case w.wakeRequests <- struct{}{}:
 	default:
 	}
 }
 
-// wake begins another generation and says how many waited for it.
-func (w *watch) wake() int {
+// wake starts a new generation and returns the number of waiters woken.
+func (w *watcher) wake() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.wakeLocked()
 }
 
-func (w *watch) wakeLocked() int {
+func (w *watcher) wakeLocked() int {
 	n := w.waiters
 	w.gen++
 	w.waiters = 0
@@ -192,32 +193,33 @@ func (w *watch) wakeLocked() int {
 	return n
 }
 
-// progress makes polls quick again.
-func (w *watch) progress() {
+// resetBackoff restores the minimum polling interval.
+func (w *watcher) resetBackoff() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.interval = w.least
+	w.interval = w.minInterval
 }
 
-// set returns the time until the next poll.
-func (w *watch) set() time.Duration {
+// armTimer marks the poll timer as running and returns its duration.
+func (w *watcher) armTimer() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.armed = w.interval
 	return w.armed
 }
 
-// polled wakes everybody. Who waits again sets the timer again.
-func (w *watch) polled() {
+// onPoll wakes all waiters and doubles the polling interval. The next call to wait
+// restarts the timer.
+func (w *watcher) onPoll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.armed = 0
-	w.interval = min(2*w.interval, w.most)
+	w.interval = min(2*w.interval, w.maxInterval)
 	w.wakeLocked()
 }
 
-// wait returns when a generation after gen has begun: at once when it has.
-func (w *watch) wait(ctx context.Context, closed <-chan struct{}, gen uint64) error {
+// wait blocks until the generation differs from gen.
+func (w *watcher) wait(ctx context.Context, closed <-chan struct{}, gen uint64) error {
 	w.mu.Lock()
 	if w.gen != gen {
 		w.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 )
 
 // polls waits n times and returns how long each took.
-func polls(t *testing.T, w *watch, n int) []time.Duration {
+func polls(t *testing.T, w *watcher, n int) []time.Duration {
 	t.Helper()
 	var out []time.Duration
 	for range n {
@@ -30,17 +30,17 @@ func polls(t *testing.T, w *watch, n int) []time.Duration {
 
 func TestPollingBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWatch("/nowhere/orders.ss", Options{NoNotify: true, Logger: slog.New(slog.DiscardHandler)})
+		w := newWatcher("/nowhere/orders.ss", Options{NoNotify: true, Logger: slog.New(slog.DiscardHandler)})
 		defer w.close()
 		var want []time.Duration
-		for d := leastPoll; d <= mostPoll; d *= 2 {
+		for d := minPoll; d <= maxPoll; d *= 2 {
 			want = append(want, d)
 		}
-		want = append(want, mostPoll)
+		want = append(want, maxPoll)
 		if got := polls(t, w, len(want)); !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
-		w.progress()
+		w.resetBackoff()
 		if got := polls(t, w, 2); !slices.Equal(got, want[:2]) {
 			t.Errorf("after progress: got %v, want %v", got, want[:2])
 		}
@@ -50,11 +50,11 @@ func TestPollingBacksOff(t *testing.T) {
 		waited := make(chan error)
 		go func() { waited <- w.wait(t.Context(), nil, gen) }()
 		synctest.Wait()
-		w.progress()
+		w.resetBackoff()
 		if err := w.wait(t.Context(), nil, gen); err != nil {
 			t.Fatal(err)
 		}
-		if err := <-waited; err != nil || time.Since(from) != leastPoll {
+		if err := <-waited; err != nil || time.Since(from) != minPoll {
 			t.Errorf("waited for %v, %v", time.Since(from), err)
 		}
 	})
@@ -62,7 +62,7 @@ func TestPollingBacksOff(t *testing.T) {
 
 func TestPollingAtAFixedInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWatch("/nowhere/orders.ss", Options{NoNotify: true, Poll: time.Minute})
+		w := newWatcher("/nowhere/orders.ss", Options{NoNotify: true, Poll: time.Minute})
 		defer w.close()
 		if got := polls(t, w, 3); !slices.Equal(got, []time.Duration{time.Minute, time.Minute, time.Minute}) {
 			t.Errorf("got %v", got)
@@ -75,7 +75,7 @@ func TestPollingAtAFixedInterval(t *testing.T) {
 func TestWakesAreSpread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 1000
-		w := newWatch("/nowhere/orders.ss", Options{NoNotify: true, Poll: time.Hour})
+		w := newWatcher("/nowhere/orders.ss", Options{NoNotify: true, Poll: time.Hour})
 		defer w.close()
 		done := make(chan struct{}, n)
 		for range n {
@@ -91,14 +91,14 @@ func TestWakesAreSpread(t *testing.T) {
 		synctest.Wait()
 		from := time.Now()
 		for range 5 {
-			w.nudge()
+			w.requestWake()
 			synctest.Wait()
 		}
 		for range n {
 			<-done
 		}
-		if took := time.Since(from); took != n*perWaiter {
-			t.Errorf("the second wake came after %v, want %v", took, n*perWaiter)
+		if took := time.Since(from); took != n*wakeDelayPerWaiter {
+			t.Errorf("the second wake came after %v, want %v", took, n*wakeDelayPerWaiter)
 		}
 		if gen := w.generation(); gen != 2 {
 			t.Errorf("%d wakes for five changes in a row, want 2", gen)
@@ -107,7 +107,7 @@ func TestWakesAreSpread(t *testing.T) {
 }
 
 func TestFolderThatCannotBeWatched(t *testing.T) {
-	w := newWatch(filepath.Join(t.TempDir(), "missing", "orders.ss"), Options{Logger: slog.New(slog.DiscardHandler)})
+	w := newWatcher(filepath.Join(t.TempDir(), "missing", "orders.ss"), Options{Logger: slog.New(slog.DiscardHandler)})
 	defer w.close()
 	if w.notify != nil {
 		t.Fatal("it is watched")
@@ -116,7 +116,7 @@ func TestFolderThatCannotBeWatched(t *testing.T) {
 }
 
 func TestWaitEnds(t *testing.T) {
-	w := newWatch(filepath.Join(t.TempDir(), "orders.ss"), Options{Poll: time.Hour})
+	w := newWatcher(filepath.Join(t.TempDir(), "orders.ss"), Options{Poll: time.Hour})
 	closed := make(chan struct{})
 	close(closed)
 	if err := w.wait(t.Context(), closed, w.generation()); !errors.Is(err, ErrClosed) {
@@ -129,7 +129,7 @@ func TestWaitEnds(t *testing.T) {
 }
 
 func TestConcerns(t *testing.T) {
-	w := &watch{base: "orders.ss", stem: "orders."}
+	w := &watcher{base: "orders.ss", stem: "orders."}
 	for _, c := range []struct {
 		name string
 		op   fsnotify.Op
@@ -143,7 +143,7 @@ func TestConcerns(t *testing.T) {
 		{"orders.ss.keys", fsnotify.Write, false},
 		{"others.ss", fsnotify.Write, false},
 	} {
-		if got := w.concerns(fsnotify.Event{Name: "/data/" + c.name, Op: c.op}); got != c.want {
+		if got := w.isRelevant(fsnotify.Event{Name: "/data/" + c.name, Op: c.op}); got != c.want {
 			t.Errorf("%v of %s: got %v, want %v", c.op, c.name, got, c.want)
 		}
 	}

@@ -19,10 +19,10 @@ func TestFollowsTheWriter(t *testing.T) {
 	var r *Reader
 	poke := func() {
 		if r != nil {
-			r.Poke()
+			r.Notify()
 		}
 	}
-	w, err := writer.Open(t.Context(), path, writer.Options{Interval: 4096, EndMark: true, RotateBytes: 64 << 10, Written: poke})
+	w, err := writer.Open(t.Context(), path, writer.Options{Interval: 4096, EndMark: true, RotateBytes: 64 << 10, OnWrite: poke})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// ID tells files apart, whatever their names.
+// ID identifies a file independently of its name.
 type ID struct{ Dev, Inode uint64 }
 
-// File is an open stream file whose header has been read. It reads only.
+// File is an open stream file with its parsed header.
 type File struct {
 	*os.File
 	Segment
@@ -24,58 +24,57 @@ type File struct {
 	ID     ID
 }
 
-// KindError says that a file is no stream file, or none that can be read.
-type KindError struct {
+// NotStreamError reports that a file is not a readable stream file.
+type NotStreamError struct {
 	Path   string
 	Offset int64
 	Reason string
-	Short  bool  // it is shorter than a header, which may still be in the making
+	Short  bool  // the file is shorter than a header, perhaps because it is being created
 	Err    error // from package format, or nil
 }
 
-// NewKindError says what package format found where a header should be.
-func NewKindError(path string, err error, short bool) *KindError {
-	e := &KindError{Path: path, Reason: err.Error(), Short: short, Err: err}
+// NewNotStreamError wraps an error from format.ParseHeader.
+func NewNotStreamError(path string, err error, short bool) *NotStreamError {
+	e := &NotStreamError{Path: path, Reason: err.Error(), Short: short, Err: err}
 	if h, ok := errors.AsType[*format.HeaderError](err); ok {
 		e.Offset, e.Reason = int64(h.Offset), h.Reason
 	}
 	return e
 }
 
-// Error names the file, the offset and the reason.
-func (e *KindError) Error() string {
+// Error implements error.
+func (e *NotStreamError) Error() string {
 	if e.Err == nil {
 		return fmt.Sprintf("%s is not a stream file (.ss): %s", e.Path, e.Reason)
 	}
 	return fmt.Sprintf("%s is not a stream file (.ss): its header, at offset %d: %s", e.Path, e.Offset, e.Reason)
 }
 
-// Unwrap returns what package format found.
-func (e *KindError) Unwrap() error { return e.Err }
+// Unwrap returns the header error, if any.
+func (e *NotStreamError) Unwrap() error { return e.Err }
 
-// Open opens a file for reading and reads its header. A file that is something
-// else is a *KindError. What is no regular file is not opened at all, so that
-// nothing waits for a pipe.
+// Open opens a stream file for reading and parses its header. It returns a
+// *NotStreamError for any other kind of file.
 func Open(s Segment) (*File, error) {
 	f, err := open(s.Path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
-	h, id, err := identify(f)
+	h, id, err := readIdentity(f)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return &File{File: f, Segment: s, Header: h, ID: id}, nil
 }
 
-// OpenWritable is Open for the writer of a path: the file can be read anywhere
-// and written at its end. A missing file is not created.
+// OpenWritable is like Open but also allows appending. It does not create a missing
+// file.
 func OpenWritable(s Segment) (*File, error) {
 	f, err := open(s.Path, os.O_RDWR|os.O_APPEND)
 	if err != nil {
 		return nil, err
 	}
-	h, id, err := identify(f)
+	h, id, err := readIdentity(f)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -84,21 +83,21 @@ func OpenWritable(s Segment) (*File, error) {
 
 func open(path string, flags int) (*os.File, error) {
 	f, err := OpenRegular(path, flags)
-	if err != nil && !errors.As(err, new(*KindError)) {
+	if err != nil && !errors.As(err, new(*NotStreamError)) {
 		err = fmt.Errorf("open stream file: %w", err)
 	}
 	return f, err
 }
 
-// OpenRegular opens an existing file as os.OpenFile does, if it is a regular
-// one. Anything else is a *KindError and not opened: pipes would be waited for,
-// and devices may do something.
+// OpenRegular opens an existing regular file. For any other file type it returns a
+// *NotStreamError without opening it, because opening a pipe can block and opening a
+// device can have side effects.
 func OpenRegular(path string, flags int) (*os.File, error) {
 	fi, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := regular(path, fi); err != nil {
+	if err := checkRegular(path, fi); err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(path, flags|unix.O_NONBLOCK, 0)
@@ -106,7 +105,7 @@ func OpenRegular(path string, flags int) (*os.File, error) {
 		return nil, err
 	}
 	if fi, err = f.Stat(); err == nil {
-		err = regular(path, fi) // it may be another one by now
+		err = checkRegular(path, fi) // the file could have been replaced since os.Stat
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -114,18 +113,18 @@ func OpenRegular(path string, flags int) (*os.File, error) {
 	return f, nil
 }
 
-func regular(path string, fi os.FileInfo) error {
+func checkRegular(path string, fi os.FileInfo) error {
 	switch {
 	case fi.Mode().IsRegular():
 		return nil
 	case fi.IsDir():
-		return &KindError{Path: path, Reason: "a directory"}
+		return &NotStreamError{Path: path, Reason: "a directory"}
 	default:
-		return &KindError{Path: path, Reason: "not a regular file"}
+		return &NotStreamError{Path: path, Reason: "not a regular file"}
 	}
 }
 
-func identify(f *os.File) (format.Header, ID, error) {
+func readIdentity(f *os.File) (format.Header, ID, error) {
 	id, err := Identify(f)
 	if err != nil {
 		return format.Header{}, ID{}, err
@@ -137,7 +136,7 @@ func identify(f *os.File) (format.Header, ID, error) {
 	}
 	h, err := format.ParseHeader(b[:n])
 	if err != nil {
-		return format.Header{}, ID{}, NewKindError(f.Name(), err, n < len(b))
+		return format.Header{}, ID{}, NewNotStreamError(f.Name(), err, n < len(b))
 	}
 	return h, id, nil
 }
@@ -145,29 +144,29 @@ func identify(f *os.File) (format.Header, ID, error) {
 // Identify returns the identity of an open file.
 func Identify(f *os.File) (ID, error) {
 	var st unix.Stat_t
-	if err := again(func() error { return unix.Fstat(int(f.Fd()), &st) }); err != nil {
+	if err := retryEINTR(func() error { return unix.Fstat(int(f.Fd()), &st) }); err != nil {
 		return ID{}, fmt.Errorf("stat %s: %w", f.Name(), err)
 	}
 	return idOf(&st), nil
 }
 
-// IdentifyPath returns the identity of the file at a path. A missing one is
-// fs.ErrNotExist.
+// IdentifyPath returns the identity of the file at path. If the file is missing, the
+// error wraps fs.ErrNotExist.
 func IdentifyPath(path string) (ID, error) {
 	var st unix.Stat_t
-	if err := again(func() error { return unix.Stat(path, &st) }); err != nil {
+	if err := retryEINTR(func() error { return unix.Stat(path, &st) }); err != nil {
 		return ID{}, &os.PathError{Op: "stat", Path: path, Err: err}
 	}
 	return idOf(&st), nil
 }
 
-func idOf(st *unix.Stat_t) ID { return ID{Dev: wide(st.Dev), Inode: st.Ino} }
+func idOf(st *unix.Stat_t) ID { return ID{Dev: toUint64(st.Dev), Inode: st.Ino} }
 
-// wide widens the number of a device, which has another type on each system.
-func wide[T int32 | uint32 | uint64](n T) uint64 { return uint64(n) }
+// toUint64 converts a device number, whose type depends on the platform.
+func toUint64[T int32 | uint32 | uint64](n T) uint64 { return uint64(n) }
 
-// again repeats a system call that a signal cut short.
-func again(call func() error) error {
+// retryEINTR repeats a system call until no signal interrupts it.
+func retryEINTR(call func() error) error {
 	for {
 		if err := call(); !errors.Is(err, unix.EINTR) {
 			return err

@@ -76,7 +76,7 @@ func TestOpenRefusesOtherFiles(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := write(t, "orders.ss", tt.bytes)
 			_, err := Open(s)
-			var kind *KindError
+			var kind *NotStreamError
 			if !errors.As(err, &kind) {
 				t.Fatalf("got %v", err)
 			}
@@ -103,7 +103,7 @@ func TestOpenRefusesWhatIsNoRegularFile(t *testing.T) {
 	}
 	for _, path := range []string{dir, fifo, os.DevNull} {
 		_, err := Open(Segment{Path: path})
-		var kind *KindError
+		var kind *NotStreamError
 		if !errors.As(err, &kind) || kind.Path != path {
 			t.Errorf("%s: got %v", path, err)
 		}

@@ -16,31 +16,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LockSuffix is what the name of the lock file has behind the path.
+// LockSuffix is appended to a stream's path to name its lock file.
 const LockSuffix = ".lock"
 
-// maxLockText bounds what stands in a lock file, maxOwner the owner's part.
+// Size limits, in bytes, for a lock file and for the owner name in it.
 const (
-	maxLockText = 4096
-	maxOwner    = 1024
+	maxLockFileSize = 4096
+	maxOwner        = 1024
 )
 
-// Lock is held by the one that may write a path. The lock is the kernel's and
-// ends with the process that holds it, however it ends; the file only says who
-// holds it, and one that a killed process left behind is in nobody's way.
+// Lock is the exclusive right to write a path. It uses flock, so the kernel releases it
+// when the process exits. The lock file's contents only identify the holder, and a
+// stale file does not block the next writer.
 type Lock struct {
 	file *os.File
 	path string
 }
 
-// LockedError says that somebody else holds the lock of a path.
+// LockedError reports that another writer holds a path's lock.
 type LockedError struct {
 	Path  string
-	Owner string // as the holder calls itself, "" where it is not known
-	PID   int    // of the holder, 0 where it is not known
+	Owner string // the holder's name, or "" if unknown
+	PID   int    // the holder's process id, or 0 if unknown
 }
 
-// Error names the path and the holder.
+// Error implements error.
 func (e *LockedError) Error() string {
 	who := "another process"
 	if e.PID != 0 {
@@ -52,28 +52,26 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("%s is locked by %s: a path has one writer; stop that one or use another path", e.Path, who)
 }
 
-// InTheWayError says that a file which nobody of this transport has made has
-// the name of one that is needed.
-type InTheWayError struct{ Path string }
+// NameTakenError reports that an unrelated file has a name that the transport needs.
+type NameTakenError struct{ Path string }
 
-// Error names the file.
-func (e *InTheWayError) Error() string {
+// Error implements error.
+func (e *NameTakenError) Error() string {
 	return fmt.Sprintf("%s was not created by longshore, which needs that file name: move it away", e.Path)
 }
 
-// AcquireLock locks a path without waiting: by the file path.lock, which says
-// the process and owner. The folder must exist. Where the lock is held, in this
-// process or another, the error is a *LockedError; where the file is none that
-// locks leave behind, an *InTheWayError.
+// AcquireLock locks path without waiting, and writes the process id and owner to
+// path.lock. The directory must exist. It returns a *LockedError if this or another
+// process holds the lock, and a *NameTakenError if path.lock is not a lock file.
 func AcquireLock(path, owner string) (*Lock, error) {
 	real, err := Resolve(path)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		l, err := acquire(real, owner)
+		l, err := tryAcquire(real, owner)
 		if _, held := errors.AsType[*LockedError](err); held {
-			return nil, err // it names the path itself
+			return nil, err // the error already includes the path
 		}
 		if err != nil {
 			return nil, fmt.Errorf("lock %s: %w", path, err)
@@ -84,16 +82,16 @@ func AcquireLock(path, owner string) (*Lock, error) {
 	}
 }
 
-// acquire returns nil and no error where the file was removed while it was
-// being locked: by a holder that let go.
-func acquire(path, owner string) (*Lock, error) {
+// tryAcquire makes one attempt to lock path. It returns nil, nil if the previous holder
+// removed the lock file meanwhile, and the caller should retry.
+func tryAcquire(path, owner string) (*Lock, error) {
 	name := path + LockSuffix
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o644)
 	if errors.Is(err, unix.EISDIR) || errors.Is(err, unix.ELOOP) {
-		return nil, &InTheWayError{Path: name}
+		return nil, &NameTakenError{Path: name}
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, cmp.Or(others(path, name), err)
+		return nil, cmp.Or(checkForeignLock(path, name), err)
 	}
 	if err != nil {
 		return nil, err
@@ -102,49 +100,48 @@ func acquire(path, owner string) (*Lock, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	l := &Lock{file: f, path: name}
-	mine, err := l.mine()
-	if err != nil || !mine {
+	atPath, err := l.stillAtPath()
+	if err != nil || !atPath {
 		return nil, errors.Join(err, f.Close())
 	}
-	left, err := isLock(f)
-	if err == nil && !left {
-		err = &InTheWayError{Path: name}
+	valid, err := isLockFile(f)
+	if err == nil && !valid {
+		err = &NameTakenError{Path: name}
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	// One write over what stood there, then the cut: who reads meanwhile
-	// finds the number of the process whole.
+	// Overwrite first and truncate afterwards, so that a concurrent reader always sees
+	// a complete process id.
 	owner = owner[:min(len(owner), maxOwner)]
 	text := strconv.Itoa(os.Getpid()) + "\n" + strings.ReplaceAll(owner, "\n", " ") + "\n"
 	if _, err = f.WriteAt([]byte(text), 0); err == nil {
 		err = f.Truncate(int64(len(text)))
 	}
-	// The text is for people. A disk without room for it is no reason not to
-	// lock.
+	// The contents are only informative, so a full disk does not prevent locking.
 	if err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return l, nil
 }
 
-// flock locks an open lock file of a path.
+// flock locks f, the lock file of path, without blocking.
 func flock(f *os.File, path string) error {
-	err := again(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
+	err := retryEINTR(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
 	if !errors.Is(err, unix.EWOULDBLOCK) {
 		return err
 	}
 	held := &LockedError{Path: path}
-	held.PID, held.Owner = holder(f)
+	held.PID, held.Owner = readHolder(f)
 	return held
 }
 
-// others returns that somebody holds the lock of a path whose lock file is
-// another user's. It is nil where nobody does or that cannot be seen.
-func others(path, name string) error {
+// checkForeignLock handles a lock file that this user cannot write. It returns a
+// *LockedError if the lock is held, and nil if it is free or cannot be checked.
+func checkForeignLock(path, name string) error {
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err == nil {
-		err = errors.Join(flock(f, path), f.Close()) // which gives back a lock that was free
+		err = errors.Join(flock(f, path), f.Close()) // Close releases the lock if flock acquired it
 	}
 	if held, ok := errors.AsType[*LockedError](err); ok {
 		return held
@@ -152,14 +149,14 @@ func others(path, name string) error {
 	return nil
 }
 
-// isLock reports whether a file may be what a lock has left behind: the number
-// of a process comes first. It is empty before that is written, and may be zeros
-// after the end of the machine.
-func isLock(f *os.File) (bool, error) {
-	if fi, err := f.Stat(); err != nil || !fi.Mode().IsRegular() || fi.Size() > maxLockText {
+// isLockFile reports whether f looks like a lock file, which starts with a process id.
+// It also accepts an empty file, which is new, and a file of zeros, which a power
+// failure can leave.
+func isLockFile(f *os.File) (bool, error) {
+	if fi, err := f.Stat(); err != nil || !fi.Mode().IsRegular() || fi.Size() > maxLockFileSize {
 		return false, err
 	}
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, maxLockText))
+	b, err := io.ReadAll(io.NewSectionReader(f, 0, maxLockFileSize))
 	if err != nil || len(bytes.Trim(b, "\x00")) == 0 {
 		return err == nil, err
 	}
@@ -167,9 +164,9 @@ func isLock(f *os.File) (bool, error) {
 	return len(number) > 0 && len(bytes.Trim(number, "0123456789")) == 0, nil
 }
 
-// holder reads who holds a lock, as far as the file says it.
-func holder(f *os.File) (pid int, owner string) {
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, maxLockText))
+// readHolder returns the holder recorded in a lock file, or zero values.
+func readHolder(f *os.File) (pid int, owner string) {
+	b, err := io.ReadAll(io.NewSectionReader(f, 0, maxLockFileSize))
 	if err != nil {
 		return 0, ""
 	}
@@ -182,25 +179,25 @@ func holder(f *os.File) (pid int, owner string) {
 	return pid, owner
 }
 
-// mine reports whether the file that is locked still stands at its path.
-func (l *Lock) mine() (bool, error) {
+// stillAtPath reports whether the lock file's path still refers to the locked file.
+func (l *Lock) stillAtPath() (bool, error) {
 	ours, err := Identify(l.file)
 	if err != nil {
 		return false, err
 	}
-	there, err := IdentifyPath(l.path)
+	current, err := IdentifyPath(l.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return ours == there, err
+	return ours == current, err
 }
 
-// Unlock lets go of the lock and removes the file, but never one that somebody
-// else has put in its place.
+// Unlock releases the lock and removes the lock file, unless another file has replaced
+// it.
 func (l *Lock) Unlock() error {
-	mine, err := l.mine()
-	if mine {
-		err = os.Remove(l.path) // while it is locked: whoever has it open tries again
+	atPath, err := l.stillAtPath()
+	if atPath {
+		err = os.Remove(l.path) // remove before unlocking, so that a process that has it open retries
 	}
 	if err := errors.Join(err, l.file.Close()); err != nil {
 		return fmt.Errorf("unlock: %w", err)

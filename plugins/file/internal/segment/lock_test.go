@@ -166,7 +166,7 @@ func TestSomebodyElsesFileIsNoLock(t *testing.T) {
 	refused := func(path string) {
 		t.Helper()
 		_, err := AcquireLock(path, "")
-		var way *InTheWayError
+		var way *NameTakenError
 		if !errors.As(err, &way) || way.Path != path+LockSuffix {
 			t.Errorf("got %v", err)
 		}

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package segment knows which files make up the stream at one path: the active
-// file, which is written, and the rotated ones before it. It opens them with a
-// look at their header, and it locks the path for its one writer.
+// Package segment lists, opens and locks the files of one stream. Each file is a
+// [Segment]. [List] finds them, [Open] checks a file's header, and [AcquireLock]
+// ensures that a stream has only one writer.
 //
-// The active file is the path itself, dir/orders.ss. Rotated files stand beside
-// it with a number between name and extension, dir/orders.000001.ss, counting
-// up. A file is known by the time of creation in its header, which rises
-// strictly from one file of a path to the next.
+// The writer appends to the active segment, which is the configured path, such as
+// dir/orders.ss. Rotated segments have increasing numbers, such as
+// dir/orders.000001.ss. Rotation renames files, so stored positions identify a segment
+// by the creation time in its header. That time increases strictly from one segment to
+// the next.
 package segment
 
 import (
@@ -22,23 +23,22 @@ import (
 	"strings"
 )
 
-// digits is how many digits the number of a rotated file has at least, so that
-// names sort as numbers do.
-const digits = 6
+// minDigits is the zero-padded width of a segment number, so that names sort
+// numerically.
+const minDigits = 6
 
 // MaxNumber is the highest number that a rotated file can have.
 const MaxNumber = 1<<63 - 1
 
 // Segment names one file of a path.
 type Segment struct {
-	Number uint64 // from 1; the active file's is one above the highest rotated one's
+	Number uint64 // starts at 1; the active file follows the highest rotated number
 	Path   string
 	Active bool
 }
 
-// Resolve returns the absolute path of the file that path leads to, symbolic
-// links followed, so that one file has one name. The file itself may be
-// missing, its folder may not.
+// Resolve returns the absolute form of path with symbolic links resolved, so that each
+// file has one name. The directory must exist, but the file need not.
 func Resolve(path string) (string, error) {
 	full, err := filepath.Abs(path)
 	if err != nil {
@@ -61,14 +61,14 @@ func Resolve(path string) (string, error) {
 	return filepath.Join(dir, filepath.Base(full)), nil
 }
 
-// Rotated returns the path of a path's rotated file with a number.
-func Rotated(path string, number uint64) string {
+// RotatedPath returns the path of the rotated file with the given number.
+func RotatedPath(path string, number uint64) string {
 	ext := filepath.Ext(path)
-	return fmt.Sprintf("%s.%0*d%s", strings.TrimSuffix(path, ext), digits, number, ext)
+	return fmt.Sprintf("%s.%0*d%s", strings.TrimSuffix(path, ext), minDigits, number, ext)
 }
 
-// List returns the files of a path that there are, in ascending order. The
-// active one is last, if it exists. A folder that is missing is an error.
+// List returns the existing segments of path, oldest first. The active segment is last,
+// if it exists. A missing directory is an error.
 func List(path string) ([]Segment, error) {
 	path, err := Resolve(path)
 	if err != nil {
@@ -88,7 +88,7 @@ func List(path string) ([]Segment, error) {
 			active = true
 			continue
 		}
-		if n, ok := number(filepath.Base(path), e.Name()); ok {
+		if n, ok := parseNumber(filepath.Base(path), e.Name()); ok {
 			list = append(list, Segment{Number: n, Path: filepath.Join(filepath.Dir(path), e.Name())})
 		}
 	}
@@ -103,9 +103,9 @@ func List(path string) ([]Segment, error) {
 	return list, nil
 }
 
-// number takes the number out of the name of a rotated file of base. A number
-// has one spelling.
-func number(base, name string) (uint64, bool) {
+// parseNumber returns the segment number in name, if name is a rotated file of base. It
+// accepts only the padding that RotatedPath produces.
+func parseNumber(base, name string) (uint64, bool) {
 	ext := filepath.Ext(base)
 	rest, ok := strings.CutPrefix(name, strings.TrimSuffix(base, ext)+".")
 	if !ok {
@@ -114,7 +114,7 @@ func number(base, name string) (uint64, bool) {
 	if rest, ok = strings.CutSuffix(rest, ext); !ok {
 		return 0, false
 	}
-	if len(rest) < digits || len(rest) > digits && rest[0] == '0' || strings.TrimLeft(rest, "0123456789") != "" {
+	if len(rest) < minDigits || len(rest) > minDigits && rest[0] == '0' || strings.TrimLeft(rest, "0123456789") != "" {
 		return 0, false
 	}
 	n, err := strconv.ParseUint(rest, 10, 63)

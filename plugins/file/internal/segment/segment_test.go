@@ -63,7 +63,7 @@ func TestListTellsRotatedFilesFromOthers(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", d)
 	}
 	for _, s := range want[:4] {
-		if got := Rotated(filepath.Join(dir, "orders.ss"), s.Number); got != s.Path {
+		if got := RotatedPath(filepath.Join(dir, "orders.ss"), s.Number); got != s.Path {
 			t.Errorf("rotated file %d: got %s, want %s", s.Number, got, s.Path)
 		}
 	}
@@ -102,13 +102,13 @@ func TestLinksLeadToOneName(t *testing.T) {
 	if got, err := Resolve(filepath.Join(dir, "folder", "orders.ss")); err != nil || got != path {
 		t.Errorf("before the file exists: got %s, %v", got, err)
 	}
-	touch(t, path, Rotated(path, 1))
+	touch(t, path, RotatedPath(path, 1))
 	for _, name := range []string{"folder/orders.ss", "file.ss", "real/../real/orders.ss"} {
 		if got, err := Resolve(filepath.Join(dir, name)); err != nil || got != path {
 			t.Errorf("%s: got %s, %v, want %s", name, got, err, path)
 		}
 		got, err := List(filepath.Join(dir, name))
-		if err != nil || len(got) != 2 || got[0].Path != Rotated(path, 1) || got[1].Path != path {
+		if err != nil || len(got) != 2 || got[0].Path != RotatedPath(path, 1) || got[1].Path != path {
 			t.Errorf("%s: list is %v, %v", name, got, err)
 		}
 	}

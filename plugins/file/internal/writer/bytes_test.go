@@ -66,8 +66,8 @@ func TestAFileIsTheVectorsByteForByte(t *testing.T) {
 }
 
 func TestABeaconCutsARecordByteForByte(t *testing.T) {
-	b := block{off: format.HeaderSize, interval: 1024, slots: format.Slots(1024)}
-	b.record(newTable(), "k", nil, bytes.Repeat([]byte("A"), 1000), 1000, false, born)
+	b := block{off: format.HeaderSize, interval: 1024, maxMarkers: format.MarkerCapacity(1024)}
+	b.appendRecord(newTable(), "k", nil, bytes.Repeat([]byte("A"), 1000), 1000, false, born)
 	if got := len(b.bytes); got != 1196-format.HeaderSize {
 		t.Errorf("got %d bytes", got)
 	}
@@ -83,14 +83,14 @@ func TestBlocksAreWhatTheFormatSays(t *testing.T) {
 		want := formattest.New(interval)
 		table := newTable()
 		table.begin()
-		b := block{off: format.HeaderSize, interval: interval, slots: format.Slots(interval)}
+		b := block{off: format.HeaderSize, interval: interval, maxMarkers: format.MarkerCapacity(interval)}
 		got := want.Header.Append(nil)
 		for i := range rapid.IntRange(1, 40).Draw(t, "records") {
 			name := rapid.SampledFrom([]string{"a", "orders", "B-c", "zz.9", strings.Repeat("k", 249)}).Draw(t, "key")
 			off := b.off + int64(len(b.bytes))
 			size := rapid.OneOf(
 				rapid.IntRange(0, 5000),
-				rapid.Just(max(0, int(format.NextPlace(off+1, interval)-off)-format.RecordLen(name, 0))), // it ends at a beacon's place
+				rapid.Just(max(0, int(format.NextBeaconOffset(off+1, interval)-off)-format.RecordLen(name, 0))), // it ends at a beacon's place
 			).Draw(t, "size")
 			if rapid.IntRange(0, 3).Draw(t, "block") == 0 {
 				got = append(got, b.bytes...)
@@ -98,10 +98,10 @@ func TestBlocksAreWhatTheFormatSays(t *testing.T) {
 				table.begin()
 			}
 			before := len(b.bytes)
-			most := b.most(table, name, format.RecordLen(name, size))
+			most := b.maxSize(table, name, format.RecordLen(name, size))
 			payload := strings.Repeat("x", size)
 			want.Add(name, payload)
-			b.record(table, name, nil, []byte(payload), size, false, formattest.Born+int64(i)+1)
+			b.appendRecord(table, name, nil, []byte(payload), size, false, formattest.CreatedAt+int64(i)+1)
 			if n := int64(len(b.bytes) - before); n > most {
 				t.Fatalf("a record took %d bytes, at most %d were expected", n, most)
 			}

@@ -16,34 +16,34 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// nextSuffix is what the name of a file in the making has behind the path.
+// nextSuffix is appended to a path to name the temporary file that will replace it.
 const nextSuffix = ".next"
 
-// magic is how a stream file begins, whatever its name.
+// magic is the prefix of every stream file.
 var magic = format.Header{}.Append(nil)[:3]
 
-// beginning is what a new file holds: header and priming record.
-func beginning(h format.Header, primed uint64, at int64) []byte {
+// initialBytes returns the contents of a new file: the header and the priming record.
+func initialBytes(h format.Header, primeSequence uint64, at int64) []byte {
 	return format.AppendRecord(h.Append(nil),
-		format.Head{Key: format.PrimeKey, Sequence: primed, Time: at}, []byte(primePayload))
+		format.Head{Key: format.PrimeKey, Sequence: primeSequence, Time: at}, []byte(primePayload))
 }
 
-// create makes the first file of the path. It comes to its name whole, and
-// takes it from nobody.
+// create atomically creates the active file. If the file system has hard links, it
+// never replaces an existing file.
 func (w *Writer) create(h format.Header) error {
 	next := w.path + nextSuffix
-	if err := writeNew(next, beginning(h, 1, w.o.Now().UnixMilli()), 0o644, w.o.Sync != SyncNone); err != nil {
+	if err := writeNew(next, initialBytes(h, 1, w.opts.Now().UnixMilli()), 0o644, w.opts.Sync != SyncNone); err != nil {
 		return fmt.Errorf("create %s: %w", w.path, err)
 	}
 	err := os.Link(next, w.path)
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.ENOSYS) {
-		// The file system has no second names.
+		// The file system does not support hard links.
 		err = os.Rename(next, w.path)
 	} else {
 		err = errors.Join(err, os.Remove(next))
 	}
-	if err == nil && w.o.Sync != SyncNone {
-		err = syncFolder(w.path)
+	if err == nil && w.opts.Sync != SyncNone {
+		err = syncDir(w.path)
 	}
 	if err != nil {
 		return fmt.Errorf("create %s: %w", w.path, err)
@@ -51,14 +51,14 @@ func (w *Writer) create(h format.Header) error {
 	return nil
 }
 
-// fill begins a file that exists and is empty.
-func (w *Writer) fill(h format.Header) error {
+// initEmpty writes the header and priming record to an existing empty file.
+func (w *Writer) initEmpty(h format.Header) error {
 	path := w.path
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return fmt.Errorf("begin %s: %w", path, err)
 	}
-	if _, err = f.Write(beginning(h, 1, w.o.Now().UnixMilli())); err != nil {
+	if _, err = f.Write(initialBytes(h, 1, w.opts.Now().UnixMilli())); err != nil {
 		err = errors.Join(err, f.Truncate(0))
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
@@ -67,11 +67,12 @@ func (w *Writer) fill(h format.Header) error {
 	return nil
 }
 
-// writeNew writes a file that is not there yet, whole or not at all.
+// writeNew creates a file with contents b. It fails if the file exists, and removes the
+// file if writing fails.
 func writeNew(path string, b []byte, mode fs.FileMode, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, fs.ErrExist) {
-		return &InTheWayError{Path: path}
+		return &NameTakenError{Path: path}
 	}
 	if err != nil {
 		return err
@@ -86,34 +87,34 @@ func writeNew(path string, b []byte, mode fs.FileMode, sync bool) error {
 	return nil
 }
 
-// syncFolder brings names to disk.
-func syncFolder(path string) error {
+// syncDir syncs the directory that contains path.
+func syncDir(path string) error {
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
 	err = d.Sync()
-	if errors.Is(err, unix.EINVAL) { // not every file system does that
+	if errors.Is(err, unix.EINVAL) { // some file systems cannot sync a directory
 		err = nil
 	}
 	return errors.Join(err, d.Close())
 }
 
-// mend finishes, or takes back, what was going on when a writer of the path was
-// killed.
-func (w *Writer) mend() error {
-	created, whole, err := w.leftNext()
-	if err != nil || !whole {
+// recoverInterrupted completes or undoes a file creation or rotation that a crash
+// interrupted.
+func (w *Writer) recoverInterrupted() error {
+	created, complete, err := w.inspectNext()
+	if err != nil || !complete {
 		return err
 	}
 	active, err := segment.Open(segment.Segment{Path: w.path})
-	var kind *segment.KindError
+	var notStream *segment.NotStreamError
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		w.o.Logger.Info("completed an interrupted rotation", "path", w.path)
+		w.opts.Logger.Info("completed an interrupted rotation", "path", w.path)
 		return os.Rename(w.path+nextSuffix, w.path)
-	case errors.As(err, &kind):
-		return w.dropNext()
+	case errors.As(err, &notStream):
+		return w.removeNext()
 	case err != nil:
 		return err
 	}
@@ -122,58 +123,58 @@ func (w *Writer) mend() error {
 	if err := errors.Join(err, active.Close()); err != nil {
 		return err
 	}
-	s, err := readSide(w.path + sideSuffix)
-	if err != nil || s.created != created || s.before != old || s.beforeSize != fi.Size() {
-		return w.dropNext() // the old file was written on, or the new one is another's
+	ix, err := readKeyIndex(w.path + keyIndexSuffix)
+	if err != nil || ix.created != created || ix.prevCreated != old || ix.prevSize != fi.Size() {
+		return w.removeNext() // the active file has changed, or the key index is for another file
 	}
 	list, err := segment.List(w.path)
 	if err != nil {
 		return err
 	}
-	w.o.Logger.Info("completed an interrupted rotation", "path", w.path)
-	return w.changeNames(list[len(list)-1].Number)
+	w.opts.Logger.Info("completed an interrupted rotation", "path", w.path)
+	return w.renameFiles(list[len(list)-1].Number)
 }
 
-// leftNext looks at what a writer before this one, or a rotation that failed, has
-// left of a file in the making. What is not whole is removed.
-func (w *Writer) leftNext() (created int64, whole bool, err error) {
+// inspectNext examines the .next file left by a crash or a failed rotation. It removes
+// the file if it is incomplete.
+func (w *Writer) inspectNext() (created int64, complete bool, err error) {
 	f, err := segment.Open(segment.Segment{Path: w.path + nextSuffix})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, false, nil
-	case errors.As(err, new(*segment.KindError)):
-		return 0, false, w.dropNext()
+	case errors.As(err, new(*segment.NotStreamError)):
+		return 0, false, w.removeNext()
 	case err != nil:
 		return 0, false, err
 	}
-	whole, err = w.isNext(f)
-	if err = errors.Join(err, f.Close()); err == nil && !whole {
-		err = w.dropNext()
+	complete, err = w.checkNext(f)
+	if err = errors.Join(err, f.Close()); err == nil && !complete {
+		err = w.removeNext()
 	}
-	return f.Header.Created, whole, err
+	return f.Header.Created, complete, err
 }
 
-// isNext reports whether a stream file in the making is whole. One that a writer
-// of this path has not made, or that has been written on, is in the way.
-func (w *Writer) isNext(f *segment.File) (bool, error) {
+// checkNext reports whether the .next file f is complete. It returns a *NameTakenError
+// if f belongs to another stream or contains messages.
+func (w *Writer) checkNext(f *segment.File) (bool, error) {
 	fi, err := f.Stat()
 	if err != nil {
 		return false, err
 	}
-	if there, err := segment.IdentifyPath(w.path); err == nil && there == f.ID {
-		return false, os.Remove(f.Path) // a second name of the first file
+	if current, err := segment.IdentifyPath(w.path); err == nil && current == f.ID {
+		return false, os.Remove(f.Path) // create left a hard link to the active file
 	}
 	named, err := format.ParseHeader(format.Header{Name: filepath.Base(w.path), Interval: format.IntervalUnit}.Append(nil))
-	if err == nil && (f.Header.Name != named.Name || fi.Size() > startLen) {
-		err = &InTheWayError{Path: f.Path}
+	if err == nil && (f.Header.Name != named.Name || fi.Size() > initialSize) {
+		err = &NameTakenError{Path: f.Path}
 	}
-	return fi.Size() == startLen, err
+	return fi.Size() == initialSize, err
 }
 
-// dropNext removes a file in the making, but nothing that a writer of this path
-// cannot have left there.
-func (w *Writer) dropNext() error {
-	b, err := readSome(w.path+nextSuffix, int(startLen)+1)
+// removeNext removes the .next file. It returns a *NameTakenError instead if a writer
+// could not have left that file.
+func (w *Writer) removeNext() error {
+	b, err := readPrefix(w.path+nextSuffix, int(initialSize)+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -181,9 +182,9 @@ func (w *Writer) dropNext() error {
 		return err
 	}
 	header := len(bytes.TrimRight(b, "\x00")) == 0 || bytes.HasPrefix(b, magic[:min(len(b), len(magic))])
-	if !header || len(b) > int(startLen) {
-		return &InTheWayError{Path: w.path + nextSuffix}
+	if !header || len(b) > int(initialSize) {
+		return &NameTakenError{Path: w.path + nextSuffix}
 	}
-	w.o.Logger.Info("removed a partly created file", "path", w.path+nextSuffix)
+	w.opts.Logger.Info("removed a partly created file", "path", w.path+nextSuffix)
 	return os.Remove(w.path + nextSuffix)
 }

@@ -10,29 +10,29 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// block is bytes that go to the end of the file in one write.
+// block buffers encoded records for one write to the end of the file.
 type block struct {
 	bytes []byte
-	off   int64 // in the file, of bytes[0]
+	off   int64 // file offset of bytes[0]
 
-	interval uint32
-	slots    int
+	interval   uint32
+	maxMarkers int
 
-	beacons []byte // those that cut the record at hand
-	cuts    []cut
+	beacons []byte // encoded beacons that split the current record
+	splits  []splitPoint
 }
 
-// cut is where a beacon goes into a record.
-type cut struct {
-	at  int // byte of the record that comes behind it
-	end int // of the beacon in block.beacons; it begins where the one before ends
+// splitPoint is the location of a beacon within a record.
+type splitPoint struct {
+	at  int // index of the record byte that follows the beacon
+	end int // end of the beacon in block.beacons, where beacons are contiguous
 }
 
-// record appends the next record of a key, with the beacons that are due
-// within it and right behind it. The key must be valid, size what the payload
-// will take.
-func (b *block) record(t *table, name string, headers core.Headers, payload []byte, size int, wrapped bool, time int64) uint64 {
-	k := t.next(name, time)
+// appendRecord encodes the next record of the key name, with any beacons inside or
+// directly after it, and returns its sequence. The key must be valid. size and wrapped
+// come from measure.
+func (b *block) appendRecord(t *keyTable, name string, headers core.Headers, payload []byte, size int, wrapped bool, time int64) uint64 {
+	k := t.advance(name, time)
 	start := len(b.bytes)
 	b.bytes = slices.Grow(b.bytes, format.RecordLen(name, size))
 	b.bytes = format.AppendHead(b.bytes, format.Head{Key: name, Sequence: k.sequence, Time: time}, size)
@@ -42,58 +42,59 @@ func (b *block) record(t *table, name string, headers core.Headers, payload []by
 	} else {
 		b.bytes = append(b.bytes, payload...)
 	}
-	b.finish(t, k, start, body)
+	b.finishRecord(t, k, start, body)
 	return k.sequence
 }
 
-// end appends an end mark. Like RustStream's, a beacon that cuts it lists it
-// with the keys.
-func (b *block) end(t *table, time int64) {
-	k := t.next(format.EndKey, time)
+// appendEndMark encodes an end mark. As in RustStream, a beacon that splits the mark
+// lists its key among the markers.
+func (b *block) appendEndMark(t *keyTable, time int64) {
+	k := t.advance(format.EndKey, time)
 	k.sequence = 0
 	start := len(b.bytes)
 	b.bytes = format.AppendHead(b.bytes, format.Head{Key: format.EndKey, Time: time}, len(format.EndPayload))
 	body := len(b.bytes)
 	b.bytes = append(b.bytes, format.EndPayload...)
-	b.finish(t, k, start, body)
+	b.finishRecord(t, k, start, body)
 }
 
-// finish closes the record that begins at start and puts beacons into it.
-func (b *block) finish(t *table, k *key, start, body int) {
+// finishRecord appends the tail of the record at start, whose payload begins at body,
+// and inserts any beacons.
+func (b *block) finishRecord(t *keyTable, k *key, start, body int) {
 	checksum := format.Checksum(b.bytes[body:])
 	b.bytes = format.AppendTail(b.bytes, checksum)
-	k.last = checksum
-	k.running = format.Running(k.running, checksum)
+	k.lastChecksum = checksum
+	k.runningChecksum = format.UpdateRunning(k.runningChecksum, checksum)
 	off := b.off + int64(start)
-	room := format.NextPlace(off+1, b.interval) - off
+	room := format.NextBeaconOffset(off+1, b.interval) - off
 	if length := len(b.bytes) - start; int64(length) >= room {
-		b.splice(t, start, length, int(room))
+		b.insertBeacons(t, start, length, int(room))
 	}
 }
 
-// splice puts beacons into a record of length bytes: the first before its byte
-// at, the others each interval behind the one before.
-func (b *block) splice(t *table, start, length, at int) {
-	b.beacons, b.cuts = b.beacons[:0], b.cuts[:0]
+// insertBeacons inserts beacons into the record at start. The first goes before byte at
+// of the record, and the rest follow at the beacon interval.
+func (b *block) insertBeacons(t *keyTable, start, length, at int) {
+	b.beacons, b.splits = b.beacons[:0], b.splits[:0]
 	for at <= length {
 		from := len(b.beacons)
 		b.beacons = format.AppendBeacon(b.beacons, format.Beacon{
 			Remaining: uint32(length - at),
-			Markers:   t.beacon(b.slots),
+			Markers:   t.nextMarkers(b.maxMarkers),
 		})
-		b.cuts = append(b.cuts, cut{at: at, end: len(b.beacons)})
+		b.splits = append(b.splits, splitPoint{at: at, end: len(b.beacons)})
 		if at == length {
 			break
 		}
 		at += int(b.interval) - (len(b.beacons) - from)
 	}
-	// From the back, so that each byte moves once.
+	// Work backwards, so that each byte moves only once.
 	b.bytes = slices.Grow(b.bytes, len(b.beacons))[:start+length+len(b.beacons)]
 	rec := b.bytes[start:]
-	for i := len(b.cuts) - 1; i >= 0; i-- {
-		c, from := b.cuts[i], 0
+	for i := len(b.splits) - 1; i >= 0; i-- {
+		c, from := b.splits[i], 0
 		if i > 0 {
-			from = b.cuts[i-1].end
+			from = b.splits[i-1].end
 		}
 		copy(rec[c.at+c.end:], rec[c.at:length])
 		copy(rec[c.at+from:], b.beacons[from:c.end])
@@ -101,10 +102,10 @@ func (b *block) splice(t *table, start, length, at int) {
 	}
 }
 
-// most is the most that a record of length bytes takes in the file, the beacons
-// included that are due within it.
-func (b *block) most(t *table, name string, length int) int64 {
-	beacon := (format.Beacon{}).Len() + min(b.slots, t.len()+1)*(max(t.longest, len(name))+markerLen)
+// maxSize returns an upper bound on the file space for a record of length bytes,
+// including its beacons.
+func (b *block) maxSize(t *keyTable, name string, length int) int64 {
+	beacon := (format.Beacon{}).Len() + min(b.maxMarkers, t.len()+1)*(max(t.longestName, len(name))+markerLen)
 	off := (b.off + int64(len(b.bytes))) % int64(b.interval)
 	if off+int64(length) < int64(b.interval) {
 		return int64(length)
@@ -113,18 +114,18 @@ func (b *block) most(t *table, name string, length int) int64 {
 	return int64(length) + beacons*int64(beacon)
 }
 
-// markerLen is what a marker takes besides its key.
-const markerLen = format.RecordOverhead - 4 - 1 // as a record, but for payload length and closing byte
+// markerLen is the length of a marker without its key.
+const markerLen = format.RecordOverhead - 4 - 1 // a record's overhead without payload length and delimiter
 
-// reset empties the block, and lets a large one go.
+// reset empties the block and releases oversized buffers.
 func (b *block) reset(off int64) {
 	b.off = off
-	b.bytes = kept(b.bytes)
-	b.beacons = kept(b.beacons)
+	b.bytes = reuseBuffer(b.bytes)
+	b.beacons = reuseBuffer(b.beacons)
 }
 
-func kept(b []byte) []byte {
-	if cap(b) > maxKept {
+func reuseBuffer(b []byte) []byte {
+	if cap(b) > maxReusedBuffer {
 		return nil
 	}
 	return b[:0]

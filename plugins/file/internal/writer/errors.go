@@ -41,7 +41,7 @@ type WriteError struct {
 
 // Error names the file and the offset.
 func (e *WriteError) Error() string {
-	return fmt.Sprintf("write %s at offset %d: %v; the partial write was rolled back", e.Path, e.Offset, bare(e.Err))
+	return fmt.Sprintf("write %s at offset %d: %v; the partial write was rolled back", e.Path, e.Offset, stripPath(e.Err))
 }
 
 // Unwrap returns the cause.
@@ -57,7 +57,7 @@ type SyncError struct {
 
 // Error names the file and what to do.
 func (e *SyncError) Error() string {
-	return fmt.Sprintf("sync %s: %v: records written since the last sync may be lost; check the disk and restart", e.Path, bare(e.Err))
+	return fmt.Sprintf("sync %s: %v: records written since the last sync may be lost; check the disk and restart", e.Path, stripPath(e.Err))
 }
 
 // Unwrap returns the cause.
@@ -83,15 +83,15 @@ func (e *BrokenError) Error() string {
 // Unwrap returns the cause.
 func (e *BrokenError) Unwrap() error { return e.Err }
 
-// ForeignError says that somebody else has changed the file, lock or not. The
+// ExternalChangeError says that somebody else has changed the file, lock or not. The
 // writer writes no more: its beacons would stand in the wrong places.
-type ForeignError struct {
+type ExternalChangeError struct {
 	Path   string
 	Reason string
 }
 
 // Error names the file and what was seen.
-func (e *ForeignError) Error() string {
+func (e *ExternalChangeError) Error() string {
 	return fmt.Sprintf("%s was changed by another writer: %s: a path has one writer", e.Path, e.Reason)
 }
 
@@ -139,9 +139,9 @@ func (e *DamagedError) Error() string {
 // Unwrap returns the damage.
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// InTheWayError says that a file which this writer did not make has the name of
+// NameTakenError says that a file which this writer did not make has the name of
 // one that it must make.
-type InTheWayError = segment.InTheWayError
+type NameTakenError = segment.NameTakenError
 
 // ExhaustedError says that a number of the format has come to its end.
 type ExhaustedError struct {
@@ -154,8 +154,8 @@ func (e *ExhaustedError) Error() string {
 	return fmt.Sprintf("%s: %s is the highest possible: use another file", e.Path, e.What)
 }
 
-// bare is the cause of an error that names its file, for a text that names it.
-func bare(err error) error {
+// stripPath is the cause of an error that names its file, for a text that names it.
+func stripPath(err error) error {
 	if e, ok := err.(*fs.PathError); ok { //nolint:errorlint // what is around it says more
 		return e.Err
 	}

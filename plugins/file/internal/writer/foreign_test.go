@@ -20,7 +20,7 @@ import (
 // inTheWay checks that err names the file.
 func inTheWay(t *testing.T, err error, path string) {
 	t.Helper()
-	var way *InTheWayError
+	var way *NameTakenError
 	if !errors.As(err, &way) || way.Path != path {
 		t.Errorf("got %v, want that %s is in the way", err, path)
 	}
@@ -35,7 +35,7 @@ func TestWhatIsNoFileIsInTheWay(t *testing.T) {
 		"device": func(path string) error { return os.Symlink(os.DevNull, path) },
 	}
 	for name, create := range kinds {
-		for _, suffix := range []string{nextSuffix, sideSuffix, sideSuffix + nextSuffix} {
+		for _, suffix := range []string{nextSuffix, keyIndexSuffix, keyIndexSuffix + nextSuffix} {
 			t.Run(name+suffix, func(t *testing.T) {
 				path := filepath.Join(folder(t), "orders.ss")
 				closed(t, open(t, path, Options{}))
@@ -101,7 +101,7 @@ func TestAFileInTheMakingThatIsLeftIsReplaced(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{RotateBytes: 500})
 	for i := range 3 {
-		left, _, err := w.makeNext(w.o.Now())
+		left, _, err := w.createNext(w.opts.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -156,7 +156,7 @@ func TestNumbersEnd(t *testing.T) {
 	})
 	t.Run("number", func(t *testing.T) {
 		path := ends(t, born, 1)
-		last := segment.Rotated(path, segment.MaxNumber)
+		last := segment.RotatedPath(path, segment.MaxNumber)
 		writeFile(t, last, format.Header{Name: "orders.ss", Created: 1, Interval: 1024}.Append(nil))
 		w := open(t, path, Options{RotateBytes: 200})
 		exhausted(t, refused(t, w, plain("a", "2")...), path)
@@ -175,10 +175,10 @@ func TestUnreadableRotatedFilesArePassed(t *testing.T) {
 					put(t, w, plain(key, strings.Repeat("x", 300))...)
 				}
 				closed(t, w)
-				if err := os.Remove(path + sideSuffix); err != nil {
+				if err := os.Remove(path + keyIndexSuffix); err != nil {
 					t.Fatal(err)
 				}
-				writeFile(t, segment.Rotated(path, 2), []byte(bad))
+				writeFile(t, segment.RotatedPath(path, 2), []byte(bad))
 				if missing {
 					if err := os.Remove(path); err != nil {
 						t.Fatal(err)
@@ -188,7 +188,7 @@ func TestUnreadableRotatedFilesArePassed(t *testing.T) {
 				if got := put(t, w, plain("a", "2")...); got[0] != 2 {
 					t.Errorf("got %d", got[0])
 				}
-				first, err := segment.Open(segment.Segment{Path: segment.Rotated(path, 1)})
+				first, err := segment.Open(segment.Segment{Path: segment.RotatedPath(path, 1)})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -198,7 +198,7 @@ func TestUnreadableRotatedFilesArePassed(t *testing.T) {
 				if err := first.Close(); err != nil {
 					t.Error(err)
 				}
-				same(t, contents(t, segment.Rotated(path, 2)), []byte(bad))
+				same(t, contents(t, segment.RotatedPath(path, 2)), []byte(bad))
 			})
 		}
 	}

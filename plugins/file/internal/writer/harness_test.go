@@ -67,7 +67,7 @@ func kill(t testing.TB, w *Writer) {
 	if w.sync != nil {
 		_ = w.sync.stop()
 	}
-	w.stopped = ErrClosed
+	w.stopErr = ErrClosed
 	if err := errors.Join(w.file.Close(), w.lock.Unlock()); err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// look checks that the file is as this writer left it.
-func (w *Writer) look(now time.Time) error {
+// checkUnchanged checks that no other program has resized, removed or replaced the
+// file.
+func (w *Writer) checkUnchanged(now time.Time) error {
 	var st unix.Stat_t
 	for {
 		err := unix.Fstat(w.fd, &st)
@@ -28,25 +29,26 @@ func (w *Writer) look(now time.Time) error {
 		break
 	}
 	if st.Size != w.size {
-		return &ForeignError{Path: w.path, Reason: fmt.Sprintf("it is %d bytes long, expected %d", st.Size, w.size)}
+		return &ExternalChangeError{Path: w.path, Reason: fmt.Sprintf("it is %d bytes long, expected %d", st.Size, w.size)}
 	}
-	if since := now.Sub(w.looked); since >= 0 && since < lookEvery && st.Nlink > 0 {
+	if since := now.Sub(w.lastPathCheck); since >= 0 && since < pathCheckInterval && st.Nlink > 0 {
 		return nil
 	}
-	w.looked = now
-	there, err := segment.IdentifyPath(w.path)
+	w.lastPathCheck = now
+	current, err := segment.IdentifyPath(w.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return &ForeignError{Path: w.path, Reason: "the file was removed or renamed"}
+		return &ExternalChangeError{Path: w.path, Reason: "the file was removed or renamed"}
 	case err != nil:
 		return &WriteError{Path: w.path, Offset: w.block.off, Err: err}
-	case there != w.file.ID:
-		return &ForeignError{Path: w.path, Reason: "the file was replaced"}
+	case current != w.file.ID:
+		return &ExternalChangeError{Path: w.path, Reason: "the file was replaced"}
 	}
 	return nil
 }
 
-// noRoom reports whether a write failed for want of room, which may come.
-func noRoom(err error) bool {
+// isOutOfSpace reports whether a write failed for lack of space, which can be
+// temporary.
+func isOutOfSpace(err error) bool {
 	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || errors.Is(err, unix.EFBIG) || errors.Is(err, io.ErrShortWrite)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// startLen is how long a file is that holds nothing but the priming record.
-const startLen = format.HeaderSize + format.RecordOverhead + int64(len(format.PrimeKey)+len(primePayload))
+// initialSize is how long a file is that holds nothing but the priming record.
+const initialSize = format.HeaderSize + format.RecordOverhead + int64(len(format.PrimeKey)+len(primePayload))
 
 // primePayload is what the priming record says.
 const primePayload = "1"
@@ -32,7 +32,7 @@ const primePayload = "1"
 // *DamagedError, fs.ErrNotExist where Options.Existing asks for a file, or
 // another one of the system.
 func Open(ctx context.Context, path string, o Options) (*Writer, error) {
-	if err := o.complete(); err != nil {
+	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
 	resolved, err := segment.Resolve(path)
@@ -43,7 +43,7 @@ func Open(ctx context.Context, path string, o Options) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{o: o, path: resolved, lock: lock, table: newTable()}
+	w := &Writer{opts: o, path: resolved, lock: lock, table: newTable()}
 	if err := w.open(ctx); err != nil {
 		if w.file != nil {
 			err = errors.Join(err, w.file.Close())
@@ -60,7 +60,7 @@ func Open(ctx context.Context, path string, o Options) (*Writer, error) {
 }
 
 func (w *Writer) open(ctx context.Context) error {
-	if err := w.mend(); err != nil {
+	if err := w.recoverInterrupted(); err != nil {
 		return err
 	}
 	list, err := segment.List(w.path)
@@ -79,41 +79,41 @@ func (w *Writer) open(ctx context.Context) error {
 		return err
 	}
 	w.fd = int(w.file.Fd())
-	if w.o.Sync != SyncNone { // a confirmed record is worth no more than the name of its file
-		if err := syncFolder(w.path); err != nil {
+	if w.opts.Sync != SyncNone { // a confirmed record is worth no more than the name of its file
+		if err := syncDir(w.path); err != nil {
 			return &SyncError{Path: w.path, Err: err}
 		}
 	}
-	w.block.interval, w.block.slots = w.file.Header.Interval, format.Slots(w.file.Header.Interval)
-	return w.take(ctx)
+	w.block.interval, w.block.maxMarkers = w.file.Header.Interval, format.MarkerCapacity(w.file.Header.Interval)
+	return w.loadTail(ctx)
 }
 
 // openActive opens the file that is written, or creates it.
 func (w *Writer) openActive(s segment.Segment) (*segment.File, error) {
 	f, err := segment.OpenWritable(s)
-	var kind *segment.KindError
+	var notStream *segment.NotStreamError
 	switch {
 	case err == nil:
 		return f, nil
-	case errors.Is(err, fs.ErrNotExist) && !w.o.Existing:
-	case errors.As(err, &kind) && kind.Short && isEmpty(s.Path):
+	case errors.Is(err, fs.ErrNotExist) && !w.opts.Existing:
+	case errors.As(err, &notStream) && notStream.Short && isEmpty(s.Path):
 	default:
 		return nil, err
 	}
-	h, err := w.header(w.o.Now())
+	h, err := w.nextHeader(w.opts.Now())
 	if err != nil {
 		return nil, err
 	}
-	if kind != nil {
-		err = w.fill(h)
+	if notStream != nil {
+		err = w.initEmpty(h)
 	} else {
 		err = w.create(h)
 	}
 	if err != nil {
 		return nil, err
 	}
-	w.fresh = true
-	w.o.Logger.Info("created stream file", "path", w.path)
+	w.created = true
+	w.opts.Logger.Info("created stream file", "path", w.path)
 	return segment.OpenWritable(s)
 }
 
@@ -122,16 +122,16 @@ func isEmpty(path string) bool {
 	return err == nil && fi.Size() == 0
 }
 
-// header is that of a new file: created later than all before it.
-func (w *Writer) header(now time.Time) (format.Header, error) {
-	h := format.Header{Name: filepath.Base(w.path), Created: now.UnixMilli(), Interval: w.o.Interval}
+// nextHeader is that of a new file: created later than all before it.
+func (w *Writer) nextHeader(now time.Time) (format.Header, error) {
+	h := format.Header{Name: filepath.Base(w.path), Created: now.UnixMilli(), Interval: w.opts.Interval}
 	before, known := int64(0), w.file != nil
 	if known {
 		before = w.file.Header.Created
 	}
 	for i := len(w.rotated) - 1; i >= 0 && !known; i-- {
 		f, err := segment.Open(w.rotated[i])
-		if w.passed(err) {
+		if w.skipUnreadable(err) {
 			continue
 		}
 		if err != nil {
@@ -152,24 +152,24 @@ func (w *Writer) header(now time.Time) (format.Header, error) {
 	return h, nil
 }
 
-// passed reports whether a rotated file is none that can be read. Writing goes
+// skipUnreadable reports whether a rotated file is none that can be read. Writing goes
 // on without it.
-func (w *Writer) passed(err error) bool {
-	if !errors.As(err, new(*segment.KindError)) {
+func (w *Writer) skipUnreadable(err error) bool {
+	if !errors.As(err, new(*segment.NotStreamError)) {
 		return false
 	}
-	w.o.Logger.Warn("skipping unreadable rotated file", "err", err)
+	w.opts.Logger.Warn("skipping unreadable rotated file", "err", err)
 	return true
 }
 
-// take finds out where the next record goes and what the keys are.
-func (w *Writer) take(ctx context.Context) error {
+// loadTail finds out where the next record goes and what the keys are.
+func (w *Writer) loadTail(ctx context.Context) error {
 	fi, err := w.file.Stat()
 	if err != nil {
 		return fmt.Errorf("open %s: %w", w.path, err)
 	}
 	w.size = fi.Size()
-	in := &reading{ctx: ctx, from: w.file, count: &w.read}
+	in := &countingReader{ctx: ctx, src: w.file, count: &w.bytesRead}
 	tail, err := index.FindTail(in, w.size, w.file.Header)
 	if err != nil {
 		return fmt.Errorf("read the end of %s: %w", w.path, err)
@@ -178,68 +178,68 @@ func (w *Writer) take(ctx context.Context) error {
 		return &DamagedError{Path: w.path, Err: tail.Damage}
 	}
 	w.block.off = tail.End
-	whole := tail.End
-	if tail.Mark >= 0 {
-		whole = w.size - tail.Torn // the mark stays until there is a next record
+	validEnd := tail.End
+	if tail.EndMark >= 0 {
+		validEnd = w.size - tail.TornBytes // the mark stays until there is a next record
 	}
-	if tail.Torn > 0 && w.o.RefuseTorn {
-		return &TornError{Path: w.path, Offset: whole, Bytes: w.size - whole}
+	if tail.TornBytes > 0 && w.opts.RefuseTorn {
+		return &TornError{Path: w.path, Offset: validEnd, Bytes: w.size - validEnd}
 	}
-	if err := w.restore(ctx, in, tail); err != nil {
+	if err := w.restoreKeys(ctx, in, tail); err != nil {
 		return err
 	}
-	if tail.Torn > 0 {
-		w.o.Logger.Warn("truncating a torn record at the end of the file",
-			"path", w.path, "offset", whole, "bytes", w.size-whole)
-		if err := w.file.Truncate(whole); err != nil {
-			return fmt.Errorf("truncate the torn end of %s at offset %d: %w", w.path, whole, err)
+	if tail.TornBytes > 0 {
+		w.opts.Logger.Warn("truncating a torn record at the end of the file",
+			"path", w.path, "offset", validEnd, "bytes", w.size-validEnd)
+		if err := w.file.Truncate(validEnd); err != nil {
+			return fmt.Errorf("truncate the torn end of %s at offset %d: %w", w.path, validEnd, err)
 		}
-		w.size = whole
+		w.size = validEnd
 	}
-	if w.fresh {
-		w.primed()
+	if w.created {
+		w.initPrimeChecksum()
 	}
-	return w.start()
+	return w.writePreamble()
 }
 
-// primed begins the running checksum of a file that this writer has created.
-func (w *Writer) primed() {
+// initPrimeChecksum begins the running checksum of a file that this writer has created.
+func (w *Writer) initPrimeChecksum() {
 	if k := w.table.keys[format.PrimeKey]; k != nil {
-		k.running = format.Running(format.NoChecksum, k.last)
+		k.runningChecksum = format.UpdateRunning(format.InitialChecksum, k.lastChecksum)
 	}
 }
 
-// start writes what must stand before the first record: the priming record, and
+// writePreamble writes what must stand before the first record: the priming record, and
 // a beacon where the file ends at the place of one.
-func (w *Writer) start() error {
-	place := w.block.off == format.HeaderSize || w.block.off%int64(w.block.interval) == 0
-	if !place || w.size > w.block.off {
+func (w *Writer) writePreamble() error {
+	needed := w.block.off == format.HeaderSize || w.block.off%int64(w.block.interval) == 0
+	if !needed || w.size > w.block.off {
 		return nil
 	}
-	now := w.o.Now()
-	w.begin()
+	now := w.opts.Now()
+	w.beginBlock()
 	if w.block.off == format.HeaderSize {
-		w.block.record(w.table, format.PrimeKey, nil, []byte(primePayload), len(primePayload), false, now.UnixMilli())
+		w.block.appendRecord(w.table, format.PrimeKey, nil, []byte(primePayload), len(primePayload), false, now.UnixMilli())
 	} else {
-		w.block.bytes = format.AppendBeacon(w.block.bytes, format.Beacon{Markers: w.table.beacon(w.block.slots)})
+		w.block.bytes = format.AppendBeacon(w.block.bytes, format.Beacon{Markers: w.table.nextMarkers(w.block.maxMarkers)})
 	}
 	n, err := w.write(now)
 	w.block.off += int64(n)
 	return err
 }
 
-// reading counts what is read, and ends with its context.
-type reading struct {
+// countingReader counts what is read, and ends with its context.
+type countingReader struct {
 	ctx   context.Context //nolint:containedctx // a ReaderAt takes none
-	from  io.ReaderAt
+	src   io.ReaderAt
 	count *int64
 }
 
-func (r *reading) ReadAt(b []byte, off int64) (int, error) {
+func (r *countingReader) ReadAt(b []byte, off int64) (int, error) {
 	if r.ctx.Err() != nil {
 		return 0, context.Cause(r.ctx)
 	}
-	n, err := r.from.ReadAt(b, off)
+	n, err := r.src.ReadAt(b, off)
 	*r.count += int64(n)
 	return n, err
 }

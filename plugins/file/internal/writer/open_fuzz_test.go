@@ -38,7 +38,7 @@ func FuzzOpen(f *testing.F) {
 		sequences := put(t, w, plain("fuzz", "the next record")...)
 		off, size, h := w.block.off, w.size, w.file.Header
 		tail, err := index.FindTail(w.file, size, h)
-		if err != nil || tail.Damage != nil || tail.Torn != 0 || tail.End != off || off != size {
+		if err != nil || tail.Damage != nil || tail.TornBytes != 0 || tail.End != off || off != size {
 			t.Fatalf("behind the next record: %+v, %v; want the end at %d of %d", tail, err, off, size)
 		}
 		if tail.Keys["fuzz"].Sequence != sequences[0] {

@@ -10,16 +10,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// Sync says when the kernel is told to bring to disk what has been written.
+// Sync selects when the writer syncs records to disk.
 type Sync int
 
 const (
-	// SyncNone leaves it to the kernel until the writer is closed. What a
-	// receipt confirmed survives the end of the process, not of the machine.
+	// SyncNone syncs only on Close. Confirmed records survive a process crash, but a
+	// power failure can lose them.
 	SyncNone Sync = iota
-	// SyncInterval does it every Options.SyncEvery while there is something
-	// new. A receipt is worth what it is with SyncNone, but no more than the
-	// last interval can be lost.
+	// SyncInterval syncs new records every Options.SyncEvery. Records are confirmed
+	// before the sync, so a power failure can lose the last interval.
 	SyncInterval
 	// SyncEach confirms a record only when it is on disk. One sync confirms
 	// all that was written before it began.
@@ -32,31 +31,31 @@ const (
 	DefaultSyncEvery = time.Second
 )
 
-// Options say how a path is written. The zero value is good.
+// Options configures a Writer. The zero value is valid.
 type Options struct {
 	Existing bool   // do not create a missing file
 	EndMark  bool   // end the file with an end mark at Close
-	Interval uint32 // of beacons, for new files: a positive multiple of 1024; default format.DefaultInterval
+	Interval uint32 // beacon interval of new files, a multiple of 1024; default format.DefaultInterval
 
-	MaxBytes int64 // how long a file may become, an end mark not counted; default DefaultMaxBytes
-	MaxKeys  int   // how many distinct keys the path may have; 0 = no limit
+	MaxBytes int64 // maximum file size, excluding an end mark; default DefaultMaxBytes
+	MaxKeys  int   // maximum number of distinct keys in the stream; 0 = no limit
 
 	Sync      Sync
 	SyncEvery time.Duration // default DefaultSyncEvery
 
-	RotateBytes int64         // begin another file before a record would make one longer; 0 = never
-	RotateAge   time.Duration // begin another file with the first record that comes so long after the file was created; 0 = never
+	RotateBytes int64         // rotate before a file would exceed this size; 0 = never
+	RotateAge   time.Duration // rotate on the first append after a file reaches this age; 0 = never
 	Keep        int           // how many rotated files are kept; 0 = all
 
-	RefuseTorn bool // refuse to open a file that ends within a record, instead of cutting that off
+	RefuseTorn bool // fail on a torn last record instead of truncating it
 
-	Owner   string           // who holds the lock, for others to read
+	Owner   string           // name recorded in the lock file
 	Now     func() time.Time // default time.Now
 	Logger  *slog.Logger     // default: none
-	Written func()           // called after each write, when readers may look; it must not block
+	OnWrite func()           // called after each write, to wake readers; must not block
 }
 
-func (o *Options) complete() error {
+func (o *Options) setDefaults() error {
 	switch {
 	case o.Interval%format.IntervalUnit != 0:
 		return fmt.Errorf("beacon_interval %d: not a multiple of %d", o.Interval, format.IntervalUnit)
@@ -84,5 +83,5 @@ func (o *Options) complete() error {
 	return nil
 }
 
-// rotates reports whether another file may be begun.
+// rotates reports whether rotation is enabled.
 func (o *Options) rotates() bool { return o.RotateBytes > 0 || o.RotateAge > 0 }

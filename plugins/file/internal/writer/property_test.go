@@ -81,11 +81,11 @@ func (m *machine) Kill(*rapid.T) {
 	if m.w.size > m.w.block.off {
 		return // a mark stands there, which is cut off first
 	}
-	m.w.begin()
+	m.w.beginBlock()
 	for _, e := range m.batch()[:1] {
-		m.w.block.record(m.w.table, e.Key, nil, e.Payload, len(e.Payload), false, m.now.UnixMilli())
+		m.w.block.appendRecord(m.w.table, e.Key, nil, e.Payload, len(e.Payload), false, m.now.UnixMilli())
 	}
-	length := format.RecordLen(m.w.table.before[0].name, 0) // no more than the first record surely has
+	length := format.RecordLen(m.w.table.undo[0].name, 0) // no more than the first record surely has
 	part := rapid.IntRange(0, length-1).Draw(m.t, "part")
 	if _, err := m.w.file.Write(m.w.block.bytes[:part]); err != nil {
 		m.t.Fatal(err)
@@ -101,7 +101,7 @@ func (m *machine) Kill(*rapid.T) {
 
 func (m *machine) another() {
 	if rapid.IntRange(0, 3).Draw(m.t, "side file") == 0 && m.o.Keep == 0 {
-		if err := removed(m.path + sideSuffix); err != nil {
+		if err := removeIfExists(m.path + keyIndexSuffix); err != nil {
 			m.t.Fatal(err)
 		}
 	}

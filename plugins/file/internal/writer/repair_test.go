@@ -23,9 +23,9 @@ func worn() *formattest.Builder {
 	b.Add("a", strings.Repeat("x", 200))
 	b.Add("b", strings.Repeat("y", 700)) // cut in its payload
 	b.Add("a", "")
-	room := int(format.NextPlace(int64(len(b.Bytes)), 1024)) - len(b.Bytes)
+	room := int(format.NextBeaconOffset(int64(len(b.Bytes)), 1024)) - len(b.Bytes)
 	b.Add("b", strings.Repeat("z", room-format.RecordLen("b", 0))) // a beacon right behind it
-	room = int(format.NextPlace(int64(len(b.Bytes)), 1024)) - len(b.Bytes)
+	room = int(format.NextBeaconOffset(int64(len(b.Bytes)), 1024)) - len(b.Bytes)
 	b.Add("a", strings.Repeat("z", room-format.RecordLen("a", 0)-10))
 	b.Add("c", strings.Repeat("w", 1500)) // cut in its head, and again
 	b.Add("a", "last")

@@ -14,56 +14,58 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// sideEvery is how many bytes are written at the most before the side file is
-// written again, so that no more heads than those are read after a crash. It is
-// longer where there are so many keys that the side file would be a burden.
-const sideEvery = 64 << 20
+// keyIndexInterval is the number of bytes appended between saves of the key index. It
+// bounds the scan after a crash. scheduleKeyIndex lengthens it for a large index.
+const keyIndexInterval = 64 << 20
 
-// restore fills the table: from the end of the file alone where that says all,
-// else with the help of the side file, else from the heads of all records.
-func (w *Writer) restore(ctx context.Context, active *reading, tail *index.Tail) error {
+// restoreKeys fills the key table. It uses the tail of the active file if that lists
+// every key. Otherwise it loads the key index and scans the later records, or scans all
+// records if there is no usable index.
+func (w *Writer) restoreKeys(ctx context.Context, active *countingReader, tail *index.Tail) error {
 	if tail.Complete && len(w.rotated) == 0 {
-		w.knowTail(tail, true)
+		w.loadKeysFromTail(tail, true)
 		return nil
 	}
-	s, at := w.findSide(ctx, active)
-	if s == nil {
-		w.o.Logger.Info("no usable key index; scanning all record headers", "path", w.path)
-		at, s = 0, &side{offset: format.HeaderSize}
+	ix, fileIndex := w.findKeyIndex(ctx, active)
+	if ix == nil {
+		w.opts.Logger.Info("no usable key index; scanning all record headers", "path", w.path)
+		fileIndex, ix = 0, &keyIndex{offset: format.HeaderSize}
 	}
-	for _, k := range s.keys {
-		w.table.know(k.name, k.sequence, k.time, k.last, k.here && at == len(w.rotated))
+	for _, k := range ix.keys {
+		w.table.restore(k.name, k.sequence, k.time, k.lastChecksum, k.inActive && fileIndex == len(w.rotated))
 	}
-	from := s.offset
-	for _, r := range w.rotated[min(at, len(w.rotated)):] {
-		if err := w.knowRotated(ctx, r, from); err != nil {
+	from := ix.offset
+	for _, r := range w.rotated[min(fileIndex, len(w.rotated)):] {
+		if err := w.loadKeysFromRotated(ctx, r, from); err != nil {
 			return err
 		}
 		from = format.HeaderSize
 	}
 	if tail.Complete {
-		w.knowTail(tail, true)
-	} else if err := w.knowHeads(active, w.block.off, w.file.Header, from, tail, true); err != nil {
+		w.loadKeysFromTail(tail, true)
+	} else if err := w.loadKeysFromHeads(active, w.block.off, w.file.Header, from, tail, true); err != nil {
 		return err
 	}
-	if s.created == w.file.Header.Created {
-		w.sideNext = s.offset + sideEvery
+	if ix.created == w.file.Header.Created {
+		w.nextKeyIndexAt = ix.offset + keyIndexInterval
 	}
 	return nil
 }
 
-// findSide returns the side file if it fits one of the files, and which.
-func (w *Writer) findSide(ctx context.Context, active *reading) (*side, int) {
-	s, err := readSide(w.path + sideSuffix)
+// findKeyIndex returns the key index and the index in w.rotated of the file that it
+// describes. len(w.rotated) means the active file. It returns nil if the key index
+// matches no file.
+func (w *Writer) findKeyIndex(ctx context.Context, active *countingReader) (*keyIndex, int) {
+	ix, err := readKeyIndex(w.path + keyIndexSuffix)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			w.o.Logger.Warn("ignoring unusable key index", "path", w.path+sideSuffix, "err", err)
+			w.opts.Logger.Warn("ignoring unusable key index", "path", w.path+keyIndexSuffix, "err", err)
 		}
 		return nil, 0
 	}
-	if s.created == w.file.Header.Created {
-		if s.fits(active, w.block.off) {
-			return s, len(w.rotated)
+	if ix.created == w.file.Header.Created {
+		if ix.matches(active, w.block.off) {
+			return ix, len(w.rotated)
 		}
 		return nil, 0
 	}
@@ -73,39 +75,38 @@ func (w *Writer) findSide(ctx context.Context, active *reading) (*side, int) {
 			continue
 		}
 		fits := false
-		if fi, err := f.Stat(); err == nil && f.Header.Created == s.created {
-			fits = s.fits(&reading{ctx: ctx, from: f, count: &w.read}, fi.Size())
+		if fi, err := f.Stat(); err == nil && f.Header.Created == ix.created {
+			fits = ix.matches(&countingReader{ctx: ctx, src: f, count: &w.bytesRead}, fi.Size())
 		}
 		_ = f.Close() // it was only read
 		if fits {
-			return s, i
+			return ix, i
 		}
 	}
 	return nil, 0
 }
 
-// fits reports whether the bytes before the offset are still those that the
-// side file was written for.
-func (s *side) fits(f *reading, end int64) bool {
-	if s.offset > end {
+// matches reports whether f still has the bytes that the index was saved for.
+func (ix *keyIndex) matches(f *countingReader, end int64) bool {
+	if ix.offset > end {
 		return false
 	}
-	sum, err := digest(f, s.offset)
-	return err == nil && sum == s.digest
+	sum, err := digest(f, ix.offset)
+	return err == nil && sum == ix.digest
 }
 
-// knowTail takes over what the end of a file says.
-func (w *Writer) knowTail(tail *index.Tail, here bool) {
+// loadKeysFromTail adds the keys of tail to the key table.
+func (w *Writer) loadKeysFromTail(tail *index.Tail, inActive bool) {
 	for name, k := range tail.Keys {
-		w.table.know(name, k.Sequence, k.Time, k.Checksum, here)
+		w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActive)
 	}
 }
 
-// knowRotated takes over what a rotated file says. Damage in one is no reason
-// not to write the next.
-func (w *Writer) knowRotated(ctx context.Context, s segment.Segment, from int64) error {
+// loadKeysFromRotated adds the keys of a rotated file to the key table. Damage in the
+// file is not an error.
+func (w *Writer) loadKeysFromRotated(ctx context.Context, s segment.Segment, from int64) error {
 	f, err := segment.Open(s)
-	if w.passed(err) {
+	if w.skipUnreadable(err) {
 		return nil
 	}
 	if err != nil {
@@ -116,72 +117,76 @@ func (w *Writer) knowRotated(ctx context.Context, s segment.Segment, from int64)
 	if err != nil {
 		return err
 	}
-	in := &reading{ctx: ctx, from: f, count: &w.read}
+	in := &countingReader{ctx: ctx, src: f, count: &w.bytesRead}
 	tail, err := index.FindTail(in, fi.Size(), f.Header)
 	if err != nil {
 		return fmt.Errorf("read the end of %s: %w", s.Path, err)
 	}
 	if tail.Complete && tail.Damage == nil {
-		w.knowTail(tail, false)
+		w.loadKeysFromTail(tail, false)
 		return nil
 	}
-	return w.knowHeads(in, fi.Size(), f.Header, from, tail, false)
+	return w.loadKeysFromHeads(in, fi.Size(), f.Header, from, tail, false)
 }
 
-// knowHeads takes over what the heads of a file's records say, and what its last
-// beacon says of records that damage hides from who reads the heads.
-func (w *Writer) knowHeads(f *reading, end int64, h format.Header, from int64, last *index.Tail, here bool) error {
+// loadKeysFromHeads scans the record heads between from and end into the key table. It
+// also merges the keys of last, whose beacon can list records that damage hides from
+// the scan.
+func (w *Writer) loadKeysFromHeads(f *countingReader, end int64, h format.Header, from int64, last *index.Tail, inActive bool) error {
 	if from < end {
-		tail, err := index.ReadAll(f, end, h, from, nil)
+		tail, err := index.ScanHeads(f, end, h, from, nil)
 		if err != nil {
 			return fmt.Errorf("scan the record headers of %s: %w", w.path, err)
 		}
-		w.knowTail(tail, here)
+		w.loadKeysFromTail(tail, inActive)
 	}
 	for name, k := range last.Keys {
 		if known := w.table.keys[name]; known == nil || known.sequence < k.Sequence {
-			w.table.know(name, k.Sequence, k.Time, k.Checksum, here)
+			w.table.restore(name, k.Sequence, k.Time, k.Checksum, inActive)
 		}
 	}
 	return nil
 }
 
-// sideWanted reports whether beacons alone do not say what the keys are.
-func (w *Writer) sideWanted() bool {
+// needsKeyIndex reports whether the active file's last beacon is insufficient to
+// restore all keys.
+func (w *Writer) needsKeyIndex() bool {
 	if len(w.rotated) > 0 {
 		return true
 	}
 	prime := w.table.keys[format.PrimeKey]
-	listed := w.table.len() < w.block.slots && prime != nil && prime.here
+	listed := w.table.len() < w.block.maxMarkers && prime != nil && prime.inActive
 	return !listed && w.block.off > int64(w.block.interval)
 }
 
-func (w *Writer) sideDue() bool {
-	return w.block.off >= w.sideNext && w.sideWanted()
+func (w *Writer) keyIndexDue() bool {
+	return w.block.off >= w.nextKeyIndexAt && w.needsKeyIndex()
 }
 
-// keepSide writes the side file. Without it all is well but for the time that
-// the next writer takes to open the file.
-func (w *Writer) keepSide() {
-	s := &side{created: w.file.Header.Created, offset: w.block.off, keys: w.table.list()}
-	n, err := w.writeSide(s, w.file)
-	w.sideWritten(n)
+// saveKeyIndex saves the key index. It only logs a failure, because the next Open can
+// scan the files instead.
+func (w *Writer) saveKeyIndex() {
+	ix := &keyIndex{created: w.file.Header.Created, offset: w.block.off, keys: w.table.list()}
+	n, err := w.writeKeyIndex(ix, w.file)
+	w.scheduleKeyIndex(n)
 	if err != nil {
-		w.o.Logger.Warn("failed to write key index", "path", w.path+sideSuffix, "err", err)
+		w.opts.Logger.Warn("failed to write key index", "path", w.path+keyIndexSuffix, "err", err)
 	}
 }
 
-// sideWritten says when a side file that was n bytes long is written again.
-func (w *Writer) sideWritten(n int) {
-	w.sideNext = w.block.off + max(sideEvery, 16*int64(n))
+// scheduleKeyIndex sets the file size at which to save the key index again. n is the
+// size of the index just written.
+func (w *Writer) scheduleKeyIndex(n int) {
+	w.nextKeyIndexAt = w.block.off + max(keyIndexInterval, 16*int64(n))
 }
 
-// writeSide puts the side file in its place and says how long it is.
-func (w *Writer) writeSide(s *side, f *segment.File) (int, error) {
+// writeKeyIndex computes the digest of f, replaces the key index file and returns its
+// size.
+func (w *Writer) writeKeyIndex(ix *keyIndex, f *segment.File) (int, error) {
 	var err error
-	if s.digest, err = digest(f, s.offset); err != nil {
+	if ix.digest, err = digest(f, ix.offset); err != nil {
 		return 0, err
 	}
-	b := s.encode()
-	return len(b), replaceSide(w.path+sideSuffix, b, w.o.Sync != SyncNone)
+	b := ix.encode()
+	return len(b), replaceKeyIndex(w.path+keyIndexSuffix, b, w.opts.Sync != SyncNone)
 }

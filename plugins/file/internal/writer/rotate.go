@@ -13,62 +13,63 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// due reports whether another file is to be begun before a record that would
-// make this one end bytes long. A file without records is never left.
-func (w *Writer) due(end int64, now time.Time) bool {
-	if w.block.off+int64(len(w.block.bytes)) <= startLen {
+// rotationDue reports whether to rotate before a record that would grow the file to end
+// bytes. A file without messages is never rotated.
+func (w *Writer) rotationDue(end int64, now time.Time) bool {
+	if w.block.off+int64(len(w.block.bytes)) <= initialSize {
 		return false
 	}
-	if w.o.RotateBytes > 0 && end > w.o.RotateBytes || end > w.o.MaxBytes {
+	if w.opts.RotateBytes > 0 && end > w.opts.RotateBytes || end > w.opts.MaxBytes {
 		return true
 	}
-	return w.o.RotateAge > 0 && now.Sub(time.UnixMilli(w.file.Header.Created)) >= w.o.RotateAge
+	return w.opts.RotateAge > 0 && now.Sub(time.UnixMilli(w.file.Header.Created)) >= w.opts.RotateAge
 }
 
-// rotate begins another file. The block is empty.
+// rotate starts a new active file. The block must be empty.
 func (w *Writer) rotate(now time.Time) error {
-	if err := w.look(now); err != nil {
-		return w.lasting(err)
+	if err := w.checkUnchanged(now); err != nil {
+		return w.stopIfFatal(err)
 	}
-	if w.size > w.block.off { // an end mark is none in the middle of a stream
+	if w.size > w.block.off { // drop the end mark, because the stream continues
 		if err := w.file.Truncate(w.block.off); err != nil {
-			return w.failed(err)
+			return w.writeError(err)
 		}
 		w.size = w.block.off
 	}
 	if w.sync != nil {
 		if err := w.sync.flush(); err != nil {
-			return w.lasting(err)
+			return w.stopIfFatal(err)
 		}
 	}
-	file, s, err := w.makeNext(now)
+	file, ix, err := w.createNext(now)
 	if err != nil {
-		return w.failed(err)
+		return w.writeError(err)
 	}
-	// From the side file on a crash is mended by going on, see mend.
-	n, err := w.writeSide(s, file)
+	// Once the key index is written, recoverInterrupted can finish the rotation after a
+	// crash.
+	n, err := w.writeKeyIndex(ix, file)
 	if err == nil {
-		err = w.changeNames(w.file.Number)
+		err = w.renameFiles(w.file.Number)
 	}
 	if err != nil {
-		err = w.failed(errors.Join(err, file.Close(), removed(w.path+nextSuffix)))
-		w.keepSide() // for the file that stays
+		err = w.writeError(errors.Join(err, file.Close(), removeIfExists(w.path+nextSuffix)))
+		w.saveKeyIndex() // make the index describe the current file again
 		return err
 	}
-	w.turn(file, s, n)
+	w.switchFile(file, ix, n)
 	w.prune()
-	if w.o.Sync != SyncNone {
-		if err := syncFolder(w.path); err != nil {
-			return w.lasting(&SyncError{Path: w.path, Err: err})
+	if w.opts.Sync != SyncNone {
+		if err := syncDir(w.path); err != nil {
+			return w.stopIfFatal(&SyncError{Path: w.path, Err: err})
 		}
 	}
 	return nil
 }
 
-// makeNext creates the next file, with the permissions of this one, and says
-// what its side file holds.
-func (w *Writer) makeNext(now time.Time) (*segment.File, *side, error) {
-	h, err := w.header(now)
+// createNext creates the .next file with the active file's permissions, and returns it
+// with its key index.
+func (w *Writer) createNext(now time.Time) (*segment.File, *keyIndex, error) {
+	h, err := w.nextHeader(now)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -76,46 +77,46 @@ func (w *Writer) makeNext(now time.Time) (*segment.File, *side, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s := &side{
-		created: h.Created, offset: startLen,
-		before: w.file.Header.Created, beforeSize: w.size,
+	ix := &keyIndex{
+		created: h.Created, offset: initialSize,
+		prevCreated: w.file.Header.Created, prevSize: w.size,
 		keys: w.table.list(),
 	}
 	prime := key{name: format.PrimeKey}
-	for i := range s.keys {
-		s.keys[i].here = false
-		if s.keys[i].name == prime.name {
-			prime.sequence = s.keys[i].sequence
+	for i := range ix.keys {
+		ix.keys[i].inActive = false
+		if ix.keys[i].name == prime.name {
+			prime.sequence = ix.keys[i].sequence
 		}
 	}
-	prime.sequence, prime.time, prime.here = prime.sequence+1, now.UnixMilli(), true
-	prime.last = format.Checksum([]byte(primePayload))
-	s.keys = append(s.keys, prime) // the later one counts
+	prime.sequence, prime.time, prime.inActive = prime.sequence+1, now.UnixMilli(), true
+	prime.lastChecksum = format.Checksum([]byte(primePayload))
+	ix.keys = append(ix.keys, prime) // overrides an earlier entry for the same key
 	next := w.path + nextSuffix
-	if _, left, err := w.leftNext(); err != nil {
+	if _, leftover, err := w.inspectNext(); err != nil {
 		return nil, nil, err
-	} else if left { // by a rotation that failed and could not remove it
-		if err := w.dropNext(); err != nil {
+	} else if leftover { // a failed rotation could not remove it
+		if err := w.removeNext(); err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := writeNew(next, beginning(h, prime.sequence, prime.time), fi.Mode().Perm(), w.o.Sync != SyncNone); err != nil {
+	if err := writeNew(next, initialBytes(h, prime.sequence, prime.time), fi.Mode().Perm(), w.opts.Sync != SyncNone); err != nil {
 		return nil, nil, err
 	}
 	file, err := segment.OpenWritable(segment.Segment{Path: next, Active: true})
 	if err != nil {
 		return nil, nil, errors.Join(err, os.Remove(next))
 	}
-	return file, s, nil
+	return file, ix, nil
 }
 
-// changeNames gives the active file the name of a rotated one and the next file
-// the name of the active one: both, or neither.
-func (w *Writer) changeNames(number uint64) error {
+// renameFiles renames the active file to its rotated name, and the .next file to the
+// active name. If the second rename fails, it undoes the first.
+func (w *Writer) renameFiles(number uint64) error {
 	if number > segment.MaxNumber {
 		return &ExhaustedError{Path: w.path, What: "the number of its last rotated file"}
 	}
-	old := segment.Rotated(w.path, number)
+	old := segment.RotatedPath(w.path, number)
 	if _, err := os.Lstat(old); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(fmt.Errorf("rotate to %s: %w", old, fs.ErrExist), err)
 	}
@@ -128,58 +129,58 @@ func (w *Writer) changeNames(number uint64) error {
 	return nil
 }
 
-// turn goes over to the next file.
-func (w *Writer) turn(file *segment.File, s *side, sideLen int) {
+// switchFile makes file the active file and closes the previous one.
+func (w *Writer) switchFile(file *segment.File, ix *keyIndex, indexLen int) {
 	old := w.file
-	w.rotated = append(w.rotated, segment.Segment{Number: old.Number, Path: segment.Rotated(w.path, old.Number)})
+	w.rotated = append(w.rotated, segment.Segment{Number: old.Number, Path: segment.RotatedPath(w.path, old.Number)})
 	file.Segment = segment.Segment{Number: old.Number + 1, Path: w.path, Active: true}
-	w.file, w.fd, w.size = file, int(file.Fd()), s.offset
-	w.block.interval, w.block.slots = file.Header.Interval, format.Slots(file.Header.Interval)
-	w.table.leave()
-	prime := s.keys[len(s.keys)-1]
-	w.table.know(prime.name, prime.sequence, prime.time, prime.last, true)
-	w.primed()
-	w.block.off = s.offset
-	w.begin()
-	w.sideWritten(sideLen)
+	w.file, w.fd, w.size = file, int(file.Fd()), ix.offset
+	w.block.interval, w.block.maxMarkers = file.Header.Interval, format.MarkerCapacity(file.Header.Interval)
+	w.table.startFile()
+	prime := ix.keys[len(ix.keys)-1]
+	w.table.restore(prime.name, prime.sequence, prime.time, prime.lastChecksum, true)
+	w.initPrimeChecksum()
+	w.block.off = ix.offset
+	w.beginBlock()
+	w.scheduleKeyIndex(indexLen)
 	if w.sync != nil {
-		w.sync.turn(file)
+		w.sync.switchFile(file)
 	}
-	w.o.Logger.Info("rotated stream file", "path", w.path, "to", w.rotated[len(w.rotated)-1].Path)
+	w.opts.Logger.Info("rotated stream file", "path", w.path, "to", w.rotated[len(w.rotated)-1].Path)
 	if err := old.Close(); err != nil {
-		w.o.Logger.Warn("failed to close rotated file", "err", err)
+		w.opts.Logger.Warn("failed to close rotated file", "err", err)
 	}
-	if w.o.Written != nil {
-		w.o.Written()
+	if w.opts.OnWrite != nil {
+		w.opts.OnWrite()
 	}
 }
 
-// prune removes the oldest rotated files above the number that is kept.
+// prune removes the oldest rotated files beyond Options.Keep.
 func (w *Writer) prune() {
-	for w.o.Keep > 0 && len(w.rotated) > w.o.Keep {
-		if err := removed(w.rotated[0].Path); err != nil {
-			w.o.Logger.Warn("failed to remove old file", "err", err)
+	for w.opts.Keep > 0 && len(w.rotated) > w.opts.Keep {
+		if err := removeIfExists(w.rotated[0].Path); err != nil {
+			w.opts.Logger.Warn("failed to remove old file", "err", err)
 			return
 		}
-		w.o.Logger.Info("removed old file", "path", w.rotated[0].Path)
+		w.opts.Logger.Info("removed old file", "path", w.rotated[0].Path)
 		w.rotated = w.rotated[1:]
 	}
 }
 
-// removed removes a file that may be gone already.
-func removed(path string) error {
+// removeIfExists removes a file, ignoring a missing one.
+func removeIfExists(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-// lasting keeps an error that is for good.
-func (w *Writer) lasting(err error) error {
-	var foreign *ForeignError
+// stopIfFatal stops the writer if err is permanent. It returns err.
+func (w *Writer) stopIfFatal(err error) error {
+	var external *ExternalChangeError
 	var sync *SyncError
-	if errors.As(err, &foreign) || errors.As(err, &sync) {
-		w.stopped = err
+	if errors.As(err, &external) || errors.As(err, &sync) {
+		w.stopErr = err
 	}
 	return err
 }

@@ -210,42 +210,42 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			return os.WriteFile(next(w.path), []byte("Ss\x01"), 0o600)
 		}, 1},
 		{"the next file", func(w *Writer) error {
-			f, _, err := w.makeNext(time.Now())
+			f, _, err := w.createNext(time.Now())
 			return errors.Join(err, f.Close())
 		}, 1},
 		{"part of the side file", func(w *Writer) error {
-			f, _, err := w.makeNext(time.Now())
-			return errors.Join(err, f.Close(), os.WriteFile(w.path+sideSuffix+nextSuffix, []byte(sideMagic+"part"), 0o600))
+			f, _, err := w.createNext(time.Now())
+			return errors.Join(err, f.Close(), os.WriteFile(w.path+keyIndexSuffix+nextSuffix, []byte(keyIndexMagic+"part"), 0o600))
 		}, 1},
 		{"the side file", func(w *Writer) error {
-			f, s, err := w.makeNext(time.Now())
+			f, s, err := w.createNext(time.Now())
 			if err == nil {
-				_, err = w.writeSide(s, f)
+				_, err = w.writeKeyIndex(s, f)
 			}
 			return errors.Join(err, f.Close())
 		}, 2},
 		{"the side file, and then a foreign write", func(w *Writer) error {
-			f, s, err := w.makeNext(time.Now())
+			f, s, err := w.createNext(time.Now())
 			if err == nil {
-				_, err = w.writeSide(s, f)
+				_, err = w.writeKeyIndex(s, f)
 			}
 			more := format.AppendRecord(nil, format.Head{Key: "foreign", Sequence: 1, Time: born}, nil)
 			_, err2 := w.file.Write(more)
 			return errors.Join(err, err2, f.Close())
 		}, 1},
 		{"one name", func(w *Writer) error {
-			f, s, err := w.makeNext(time.Now())
+			f, s, err := w.createNext(time.Now())
 			if err == nil {
-				_, err = w.writeSide(s, f)
+				_, err = w.writeKeyIndex(s, f)
 			}
-			return errors.Join(err, f.Close(), os.Rename(w.path, segment.Rotated(w.path, w.file.Number)))
+			return errors.Join(err, f.Close(), os.Rename(w.path, segment.RotatedPath(w.path, w.file.Number)))
 		}, 2},
 		{"both names", func(w *Writer) error {
-			f, s, err := w.makeNext(time.Now())
+			f, s, err := w.createNext(time.Now())
 			if err == nil {
-				_, err = w.writeSide(s, f)
+				_, err = w.writeKeyIndex(s, f)
 			}
-			return errors.Join(err, f.Close(), w.changeNames(w.file.Number))
+			return errors.Join(err, f.Close(), w.renameFiles(w.file.Number))
 		}, 2},
 	}
 	for _, step := range steps {
@@ -289,7 +289,7 @@ func TestAFailedRotationIsTakenBack(t *testing.T) {
 	w := open(t, path, Options{RotateBytes: 500})
 	body := strings.Repeat("x", 300)
 	put(t, w, plain("a", body)...)
-	for _, obstacle := range []string{segment.Rotated(path, 1), path + nextSuffix, path + sideSuffix + nextSuffix} {
+	for _, obstacle := range []string{segment.RotatedPath(path, 1), path + nextSuffix, path + keyIndexSuffix + nextSuffix} {
 		if err := os.Mkdir(obstacle, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -320,26 +320,26 @@ func TestNobodyElsesFilesAreTouched(t *testing.T) {
 	for _, text := range []string{"hello", string(before) + "more", strings.Repeat("\x00", 200), strings.Repeat("Ss\x01", 100)} {
 		writeFile(t, path+nextSuffix, []byte(text))
 		_, err := Open(t.Context(), path, Options{})
-		var inTheWay *InTheWayError
+		var inTheWay *NameTakenError
 		if !errors.As(err, &inTheWay) || inTheWay.Path != path+nextSuffix {
 			t.Errorf("%.20q: got %v", text, err)
 		}
 		same(t, contents(t, path+nextSuffix), []byte(text))
 	}
-	for _, part := range []string{"", "S", "Ss\x01", "\x00\x00\x00\x00", string(before[:startLen])} { // these may be this writer's
+	for _, part := range []string{"", "S", "Ss\x01", "\x00\x00\x00\x00", string(before[:initialSize])} { // these may be this writer's
 		writeFile(t, path+nextSuffix, []byte(part))
 		closed(t, open(t, path, Options{}))
 	}
 	same(t, contents(t, path), before)
-	writeFile(t, path+sideSuffix, []byte("hello"))
+	writeFile(t, path+keyIndexSuffix, []byte("hello"))
 	w = open(t, path, Options{RotateBytes: 500})
 	body := strings.Repeat("x", 400)
-	var inTheWay *InTheWayError
-	if err := refused(t, w, plain("a", body)...); !errors.As(err, &inTheWay) || inTheWay.Path != path+sideSuffix {
+	var inTheWay *NameTakenError
+	if err := refused(t, w, plain("a", body)...); !errors.As(err, &inTheWay) || inTheWay.Path != path+keyIndexSuffix {
 		t.Errorf("got %v", err)
 	}
-	same(t, contents(t, path+sideSuffix), []byte("hello"))
-	if err := os.Remove(path + sideSuffix); err != nil {
+	same(t, contents(t, path+keyIndexSuffix), []byte("hello"))
+	if err := os.Remove(path + keyIndexSuffix); err != nil {
 		t.Fatal(err)
 	}
 	put(t, w, plain("a", body)...)

@@ -17,67 +17,66 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// sideSuffix is what the name of the side file has behind the path.
-const sideSuffix = ".keys"
+// keyIndexSuffix is appended to a stream's path to name its key index.
+const keyIndexSuffix = ".keys"
 
 const (
-	sideMagic = "longshore keys 1"
-	// sideMark is how many bytes of the stream file, before the offset that the
-	// side file describes, its digest covers.
-	sideMark = 4096
-	// sideHead is what a side file has before its keys, sideTail behind them.
-	sideHead = len(sideMagic) + 8 + 8 + sha256.Size + 8 + 8 + 4
-	sideTail = 4
-	// sideKey is what a key takes besides its name.
-	sideKey = 1 + 8 + 8 + 2 + 1
-	// maxSide bounds what is read: about eight million keys.
-	maxSide = 1 << 30
+	keyIndexMagic = "longshore keys 1"
+	// digestSpan is the number of stream bytes before keyIndex.offset that the digest
+	// covers.
+	digestSpan = 4096
+	// keyIndexHeadLen and keyIndexTailLen are the lengths of the fields before and
+	// after the keys.
+	keyIndexHeadLen = len(keyIndexMagic) + 8 + 8 + sha256.Size + 8 + 8 + 4
+	keyIndexTailLen = 4
+	// keyEntryLen is the length of a key entry without its name.
+	keyEntryLen = 1 + 8 + 8 + 2 + 1
+	// maxKeyIndexSize limits the size of an index to load: about eight million keys.
+	maxKeyIndexSize = 1 << 30
 )
 
-// side is what a side file says: the keys of a path as they are at an offset of
-// one of its files. Beacons say the same where a file has few keys and there
-// are no rotated ones.
+// keyIndex is the contents of the .keys file: a snapshot of the key table at one offset
+// of one segment. It saves Open from scanning a stream that has rotated files or too
+// many keys for one beacon. Integers are big endian:
 //
 //	magic, 16 bytes
-//	u64 created, in the header of the file that it describes
-//	u64 offset within that file
-//	SHA-256 of the 4096 bytes before the offset, or of all there are
-//	u64 created, u64 size of the file before, where it is written by a rotation, or 0
-//	u32 number of keys
-//	  u8 length and name, u64 sequence, u64 time, u16 its last record's checksum, u8 1 = in that file
-//	u32 CRC-32C of all before
-//
-// Integers are big endian.
-type side struct {
-	created    int64
-	offset     int64
-	digest     [sha256.Size]byte
-	before     int64
-	beforeSize int64
-	keys       []key
+//	u64 creation time of the segment
+//	u64 offset in the segment
+//	SHA-256 of up to 4096 bytes before the offset
+//	u64 creation time and u64 size of the previous segment; 0 unless saved by a rotation
+//	u32 number of keys, then for each key:
+//	  u8 length, name, u64 sequence, u64 time, u16 last checksum, u8 1 if in this segment
+//	u32 CRC-32C of all preceding bytes
+type keyIndex struct {
+	created     int64
+	offset      int64
+	digest      [sha256.Size]byte
+	prevCreated int64
+	prevSize    int64
+	keys        []key
 }
 
-// errSide says that bytes are no side file. What is in it can be found out
-// otherwise, so nobody needs to know more.
-var errSide = errors.New("not a key index")
+// errNotKeyIndex reports an invalid key index. It gives no details, because the index
+// can be rebuilt.
+var errNotKeyIndex = errors.New("not a key index")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (s *side) encode() []byte {
-	b := []byte(sideMagic)
-	b = binary.BigEndian.AppendUint64(b, uint64(s.created))
-	b = binary.BigEndian.AppendUint64(b, uint64(s.offset))
-	b = append(b, s.digest[:]...)
-	b = binary.BigEndian.AppendUint64(b, uint64(s.before))
-	b = binary.BigEndian.AppendUint64(b, uint64(s.beforeSize))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(s.keys)))
-	for _, k := range s.keys {
+func (ix *keyIndex) encode() []byte {
+	b := []byte(keyIndexMagic)
+	b = binary.BigEndian.AppendUint64(b, uint64(ix.created))
+	b = binary.BigEndian.AppendUint64(b, uint64(ix.offset))
+	b = append(b, ix.digest[:]...)
+	b = binary.BigEndian.AppendUint64(b, uint64(ix.prevCreated))
+	b = binary.BigEndian.AppendUint64(b, uint64(ix.prevSize))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(ix.keys)))
+	for _, k := range ix.keys {
 		b = append(b, byte(len(k.name)))
 		b = append(b, k.name...)
 		b = binary.BigEndian.AppendUint64(b, k.sequence)
 		b = binary.BigEndian.AppendUint64(b, uint64(k.time))
-		b = binary.BigEndian.AppendUint16(b, k.last)
-		if k.here {
+		b = binary.BigEndian.AppendUint16(b, k.lastChecksum)
+		if k.inActive {
 			b = append(b, 1)
 		} else {
 			b = append(b, 0)
@@ -86,70 +85,70 @@ func (s *side) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-func parseSide(b []byte) (*side, error) {
-	if len(b) < sideHead+sideTail || !bytes.HasPrefix(b, []byte(sideMagic)) {
-		return nil, errSide
+func parseKeyIndex(b []byte) (*keyIndex, error) {
+	if len(b) < keyIndexHeadLen+keyIndexTailLen || !bytes.HasPrefix(b, []byte(keyIndexMagic)) {
+		return nil, errNotKeyIndex
 	}
-	body := b[:len(b)-sideTail]
+	body := b[:len(b)-keyIndexTailLen]
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(b[len(body):]) {
-		return nil, errSide
+		return nil, errNotKeyIndex
 	}
-	at := body[len(sideMagic):]
+	at := body[len(keyIndexMagic):]
 	number := func() int64 {
 		n := int64(binary.BigEndian.Uint64(at))
 		at = at[8:]
 		return n
 	}
-	s := &side{}
-	s.created, s.offset = number(), number()
-	at = at[copy(s.digest[:], at):]
-	s.before, s.beforeSize = number(), number()
+	ix := &keyIndex{}
+	ix.created, ix.offset = number(), number()
+	at = at[copy(ix.digest[:], at):]
+	ix.prevCreated, ix.prevSize = number(), number()
 	count := binary.BigEndian.Uint32(at)
 	at = at[4:]
-	if s.offset < format.HeaderSize || int64(count)*(sideKey+1) > int64(len(at)) {
-		return nil, errSide
+	if ix.offset < format.HeaderSize || int64(count)*(keyEntryLen+1) > int64(len(at)) {
+		return nil, errNotKeyIndex
 	}
-	s.keys = make([]key, 0, count)
+	ix.keys = make([]key, 0, count)
 	for range count {
-		if len(at) < sideKey || len(at) < sideKey+int(at[0]) {
-			return nil, errSide
+		if len(at) < keyEntryLen || len(at) < keyEntryLen+int(at[0]) {
+			return nil, errNotKeyIndex
 		}
 		name := string(at[1 : 1+at[0]])
 		if !format.ValidKey(name) {
-			return nil, errSide
+			return nil, errNotKeyIndex
 		}
 		at = at[1+len(name):]
 		k := key{name: name, sequence: uint64(number()), time: number()}
-		k.last, k.here = binary.BigEndian.Uint16(at), at[2] == 1
+		k.lastChecksum, k.inActive = binary.BigEndian.Uint16(at), at[2] == 1
 		at = at[3:]
-		s.keys = append(s.keys, k)
+		ix.keys = append(ix.keys, k)
 	}
 	if len(at) > 0 {
-		return nil, errSide
+		return nil, errNotKeyIndex
 	}
-	return s, nil
+	return ix, nil
 }
 
-// mayBeSide reports whether a file begins as a side file does and is as long as
-// its number of keys allows, so that no other one is read whole.
-func mayBeSide(f io.ReaderAt, size int64) bool {
-	var head [sideHead]byte
-	if _, err := f.ReadAt(head[:], 0); err != nil || !bytes.HasPrefix(head[:], []byte(sideMagic)) {
+// looksLikeKeyIndex checks a file's magic and that its size fits its key count. This
+// avoids loading a large unrelated file.
+func looksLikeKeyIndex(f io.ReaderAt, size int64) bool {
+	var head [keyIndexHeadLen]byte
+	if _, err := f.ReadAt(head[:], 0); err != nil || !bytes.HasPrefix(head[:], []byte(keyIndexMagic)) {
 		return false
 	}
-	count := int64(binary.BigEndian.Uint32(head[sideHead-4:]))
-	keys := size - int64(sideHead) - sideTail
-	return size <= maxSide && count*(sideKey+1) <= keys && keys <= count*(sideKey+format.MaxKey)
+	count := int64(binary.BigEndian.Uint32(head[keyIndexHeadLen-4:]))
+	keys := size - int64(keyIndexHeadLen) - keyIndexTailLen
+	return size <= maxKeyIndexSize && count*(keyEntryLen+1) <= keys && keys <= count*(keyEntryLen+format.MaxKey)
 }
 
-func readSide(path string) (*side, error) {
+func readKeyIndex(path string) (*keyIndex, error) {
 	f, err := segment.OpenRegular(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
 	fi, err := f.Stat()
-	if err == nil && !mayBeSide(f, fi.Size()) {
-		err = errSide
+	if err == nil && !looksLikeKeyIndex(f, fi.Size()) {
+		err = errNotKeyIndex
 	}
 	var b []byte
 	if err == nil {
@@ -159,22 +158,22 @@ func readSide(path string) (*side, error) {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
-	return parseSide(b)
+	return parseKeyIndex(b)
 }
 
-// replaceSide puts a side file in its place, whole. A file that is none is not
-// replaced; zeros are what the end of a machine may leave of one.
-func replaceSide(path string, b []byte, sync bool) error {
+// replaceKeyIndex atomically replaces the key index at path. It refuses to overwrite an
+// unrelated file, but accepts zeros, which a power failure can leave.
+func replaceKeyIndex(path string, b []byte, sync bool) error {
 	for _, p := range []string{path, path + nextSuffix} {
-		there, err := readSome(p, len(sideMagic))
+		prefix, err := readPrefix(p, len(keyIndexMagic))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if !bytes.HasPrefix([]byte(sideMagic), bytes.TrimRight(there, "\x00")) {
-			return &InTheWayError{Path: p}
+		if !bytes.HasPrefix([]byte(keyIndexMagic), bytes.TrimRight(prefix, "\x00")) {
+			return &NameTakenError{Path: p}
 		}
 	}
-	if err := removed(path + nextSuffix); err != nil {
+	if err := removeIfExists(path + nextSuffix); err != nil {
 		return err
 	}
 	if err := writeNew(path+nextSuffix, b, 0o644, sync); err != nil {
@@ -183,12 +182,12 @@ func replaceSide(path string, b []byte, sync bool) error {
 	return os.Rename(path+nextSuffix, path)
 }
 
-// readSome reads the first bytes of a file, n at most. What is no file is in the
-// way.
-func readSome(path string, n int) ([]byte, error) {
+// readPrefix reads up to n bytes from the start of a file. It returns a *NameTakenError
+// if path is not a regular file.
+func readPrefix(path string, n int) ([]byte, error) {
 	f, err := segment.OpenRegular(path, os.O_RDONLY)
-	if errors.As(err, new(*segment.KindError)) {
-		return nil, &InTheWayError{Path: path}
+	if errors.As(err, new(*segment.NotStreamError)) {
+		return nil, &NameTakenError{Path: path}
 	}
 	if err != nil {
 		return nil, err
@@ -197,9 +196,9 @@ func readSome(path string, n int) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// digest is that of the bytes before an offset of a file.
+// digest returns the SHA-256 of up to digestSpan bytes before offset.
 func digest(f io.ReaderAt, offset int64) ([sha256.Size]byte, error) {
-	b := make([]byte, min(offset, sideMark))
+	b := make([]byte, min(offset, digestSpan))
 	if _, err := f.ReadAt(b, offset-int64(len(b))); err != nil {
 		return [sha256.Size]byte{}, fmt.Errorf("read the bytes before offset %d: %w", offset, err)
 	}

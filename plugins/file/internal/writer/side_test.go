@@ -20,11 +20,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-func exampleSide() *side {
-	return &side{
-		created: born, offset: 4711, digest: [32]byte{1, 2, 3}, before: born - 1, beforeSize: 9,
+func exampleSide() *keyIndex {
+	return &keyIndex{
+		created: born, offset: 4711, digest: [32]byte{1, 2, 3}, prevCreated: born - 1, prevSize: 9,
 		keys: []key{
-			{name: "a", sequence: 7, time: born + 5, last: 0xbeef, here: true},
+			{name: "a", sequence: 7, time: born + 5, lastChecksum: 0xbeef, inActive: true},
 			{name: strings.Repeat("k", 249), sequence: 1 << 63, time: -1},
 		},
 	}
@@ -33,7 +33,7 @@ func exampleSide() *side {
 func TestSideFilesComeBackAsTheyWere(t *testing.T) {
 	want := exampleSide()
 	b := want.encode()
-	got, err := parseSide(b)
+	got, err := parseKeyIndex(b)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestSideFilesComeBackAsTheyWere(t *testing.T) {
 			func(b []byte) []byte { return b[:i] },
 			func(b []byte) []byte { return append(b, byte(i)) },
 		} {
-			if _, err := parseSide(change(bytes.Clone(b))); !errors.Is(err, errSide) {
+			if _, err := parseKeyIndex(change(bytes.Clone(b))); !errors.Is(err, errNotKeyIndex) {
 				t.Fatalf("a change at %d: got %v", i, err)
 			}
 		}
@@ -65,7 +65,7 @@ func TestLongFilesAreNoSideFiles(t *testing.T) {
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		if s, err := readSide(path); !errors.Is(err, errSide) {
+		if s, err := readKeyIndex(path); !errors.Is(err, errNotKeyIndex) {
 			t.Errorf("%s: got %v, %v", name, s, err)
 		}
 		runtime.ReadMemStats(&after)
@@ -76,16 +76,16 @@ func TestLongFilesAreNoSideFiles(t *testing.T) {
 }
 
 func FuzzSideFile(f *testing.F) {
-	f.Add(exampleSide().encode()[:len(exampleSide().encode())-sideTail])
-	f.Add((&side{offset: 128}).encode())
+	f.Add(exampleSide().encode()[:len(exampleSide().encode())-keyIndexTailLen])
+	f.Add((&keyIndex{offset: 128}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		// As it is, and with an end that lets the rest be looked at.
 		for _, in := range [][]byte{b, binary.BigEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, castagnoli))} {
-			s, err := parseSide(in)
+			s, err := parseKeyIndex(in)
 			if err != nil {
 				continue
 			}
-			again, err := parseSide(s.encode())
+			again, err := parseKeyIndex(s.encode())
 			if err != nil || fmt.Sprint(again) != fmt.Sprint(s) {
 				t.Fatalf("%+v comes back as %+v, %v", s, again, err)
 			}
@@ -129,11 +129,11 @@ func TestReopeningReadsTheEndOfALongFile(t *testing.T) {
 					t.Fatalf("%s goes on with %d after %d", name, got[0], sequence)
 				}
 			}
-			t.Logf("%d keys: %d of %d bytes read", tt.keys, w.read, w.size)
-			if w.read > tt.most {
-				t.Errorf("%d bytes were read, at most %d were expected", w.read, tt.most)
+			t.Logf("%d keys: %d of %d bytes read", tt.keys, w.bytesRead, w.size)
+			if w.bytesRead > tt.most {
+				t.Errorf("%d bytes were read, at most %d were expected", w.bytesRead, tt.most)
 			}
-			if _, err := os.Stat(path + sideSuffix); (err == nil) != (tt.keys > 100) {
+			if _, err := os.Stat(path + keyIndexSuffix); (err == nil) != (tt.keys > 100) {
 				t.Errorf("side file: %v", err)
 			}
 		})
@@ -143,22 +143,22 @@ func TestReopeningReadsTheEndOfALongFile(t *testing.T) {
 func TestSideFilesThatDoNotFitAreNotUsed(t *testing.T) {
 	const keys, size = 300, 3 << 20
 	for name, change := range map[string]func(t *testing.T, path string) error{
-		"missing":  func(_ *testing.T, path string) error { return os.Remove(path + sideSuffix) },
-		"no file":  func(_ *testing.T, path string) error { return os.WriteFile(path+sideSuffix, []byte("x"), 0o600) },
-		"too long": func(_ *testing.T, path string) error { return os.Truncate(path+sideSuffix, maxSide+1) },
+		"missing":  func(_ *testing.T, path string) error { return os.Remove(path + keyIndexSuffix) },
+		"no file":  func(_ *testing.T, path string) error { return os.WriteFile(path+keyIndexSuffix, []byte("x"), 0o600) },
+		"too long": func(_ *testing.T, path string) error { return os.Truncate(path+keyIndexSuffix, maxKeyIndexSize+1) },
 		"another file's": func(t *testing.T, path string) error {
-			s, err := readSide(path + sideSuffix)
+			s, err := readKeyIndex(path + keyIndexSuffix)
 			if err == nil {
 				s.created++
-				err = os.WriteFile(path+sideSuffix, s.encode(), 0o600)
+				err = os.WriteFile(path+keyIndexSuffix, s.encode(), 0o600)
 			}
 			return err
 		},
 		"other bytes": func(t *testing.T, path string) error {
-			s, err := readSide(path + sideSuffix)
+			s, err := readKeyIndex(path + keyIndexSuffix)
 			if err == nil {
 				s.digest[0]++
-				err = os.WriteFile(path+sideSuffix, s.encode(), 0o600)
+				err = os.WriteFile(path+keyIndexSuffix, s.encode(), 0o600)
 			}
 			return err
 		},
@@ -204,12 +204,12 @@ func TestSideFilesMayBeOld(t *testing.T) {
 	slices.SortFunc(want, byName)
 	slices.SortFunc(got, byName)
 	for i := range want {
-		if want[i].name != got[i].name || want[i].sequence != got[i].sequence || want[i].last != got[i].last || want[i].here != got[i].here {
+		if want[i].name != got[i].name || want[i].sequence != got[i].sequence || want[i].lastChecksum != got[i].lastChecksum || want[i].inActive != got[i].inActive {
 			t.Fatalf("got %+v, want %+v", got[i], want[i])
 		}
 	}
-	if w.read > 1<<20 {
-		t.Errorf("%d bytes were read", w.read)
+	if w.bytesRead > 1<<20 {
+		t.Errorf("%d bytes were read", w.bytesRead)
 	}
 }
 
@@ -217,11 +217,11 @@ func TestSideFilesMayBeOld(t *testing.T) {
 func TestTheSideFileComesWithTheKeyThatIsOneTooMany(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{Interval: 8192})
-	slots := format.Slots(8192)
+	slots := format.MarkerCapacity(8192)
 	put(t, w, plain("key.0", strings.Repeat("x", 8192))...)
 	for n := range slots {
 		put(t, w, plain(fmt.Sprintf("key.%d", n), "x")...)
-		_, err := os.Stat(path + sideSuffix)
+		_, err := os.Stat(path + keyIndexSuffix)
 		if want := n+2 >= slots; (err == nil) != want || !want && !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%d keys of %d: side file: %v", n+2, slots, err)
 		}

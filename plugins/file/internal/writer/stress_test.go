@@ -51,7 +51,7 @@ func TestTornTailsAreCutOff(t *testing.T) {
 		if !slices.Equal(want, got) {
 			t.Fatalf("cut at %d (-want +got)\n%s", size, cmp.Diff(want, got))
 		}
-		if err := removed(path + sideSuffix); err != nil {
+		if err := removeIfExists(path + keyIndexSuffix); err != nil {
 			t.Fatal(err)
 		}
 	}

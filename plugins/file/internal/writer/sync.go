@@ -10,28 +10,28 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// maxPending is how many records wait for a sync at most; then Append waits.
+// maxPending is the number of records waiting for a sync at which Append blocks.
 const maxPending = 1 << 16
 
-// syncer brings a file to disk on a goroutine of its own, while the writer goes
-// on. One sync answers for all that was written before it began.
+// syncer syncs the active file in a background goroutine. One sync covers all writes
+// that finished before it started.
 type syncer struct {
-	path  string
-	every time.Duration // 0 = whenever something was written
-	data  func(*os.File) error
+	path     string
+	interval time.Duration // 0 = sync after every write
+	syncFile func(*os.File) error
 
 	mu      sync.Mutex
-	changed *sync.Cond // written, synced, err
+	changed *sync.Cond // signaled after each sync
 	file    *os.File
-	written uint64 // counts writes
-	synced  uint64 // of them, those on disk
+	written uint64 // number of writes
+	synced  uint64 // number of writes covered by a finished sync
 	pending []receipt
 	err     error
 
-	wake  chan struct{} // there is something to do at once
+	wake  chan struct{} // requests an immediate sync
 	quit  chan struct{}
 	ended chan struct{}
-	spare []receipt // of the goroutine
+	spare []receipt // swapped with pending; owned by the goroutine
 }
 
 // receipt is a record that waits to be confirmed.
@@ -43,7 +43,7 @@ type receipt struct {
 
 func newSyncer(path string, f *segment.File, every time.Duration) *syncer {
 	s := &syncer{
-		path: path, every: every, data: datasync, file: f.File,
+		path: path, interval: every, syncFile: datasync, file: f.File,
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}),
 	}
 	s.changed = sync.NewCond(&s.mu)
@@ -51,9 +51,8 @@ func newSyncer(path string, f *segment.File, every time.Duration) *syncer {
 	return s
 }
 
-// wrote says that something was written, and which records are confirmed when
-// it is on disk.
-func (s *syncer) wrote(records []record, done Done) {
+// noteWrite records a write. The next sync calls done for each of the records.
+func (s *syncer) noteWrite(records []pendingRecord, done Done) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.pending) >= maxPending {
@@ -63,23 +62,23 @@ func (s *syncer) wrote(records []record, done Done) {
 	for _, r := range records {
 		s.pending = append(s.pending, receipt{done: done, index: r.index, sequence: r.sequence})
 	}
-	if s.every == 0 {
-		s.nudge()
+	if s.interval == 0 {
+		s.trigger()
 	}
 }
 
-func (s *syncer) nudge() {
+func (s *syncer) trigger() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// flush waits until all that was written is on disk.
+// flush waits until all writes are on disk.
 func (s *syncer) flush() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.nudge()
+	s.trigger()
 	for s.err == nil && s.synced < s.written {
 		s.changed.Wait()
 	}
@@ -89,15 +88,15 @@ func (s *syncer) flush() error {
 	return &SyncError{Path: s.path, Err: s.err}
 }
 
-// turn goes over to another file. All of the one before must be on disk.
-func (s *syncer) turn(f *segment.File) {
+// switchFile changes the file to sync. The previous file must be fully synced.
+func (s *syncer) switchFile(f *segment.File) {
 	s.mu.Lock()
 	s.file = f.File
 	s.mu.Unlock()
 }
 
-// failed returns why nothing can be brought to disk any more.
-func (s *syncer) failed() error {
+// failure returns a *SyncError if any sync has failed.
+func (s *syncer) failure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
@@ -106,18 +105,18 @@ func (s *syncer) failed() error {
 	return &SyncError{Path: s.path, Err: s.err}
 }
 
-// stop brings the rest to disk, answers for it and ends the goroutine.
+// stop runs a final sync, confirms the pending records and ends the goroutine.
 func (s *syncer) stop() error {
 	close(s.quit)
 	<-s.ended
-	return s.failed()
+	return s.failure()
 }
 
 func (s *syncer) run() {
 	defer close(s.ended)
 	var tick <-chan time.Time
-	if s.every > 0 {
-		t := time.NewTicker(s.every)
+	if s.interval > 0 {
+		t := time.NewTicker(s.interval)
 		defer t.Stop()
 		tick = t.C
 	}
@@ -133,7 +132,7 @@ func (s *syncer) run() {
 	}
 }
 
-// sync brings to disk what was written before it began.
+// sync syncs the writes made so far and calls the pending callbacks.
 func (s *syncer) sync() {
 	s.mu.Lock()
 	if s.synced == s.written {
@@ -144,8 +143,8 @@ func (s *syncer) sync() {
 	s.pending, s.spare = s.spare[:0], s.pending
 	s.mu.Unlock()
 
-	if err == nil { // after a failure the kernel may claim success for pages that it has dropped
-		err = s.data(file)
+	if err == nil { // after a failed sync, the kernel can report success for pages that it dropped
+		err = s.syncFile(file)
 	}
 
 	s.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// datasync brings a file's bytes, and its length, to disk.
+// datasync syncs a file's data and size to disk.
 func datasync(f *os.File) error {
 	for {
 		if err := unix.Fdatasync(int(f.Fd())); !errors.Is(err, unix.EINTR) {

@@ -6,5 +6,5 @@ package writer
 
 import "os"
 
-// datasync brings a file to disk.
+// datasync syncs a file to disk.
 func datasync(f *os.File) error { return f.Sync() }

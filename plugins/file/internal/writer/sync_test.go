@@ -25,7 +25,7 @@ type held struct {
 func hold(w *Writer) *held {
 	h := &held{began: make(chan struct{}), end: make(chan error)}
 	w.sync.mu.Lock()
-	w.sync.data = func(*os.File) error {
+	w.sync.syncFile = func(*os.File) error {
 		h.began <- struct{}{}
 		return <-h.end
 	}
@@ -36,7 +36,7 @@ func hold(w *Writer) *held {
 // let ends a sync that has begun and all that come.
 func (h *held) let(w *Writer, err error) {
 	w.sync.mu.Lock()
-	w.sync.data = datasync
+	w.sync.syncFile = datasync
 	w.sync.mu.Unlock()
 	h.end <- err
 }
@@ -116,7 +116,7 @@ func TestIntervalsSyncWhatIsNew(t *testing.T) {
 		w := open(t, path, Options{Sync: SyncInterval, SyncEvery: time.Minute})
 		var syncs atomic.Int64
 		w.sync.mu.Lock()
-		w.sync.data = func(*os.File) error { syncs.Add(1); return nil }
+		w.sync.syncFile = func(*os.File) error { syncs.Add(1); return nil }
 		w.sync.mu.Unlock()
 		for _, step := range []struct {
 			records int
@@ -143,7 +143,7 @@ func TestAFailedIntervalEndsTheWriting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := open(t, filepath.Join(folder(t), "orders.ss"), Options{Sync: SyncInterval})
 		w.sync.mu.Lock()
-		w.sync.data = func(*os.File) error { return unix.EIO }
+		w.sync.syncFile = func(*os.File) error { return unix.EIO }
 		w.sync.mu.Unlock()
 		put(t, w, plain("a", "1")...)
 		time.Sleep(DefaultSyncEvery)

@@ -11,114 +11,115 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// key is what the writer knows of a stream key.
+// key is the writer's state for one stream key.
 type key struct {
-	name     string
-	sequence uint64 // of its latest record, in whichever file of the path
-	time     int64  // the latest of its records' times
-	last     uint16 // checksum of its latest record, as far as known
-	running  uint16 // checksum within the file that is written
-	here     bool   // it has records in the file that is written
-	batch    uint64 // in which it was changed last
+	name            string
+	sequence        uint64 // latest sequence in any segment
+	time            int64  // highest record timestamp
+	lastChecksum    uint16 // checksum of the latest record, if known
+	runningChecksum uint16 // running checksum within the active file
+	inActive        bool   // the key has records in the active file
+	batch           uint64 // the last batch that changed the key
 }
 
-// table holds the keys of a path. Changes since begin can be taken back.
-type table struct {
-	keys   map[string]*key
-	sorted []*key // those of the file that is written, by name
-	fresh  []*key // the same, not yet sorted in
-	listed int    // markers in beacons since the file was opened: whose turn it is
+// keyTable holds the state of all keys of a stream. Changes since begin can be rolled
+// back.
+type keyTable struct {
+	keys        map[string]*key
+	sorted      []*key // keys of the active file, sorted by name
+	unsorted    []*key // keys of the active file not yet merged into sorted
+	markerCount int    // markers written since the file was opened; drives the round-robin
 
-	longest int // of the names that have been in the file
+	longestName int // length of the longest key in the active file
 
-	high bool // a sequence may come to its end
+	nearOverflow bool // some sequence exceeds overflowThreshold
 
-	batch   uint64
-	before  []key // what the keys changed in this batch were, new ones with sequence 0
-	listed0 int
+	batch              uint64
+	undo               []key // old values of the keys changed in this batch; new keys have sequence 0
+	markerCountAtBegin int
 
 	markers []format.Marker
 }
 
-func newTable() *table { return &table{keys: make(map[string]*key)} }
+func newTable() *keyTable { return &keyTable{keys: make(map[string]*key)} }
 
-// begin makes what has been changed so far final.
-func (t *table) begin() {
+// begin commits the changes so far and starts a new batch.
+func (t *keyTable) begin() {
 	t.batch++
-	t.before = t.before[:0]
-	t.listed0 = t.listed
+	t.undo = t.undo[:0]
+	t.markerCountAtBegin = t.markerCount
 }
 
-// rollback takes back what was changed since begin.
-func (t *table) rollback() {
-	gone := false
-	for _, old := range t.before {
+// rollback undoes the changes since begin.
+func (t *keyTable) rollback() {
+	removed := false
+	for _, old := range t.undo {
 		k := t.keys[old.name]
-		gone = gone || k.here && !old.here
+		removed = removed || k.inActive && !old.inActive
 		*k = old
 		if old.sequence == 0 {
 			delete(t.keys, old.name)
 		}
 	}
-	if gone {
-		left := func(k *key) bool { return !k.here }
-		t.sorted = slices.DeleteFunc(t.sorted, left)
-		t.fresh = slices.DeleteFunc(t.fresh, left)
+	if removed {
+		inactive := func(k *key) bool { return !k.inActive }
+		t.sorted = slices.DeleteFunc(t.sorted, inactive)
+		t.unsorted = slices.DeleteFunc(t.unsorted, inactive)
 	}
-	t.listed = t.listed0
+	t.markerCount = t.markerCountAtBegin
 	t.begin()
 }
 
-// next counts a record of a key in. The name must be valid.
-func (t *table) next(name string, time int64) *key {
+// advance assigns the next sequence of the key name, which must be valid.
+func (t *keyTable) advance(name string, time int64) *key {
 	k := t.keys[name]
 	if k == nil {
 		k = &key{name: strings.Clone(name)}
 		t.keys[k.name] = k
 	}
 	if k.batch != t.batch {
-		t.before = append(t.before, *k)
+		t.undo = append(t.undo, *k)
 		k.batch = t.batch
 	}
 	k.sequence++
-	t.place(k)
+	t.addToActive(k)
 	k.time = max(k.time, time)
 	return k
 }
 
-// place puts a key among those of the file.
-func (t *table) place(k *key) {
-	if !k.here {
-		k.here, k.running, k.time = true, format.NoChecksum, 0
-		t.fresh = append(t.fresh, k)
-		t.longest = max(t.longest, len(k.name))
+// addToActive adds k to the keys of the active file.
+func (t *keyTable) addToActive(k *key) {
+	if !k.inActive {
+		k.inActive, k.runningChecksum, k.time = true, format.InitialChecksum, 0
+		t.unsorted = append(t.unsorted, k)
+		t.longestName = max(t.longestName, len(k.name))
 	}
 }
 
-// know takes over what a file says of a key, where that is newer. Like
-// RustStream, it restarts the running checksum with the last record's.
-func (t *table) know(name string, sequence uint64, time int64, last uint16, here bool) {
+// restore merges a key's state read from disk, unless the table has a higher sequence.
+// Like RustStream, it restarts the running checksum from the last record's checksum.
+func (t *keyTable) restore(name string, sequence uint64, time int64, last uint16, inActive bool) {
 	k := t.keys[name]
 	if k == nil {
 		k = &key{name: name}
 		t.keys[name] = k
 	}
-	if here {
-		t.place(k)
+	if inActive {
+		t.addToActive(k)
 	}
 	if sequence >= k.sequence {
-		k.sequence, k.time, k.last, k.running = sequence, max(k.time, time), last, last
+		k.sequence, k.time, k.lastChecksum, k.runningChecksum = sequence, max(k.time, time), last, last
 	}
-	t.high = t.high || sequence > highSequence
+	t.nearOverflow = t.nearOverflow || sequence > overflowThreshold
 }
 
-// highSequence is so high that no writer gets there in its life, and so far from
-// the end that none gets from there to it.
-const highSequence = math.MaxUint64 - 1<<62
+// overflowThreshold is the restored sequence above which the writer checks for
+// overflow. No writer runs long enough to overflow a lower one.
+const overflowThreshold = math.MaxUint64 - 1<<62
 
-// ended reports whether a key has the highest sequence there is.
-func (t *table) ended(name string) bool {
-	if !t.high {
+// exhausted reports whether a key has reached the maximum sequence.
+func (t *keyTable) exhausted(name string) bool {
+	if !t.nearOverflow {
 		return false
 	}
 	k := t.keys[name]
@@ -127,7 +128,7 @@ func (t *table) ended(name string) bool {
 
 // admits reports whether a key is known or fits within limit. Keys cannot be evicted, because
 // their sequences must continue.
-func (t *table) admits(name string, limit int) bool {
+func (t *keyTable) admits(name string, limit int) bool {
 	if limit == 0 || len(t.keys) < limit || t.keys[name] != nil {
 		return true
 	}
@@ -140,20 +141,20 @@ func (t *table) admits(name string, limit int) bool {
 	return n < limit
 }
 
-// leave begins another file, in which no key has a record yet.
-func (t *table) leave() {
+// startFile empties the set of keys in the active file, after a rotation.
+func (t *keyTable) startFile() {
 	for _, k := range t.sorted {
-		k.here = false
+		k.inActive = false
 	}
-	for _, k := range t.fresh {
-		k.here = false
+	for _, k := range t.unsorted {
+		k.inActive = false
 	}
-	t.sorted, t.fresh, t.listed = t.sorted[:0], t.fresh[:0], 0
-	t.longest = 0
+	t.sorted, t.unsorted, t.markerCount = t.sorted[:0], t.unsorted[:0], 0
+	t.longestName = 0
 }
 
 // list returns all keys.
-func (t *table) list() []key {
+func (t *keyTable) list() []key {
 	list := make([]key, 0, len(t.keys)+1)
 	for _, k := range t.keys {
 		list = append(list, *k)
@@ -161,31 +162,31 @@ func (t *table) list() []key {
 	return list
 }
 
-// len is how many keys the file has.
-func (t *table) len() int { return len(t.sorted) + len(t.fresh) }
+// len returns the number of keys in the active file.
+func (t *keyTable) len() int { return len(t.sorted) + len(t.unsorted) }
 
-// beacon returns the markers that are next in turn, at most slots. They are
-// good until the next call.
-func (t *table) beacon(slots int) []format.Marker {
-	if len(t.fresh) > 0 {
+// nextMarkers returns up to slots markers for the next beacon, choosing keys
+// round-robin. The result is valid until the next call.
+func (t *keyTable) nextMarkers(slots int) []format.Marker {
+	if len(t.unsorted) > 0 {
 		byName := func(a, b *key) int { return cmp.Compare(a.name, b.name) }
-		slices.SortFunc(t.fresh, byName)
-		t.sorted = merge(t.sorted, t.fresh, byName)
-		t.fresh = t.fresh[:0]
+		slices.SortFunc(t.unsorted, byName)
+		t.sorted = merge(t.sorted, t.unsorted, byName)
+		t.unsorted = t.unsorted[:0]
 	}
 	t.markers = t.markers[:0]
 	for n := range min(slots, len(t.sorted)) {
-		k := t.sorted[(t.listed+n)%len(t.sorted)]
+		k := t.sorted[(t.markerCount+n)%len(t.sorted)]
 		t.markers = append(t.markers, format.Marker{
 			Head:     format.Head{Key: k.name, Sequence: k.sequence, Time: k.time},
-			Checksum: k.running,
+			Checksum: k.runningChecksum,
 		})
 	}
-	t.listed += len(t.markers)
+	t.markerCount += len(t.markers)
 	return t.markers
 }
 
-// merge merges more into list, both sorted, from the back.
+// merge merges the sorted slice more into the sorted slice list, in place.
 func merge[T any](list, more []T, order func(a, b T) int) []T {
 	i, j := len(list)-1, len(more)-1
 	list = slices.Grow(list, len(more))[:len(list)+len(more)]

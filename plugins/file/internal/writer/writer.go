@@ -1,17 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package writer appends records to the stream file at a path. It is the path's
-// one writer, by a lock that other processes respect, and what it has confirmed
-// can be read: a batch is in the file whole or, where writing failed, not at
-// all.
+// Package writer appends records to a stream file. See package format for the terms.
 //
-// A Writer goes through Open, any number of Append, and Close.
+// [Open] locks the path, recovers from a crash and restores the last sequence of each
+// key. [Writer.Append] validates each [Entry], takes its sequence from the keyTable and
+// encodes it into a block, which is appended in one write. The [Done] callback runs
+// after that write or, with [SyncEach], after the syncer has synced it. If a write
+// fails, its complete records are confirmed and the rest are truncated and refused.
+//
+// The writer keeps three files next to the stream: path.lock, path.keys (see keyIndex)
+// and, while it creates or rotates a file, path.next.
 //
 // # Caveats
 //
-// What a confirmed record survives depends on Options.Sync. Foreign programs
-// that write the file in spite of the lock are noticed when they have changed
-// its length, at the next batch.
+// The durability of confirmed records depends on Options.Sync. The lock is advisory.
+// The writer detects another program's writes only at the next batch, and only if they
+// changed the file size.
 package writer
 
 import (
@@ -27,78 +31,76 @@ import (
 )
 
 const (
-	// maxBlock is how many bytes go into one write, one record more.
+	// maxBlock is the size at which a block is written. The last record can exceed it.
 	maxBlock = 8 << 20
-	// maxKept is the longest buffer that is kept for the next batch.
-	maxKept = maxBlock
-	// lookEvery is how often it is checked that the file still stands at its
-	// path. Its length is looked at before each write.
-	lookEvery = time.Second
+	// maxReusedBuffer is the capacity of the largest buffer kept for the next batch.
+	maxReusedBuffer = maxBlock
+	// pathCheckInterval is the time between checks that the file is still at its path.
+	// The file size is checked before every write.
+	pathCheckInterval = time.Second
 )
 
-// Entry is a message to be written. It is the caller's again when Append has
-// returned.
+// Entry is a message to write. The caller can reuse it after Append returns.
 type Entry struct {
 	Key     string
 	Headers core.Headers
 	Payload []byte
 }
 
-// Done takes the outcome of entry i of a batch: the sequence of its record, or
-// why there is none. It is called once for each entry, from the goroutine of
-// Append or from the one that syncs, and must not call the writer.
+// Done receives the result for entry i of a batch: the record's sequence, or an error.
+// It is called once per entry, by Append or by the sync goroutine, and must not call
+// the writer.
 type Done = func(i int, sequence uint64, err error)
 
-// Writer appends to one path. Append and Close are called by one goroutine at a
-// time.
+// Writer appends to one path. Append and Close must not be called concurrently.
 type Writer struct {
-	o    Options
+	opts Options
 	path string // resolved
 	lock *segment.Lock
-	sync *syncer // nil without syncing before Close
+	sync *syncer // nil with SyncNone
 
-	file    *segment.File
-	size    int64 // of the file, as this writer left it
-	fd      int
-	rotated []segment.Segment
-	looked  time.Time // when the path was last compared with the file
-	stopped error     // why nothing is written any more
+	file          *segment.File
+	size          int64 // expected file size
+	fd            int
+	rotated       []segment.Segment
+	lastPathCheck time.Time // when the path was last compared with the file
+	stopErr       error     // permanent error that fails all further appends
 
-	table    *table
-	sideNext int64 // the length of the file at which the side file is written again
-	block    block // its off is where the next record goes: below size while an end mark stands there
-	wrote    []record
-	read     int64 // bytes read by Open
-	fresh    bool  // Open has created the file
+	table          *keyTable
+	nextKeyIndexAt int64 // file size at which the key index is saved again
+	block          block // block.off is the append offset; it is less than size if the file has a final end mark
+	pending        []pendingRecord
+	bytesRead      int64 // bytes read by Open
+	created        bool  // Open has created the file
 }
 
-// record is one of the block.
-type record struct {
+// pendingRecord is a record that is in the block but not yet written.
+type pendingRecord struct {
 	index    int
 	sequence uint64
-	end      int // in the block, behind it and the beacon that may follow
+	end      int // end offset in the block, including a beacon that directly follows
 }
 
-// Append writes a batch in one write, or several where it is long or the file is
-// rotated within it. Entries that cannot become records are refused one by one.
-// Where nothing could be written for now, the next batch is tried again.
+// Append writes a batch and calls done for each entry. It uses one write, unless the
+// batch is large or spans a rotation. An invalid entry fails without affecting the
+// others. After a transient error, the next call tries to write again.
 func (w *Writer) Append(entries []Entry, done Done) {
-	now := w.o.Now()
-	w.begin()
-	if w.stopped == nil && w.sync != nil {
-		w.stopped = w.sync.failed()
+	now := w.opts.Now()
+	w.beginBlock()
+	if w.stopErr == nil && w.sync != nil {
+		w.stopErr = w.sync.failure()
 	}
 	for i := range entries {
 		e := &entries[i]
-		if w.stopped != nil {
-			done(i, 0, w.stopped)
+		if w.stopErr != nil {
+			done(i, 0, w.stopErr)
 			continue
 		}
 		size, wrapped, err := measure(e)
-		if err == nil && w.table.ended(e.Key) {
+		if err == nil && w.table.exhausted(e.Key) {
 			err = &ExhaustedError{Path: w.path, What: "the last sequence of " + e.Key}
 		}
-		if err == nil && !w.table.admits(e.Key, w.o.MaxKeys) {
+		if err == nil && !w.table.admits(e.Key, w.opts.MaxKeys) {
 			err = ErrTooManyKeys
 		}
 		if err == nil {
@@ -108,8 +110,8 @@ func (w *Writer) Append(entries []Entry, done Done) {
 			done(i, 0, err)
 			continue
 		}
-		sequence := w.block.record(w.table, e.Key, e.Headers, e.Payload, size, wrapped, now.UnixMilli())
-		w.wrote = append(w.wrote, record{index: i, sequence: sequence, end: len(w.block.bytes)})
+		sequence := w.block.appendRecord(w.table, e.Key, e.Headers, e.Payload, size, wrapped, now.UnixMilli())
+		w.pending = append(w.pending, pendingRecord{index: i, sequence: sequence, end: len(w.block.bytes)})
 		if len(w.block.bytes) >= maxBlock {
 			w.flush(entries, now, done)
 		}
@@ -117,14 +119,14 @@ func (w *Writer) Append(entries []Entry, done Done) {
 	w.flush(entries, now, done)
 }
 
-func (w *Writer) begin() {
+func (w *Writer) beginBlock() {
 	w.table.begin()
-	w.wrote = w.wrote[:0]
+	w.pending = w.pending[:0]
 	w.block.reset(w.block.off)
 }
 
-// measure says how long an entry's payload is within the record and whether it
-// is wrapped in an envelope.
+// measure validates an entry. It returns the size of the stored payload, and whether
+// that payload needs an envelope.
 func measure(e *Entry) (size int, wrapped bool, err error) {
 	switch {
 	case !format.ValidKey(e.Key):
@@ -142,37 +144,36 @@ func measure(e *Entry) (size int, wrapped bool, err error) {
 	return size, wrapped, nil
 }
 
-// makeRoom sees to it that the file may take entry i, if need be by beginning
-// another file.
+// makeRoom checks that entry i fits in the file, and rotates first if rotation is due.
 func (w *Writer) makeRoom(entries []Entry, i, size int, now time.Time, done Done) error {
 	e := &entries[i]
-	need := w.block.most(w.table, e.Key, format.RecordLen(e.Key, size))
+	need := w.block.maxSize(w.table, e.Key, format.RecordLen(e.Key, size))
 	end := w.block.off + int64(len(w.block.bytes)) + need
-	if w.o.rotates() && w.due(end, now) {
+	if w.opts.rotates() && w.rotationDue(end, now) {
 		w.flush(entries, now, done)
-		if w.stopped != nil {
-			return w.stopped
+		if w.stopErr != nil {
+			return w.stopErr
 		}
 		if err := w.rotate(now); err != nil {
 			return err
 		}
-		need = w.block.most(w.table, e.Key, format.RecordLen(e.Key, size))
+		need = w.block.maxSize(w.table, e.Key, format.RecordLen(e.Key, size))
 		end = w.block.off + need
 	}
-	if end <= w.o.MaxBytes {
+	if end <= w.opts.MaxBytes {
 		return nil
 	}
-	err := &LimitError{Path: w.path, Size: end - need, Need: need, Limit: w.o.MaxBytes}
-	if need <= w.o.MaxBytes-startLen { // a longer one is refused alone: it fits no file
+	err := &LimitError{Path: w.path, Size: end - need, Need: need, Limit: w.opts.MaxBytes}
+	if need <= w.opts.MaxBytes-initialSize { // a record too large for any file does not stop the writer
 		w.flush(entries, now, done)
-		if w.stopped == nil {
-			w.stopped = err
+		if w.stopErr == nil {
+			w.stopErr = err
 		}
 	}
 	return err
 }
 
-// flush writes the block and answers for its records.
+// flush writes the block and reports the result of each record.
 func (w *Writer) flush(entries []Entry, now time.Time, done Done) {
 	if len(w.block.bytes) == 0 {
 		return
@@ -184,95 +185,95 @@ func (w *Writer) flush(entries []Entry, now time.Time, done Done) {
 		}
 	}
 	switch {
-	case len(w.wrote) == 0:
-	case w.o.Sync == SyncEach:
-		w.sync.wrote(w.wrote, done)
+	case len(w.pending) == 0:
+	case w.opts.Sync == SyncEach:
+		w.sync.noteWrite(w.pending, done)
 	default:
-		for _, r := range w.wrote {
+		for _, r := range w.pending {
 			done(r.index, r.sequence, nil)
 		}
 		if w.sync != nil {
-			w.sync.wrote(nil, nil)
+			w.sync.noteWrite(nil, nil)
 		}
 	}
 	w.block.off += int64(n)
-	w.begin()
-	if err == nil && w.sideDue() {
-		w.keepSide()
+	w.beginBlock()
+	if err == nil && w.keyIndexDue() {
+		w.saveKeyIndex()
 	}
 }
 
-// salvage goes back to the state behind the first n bytes of the block, which
-// are whole records and in the file: readers may have seen them. It returns the
-// other records; those that stay are confirmed as if they had been the batch.
-func (w *Writer) salvage(entries []Entry, n int, now time.Time) (refused []record) {
-	stay := 0
-	for stay < len(w.wrote) && w.wrote[stay].end <= n {
-		stay++
+// salvage handles a failed write whose first n bytes are complete records in the file.
+// Readers might have seen those records, so they stay in w.pending to be confirmed.
+// salvage rolls the key table back to match them and returns the other records.
+func (w *Writer) salvage(entries []Entry, n int, now time.Time) (refused []pendingRecord) {
+	written := 0
+	for written < len(w.pending) && w.pending[written].end <= n {
+		written++
 	}
 	w.table.rollback()
 	w.block.bytes = w.block.bytes[:0]
-	for _, r := range w.wrote[:stay] {
+	for _, r := range w.pending[:written] {
 		e := &entries[r.index]
-		size, wrapped, _ := measure(e) // it was good before
-		w.block.record(w.table, e.Key, e.Headers, e.Payload, size, wrapped, now.UnixMilli())
+		size, wrapped, _ := measure(e) // Append has already validated e
+		w.block.appendRecord(w.table, e.Key, e.Headers, e.Payload, size, wrapped, now.UnixMilli())
 	}
-	refused, w.wrote = w.wrote[stay:], w.wrote[:stay]
+	refused, w.pending = w.pending[written:], w.pending[:written]
 	return refused
 }
 
-// write brings the block into the file, or as many of its records as there is
-// room for: n bytes. An end mark goes.
+// write appends the block, replacing a final end mark. After a partial write, it
+// truncates the file to the last complete record. n is the number of bytes kept.
 func (w *Writer) write(now time.Time) (n int, err error) {
-	if err := w.look(now); err != nil {
-		return 0, w.lasting(err)
+	if err := w.checkUnchanged(now); err != nil {
+		return 0, w.stopIfFatal(err)
 	}
 	if w.size > w.block.off { // an end mark
 		if err := w.file.Truncate(w.block.off); err != nil {
-			return 0, w.failed(err)
+			return 0, w.writeError(err)
 		}
 		w.size = w.block.off
 	}
 	n, err = w.file.Write(w.block.bytes)
 	if err != nil {
-		whole := 0
-		for _, r := range w.wrote {
+		completeLen := 0
+		for _, r := range w.pending {
 			if r.end <= n {
-				whole = r.end
+				completeLen = r.end
 			}
 		}
-		w.size += int64(whole)
-		if n > whole {
-			if cut := w.file.Truncate(w.size); cut != nil {
-				err = errors.Join(err, cut)
-				w.stopped = &BrokenError{Path: w.path, Offset: w.size, Err: err}
-				return whole, &BrokenError{Path: w.path, Offset: w.size, Unknown: true, Err: err}
+		w.size += int64(completeLen)
+		if n > completeLen {
+			if truncErr := w.file.Truncate(w.size); truncErr != nil {
+				err = errors.Join(err, truncErr)
+				w.stopErr = &BrokenError{Path: w.path, Offset: w.size, Err: err}
+				return completeLen, &BrokenError{Path: w.path, Offset: w.size, Unknown: true, Err: err}
 			}
 		}
-		n, err = whole, &WriteError{Path: w.path, Offset: w.size, Transient: noRoom(err), Err: err}
+		n, err = completeLen, &WriteError{Path: w.path, Offset: w.size, Transient: isOutOfSpace(err), Err: err}
 	} else {
 		w.size += int64(n)
 	}
-	if n > 0 && w.o.Written != nil {
-		w.o.Written()
+	if n > 0 && w.opts.OnWrite != nil {
+		w.opts.OnWrite()
 	}
 	return n, err
 }
 
-func (w *Writer) failed(err error) error {
-	return &WriteError{Path: w.path, Offset: w.block.off, Transient: noRoom(err), Err: err}
+func (w *Writer) writeError(err error) error {
+	return &WriteError{Path: w.path, Offset: w.block.off, Transient: isOutOfSpace(err), Err: err}
 }
 
-// Close writes the end mark if there is to be one, releases the lock and syncs the
-// file. It continues in the background if ctx ends first.
+// Close writes the end mark if configured, releases the lock and syncs the file. It
+// continues in the background if ctx ends first.
 func (w *Writer) Close(ctx context.Context) error {
-	if errors.Is(w.stopped, ErrClosed) {
+	if errors.Is(w.stopErr, ErrClosed) {
 		return nil
 	}
 	ended := make(chan error, 1)
-	before := w.stopped
-	w.stopped = ErrClosed
-	go func() { ended <- w.close(before) }()
+	stopErr := w.stopErr
+	w.stopErr = ErrClosed
+	go func() { ended <- w.close(stopErr) }()
 	select {
 	case err := <-ended:
 		return err
@@ -281,21 +282,21 @@ func (w *Writer) Close(ctx context.Context) error {
 	}
 }
 
-func (w *Writer) close(stopped error) error {
+func (w *Writer) close(stopErr error) error {
 	var limit *LimitError
-	sound := stopped == nil || errors.As(stopped, &limit)
+	healthy := stopErr == nil || errors.As(stopErr, &limit)
 	var errs []error
-	if sound {
-		if w.sideWanted() {
-			w.keepSide()
+	if healthy {
+		if w.needsKeyIndex() {
+			w.saveKeyIndex()
 		}
-		errs = append(errs, w.mark())
+		errs = append(errs, w.writeEndMark())
 	}
 	// Nothing more is written, so the next writer need not wait for a slow disk.
 	errs = append(errs, w.lock.Unlock())
 	if w.sync != nil {
 		errs = append(errs, w.sync.stop())
-	} else if sound {
+	} else if healthy {
 		if err := datasync(w.file.File); err != nil {
 			errs = append(errs, &SyncError{Path: w.path, Err: err})
 		}
@@ -303,18 +304,19 @@ func (w *Writer) close(stopped error) error {
 	return errors.Join(append(errs, w.file.Close())...)
 }
 
-// mark writes the end mark, unless the one that was found still stands.
-func (w *Writer) mark() error {
-	if !w.o.EndMark || w.size > w.block.off {
+// writeEndMark appends an end mark if configured, unless the file already ends with
+// one.
+func (w *Writer) writeEndMark() error {
+	if !w.opts.EndMark || w.size > w.block.off {
 		return nil
 	}
-	now := w.o.Now()
-	w.begin()
-	w.block.end(w.table, now.UnixMilli())
+	now := w.opts.Now()
+	w.beginBlock()
+	w.block.appendEndMark(w.table, now.UnixMilli())
 	n, err := w.write(now)
 	w.block.off += int64(n)
 	if err == nil && w.sync != nil {
-		w.sync.wrote(nil, nil)
+		w.sync.noteWrite(nil, nil)
 	}
 	return err
 }

@@ -108,7 +108,7 @@ func TestFilesOfOtherKindsStayAsTheyAre(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
 			writeFile(t, path, b)
 			_, err := Open(t.Context(), path, Options{})
-			var kind *segment.KindError
+			var kind *segment.NotStreamError
 			var damaged *DamagedError
 			if !errors.As(err, &kind) && !errors.As(err, &damaged) || !strings.Contains(err.Error(), path) {
 				t.Errorf("got %v", err)
@@ -185,7 +185,7 @@ func TestPayloadsThatLookLikeEnvelopesAreWrapped(t *testing.T) {
 func TestALongBatchGoesInSeveralWrites(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	writes := 0
-	w := open(t, path, Options{Written: func() { writes++ }})
+	w := open(t, path, Options{OnWrite: func() { writes++ }})
 	body := bytes.Repeat([]byte("x"), 3<<20)
 	batch := make([]Entry, 7)
 	for i := range batch {
@@ -195,7 +195,7 @@ func TestALongBatchGoesInSeveralWrites(t *testing.T) {
 	if writes != 3 || got[6] != 7 {
 		t.Errorf("%d writes, sequences %v", writes, got)
 	}
-	if cap(w.block.bytes) > maxKept {
+	if cap(w.block.bytes) > maxReusedBuffer {
 		t.Errorf("a buffer of %d bytes is kept", cap(w.block.bytes))
 	}
 	closed(t, w)
@@ -207,7 +207,7 @@ func TestALongBatchGoesInSeveralWrites(t *testing.T) {
 func TestTheSizeLimitIsForGood(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	rec := int64(format.RecordLen("a", 100))
-	o := Options{MaxBytes: startLen + 3*rec, EndMark: true}
+	o := Options{MaxBytes: initialSize + 3*rec, EndMark: true}
 	w := open(t, path, o)
 	err := refused(t, w, Entry{Key: "a", Payload: make([]byte, 1000)}) // it fits no file of that size
 	var limit *LimitError
@@ -285,8 +285,8 @@ func TestSomebodyElsesWritesStopTheWriter(t *testing.T) {
 				t.Fatal(err)
 			}
 			before, _ := os.ReadFile(path)
-			now = now.Add(lookEvery)
-			var foreign *ForeignError
+			now = now.Add(pathCheckInterval)
+			var foreign *ExternalChangeError
 			for range 2 {
 				if err := refused(t, w, plain("a", "2", "3")...); !errors.As(err, &foreign) || foreign.Path != path {
 					t.Errorf("got %v", err)

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package formattest builds stream files for tests, as RustStream writes
-// them, by the shortest code that does: one record after the other, cut at the
-// places of beacons.
+// Package formattest builds stream files for tests, byte for byte as RustStream writes
+// them. It is deliberately simple and independent of package writer.
 package formattest
 
 import (
@@ -12,91 +11,91 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// Born is when the files that New begins are created.
-const Born = 1_700_000_000_000
+// CreatedAt is the creation time of the test files, in ms since the epoch.
+const CreatedAt = 1_700_000_000_000
 
-// Placed is a record that was added.
-type Placed struct {
+// AddedRecord is a record that a Builder wrote, with its location.
+type AddedRecord struct {
 	format.Head
 	Payload []byte
-	At      int64 // where it begins
-	End     int64 // behind it; a beacon may follow
+	At      int64 // start offset
+	End     int64 // end offset, excluding a beacon that follows
 }
 
 // Builder builds one file. Its fields may be changed between calls.
 type Builder struct {
-	Header  format.Header
-	Bytes   []byte
-	Records []Placed
-	Slots   int // markers a beacon has at most
+	Header     format.Header
+	Bytes      []byte
+	Records    []AddedRecord
+	MaxMarkers int // maximum number of markers per beacon
 
-	states map[string]format.Marker
-	turn   int // markers written so far
+	latest      map[string]format.Marker
+	markerCount int // markers written so far
 }
 
-// New begins a file.
+// New returns a builder whose file holds only a header.
 func New(interval uint32) *Builder {
-	h := format.Header{Name: "test.ss", Created: Born, Interval: interval}
+	h := format.Header{Name: "test.ss", Created: CreatedAt, Interval: interval}
 	return &Builder{
-		Header: h,
-		Bytes:  h.Append(nil),
-		Slots:  format.Slots(interval),
-		states: map[string]format.Marker{},
+		Header:     h,
+		Bytes:      h.Append(nil),
+		MaxMarkers: format.MarkerCapacity(interval),
+		latest:     map[string]format.Marker{},
 	}
 }
 
-// Prime adds the record that RustStream begins files with.
+// Prime adds the priming record.
 func (b *Builder) Prime() { b.Add(format.PrimeKey, "1") }
 
 // Add adds a record with the key's next sequence, one millisecond after the
 // record before it.
-func (b *Builder) Add(key, payload string) Placed {
-	h := format.Head{Key: key, Sequence: b.states[key].Sequence + 1, Time: Born + int64(len(b.Records)) + 1}
+func (b *Builder) Add(key, payload string) AddedRecord {
+	h := format.Head{Key: key, Sequence: b.latest[key].Sequence + 1, Time: CreatedAt + int64(len(b.Records)) + 1}
 	return b.Put(h, []byte(payload))
 }
 
 // End adds an end mark.
-func (b *Builder) End() Placed {
-	return b.Put(format.Head{Key: format.EndKey, Time: Born + int64(len(b.Records)) + 1}, []byte(format.EndPayload))
+func (b *Builder) End() AddedRecord {
+	return b.Put(format.Head{Key: format.EndKey, Time: CreatedAt + int64(len(b.Records)) + 1}, []byte(format.EndPayload))
 }
 
-// Reopen forgets what the next beacons would have said, as RustStream does
-// when it opens a file that is there: it names the keys of this run alone.
+// Reopen simulates RustStream reopening the file: later beacons list only the keys
+// written after this call.
 func (b *Builder) Reopen() {
-	b.states, b.turn = map[string]format.Marker{}, 0
+	b.latest, b.markerCount = map[string]format.Marker{}, 0
 }
 
-// Put adds a record as it is given.
-func (b *Builder) Put(h format.Head, payload []byte) Placed {
-	state, known := b.states[h.Key]
+// Put adds a record with an explicit head.
+func (b *Builder) Put(h format.Head, payload []byte) AddedRecord {
+	state, known := b.latest[h.Key]
 	if !known {
-		state.Checksum = format.NoChecksum
+		state.Checksum = format.InitialChecksum
 	}
 	state.Head = h
-	state.Checksum = format.Running(state.Checksum, format.Checksum(payload))
-	b.states[h.Key] = state
+	state.Checksum = format.UpdateRunning(state.Checksum, format.Checksum(payload))
+	b.latest[h.Key] = state
 
-	p := Placed{Head: h, Payload: payload, At: int64(len(b.Bytes))}
+	p := AddedRecord{Head: h, Payload: payload, At: int64(len(b.Bytes))}
 	rest := format.AppendRecord(nil, h, payload)
 	for len(rest) > 0 {
 		n := min(len(rest), int(b.Header.Interval)-len(b.Bytes)%int(b.Header.Interval))
 		b.Bytes, rest = append(b.Bytes, rest[:n]...), rest[n:]
 		p.End = int64(len(b.Bytes))
 		if len(b.Bytes)%int(b.Header.Interval) == 0 {
-			b.Bytes = format.AppendBeacon(b.Bytes, b.beacon(len(rest)))
+			b.Bytes = format.AppendBeacon(b.Bytes, b.nextBeacon(len(rest)))
 		}
 	}
 	b.Records = append(b.Records, p)
 	return p
 }
 
-// beacon takes the keys in turns.
-func (b *Builder) beacon(remaining int) format.Beacon {
-	keys := slices.Sorted(maps.Keys(b.states))
+// nextBeacon builds a beacon, choosing its keys round-robin.
+func (b *Builder) nextBeacon(remaining int) format.Beacon {
+	keys := slices.Sorted(maps.Keys(b.latest))
 	out := format.Beacon{Remaining: uint32(remaining)}
-	for i := range min(len(keys), b.Slots) {
-		out.Markers = append(out.Markers, b.states[keys[(b.turn+i)%len(keys)]])
+	for i := range min(len(keys), b.MaxMarkers) {
+		out.Markers = append(out.Markers, b.latest[keys[(b.markerCount+i)%len(keys)]])
 	}
-	b.turn += len(out.Markers)
+	b.markerCount += len(out.Markers)
 	return out
 }

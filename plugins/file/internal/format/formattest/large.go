@@ -11,14 +11,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// Sparse is a file that is zero but for some parts, which are in order and do
-// not overlap.
+// Sparse is a mostly zero file. It stores only the nonzero parts, which are ordered and
+// do not overlap.
 type Sparse struct {
 	parts []part
 	size  int64
 }
 
-// Size is how long the file is.
+// Size returns the length of the file.
 func (s *Sparse) Size() int64 { return s.size }
 
 // WriteFile writes the file to path, with holes where it is zero.
@@ -45,7 +45,7 @@ func (s *Sparse) put(b []byte) {
 	s.size += int64(len(b))
 }
 
-// ReadAt reads as io.ReaderAt says.
+// ReadAt implements io.ReaderAt.
 func (s *Sparse) ReadAt(p []byte, off int64) (int, error) {
 	n := int(min(int64(len(p)), s.size-off))
 	clear(p[:n])
@@ -66,24 +66,24 @@ func (s *Sparse) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// Large has records of 64 MiB of zeros that take turns on the keys orders and
-// other, and a beacon at every MiB. It returns where the records begin.
+// Large builds a file with a beacon every MiB and records of 64 MiB of zeros, whose
+// keys alternate between "orders" and "other". It also returns the record offsets.
 func Large(records int) (*Sparse, format.Header, []int64) {
 	const payload = 64 << 20
 	crc := format.Checksum(make([]byte, payload))
-	h := format.Header{Name: "large.ss", Created: Born, Interval: format.DefaultInterval}
+	h := format.Header{Name: "large.ss", Created: CreatedAt, Interval: format.DefaultInterval}
 	s := &Sparse{}
 	s.put(h.Append(nil))
-	s.put(format.AppendRecord(nil, format.Head{Key: format.PrimeKey, Sequence: 1, Time: Born}, []byte("1")))
+	s.put(format.AppendRecord(nil, format.Head{Key: format.PrimeKey, Sequence: 1, Time: CreatedAt}, []byte("1")))
 	var at []int64
 	markers := make([]format.Marker, 3)
-	markers[2].Head = format.Head{Key: format.PrimeKey, Sequence: 1, Time: Born}
+	markers[2].Head = format.Head{Key: format.PrimeKey, Sequence: 1, Time: CreatedAt}
 	for i := range records {
 		key := []string{"orders", "other"}[i%2]
-		head := format.Head{Key: key, Sequence: uint64(i/2 + 1), Time: Born + int64(i)}
+		head := format.Head{Key: key, Sequence: uint64(i/2 + 1), Time: CreatedAt + int64(i)}
 		markers[i%2].Head = head
 		if i == 0 {
-			markers[1].Head = format.Head{Key: "other", Time: Born}
+			markers[1].Head = format.Head{Key: "other", Time: CreatedAt}
 		}
 		at = append(at, s.size)
 		first := format.AppendHead(nil, head, payload)
